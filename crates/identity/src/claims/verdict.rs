@@ -2,7 +2,7 @@
 //!
 //! **Must not know:** who proposes, how the control plane decides.
 
-use crdt::{Dot, NodeId, VersionVector, covers};
+use crdt::{Dot, NodeId, VersionVector, covers, dominates};
 use model::{AccountId, UniqueId};
 
 use super::Undecided;
@@ -56,6 +56,13 @@ impl std::fmt::Display for LostName {
 }
 
 impl NamesOf {
+    fn are_covered(&self, by: &VersionVector) -> bool {
+        match self {
+            Self::Write(write) => covers(by, write),
+            Self::Account { account: _, upto } => dominates(by, upto),
+        }
+    }
+
     fn asks(&self, account: AccountId, dot: Dot) -> bool {
         match self {
             Self::Write(write) => *write == dot,
@@ -79,9 +86,10 @@ impl Undecided {
 }
 
 impl Identity {
-    /// What is decided about names. Names that were given up meanwhile are nobody's concern.
+    /// What is decided about names. Names that were given up meanwhile are nobody's concern;
+    /// a write that has not arrived may have given any.
     pub fn name_verdict(&self, asked: &NamesOf) -> NameVerdict {
-        if self.undecided().has(asked) {
+        if !asked.are_covered(self.state().vector()) || self.undecided().has(asked) {
             return NameVerdict::Provisional;
         }
         let mut lost = Vec::new();

@@ -90,6 +90,20 @@ fn each_of_two_writes_that_gave_a_lost_name_is_told_so() {
 }
 
 #[test]
+fn who_lacks_a_write_does_not_call_its_name_confirmed() {
+    let mut history = History::new();
+    history.run("a: root CreateUser bob");
+    let upto = history.replicas[0].identity.state().vector().clone();
+    let asked = [NamesOf::Write(Dot::new(NodeId(1), 1)), NamesOf::Account { account: None, upto }];
+    let verdicts = |history: &History| {
+        asked.each_ref().map(|asked| history.replicas[1].identity.name_verdict(asked))
+    };
+    assert_eq!(verdicts(&history), [NameVerdict::Provisional, NameVerdict::Provisional]);
+    history.run("sync\ndecide");
+    assert_eq!(verdicts(&history), [NameVerdict::Confirmed, NameVerdict::Confirmed]);
+}
+
+#[test]
 fn what_is_given_up_is_told_before_what_is_claimed() {
     let mut history = History::new();
     history.run("root CreateUser bob\ndecide\nroot DeleteUser bob");
