@@ -511,11 +511,10 @@ impl Node {
     }
 
     /// What the members are known to have, as a command for the control plane; `None` while a
-    /// member has not told, or if nothing new is stable. For the leader to propose.
+    /// member has not told, or if it says nothing new. For the leader to propose.
     pub fn barrier_to_propose(&self) -> Option<v1::AdvanceBarrier> {
         let Stability { epoch, stable, cut } = self.replication.stability()?;
-        let known = &self.control.barrier().stable;
-        let is_news = stable != *known && crdt::dominates(&stable, known);
+        let is_news = self.control.is_next_barrier(&stable, &cut);
         (is_news && epoch == self.control.epoch()).then(|| v1::AdvanceBarrier {
             epoch,
             stable: Some(transaction::encode_vector(&stable)),

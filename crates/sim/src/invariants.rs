@@ -10,6 +10,7 @@ mod alarms;
 mod answers;
 mod begins;
 mod causal;
+mod collected;
 mod converged;
 mod credit;
 mod dots;
@@ -48,6 +49,7 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         Box::new(answers::Answers),
         Box::new(begins::Begins::default()),
         Box::new(causal::Causal::default()),
+        Box::new(collected::Collected),
         Box::new(converged::Converged),
         Box::new(credit::Credit::default()),
         Box::new(dots::Dots::default()),

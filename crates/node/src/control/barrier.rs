@@ -31,9 +31,7 @@ impl ControlState {
             return Err(ControlRefusal::Malformed);
         }
         // What a removed node wrote beyond the cut nobody has: nobody can come to have seen it.
-        let removed = self.roster.values().filter(|entry| entry.state == NodeState::Removed);
-        let removed: Vec<_> = removed.map(|entry| entry.node).collect();
-        for node in removed {
+        for node in self.removed_nodes().collect::<Vec<_>>() {
             let cut = cut.get(&node);
             if self.names.seen.get(&node) > cut {
                 let Names { decisions, settled, seen } = Arc::make_mut(&mut self.names);
@@ -45,12 +43,26 @@ impl ControlState {
                 }
             }
         }
-        // One that was computed from older words than the newest says nothing new.
-        if stable != self.barrier.stable && dominates(&stable, &self.barrier.stable) {
+        if self.is_next_barrier(&stable, &cut) {
             let number = self.barrier.number.checked_add(1).ok_or(ControlRefusal::Malformed)?;
             self.barrier = Barrier { number, stable, cut };
         }
         done()
+    }
+
+    /// Whether a barrier takes the place of the newest: more is stable, or the newest can never be
+    /// reached, for its cut covers what only a removed node had. One that was computed from older
+    /// words says nothing new.
+    pub(crate) fn is_next_barrier(&self, stable: &VersionVector, cut: &VersionVector) -> bool {
+        let newest = &self.barrier;
+        let is_lost = |node| cut.get(&node) < newest.cut.get(&node);
+        dominates(stable, &newest.stable)
+            && (*stable != newest.stable || self.removed_nodes().any(is_lost))
+    }
+
+    fn removed_nodes(&self) -> impl Iterator<Item = NodeId> {
+        let removed = self.roster.values().filter(|entry| entry.state == NodeState::Removed);
+        removed.map(|entry| entry.node)
     }
 
     /// The newest barrier; its number is 0 if there was none.

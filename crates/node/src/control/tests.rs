@@ -346,6 +346,35 @@ fn a_barrier_is_of_the_roster_that_the_log_has_and_never_goes_back() {
 }
 
 #[test]
+fn a_cut_that_only_a_removed_node_had_is_replaced_though_nothing_more_is_stable() {
+    check(
+        "init c
+         token a writer 100
+         add a 1 writer 1
+         barrier 2 1.4,2.1 1.4,2.3
+         barrier 2 1.4,2.1 1.4,2.2
+         remove 2
+         barrier 3 1.3,2.1 1.4,2.2
+         barrier 3 1.4,2.1 1.4,2.1
+         barrier 3 1.4,2.1 1.4,2.1",
+        expect![[r#"
+            node 1 epoch 1
+            done
+            node 2 epoch 2
+            done
+            done
+            done
+            done
+            done
+            done
+            1: Writer Active host0:1 e1
+            2: Writer Removed host1:1 e3
+            barrier 2: <1:4, 2:1> of <1:4, 2:1>
+        "#]],
+    );
+}
+
+#[test]
 fn an_alias_has_one_account() {
     check(
         "init c
