@@ -187,13 +187,23 @@ class Cluster:
 
     def writ(self, *arguments, env=None) -> subprocess.CompletedProcess:
         """Runs `writ` with the context that `writ dev` wrote, as the administrator."""
+        return self._run([binary(), *arguments], env)
+
+    def begin_writ(self, *arguments) -> subprocess.Popen:
+        """The same, without waiting for its end; all that it prints is in `stdout`."""
+        return subprocess.Popen(
+            [binary(), *arguments], env=self._environment(), text=True,
+            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+        )  # fmt: skip
+
+    def _environment(self) -> dict[str, str]:
         context = {"WRIT_CONTEXT_FILE": str(self.directory / "context.toml")}
-        return self._run([binary(), *arguments], {**context, **(env or {})})
+        return {**os.environ, **self.administrator.environment(), **context}
 
     def _run(self, command, env) -> subprocess.CompletedProcess:
         return subprocess.run(
             [str(part) for part in command],
-            env={**os.environ, **self.administrator.environment(), **(env or {})},
+            env={**self._environment(), **(env or {})},
             stdin=subprocess.DEVNULL,
             capture_output=True,
             text=True,

@@ -1,10 +1,12 @@
 """`writ wait` and the waiting endpoints say yes only when it is so, and who is missing when not."""
 
+import contextlib
+import json
 import time
 
 import pytest
 from botocore.exceptions import ClientError
-from conftest import WRITERS, token_of
+from conftest import WRITERS, Credentials, token_of
 
 PROPAGATED, NOT_PROPAGATED = 0, 3
 DEAD = WRITERS
@@ -105,13 +107,8 @@ def test_each_stage_is_said_of_a_write_that_is_there(cluster, stage):
 
 
 def test_a_read_with_a_token_is_answered_by_who_has_what_it_stands_for(cluster):
-    cluster.wait("--timeout", "30s")
-    others = [number for number in cluster.numbers() if number != 1]
-    for number in others:
-        cluster.kill(number)
-    token = token_of(cluster.iam(1).create_user(UserName="at-one-node"))
-    cluster.kill(1)
-    cluster.restart_together(*others)
+    with only_at_node_1(cluster) as iam:
+        token = token_of(iam.create_user(UserName="at-one-node"))
     reader = cluster.iam(2)
 
     def bring_token(request, **_):
@@ -135,6 +132,59 @@ def test_a_read_with_a_token_is_answered_by_who_has_what_it_stands_for(cluster):
     assert "at-one-node" in names(reader)
     answered = check()
     assert answered.returncode == 0, answered.stderr
+
+
+def test_what_became_of_a_write_is_told_though_it_arrived_during_the_wait(cluster):
+    with only_at_node_1(cluster) as iam:
+        token = token_of(iam.tag_user(UserName="quick", Tags=[{"Key": "k", "Value": "first"}]))
+        iam.tag_user(UserName="quick", Tags=[{"Key": "k", "Value": "second"}])
+    asked = ("--endpoint", cluster.grpc(2), "--token", token, "--stage", "stable")
+    with cluster.begin_writ("wait", "--timeout", "60s", *asked) as waiting:
+        assert waiting.stdout.readline().startswith("0 of ")
+        cluster.restart(1)
+        assert "propagated\nsuperseded: user quick" in waiting.stdout.read()
+
+
+def test_the_right_to_wait_may_be_part_of_what_is_waited_for(cluster):
+    key = Credentials.of(cluster.iam(1).create_access_key(UserName="quick")["AccessKey"])
+    may_wait = {"Effect": "Allow", "Action": "writ:WaitForPropagation", "Resource": "*"}
+    document = json.dumps({"Version": "2012-10-17", "Statement": may_wait})
+    with only_at_node_1(cluster) as iam:
+        given = iam.put_user_policy(UserName="quick", PolicyName="wait", PolicyDocument=document)
+
+    def wait_at_node_2(answer):
+        asked = ("--endpoint", cluster.grpc(2), "--token", token_of(answer), "--timeout", "30s")
+        return cluster.writ("wait", *asked, env=key.environment())
+
+    too_early = wait_at_node_2(given)
+    cluster.restart(1)
+    assert "transactions behind" in too_early.stderr
+    assert wait_at_node_2(given).returncode == PROPAGATED
+    taken = cluster.iam(2).delete_user_policy(UserName="quick", PolicyName="wait")
+    assert "not authorized" in wait_at_node_2(taken).stderr
+
+
+def test_a_wait_without_a_token_asks_writers_that_the_caller_did_not_name(cluster):
+    with only_at_node_1(cluster) as iam:
+        iam.create_user(UserName="unheard-of")
+    asked = ("--endpoint", cluster.grpc(2), "--scope", "quorum", "--timeout", "30s")
+    done = cluster.writ("wait", *asked)
+    cluster.restart(1)
+    assert done.returncode == NOT_PROPAGATED, done.stdout + done.stderr
+    assert done.stdout.startswith("not asked what it has: ") and cluster.grpc(1) in done.stdout
+    cluster.wait(*asked)
+
+
+@contextlib.contextmanager
+def only_at_node_1(cluster):
+    """A client whose changes no other node gets. Afterwards node 1 is down, and all others up."""
+    cluster.wait("--timeout", "30s")
+    others = [number for number in cluster.numbers() if number != 1]
+    for number in others:
+        cluster.kill(number)
+    yield cluster.iam(1)
+    cluster.kill(1)
+    cluster.restart_together(*others)
 
 
 def names(iam) -> list[str]:

@@ -5,7 +5,11 @@
 //!
 //! **Must not know:** how progress is known.
 
-use std::{fmt::Write as _, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt::Write as _,
+    time::Duration,
+};
 
 use rpc::v1::propagation_client::PropagationClient;
 use wire::v1::{
@@ -38,26 +42,40 @@ pub(crate) async fn run(
         let outcome = wait(connection, &message, output).await?;
         return conclude(&outcome, output);
     }
-    // Without a token, each writer waits for what it has itself: together that is everything.
+    let addresses = session.addresses(&arguments.common, Prefer::Writers);
+    everything(&session, Unasked::new(addresses), &message, output).await
+}
+
+/// Has each writer wait for what it has itself: together that is everything.
+async fn everything(
+    session: &Session,
+    mut unasked: Unasked,
+    message: &WaitRequest,
+    output: &mut Output<'_>,
+) -> Result<Exit, Error> {
     let mut exit = Exit::Ok;
     let mut silent = Vec::new();
-    let addresses = session.addresses(&arguments.common, Prefer::Writers);
-    for address in &addresses {
+    while let Some(address) = unasked.next() {
         // Whatever a writer has that cannot be asked, it is not known to be anywhere else.
-        let connection = match session.connect(address).await {
+        let connection = match session.connect(&address).await {
             Ok(connection) => connection,
             Err(error) => {
                 silent.push(error.to_string());
                 continue;
             }
         };
-        let outcome = wait(connection, &message, output).await?;
+        let outcome = wait(connection, message, output).await?;
+        unasked.hear(&outcome);
         if outcome.result() != WaitResult::Propagated {
             exit = conclude(&outcome, output)?;
         }
     }
-    if silent.len() == addresses.len() {
+    if unasked.answered.is_empty() {
         return Err(Error::Unreachable(silent.join("; ")));
+    }
+    // Another node may have answered at a writer's address.
+    if silent.is_empty() {
+        silent.extend(unasked.writers().map(|(node, address)| format!("node {node} at {address}")));
     }
     for why in &silent {
         output.result(&format!("not asked what it has: {why}\n"))?;
@@ -67,6 +85,43 @@ pub(crate) async fn run(
         output.result("propagated\n")?;
     }
     Ok(exit)
+}
+
+/// Whom to ask: those that the caller named, then the writers that these know of besides. A context
+/// file may be older than the roster.
+#[derive(Default)]
+struct Unasked {
+    named: Vec<String>,
+    /// The addresses of writers by their ids.
+    roster: BTreeMap<u32, String>,
+    tried: BTreeSet<String>,
+    answered: BTreeSet<u32>,
+}
+
+impl Unasked {
+    fn new(named: Vec<String>) -> Self {
+        Self { named, ..Self::default() }
+    }
+
+    /// An address that was not tried.
+    fn next(&mut self) -> Option<String> {
+        let others = self.writers().map(|(_, address)| address);
+        let is_new = |address: &&String| !self.tried.contains(*address);
+        let address = self.named.iter().chain(others).find(is_new)?.clone();
+        self.tried.insert(address.clone());
+        Some(address)
+    }
+
+    fn hear(&mut self, outcome: &WaitOutcome) {
+        self.answered.insert(outcome.node);
+        let writers = outcome.writers.iter();
+        self.roster.extend(writers.map(|writer| (writer.node, writer.grpc_address.clone())));
+    }
+
+    /// The writers that have not answered.
+    fn writers(&self) -> impl Iterator<Item = (&u32, &String)> {
+        self.roster.iter().filter(|(node, _)| !self.answered.contains(node))
+    }
 }
 
 fn stage(stage: arguments::Stage) -> Stage {
@@ -171,7 +226,7 @@ fn render_result(outcome: &WaitOutcome) -> (String, Exit) {
 
 #[cfg(test)]
 mod tests {
-    use wire::v1::Survival;
+    use wire::v1::{Survival, wait_outcome::Writer};
 
     use super::*;
 
@@ -216,6 +271,20 @@ mod tests {
         let expected = "propagated\ncontested: user bob, inline policy `i`\n  DeleteUserPolicy by A \
                         at node 3: removed\n";
         assert_eq!(render(&outcome), (expected.to_owned(), Exit::Ok));
+    }
+
+    #[test]
+    fn each_writer_that_anybody_knows_of_is_asked_once() {
+        let writer = |node| Writer { node, grpc_address: format!("h:{node}") };
+        let mut unasked = Unasked::new(vec!["proxy".to_owned()]);
+        // Where it is asked, who answers there, and how many writers that one knows.
+        for (address, node, known) in [("proxy", 1, 2), ("h:2", 2, 3), ("h:3", 9, 3)] {
+            assert_eq!(unasked.next().as_deref(), Some(address));
+            let writers = (1..=known).map(writer).collect();
+            unasked.hear(&WaitOutcome { node, writers, ..WaitOutcome::default() });
+        }
+        assert_eq!(unasked.next(), None);
+        assert!(unasked.writers().map(|(node, _)| *node).eq([3]));
     }
 
     #[test]

@@ -12,13 +12,13 @@ use std::{
     time::{Duration, Instant},
 };
 
-use crdt::{Dot, VersionVector};
+use crdt::{Dot, VersionVector, covers};
 use identity::{
     NameVerdict, NamesOf,
     conflict::{Fate, Survival, Written},
 };
 use model::AccountId;
-use node::{NodeWait, Stage, WaitOutcome};
+use node::{Node, NodeWait, Stage, WaitOutcome};
 use rpc::v1::propagation_server::Propagation;
 use tokio::{sync::mpsc, task::JoinSet};
 use tokio_stream::Stream;
@@ -28,14 +28,16 @@ use wire::v1::{
     wait_outcome::Result as WireResult,
 };
 
-use super::{Concern, Who, authorize, counted, stopping, who};
+use super::{Concern, Who, authorize, counted, not_reached, stopping, who};
 use crate::{
-    api::outcome_name,
+    api::{REACH_WITHIN, outcome_name},
     app::App,
     core::{Stopping, Wait, WaitRequest},
     metrics, names,
 };
 
+/// Who may wait, and compare tokens.
+const WAIT: &str = "writ:WaitForPropagation";
 /// The longest wait.
 const TIMEOUT_MAX: Duration = Duration::from_secs(3600);
 /// What a wait lasts that does not say.
@@ -54,6 +56,17 @@ impl Propagations {
     /// Of this node.
     pub fn new(app: Arc<App>) -> Self {
         Self { app }
+    }
+
+    /// Refuses who may not wait. The right to may be part of what the tokens stand for; who has it
+    /// already hears of progress at once, however far behind this node is.
+    async fn authorize_wait(&self, who: &Who, tokens: &str) -> Result<(), Status> {
+        let authorized = authorize(&self.app, who, WAIT, Concern::Account).await;
+        if authorized.is_ok() || tokens.is_empty() {
+            return authorized;
+        }
+        self.app.core.reached(tokens, REACH_WITHIN).await.map_err(not_reached)?;
+        authorize(&self.app, who, WAIT, Concern::Account).await
     }
 
     async fn begin(&self, request: &v1::WaitRequest, who: &Who) -> Result<Begun, Status> {
@@ -124,6 +137,21 @@ impl Write {
         writes.map_err(stopping)
     }
 
+    /// Takes down each of them when it arrives; ends when all are here.
+    async fn arrive(app: &App, writes: &mut [Self]) -> Result<(), Stopping> {
+        let mut awaited: Vec<_> = writes.iter_mut().filter(|one| one.written.is_none()).collect();
+        let mut changes = app.core.changes();
+        while !awaited.is_empty() {
+            app.core.peek(|node| {
+                for write in awaited.extract_if(.., |write| covers(node.vector(), &write.dot)) {
+                    write.written = node.identity().written(&write.dot);
+                }
+            })?;
+            changes.changed().await?;
+        }
+        Ok(())
+    }
+
     /// What became of it, by the time the wait ends.
     async fn fates(self, app: &App) -> Option<Vec<v1::survival::Fate>> {
         let Self { dot, written, account } = self;
@@ -175,7 +203,7 @@ impl Propagation for Propagations {
     ) -> Result<Response<Events>, Status> {
         counted(&self.app, "WaitForPropagation", async {
             let who = who(&self.app, &request)?;
-            authorize(&self.app, &who, "writ:WaitForPropagation", Concern::Account).await?;
+            self.authorize_wait(&who, &request.get_ref().consistency_token).await?;
             let wait = self.begin(request.get_ref(), &who).await?;
             let (events, receiver) = mpsc::channel(EVENTS_MAX);
             let mut reporter = JoinSet::new();
@@ -191,7 +219,7 @@ impl Propagation for Propagations {
     ) -> Result<Response<v1::CompareTokensReply>, Status> {
         counted(&self.app, "CompareTokens", async {
             let who = who(&self.app, &request)?;
-            authorize(&self.app, &who, "writ:WaitForPropagation", Concern::Account).await?;
+            authorize(&self.app, &who, WAIT, Concern::Account).await?;
             let v1::CompareTokensRequest { one, other } = request.get_ref();
             let order = self.app.core.peek(|node| node.tokens().compare(one, other));
             let order = order.map_err(stopping)?;
@@ -214,35 +242,24 @@ fn wire_order(order: Option<Ordering>) -> WireOrder {
 type EventSender = mpsc::Sender<Result<v1::WaitEvent, Status>>;
 
 async fn report(app: Arc<App>, begun: Begun, events: EventSender) {
-    let Begun { mut wait, names, writes, deadline } = begun;
+    let last = tokio::select! {
+        outcome = outcome(&app, begun, &events) => outcome.map_err(stopping),
+        () = events.closed() => return,
+    };
+    let _gone = events.send(last.map(|outcome| event(Event::Outcome(outcome)))).await;
+}
+
+/// All that is told at a wait's end.
+async fn outcome(
+    app: &App,
+    begun: Begun,
+    events: &EventSender,
+) -> Result<v1::WaitOutcome, Stopping> {
+    let Begun { wait, names, mut writes, deadline } = begun;
     let started = Instant::now();
-    let outcome = loop {
-        tokio::select! {
-            biased;
-            outcome = &mut wait.outcome => break outcome,
-            Ok(()) = wait.progress.changed() => {
-                let nodes = wait.progress.borrow_and_update().iter().map(node_wait).collect();
-                let event = Event::Progress(v1::WaitProgress { nodes });
-                if send(&events, event).await.is_err() {
-                    return;
-                }
-            }
-            () = events.closed() => return,
-        }
-    };
-    let outcome = match (outcome, names) {
-        (Ok(WaitOutcome::Propagated), Some(names)) => {
-            let left = deadline.saturating_duration_since(Instant::now());
-            tokio::select! {
-                decided = names::decided(&app, &names, left) => decided.map(names_outcome),
-                () = events.closed() => return,
-            }
-        }
-        (outcome, _) => outcome.map(|outcome| (outcome, String::new())).map_err(|_| Stopping),
-    };
-    let Ok((outcome, reason)) = outcome else {
-        let _gone = events.send(Err(Status::unavailable("this node is stopping"))).await;
-        return;
+    let (outcome, reason) = tokio::select! {
+        ended = end(app, wait, names, deadline, events) => ended?,
+        Err(stopping) = Write::arrive(app, &mut writes) => return Err(stopping),
     };
     let metrics = app.core.metrics();
     let result = outcome_name(&outcome);
@@ -251,18 +268,56 @@ async fn report(app: Arc<App>, begun: Begun, events: EventSender) {
         metrics.propagation.observe(started.elapsed().as_secs_f64());
     }
     let mut outcome = wire_outcome(outcome);
+    outcome.node = app.home.node;
+    outcome.writers = app.core.peek(writers)?;
     if !reason.is_empty() {
         outcome.reason = reason;
     }
     let (mut fates, mut all_known) = (Vec::new(), !writes.is_empty());
     for write in writes {
-        let known = write.fates(&app).await;
+        let known = write.fates(app).await;
         all_known &= known.is_some();
         fates.extend(known.into_iter().flatten());
     }
     // Without fates it says that all of them are in effect.
     outcome.survival = (all_known || !fates.is_empty()).then_some(v1::Survival { fates });
-    let _gone = send(&events, Event::Outcome(outcome)).await;
+    Ok(outcome)
+}
+
+/// Tells of progress until the scope is there and the names are decided, or that cannot be had.
+async fn end(
+    app: &App,
+    mut wait: Wait,
+    names: Option<NamesOf>,
+    deadline: Instant,
+    events: &EventSender,
+) -> Result<(WaitOutcome, String), Stopping> {
+    let outcome = loop {
+        tokio::select! {
+            biased;
+            outcome = &mut wait.outcome => break outcome.map_err(|_| Stopping)?,
+            Ok(()) = wait.progress.changed() => {
+                let nodes = wait.progress.borrow_and_update().iter().map(node_wait).collect();
+                let progress = event(Event::Progress(v1::WaitProgress { nodes }));
+                let _gone = events.send(Ok(progress)).await;
+            }
+        }
+    };
+    match (outcome, names) {
+        (WaitOutcome::Propagated, Some(names)) => {
+            let left = deadline.saturating_duration_since(Instant::now());
+            names::decided(app, &names, left).await.map(names_outcome)
+        }
+        (outcome, _) => Ok((outcome, String::new())),
+    }
+}
+
+fn writers(node: &Node) -> Vec<v1::wait_outcome::Writer> {
+    let writers = node.control().writers().map(|entry| v1::wait_outcome::Writer {
+        node: entry.node.0,
+        grpc_address: entry.grpc_address.clone(),
+    });
+    writers.collect()
 }
 
 /// What was decided about names, as the outcome of a wait; why, if that is short of time.
@@ -284,8 +339,8 @@ fn names_outcome(verdict: NameVerdict) -> (WaitOutcome, String) {
     }
 }
 
-async fn send(events: &EventSender, event: Event) -> Result<(), ()> {
-    events.send(Ok(v1::WaitEvent { event: Some(event) })).await.map_err(|_| ())
+fn event(event: Event) -> v1::WaitEvent {
+    v1::WaitEvent { event: Some(event) }
 }
 
 fn node_wait(wait: &NodeWait) -> v1::NodeWait {
@@ -300,5 +355,5 @@ fn wire_outcome(outcome: WaitOutcome) -> v1::WaitOutcome {
         WaitOutcome::Unsatisfiable { reason } => (WireResult::Unsatisfiable, Vec::new(), reason),
     };
     let missing = missing.iter().map(node_wait).collect();
-    v1::WaitOutcome { result: result.into(), missing, reason, survival: None }
+    v1::WaitOutcome { result: result.into(), missing, reason, ..v1::WaitOutcome::default() }
 }
