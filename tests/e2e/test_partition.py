@@ -482,6 +482,27 @@ def test_of_two_who_took_one_name_one_keeps_it_and_the_other_waits_to_be_renamed
         assert authenticates(deployment, number, lost_key), number
 
 
+def test_a_call_that_gives_no_name_hears_nothing_of_one_that_another_lost(deployment):
+    def confirmed(number, call):
+        return deployment.host(number).call(
+            lambda: call(deployment.client(number, prefix="/~confirmed/"))
+        )
+
+    def lose(name):
+        deployment.network.cut_off(3)
+        eventually(lambda: set_alias(deployment, 1, name) is None, QUORUM_SECONDS, "a leader")
+        confirmed(1, lambda iam: iam.create_user(UserName=name))
+        lost = deployment.iam(3, lambda iam: iam.create_user(UserName=name))["User"]["UserId"]
+        deployment.network.heal()
+        eventually(lambda: provisional(deployment, 3) == 0, QUORUM_SECONDS, "the name is lost")
+        confirmed(3, lambda iam: iam.delete_account_alias(AccountAlias=name))
+        deployment.iam(3, lambda iam: iam.delete_user(UserName=lost))
+
+    # A node writes down the first use of an action: only after that is the name its last write.
+    lose("first-pair")
+    lose("second-pair")
+
+
 def authenticates(deployment, number, key) -> bool:
     try:
         deployment.host(number).call(
@@ -602,7 +623,7 @@ def watching(deployment, number, path):
         eventually(
             lambda: progress.read_text() == "watching\n", COMMAND_SECONDS, "the watch"
         )
-        yield
+        yield process
     finally:
         process.kill()
         process.wait()
@@ -625,8 +646,10 @@ def test_a_node_that_was_removed_while_cut_off_finds_out_and_never_serves_again(
     deployment.gone.add(3)
     deployment.write_context()
 
-    deployment.network.heal()
-    eventually(lambda: not readyz(deployment, 3), QUORUM_SECONDS, "node 3 finds out")
+    with watching(deployment, 3, deployment.directory / "in-vain") as watch:
+        deployment.network.heal()
+        eventually(lambda: not readyz(deployment, 3), QUORUM_SECONDS, "node 3 finds out")
+        assert watch.wait(STOP_SECONDS) != 0, "silence would pass for there being no conflicts"
     with pytest.raises(ClientError) as refused:
         deployment.iam(3, lambda iam: iam.create_user(UserName="nobody-would-hear"))
     assert refused.value.response["ResponseMetadata"]["HTTPStatusCode"] == 503

@@ -27,10 +27,9 @@ use crate::{
     app::App,
     attempts::Guess,
     audit::{self, call::Outcome},
-    auth::Unauthenticated,
     clock,
     control::{self, CommandError},
-    core::{Execute, Executed, NotReached, Stopping, WaitRequest},
+    core::{Execute, Executed, NoAnswer, NotReached, Stopping, WaitRequest},
     federation::{self, NoSession},
     latest, metrics, names, outbound_federation,
     raft::ProposeError,
@@ -101,6 +100,12 @@ struct Refused {
 impl From<ApiError> for Refused {
     fn from(error: ApiError) -> Self {
         Self { error, token: None }
+    }
+}
+
+impl From<NoAnswer> for Refused {
+    fn from(error: NoAnswer) -> Self {
+        ApiError::service_unavailable(error.to_string()).into()
     }
 }
 
@@ -261,8 +266,7 @@ fn not_reached(error: NotReached) -> ApiError {
 fn no_session(why: NoSession) -> Refused {
     match why {
         NoSession::Refused(refusal) => aws_api::error_of(&refusal).into(),
-        NoSession::NotServing => ApiError::from(Unauthenticated::NotServing).into(),
-        NoSession::Stopping(error) => error.into(),
+        NoSession::NoAnswer(error) => error.into(),
     }
 }
 
@@ -273,7 +277,7 @@ async fn answer(
     query: &Query,
 ) -> Result<(Reply, String), Refused> {
     let entropy = random::entropy();
-    let read = app.core.read(|node| {
+    let read = app.core.answer(|node| {
         let ctx = Ctx {
             now: clock::wall(),
             entropy: &entropy,
@@ -534,12 +538,11 @@ async fn wait(
     })
 }
 
-/// Waits until the name that a write of this node gave is confirmed.
+/// Waits until the name that a call gave is confirmed; one that wrote nothing gave none.
 async fn confirmed(app: &Arc<App>, token: &str) -> Result<(), Refused> {
-    let vector = app.core.peek(|node| node.open_token(token))?;
-    let vector = vector.map_err(|error| ApiError::service_unavailable(error.to_string()))?;
-    // The token is that of the state right after the write.
-    let write = vector.dot(NodeId(app.home.node));
+    let writes = app.core.peek(|node| node.writes_of(token))?;
+    let writes = writes.map_err(|error| ApiError::service_unavailable(error.to_string()))?;
+    let Some(&write) = writes.first() else { return Ok(()) };
     let (code, what) = match names::decided(app, &NamesOf::Write(write), PROPAGATE_WITHIN).await? {
         NameVerdict::Confirmed => return Ok(()),
         NameVerdict::Provisional => {

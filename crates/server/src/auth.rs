@@ -21,6 +21,7 @@ use aws_api::{
     ApiError,
     sigv4::{AuthError, Scope, SignedRequest, SigningKey},
 };
+use crdt::VersionVector;
 use identity::{
     Caller, SessionError,
     key_use::{NoteKeyUse, is_due},
@@ -30,9 +31,13 @@ use sha2::{Digest as _, Sha256};
 use thiserror::Error;
 use tokio::sync::Semaphore;
 use tonic::{Request, Status};
-use wire::{Message as _, v1};
+use wire::{Message as _, transaction::encode_vector, v1};
 
-use crate::{app::App, clock, core::Stopping};
+use crate::{
+    app::App,
+    clock,
+    core::{NoAnswer, Stopping},
+};
 
 /// Signing keys that a replica keeps, at most.
 pub const SIGNING_KEYS_MAX: usize = 10_000;
@@ -73,12 +78,15 @@ pub enum Unauthenticated {
     /// No writer could be asked.
     #[error("no writer can be asked for the signing key: {0}")]
     NoWriter(String),
-    /// This node does not know enough to tell: it joins, or was removed.
-    #[error("this node is not serving: it joins the cluster, or was removed from it")]
-    NotServing,
-    /// The node is stopping.
+    /// This node does not know enough to tell, or is stopping.
     #[error(transparent)]
-    Stopping(#[from] Stopping),
+    NoAnswer(#[from] NoAnswer),
+}
+
+impl From<Stopping> for Unauthenticated {
+    fn from(error: Stopping) -> Self {
+        Self::NoAnswer(error.into())
+    }
 }
 
 impl From<Unauthenticated> for ApiError {
@@ -88,9 +96,9 @@ impl From<Unauthenticated> for ApiError {
             Unauthenticated::Expired => Self::expired_token(EXPIRED_TOKEN),
             Unauthenticated::Signature(error) => error.into(),
             Unauthenticated::Region => Self::invalid_input(Unauthenticated::Region.to_string()),
-            unavailable @ (Unauthenticated::NoWriter(_)
-            | Unauthenticated::NotServing
-            | Unauthenticated::Stopping(_)) => Self::service_unavailable(unavailable.to_string()),
+            unavailable @ (Unauthenticated::NoWriter(_) | Unauthenticated::NoAnswer(_)) => {
+                Self::service_unavailable(unavailable.to_string())
+            }
         }
     }
 }
@@ -128,7 +136,7 @@ impl Authenticator {
     /// When nobody did who may.
     pub async fn authenticate(&self, signed: &SignedRequest) -> Result<Caller, Unauthenticated> {
         if !self.app.serves()? {
-            return Err(Unauthenticated::NotServing);
+            return Err(NoAnswer::NotServing.into());
         }
         if !is_region(signed.scope().region) {
             return Err(Unauthenticated::Region);
@@ -229,8 +237,9 @@ impl Authenticator {
         // Whoever comes with a session token that this node cannot open makes it ask.
         let turn = tokio::time::timeout(DERIVE_WITHIN, self.asks.acquire()).await;
         let _turn = turn.map_err(|_| Unauthenticated::NoWriter("too many ask".to_owned()))?;
+        let question = &self.app.core.peek(|node| question(signed, node.vector()))?;
         let asked = self.app.writers.ask(&self.app, |mut writer| async move {
-            let mut request = Request::new(question(signed));
+            let mut request = Request::new(question.clone());
             request.set_timeout(DERIVE_WITHIN);
             writer.derive_signing_key(request).await
         });
@@ -245,11 +254,9 @@ impl rpc::sigv4::Credentials for Authenticator {
     async fn authenticate(&self, request: &SignedRequest) -> Result<Self::Caller, Status> {
         match Self::authenticate(self, request).await {
             Ok(caller) => Ok((caller, request.scope().region.to_owned())),
-            Err(
-                error @ (Unauthenticated::NoWriter(_)
-                | Unauthenticated::NotServing
-                | Unauthenticated::Stopping(_)),
-            ) => Err(Status::unavailable(error.to_string())),
+            Err(error @ (Unauthenticated::NoWriter(_) | Unauthenticated::NoAnswer(_))) => {
+                Err(Status::unavailable(error.to_string()))
+            }
             Err(error @ Unauthenticated::Region) => {
                 Err(Status::invalid_argument(error.to_string()))
             }
@@ -264,7 +271,7 @@ impl rpc::sigv4::Credentials for Authenticator {
     }
 }
 
-fn question(signed: &SignedRequest) -> v1::DeriveSigningKeyRequest {
+fn question(signed: &SignedRequest, seen: &VersionVector) -> v1::DeriveSigningKeyRequest {
     let (scope, token) = (signed.scope(), signed.session_token());
     v1::DeriveSigningKeyRequest {
         access_key_id: signed.access_key_id().to_owned(),
@@ -272,6 +279,7 @@ fn question(signed: &SignedRequest) -> v1::DeriveSigningKeyRequest {
         date: signed.day(),
         region: scope.region.to_owned(),
         service: scope.service.to_owned(),
+        seen: Some(encode_vector(seen)),
     }
 }
 

@@ -143,6 +143,17 @@ impl Drop for Cancel {
 #[error("this node is stopping")]
 pub struct Stopping;
 
+/// Why a client is told nothing from this node's state.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
+pub enum NoAnswer {
+    /// Its state may lack what waits have vouched for, or be wrong ([`Node::serves`]).
+    #[error("this node is not serving: it joins, is being mended, is outdated or was removed")]
+    NotServing,
+    /// The node does not answer any more.
+    #[error(transparent)]
+    Stopping(#[from] Stopping),
+}
+
 /// Why a state that a token asks for is not there.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum NotReached {
@@ -268,6 +279,26 @@ impl Core {
     /// When the node is stopping.
     pub async fn read<T>(&self, read: impl FnOnce(&Node) -> T) -> Result<(T, String), Stopping> {
         let (value, Seen { token, lsn }) = self.look(read)?;
+        self.durable(lsn).await?;
+        Ok((value, token))
+    }
+
+    /// As [`Self::look`], for what clients are told of identities and their access. A node that
+    /// served when a call came may have ceased to while that waited for its token.
+    ///
+    /// # Errors
+    /// When the node does not serve in the state that would be read.
+    pub fn look_to_answer<T>(&self, read: impl FnOnce(&Node) -> T) -> Result<(T, Seen), NoAnswer> {
+        let (value, seen) = self.look(|node| node.serves().then(|| read(node)))?;
+        Ok((value.ok_or(NoAnswer::NotServing)?, seen))
+    }
+
+    /// As [`Self::read`], for the same.
+    ///
+    /// # Errors
+    /// As [`Self::look_to_answer`].
+    pub async fn answer<T>(&self, read: impl FnOnce(&Node) -> T) -> Result<(T, String), NoAnswer> {
+        let (value, Seen { token, lsn }) = self.look_to_answer(read)?;
         self.durable(lsn).await?;
         Ok((value, token))
     }

@@ -13,22 +13,31 @@ use identity::{
     web_identity::{self, TokenRefusal},
 };
 
-use crate::{app::App, clock, core::Stopping, random};
+use crate::{
+    app::App,
+    clock,
+    core::{NoAnswer, Stopping},
+    random,
+};
 
 /// Why there is no session.
 #[derive(Debug)]
 pub enum NoSession {
     /// What the client is told.
     Refused(Error),
-    /// The node is no serving member: it does not know who is trusted.
-    NotServing,
-    /// The node is stopping.
-    Stopping(Stopping),
+    /// The node does not know who is trusted, or is stopping.
+    NoAnswer(NoAnswer),
+}
+
+impl From<NoAnswer> for NoSession {
+    fn from(error: NoAnswer) -> Self {
+        Self::NoAnswer(error)
+    }
 }
 
 impl From<Stopping> for NoSession {
     fn from(error: Stopping) -> Self {
-        Self::Stopping(error)
+        Self::NoAnswer(error.into())
     }
 }
 
@@ -60,7 +69,7 @@ pub async fn answer(
     call: &Federated,
 ) -> Result<(Reply, String), NoSession> {
     if !app.serves()? {
-        return Err(NoSession::NotServing);
+        return Err(NoAnswer::NotServing.into());
     }
     match call {
         Federated::WebIdentity(call) => {
@@ -90,7 +99,7 @@ async fn decide(
     assume: impl FnOnce(&Identity, &Unsigned<'_>) -> Result<Reply, Error>,
 ) -> Result<(Reply, String), NoSession> {
     let entropy = random::entropy();
-    let read = app.core.read(|node| {
+    let read = app.core.answer(|node| {
         let (keys, accounts) = (node.keys(), node.accounts());
         let unsigned = Unsigned { now: clock::wall(), entropy: &entropy, request, keys, accounts };
         assume(node.identity(), &unsigned)

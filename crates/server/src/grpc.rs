@@ -45,7 +45,7 @@ use crate::{
     api::REACH_WITHIN,
     app::{self, App},
     clock,
-    core::{NotReached, Stopping},
+    core::{NoAnswer, NotReached, Stopping},
     metrics,
 };
 
@@ -142,7 +142,7 @@ async fn read_own<T>(
         app.core.reached(token, REACH_WITHIN).await.map_err(not_reached)?;
     }
     authorize_read(app, who, action, Concern::Account).await?;
-    app.core.read(|node| read(node, caller.account)).await.map_err(stopping)
+    app.core.answer(|node| read(node, caller.account)).await.map_err(no_answer)
 }
 
 /// Notes that a caller uses this service.
@@ -187,6 +187,10 @@ fn too_long(field: &str, bytes_max: usize) -> String {
 }
 
 fn stopping(error: Stopping) -> Status {
+    Status::unavailable(error.to_string())
+}
+
+fn no_answer(error: NoAnswer) -> Status {
     Status::unavailable(error.to_string())
 }
 

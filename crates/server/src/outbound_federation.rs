@@ -78,11 +78,8 @@ pub async fn page(
     account: AccountId,
     page: Page,
 ) -> Result<Option<String>, Unauthenticated> {
-    if !app.serves()? {
-        return Err(Unauthenticated::NotServing);
-    }
     let read =
-        app.core.read(|node| identity::outbound_federation::issuer(node.identity(), account));
+        app.core.answer(|node| identity::outbound_federation::issuer(node.identity(), account));
     let (issuer, _token) = read.await?;
     Ok(issuer.map(|issuer| page.text(&issuer)))
 }

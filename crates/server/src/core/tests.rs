@@ -21,7 +21,7 @@ pub(crate) struct Running {
 
 const CLUSTER: &str = "c";
 
-fn account() -> AccountId {
+pub(crate) fn account() -> AccountId {
     "123456789012".parse().unwrap()
 }
 
@@ -471,4 +471,16 @@ async fn a_freeze_is_not_taken_for_the_one_before() {
     let second = freeze(core).await.unwrap().unwrap();
     let now = core.peek(|node| node.identity().state().digest().total()).unwrap();
     assert_eq!((first.lsn, second.lsn, second.summary.digest), (0, 1, now));
+}
+
+#[tokio::test]
+async fn who_has_ceased_to_serve_answers_nobody() {
+    let running = start().await;
+    let core = &running.core;
+    core.input(with_silent_writer()).await.unwrap();
+    core.until(Node::serves).await.unwrap();
+    assert!(core.answer(|_| ()).await.is_ok());
+    core.input(Input::Removed { by: NodeId(2) }).await.unwrap();
+    core.until(|node| node.fenced().is_some()).await.unwrap();
+    assert_eq!(core.answer(|_| ()).await, Err(NoAnswer::NotServing));
 }

@@ -15,8 +15,8 @@ use tonic::{Request, Response, Status};
 use wire::v1;
 
 use super::{
-    Concern, Who, authorize_read, counted, explanation, not_reached, refused, stopping, too_long,
-    who,
+    Concern, Who, authorize_read, counted, explanation, no_answer, not_reached, refused, stopping,
+    too_long, who,
 };
 use crate::{
     api::REACH_WITHIN, app::App, auth::is_region, clock, core::Seen, metrics,
@@ -120,7 +120,7 @@ impl Authorizations {
             (false, true) => Told::Verdict,
             (false, false) => Told::Statements,
         };
-        core.look(|node| self.decide_on(node, who, &request, told)).map_err(stopping)
+        core.look_to_answer(|node| self.decide_on(node, who, &request, told)).map_err(no_answer)
     }
 
     fn decide_on(

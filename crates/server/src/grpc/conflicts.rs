@@ -30,11 +30,12 @@ use wire::v1::{
 };
 
 use super::{
-    Concern, Who, authorized, changes::recorded, counted, read_own, refused, signed, stopping, who,
+    Concern, Who, authorized, changes::recorded, counted, no_answer, read_own, refused, signed,
+    stopping, who,
 };
 use crate::{
     app::App,
-    core::{Execute, Executed},
+    core::{Execute, Executed, NoAnswer},
 };
 
 /// Who may list, show and watch.
@@ -205,6 +206,11 @@ async fn report(
         }
         let heard = tokio::select! {
             heard = news.recv() => heard,
+            // Silence would pass for there being no conflicts.
+            Ok(()) = app.core.until(|node| !node.serves()) => {
+                let _gone = events.send(Err(no_answer(NoAnswer::NotServing))).await;
+                return;
+            }
             () = events.closed() => return,
         };
         next = match heard {

@@ -6,7 +6,7 @@
 //!
 //! **Must not know:** who signed what.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use aws_api::sigv4::{API_SERVICES, RPC_SERVICES, Scope, SigningKey, TRAIL_SERVICES};
 use identity::SessionError;
@@ -16,12 +16,18 @@ use rpc::{peer, v1::peer_server::Peer};
 use tonic::{Request, Response, Status};
 use wire::{Message as _, transaction, v1};
 
-use super::{counted, stopping};
+use super::{counted, no_answer, not_reached, stopping};
 use crate::{
     app::App,
     auth::{is_near, is_region},
-    clock, drain, service_uses,
+    clock,
+    core::Core,
+    drain, service_uses,
 };
+
+/// How long this node waits for what a replica has that asks for a signing key; less than that one
+/// waits for the answer.
+const CATCH_UP_WITHIN: Duration = Duration::from_secs(1);
 
 /// The service.
 pub struct Peers {
@@ -66,11 +72,7 @@ impl Peers {
         if !known.any(|known| *known == service) {
             return Err(Status::invalid_argument("no such service"));
         }
-        if !self.app.serves().map_err(stopping)? {
-            return Err(Status::unavailable("this node does not serve at the moment"));
-        }
-        let read = self.app.core.read(|node| derive(node, request)).await;
-        read.map(|(reply, _token)| reply).map_err(stopping)
+        derive_as_seen(&self.app.core, request, CATCH_UP_WITHIN).await
     }
 
     /// Takes what a read replica noticed. It is written down as what this node noticed itself.
@@ -135,6 +137,23 @@ fn latest(node: &Node) -> Result<v1::LatestReply, &'static str> {
     // No answer has left before this covered it.
     let durable = Some(transaction::encode_vector(node.durable()));
     Ok(v1::LatestReply { durable, epoch: node.control().epoch() })
+}
+
+/// Derives a signing key. That there is none is said only from a state that has all the asker has:
+/// another writer may have made the credential a moment ago. Else the asker goes on to the next.
+async fn derive_as_seen(
+    core: &Core,
+    request: &v1::DeriveSigningKeyRequest,
+    limit: Duration,
+) -> Result<v1::DeriveSigningKeyReply, Status> {
+    let (reply, _token) = core.answer(|node| derive(node, request)).await.map_err(no_answer)?;
+    if reply.signing_key.is_some() {
+        return Ok(reply);
+    }
+    let seen = request.seen.as_ref().map(transaction::decode_vector).unwrap_or_default();
+    core.covers(&seen, limit).await.map_err(not_reached)?;
+    let (reply, _token) = core.answer(|node| derive(node, request)).await.map_err(no_answer)?;
+    Ok(reply)
 }
 
 fn derive(node: &Node, request: &v1::DeriveSigningKeyRequest) -> v1::DeriveSigningKeyReply {
@@ -220,7 +239,26 @@ mod tests {
     use crdt::NodeId;
 
     use super::*;
-    use crate::core::tests::start;
+    use crate::core::tests::{account, start};
+
+    #[tokio::test]
+    async fn only_who_has_all_that_a_replica_has_tells_it_that_a_key_is_none() {
+        let running = start().await;
+        let made = running.core.root_key(account(), String::new()).await.unwrap().unwrap().reply;
+        let check = async |key: &str, seq| {
+            let seen = [crdt::Dot::new(NodeId(1), seq)].into_iter().collect();
+            let request = v1::DeriveSigningKeyRequest {
+                access_key_id: key.to_owned(),
+                seen: Some(transaction::encode_vector(&seen)),
+                ..Default::default()
+            };
+            let reply = derive_as_seen(&running.core, &request, Duration::ZERO).await;
+            reply.map(|reply| reply.signing_key.is_some()).map_err(|status| status.code())
+        };
+        assert_eq!(check(made.id.as_str(), 2).await, Ok(true));
+        assert_eq!(check("AKIAIOSFODNN7EXAMPLE", 1).await, Ok(false));
+        assert_eq!(check("AKIAIOSFODNN7EXAMPLE", 2).await, Err(tonic::Code::Unavailable));
+    }
 
     #[tokio::test]
     async fn a_writer_tells_the_latest_once_it_knows_the_roster() {
