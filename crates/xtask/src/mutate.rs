@@ -2,15 +2,16 @@
 //! promise, and names the tests that must fail with it.
 //!
 //! **Invariants.** The checkout is only read: mutations are made in a copy below Cargo's target
-//! directory, one at a time, and taken back. A mutation is caught only if what it leaves compiles.
+//! directory, one at a time, and taken back. A mutation is caught only by a test that ran, passed
+//! without it and fails with it.
 //!
 //! **Must not know:** what a mutation breaks.
 
 use std::{
     collections::BTreeSet,
-    fs,
+    fmt, fs,
     path::{Path, PathBuf},
-    process::{Command, Stdio},
+    process::{Command, ExitStatus, Stdio},
 };
 
 use crate::{
@@ -49,37 +50,64 @@ pub fn run(workspace: &Workspace, word: &str, tell: &mut dyn FnMut(&str)) -> Res
     let copy = Copy::of(workspace)?;
     let chosen: Vec<&Mutation> =
         mutations::all().filter(|mutation| mutation.name.contains(word)).collect();
-    let mut failing = BTreeSet::new();
+    let mut unfit = BTreeSet::new();
     for tests in chosen.iter().map(|mutation| mutation.caught_by).collect::<BTreeSet<_>>() {
-        if !copy.test(tests, Until::Run)? {
-            tell(&format!("FAILS UNCHANGED  cargo test {tests}"));
-            failing.insert(tests);
+        let outcome = copy.test(tests)?;
+        if outcome != Outcome::Passed {
+            tell(&format!("UNCHANGED   cargo test {tests}: {outcome}"));
+            unfit.insert(tests);
         }
     }
     let mut survivors = 0;
-    for mutation in &chosen {
-        let verdict = if failing.contains(mutation.caught_by) {
-            "NOT JUDGED"
-        } else {
-            copy.judge(workspace, mutation)?
-        };
-        survivors += usize::from(verdict != CAUGHT);
-        tell(&format!("{verdict:<16} {}", mutation.name));
-        if verdict != CAUGHT {
-            tell(&format!("                 cargo test {}", mutation.caught_by));
+    for mutation @ Mutation { name, caught_by, .. } in chosen.iter().copied() {
+        let outcome =
+            if unfit.contains(caught_by) { None } else { copy.judge(workspace, mutation)? };
+        if let Some(Outcome::Failed(test)) = &outcome {
+            tell(&format!("caught      {name}: {test}"));
+            continue;
         }
+        survivors += 1;
+        let why = outcome.map_or("it cannot be tried".to_owned(), |outcome| outcome.to_string());
+        tell(&format!("NOT CAUGHT  {name}\n            cargo test {caught_by}: {why}"));
     }
     tell(&format!("{} mutations, {survivors} not caught", chosen.len()));
     Ok(survivors)
 }
 
-const CAUGHT: &str = "caught";
+/// What came of `cargo test`.
+#[derive(Debug, PartialEq, Eq)]
+enum Outcome {
+    Passed,
+    /// The first test that did.
+    Failed(String),
+    /// Cargo takes that for success, also when a test was moved or renamed.
+    NoneRan,
+    /// They do not compile, or their process was ended.
+    Broken,
+}
 
-/// How far a test is taken.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Until {
-    Compiled,
-    Run,
+impl Outcome {
+    fn of(status: ExitStatus, printed: &str) -> Self {
+        let first = |verdict: &str| {
+            printed.lines().find_map(|line| line.strip_prefix("test ")?.strip_suffix(verdict))
+        };
+        if status.success() {
+            first(" ... ok").map_or(Self::NoneRan, |_| Self::Passed)
+        } else {
+            first(" ... FAILED").map_or(Self::Broken, |test| Self::Failed(test.to_owned()))
+        }
+    }
+}
+
+impl fmt::Display for Outcome {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Passed => f.write_str("all pass"),
+            Self::Failed(test) => write!(f, "`{test}` fails"),
+            Self::NoneRan => f.write_str("there is no such test"),
+            Self::Broken => f.write_str("they do not compile, or did not run to their end"),
+        }
+    }
 }
 
 /// A copy of the checkout.
@@ -108,18 +136,14 @@ impl Copy {
         Ok(copy)
     }
 
-    fn judge(&self, workspace: &Workspace, mutation: &Mutation) -> Result<&'static str, Error> {
+    /// What its tests make of a mutation; `None` if it does not apply.
+    fn judge(&self, workspace: &Workspace, mutation: &Mutation) -> Result<Option<Outcome>, Error> {
         let text = workspace.text(mutation.file)?.unwrap_or_default();
-        let Some(changed) = mutation.applied(&text) else { return Ok("DOES NOT APPLY") };
+        let Some(changed) = mutation.applied(&text) else { return Ok(None) };
         self.write(mutation.file, &changed)?;
-        let compiles = self.test(mutation.caught_by, Until::Compiled);
-        let passes = self.test(mutation.caught_by, Until::Run);
+        let outcome = self.test(mutation.caught_by);
         self.write(mutation.file, &text)?;
-        Ok(match (compiles?, passes?) {
-            (false, _) => "DOES NOT COMPILE",
-            (true, true) => "NOT CAUGHT",
-            (true, false) => CAUGHT,
-        })
+        outcome.map(Some)
     }
 
     fn write(&self, path: &str, text: &str) -> Result<(), Error> {
@@ -127,18 +151,14 @@ impl Copy {
         fs::write(&path, text).map_err(|source| fault(&path, source))
     }
 
-    /// Whether the tests compile or pass.
-    fn test(&self, tests: &str, until: Until) -> Result<bool, Error> {
+    fn test(&self, tests: &str) -> Result<Outcome, Error> {
         let program = cargo_program();
         let mut command = Command::new(&program);
-        command.arg("test").arg("--quiet").args(tests.split_whitespace());
-        if until == Until::Compiled {
-            command.arg("--no-run");
-        }
+        command.arg("test").args(tests.split_whitespace());
         command.current_dir(&self.root).env("CARGO_TARGET_DIR", &self.target);
         let output = command.stdin(Stdio::null()).output();
         let output = output.map_err(|source| Error::Start { program, source })?;
-        Ok(output.status.success())
+        Ok(Outcome::of(output.status, &String::from_utf8_lossy(&output.stdout)))
     }
 }
 
@@ -148,7 +168,18 @@ fn fault(path: &Path, source: std::io::Error) -> Error {
 
 #[cfg(test)]
 mod tests {
+    use std::os::unix::process::ExitStatusExt as _;
+
     use super::*;
+
+    #[test]
+    fn only_tests_that_ran_pass_or_fail() {
+        let check = |code: i32, printed| Outcome::of(ExitStatus::from_raw(code << 8), printed);
+        assert_eq!(check(0, "running 1 test\ntest a::b ... ok"), Outcome::Passed);
+        assert_eq!(check(0, "running 0 tests\ntest result: ok. 0 passed"), Outcome::NoneRan);
+        assert_eq!(check(101, "test a ... ok\ntest b ... FAILED"), Outcome::Failed("b".to_owned()));
+        assert_eq!(check(101, ""), Outcome::Broken);
+    }
 
     #[test]
     fn every_mutation_still_applies_and_has_a_name_of_its_own() {

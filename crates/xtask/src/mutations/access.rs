@@ -470,14 +470,14 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         file: "crates/identity/src/claims/propose.rs",
         from: "|| !dots.all(|dot| covers(safe, dot))",
         to: "",
-        caught_by: "-p identity --test it names::nothing_is_claimed",
+        caught_by: "-p identity --test it names::told::nothing_is_claimed",
     },
     Mutation {
         name: "a name counts as given up before that is on most disks",
         file: "crates/identity/src/claims/propose.rs",
         from: "if given_up.contains_key(&name) ||",
         to: "if",
-        caught_by: "-p identity --test it names::a_settled_name_is_not",
+        caught_by: "-p identity --test it names::told::a_settled_name_is_not",
     },
     Mutation {
         name: "who has not seen a name given up may propose",

@@ -328,4 +328,32 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         to: "if newest <= epoch || newest > epoch {",
         caught_by: "-p server --lib latest::tests::a_writer_that_others_know_of_is_asked_as_well",
     },
+    Mutation {
+        name: "a name is called confirmed by who has not heard of it",
+        file: "crates/identity/src/claims/verdict.rs",
+        from: "!asked.are_covered(self.state().vector()) || ",
+        to: "",
+        caught_by: "-p identity --test it who_lacks_a_write_does_not_call",
+    },
+    Mutation {
+        name: "a cut stays that only a removed node had",
+        file: "crates/node/src/control/barrier.rs",
+        from: "cut.get(&node) < newest.cut.get(&node)",
+        to: "cut.get(&node) > newest.cut.get(&node)",
+        caught_by: "-p node --lib a_cut_that_only_a_removed_node_had",
+    },
+    Mutation {
+        name: "a writer that lags tells a replica that a key is none",
+        file: "crates/server/src/grpc/peer.rs",
+        from: "core.covers(&seen, limit).await.map_err(not_reached)?;",
+        to: "",
+        caught_by: "-p server --lib only_who_has_all_that_a_replica_has",
+    },
+    Mutation {
+        name: "who has ceased to serve answers a call that came before",
+        file: "crates/server/src/core.rs",
+        from: "node.serves().then(|| read(node))",
+        to: "Some(read(node))",
+        caught_by: "-p server --lib who_has_ceased_to_serve",
+    },
 ];
