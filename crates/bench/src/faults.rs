@@ -47,10 +47,12 @@ enum Fault {
     Down,
     Slow,
     Flapping,
+    /// As the first: by how much two rows differ that nothing but the machine sets apart.
+    NoneAgain,
 }
 
 impl Fault {
-    const ALL: [Self; 4] = [Self::None, Self::Down, Self::Slow, Self::Flapping];
+    const ALL: [Self; 5] = [Self::None, Self::Down, Self::Slow, Self::Flapping, Self::NoneAgain];
 
     fn what(self) -> &'static str {
         match self {
@@ -58,6 +60,7 @@ impl Fault {
             Self::Down => "TagUser, a member is down",
             Self::Slow => "TagUser, a member is slow",
             Self::Flapping => "TagUser, a member comes and goes",
+            Self::NoneAgain => "TagUser, all are well again (the noise)",
         }
     }
 }
@@ -77,7 +80,7 @@ async fn measure(
     appends: Row,
 ) -> Result<Measured, Error> {
     make_users(cluster, "load", CLIENTS as usize).await?;
-    let mut rounds: [Vec<Row>; 4] = Default::default();
+    let mut rounds: [Vec<Row>; Fault::ALL.len()] = Default::default();
     for _ in 0..setting.rounds {
         for (rows, fault) in rounds.iter_mut().zip(Fault::ALL) {
             cluster.agree().await?;
@@ -105,7 +108,7 @@ async fn measure(
 
 async fn under(fault: Fault, cluster: &mut Cluster, row: Duration) -> Result<Latencies, Error> {
     match fault {
-        Fault::None => {}
+        Fault::None | Fault::NoneAgain => {}
         Fault::Down => cluster.kill_node(VICTIM).await?,
         Fault::Slow => cluster.relays[VICTIM].set(SLOW),
         Fault::Flapping => cluster.relays[VICTIM].set(CUT),

@@ -90,7 +90,7 @@ struct Arguments {
     /// Print JSON.
     #[arg(long)]
     json: bool,
-    /// How often the rows of `propagation` are measured, in turn; medians are printed.
+    /// How often the rows of `propagation` and `faults` are measured, in turn; medians are printed.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=100))]
     rounds: u32,
     /// How long each row is measured, in seconds.
