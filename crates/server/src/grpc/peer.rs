@@ -146,14 +146,22 @@ async fn derive_as_seen(
     request: &v1::DeriveSigningKeyRequest,
     limit: Duration,
 ) -> Result<v1::DeriveSigningKeyReply, Status> {
-    let (reply, _token) = core.answer(|node| derive(node, request)).await.map_err(no_answer)?;
-    if reply.signing_key.is_some() {
+    let first = core.answer(|node| (derive(node, request), is_hopeless(node, request)));
+    let ((reply, is_hopeless), _token) = first.await.map_err(no_answer)?;
+    if reply.signing_key.is_some() || is_hopeless {
         return Ok(reply);
     }
     let seen = request.seen.as_ref().map(transaction::decode_vector).unwrap_or_default();
     core.covers(&seen, limit).await.map_err(not_reached)?;
     let (reply, _token) = core.answer(|node| derive(node, request)).await.map_err(no_answer)?;
     Ok(reply)
+}
+
+/// Whether a session token is forged or has expired: anybody can bring such a one to a replica, and
+/// must not make it wait.
+fn is_hopeless(node: &Node, request: &v1::DeriveSigningKeyRequest) -> bool {
+    let (token, key_id) = (&request.session_token, &request.access_key_id);
+    !token.is_empty() && identity::open_claims(node.keys(), token, key_id, clock::wall()).is_err()
 }
 
 fn derive(node: &Node, request: &v1::DeriveSigningKeyRequest) -> v1::DeriveSigningKeyReply {
@@ -245,19 +253,21 @@ mod tests {
     async fn only_who_has_all_that_a_replica_has_tells_it_that_a_key_is_none() {
         let running = start().await;
         let made = running.core.root_key(account(), String::new()).await.unwrap().unwrap().reply;
-        let check = async |key: &str, seq| {
+        let check = async |key: &str, token: &str, seq| {
             let seen = [crdt::Dot::new(NodeId(1), seq)].into_iter().collect();
             let request = v1::DeriveSigningKeyRequest {
                 access_key_id: key.to_owned(),
+                session_token: token.to_owned(),
                 seen: Some(transaction::encode_vector(&seen)),
                 ..Default::default()
             };
             let reply = derive_as_seen(&running.core, &request, Duration::ZERO).await;
             reply.map(|reply| reply.signing_key.is_some()).map_err(|status| status.code())
         };
-        assert_eq!(check(made.id.as_str(), 2).await, Ok(true));
-        assert_eq!(check("AKIAIOSFODNN7EXAMPLE", 1).await, Ok(false));
-        assert_eq!(check("AKIAIOSFODNN7EXAMPLE", 2).await, Err(tonic::Code::Unavailable));
+        assert_eq!(check(made.id.as_str(), "", 2).await, Ok(true));
+        assert_eq!(check("AKIAIOSFODNN7EXAMPLE", "", 1).await, Ok(false));
+        assert_eq!(check("AKIAIOSFODNN7EXAMPLE", "", 2).await, Err(tonic::Code::Unavailable));
+        assert_eq!(check("ASIAIOSFODNN7EXAMPLE", "forged", 2).await, Ok(false));
     }
 
     #[tokio::test]
