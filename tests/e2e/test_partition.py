@@ -643,8 +643,6 @@ def test_a_node_that_was_removed_while_cut_off_finds_out_and_never_serves_again(
     deployment.network.cut_off(3)
     eventually(lambda: removed(deployment, 3), QUORUM_SECONDS, "a quorum that removes node 3")
     assert readyz(deployment, 3), "it cannot know yet"
-    deployment.gone.add(3)
-    deployment.write_context()
 
     with watching(deployment, 3, deployment.directory / "in-vain") as watch:
         deployment.network.heal()
@@ -653,6 +651,13 @@ def test_a_node_that_was_removed_while_cut_off_finds_out_and_never_serves_again(
     with pytest.raises(ClientError) as refused:
         deployment.iam(3, lambda iam: iam.create_user(UserName="nobody-would-hear"))
     assert refused.value.response["ResponseMetadata"]["HTTPStatusCode"] == 503
+
+    # Whose context file names it still hears that it was not asked.
+    waited = deployment.writ(1, "wait", "--timeout", "60s")
+    deployment.gone.add(3)
+    deployment.write_context()
+    assert waited.returncode == 3, waited.stdout + waited.stderr
+    assert waited.stdout.startswith(f"not asked what it has: {deployment.grpc(3)}: ")
 
     fence = deployment.data_dir(3) / "fenced"
     eventually(fence.exists, QUORUM_SECONDS, "the fence is on disk")

@@ -24,13 +24,18 @@ def wait(cluster, *arguments):
     return cluster.writ("wait", "--timeout", "2s", *arguments)
 
 
-# This one runs before the node is killed.
+# The first two run before the node is killed.
 def test_a_wait_ends_when_every_node_has_the_change(cluster):
     token = token_of(cluster.iam(1).create_user(UserName="quick"))
     done = wait(cluster, "--token", token)
     assert (done.returncode, done.stdout) == (PROPAGATED, "propagated\n"), done.stderr
     for number in cluster.numbers():
         assert cluster.iam(number).get_user(UserName="quick")
+
+
+def test_what_all_writers_say_is_said_once(cluster):
+    done = wait(cluster, "--scope", "node:99")
+    assert (done.returncode, done.stdout) == (NOT_PROPAGATED, "cannot be: there is no node 99\n")
 
 
 def test_a_wait_names_the_node_that_is_down_and_why(cluster, token_nobody_else_has):

@@ -54,7 +54,7 @@ async fn everything(
     output: &mut Output<'_>,
 ) -> Result<Exit, Error> {
     let mut exit = Exit::Ok;
-    let mut silent = Vec::new();
+    let (mut silent, mut told) = (Vec::new(), BTreeSet::new());
     while let Some(address) = unasked.next() {
         // Whatever a writer has that cannot be asked, it is not known to be anywhere else.
         let connection = match session.connect(&address).await {
@@ -64,9 +64,17 @@ async fn everything(
                 continue;
             }
         };
-        let outcome = wait(connection, message, output).await?;
+        let outcome = match wait(connection, message, output).await {
+            Ok(outcome) => outcome,
+            // What the first one refuses is the caller's fault, unless it answers nobody.
+            Err(Error::Refused(why)) if is_unavailable(&why) || !unasked.answered.is_empty() => {
+                silent.push(format!("{address}: {}", why.message()));
+                continue;
+            }
+            Err(error) => return Err(error),
+        };
         unasked.hear(&outcome);
-        if outcome.result() != WaitResult::Propagated {
+        if outcome.result() != WaitResult::Propagated && told.insert(render(&outcome).0) {
             exit = conclude(&outcome, output)?;
         }
     }
