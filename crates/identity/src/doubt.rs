@@ -323,7 +323,7 @@ impl Doubts {
         let mut rests = freed_devices(writes);
         rests.extend(writes.iter().filter_map(|w| change::taken_over(&w.key, w.value.as_deref())));
         for (id, part) in relied_on(writes) {
-            match change::relied_on_rights(id, part) {
+            match change::relied_on_rights(part) {
                 Some(whose) => {
                     rests.push(UniqueId::root(whose.0));
                     rests.extend(change::root_access(whose.0));

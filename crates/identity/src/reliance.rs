@@ -57,8 +57,8 @@ pub(crate) const TAGS_OF: &str = "tags of ";
 pub(crate) const WAS_MADE: &str = "made ";
 /// Before a name: the same where a call would have done nothing at all, had somebody else had that.
 pub(crate) const IS_FREE: &str = "free ";
-/// Before an account's number: the same where it rests on the right of one of its users, roles or
-/// identity providers to assume the role that the author acts as.
+/// Before an account's number and a unique id: the same where it rests on the right of that user,
+/// role or identity provider to assume the role that the author acts as.
 pub(crate) const RIGHTS_IN: &str = "rights in ";
 
 /// What can be called otherwise, or moved: all else keeps its name and path.
@@ -98,15 +98,11 @@ pub(crate) fn tell(
     let given = given.map(|id| Entity { account: ctx.caller.account, id: *id });
     let given = given.filter(|policy| identity.may_exist(*policy));
     let assumers = ctx.caller.session.iter().flat_map(|session| &session.assumers);
-    let assumers = assumers.filter_map(|(account, id)| {
-        let entity = Entity { account: ctx.caller.account, id: *id };
-        // Whoever is gone is forgotten with all that is said of it, and its session lasts. A root
-        // user always is, and in another account there is nothing of it.
-        let may_be = *account != entity.account
-            || id.kind() == Some(UniqueIdKind::Root)
-            || identity.may_exist(entity);
-        may_be.then(|| said(entity, &format!("{RIGHTS_IN}{account}")))
-    });
+    // It is said of the author, who is here: whoever assumed the role may be gone and forgotten, or
+    // not have arrived.
+    let author = Entity { account: ctx.caller.account, id: ctx.caller.unique_id() };
+    let assumers =
+        assumers.map(|(account, id)| said(author, &format!("{RIGHTS_IN}{account} {id}")));
     let given = given.map(|policy| said(policy, THE_WHOLE));
     let mut relied: Vec<Write> = given.chain(assumers).collect();
     let layers = layers(identity, ctx.caller);

@@ -132,8 +132,9 @@ fn stands_for((account, id): (AccountId, UniqueId), part: &str) -> Option<Unique
 }
 
 /// Whose right an author says that its own rested on.
-pub(super) fn relied_on_rights(id: UniqueId, part: &str) -> Option<(AccountId, UniqueId)> {
-    Some((part.strip_prefix(RIGHTS_IN)?.parse().ok()?, id))
+pub(super) fn relied_on_rights(part: &str) -> Option<(AccountId, UniqueId)> {
+    let (account, id) = part.strip_prefix(RIGHTS_IN)?.split_once(' ')?;
+    Some((account.parse().ok()?, id.parse().ok()?))
 }
 
 /// What a write changes of an entity or access key as a whole, or of who may sign in.

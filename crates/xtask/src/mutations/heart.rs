@@ -226,9 +226,17 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "a session goes on writing about who is gone",
         file: "crates/identity/src/reliance.rs",
-        from: "let may_be = *account != entity.account",
-        to: "let may_be = true || *account != entity.account",
+        from: "said(author, ",
+        to: "said(Entity { id: *id, ..author }, ",
         caught_by: "-p identity --test it who_is_gone_is_forgotten_alike",
+    },
+    Mutation {
+        name: "a session says nothing of an assumer that has not arrived",
+        file: "crates/identity/src/reliance.rs",
+        from: "&session.assumers);",
+        to: "&session.assumers)
+            .filter(|(account, id)| identity.may_exist(Entity { account: *account, id: *id }));",
+        caught_by: "-p identity --test it a_session_is_doubted_where_its_assumer",
     },
     Mutation {
         name: "a commit is acknowledged without a sync",

@@ -123,6 +123,32 @@ fn who_gives_a_name_and_a_path_relies_on_who_gave_that_name_up() {
 }
 
 #[test]
+fn a_session_is_doubted_where_its_assumer_was_not_heard_of() {
+    check_race(
+        "quiet root CreateUser bob
+        quiet root CreateRole ops trust:123456789012
+        quiet root PutRolePolicy ops admin allow:iam:*
+        quiet sync
+        quiet a: root CreateUser eve
+        quiet a: root CreateAccessKey eve
+        quiet a: root PutUserPolicy eve i allow:sts:*
+        open session eve AssumeRole ops
+        quiet a: root DeleteUserPolicy eve i
+        b: session PutUserPolicy bob i allow:s3:*
+        quiet sync
+        may BOB s3:GetObject *",
+        expect![[r#"
+            open session eve AssumeRole ops
+                opened
+            b: session PutUserPolicy bob i allow:s3:*
+                done
+            may arn:aws:iam::123456789012:user/bob s3:GetObject *
+                ImplicitDeny { layer: Identity }
+        "#]],
+    );
+}
+
+#[test]
 fn who_trusts_several_relies_on_each_of_them() {
     check_race(
         r#"quiet root CreateUser ann
