@@ -233,7 +233,7 @@ class Cluster:
 
     def kill_while_it_opens(self, number: int, after: float):
         """Starts a killed node, and kills it again so many seconds later, ready or not."""
-        self._start_again(number)
+        self.start_again(number)
         time.sleep(after)
         self.kill(number)
 
@@ -252,7 +252,7 @@ class Cluster:
     def restart_together(self, *numbers: int):
         """Starts killed nodes again; returns when all are ready. None is before its quorum runs."""
         for number in numbers:
-            self._start_again(number)
+            self.start_again(number)
         for number in numbers:
             command = self.node_command(number)
             ready = f"http://{command[command.index('--listen-ops') + 1]}/readyz"
@@ -265,7 +265,8 @@ class Cluster:
             )
             assert process.poll() is None, f"node {number} ended:\n{self.output()}"
 
-    def _start_again(self, number: int):
+    def start_again(self, number: int):
+        """Starts a killed node again on its directory, and does not wait for it."""
         command = self.node_command(number)
         with (self.directory / "output.log").open("ab") as output:
             process = subprocess.Popen(
@@ -309,11 +310,7 @@ class Cluster:
     def metric(self, number: int, name: str) -> int:
         """A metric of a node, named with its labels; 0 if there is none yet."""
         command = self.node_command(number)
-        url = f"http://{command[command.index('--listen-ops') + 1]}/metrics"
-        with urllib.request.urlopen(url, timeout=10) as reply:
-            text = reply.read().decode()
-        found = re.search(rf"^{re.escape(name)} (\d+)$", text, re.M)
-        return int(found[1]) if found else 0
+        return metric_at(command[command.index("--listen-ops") + 1], name)
 
     def assert_equal_digests(self):
         """Fails unless every node says that every other one holds the same bytes."""
@@ -356,6 +353,14 @@ def all_equal(status: dict) -> bool:
     assert others, f"no other nodes: {status}"
     assert all(node["digest"] != "different" for node in others), f"replicas differ: {status}"
     return all(node["digest"] == "equal" for node in others)
+
+
+def metric_at(address: str, name: str) -> int:
+    """A metric of an ops listener, named with its labels; 0 if there is none yet."""
+    with urllib.request.urlopen(f"http://{address}/metrics", timeout=10) as reply:
+        text = reply.read().decode()
+    found = re.search(rf"^{re.escape(name)} (\d+)$", text, re.M)
+    return int(found[1]) if found else 0
 
 
 def answers_200(url: str) -> bool:

@@ -25,6 +25,11 @@ def newest(directory: Path) -> Path:
     return max(directory.rglob("*.snap"), key=lambda path: path.name)
 
 
+def name(path: Path) -> str:
+    """What peers know a snapshot by."""
+    return hashlib.sha256(unpack(path.read_bytes())[1]).hexdigest()
+
+
 def change(path: Path, old: bytes, new: bytes) -> int:
     """Puts `new` for `old`, as long, in all values that hold it; how many those were."""
     assert len(old) == len(new)

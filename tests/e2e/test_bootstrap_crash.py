@@ -1,4 +1,4 @@
-"""A node that crashes while it fetches a snapshot goes on with it, and comes up whole."""
+"""A snapshot goes on where it was when who fetches it and who sends it have crashed."""
 
 import json
 import os
@@ -7,8 +7,9 @@ import subprocess
 import time
 from pathlib import Path
 
+import snapshot_file
 from conftest import (
-    PORTS_PER_CLUSTER, START_SECONDS, all_equal, answers_200, binary, end, eventually,
+    PORTS_PER_CLUSTER, START_SECONDS, all_equal, answers_200, binary, end, eventually, metric_at,
 )  # fmt: skip
 from test_snapshot import SNAPSHOT_SECONDS
 
@@ -35,12 +36,13 @@ class Late:
         ports = [cluster.base_port + PORTS_PER_CLUSTER - 1 - at for at in range(3)]
         self.data_dir = directory / "data"
         self.log = directory / "late.log"
-        self.ready = f"http://127.0.0.1:{ports[2]}/readyz"
+        self.ops = f"127.0.0.1:{ports[2]}"
+        self.ready = f"http://{self.ops}/readyz"
         self.environment = {"WRIT_LOG": "info", "WRIT_JOIN_TOKEN": created.stdout.strip()}
         self.command = [
             str(binary()), "server", "--data-dir", str(self.data_dir), "--role", "replica",
             "--listen-aws", f"127.0.0.1:{ports[0]}", "--listen-grpc", f"127.0.0.1:{ports[1]}",
-            "--listen-ops", f"127.0.0.1:{ports[2]}", "--join", cluster.grpc(1),
+            "--listen-ops", self.ops, "--join", cluster.grpc(1),
         ]  # fmt: skip
         self.process = None
 
@@ -105,7 +107,7 @@ def test_a_node_that_is_killed_while_it_fetches_a_snapshot_goes_on_and_comes_up_
     assert written is not None, f"{ATTEMPTS} nodes had the whole snapshot before they were killed"
 
     try:
-        late.start()
+        go_on_with_the_sender_alone(cluster, late)
         eventually(lambda: answers_200(late.ready), START_SECONDS, "the late node is ready")
         iam = cluster.iam(1, prefix="~all")
         iam.create_user(UserName="seen-by-the-late")
@@ -123,6 +125,26 @@ def test_a_node_that_is_killed_while_it_fetches_a_snapshot_goes_on_and_comes_up_
         )
     finally:
         end(late.process)
+
+
+def go_on_with_the_sender_alone(cluster, late: Late):
+    """Restarts both ends of a transfer; nobody else is there whose snapshot could be quicker."""
+    written, total = late.partial()
+    [begun] = late.data_dir.rglob("*.peer")
+
+    def has_it(number: int) -> bool:
+        kept = Path(cluster.node(number).data_dir).rglob("*.snap")
+        return any(begun.name.startswith(snapshot_file.name(path)) for path in kept)
+
+    for number in cluster.numbers():
+        cluster.kill(number)
+    sender = next(filter(has_it, cluster.numbers()))
+    cluster.start_again(sender)
+    late.start()
+    eventually(lambda: answers_200(f"http://{late.ops}/livez"), START_SECONDS, "the late node runs")
+    eventually(lambda: metric_at(late.ops, "writ_log_last") > 0, START_SECONDS, "it is joined")
+    assert metric_at(late.ops, "writ_snapshot_fetched_bytes_total") == total - written
+    cluster.restart_together(*(number for number in cluster.numbers() if number != sender))
 
 
 def leave(cluster, late: Late):

@@ -88,7 +88,7 @@ def harm(choice: random.Random, directory: Path, flips: bool) -> str:
 def opens(cluster, number: int, where: str) -> bool:
     """Whether a node gets ready; if not, it has ended and said why."""
     before = len(cluster.output())
-    cluster._start_again(number)
+    cluster.start_again(number)
     command, process = cluster.node_command(number), cluster.restarted[number]
     ready = f"http://{command[command.index('--listen-ops') + 1]}/readyz"
     eventually(

@@ -52,7 +52,7 @@ def test_a_new_field_is_written_once_every_node_knows_it(cluster):
     # Who does not know the field would not heed it.
     cluster.kill(2)
     change_version(cluster, 2, older)
-    cluster._start_again(2)
+    cluster.start_again(2)
     command = cluster.node_command(2)
     ready = f"http://{command[command.index('--listen-ops') + 1]}/readyz"
     eventually(lambda: "older than what the cluster uses" in text_of(ready), START_SECONDS)

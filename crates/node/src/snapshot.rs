@@ -34,11 +34,6 @@ pub struct Frozen {
 }
 
 impl Node {
-    /// How much of a peer's snapshot is here, and how much there is, while one is fetched.
-    pub fn fetch_progress(&self) -> Option<(u64, u64)> {
-        self.replication.fetch_progress()
-    }
-
     /// Joins what a peer's snapshot holds. The log says so in a record of its own, which names the
     /// snapshot: it is durable once that record is.
     pub(crate) fn join(

@@ -4,10 +4,11 @@
 //! fetches it piece by piece from one peer at a time, and joins it to its state once it has all of
 //! it on its disk; then it subscribes anew, and the log's tail follows.
 //!
-//! **Invariants.** What was fetched is kept, so that a restart of either side goes on where it was;
-//! if the snapshot is gone meanwhile, another one begins. What is asked for and not written is
-//! bounded, at either side. A snapshot that tells of more of this node's transactions than this
-//! node has is refused.
+//! **Invariants.** What was fetched is kept, so that a restart of either side goes on where it was.
+//! Nobody is waited for: if the peer that is there does not have that snapshot its own begins, and
+//! the first goes on when it is offered again and less is left of it. What is asked for and not
+//! written is bounded, at either side. A snapshot that tells of more of this node's transactions
+//! than this node has is refused.
 //!
 //! **Must not know:** what a snapshot holds, besides its version vector.
 
@@ -33,13 +34,30 @@ pub(crate) struct Bootstrap {
     offers: BTreeMap<NodeId, Snapshot>,
     /// What is on this node's disk of a snapshot, and how much.
     partial: Option<(Snapshot, u64)>,
+    /// The same of one that a peer did not have: each takes its snapshots at moments of its own.
+    aside: Option<(Snapshot, u64)>,
     fetching: Option<Fetching>,
 }
 
 impl Default for Bootstrap {
     fn default() -> Self {
-        let offers = BTreeMap::new();
-        Self { fetch_bytes: FETCH_BYTES, own: None, offers, partial: None, fetching: None }
+        let (fetch_bytes, offers) = (FETCH_BYTES, BTreeMap::new());
+        Self { fetch_bytes, own: None, offers, partial: None, aside: None, fetching: None }
+    }
+}
+
+impl Bootstrap {
+    /// Goes back to what was put aside, if it is offered and nearer to its end.
+    fn take_up_aside(&mut self) {
+        let Self { fetch_bytes: _, own: _, offers, partial, aside, fetching } = self;
+        let Some(begun @ (snapshot, _)) = *aside else { return };
+        let left = |(snapshot, written): (Snapshot, u64)| snapshot.bytes.saturating_sub(written);
+        let asked_for = fetching.as_ref().map(|fetching| (fetching.snapshot, 0));
+        let is_nearer = partial.or(asked_for).is_none_or(|other| left(begun) < left(other));
+        if is_nearer && offers.values().any(|offer| *offer == snapshot) {
+            std::mem::swap(partial, aside);
+            *fetching = None;
+        }
     }
 }
 
@@ -75,15 +93,9 @@ impl<P> Replication<P> {
 
     /// The snapshots of which anything on the disk is still needed, besides those that were joined.
     pub fn fetched(&self) -> impl Iterator<Item = Snapshot> {
-        let Bootstrap { partial, fetching, .. } = &self.bootstrap;
-        let partial = partial.iter().map(|(snapshot, _)| *snapshot);
-        partial.chain(fetching.iter().map(|fetching| fetching.snapshot))
-    }
-
-    /// How much of a peer's snapshot is here, and how much there is, while one is fetched.
-    pub fn fetch_progress(&self) -> Option<(u64, u64)> {
-        let fetching = self.bootstrap.fetching.as_ref()?;
-        Some((fetching.written, fetching.snapshot.bytes))
+        let Bootstrap { partial, aside, fetching, .. } = &self.bootstrap;
+        let begun = partial.iter().chain(aside).map(|(snapshot, _)| *snapshot);
+        begun.chain(fetching.iter().map(|fetching| fetching.snapshot))
     }
 
     /// What can be offered to a peer who lacks what the log does not hold.
@@ -101,7 +113,8 @@ impl<P> Replication<P> {
 
     /// Begins to fetch, or goes on.
     pub(crate) fn fetch_on(&mut self) {
-        let Bootstrap { fetch_bytes, own: _, offers, partial, fetching } = &mut self.bootstrap;
+        self.bootstrap.take_up_aside();
+        let Bootstrap { fetch_bytes, offers, partial, fetching, .. } = &mut self.bootstrap;
         let fetch_bytes = *fetch_bytes;
         if fetching.is_none() {
             let begun = partial.map(|(snapshot, _)| snapshot);
@@ -186,12 +199,16 @@ impl<P> Replication<P> {
         self.out.push(Effect::WriteSnapshot { snapshot, offset, bytes });
     }
 
-    /// The peer does not have what was begun any more: what it offers begins from the start.
+    /// The peer does not have what was begun: what it offers is fetched instead.
     fn snapshot_is_gone(&mut self, peer: NodeId, hash: [u8; 32]) {
-        let Bootstrap { offers, partial, fetching, .. } = &mut self.bootstrap;
-        (*partial, *fetching) = (None, None);
+        let Bootstrap { offers, partial, aside, fetching, .. } = &mut self.bootstrap;
+        *fetching = None;
         if offers.get(&peer).is_some_and(|offer| offer.hash == hash) {
             offers.remove(&peer);
+        }
+        if let Some(begun) = partial.take() {
+            let is_offered = |snapshot| offers.values().any(|offer| *offer == snapshot);
+            *partial = aside.replace(begun).filter(|(earlier, _)| is_offered(*earlier));
         }
         self.fetch_on();
     }
@@ -226,7 +243,7 @@ impl<P> Replication<P> {
     pub fn join(&mut self, now_ms: u64, hash: [u8; 32], vector: &VersionVector) -> Option<u64> {
         self.now_ms = now_ms;
         let fetching = self.bootstrap.fetching.take_if(|f| f.snapshot.hash == hash)?;
-        self.bootstrap.partial = None;
+        (self.bootstrap.partial, self.bootstrap.aside) = (None, None);
         self.bootstrap.offers.clear();
         let peer = fetching.peer;
         if !self.roster.has(peer) {

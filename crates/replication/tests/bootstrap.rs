@@ -176,6 +176,41 @@ mod tests {
         assert!(closed(&machine.snapshot_failed(0, other.hash, "it is none")));
     }
 
+    /// A restarted node, or one whose peer is restarted, hears first from who has another snapshot.
+    fn begun_anew(other: Snapshot) -> Machine {
+        let mut machine = connected();
+        machine.set_partial(SNAPSHOT, 19 * FETCH_BYTES);
+        open(&mut machine, THIRD, 2);
+        machine.frame(0, THIRD, 2, Frame::Offer(other));
+        let asked = fetches(&machine.frame(0, THIRD, 2, piece(SNAPSHOT, 19 * FETCH_BYTES, 0)));
+        assert_eq!(asked.first(), Some(&(8, 0, FETCH_BYTES)), "nobody is waited for");
+        machine.frame(0, THIRD, 2, piece(other, 0, FETCH_BYTES));
+        machine.snapshot_written(0, other.hash, FETCH_BYTES);
+        assert!(machine.fetched().any(|kept| kept == SNAPSHOT));
+        machine
+    }
+
+    #[test]
+    fn what_was_begun_goes_on_when_its_peer_is_back_though_another_came_first() {
+        let mut machine = begun_anew(Snapshot { hash: [8; 32], ..SNAPSHOT });
+        let asked = fetches(&machine.frame(0, PEER, 1, Frame::Offer(SNAPSHOT)));
+        assert_eq!(asked, [(7, 19 * FETCH_BYTES, FETCH_BYTES), (7, 20 * FETCH_BYTES, 5)]);
+        // Should that peer go again, the other's is not begun a second time.
+        machine.peer_down(0, PEER, 1);
+        machine.tick(1);
+        let asked = fetches(&machine.frame(1, THIRD, 2, piece(SNAPSHOT, 19 * FETCH_BYTES, 0)));
+        assert_eq!(asked.first(), Some(&(8, FETCH_BYTES, FETCH_BYTES)));
+    }
+
+    #[test]
+    fn a_snapshot_of_which_less_is_left_is_not_given_up_for_what_was_begun_before() {
+        let other = Snapshot { hash: [8; 32], bytes: 2 * FETCH_BYTES };
+        let mut machine = begun_anew(other);
+        assert_eq!(fetches(&machine.frame(0, PEER, 1, Frame::Offer(SNAPSHOT))), []);
+        assert_eq!(machine.join(0, other.hash, &vector(&[(THIRD, 9)])), Some(1));
+        assert_eq!(machine.fetched().count(), 0, "nothing that was begun is kept");
+    }
+
     #[test]
     fn a_restarted_node_goes_on_from_its_disk() {
         let mut machine = connected();

@@ -132,6 +132,8 @@ pub struct Metrics {
     pub snapshot_age: Seconds,
     /// Snapshots that were found to be damaged.
     pub snapshots_damaged: Counter,
+    /// What came of peers' snapshots.
+    pub snapshot_fetched_bytes: Counter,
     /// Transactions that are not agreed to be stable.
     pub unstable: Count,
     /// 1 while most members hold another state, or did until lately.
@@ -203,6 +205,7 @@ impl Default for Metrics {
             snapshot_bytes: Gauge::default(),
             snapshot_age: Gauge::default(),
             snapshots_damaged: Counter::default(),
+            snapshot_fetched_bytes: Counter::default(),
             unstable: Gauge::default(),
             mending: Gauge::default(),
             mended: Gauge::default(),
@@ -257,6 +260,7 @@ impl Metrics {
         add(r, "snapshot_bytes", "The newest snapshot's bytes", &self.snapshot_bytes);
         add(r, "snapshot_age_seconds", "Since it was taken", &self.snapshot_age);
         add(r, "snapshots_damaged", "Put aside when read again", &self.snapshots_damaged);
+        add(r, "snapshot_fetched_bytes", "Of peers' snapshots", &self.snapshot_fetched_bytes);
         add(r, "transactions_unstable", "Not agreed to be everywhere", &self.unstable);
         add(r, "state_mending", "1: its state is other than most members'", &self.mending);
         add(r, "state_mended_slots", "Slots taken on from peers", &self.mended);

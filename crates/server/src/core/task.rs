@@ -398,6 +398,7 @@ impl Task {
                 }
             }
             Effect::WriteSnapshot { snapshot, offset, bytes } => {
+                self.shared.metrics.snapshot_fetched_bytes.inc_by(bytes.len() as u64);
                 self.files.push(Job::Write { snapshot, offset, bytes });
             }
             Effect::FinishSnapshot { snapshot } => self.files.push(Job::Finish { snapshot }),

@@ -239,6 +239,13 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         caught_by: "-p identity --test it a_session_is_doubted_where_its_assumer",
     },
     Mutation {
+        name: "a snapshot that was begun is lost when another peer comes first",
+        file: "crates/replication/src/bootstrap.rs",
+        from: "aside.replace(begun)",
+        to: "aside.take().and(Some(begun))",
+        caught_by: "-p replication --test bootstrap what_was_begun_goes_on",
+    },
+    Mutation {
         name: "a commit is acknowledged without a sync",
         file: "crates/store/src/journal.rs",
         from: "written.and_then(|()| self.sync())",
