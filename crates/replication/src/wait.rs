@@ -314,8 +314,11 @@ impl<P> Replication<P> {
             let gone: Vec<_> = absent().filter(|node| !self.roster.has(**node)).collect();
             if nodes.len() - gone.len() < *needed {
                 let names: Vec<String> = gone.iter().map(|node| format!("node {node}")).collect();
-                let reason = format!("removed before it had the change: {}", names.join(", "));
-                return Standing::Never(reason);
+                let before = match request.stage {
+                    Stage::Received | Stage::Durable | Stage::Visible => "it had the change",
+                    Stage::Stable => "the change was stable there",
+                };
+                return Standing::Never(format!("removed before {before}: {}", names.join(", ")));
             }
             awaited.extend(absent());
         }

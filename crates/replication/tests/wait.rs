@@ -172,6 +172,17 @@ mod tests {
     }
 
     #[test]
+    fn who_is_removed_before_a_change_is_stable_is_not_said_to_lack_it() {
+        let mut machine = machine(&[PEER]);
+        let (token, scope, stage) = (vector(&[(ME, 1)]), Scope::All, Stage::Stable);
+        machine.wait(0, TICKET, WaitRequest { token, scope, stage, deadline_ms: 9 });
+        says(&mut machine, PEER, THIRD, 1);
+        let effects = machine.set_roster(0, without_third(2));
+        let reason = "removed before the change was stable there: node 3".to_owned();
+        assert_eq!(outcome(&effects), Some(&Outcome::Unsatisfiable { reason }));
+    }
+
+    #[test]
     fn who_had_the_change_before_it_was_removed_had_it() {
         let mut machine = machine(&[PEER]);
         wait(&mut machine, Scope::All);
