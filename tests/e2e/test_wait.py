@@ -96,8 +96,17 @@ def test_a_write_that_could_not_propagate_says_that_it_was_made(cluster, token_n
     assert cluster.iam(1).get_user(UserName="made-anyway")
 
 
-def test_the_node_catches_up_when_it_is_back(cluster, token_nobody_else_has):
-    cluster.restart(DEAD)
+def test_a_writer_that_dies_during_a_wait_is_named(cluster, token_nobody_else_has):
+    with cluster.begin_writ("wait", "--timeout", "60s") as waiting:
+        assert " of 4 nodes" in waiting.stdout.readline()
+        cluster.kill(1)
+        cluster.restart_together(1, DEAD)
+        said = waiting.stdout.read()
+    assert waiting.returncode == NOT_PROPAGATED, said
+    assert f"not asked what it has: {cluster.grpc(1)}: " in said
+
+
+def test_the_node_has_caught_up_when_it_is_back(cluster, token_nobody_else_has):
     cluster.wait("--timeout", "30s", "--token", token_nobody_else_has)
     assert cluster.iam(DEAD).get_user(UserName="while-one-is-down")
     cluster.wait("--timeout", "30s")

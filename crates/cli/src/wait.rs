@@ -71,6 +71,10 @@ async fn everything(
                 silent.push(format!("{address}: {}", why.message()));
                 continue;
             }
+            Err(Error::Unreachable(why)) => {
+                silent.push(format!("{address}: {why}"));
+                continue;
+            }
             Err(error) => return Err(error),
         };
         unasked.hear(&outcome);
@@ -182,7 +186,8 @@ async fn wait(
 }
 
 fn lost(status: tonic::Status) -> Error {
-    if is_unavailable(&status) {
+    // A status with a cause is not the node's word: the connection broke.
+    if is_unavailable(&status) || std::error::Error::source(&status).is_some() {
         return Error::Unreachable(format!("the wait was cut off: {}", status.message()));
     }
     Error::Refused(status)
