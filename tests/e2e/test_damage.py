@@ -23,8 +23,8 @@ def data_dir(cluster, number: int):
     return snapshot_file.Path(command[command.index("--data-dir") + 1])
 
 
-def damage_and_mend(cluster, monkeypatch):
-    """Has one value of node 3 be other than the others', until the node has taken theirs on."""
+def damage(cluster, monkeypatch):
+    """Leaves node 3 down, with one value that is other than the others'."""
     monkeypatch.setenv("WRIT_SNAPSHOT_EVERY_RECORDS", str(EVERY_RECORDS))
     for number in cluster.numbers():
         cluster.kill(number)
@@ -41,7 +41,9 @@ def damage_and_mend(cluster, monkeypatch):
     cluster.kill(3)
     newest = snapshot_file.newest(data_dir(cluster, 3))
     assert snapshot_file.change(newest, b"/sound/", b"/wrong/") == 1
-    cluster.restart(3)
+
+
+def wait_until_mended(cluster):
     eventually(
         lambda: cluster.metric(3, "writ_state_mended_slots") == 1,
         DIGEST_SECONDS,
@@ -50,7 +52,19 @@ def damage_and_mend(cluster, monkeypatch):
 
 
 def test_one_value_that_is_other_at_one_node_is_found_and_mended(cluster, monkeypatch):
-    damage_and_mend(cluster, monkeypatch)
+    damage(cluster, monkeypatch)
+    # Without node 2 no majority says who is right, so that the alarm stays to be looked at.
+    cluster.kill(2)
+    cluster.restart(3)
+    for number, peer in [(1, 3), (3, 1)]:
+        eventually(
+            lambda number=number, peer=peer: is_alarmed(cluster, number, peer),
+            DIGEST_SECONDS,
+            f"node {number} says that node {peer} differs",
+        )
+    assert not is_alarmed(cluster, 1, 4)
+    cluster.restart(2)
+    wait_until_mended(cluster)
     eventually(
         lambda: cluster.metric(3, "writ_state_mending") == 0,
         DIGEST_SECONDS,
@@ -76,7 +90,9 @@ def test_one_value_that_is_other_at_one_node_is_found_and_mended(cluster, monkey
 
 
 def test_what_a_mended_node_had_alone_is_told_after_its_removal(cluster, monkeypatch):
-    damage_and_mend(cluster, monkeypatch)
+    damage(cluster, monkeypatch)
+    cluster.restart(3)
+    wait_until_mended(cluster)
     cluster.kill(3)
     removed = cluster.writ("node", "remove", "3")
     assert removed.returncode == 0, removed.stderr
@@ -122,6 +138,13 @@ def test_a_flipped_byte_is_found_while_the_node_runs(cluster, monkeypatch):
     cluster.restart(3)
     assert len(cluster.iam(3).list_users()["Users"]) == made
     cluster.assert_equal_digests()
+
+
+def is_alarmed(cluster, number: int, peer: int) -> bool:
+    """Whether `writ status` and the metric of a node both say that a peer holds something else."""
+    [seen] = [node for node in cluster.status(number)["nodes"] if node["node"] == peer]
+    gauge = cluster.metric(number, f'writ_replication_diverged{{peer="{peer}"}}')
+    return (seen["digest"], gauge) == ("different", 1)
 
 
 def is_equal_by_now(cluster, number: int) -> bool:

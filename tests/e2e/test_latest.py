@@ -139,11 +139,16 @@ def test_a_node_that_is_behind_answers_once_it_is_not(cluster, apart):
     one, other, key = apart
     both = bring(cluster.iam(3), one, other)
     assert code(lambda: both.get_user(UserName="at-node-1")) == "ServiceUnavailable"
+    tag = {"UserName": "at-node-2", "Tags": [{"Key": "after", "Value": "both"}]}
+    assert code(lambda: both.tag_user(**tag)) == "ServiceUnavailable"
+    assert bring(cluster.iam(3), other).list_user_tags(UserName="at-node-2")["Tags"] == []
     clients = [cluster.iam(number, prefix="~latest") for number in (2, REPLICA)]
     os.kill(cluster.node(1).pid, signal.SIGCONT)
     for client in [*clients, both]:
         eventually(lambda client=client: is_there(client), START_SECONDS, "an answer")
+    written = token_of(both.tag_user(**tag))
     cluster.wait("--token", one, "--token", other)
+    assert compare(cluster, f"{one},{other}", written) == "before"
     # The answer's token stands for both: there is no need to keep more than one.
     answered = token_of(both.get_user(UserName="at-node-1"))
     assert compare(cluster, f"{one},{other}", answered) in ("before", "equal")

@@ -175,6 +175,46 @@ fn a_change_by_a_session_whose_policy_is_changed_at_once_is_doubted() {
 }
 
 #[test]
+fn a_contested_membership_and_inline_policy_are_shown_so_that_they_can_be_removed() {
+    check_race(
+        "quiet root CreateUser bob
+        quiet root CreateGroup g
+        quiet root AddUserToGroup g bob
+        quiet root PutUserPolicy bob i allow:s3:Get*
+        quiet sync
+        quiet a: root AddUserToGroup g bob
+        quiet a: root PutUserPolicy bob i allow:s3:*
+        quiet b: root RemoveUserFromGroup g bob
+        quiet b: root DeleteUserPolicy bob i
+        quiet sync
+        b: root ListGroupsForUser bob
+        b: root GetGroup g
+        b: root ListUserPolicies bob
+        b: root GetUserPolicy bob i
+        b: root RemoveUserFromGroup g bob
+        b: root DeleteUserPolicy bob i
+        quiet sync
+        conflicts",
+        expect![[r#"
+            b: root ListGroupsForUser bob
+                ListGroupsForUser(Listing { items: [Group { id: AGPA…, name: GroupName("g"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:group/g", colons: [3, 7, 11, 12, 25] }, created: T }], next: None })
+            b: root GetGroup g
+                GetGroup(GotGroup { group: Group { id: AGPA…, name: GroupName("g"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:group/g", colons: [3, 7, 11, 12, 25] }, created: T }, users: Listing { items: [User { id: AIDA…, name: UserName("bob"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:user/bob", colons: [3, 7, 11, 12, 25] }, created: T, boundary: None, tags: [] }], next: None } })
+            b: root ListUserPolicies bob
+                ListUserPolicies(Listing { items: ["i"], next: None })
+            b: root GetUserPolicy bob i
+                GetUserPolicy(InlinePolicy { owner: UserName("bob"), name: "i", document: "{\"Version\":\"2012-10-17\",\"Statement\":\n            {\"Effect\":\"Allow\",\"Action\":\"s3:*\",\"Resource\":\"*\"}}" })
+            b: root RemoveUserFromGroup g bob
+                done
+            b: root DeleteUserPolicy bob i
+                done
+            conflicts
+                none
+        "#]],
+    );
+}
+
+#[test]
 fn attach_and_detach_of_an_allow_grants_nothing() {
     check_race(
         "quiet root CreateUser bob
