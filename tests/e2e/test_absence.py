@@ -19,6 +19,13 @@ def test_who_was_away_hears_a_leader_that_joined_meanwhile(cluster, monkeypatch)
     assert created.returncode == 0, created.stderr
     monkeypatch.setenv("WRIT_JOIN_TOKEN", created.stdout.strip())
     cluster.restart(WRITERS)
+    # It is ready before it votes. What is agreed after that was proposed comes after it.
+    eventually(
+        lambda: cluster.metric(WRITERS, "writ_raft_voters") == WRITERS,
+        START_SECONDS,
+        "the newcomer votes",
+    )
+    assert cluster.writ("token", "create", "--role", "replica").returncode == 0
 
     # Whoever has less than another cannot lead: of the first two, neither has what comes last.
     cluster.kill(1)
