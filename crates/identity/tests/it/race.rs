@@ -17,9 +17,9 @@
 //! of its tokens), and when something was used. Nor has any `ResolveConflict`, which does what the
 //! call of one side did. Delegation requests race in `delegation_races.rs`.
 //!
-//! `WRIT_RACES=N` runs the histories of the first N seeds; `./test` runs 50,000 of a release
-//! build. A failing history is made small and printed as a line for `testdata/races.txt`, whose
-//! histories run first.
+//! `WRIT_RACES=N` runs the histories of N seeds, from `WRIT_RACES_FROM` on; `./test` runs 50,000 of
+//! a release build. A failing history is made small and printed as a line for `testdata/races.txt`,
+//! whose histories run first.
 
 mod answers;
 mod crashes;
@@ -34,6 +34,7 @@ mod world;
 use std::{
     collections::{BTreeMap, BTreeSet},
     io::Write as _,
+    ops::Range,
 };
 
 use answers::Subjects;
@@ -165,12 +166,12 @@ fn failure(world: &World, plan: &Plan) -> Option<String> {
 }
 
 /// Runs seeds on all cores. Gives the sums, and what failed.
-fn sweep(seeds: u64) -> (Came, Vec<String>) {
+fn sweep(seeds: &Range<u64>) -> (Came, Vec<String>) {
     let workers = std::thread::available_parallelism().map_or(1, usize::from);
     let work = |worker: usize| {
         let world = World::new();
         let (mut sum, mut failures) = (Came::default(), Vec::new());
-        for seed in (worker as u64..seeds).step_by(workers) {
+        for seed in seeds.clone().skip(worker).step_by(workers) {
             let plan = Plan::random(seed);
             let (came, _) = run(&world, &plan);
             sum.add(came);
@@ -293,8 +294,10 @@ fn another_rule_for_any_kind_of_field_widens_access() {
 
 #[test]
 fn what_a_merge_allows_every_order_allows() {
-    let seeds = std::env::var("WRIT_RACES").map_or(HISTORIES, |text| text.parse().unwrap());
-    let (came, failures) = sweep(seeds);
+    let number = |name| std::env::var(name).ok().map(|text| text.parse::<u64>().unwrap());
+    let (from, seeds) =
+        (number("WRIT_RACES_FROM").unwrap_or(0), number("WRIT_RACES").unwrap_or(HISTORIES));
+    let (came, failures) = sweep(&(from..from + seeds));
     writeln!(std::io::stderr().lock(), "{seeds} histories: {came:?}").unwrap();
     let failures = failures.join("\n");
     assert_eq!(came.widened, 0, "as lines of testdata/races.txt:\n{failures}");
@@ -303,7 +306,7 @@ fn what_a_merge_allows_every_order_allows() {
     assert!(came.allowed > seeds, "{came:?}");
     assert!(came.decided > seeds / 200, "{came:?}");
     // Nor is the merge much stricter than the orders, and most histories have some that count.
-    assert!(came.stricter < came.allowed / 50, "{came:?}");
+    assert!(came.stricter < came.allowed / 100, "{came:?}");
     assert!(came.unjudged < seeds / 20, "{came:?}");
     assert!(came.impossible <= seeds / 1000, "{came:?}");
 }

@@ -12,6 +12,7 @@ use wire::{
 use super::{
     nodes::Race,
     plan::{Plan, Rng, Step},
+    world::BASE_BARRIER,
 };
 
 /// Barriers of a history.
@@ -36,7 +37,7 @@ struct Node<'a> {
     applied: usize,
     /// Its last snapshot, with how many it has the effect of.
     copied: (Vec<u8>, usize),
-    /// The number of the newest barrier that it has heard of.
+    /// The place of the newest barrier that it has heard of.
     heard: usize,
 }
 
@@ -76,7 +77,7 @@ fn barriers(race: &Race, rng: &mut Rng) -> Vec<Barrier> {
         let cut = vectors.iter().flat_map(|vector| vector.iter());
         let cut = cut.map(|dot| Dot::new(*dot.actor, dot.counter));
         let cut = with(&VersionVector::new(), cut);
-        barriers.push(Barrier { number, stable: meet(&vectors), cut });
+        barriers.push(Barrier { number: BASE_BARRIER + number, stable: meet(&vectors), cut });
     }
     barriers
 }

@@ -13,7 +13,7 @@ use wire::transaction::Transaction;
 use super::{
     plan::{Plan, Step},
     words::{Names, Word, made},
-    world::{BASE, World},
+    world::{BASE, BASE_BARRIER, World},
 };
 
 /// Most operations of a history: they have at most a few hundred orders.
@@ -185,7 +185,7 @@ impl World {
         let logs = [a.log, b.log, c.log];
         let mut collected = b.identity;
         let cut = collected.state().vector().clone();
-        let barrier = Barrier { number: 1, stable, cut };
+        let barrier = Barrier { number: BASE_BARRIER + 1, stable, cut };
         collected.collect(&barrier).unwrap();
         let (keys, merged) = (self.made_keys.clone(), a.identity);
         Race { before, names, keys, operations, logs, barrier, merged, collected, last_writer }

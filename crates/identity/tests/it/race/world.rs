@@ -6,7 +6,7 @@ use std::{
     sync::Arc,
 };
 
-use crdt::{Dot, Hlc, NodeId};
+use crdt::{Barrier, Dot, Hlc, NodeId};
 use identity::{
     AccountInfo, Accounts, Caller, Command, Ctx, Identity, KeyRing, Noun, Organization, Outcome,
     Password, Query, Reply, RequestContext, authenticate_key, execute,
@@ -33,6 +33,9 @@ use crate::{
 
 /// Where what is there before was made, and where all is done in one order.
 pub(crate) const BEFORE: NodeId = NodeId(9);
+
+/// The number of the barrier by which [`BASE`] is stable. What a plan sets up is not.
+pub(crate) const BASE_BARRIER: u64 = 1;
 
 pub(crate) const BASE: &[&str] = &[
     "CreateUser bob",
@@ -167,6 +170,8 @@ impl World {
         world.proven = world.prove(&mut base, &mut names);
         let keys = provider_keys(&base, &world.accounts, &saml_assertions::call("web"));
         world.assertion.key = keys.unwrap().signing.swap_remove(0);
+        let all = base.state().vector().clone();
+        base.collect(&Barrier { number: BASE_BARRIER, stable: all.clone(), cut: all }).unwrap();
         (world.base, world.names) = (base, names);
         let acting = (0..ACTING.len()).map(|at| world.act(&world.base, at).unwrap());
         world.acting = acting.collect();
