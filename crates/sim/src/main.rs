@@ -18,8 +18,13 @@ use std::{
 };
 
 use clap::Parser;
+use mimalloc::MiMalloc;
 use serde::Serialize;
 use sim::{Counts, History, Plan, Violation, run, run_told, shrink};
+
+/// As a node has it. With the system's, a fifth of a run's time is spent allocating.
+#[global_allocator]
+static ALLOCATOR: MiMalloc = MiMalloc;
 
 /// Simulates clusters, each told by a seed or by a plan.
 #[derive(Debug, Parser)]
