@@ -69,12 +69,16 @@ impl Times {
 
 /// Measures with so many principals.
 pub(crate) fn measure(principals: u64) -> Result<SetsReport, Error> {
+    measure_with(principals, ATTACHED)
+}
+
+fn measure_with(principals: u64, attached: u64) -> Result<SetsReport, Error> {
     let (documents_bytes, different_bytes) = different(principals)?;
-    let mut shared = Shared::new(ATTACHED, &policy_texts())?;
+    let mut shared = Shared::new(attached, &policy_texts())?;
     let mut kept = Kept::default();
     let before = resident_bytes()?;
     kept.check_all(&shared)?;
-    let alike_bytes = resident_bytes()?.saturating_sub(before) / ATTACHED;
+    let alike_bytes = resident_bytes()?.saturating_sub(before) / attached;
     let before_us = kept.check_all(&shared)?;
     let change = CreatePolicyVersion {
         arn: shared.policy.clone(),
@@ -92,7 +96,7 @@ pub(crate) fn measure(principals: u64) -> Result<SetsReport, Error> {
         documents_bytes,
         different_bytes,
         alike_bytes,
-        attached: ATTACHED,
+        attached,
         change_us,
         before_us,
         first_us,
@@ -211,7 +215,7 @@ mod tests {
 
     #[test]
     fn a_principal_takes_little_beside_the_policies_that_it_shares() {
-        let report = measure(2_000).unwrap();
+        let report = measure_with(2_000, 20).unwrap();
         assert!(report.different_bytes < 3_000, "{report:?}");
         assert!(report.to_string().contains("2000 principals"));
     }
