@@ -210,9 +210,10 @@ fn known() -> impl Iterator<Item = Plan> {
 #[test]
 fn histories_that_once_widened_do_not() {
     let world = World::new();
-    let failures = known().filter_map(|plan| failure(&world, &plan));
-    let failures: Vec<String> = failures.collect();
-    assert!(failures.is_empty(), "{}", failures.join("\n"));
+    for plan in known() {
+        let (came, said) = run(&world, &plan);
+        assert_eq!(came.widened, 0, "{plan}\n  {said}");
+    }
 }
 
 #[test]

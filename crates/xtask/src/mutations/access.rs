@@ -412,7 +412,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         file: "crates/identity/src/doubt/rival.rs",
         from: "rivals.into_iter().for_each(|rival| self.pair(dot, rival, stale));",
         to: "",
-        caught_by: "-p identity --test it race::histories_that_once",
+        caught_by: "-p identity --test it race::histories_that_once_widened",
     },
     Mutation {
         name: "who wrote one thing at once is forgotten once one of them is stable",
@@ -426,21 +426,21 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         file: "crates/crdt/src/past.rs",
         from: "heard(&Dot::new(by.0, by.1)) && !is_known(&self.doubted, by, deps)",
         to: "heard(&Dot::new(by.0, by.1))",
-        caught_by: "-p identity --test it race::histories_that_once",
+        caught_by: "-p identity --test it race::histories_that_once_widened",
     },
     Mutation {
         name: "whom a provider vouches for does not rely on whom it speaks to",
         file: "crates/identity/src/doubt/change.rs",
         from: "    OIDC_CLIENT_ID.tag(),\n",
         to: "",
-        caught_by: "-p identity --test it race::histories_that_once",
+        caught_by: "-p identity --test it race::histories_that_once_widened",
     },
     Mutation {
         name: "who acts in another account is not bound by its own's guard rails",
         file: "crates/identity/src/doubt.rs",
         from: "rests.push(UniqueId::root(whose.0));",
         to: "",
-        caught_by: "-p identity --test it race::histories_that_once",
+        caught_by: "-p identity --test it race::histories_that_once_widened",
     },
     Mutation {
         name: "who is called and moved at once may move though the name is another's",
@@ -449,14 +449,14 @@ pub(super) const MUTATIONS: &[Mutation] = &[
             writes.remove_of",
         to: "if new_path.is_none() {
             writes.remove_of",
-        caught_by: "-p identity --test it race::histories_that_once",
+        caught_by: "-p identity --test it race::histories_that_once_widened",
     },
     Mutation {
         name: "who deletes a group relies on nobody who emptied it",
         file: "crates/identity/src/group.rs",
         from: "    writes.remove_of(&RELIED_ON, group.id, WHAT_WAS_CLEARED);",
         to: "    let _ = (&RELIED_ON, WHAT_WAS_CLEARED);",
-        caught_by: "-p identity --test it race::histories_that_once",
+        caught_by: "-p identity --test it race::histories_that_once_widened",
     },
     Mutation {
         name: "what a role writes does not rest on who assumed it",
@@ -491,7 +491,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         file: "crates/identity/src/doubt.rs",
         from: "for (value, slot) in renamed {",
         to: "for (value, slot) in renamed.into_iter().take(0) {",
-        caught_by: "-p identity --test it race::histories_that_once",
+        caught_by: "-p identity --test it race::histories_that_once_widened",
     },
     Mutation {
         name: "a trust policy with a deleted principal stands for the others",
