@@ -7,12 +7,12 @@
 //! key     space u8 | number u64 | part u32                     transactions, Raft's log
 //!         space u8 | length u8 | name | part u32               Raft's named values
 //!         space u8                                             the state record
-//! frame   version u8 = 1 | body length u32 | check [8] | body
-//! check   SHA-256(version | length u32 of stem | stem | body length | body), its first 8 bytes;
-//!         the stem is the key without its part
+//! frame   version u8 = 2 | body length u32 | check [8] | body
+//! check   hash(version | stem | hash(body)), its first 8 bytes; the stem is the key without its
+//!         part, the hash that of `check.rs`
 //! body    transactions: chained hash [16] of the one before them | (length u32 | bytes)…
 //!         the rest: bytes
-//! chain   SHA-256(previous chained hash | bytes), its first 16 bytes; zeros before the first
+//! chain   hash(previous chained hash | hash(bytes)); zeros before the first
 //! ```
 //!
 //! Transactions that are committed together share a record, which has the number of the first, as
@@ -25,16 +25,16 @@
 
 use std::{fmt, ops::Range};
 
-use sha2::{Digest, Sha256};
 use thiserror::Error;
+
+use crate::check::{CHECK_BYTES, check, hash};
 
 /// Bytes of a frame in one sled value. sled splits a leaf at 16 entries and moves one of over
 /// 128 KiB to a file of its own that is never synced; 16 parts stay below.
 pub(crate) const PART_BYTES_MAX: usize = 6 * 1024;
 /// Bytes of a frame before its body.
 pub(crate) const HEADER_BYTES: usize = 1 + 4 + CHECK_BYTES;
-const CHECK_BYTES: usize = 8;
-const VERSION: u8 = 1;
+const VERSION: u8 = 2;
 
 /// A chained hash: of a transaction and, through its predecessor's, of all before it.
 pub(crate) type ChainHash = [u8; 16];
@@ -142,31 +142,16 @@ pub(crate) enum FrameError {
     Version(u8),
 }
 
-fn check_of(version: u8, stem: &Stem, body: &[&[u8]]) -> [u8; CHECK_BYTES] {
-    let length: usize = body.iter().map(|piece| piece.len()).sum();
-    let mut hash = Sha256::new();
-    hash.update([version]);
-    hash.update((stem.0.len() as u32).to_be_bytes());
-    hash.update(&stem.0);
-    hash.update((length as u32).to_be_bytes());
-    body.iter().for_each(|piece| hash.update(piece));
-    truncated(hash)
-}
-
-fn truncated<const N: usize>(hash: Sha256) -> [u8; N] {
-    let digest = hash.finalize();
-    std::array::from_fn(|at| digest[at])
+fn check_of(stem: &Stem, body: &[u8]) -> [u8; CHECK_BYTES] {
+    check(&[&[VERSION], stem.0.as_slice(), &hash(body)].concat())
 }
 
 /// The sled keys and values of a record whose body is the pieces one after another. Bodies are
 /// below 4 GiB: submissions are limited far below that.
 pub(crate) fn seal(stem: &Stem, body: &[&[u8]]) -> Vec<(Vec<u8>, Vec<u8>)> {
-    let length: usize = body.iter().map(|piece| piece.len()).sum();
-    let mut frame = Vec::with_capacity(HEADER_BYTES + length);
-    frame.push(VERSION);
-    frame.extend((length as u32).to_be_bytes());
-    frame.extend(check_of(VERSION, stem, body));
-    body.iter().for_each(|piece| frame.extend(*piece));
+    let body = body.concat();
+    let length = (body.len() as u32).to_be_bytes();
+    let frame = [&[VERSION][..], &length, &check_of(stem, &body), &body].concat();
     (0..).zip(frame.chunks(PART_BYTES_MAX)).map(|(n, part)| (stem.part(n), part.into())).collect()
 }
 
@@ -174,7 +159,7 @@ pub(crate) fn seal(stem: &Stem, body: &[&[u8]]) -> Vec<(Vec<u8>, Vec<u8>)> {
 pub(crate) fn part_count(first: &[u8]) -> Result<u32, FrameError> {
     let (version, length) = header(first)?;
     match version {
-        1 => Ok((HEADER_BYTES + length).div_ceil(PART_BYTES_MAX) as u32),
+        VERSION => Ok((HEADER_BYTES + length).div_ceil(PART_BYTES_MAX) as u32),
         other => Err(FrameError::Version(other)),
     }
 }
@@ -195,7 +180,7 @@ pub(crate) fn open(stem: &Stem, mut frame: Vec<u8>) -> Result<Vec<u8>, FrameErro
         return Err(FrameError::Length);
     }
     let body = frame.split_off(HEADER_BYTES);
-    if frame.get(5..) == Some(check_of(version, stem, &[&body]).as_slice()) {
+    if frame.get(5..) == Some(check_of(stem, &body).as_slice()) {
         Ok(body)
     } else {
         Err(FrameError::Check)
@@ -204,10 +189,7 @@ pub(crate) fn open(stem: &Stem, mut frame: Vec<u8>) -> Result<Vec<u8>, FrameErro
 
 /// The chained hash of a transaction that follows one with `previous`.
 pub(crate) fn chain(previous: &ChainHash, bytes: &[u8]) -> ChainHash {
-    let mut hash = Sha256::new();
-    hash.update(previous);
-    hash.update(bytes);
-    truncated(hash)
+    hash([*previous, hash(bytes)].as_flattened())
 }
 
 /// The body of a record of transactions in the making.
@@ -256,11 +238,7 @@ pub(crate) fn split_run(body: &[u8]) -> Result<(ChainHash, Vec<&[u8]>), FrameErr
 /// What one key and its value add to the digest of Raft's records. The digest is the wrapping sum,
 /// so that it follows every change without a walk over all records.
 pub(crate) fn digest_of(key: &[u8], value: &[u8]) -> u128 {
-    let mut hash = Sha256::new();
-    hash.update((key.len() as u32).to_be_bytes());
-    hash.update(key);
-    hash.update(value);
-    u128::from_be_bytes(truncated(hash))
+    u128::from_be_bytes(hash([hash(key), hash(value)].as_flattened()))
 }
 
 /// Everything one commit leaves behind, in one record that is written with it: what the other
@@ -316,7 +294,7 @@ impl State {
         bytes.extend(raft.start.to_be_bytes());
         bytes.extend(raft.end.to_be_bytes());
         bytes.extend(raft_digest.to_be_bytes());
-        let check = check_of(VERSION, &Stem(Self::key()), &[&bytes]);
+        let check = check_of(&Stem(Self::key()), &bytes);
         bytes.extend(check);
         bytes
     }
@@ -331,7 +309,7 @@ impl State {
         if bytes.len() != Self::BYTES {
             return Err(FrameError::Length);
         }
-        if *check != check_of(version, &Stem(Self::key()), &[fields]) {
+        if *check != check_of(&Stem(Self::key()), fields) {
             return Err(FrameError::Check);
         }
         let mut fields = fields.get(1..).ok_or(FrameError::Length)?;
@@ -413,12 +391,12 @@ mod tests {
     #[test]
     fn every_released_version_opens() {
         let stem = Stem::number(Space::RaftLog, 1);
-        let version_1 =
-            [&[1, 0, 0, 0, 2][..], &[0xdc, 0xe9, 0x43, 0xab, 0x6e, 0x97, 0x8a, 0xce], b"ok"]
+        let version_2 =
+            [&[2, 0, 0, 0, 2][..], &[0x7d, 0xf6, 0xd7, 0x30, 0xf0, 0x69, 0x50, 0x6b], b"ok"]
                 .concat();
-        assert_eq!(joined(&seal(&stem, &[b"ok"])), version_1);
-        assert_eq!(open(&stem, version_1), Ok(b"ok".to_vec()));
-        assert_eq!(open(&stem, vec![2, 0, 0, 0, 0]), Err(FrameError::Version(2)));
+        assert_eq!(joined(&seal(&stem, &[b"ok"])), version_2);
+        assert_eq!(open(&stem, version_2), Ok(b"ok".to_vec()));
+        assert_eq!(open(&stem, vec![3, 0, 0, 0, 0]), Err(FrameError::Version(3)));
     }
 
     #[test]

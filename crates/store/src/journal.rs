@@ -6,7 +6,7 @@
 //!
 //! ```text
 //! page    check [8] | commit u64 | page u32 | pages u32 | length u32 | data
-//! check   SHA-256(all behind it), its first 8 bytes
+//! check   of all behind it (`check.rs`)
 //! entry   the data of its pages, one after the other: `Changes::to_bytes`
 //! ```
 //!
@@ -28,14 +28,16 @@ use std::{
     },
 };
 
-use sha2::{Digest, Sha256};
-
-use crate::{Error, manifest::settle_file, records::Changes};
+use crate::{
+    Error,
+    check::{CHECK_BYTES, check},
+    manifest::settle_file,
+    records::Changes,
+};
 
 const JOURNAL: &str = "JOURNAL";
 /// What a file system writes at the least. No two commits share one.
 const PAGE_BYTES: usize = 4096;
-const CHECK_BYTES: usize = 8;
 const HEADER_BYTES: usize = CHECK_BYTES + 8 + 4 + 4 + 4;
 const DATA_BYTES: usize = PAGE_BYTES - HEADER_BYTES;
 
@@ -128,14 +130,14 @@ struct Page<'a> {
 
 impl<'a> Page<'a> {
     fn parse(bytes: &'a [u8]) -> Option<Self> {
-        let (check, rest) = bytes.split_at_checked(CHECK_BYTES)?;
+        let (kept, rest) = bytes.split_at_checked(CHECK_BYTES)?;
         let (commit, behind) = rest.split_first_chunk()?;
         let (page, behind) = behind.split_first_chunk()?;
         let (pages, behind) = behind.split_first_chunk()?;
         let (length, behind) = behind.split_first_chunk()?;
         let data = behind.get(..u32::from_be_bytes(*length) as usize)?;
         let checked = rest.get(..HEADER_BYTES - CHECK_BYTES + data.len())?;
-        (check == &Sha256::digest(checked)[..CHECK_BYTES]).then(|| Self {
+        (kept == check(checked)).then(|| Self {
             commit: u64::from_be_bytes(*commit),
             page: u32::from_be_bytes(*page),
             pages: u32::from_be_bytes(*pages),
@@ -154,7 +156,7 @@ fn to_pages(commit: u64, body: &[u8]) -> Vec<u8> {
         bytes.extend(pages.to_be_bytes());
         bytes.extend((data.len() as u32).to_be_bytes());
         bytes.extend(data);
-        entry.extend(&Sha256::digest(&bytes)[..CHECK_BYTES]);
+        entry.extend(check(&bytes));
         entry.extend(bytes);
     }
     entry

@@ -11,6 +11,7 @@
 //! **Must not know:** what a transaction or a Raft entry means, any other node, any runtime.
 
 mod batch;
+mod check;
 mod committer;
 mod engine;
 mod error;

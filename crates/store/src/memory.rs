@@ -15,10 +15,9 @@ use std::{
     ops::{ControlFlow, Range},
 };
 
-use sha2::{Digest as _, Sha256};
-
 use crate::{
     Batch, Error, LogRecord, Op,
+    check::{CHECK_BYTES, check},
     frame::State,
     manifest::HighWater,
     plan::Plan,
@@ -28,7 +27,6 @@ use crate::{
 
 /// Bytes that reach the disk together or not at all. Real ones are larger, but so are real commits.
 const SECTOR_BYTES: usize = 64;
-const CHECK_BYTES: usize = 8;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Memory(pub(crate) BTreeMap<Vec<u8>, Vec<u8>>);
@@ -187,7 +185,7 @@ impl MemoryLog {
 fn to_entry(changes: &Changes) -> Vec<u8> {
     let body = changes.to_bytes();
     let mut entry = (body.len() as u32).to_be_bytes().to_vec();
-    entry.extend(&Sha256::digest(&body)[..CHECK_BYTES]);
+    entry.extend(check(&body));
     entry.extend(body);
     entry
 }
@@ -196,9 +194,9 @@ fn to_entry(changes: &Changes) -> Vec<u8> {
 fn take_entry(journal: &mut &[u8]) -> Option<Changes> {
     let mut rest = *journal;
     let length = take_length(&mut rest)?;
-    let (check, behind) = rest.split_at_checked(CHECK_BYTES)?;
+    let (kept, behind) = rest.split_at_checked(CHECK_BYTES)?;
     let (body, behind) = behind.split_at_checked(length as usize)?;
-    if body.is_empty() || check != &Sha256::digest(body)[..CHECK_BYTES] {
+    if body.is_empty() || kept != check(body) {
         return None;
     }
     *journal = behind;

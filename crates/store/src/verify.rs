@@ -330,15 +330,15 @@ mod tests {
             expect!["transaction 2: a part is missing or has the wrong length"],
         );
         check(
-            |batch, _| batch.insert(transaction(2).part(0), b"\x02\0\0\0\0"),
-            expect!["transaction 2: it has format 2, which this release does not know"],
+            |batch, _| batch.insert(transaction(2).part(0), b"\x03\0\0\0\0"),
+            expect!["transaction 2: it has format 3, which this release does not know"],
         );
         check(
             |batch, _| batch.insert(transaction(2).part(0), b""),
             expect!["transaction 2: a part is missing or has the wrong length"],
         );
         check(
-            |batch, _| batch.insert(transaction(2).part(0), b"\x01\xff\xff\xff\xff"),
+            |batch, _| batch.insert(transaction(2).part(0), b"\x02\xff\xff\xff\xff"),
             expect!["transaction 2: a part is missing or has the wrong length"],
         );
     }

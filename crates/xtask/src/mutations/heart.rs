@@ -255,7 +255,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "a frame opens whatever its checksum says",
         file: "crates/store/src/frame.rs",
-        from: "if frame.get(5..) == Some(check_of(version, stem, &[&body]).as_slice()) {",
+        from: "if frame.get(5..) == Some(check_of(stem, &body).as_slice()) {",
         to: "if frame.get(5..).is_some() {",
         caught_by: "-p store --lib a_frame_opens_only_whole_unchanged_and_under_its_own_key",
     },
