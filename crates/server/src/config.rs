@@ -135,7 +135,7 @@ pub const EVICT_AFTER_S_MIN: u64 = 10;
 pub struct Snapshots {
     /// A snapshot is taken once the log has grown by so many records since the last,
     pub every_records: u64,
-    /// or by so many bytes.
+    /// or by so many bytes; by sixteen times as much while the node is far behind another.
     pub every_bytes: u64,
     /// What members lack is kept in the log, up to so many bytes; who is further behind gets a
     /// snapshot.

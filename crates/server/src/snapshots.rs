@@ -16,7 +16,8 @@ use std::{
 };
 
 use crdt::Digest;
-use node::{Frozen, Input, Loaded, Node};
+use model::Timestamp;
+use node::{Frozen, Input, Loaded, Node, NodeState};
 use store::{
     Error, Incoming, SNAPSHOTS_KEPT, SnapshotHash, SnapshotInfo, SnapshotReader, SnapshotWriter,
     Store, StoreHandle, StoreIdentity,
@@ -40,6 +41,12 @@ const AGAIN_AFTER: Duration = Duration::from_secs(30);
 const SLOTS_PER_LOOK: usize = 512;
 /// Pieces after which the node is told how far the copy is.
 const PIECES_PER_NOTE: usize = 64;
+/// Who lacks so many transactions that a member has is catching up. None of them is stable before
+/// it has, so that each snapshot would hold all that came meanwhile once more, and be outdated at
+/// once.
+const CATCHING_UP_FROM: u64 = 1_000;
+/// The log of such a node grows so many times as much between two snapshots.
+const CATCHING_UP_TIMES: u64 = 16;
 
 /// Why no snapshot was taken, or none can be started from.
 #[derive(Debug, ThisError)]
@@ -181,8 +188,8 @@ pub async fn take(
         let bare = last == 0 && store.first_lsn() > 1;
         let due = core.peek(|node| {
             let records = node.durable_lsn().saturating_sub(last);
-            let grown =
-                records >= config.every_records || node.bytes_behind(last) >= config.every_bytes;
+            let lacking = lacking(node, core.now());
+            let grown = has_grown(config, (records, node.bytes_behind(last)), lacking);
             records > 0 && (bare || grown || node.joined_behind(last)) && !node.is_mending()
         });
         match due {
@@ -217,6 +224,18 @@ pub async fn take(
     }
     stop.stopped().await;
     Ok(())
+}
+
+/// How many transactions a node lacks of the member that is furthest ahead of it.
+fn lacking(node: &Node, now: Timestamp) -> u64 {
+    let members = node.status(now).into_iter().filter(|one| one.entry.state != NodeState::Removed);
+    members.map(|member| crdt::lag(&member.durable, node.vector())).max().unwrap_or(0)
+}
+
+/// Whether so many records and bytes since the last snapshot are enough for another.
+fn has_grown(config: config::Snapshots, (records, bytes): (u64, u64), lacking: u64) -> bool {
+    let times = if lacking >= CATCHING_UP_FROM { CATCHING_UP_TIMES } else { 1 };
+    records / times >= config.every_records || bytes / times >= config.every_bytes
 }
 
 /// Tells the node what is kept on the disk.
@@ -292,4 +311,21 @@ fn copy(
     encoder.finish(&mut bytes);
     writer.write(&bytes)?;
     Ok(writer)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn who_catches_up_takes_fewer_snapshots_and_not_none() {
+        let config =
+            config::Snapshots { every_records: 10, every_bytes: 100, ..Default::default() };
+        for (lacking, times) in [(CATCHING_UP_FROM - 1, 1), (CATCHING_UP_FROM, CATCHING_UP_TIMES)] {
+            let (records, bytes) = (10 * times, 100 * times);
+            assert!(!has_grown(config, (records - 1, bytes - 1), lacking));
+            assert!(has_grown(config, (records, 0), lacking));
+            assert!(has_grown(config, (1, bytes), lacking));
+        }
+    }
 }
