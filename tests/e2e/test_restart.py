@@ -1,5 +1,7 @@
 """What was acknowledged is there after every node has stopped and started again."""
 
+from pathlib import Path
+
 from conftest import end
 
 
@@ -18,3 +20,8 @@ def test_a_cluster_that_was_stopped_resumes_with_its_account_key_and_users(clust
     cluster.iam(1).create_user(UserName="after-the-restart")
     cluster.wait()
     cluster.assert_equal_digests()
+
+
+def test_a_node_that_has_started_does_without_huge_pages(cluster):
+    status = Path(f"/proc/{cluster.node(1).pid}/status").read_text()
+    assert "THP_enabled:\t1" not in status

@@ -32,6 +32,7 @@ pub mod names;
 pub mod notes;
 pub mod ops;
 pub mod outbound_federation;
+mod pages;
 pub mod panics;
 pub mod parts;
 pub mod pki;
