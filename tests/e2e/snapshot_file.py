@@ -136,4 +136,4 @@ def changed_state(state: bytes, old: bytes, new: bytes) -> tuple[bytes, int]:
 
 
 def total(sums: list[int]) -> bytes:
-    return hashlib.sha256(b"".join(sum.to_bytes(16, "big") for sum in sums)).digest()[:16]
+    return xxh3_128_intdigest(b"".join(sum.to_bytes(16, "big") for sum in sums)).to_bytes(16, "big")

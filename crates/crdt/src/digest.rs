@@ -4,7 +4,6 @@
 //! bucket sums of 128-bit hashes, modulo 2^128. An update costs the slots it touches. It finds
 //! faults, not forgeries: whoever could make replicas differ on purpose is a member.
 
-use sha2::{Digest as _, Sha256};
 use twox_hash::XxHash3_128;
 
 use crate::Sibling;
@@ -63,19 +62,13 @@ impl Digest {
 
     /// A hash of all buckets, for comparison at a glance.
     pub fn total(&self) -> [u8; 16] {
-        total(self.buckets.iter())
+        XxHash3_128::oneshot(self.buckets.map(u128::to_be_bytes).as_flattened()).to_be_bytes()
     }
 
     /// A hash of all buckets of two.
     pub fn total_with(&self, other: &Self) -> [u8; 16] {
-        total(self.buckets.iter().chain(other.buckets.iter()))
+        XxHash3_128::oneshot([self.total(), other.total()].as_flattened()).to_be_bytes()
     }
-}
-
-fn total<'a>(sums: impl Iterator<Item = &'a u128>) -> [u8; 16] {
-    let mut hasher = Sha256::new();
-    sums.for_each(|sum| hasher.update(sum.to_be_bytes()));
-    truncate(&hasher.finalize())
 }
 
 impl std::fmt::Debug for Digest {
@@ -104,10 +97,6 @@ pub(crate) fn slot_hash<M>(bytes: &mut Vec<u8>, key: &[u8], siblings: &[Sibling<
         bytes.extend(value.as_deref().unwrap_or_default());
     }
     XxHash3_128::oneshot(bytes)
-}
-
-fn truncate(hash: &[u8]) -> [u8; 16] {
-    hash.first_chunk().copied().expect("SHA-256 gives 32 bytes")
 }
 
 #[cfg(test)]

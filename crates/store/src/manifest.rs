@@ -33,7 +33,7 @@ use crate::{
 
 /// The format of the data directory as a whole. The first had a record for each transaction, the
 /// second no journal, the third checked its records by SHA-256.
-pub(crate) const FORMAT: u32 = 4;
+pub(crate) const FORMAT: u32 = 5;
 /// Characters of a cluster id.
 pub const CLUSTER_ID_CHARACTERS_MAX: usize = 128;
 
@@ -301,8 +301,8 @@ mod tests {
         );
         check(&format!("{text}more\n"), expect!["damaged: MANIFEST is not what was written"]);
         check(
-            "writ data directory\nformat 5\nall else differs",
-            expect!["the data directory has format `5`, this release reads format `4`"],
+            "writ data directory\nformat 9\nall else differs",
+            expect!["the data directory has format `9`, this release reads format `5`"],
         );
     }
 

@@ -225,10 +225,10 @@ fn another_format_is_named() {
     let dir = temp();
     create(&dir).close().unwrap();
     let path = dir.path().join("MANIFEST");
-    let text = fs::read_to_string(&path).unwrap().replace("format 4", "format 9");
+    let text = fs::read_to_string(&path).unwrap().replace("format 5", "format 9");
     fs::write(path, text).unwrap();
     let error = Store::open(dir.path()).err().unwrap();
-    assert!(matches!(error, Error::WrongFormat { ref found, supported: 4 } if found == "9"));
+    assert!(matches!(error, Error::WrongFormat { ref found, supported: 5 } if found == "9"));
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! The replicated state ⇄ bytes, as a stream.
 //!
 //! ```text
-//! stream  "writ state" | format u8 = 3 | head | slot* | part* | end
+//! stream  "writ state" | format u8 = 4 | head | slot* | part* | end
 //! head    dots | (node | seq)* | collected | digest [16]          nodes ascending
 //! slot    1 | shared | bytes of the key behind those | siblings | sibling*      keys ascending
 //! sibling transaction | 0, or 1 | bytes of the value              dots ascending
@@ -36,7 +36,7 @@ use crate::{
 };
 
 const MAGIC: &[u8] = b"writ state";
-const FORMAT: u8 = 3;
+const FORMAT: u8 = 4;
 /// Bytes of a part of the doubts.
 const PART_BYTES: usize = 1 << 20;
 /// No message begins with a zero.
