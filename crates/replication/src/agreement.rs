@@ -9,6 +9,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use crdt::VersionVector;
 use tracing::info;
 
 use crate::{Digest, Member, MemberState, NodeId, Replication};
@@ -81,10 +82,9 @@ fn keep(digests: &mut VecDeque<Digest>, digest: Digest) -> bool {
     true
 }
 
-/// Of the newest moment that both have told a digest of: this node's, and whether theirs is equal.
-fn compare<'a>(own: &'a VecDeque<Digest>, theirs: &VecDeque<Digest>) -> Option<(&'a Digest, bool)> {
-    let pairs = own.iter().rev().map(|ours| (ours, of_the_same(theirs, ours)));
-    pairs.filter_map(|(ours, theirs)| Some((ours, ours.total == theirs?.total))).next()
+/// Where two digests of one moment were taken, if they differ.
+fn difference(ours: &Digest, theirs: &Digest) -> Option<VersionVector> {
+    (ours.total != theirs.total).then(|| ours.at.clone())
 }
 
 fn of_the_same<'a>(digests: &'a VecDeque<Digest>, other: &Digest) -> Option<&'a Digest> {
@@ -105,31 +105,38 @@ impl<P> Replication<P> {
     }
 
     pub(crate) fn own_digest(&mut self, digest: Digest) {
-        if keep(&mut self.digests.own, digest) {
-            for peer in self.digests.peers.keys().copied().collect::<Vec<_>>() {
-                self.compare_digests(peer);
-            }
-            self.count_votes();
+        if !keep(&mut self.digests.own, digest) {
+            return;
         }
+        let Digests { own, peers, .. } = &self.digests;
+        let compared = peers.iter().filter_map(|(peer, theirs)| {
+            let ours = own.back()?;
+            Some((*peer, difference(ours, of_the_same(theirs, ours)?)))
+        });
+        self.note_compared(compared.collect());
     }
 
     pub(crate) fn peer_digest(&mut self, peer: NodeId, digest: Digest) {
-        if keep(self.digests.peers.entry(peer).or_default(), digest) {
-            self.compare_digests(peer);
-            self.count_votes();
+        let Digests { own, peers, .. } = &mut self.digests;
+        let compared = of_the_same(own, &digest).map(|ours| (peer, difference(ours, &digest)));
+        if keep(peers.entry(peer).or_default(), digest) {
+            self.note_compared(compared.into_iter().collect());
         }
     }
 
-    fn compare_digests(&mut self, peer: NodeId) {
-        let Digests { own, peers, states, outvoted_by: _ } = &mut self.digests;
-        let compared = peers.get(&peer).and_then(|theirs| compare(own, theirs));
-        let Some((ours, equal)) = compared else { return };
-        let found = if equal { DigestState::Equal } else { DigestState::Different };
-        let before = states.insert(peer, found);
-        if found == DigestState::Different && before != Some(found) {
-            let what = format!("divergence: node {peer} holds another state at {}", ours.at);
-            self.alarm(what);
+    /// A new digest met others of its moment. Under load nearly none does, and nothing follows.
+    fn note_compared(&mut self, compared: Vec<(NodeId, Option<VersionVector>)>) {
+        if compared.is_empty() && !self.is_outvoted() {
+            return;
         }
+        for (peer, differs_at) in compared {
+            let found = differs_at.as_ref().map_or(DigestState::Equal, |_| DigestState::Different);
+            let before = self.digests.states.insert(peer, found);
+            if let Some(at) = differs_at.filter(|_| before != Some(found)) {
+                self.alarm(format!("divergence: node {peer} holds another state at {at}"));
+            }
+        }
+        self.count_votes();
     }
 
     /// Who has a vote about this node's state, heard or not: all members that it may have a stream
