@@ -56,7 +56,7 @@ impl Changes {
             bytes.extend(key);
             let length = value.as_ref().map_or(Self::GOES, |value| value.len() as u32);
             bytes.extend(length.to_be_bytes());
-            bytes.extend(value.iter().flatten());
+            bytes.extend(value.as_deref().unwrap_or_default());
         }
         bytes
     }

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use crdt::{Dot, Hlc, NodeId, VersionVector};
-use model::{Author, Credential, Key, Timestamp};
+use model::{Author, Credential, KeyRef, Timestamp};
 use prost::Message;
 use thiserror::Error;
 
@@ -114,7 +114,7 @@ pub fn request_id(bytes: &[u8]) -> Result<String, DecodeError> {
 }
 
 fn decode_write(write: v1::Write) -> Result<crdt::Write, DecodeError> {
-    Key::from_bytes(&write.key).map_err(|_| DecodeError::Field("key"))?;
+    KeyRef::from_bytes(&write.key).map_err(|_| DecodeError::Field("key"))?;
     Ok(crdt::Write { key: write.key.into(), value: write.value.map(Into::into) })
 }
 
@@ -173,7 +173,7 @@ pub(crate) fn decode_author(author: v1::Author) -> Option<Author> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use model::UniqueId;
+    use model::{Key, UniqueId};
 
     fn sample() -> Transaction {
         let account = "123456789012".parse().unwrap();
