@@ -62,8 +62,9 @@ pub(crate) struct Doubts {
     past: Past<Meta>,
     /// The slots in which somebody's write is doubted, as they are to be read.
     views: Views,
-    /// The transactions that something may still come to be concurrent with.
-    unsettled: BTreeMap<Name, Unsettled>,
+    /// The transactions that something may still come to be concurrent with. They come in order,
+    /// which leaves half of each node of the tree empty: boxed, that half is small.
+    unsettled: BTreeMap<Name, Box<Unsettled>>,
     /// By entity or access key: the unsettled transactions of those whose right rests on it. Those
     /// of root users stand for the organization, on which the same rest.
     resting: ById,
@@ -222,14 +223,15 @@ impl Doubts {
     }
 
     /// Takes down a transaction before it is applied. Gives the slots whose views have to be made
-    /// anew once it is.
+    /// anew once it is. `meta` is kept in the place of the transaction's, which it equals.
     pub(crate) fn learn(
         &mut self,
         state: &State<Meta>,
         index: &Index,
         transaction: &Transaction,
+        meta: &Arc<Meta>,
     ) -> BTreeSet<Box<[u8]>> {
-        let Transaction { dot, deps, meta, writes } = transaction;
+        let Transaction { dot, deps, meta: _, writes } = transaction;
         let mut stale = BTreeSet::new();
         let (mut changes, mut made, mut crowded) = (Vec::new(), None, Vec::new());
         let (mut renamed, mut taken) = (Vec::new(), Vec::new());
@@ -304,7 +306,7 @@ impl Doubts {
     fn put(&mut self, dot: Name, transaction: Unsettled) {
         transaction.rests().for_each(|id| self.resting.insert(id, dot));
         transaction.changes.iter().for_each(|(id, _)| self.changing.insert(*id, dot));
-        self.unsettled.insert(dot, transaction);
+        self.unsettled.insert(dot, Box::new(transaction));
     }
 
     /// What a transaction's author's right rests on: the access key, the user or role, its groups,
@@ -542,8 +544,9 @@ impl Doubts {
         let keys = written.chain(views.keys()).chain(slots.iter().map(|key| &**key));
         let resolved = past.settle(stable, keys, |key| state.get(key));
         for upto in stable.dots.iter().map(stable_of) {
-            let is_settled = |_: &Name, Unsettled { doubters, rivals, .. }: &mut Unsettled| {
-                doubters.iter().chain(&*rivals).all(|doubter| covers(stable, &doubter.dot))
+            let is_settled = |_: &Name, transaction: &mut Box<Unsettled>| {
+                let Unsettled { doubters, rivals, .. } = &**transaction;
+                doubters.iter().chain(rivals).all(|doubter| covers(stable, &doubter.dot))
             };
             for (dot, transaction) in unsettled.extract_if(upto, is_settled) {
                 transaction.rests().for_each(|id| resting.remove(id, dot));

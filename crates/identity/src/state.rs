@@ -140,11 +140,11 @@ impl Identity {
     pub fn apply(&mut self, transaction: &Transaction) -> Result<Vec<ConflictEvent>, ApplyError> {
         let admitted = self.state.admits(transaction)?;
         let mut renamed = Renamed::default();
-        let stale = self.doubts.learn(&self.state, &self.index, transaction);
-        self.leave_out(&stale, &mut renamed);
-        let Self { state, index, undecided, changes, calls, .. } = self;
         let Meta { hlc, call } = &*transaction.meta;
-        let meta = Arc::new(Meta { hlc: *hlc, call: calls.shared(call) });
+        let meta = Arc::new(Meta { hlc: *hlc, call: self.calls.shared(call) });
+        let stale = self.doubts.learn(&self.state, &self.index, transaction, &meta);
+        self.leave_out(&stale, &mut renamed);
+        let Self { state, index, undecided, changes, .. } = self;
         let followers = Followers { index, undecided, changes, renamed: &mut renamed };
         let mut writing = Writing { followers, before: None };
         let most = state.apply_observed(admitted, &meta, |moment, key, siblings| {

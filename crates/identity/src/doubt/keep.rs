@@ -59,7 +59,7 @@ impl Doubts {
         });
         let slots = slots.collect();
         let unsettled = unsettled.iter().map(|(dot, transaction)| {
-            let Unsettled { keys, rests, changes, leads, doubters, rivals, meta } = transaction;
+            let Unsettled { keys, rests, changes, leads, doubters, rivals, meta } = &**transaction;
             let changes = changes.iter().map(|(id, change)| v1::unsettled::Change {
                 id: id.to_string(),
                 may_take: *change == Change::MayTake,
@@ -193,7 +193,7 @@ impl Doubts {
                     known.rivals.extend(news);
                 }
                 None => {
-                    let transaction = Unsettled { doubters: Vec::new(), ..transaction.clone() };
+                    let transaction = Unsettled { doubters: Vec::new(), ..(**transaction).clone() };
                     self.put(*dot, transaction);
                 }
             }

@@ -417,8 +417,8 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "who wrote one thing at once is forgotten once one of them is stable",
         file: "crates/identity/src/doubt.rs",
-        from: "doubters.iter().chain(&*rivals).all(",
-        to: "doubters.iter().chain(&*rivals).take(doubters.len()).all(",
+        from: "doubters.iter().chain(rivals).all(",
+        to: "doubters.iter().chain(rivals).take(doubters.len()).all(",
         caught_by: "-p identity --test it collect::who_wrote_one_thing",
     },
     Mutation {
