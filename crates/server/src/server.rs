@@ -263,7 +263,7 @@ pub(crate) fn replay(
     let restored = snapshots::restore(&mut node, store, ahead);
     let replayed = restored.and_then(|()| snapshots::replay(&mut node, store));
     replayed.map_err(|error| ServerError::Replay(error.to_string()))?;
-    crate::pages::grow_by_small_ones();
+    crate::pages::grow_by(crate::pages::Pages::Small);
     Ok(node)
 }
 

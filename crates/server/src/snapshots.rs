@@ -29,6 +29,7 @@ use wire::snapshot::{DecodeError, Decoder, Encoder, decode_join};
 use crate::{
     config,
     core::{Core, Stopping},
+    pages::{self, Pages},
     server::ServerError,
     stop::Stop,
 };
@@ -186,9 +187,10 @@ pub async fn take(
         let last = store.snapshots().first().map_or(0, |info| info.lsn);
         // With nothing to start from, were it to end now.
         let bare = last == 0 && store.first_lsn() > 1;
+        let Ok(lacking) = core.peek(|node| lacking(node, core.now())) else { break };
+        pages::grow_by(if lacking >= CATCHING_UP_FROM { Pages::Huge } else { Pages::Small });
         let due = core.peek(|node| {
             let records = node.durable_lsn().saturating_sub(last);
-            let lacking = lacking(node, core.now());
             let grown = has_grown(config, (records, node.bytes_behind(last)), lacking);
             records > 0 && (bare || grown || node.joined_behind(last)) && !node.is_mending()
         });
