@@ -500,6 +500,11 @@ impl Node {
         self.replication.durable_lsn()
     }
 
+    /// Whether the records that are not durable hold up a peer or a wait.
+    pub fn is_disk_awaited(&self) -> bool {
+        self.replication.is_disk_awaited()
+    }
+
     /// What is durable.
     pub fn durable(&self) -> &VersionVector {
         self.replication.durable()

@@ -9,13 +9,17 @@
 //!
 //! **Must not know:** what a digest is made of.
 
+use std::collections::BTreeSet;
+
 use crdt::{dominates, lag};
 
-use crate::{Frame, Heartbeat, NodeId, Progress, Replication};
+use crate::{Effect, Frame, Heartbeat, NodeId, Progress, Replication};
 
 /// The least time between two heartbeats on a stream: where every write changes what everybody has,
 /// heartbeats would cost more than writes.
-pub const HEARTBEAT_COALESCE_MS: u64 = 20;
+pub const HEARTBEAT_COALESCE_MS: u64 = 40;
+/// The same for one that goes along with a batch, and so costs no packet and wakes nobody.
+pub const HEARTBEAT_ALONG_MS: u64 = 15;
 /// The same while somebody waits at the peer.
 pub const HEARTBEAT_AWAITED_MS: u64 = 3;
 /// The time after which a heartbeat is sent though nothing has changed.
@@ -106,6 +110,10 @@ impl<P> Replication<P> {
         for stream in self.streams.values_mut() {
             stream.dirty = true;
         }
+        let batches = self.out.iter().filter_map(Effect::batch_to);
+        for peer in batches.collect::<BTreeSet<_>>() {
+            self.send_heartbeat_along(peer);
+        }
         self.send_due_heartbeats();
     }
 
@@ -113,6 +121,14 @@ impl<P> Replication<P> {
     pub(crate) fn hurry_peers(&mut self) {
         let unaware = self.streams.iter().filter(|(_, stream)| !stream.told_waits);
         for peer in unaware.map(|(peer, _)| *peer).collect::<Vec<_>>() {
+            self.send_heartbeat(peer);
+        }
+    }
+
+    /// A batch has just been sent to a peer.
+    fn send_heartbeat_along(&mut self, peer: NodeId) {
+        let Some(stream) = self.streams.get(&peer) else { return };
+        if stream.beat_ms.saturating_add(HEARTBEAT_ALONG_MS) <= self.now_ms {
             self.send_heartbeat(peer);
         }
     }

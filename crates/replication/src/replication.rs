@@ -45,6 +45,8 @@ pub struct Replication<P> {
     /// The newest one: what is agreed to be at every member.
     pub(crate) barrier: Barrier,
     pub(crate) settled: Settled,
+    /// The last record that a peer gets from this node alone.
+    pub(crate) to_send_lsn: u64,
     pub(crate) hlc: u64,
     /// This node may lack what waits said to be everywhere.
     pub(crate) is_newcomer: bool,
@@ -194,6 +196,13 @@ pub enum Effect<P> {
     },
 }
 
+impl<P> Effect<P> {
+    /// Whom it sends transactions to.
+    pub(crate) fn batch_to(&self) -> Option<NodeId> {
+        if let Self::Send { peer, frame: Frame::Batch(_), .. } = self { Some(*peer) } else { None }
+    }
+}
+
 /// A log that cannot be the one this node wrote.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum ReplayError {
@@ -241,6 +250,7 @@ impl<P> Replication<P> {
             waits: Waits::default(),
             barrier: Barrier::default(),
             settled: Settled::default(),
+            to_send_lsn: 0,
             hlc: 0,
             is_newcomer: false,
             now_ms: 0,
@@ -339,7 +349,16 @@ impl<P> Replication<P> {
             dot.actor == self.me && self.log.admits(&dot, deps),
             "a node's own transaction is made from its own state"
         );
-        self.log.append(dot, bytes)
+        self.to_send_lsn = self.log.append(dot, bytes);
+        self.to_send_lsn
+    }
+
+    /// Whether the records that are not durable hold up a peer or a wait. If not, they are others'
+    /// transactions, which are on their origins' disks, and may gather before they are written.
+    pub fn is_disk_awaited(&self) -> bool {
+        self.to_send_lsn > self.log.durable_lsn()
+            || !self.waits.is_empty()
+            || self.streams.values().any(|stream| stream.is_awaited)
     }
 
     /// Everything up to `lsn` is durable: it may leave, and be claimed.

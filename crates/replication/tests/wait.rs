@@ -6,9 +6,9 @@ mod tests {
 
     use crdt::{Barrier, Dot, NodeId, VersionVector};
     use replication::{
-        Effect, Frame, HEARTBEAT_AWAITED_MS, HEARTBEAT_COALESCE_MS, HEARTBEAT_IDLE_MS, Heartbeat,
-        Hello, Item, Member, MemberState, NodeWait, Outcome, Progress, Replication, Role, Roster,
-        Scope, Stage, Subscribe, WaitRequest,
+        Effect, Frame, HEARTBEAT_ALONG_MS, HEARTBEAT_AWAITED_MS, HEARTBEAT_COALESCE_MS,
+        HEARTBEAT_IDLE_MS, Heartbeat, Hello, Item, Member, MemberState, NodeWait, Outcome,
+        Progress, Replication, Role, Roster, Scope, Stage, Subscribe, WaitRequest,
     };
 
     const ME: NodeId = NodeId(1);
@@ -450,13 +450,51 @@ mod tests {
         Frame::Batch(vec![Item { dot, deps, bytes: [1].into(), payload: () }])
     }
 
+    /// The peer asks for the transactions of all but these.
+    fn subscribe(machine: &mut Machine, exclude: &[NodeId]) {
+        let (have, exclude) = (VersionVector::new(), exclude.iter().copied().collect());
+        let subscribe = Subscribe { have, exclude, generation: 1, newest_hash: None };
+        machine.frame(0, PEER, 2, Frame::Subscribe(subscribe));
+    }
+
+    #[test]
+    fn the_disk_is_awaited_by_whoever_is_sent_a_record_or_waits() {
+        let with = |exclude: &[NodeId], more: fn(&mut Machine)| {
+            let mut machine = machine(&[PEER, THIRD]);
+            subscribe(&mut machine, exclude);
+            machine.frame(0, THIRD, 3, batch());
+            more(&mut machine);
+            machine.is_disk_awaited()
+        };
+        assert!(!with(&[THIRD], |_| {}), "the peer has it of its origin");
+        assert!(with(&[], |_| {}), "it is relayed");
+        assert!(!with(&[], |machine| _ = machine.persisted(0, 2)));
+        assert!(with(&[THIRD], |machine| _ = wait(machine, Scope::All)));
+        assert!(with(&[THIRD], |machine| {
+            machine.append(Dot::new(ME, 2), &vector(&[(ME, 1)]), (*b"y").into());
+        }));
+        assert!(with(&[THIRD], |machine| {
+            let waiting = Heartbeat { waits: true, ..Heartbeat::default() };
+            machine.frame(0, PEER, 2, Frame::Heartbeat(waiting));
+        }));
+    }
+
+    #[test]
+    fn a_heartbeat_goes_along_with_a_batch_before_it_would_go_alone() {
+        for (after_ms, to) in [(HEARTBEAT_ALONG_MS - 1, &[][..]), (HEARTBEAT_ALONG_MS, &[PEER])] {
+            let mut machine = machine(&[PEER, THIRD]);
+            subscribe(&mut machine, &[]);
+            machine.tick(HEARTBEAT_IDLE_MS);
+            machine.append(Dot::new(ME, 2), &vector(&[(ME, 1)]), (*b"y").into());
+            let told = beats(machine.persisted(HEARTBEAT_IDLE_MS + after_ms, 2));
+            assert_eq!(told.into_iter().map(|(to, _)| to).collect::<Vec<_>>(), to);
+        }
+    }
+
     #[test]
     fn who_has_something_on_its_disk_says_so_at_once() {
         let mut machine = machine(&[PEER, THIRD]);
-        let exclude = [THIRD].into();
-        let subscribe =
-            Subscribe { have: VersionVector::new(), exclude, generation: 1, newest_hash: None };
-        machine.frame(0, PEER, 2, Frame::Subscribe(subscribe));
+        subscribe(&mut machine, &[THIRD]);
         says(&mut machine, PEER, PEER, 1);
         says(&mut machine, THIRD, THIRD, 1);
         assert_eq!(beats(machine.tick(50)).len(), 2);

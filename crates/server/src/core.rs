@@ -197,6 +197,8 @@ pub struct Seen {
 struct Shared {
     node: RwLock<Node>,
     progress: watch::Sender<Progress>,
+    /// The greatest lsn that a reader has waited for to be durable.
+    read_lsn: watch::Sender<u64>,
     tickets: AtomicU64,
     clock: Clock,
     metrics: Arc<Metrics>,
@@ -228,6 +230,7 @@ fn with_clock(
     let shared = Arc::new(Shared {
         node: RwLock::new(node),
         progress: watch::channel(progress).0,
+        read_lsn: watch::channel(0).0,
         tickets: AtomicU64::new(1),
         clock,
         metrics,
@@ -268,6 +271,13 @@ impl Core {
     /// When the node is stopping: it may never be.
     pub async fn durable(&self, lsn: u64) -> Result<(), Stopping> {
         let mut progress = self.shared.progress.subscribe();
+        if progress.borrow().durable_lsn < lsn {
+            self.shared.read_lsn.send_if_modified(|read| {
+                let is_news = *read < lsn;
+                *read = lsn.max(*read);
+                is_news
+            });
+        }
         let waited = progress.wait_for(|progress| progress.ended || progress.durable_lsn >= lsn);
         let durable = waited.await.map_err(|_| Stopping)?.durable_lsn >= lsn;
         durable.then_some(()).ok_or(Stopping)

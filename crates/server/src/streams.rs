@@ -167,8 +167,9 @@ async fn stream_to(app: &Arc<App>, peer: NodeId, address: &str) -> Result<(), St
         .max_decoding_message_size(MESSAGE_BYTES_MAX)
         .max_encoding_message_size(MESSAGE_BYTES_MAX);
     // The node is told of the stream only once the other side has taken it; until then nothing is
-    // sent, so the first frame is the node's hello.
-    let (sender, receiver) = mpsc::channel(1);
+    // sent, so the first frame is the node's hello. There is room for a batch and the heartbeat
+    // behind it, so that they leave together.
+    let (sender, receiver) = mpsc::channel(2);
     let request = Request::new(ReceiverStream::new(receiver));
     let inbound = client.stream(request).await.map_err(|status| unreached(text(&status)))?;
     let (session, mut frames) = app.core.peer_up(peer).await?;

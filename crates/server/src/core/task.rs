@@ -4,7 +4,8 @@
 //! together with the next, so that one flush serves all that waited for it. No answer, be it a
 //! refusal or a proposal to the control plane, leaves before all it was derived from is durable.
 //! While [`Limits::waiting_bytes_max`] bytes wait for the disk, nothing further is taken in: who
-//! sends waits.
+//! sends waits. Records that nobody waits for gather for [`GATHER_MS`] after the last append: else
+//! every write anywhere would cost every node a flush.
 //!
 //! **Must not know:** what the node decides.
 
@@ -38,6 +39,10 @@ const BATCH_MAX: usize = 128;
 const READ_RECORDS_MAX: usize = 1024;
 /// How long the task sleeps at most when nothing is pending.
 const IDLE: Duration = Duration::from_secs(1);
+/// The least time from one append to the next, unless somebody waits for that.
+pub(super) const GATHER_MS: u64 = 15;
+/// Bytes of records that are worth an append at any time.
+pub(super) const GATHER_BYTES_MAX: usize = 32 << 10;
 
 /// How much may wait for the disk.
 #[derive(Clone, Copy, Debug)]
@@ -144,6 +149,8 @@ pub struct Task {
     records_bytes: usize,
     /// Bytes of the append that is under way.
     appending: Option<usize>,
+    /// Until when records gather.
+    gather_until: Timestamp,
     /// The lsn of the last record that the node has made: what it says next is derived from it.
     applied_lsn: u64,
     stopping: bool,
@@ -185,6 +192,7 @@ impl Task {
             records: VecDeque::new(),
             records_bytes: 0,
             appending: None,
+            gather_until: Timestamp::from_ms(0),
             // Everything that was replayed is durable.
             applied_lsn: durable_lsn,
             stopping: false,
@@ -204,9 +212,11 @@ impl Task {
     /// When the store failed: the process must end, for nothing is durable any more.
     pub async fn run(mut self) -> Result<(), store::Error> {
         let mut durable = self.durable.subscribe();
+        let mut read_lsn = self.shared.read_lsn.subscribe();
         let mut messages = Vec::with_capacity(BATCH_MAX);
         loop {
             let (pause, takes_in) = (self.pause(), self.inbox.is_empty() && self.has_room());
+            let gathers = self.gathers();
             let woken = tokio::select! {
                 biased;
                 changed = durable.changed() => {
@@ -220,6 +230,7 @@ impl Task {
                 count = self.receiver.recv_many(&mut messages, BATCH_MAX), if takes_in => {
                     Woken::Messages(count)
                 }
+                Ok(()) = read_lsn.changed(), if gathers => Woken::Time,
                 () = tokio::time::sleep(pause) => Woken::Time,
             };
             let mut inputs = std::mem::take(&mut self.next);
@@ -245,7 +256,7 @@ impl Task {
                 Woken::Time => {}
             }
             self.handle(inputs);
-            if self.stopping && self.appending.is_none() && self.inbox.is_empty() {
+            if self.stopping && self.waiting_bytes() == 0 && self.inbox.is_empty() {
                 return Ok(());
             }
         }
@@ -261,7 +272,13 @@ impl Task {
             let node = self.shared.node.read().unwrap_or_else(PoisonError::into_inner);
             node.next_wakeup()
         };
+        let wakeup = wakeup.into_iter().chain(self.gathers().then_some(self.gather_until)).min();
         wakeup.map_or(IDLE, |at| Duration::from_millis(at.since_ms(now)).min(IDLE))
+    }
+
+    /// Whether records wait, though the store is not at work for us.
+    fn gathers(&self) -> bool {
+        self.appending.is_none() && !self.records.is_empty()
     }
 
     /// Whether the node may be given more to write.
@@ -321,7 +338,7 @@ impl Task {
     fn handle(&mut self, inputs: Vec<Input>) {
         let now = self.shared.clock.now();
         let mut effects = Vec::new();
-        let durable_lsn = {
+        let (durable_lsn, is_awaited) = {
             let shared = Arc::clone(&self.shared);
             let mut node = shared.node.write().unwrap_or_else(PoisonError::into_inner);
             for input in inputs {
@@ -332,14 +349,19 @@ impl Task {
             if node.next_wakeup().is_some_and(|at| at <= now) {
                 effects.extend(node.handle(now, Input::Tick));
             }
-            node.durable_lsn()
+            (node.durable_lsn(), node.is_disk_awaited())
         };
         for effect in effects {
             self.perform(effect);
         }
         self.send_heartbeats();
-        self.append();
         let later = self.held.split_off(&durable_lsn.saturating_add(1));
+        let is_read = *self.shared.read_lsn.borrow() > durable_lsn;
+        let is_due = now >= self.gather_until || self.records_bytes >= GATHER_BYTES_MAX;
+        if self.gathers() && (is_awaited || is_read || !later.is_empty() || is_due) {
+            self.gather_until = now.plus_ms(GATHER_MS);
+            self.append();
+        }
         for held in std::mem::replace(&mut self.held, later).into_values().flatten() {
             held.release(&self.shared);
         }
@@ -489,11 +511,8 @@ impl Task {
         }
     }
 
-    /// Gives the store the records that wait, as many as go together, if it is not at work for us.
+    /// Gives the store the records that wait, as many as go together.
     fn append(&mut self) {
-        if self.appending.is_some() || self.records.is_empty() {
-            return;
-        }
         let (mut records, mut bytes) = (Vec::new(), 0);
         while let Some((lsn, record)) = self.records.pop_front() {
             if !records.is_empty() && bytes + record.len() > self.limits.append_bytes_max {

@@ -7,7 +7,7 @@ use store::{Committed, Done, LogRecord, Store, StoreIdentity};
 use tokio::task::JoinHandle;
 
 use super::{
-    task::{Limits, Outlet},
+    task::{GATHER_BYTES_MAX, GATHER_MS, Limits, Outlet},
     *,
 };
 use crate::{clock::tests::Stepped, snapshots::freeze};
@@ -309,6 +309,66 @@ async fn nothing_is_taken_in_while_too_much_waits_for_the_disk() {
     for write in writes {
         assert!(matches!(write.await.unwrap(), Ok(Ok(Executed::Done(_)))));
     }
+}
+
+/// A node whose clock stands still, which has just put a transaction of a second writer on its
+/// disk, and has taken in another with a value of so many bytes.
+async fn gathering(set: &Stepped, bytes: usize) -> (Slow, mpsc::Receiver<v1::Frame>) {
+    use v1::frame::Frame as F;
+    let mut slow = start_slow(None, set.clock()).await;
+    slow.core.input(with_silent_writer()).await.unwrap();
+    let peer = NodeId(2);
+    let (session, frames) = slow.core.peer_up(peer).await.unwrap();
+    let core = slow.core.clone();
+    let send = async |frame| {
+        let frame = v1::Frame { frame: Some(frame) }.into();
+        core.input(Input::PeerFrame { peer, session, frame }).await.unwrap();
+    };
+    let hello = v1::Hello { cluster_id: CLUSTER.to_owned(), node: 2, ..v1::Hello::default() };
+    send(F::Hello(hello)).await;
+    let batch = |seq, bytes| {
+        let (dot, deps) = (crdt::Dot::new(peer, seq), crdt::Dot::new(peer, seq - 1).into());
+        let key = model::Key::new(account(), model::UniqueId::root(account()), u16::MAX, "");
+        let write = crdt::Write { key: key.to_bytes(), value: Some(vec![0; bytes].into()) };
+        let meta = wire::transaction::Meta::new(crdt::Hlc::default(), root().author(), "A").into();
+        let transaction = crdt::Transaction { dot, deps, meta, writes: vec![write] };
+        let bytes = wire::transaction::encode(&transaction, "r");
+        F::Batch(v1::Batch { transactions: vec![bytes.to_vec()] })
+    };
+    send(batch(1, 1)).await;
+    slow.appends.recv().await.unwrap().finish();
+    send(batch(2, bytes)).await;
+    slow.settled().await;
+    (slow, frames)
+}
+
+#[tokio::test]
+async fn what_nobody_waits_for_gathers_for_a_time_or_until_it_is_much() {
+    let set = Stepped::at(1_000);
+    let (mut slow, _frames) = gathering(&set, 1).await;
+    set.step(GATHER_MS - 1, 1_000 + GATHER_MS - 1);
+    slow.settled().await;
+    assert!(slow.appends.is_empty());
+    set.step(1, 1_000 + GATHER_MS);
+    assert_eq!(slow.appends.recv().await.unwrap().records[0].0, 2);
+    let (slow, _frames) = gathering(&set, GATHER_BYTES_MAX).await;
+    assert_eq!(slow.appends.len(), 1);
+}
+
+#[tokio::test]
+async fn nothing_gathers_for_which_a_reader_or_a_refusal_waits() {
+    let set = Stepped::at(1_000);
+    let (mut slow, _frames) = gathering(&set, 1).await;
+    let core = slow.core.clone();
+    let read = tokio::spawn(async move { core.read(Node::applied_lsn).await.unwrap().0 });
+    slow.settled().await;
+    slow.appends.try_recv().ok().unwrap().finish();
+    assert_eq!(read.await.unwrap(), 2);
+    let (mut slow, _frames) = gathering(&set, 1).await;
+    let refusal = slow.spawn("DeleteUser&UserName=nobody");
+    slow.settled().await;
+    slow.appends.try_recv().ok().unwrap().finish();
+    assert!(refusal.await.unwrap().unwrap().is_err());
 }
 
 #[tokio::test]

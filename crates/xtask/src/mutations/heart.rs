@@ -365,6 +365,20 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         caught_by: "-p server --lib only_who_has_all_that_a_replica_has",
     },
     Mutation {
+        name: "a reader waits while records gather",
+        file: "crates/server/src/core/task.rs",
+        from: "is_awaited || is_read ||",
+        to: "is_awaited ||",
+        caught_by: "-p server --lib nothing_gathers_for_which",
+    },
+    Mutation {
+        name: "what is relayed waits while records gather",
+        file: "crates/replication/src/receive.rs",
+        from: "self.to_send_lsn = lsn;",
+        to: "",
+        caught_by: "-p replication --test wait",
+    },
+    Mutation {
         name: "who has ceased to serve answers a call that came before",
         file: "crates/server/src/core.rs",
         from: "node.serves().then(|| read(node))",
