@@ -23,14 +23,14 @@ use wire::transaction;
 
 use crate::{
     Setting,
-    cluster::{Cluster, Shape},
+    cluster::{Cluster, Shape, cpus},
     error::Error,
     history, ops,
     report::load_average,
     writes::make_users,
 };
 
-const THREE: Shape = Shape { writers: 3, replicas: 0, relayed: false };
+const THREE: Shape = Shape { writers: 3, ..Shape::ONE };
 /// Changes of each user of the backlog, besides the three that make it: names are few, for the
 /// names of a backlog that a member lacks are not all confirmed before that member is back.
 const CHANGES_PER_USER: u64 = 97;
@@ -215,7 +215,7 @@ impl Written {
         let total: usize = self.log.iter().map(|bytes| bytes.len()).sum();
         CatchUpReport {
             benchmark,
-            cpus: std::thread::available_parallelism().map_or(1, std::num::NonZero::get),
+            cpus: cpus(),
             load_average: load_average(),
             mean_transaction_bytes: (total / self.log.len().max(1)) as u64,
             rows,

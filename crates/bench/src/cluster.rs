@@ -28,8 +28,29 @@ pub(crate) struct Shape {
     pub(crate) replicas: usize,
     /// Whether nodes reach each other through relays.
     pub(crate) relayed: bool,
+    /// Whether all nodes are about as busy, and so get a share of the CPUs each.
+    pub(crate) all_busy: bool,
 }
 
+impl Shape {
+    /// Five writers.
+    pub(crate) const FIVE: Self = Self { writers: 5, replicas: 0, relayed: false, all_busy: true };
+    /// One writer.
+    pub(crate) const ONE: Self = Self { writers: 1, all_busy: false, ..Self::FIVE };
+
+    /// The worker threads of a node. With one for each CPU in each of many nodes, as on machines of
+    /// their own, every message wakes a thread that finds no CPU, and then nothing to do.
+    pub(crate) fn threads(self) -> usize {
+        if self.all_busy { cpus().div_ceil(self.writers + self.replicas) } else { cpus() }
+    }
+}
+
+/// Of the machine that all nodes share.
+pub(crate) fn cpus() -> usize {
+    std::thread::available_parallelism().map_or(1, std::num::NonZero::get)
+}
+
+const THREADS: &str = "TOKIO_WORKER_THREADS";
 const START_WITHIN: Duration = Duration::from_secs(120);
 const STOP_WITHIN: Duration = Duration::from_secs(30);
 const POLL_EVERY: Duration = Duration::from_millis(20);
@@ -170,7 +191,7 @@ impl Cluster {
     pub(crate) async fn start(place: &Path, shape: Shape) -> Result<Self, Error> {
         let begin = Instant::now();
         let program = program()?;
-        let Shape { writers, replicas, relayed } = shape;
+        let Shape { writers, replicas, relayed, all_busy: _ } = shape;
         let base = free_ports()?;
         let relays =
             if relayed { start_relays(base, writers + replicas).await? } else { Vec::new() };
@@ -185,6 +206,7 @@ impl Cluster {
             .args(relayed.then_some("--relayed"))
             .args(["--base-port", &base.to_string(), "--data-dir"])
             .arg(directory.path())
+            .env(THREADS, shape.threads().to_string())
             .stdin(Stdio::null())
             .stdout(log)
             .stderr(twin)
@@ -305,6 +327,7 @@ impl Cluster {
         let log = log.map_err(|error| Error::Io("open a log", error))?;
         let twin = log.try_clone().map_err(|error| Error::Io("share a log", error))?;
         command.stdin(Stdio::null()).stdout(log).stderr(twin).kill_on_drop(true);
+        command.env(THREADS, self.shape.threads().to_string());
         if std::env::var_os("WRIT_LOG").is_none() {
             command.env("WRIT_LOG", "warn");
         }

@@ -26,7 +26,7 @@ use crate::{
     writes::make_users,
 };
 
-const FIVE: Shape = Shape { writers: 5, replicas: 0, relayed: true };
+const FIVE: Shape = Shape { relayed: true, ..Shape::FIVE };
 /// The member that is unwell; it takes no writes.
 const VICTIM: usize = 4;
 const WRITES_PER_SECOND: u32 = 300;

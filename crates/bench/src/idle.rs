@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use crate::{Setting, cluster::Shape, error::Error, ops, report::load_average};
 
-const FIVE: Shape = Shape { writers: 5, replicas: 0, relayed: true };
+const FIVE: Shape = Shape { relayed: true, ..Shape::FIVE };
 /// After the start, until what it caused has been settled.
 const SETTLE: Duration = Duration::from_secs(5);
 

@@ -41,6 +41,7 @@ use std::{fmt::Display, io::Write as _, path::PathBuf, process::ExitCode, time::
 use clap::{Parser, ValueEnum};
 use mimalloc::MiMalloc;
 use serde::Serialize;
+use tokio::runtime::Builder;
 
 use crate::{
     cluster::{Cluster, Shape},
@@ -114,9 +115,14 @@ struct Arguments {
     entities: u64,
 }
 
-#[tokio::main]
-async fn main() -> ExitCode {
-    match run(Arguments::parse()).await {
+fn main() -> ExitCode {
+    let arguments = Arguments::parse();
+    // Clients at a steady rate need one thread; to hand their calls to another would be measured.
+    let is_steady = matches!(arguments.benchmark, Benchmark::Propagation | Benchmark::Faults);
+    let mut runtime =
+        if is_steady { Builder::new_current_thread() } else { Builder::new_multi_thread() };
+    let runtime = runtime.enable_all().build().map_err(|error| Error::Io("start", error));
+    match runtime.and_then(|runtime| runtime.block_on(run(arguments))) {
         Ok(text) => match std::io::stdout().lock().write_all(text.as_bytes()) {
             Ok(()) => ExitCode::SUCCESS,
             Err(_) => ExitCode::FAILURE,
@@ -156,8 +162,7 @@ async fn run(arguments: Arguments) -> Result<String, Error> {
             setting.end("writes", &mut cluster, measured).await?
         }
         Benchmark::Calls => {
-            let alone = Shape { writers: 1, replicas: 0, relayed: false };
-            let mut cluster = setting.start(alone).await?;
+            let mut cluster = setting.start(Shape::ONE).await?;
             let measured = calls::measure(&cluster, setting.row, &setting.place).await;
             setting.end("calls", &mut cluster, measured).await?
         }
@@ -171,7 +176,7 @@ async fn run(arguments: Arguments) -> Result<String, Error> {
     print(&report, json)
 }
 
-const THREE_AND_ONE: Shape = Shape { writers: 3, replicas: 1, relayed: false };
+const THREE_AND_ONE: Shape = Shape { writers: 3, replicas: 1, ..Shape::ONE };
 
 fn print(report: &(impl Serialize + Display), json: bool) -> Result<String, Error> {
     if json { Ok(serde_json::to_string_pretty(report)? + "\n") } else { Ok(report.to_string()) }

@@ -28,7 +28,7 @@ use crate::{
     writes::make_users,
 };
 
-const NEAR: Shape = Shape { writers: 5, replicas: 0, relayed: false };
+const NEAR: Shape = Shape::FIVE;
 const FAR: Shape = Shape { relayed: true, ..NEAR };
 const ROUND_TRIP: Duration = Duration::from_millis(50);
 const NEAR_GOAL: Goal = Goal { p50_us: Some(5_000), p99_us: 25_000 };
@@ -168,12 +168,13 @@ impl Probe {
         for node in &self.others {
             let (mut node, arn) = (node.clone(), self.arn.clone());
             let token = token.clone();
-            calls.spawn(async move { node.reach(&arn, token).await });
+            calls.spawn(async move { node.reach(&arn, token).await.map(|()| Instant::now()) });
         }
+        let mut last = acknowledged;
         while let Some(done) = calls.join_next().await {
-            done??;
+            last = last.max(done??);
         }
-        Ok(acknowledged.elapsed())
+        Ok(last - acknowledged)
     }
 
     async fn until_said(&mut self) -> Result<Duration, Error> {

@@ -143,6 +143,8 @@ pub(crate) struct Report {
     replicas: usize,
     /// Of the machine that the cluster, the clients and the floor share.
     cpus: usize,
+    /// Worker threads of each node.
+    threads: usize,
     /// When the run ended.
     load_average: f64,
     seconds_per_row: u64,
@@ -162,13 +164,14 @@ impl Report {
         measured: Measured,
     ) -> Self {
         let Measured { method, floor, rows } = measured;
-        let Shape { writers, replicas, relayed: _ } = shape;
+        let Shape { writers, replicas, .. } = shape;
         Self {
             benchmark,
             method,
             writers,
             replicas,
-            cpus: std::thread::available_parallelism().map_or(1, std::num::NonZero::get),
+            threads: shape.threads(),
+            cpus: crate::cluster::cpus(),
             load_average: load_average(),
             seconds_per_row: row.as_secs(),
             start_ms: u64::try_from(start.as_millis()).unwrap_or(u64::MAX),
@@ -180,12 +183,14 @@ impl Report {
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { benchmark, method, writers, replicas, cpus, seconds_per_row, .. } = self;
+        let Self { benchmark, method, writers, replicas, threads, cpus, seconds_per_row, .. } =
+            self;
         writeln!(f, "{benchmark}: {method}")?;
         writeln!(
             f,
-            "{writers} writers, {replicas} replicas, clients and floor on one machine with {cpus} \
-             CPUs, load average {:.1}; {seconds_per_row} s a row; ready after {} ms\n",
+            "{writers} writers, {replicas} replicas (threads of each: {threads}), clients and \
+             floor on one machine with {cpus} CPUs, load average {:.1}; {seconds_per_row} s a \
+             row; ready after {} ms\n",
             self.load_average, self.start_ms
         )?;
         writeln!(
