@@ -353,10 +353,12 @@ impl<P> Replication<P> {
         self.to_send_lsn
     }
 
-    /// Whether the records that are not durable hold up a peer or a wait. If not, they are others'
-    /// transactions, which are on their origins' disks, and may gather before they are written.
+    /// Whether the records that are not durable hold up a peer, a wait here or at a peer, or the
+    /// checks that a read replica is there for. If not, they are others' transactions, which are on
+    /// their origins' disks, and may gather before they are written.
     pub fn is_disk_awaited(&self) -> bool {
         self.to_send_lsn > self.log.durable_lsn()
+            || !self.roster.is_origin(self.me)
             || !self.waits.is_empty()
             || self.streams.values().any(|stream| stream.is_awaited)
     }

@@ -20,7 +20,7 @@ pub const BATCH_BYTES_MAX: usize = 64 << 10;
 /// Bytes that are sent and not known to be on the peer's disk, after which sending pauses.
 pub const WINDOW_BYTES_MAX: usize = 4 << 20;
 /// Batches likewise. Writes come one by one, and one by one they would fill a slow peer's queue.
-pub const WINDOW_BATCHES_MAX: usize = 192;
+pub const WINDOW_BATCHES_MAX: usize = 384;
 /// Bytes asked of the log in one read.
 pub const READ_BYTES_MAX: usize = 256 << 10;
 

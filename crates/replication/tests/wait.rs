@@ -471,6 +471,11 @@ mod tests {
         assert!(!with(&[], |machine| _ = machine.persisted(0, 2)));
         assert!(with(&[THIRD], |machine| _ = wait(machine, Scope::All)));
         assert!(with(&[THIRD], |machine| {
+            let mut roster = all_active(1);
+            roster.members.entry(ME).and_modify(|me| me.role = Role::Replica);
+            machine.set_roster(0, roster);
+        }));
+        assert!(with(&[THIRD], |machine| {
             machine.append(Dot::new(ME, 2), &vector(&[(ME, 1)]), (*b"y").into());
         }));
         assert!(with(&[THIRD], |machine| {
