@@ -32,7 +32,8 @@ use crate::{
 };
 
 /// The format of the data directory as a whole. The first had a record for each transaction, the
-/// second no journal, the third checked its records by SHA-256.
+/// second no journal, the third checked its records by SHA-256, the fourth summed its digests
+/// up by it.
 pub(crate) const FORMAT: u32 = 5;
 /// Characters of a cluster id.
 pub const CLUSTER_ID_CHARACTERS_MAX: usize = 128;
