@@ -5,7 +5,8 @@
 //! about a node only while there is no stream to it. What is told of nodes that are no writers is
 //! not passed on.
 //! A change that a peer cannot hear of directly is sent at once, then coalesced, for a shorter time
-//! if somebody waits at the peer; a table of all nodes goes out when idle.
+//! if somebody waits at the peer; the flush that the beginning of a wait brings about is told at
+//! once. A table of all nodes goes out when idle.
 //!
 //! **Must not know:** what a digest is made of.
 
@@ -29,6 +30,10 @@ impl<P> Replication<P> {
     pub(crate) fn heartbeat(&mut self, peer: NodeId, heartbeat: Heartbeat) {
         let Heartbeat { progress, silent_ms, digest, hlc: _, waits, newcomer } = heartbeat;
         if let Some(stream) = self.streams.get_mut(&peer) {
+            let lsn = self.log.applied_lsn();
+            if waits && !stream.is_awaited && lsn > self.log.durable_lsn() {
+                stream.awaited_lsn = Some(lsn);
+            }
             stream.is_awaited = waits;
             stream.is_newcomer = Some(newcomer);
         }
@@ -107,8 +112,13 @@ impl<P> Replication<P> {
     }
 
     pub(crate) fn own_progress_changed(&mut self) {
-        for stream in self.streams.values_mut() {
+        let (durable_lsn, mut awaiting) = (self.log.durable_lsn(), Vec::new());
+        for (peer, stream) in &mut self.streams {
             stream.dirty = true;
+            awaiting.extend(stream.awaited_lsn.take_if(|lsn| *lsn <= durable_lsn).map(|_| *peer));
+        }
+        for peer in awaiting {
+            self.send_heartbeat(peer);
         }
         let batches = self.out.iter().filter_map(Effect::batch_to);
         for peer in batches.collect::<BTreeSet<_>>() {

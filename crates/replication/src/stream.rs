@@ -38,6 +38,8 @@ pub(crate) struct Stream {
     pub(crate) beat_ms: u64,
     /// Whether somebody waits at the peer for what others have.
     pub(crate) is_awaited: bool,
+    /// The last record that waited for the disk when somebody began to wait at the peer.
+    pub(crate) awaited_lsn: Option<u64>,
     /// Whether the peer may lack what waits said to be everywhere, once it has told under this
     /// node's roster: of origins that an older one lacked nothing was kept.
     pub(crate) is_newcomer: Option<bool>,
@@ -99,6 +101,7 @@ impl<P> Replication<P> {
             taken_in_ms: None,
             beat_ms: now_ms,
             is_awaited: false,
+            awaited_lsn: None,
             is_newcomer: None,
             told_waits: false,
             dropped: false,

@@ -550,4 +550,21 @@ mod tests {
         assert_eq!(told(machine.tick(100 + HEARTBEAT_AWAITED_MS)), [THIRD]);
         assert_eq!(told(machine.tick(100 + HEARTBEAT_COALESCE_MS)), [PEER]);
     }
+
+    #[test]
+    fn the_flush_that_a_wait_brings_about_is_told_at_once() {
+        let mut machine = machine(&[PEER, THIRD]);
+        let waiting = || Frame::Heartbeat(Heartbeat { waits: true, ..Heartbeat::default() });
+        let told = |effects| beats(effects).into_iter().map(|(to, _)| to).collect::<Vec<_>>();
+        machine.append(Dot::new(ME, 2), &vector(&[(ME, 1)]), (*b"y").into());
+        machine.frame(100, THIRD, 3, batch());
+        machine.tick(100);
+        machine.frame(100, THIRD, 3, waiting());
+        assert_eq!(told(machine.persisted(100, 2)), [], "not all that was here then");
+        assert_eq!(told(machine.persisted(100, 3)), [THIRD]);
+
+        machine.append(Dot::new(ME, 3), &vector(&[(ME, 2), (THIRD, 1)]), (*b"z").into());
+        machine.frame(100, THIRD, 3, waiting());
+        assert_eq!(told(machine.persisted(100, 4)), [], "while waits go on, news is coalesced");
+    }
 }
