@@ -11,6 +11,7 @@ mod answers;
 mod begins;
 mod causal;
 mod collected;
+mod confirmed;
 mod converged;
 mod credit;
 mod dots;
@@ -50,6 +51,7 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         Box::new(begins::Begins::default()),
         Box::new(causal::Causal::default()),
         Box::new(collected::Collected),
+        Box::new(confirmed::Confirmed::default()),
         Box::new(converged::Converged),
         Box::new(credit::Credit::default()),
         Box::new(dots::Dots::default()),

@@ -6,9 +6,12 @@
 //! **Must not know:** which node is asked.
 
 use identity::{
-    Accounts, Caller, Command, Ctx, Identity, KeyRing, Page, PathPrefix, Principal, Query,
-    RequestContext, access_key, attachment, boundary, group, policy::PolicyArn, principal_id, tag,
-    user,
+    Accounts, Caller, Command, Ctx, Identity, KeyRing, NameKey, Page, PathPrefix, Principal, Query,
+    Rename, Reply, RequestContext,
+    access_key::{self, Status},
+    attachment, boundary, group,
+    policy::PolicyArn,
+    principal_id, tag, user,
 };
 use model::{
     AccountId, Credential, Entropy, GroupName, Timestamp, UniqueId, UniqueIdKind, UserName,
@@ -33,6 +36,9 @@ pub struct Call {
     user: u64,
     group: u64,
     random: u64,
+    /// Whether a user who makes it does so with an access key, if it has one.
+    #[serde(default)]
+    by_key: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -50,12 +56,16 @@ enum Kind {
     PutBoundary,
     DeleteBoundary,
     RootKey,
+    RenameUser,
+    RenameGroup,
+    SwitchAccessKey,
+    DeleteAccessKey,
 }
 
 impl Call {
     /// Some call.
     pub fn some(rng: &mut Rng) -> Self {
-        let kind = match rng.below(23) {
+        let kind = match rng.below(28) {
             0..5 => Kind::CreateUser,
             5 | 6 => Kind::DeleteUser,
             7 | 8 => Kind::CreateGroup,
@@ -68,17 +78,36 @@ impl Call {
             18 => Kind::AttachGroupPolicy,
             19 | 20 => Kind::PutBoundary,
             21 => Kind::DeleteBoundary,
+            22 | 23 => Kind::RenameUser,
+            24 => Kind::RenameGroup,
+            25 => Kind::SwitchAccessKey,
+            26 => Kind::DeleteAccessKey,
             _ => Kind::RootKey,
         };
-        Self { kind, user: rng.below(NAMES), group: rng.below(NAMES), random: rng.number() }
+        let (user, group, random) = (rng.below(NAMES), rng.below(NAMES), rng.number());
+        Self { kind, user, group, random, by_key: random >> 63 == 1 }
     }
 
     /// The input that makes the call, by this wall clock, at a node that holds this, if it is up.
     pub fn input(&self, ticket: u64, wall: Timestamp, identity: Option<&Identity>) -> Input {
-        let user = format!("user{}", self.user).parse().expect("it is a name");
-        let group = format!("group{}", self.group).parse().expect("it is a name");
+        match self.command(identity) {
+            Some(command) => execute(ticket, wall, self.caller(identity), command, self.random),
+            None => Input::RootKey {
+                ticket,
+                account: account(),
+                wall,
+                entropy: entropy(self.random),
+                request_id: format!("request-{ticket}"),
+            },
+        }
+    }
+
+    /// Its command; the root user's first key is made by none.
+    fn command(&self, identity: Option<&Identity>) -> Option<Command> {
+        let (user, group) = (user_name(self.user), group_name(self.group));
         let path = || "/".parse().expect("it is a path");
-        let command = match self.kind {
+        let key_id = || key_of(identity, self.user).map(|id| id.to_string()).unwrap_or_default();
+        Some(match self.kind {
             Kind::CreateUser => {
                 let create =
                     user::CreateUser { name: user, path: path(), tags: Vec::new(), boundary: None };
@@ -86,8 +115,7 @@ impl Call {
             }
             Kind::DeleteUser => Command::DeleteUser(user::DeleteUser { name: user }),
             Kind::CreateGroup => {
-                let path = "/".parse().expect("it is a path");
-                Command::CreateGroup(group::CreateGroup { name: group, path })
+                Command::CreateGroup(group::CreateGroup { name: group, path: path() })
             }
             Kind::DeleteGroup => Command::DeleteGroup(group::DeleteGroup { name: group }),
             Kind::AddUserToGroup => Command::AddUserToGroup(group::Membership { group, user }),
@@ -116,17 +144,19 @@ impl Call {
             Kind::DeleteBoundary => {
                 Command::DeleteUserPermissionsBoundary(boundary::DeleteBoundary { owner: user })
             }
-            Kind::RootKey => {
-                return Input::RootKey {
-                    ticket,
-                    account: account(),
-                    wall,
-                    entropy: entropy(self.random),
-                    request_id: format!("request-{ticket}"),
-                };
+            Kind::RenameUser => Command::UpdateUser(rename(user, user_name(self.group))),
+            Kind::RenameGroup => Command::UpdateGroup(rename(group, group_name(self.user))),
+            Kind::SwitchAccessKey => {
+                let status = if self.group == 0 { Status::Active } else { Status::Inactive };
+                let (user, key_id) = (Some(user), key_id());
+                Command::UpdateAccessKey(access_key::UpdateAccessKey { user, key_id, status })
             }
-        };
-        execute(ticket, wall, self.caller(identity), command, self.random)
+            Kind::DeleteAccessKey => {
+                let (user, key_id) = (Some(user), key_id());
+                Command::DeleteAccessKey(access_key::DeleteAccessKey { user, key_id })
+            }
+            Kind::RootKey => return None,
+        })
     }
 
     /// Who makes the call: at times a user, if there is one of the name. Others may change its
@@ -138,7 +168,9 @@ impl Call {
         let known = known.and_then(|known| principal_id(known, &Accounts::default(), &arn));
         let Some((account, id)) = known else { return root() };
         let key = UniqueId::generate(UniqueIdKind::SessionKey, &entropy(user), "");
-        let credential = Credential::Session { key, issued: Timestamp::default() };
+        let session = Credential::Session { key, issued: Timestamp::default() };
+        let own = key_of(identity.filter(|_| self.by_key), user);
+        let credential = own.map_or(session, Credential::AccessKey);
         Caller { account, principal: Principal::User(id), credential, session: None }
     }
 }
@@ -158,11 +190,18 @@ pub fn long(ticket: u64, wall: Timestamp, random: u64) -> Input {
     execute(ticket, wall, root(), Command::CreateUser(create), random)
 }
 
+/// The names that calls fight for.
+pub fn names() -> impl Iterator<Item = NameKey> {
+    let kinds = [(UniqueIdKind::User, "user"), (UniqueIdKind::Group, "group")];
+    (0..NAMES).flat_map(move |number| {
+        kinds.map(|(kind, word)| NameKey::new(account(), kind, &format!("{word}{number}")))
+    })
+}
+
 /// What may be asked about the names that calls use.
 pub fn questions() -> Vec<Query> {
     let of_name = |number: u64| {
-        let user: UserName = format!("user{number}").parse().expect("it is a name");
-        let group: GroupName = format!("group{number}").parse().expect("it is a name");
+        let (user, group) = (user_name(number), group_name(number));
         let page = Page::default;
         [
             Query::GetUser(user::GetUser { name: Some(user.clone()) }),
@@ -186,6 +225,10 @@ pub fn questions() -> Vec<Query> {
 
 /// What a store answers to a question, in words.
 pub fn answer(identity: &Identity, question: &Query) -> String {
+    format!("{question:?}: {:?}", ask(identity, question))
+}
+
+fn ask(identity: &Identity, question: &Query) -> Result<Reply, identity::Error> {
     let ctx = Ctx {
         now: Timestamp::default(),
         entropy: &entropy(0),
@@ -194,7 +237,28 @@ pub fn answer(identity: &Identity, question: &Query) -> String {
         keys: &KeyRing::default(),
         accounts: &Accounts::default(),
     };
-    format!("{question:?}: {:?}", identity::query(identity, &ctx, question))
+    identity::query(identity, &ctx, question)
+}
+
+/// The first access key of the user of a number.
+fn key_of(identity: Option<&Identity>, user: u64) -> Option<UniqueId> {
+    let list = access_key::ListAccessKeys { user: Some(user_name(user)), page: Page::default() };
+    let Ok(Reply::ListAccessKeys(keys)) = ask(identity?, &Query::ListAccessKeys(list)) else {
+        return None;
+    };
+    keys.items.first().map(|key| key.id)
+}
+
+fn user_name(number: u64) -> UserName {
+    format!("user{number}").parse().expect("it is a name")
+}
+
+fn group_name(number: u64) -> GroupName {
+    format!("group{number}").parse().expect("it is a name")
+}
+
+fn rename<N>(name: N, new_name: N) -> Rename<N> {
+    Rename { name, new_name: Some(new_name), new_path: None }
 }
 
 /// Which policy the user or group of a number has, if any.

@@ -334,13 +334,15 @@ impl World {
     fn wait(&mut self, at: usize, random: u64, for_ms: u64) {
         let mut rng = Rng::new(random);
         let now_ms = self.now_ms;
-        let host = &mut self.hosts[at];
-        let clock = host.clock(now_ms);
-        let Some(node) = &host.node else { return };
-        let token = host.on_disk.clone();
         let scope = some_scope(&mut rng);
         let stages = [Stage::Received, Stage::Durable, Stage::Visible, Stage::Stable];
         let stage = stages[rng.index(stages.len())];
+        // A client may bring the token that another node gave it.
+        let of = if rng.below(3) == 0 { rng.index(self.hosts.len()) } else { at };
+        let token = self.hosts[of].on_disk.clone();
+        let host = &mut self.hosts[at];
+        let clock = host.clock(now_ms);
+        let Some(node) = &host.node else { return };
         let deadline = clock.plus_ms(for_ms);
         let control: ControlState = node.control().clone();
         let wait = Wait {

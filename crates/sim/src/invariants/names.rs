@@ -10,7 +10,7 @@ use std::{
 
 use crdt::{VersionVector, covers};
 use identity::{Claim, Identity, NameKey};
-use model::{AccountId, UniqueId, UniqueIdKind};
+use model::UniqueId;
 
 use super::Invariant;
 use crate::{
@@ -103,7 +103,7 @@ impl Names {
 }
 
 fn at_most_one_uses(at: usize, identity: &Identity) -> Result<(), String> {
-    for name in all() {
+    for name in load::names() {
         let users = users(identity, &name);
         if users.len() > 1 {
             return Err(format!("host {at}: `{}` is used by {users:?}", name.fold));
@@ -118,7 +118,7 @@ fn users(identity: &Identity, name: &NameKey) -> BTreeSet<UniqueId> {
 }
 
 fn healed(view: View<'_>) -> Result<(), String> {
-    for name in all() {
+    for name in load::names() {
         let mut holders = BTreeSet::new();
         for (at, host) in view.present() {
             let Some(node) = &host.node else { continue };
@@ -135,16 +135,4 @@ fn healed(view: View<'_>) -> Result<(), String> {
         }
     }
     Ok(())
-}
-
-/// The names that calls fight for.
-fn all() -> impl Iterator<Item = NameKey> {
-    let account = AccountId::from_number(load::ACCOUNT).expect("it has twelve digits");
-    (0..load::NAMES).flat_map(move |number| {
-        [(UniqueIdKind::User, "user"), (UniqueIdKind::Group, "group")].map(|(kind, word)| NameKey {
-            account,
-            kind,
-            fold: format!("{word}{number}").into(),
-        })
-    })
 }

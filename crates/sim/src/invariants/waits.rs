@@ -52,9 +52,24 @@ impl Invariant for Waits {
                 }
                 Ok(())
             }
-            WaitOutcome::Unsatisfiable { .. } => Ok(()),
+            WaitOutcome::Unsatisfiable { .. } if may_never_be(view, wait) => Ok(()),
+            WaitOutcome::Unsatisfiable { reason } => Err(format!("{wait:?} could be: {reason}")),
         }
     }
+}
+
+/// Whether a wait's scope had nobody, or not all whom it names, or a member was removed since.
+fn may_never_be(view: View<'_>, wait: &Wait) -> bool {
+    let members = || wait.control.present();
+    let lacks = match &wait.scope {
+        Scope::All | Scope::Quorum | Scope::Regions => members().next().is_none(),
+        Scope::Serving => !members().any(|entry| entry.state == NodeState::Active),
+        Scope::Region(region) => !members().any(|entry| entry.region == *region),
+        Scope::Nodes(nodes) => nodes.iter().any(|id| members().all(|entry| entry.node != *id)),
+    };
+    let is_removed = |entry: &RosterEntry| entry.state == NodeState::Removed;
+    let is_news = |entry: &RosterEntry| !wait.control.node(entry.node).is_some_and(is_removed);
+    lacks || view.control.roster().values().any(|entry| is_removed(entry) && is_news(entry))
 }
 
 impl Waits {
