@@ -151,17 +151,25 @@ fn credentials(identity: &Identity, owner: Entity) -> Vec<String> {
     let mut devices = mfa_device::of(identity, owner);
     let proven = devices.any(|one| mfa_device::enabled_for(identity, one) == Some(owner.id));
     let mut values = vec![proven.to_string()];
-    let keys = keys(identity, owner);
+    let keys = told(keys(identity, owner), |(_, status, _)| *status);
     for at in 0..OF_EACH {
         values.extend(key(keys.get(at)));
     }
-    let certificates = certificates(identity, owner);
+    let certificates = told(certificates(identity, owner), |(_, status)| *status);
     for at in 0..OF_EACH {
         let one = certificates.get(at);
         values.push(one.is_some_and(|(_, status)| *status == Status::Active).to_string());
         values.push(date(one.map(|(uploaded, _)| *uploaded)));
     }
     values
+}
+
+/// Makes those that can be used come first where a merge gave more than the report has room for.
+fn told<T>(mut credentials: Vec<T>, status: impl Fn(&T) -> Status) -> Vec<T> {
+    if credentials.len() > OF_EACH {
+        credentials.sort_by_key(|one| status(one) != Status::Active);
+    }
+    credentials
 }
 
 /// The keys that an owner may have, the oldest first.

@@ -78,3 +78,20 @@ fn what_is_contested_cannot_be_used() {
         user=<root_account> arn=arn:aws:iam::123456789012:root user_creation_time=2001-09-09T01:46:40+00:00
         user=bob arn=arn:aws:iam::123456789012:user/bob user_creation_time=2023-11-14T22:13:21+00:00 access_key_1_last_rotated=2023-11-14T22:13:22+00:00"#]].assert_eq(&report(&history, "root"));
 }
+
+#[test]
+fn an_active_key_is_not_hidden_behind_two_older_ones() {
+    let mut history = History::new();
+    history.run(
+        "root CreateUser bob
+        sync
+        a: root CreateAccessKey bob
+        a: root CreateAccessKey bob
+        a: root UpdateAccessKey bob key1 Inactive
+        a: root UpdateAccessKey bob key2 Inactive
+        b: root CreateAccessKey bob
+        sync",
+    );
+    let report = report(&history, "root");
+    assert!(report.contains("access_key_1_active=true"), "{report}");
+}
