@@ -243,6 +243,13 @@ mod tests {
 
     use super::*;
 
+    #[test]
+    fn each_stage_is_asked_for_by_its_own_name() {
+        for asked in <arguments::Stage as clap::ValueEnum>::value_variants() {
+            assert_eq!(format!("{:?}", stage(*asked)), format!("{asked:?}"));
+        }
+    }
+
     fn node(node: u32, reached: bool) -> NodeWait {
         let why = if reached { String::new() } else { "2 transactions behind".to_owned() };
         NodeWait { node, reached, lag: 0, why }

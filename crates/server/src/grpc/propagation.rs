@@ -72,12 +72,7 @@ impl Propagations {
     async fn begin(&self, request: &v1::WaitRequest, who: &Who) -> Result<Begun, Status> {
         let scope = node::parse_scope(&request.scope)
             .map_err(|error| Status::invalid_argument(error.to_string()))?;
-        let stage = match request.stage() {
-            v1::Stage::Received => Stage::Received,
-            v1::Stage::Durable => Stage::Durable,
-            v1::Stage::Stable => Stage::Stable,
-            v1::Stage::Visible | v1::Stage::Confirmed | v1::Stage::Unspecified => Stage::Visible,
-        };
+        let stage = stage(request.stage());
         let timeout = match request.timeout_ms {
             0 => TIMEOUT,
             ms => Duration::from_millis(u64::from(ms)).min(TIMEOUT_MAX),
@@ -102,6 +97,16 @@ impl Propagations {
         });
         let (opened, _token) = opened.await.map_err(stopping)?;
         opened.map_err(|error| Status::invalid_argument(error.to_string()))
+    }
+}
+
+/// How far the nodes must be; names are waited for after that.
+fn stage(asked: v1::Stage) -> Stage {
+    match asked {
+        v1::Stage::Received => Stage::Received,
+        v1::Stage::Durable => Stage::Durable,
+        v1::Stage::Stable => Stage::Stable,
+        v1::Stage::Visible | v1::Stage::Confirmed | v1::Stage::Unspecified => Stage::Visible,
     }
 }
 
@@ -356,4 +361,23 @@ fn wire_outcome(outcome: WaitOutcome) -> v1::WaitOutcome {
     };
     let missing = missing.iter().map(node_wait).collect();
     v1::WaitOutcome { result: result.into(), missing, reason, ..v1::WaitOutcome::default() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_stage_is_taken_for_an_earlier_one() {
+        use v1::Stage::{Confirmed, Durable, Received, Stable, Unspecified, Visible};
+        let stages = [Unspecified, Received, Durable, Visible, Confirmed, Stable].map(stage);
+        assert_eq!(format!("{stages:?}"), "[Visible, Received, Durable, Visible, Visible, Stable]");
+    }
+
+    #[test]
+    fn names_that_are_not_decided_in_time_are_a_timeout_that_says_so() {
+        let (outcome, why) = names_outcome(NameVerdict::Provisional);
+        assert_eq!(wire_outcome(outcome).result(), WireResult::TimedOut);
+        assert!(why.contains("provisional"), "{why}");
+    }
 }
