@@ -368,6 +368,12 @@ def test_a_minority_decides_nothing_that_needs_one_answer_and_still_takes_writes
     assert aliases == ["by-the-majority"]
 
 
+def contested(deployment, number, user):
+    """The conflicts that the answer to GetUser names."""
+    answer = deployment.iam(number, lambda iam: iam.get_user(UserName=user))
+    return answer["ResponseMetadata"]["HTTPHeaders"].get("x-writ-contested")
+
+
 def test_what_both_sides_changed_is_one_conflict_everywhere_until_it_is_settled(deployment):
     arn = f"arn:aws:iam::{ACCOUNT}:policy/contested"
     edge = {"UserName": "contested", "PolicyArn": arn}
@@ -401,6 +407,7 @@ def test_what_both_sides_changed_is_one_conflict_everywhere_until_it_is_settled(
         assert sides == [(1, "AttachUserPolicy"), (3, "DetachUserPolicy")]
         assert {side["author_arn"] for side in conflict["sides"]} == {f"arn:aws:iam::{ACCOUNT}:root"}
         assert open_conflicts(deployment, 2) == 1
+        assert contested(deployment, 2, "contested") == name
 
         shown = deployment.expect_writ(3, *at(deployment, 3, "show", name))
         assert f"writ conflicts resolve {name} --keep 1  (iam:AttachUserPolicy)" in shown
@@ -412,6 +419,7 @@ def test_what_both_sides_changed_is_one_conflict_everywhere_until_it_is_settled(
         )
         assert attached["AttachedPolicies"] == []
         assert open_conflicts(deployment, 2) == 0
+        assert contested(deployment, 2, "contested") is None
 
         again = deployment.writ(1, *at(deployment, 1, "resolve", name, "--keep", "1"))
         assert again.returncode == 1 and "NoSuchConflict" in again.stderr, again.stderr

@@ -10,6 +10,7 @@
 //!
 //! **Must not know:** who watches.
 
+mod answered;
 mod inbox;
 mod show;
 mod survival;
@@ -22,7 +23,10 @@ use model::{AccountId, Key, Timestamp, UniqueId};
 use wire::transaction::Transaction;
 
 pub(crate) use self::inbox::Inbox;
-pub use self::survival::{Fate, Survival, Written};
+pub use self::{
+    answered::CONTESTED_TOLD_MAX,
+    survival::{Fate, Survival, Written},
+};
 use self::{inbox::Subject, ways::Slot};
 use crate::{
     Ctx, Error, Identity, Listing, Outcome, Page, Reply,

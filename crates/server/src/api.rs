@@ -6,19 +6,20 @@
 //!
 //! **Must not know:** HTTP, signatures, what a command means.
 
+mod until;
+
 use std::{
     sync::Arc,
     time::{Duration, Instant},
 };
 
 use aws_api::{ApiError, Call, Fault, Service, form::Form, sigv4::AuthError};
-use crdt::NodeId;
 use identity::{
-    Caller, Command, Ctx, MfaRefusal, NameVerdict, NamesOf, Query, Reply, RequestContext,
+    Caller, Command, ConflictId, Ctx, MfaRefusal, Query, Reply, RequestContext,
     credential_report::{Generated, Report},
 };
 use model::AccountId;
-use node::{Refusal, Scope, Stage, WaitOutcome};
+use node::{Refusal, Scope, WaitOutcome};
 use tokio::sync::Semaphore;
 use tracing::Instrument as _;
 use wire::v1::ControlRefusal;
@@ -29,9 +30,9 @@ use crate::{
     audit::{self, call::Outcome},
     clock,
     control::{self, CommandError},
-    core::{Execute, Executed, NoAnswer, NotReached, Stopping, WaitRequest},
+    core::{Execute, Executed, NoAnswer, NotReached, Stopping},
     federation::{self, NoSession},
-    latest, metrics, names, outbound_federation,
+    latest, outbound_federation,
     raft::ProposeError,
     random,
     reports::NoReport,
@@ -39,11 +40,6 @@ use crate::{
 
 /// How long a request waits for the state that its token asks for.
 pub const REACH_WITHIN: Duration = Duration::from_secs(5);
-/// How long an answer waits until all that it was read from has propagated, where the endpoint's
-/// prefix asks for it.
-const READ_PROPAGATES_WITHIN: Duration = Duration::from_secs(5);
-/// How long a write waits until it has propagated, where the endpoint's prefix asks for it.
-pub const PROPAGATE_WITHIN: Duration = Duration::from_secs(10);
 
 /// One call.
 pub struct Request {
@@ -89,6 +85,21 @@ pub struct Answer {
     pub action: &'static str,
     /// `ok` or the error's code.
     pub code: &'static str,
+    /// Open conflicts about what it shows: of a contested value it has one side.
+    pub contested: Vec<ConflictId>,
+}
+
+/// A reply, the token of the state that it is from, and the conflicts about what it shows.
+struct Done {
+    reply: Reply,
+    token: String,
+    contested: Vec<ConflictId>,
+}
+
+impl From<(Reply, String)> for Done {
+    fn from((reply, token): (Reply, String)) -> Self {
+        Self { reply, token, contested: Vec::new() }
+    }
 }
 
 /// A refusal, and the token of what was done all the same.
@@ -150,10 +161,10 @@ async fn recorded(app: Arc<App>, request: Request, _held: impl Send) -> Answer {
         Err(error) => Err(error.into()),
     };
     let (answer, error) = match result {
-        Ok((reply, token)) => {
+        Ok(Done { reply, token, contested }) => {
             let body = aws_api::render(service, action, &reply, &request_id);
-            let content_type = service.content_type();
-            (Answer { body, content_type, status: 200, token, action, code: "ok" }, None)
+            let (content_type, status) = (service.content_type(), 200);
+            (Answer { body, content_type, status, token, action, code: "ok", contested }, None)
         }
         Err(Refused { error, token }) => {
             (refused(app, service, action, &error, token, &request_id).await, Some(error))
@@ -190,14 +201,11 @@ async fn refused(
     };
     let body = aws_api::xml::error_response(service, error, request_id);
     let content_type = service.content_type();
-    Answer { body, content_type, status: error.status, token, action, code: error.code }
+    let (status, code) = (error.status, error.code);
+    Answer { body, content_type, status, token, action, code, contested: Vec::new() }
 }
 
-async fn carry_out(
-    app: &Arc<App>,
-    request: Request,
-    call: Call,
-) -> Result<(Reply, String), Refused> {
+async fn carry_out(app: &Arc<App>, request: Request, call: Call) -> Result<Done, Refused> {
     if let Some(token) = &request.token {
         reached(app, token).await?;
     }
@@ -215,7 +223,7 @@ async fn carry_out(
     match call {
         Call::Federated(call) => {
             let answer = federation::answer(app, &request.context, &call);
-            Box::pin(answer).await.map_err(no_session)
+            Box::pin(answer).await.map(Done::from).map_err(no_session)
         }
         Call::Query(mut query) => {
             let caller = caller()?;
@@ -224,7 +232,7 @@ async fn carry_out(
             }
             let answered = answer(app, &request, &caller, &query).await;
             if request.until.propagated {
-                Box::pin(everywhere(app, &caller, answered)).await
+                Box::pin(until::everywhere(app, &caller, answered)).await
             } else {
                 answered
             }
@@ -235,12 +243,12 @@ async fn carry_out(
                 let Until { latest: _, visible, confirmed, propagated: _ } = request.until.clone();
                 let (reply, token) = write(app, request, caller, command).await?;
                 if let Some(scope) = visible {
-                    propagated(app, scope, &token).await?;
+                    until::propagated(app, scope, &token).await?;
                 }
                 if confirmed {
-                    self::confirmed(app, &token).await?;
+                    until::confirmed(app, &token).await?;
                 }
-                Ok((reply, token))
+                Ok((reply, token).into())
             };
             Box::pin(change).await
         }
@@ -275,7 +283,7 @@ async fn answer(
     request: &Request,
     caller: &Caller,
     query: &Query,
-) -> Result<(Reply, String), Refused> {
+) -> Result<Done, Refused> {
     let entropy = random::entropy();
     let read = app.core.answer(|node| {
         let ctx = Ctx {
@@ -286,46 +294,18 @@ async fn answer(
             keys: node.keys(),
             accounts: node.accounts(),
         };
-        identity::query(node.identity(), &ctx, query)
+        let result = identity::query(node.identity(), &ctx, query);
+        let contested = |reply| node.identity().contested_in(caller.account, query, reply);
+        let contested = result.as_ref().map(contested).unwrap_or_default();
+        (result, contested)
     });
-    let (result, token) = read.await?;
+    let ((result, contested), token) = read.await?;
     let reply = result.map_err(|error| aws_api::error_of(&error));
     let reply = reply.and_then(|reply| with_report(app, caller.account, reply)).and_then(signed);
     match reply {
-        Ok(reply) => Ok((reply, token)),
+        Ok(reply) => Ok(Done { reply, token, contested }),
         Err(error) => Err(Refused { error, token: Some(token) }),
     }
-}
-
-/// Lets an answer leave, refusals included, once every serving node has the state that it was read
-/// from: what is there is there everywhere then, and what is gone is gone everywhere.
-///
-/// If that takes too long the answer is that it is not known, and who is missing, with one
-/// exception: an entity whose name some of them are not known to have heard of is not there yet.
-/// Clients' waiters ask again on that answer alone.
-async fn everywhere(
-    app: &Arc<App>,
-    caller: &Caller,
-    answered: Result<(Reply, String), Refused>,
-) -> Result<(Reply, String), Refused> {
-    let (Ok((_, token)) | Err(Refused { token: Some(token), .. })) = &answered else {
-        return answered;
-    };
-    let (why, nodes) = match wait(app, Scope::Serving, token, READ_PROPAGATES_WITHIN).await? {
-        Ok(()) => return answered,
-        Err(Missing { why, nodes }) => (why, nodes),
-    };
-    let entity = answered.as_ref().ok().and_then(|(reply, _)| reply.entity());
-    let is_new = app.core.peek(|node| {
-        entity.is_some_and(|id| nodes.iter().any(|at| node.is_new_at(*at, caller.account, id)))
-    })?;
-    let message = format!("not every serving node has what this answer was read from: {why}");
-    let error = if is_new {
-        ApiError::no_such_entity(format!("It exists at this node, but {message}"))
-    } else {
-        ApiError::service_unavailable(message)
-    };
-    Err(Refused { error, token: Some(token.clone()) })
 }
 
 /// Keeps a credential report that was made, and puts that which is kept into the answer that is to
@@ -485,79 +465,6 @@ fn command_error(error: &CommandError) -> ApiError {
             | ProposeError::TooLarge { .. },
         ) => ApiError::service_unavailable(error.to_string()),
     }
-}
-
-/// Waits until a write is where it should be.
-async fn propagated(app: &Arc<App>, scope: Scope, token: &str) -> Result<(), Refused> {
-    let Err(Missing { why, nodes: _ }) = wait(app, scope, token, PROPAGATE_WITHIN).await? else {
-        return Ok(());
-    };
-    let message = format!(
-        "The change was made and is durable at this node, but has not reached every node that was \
-         asked for: {why}"
-    );
-    let (code, fault) = ("PropagationTimeout", Fault::Sender);
-    let error = ApiError { code, status: 409, fault, message, encoded_message: None };
-    Err(Refused { error, token: Some(token.to_owned()) })
-}
-
-/// Who is not known to have something.
-struct Missing {
-    why: String,
-    /// None if it cannot be waited for.
-    nodes: Vec<NodeId>,
-}
-
-/// Waits until a state is visible in a scope.
-async fn wait(
-    app: &Arc<App>,
-    scope: Scope,
-    token: &str,
-    timeout: Duration,
-) -> Result<Result<(), Missing>, Refused> {
-    let started = Instant::now();
-    let vector = app.core.peek(|node| node.open_token(token))?;
-    let vector = vector.map_err(|error| ApiError::service_unavailable(error.to_string()))?;
-    let stage = Stage::Visible;
-    let wait = app.core.wait(WaitRequest { token: vector, scope, stage, timeout }).await?;
-    let outcome = wait.outcome.await.map_err(|_| Stopping)?;
-    let metrics = app.core.metrics();
-    let result = outcome_name(&outcome);
-    metrics.waits.get_or_create(&metrics::Outcome { result }).inc();
-    Ok(match outcome {
-        WaitOutcome::Propagated => {
-            metrics.propagation.observe(started.elapsed().as_secs_f64());
-            Ok(())
-        }
-        WaitOutcome::TimedOut { missing } => {
-            let why = missing.iter().map(|node| format!("node {}: {}", node.node, node.why));
-            let why = why.collect::<Vec<_>>().join("; ");
-            Err(Missing { why, nodes: missing.iter().map(|node| node.node).collect() })
-        }
-        WaitOutcome::Unsatisfiable { reason } => Err(Missing { why: reason, nodes: Vec::new() }),
-    })
-}
-
-/// Waits until the name that a call gave is confirmed; one that wrote nothing gave none.
-async fn confirmed(app: &Arc<App>, token: &str) -> Result<(), Refused> {
-    let writes = app.core.peek(|node| node.writes_of(token))?;
-    let writes = writes.map_err(|error| ApiError::service_unavailable(error.to_string()))?;
-    let Some(&write) = writes.first() else { return Ok(()) };
-    let (code, what) = match names::decided(app, &NamesOf::Write(write), PROPAGATE_WITHIN).await? {
-        NameVerdict::Confirmed => return Ok(()),
-        NameVerdict::Provisional => {
-            ("NameNotConfirmed", "its name is not confirmed yet: it stays provisional".to_owned())
-        }
-        NameVerdict::Lost(lost) => {
-            let lost: Vec<String> = lost.iter().map(ToString::to_string).collect();
-            let lost = lost.join("; ");
-            ("NameLost", format!("{lost}: until it is renamed or deleted it is quarantined"))
-        }
-    };
-    let message = format!("The change was made and is durable at this node, but {what}");
-    let error =
-        ApiError { code, status: 409, fault: Fault::Sender, message, encoded_message: None };
-    Err(Refused { error, token: Some(token.to_owned()) })
 }
 
 /// How a wait ended, as metrics name it.

@@ -60,6 +60,8 @@ const REQUEST_ID: &str = "x-amzn-requestid";
 /// Carries the token of the state that an answer is from, or those of the states that a request is
 /// to be answered from.
 pub const TOKEN: &str = "x-writ-consistency-token";
+/// The ids of the open conflicts about what an answer shows, with commas between them.
+const CONTESTED: &str = "x-writ-contested";
 
 /// Names the action of a request that is JSON.
 const TARGET: &str = "x-amz-target";
@@ -243,7 +245,7 @@ impl Handler for AwsHttp {
         let request_id = random::uuid();
         let span = tracing::info_span!("aws", request_id, action = Empty, code = Empty);
         let answer = self.answer(client, request, &request_id).instrument(span.clone()).await;
-        let Answer { body, content_type, status, token, action, code } = answer;
+        let Answer { body, content_type, status, token, action, code, contested } = answer;
         span.record("action", action).record("code", code);
         let labels = metrics::Request { api: "aws", op: action, code };
         self.app.core.metrics().answered(labels, started.elapsed());
@@ -253,7 +255,10 @@ impl Handler for AwsHttp {
         *response.status_mut() = StatusCode::from_u16(status).unwrap_or_default();
         let headers = response.headers_mut();
         headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(content_type));
-        for (name, value) in [(REQUEST_ID, request_id), (TOKEN, token)] {
+        let contested: Vec<String> = contested.iter().map(ToString::to_string).collect();
+        let contested = (!contested.is_empty()).then(|| (CONTESTED, contested.join(",")));
+        for (name, value) in [(REQUEST_ID, request_id), (TOKEN, token)].into_iter().chain(contested)
+        {
             if let Ok(value) = HeaderValue::try_from(value) {
                 headers.insert(name, value);
             }

@@ -61,6 +61,11 @@ impl Inbox {
         self.ids.get(&(account, id))
     }
 
+    /// The id of the conflict about a subject, if one is open.
+    pub(crate) fn id_of(&self, subject: &Subject) -> Option<ConflictId> {
+        self.open.get(subject).map(|(id, _)| *id)
+    }
+
     /// How many are open, by kind.
     pub(crate) fn count(&self) -> BTreeMap<ConflictKind, u64> {
         let mut counts = ConflictKind::ALL.map(|kind| (kind, 0)).into_iter().collect();

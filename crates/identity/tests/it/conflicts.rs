@@ -1,5 +1,6 @@
 //! The conflict inbox: what is in it, and what settles it.
 
+mod answered;
 mod fields;
 mod limits;
 

@@ -64,7 +64,7 @@ impl Reads for WhoCalls {
             .map(|fingerprint| fingerprint.as_str().as_bytes().to_vec())
             .unwrap_or_default();
         let consistency_token = caller(&request);
-        Ok(Response::new(QueryReply { status: 200, xml, consistency_token }))
+        Ok(Response::new(QueryReply { status: 200, xml, consistency_token, contested: Vec::new() }))
     }
 }
 

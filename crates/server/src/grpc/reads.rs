@@ -49,9 +49,10 @@ impl ReadCalls {
             }
             Err((service, error)) => api::refuse(&self.app, service, &error, &request_id).await,
         };
-        let Answer { body, content_type: _, status, token, action: _, code: _ } = answer;
+        let Answer { body, content_type: _, status, token, action: _, code: _, contested } = answer;
         let (xml, consistency_token) = (body.into_bytes(), token);
-        Ok(v1::QueryReply { status: u32::from(status), xml, consistency_token })
+        let contested = contested.iter().map(ToString::to_string).collect();
+        Ok(v1::QueryReply { status: u32::from(status), xml, consistency_token, contested })
     }
 }
 
