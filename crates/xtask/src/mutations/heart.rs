@@ -351,6 +351,13 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         caught_by: "-p identity --test it who_lacks_a_write_does_not_call",
     },
     Mutation {
+        name: "a name that was lost is called confirmed",
+        file: "crates/identity/src/claims/verdict.rs",
+        from: "if lost.is_empty() {",
+        to: "if lost.len() < 2 {",
+        caught_by: SIM,
+    },
+    Mutation {
         name: "a cut stays that only a removed node had",
         file: "crates/node/src/control/barrier.rs",
         from: "cut.get(&node) < newest.cut.get(&node)",
