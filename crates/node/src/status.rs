@@ -6,7 +6,10 @@ use crdt::{NodeId, VersionVector};
 use model::{AccountId, Timestamp, UniqueId};
 use replication::DigestState;
 
-use crate::{Node, Role, control::RosterEntry};
+use crate::{Node, NodeState, Role, control::RosterEntry};
+
+/// Who lacks so many transactions that a member has is catching up.
+const CATCHING_UP_FROM: u64 = 1_000;
 
 /// A member as this node sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,6 +32,14 @@ pub struct NodeStatus {
 }
 
 impl Node {
+    /// Whether it lacks a thousand transactions or more that one member has.
+    pub fn is_catching_up(&self, now: Timestamp) -> bool {
+        self.status(now).iter().any(|member| {
+            member.entry.state != NodeState::Removed
+                && crdt::lag(&member.durable, self.vector()) >= CATCHING_UP_FROM
+        })
+    }
+
     /// All members that ever were, by id.
     pub fn status(&self, now: Timestamp) -> Vec<NodeStatus> {
         let status = |entry: &RosterEntry| {

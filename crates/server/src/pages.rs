@@ -7,20 +7,30 @@
 //!
 //! **Must not know:** what is in the memory.
 
-/// Pages of memory.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Pages {
-    /// The processor's ordinary ones.
-    Small,
-    /// Transparent huge pages, where the system gives them.
-    Huge,
+use std::time::Duration;
+
+use crate::{core::Core, stop::Stop};
+
+/// How often it is looked at whether the node catches up.
+const LOOK_EVERY: Duration = Duration::from_millis(500);
+
+/// Has huge pages, where the system gives them, only while the node catches up; until told to stop.
+pub(crate) async fn choose(core: Core, mut stop: Stop) {
+    while let Ok(catches_up) = core.peek(|node| node.is_catching_up(core.now())) {
+        allow_huge(catches_up);
+        tokio::select! {
+            () = stop.stopped() => return,
+            () = tokio::time::sleep(LOOK_EVERY) => {}
+        }
+    }
+    stop.stopped().await;
 }
 
 /// Chooses for all that is touched from here on (`PR_SET_THP_DISABLE`).
-pub(crate) fn grow_by(pages: Pages) {
-    tracing::trace!(?pages, "memory grows by these");
+fn allow_huge(allowed: bool) {
+    tracing::trace!(allowed, "huge pages");
     #[cfg(target_os = "linux")]
-    if let Err(error) = rustix::thread::disable_transparent_huge_pages(pages == Pages::Small) {
+    if let Err(error) = rustix::thread::disable_transparent_huge_pages(!allowed) {
         tracing::debug!(%error, "the size of pages stays");
     }
 }

@@ -51,7 +51,7 @@ use crate::{
     metrics::{Listener, Metrics},
     names,
     ops::{Condition, Ops},
-    panics,
+    pages, panics,
     parts::Parts,
     pki::KeyEncryptionKey,
     prepared::PreparedPolicies,
@@ -263,7 +263,6 @@ pub(crate) fn replay(
     let restored = snapshots::restore(&mut node, store, ahead);
     let replayed = restored.and_then(|()| snapshots::replay(&mut node, store));
     replayed.map_err(|error| ServerError::Replay(error.to_string()))?;
-    crate::pages::grow_by(crate::pages::Pages::Small);
     Ok(node)
 }
 
@@ -326,6 +325,7 @@ fn spawn_parts(
     parts.spawn("membership", fence::ask(Arc::clone(app), stop.clone()));
     let taken = snapshots::take(app.core.clone(), store.clone(), config.snapshots, stop.clone());
     parts.spawn("snapshots", taken);
+    parts.spawn("pages", done(pages::choose(app.core.clone(), stop.clone())));
     let every = Duration::from_secs(config.snapshots.check_every_s);
     let scrubbed = scrub::scrub(app.core.clone(), store.clone(), every, stop.clone());
     parts.spawn("scrub", done(scrubbed));

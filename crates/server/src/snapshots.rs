@@ -16,8 +16,7 @@ use std::{
 };
 
 use crdt::Digest;
-use model::Timestamp;
-use node::{Frozen, Input, Loaded, Node, NodeState};
+use node::{Frozen, Input, Loaded, Node};
 use store::{
     Error, Incoming, SNAPSHOTS_KEPT, SnapshotHash, SnapshotInfo, SnapshotReader, SnapshotWriter,
     Store, StoreHandle, StoreIdentity,
@@ -29,7 +28,6 @@ use wire::snapshot::{DecodeError, Decoder, Encoder, decode_join};
 use crate::{
     config,
     core::{Core, Stopping},
-    pages::{self, Pages},
     server::ServerError,
     stop::Stop,
 };
@@ -42,11 +40,9 @@ const AGAIN_AFTER: Duration = Duration::from_secs(30);
 const SLOTS_PER_LOOK: usize = 512;
 /// Pieces after which the node is told how far the copy is.
 const PIECES_PER_NOTE: usize = 64;
-/// Who lacks so many transactions that a member has is catching up. None of them is stable before
-/// it has, so that each snapshot would hold all that came meanwhile once more, and be outdated at
-/// once.
-const CATCHING_UP_FROM: u64 = 1_000;
-/// The log of such a node grows so many times as much between two snapshots.
+/// The log of a node that catches up grows so many times as much between two snapshots. Nothing
+/// that it lacks is stable before it has, so that each snapshot would hold all that came meanwhile
+/// once more, and be outdated at once.
 const CATCHING_UP_TIMES: u64 = 16;
 
 /// Why no snapshot was taken, or none can be started from.
@@ -187,11 +183,10 @@ pub async fn take(
         let last = store.snapshots().first().map_or(0, |info| info.lsn);
         // With nothing to start from, were it to end now.
         let bare = last == 0 && store.first_lsn() > 1;
-        let Ok(lacking) = core.peek(|node| lacking(node, core.now())) else { break };
-        pages::grow_by(if lacking >= CATCHING_UP_FROM { Pages::Huge } else { Pages::Small });
         let due = core.peek(|node| {
             let records = node.durable_lsn().saturating_sub(last);
-            let grown = has_grown(config, (records, node.bytes_behind(last)), lacking);
+            let catches_up = node.is_catching_up(core.now());
+            let grown = has_grown(config, (records, node.bytes_behind(last)), catches_up);
             records > 0 && (bare || grown || node.joined_behind(last)) && !node.is_mending()
         });
         match due {
@@ -228,15 +223,9 @@ pub async fn take(
     Ok(())
 }
 
-/// How many transactions a node lacks of the member that is furthest ahead of it.
-fn lacking(node: &Node, now: Timestamp) -> u64 {
-    let members = node.status(now).into_iter().filter(|one| one.entry.state != NodeState::Removed);
-    members.map(|member| crdt::lag(&member.durable, node.vector())).max().unwrap_or(0)
-}
-
 /// Whether so many records and bytes since the last snapshot are enough for another.
-fn has_grown(config: config::Snapshots, (records, bytes): (u64, u64), lacking: u64) -> bool {
-    let times = if lacking >= CATCHING_UP_FROM { CATCHING_UP_TIMES } else { 1 };
+fn has_grown(config: config::Snapshots, (records, bytes): (u64, u64), catches_up: bool) -> bool {
+    let times = if catches_up { CATCHING_UP_TIMES } else { 1 };
     records / times >= config.every_records || bytes / times >= config.every_bytes
 }
 
@@ -323,11 +312,11 @@ mod tests {
     fn who_catches_up_takes_fewer_snapshots_and_not_none() {
         let config =
             config::Snapshots { every_records: 10, every_bytes: 100, ..Default::default() };
-        for (lacking, times) in [(CATCHING_UP_FROM - 1, 1), (CATCHING_UP_FROM, CATCHING_UP_TIMES)] {
+        for (catches_up, times) in [(false, 1), (true, CATCHING_UP_TIMES)] {
             let (records, bytes) = (10 * times, 100 * times);
-            assert!(!has_grown(config, (records - 1, bytes - 1), lacking));
-            assert!(has_grown(config, (records, 0), lacking));
-            assert!(has_grown(config, (1, bytes), lacking));
+            assert!(!has_grown(config, (records - 1, bytes - 1), catches_up));
+            assert!(has_grown(config, (records, 0), catches_up));
+            assert!(has_grown(config, (1, bytes), catches_up));
         }
     }
 }
