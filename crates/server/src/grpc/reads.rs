@@ -49,10 +49,17 @@ impl ReadCalls {
             }
             Err((service, error)) => api::refuse(&self.app, service, &error, &request_id).await,
         };
-        let Answer { body, content_type: _, status, token, action: _, code: _, contested } = answer;
-        let (xml, consistency_token) = (body.into_bytes(), token);
-        let contested = contested.iter().map(ToString::to_string).collect();
-        Ok(v1::QueryReply { status: u32::from(status), xml, consistency_token, contested })
+        Ok(reply(answer))
+    }
+}
+
+fn reply(answer: Answer) -> v1::QueryReply {
+    let Answer { body, content_type: _, status, token, action: _, code: _, contested } = answer;
+    v1::QueryReply {
+        status: u32::from(status),
+        xml: body.into_bytes(),
+        consistency_token: token,
+        contested: contested.iter().map(ToString::to_string).collect(),
     }
 }
 
@@ -92,5 +99,20 @@ mod tests {
         check("Action=ListUsers&Version=2010-05-08", true);
         check("Action=DeleteUser&UserName=bob&Version=2010-05-08", false);
         check("Action=GetSessionToken&Version=2011-06-15", false);
+    }
+
+    #[test]
+    fn a_reply_names_conflicts_as_the_inbox_does() {
+        let id = "0123456789abcdef0123";
+        let answer = Answer {
+            body: String::new(),
+            content_type: "text/xml",
+            status: 200,
+            token: String::new(),
+            action: "GetUser",
+            code: "ok",
+            contested: vec![id.parse().unwrap()],
+        };
+        assert_eq!(reply(answer).contested, [id]);
     }
 }
