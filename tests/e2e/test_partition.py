@@ -368,12 +368,6 @@ def test_a_minority_decides_nothing_that_needs_one_answer_and_still_takes_writes
     assert aliases == ["by-the-majority"]
 
 
-def contested(deployment, number, user):
-    """The conflicts that the answer to GetUser names."""
-    answer = deployment.iam(number, lambda iam: iam.get_user(UserName=user))
-    return answer["ResponseMetadata"]["HTTPHeaders"].get("x-writ-contested")
-
-
 def test_what_both_sides_changed_is_one_conflict_everywhere_until_it_is_settled(deployment):
     arn = f"arn:aws:iam::{ACCOUNT}:policy/contested"
     edge = {"UserName": "contested", "PolicyArn": arn}
@@ -407,7 +401,6 @@ def test_what_both_sides_changed_is_one_conflict_everywhere_until_it_is_settled(
         assert sides == [(1, "AttachUserPolicy"), (3, "DetachUserPolicy")]
         assert {side["author_arn"] for side in conflict["sides"]} == {f"arn:aws:iam::{ACCOUNT}:root"}
         assert open_conflicts(deployment, 2) == 1
-        assert contested(deployment, 2, "contested") == name
 
         shown = deployment.expect_writ(3, *at(deployment, 3, "show", name))
         assert f"writ conflicts resolve {name} --keep 1  (iam:AttachUserPolicy)" in shown
@@ -419,7 +412,6 @@ def test_what_both_sides_changed_is_one_conflict_everywhere_until_it_is_settled(
         )
         assert attached["AttachedPolicies"] == []
         assert open_conflicts(deployment, 2) == 0
-        assert contested(deployment, 2, "contested") is None
 
         again = deployment.writ(1, *at(deployment, 1, "resolve", name, "--keep", "1"))
         assert again.returncode == 1 and "NoSuchConflict" in again.stderr, again.stderr
@@ -429,6 +421,30 @@ def test_what_both_sides_changed_is_one_conflict_everywhere_until_it_is_settled(
             "both events at node 2",
         )
     assert f"conflict={name}" in re.sub(r"\x1b\[[0-9;]*m", "", deployment.output(2))
+
+
+def test_an_answer_that_shows_one_side_names_the_conflict(deployment):
+    def tag(number, team):
+        tags = [{"Key": "team", "Value": team}]
+        deployment.iam(number, lambda iam: iam.tag_user(UserName="tagged", Tags=tags))
+
+    def named():
+        answer = deployment.iam(2, lambda iam: iam.get_user(UserName="tagged"))
+        return answer["ResponseMetadata"]["HTTPHeaders"].get("x-writ-contested")
+
+    deployment.iam(1, lambda iam: iam.create_user(UserName="tagged"))
+    deployment.wait()
+    deployment.network.cut_off(3)
+    tag(1, "red")
+    tag(3, "blue")
+    deployment.network.heal()
+    deployment.wait()
+    (conflict,) = conflicts(deployment, 2)
+    assert named() == conflict["id"]
+
+    tag(2, "green")
+    deployment.wait()
+    assert named() is None
 
 
 def test_of_two_who_took_one_name_one_keeps_it_and_the_other_waits_to_be_renamed(deployment):

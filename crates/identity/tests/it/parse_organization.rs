@@ -37,7 +37,7 @@ pub(crate) fn command(action: &str, a: &[&str], made: &[String]) -> Option<Comma
         "UpdateGuardRail" => C::UpdateGuardRail(gr::UpdateGuardRail {
             id: id(),
             name: a.get(2).map(|name| (*name).to_owned()),
-            description: None,
+            description: a.get(3).map(|text| (*text).to_owned()),
             document: (a[1] != "-").then(|| document(a[1])),
         }),
         "DeleteGuardRail" => C::DeleteGuardRail(gr::OneGuardRail { id: id() }),
