@@ -33,6 +33,10 @@ const WRITES_PER_SECOND: u32 = 300;
 const CLIENTS: u32 = 16;
 /// Not measured, after a fault has begun.
 const WARM_UP: Duration = Duration::from_secs(1);
+/// Not measured, after the member was killed. Some seconds later a virtual machine gives the memory
+/// back to its host (free page reporting), for which all of it stands still, 40 ms for a node's:
+/// writers on machines of their own would not feel that.
+const WARM_UP_AFTER_KILL: Duration = Duration::from_secs(8);
 /// A round trip of 400 ms, and less than what is written.
 const SLOW: Conditions =
     Conditions { delay: Duration::from_millis(200), bytes_per_second: Some(16 << 10), cut: false };
@@ -123,8 +127,9 @@ async fn under(fault: Fault, cluster: &mut Cluster, row: Duration) -> Result<Lat
         }
         std::future::pending().await
     };
+    let warm_up = if fault == Fault::Down { WARM_UP_AFTER_KILL } else { WARM_UP };
     let measured = tokio::select! {
-        measured = write(cluster, row) => measured,
+        measured = write(cluster, warm_up, row) => measured,
         never = flaps => never,
     };
     cluster.relays[VICTIM].set(WELL);
@@ -136,8 +141,8 @@ async fn under(fault: Fault, cluster: &mut Cluster, row: Duration) -> Result<Lat
 }
 
 /// Writes at a steady rate.
-async fn write(cluster: &Cluster, length: Duration) -> Result<Latencies, Error> {
-    let begin = Instant::now() + WARM_UP;
+async fn write(cluster: &Cluster, warm_up: Duration, length: Duration) -> Result<Latencies, Error> {
+    let begin = Instant::now() + warm_up;
     let end = begin + length;
     let mut clients = JoinSet::new();
     let pause = Duration::from_secs(1) * CLIENTS / WRITES_PER_SECOND;
