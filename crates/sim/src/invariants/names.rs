@@ -70,13 +70,29 @@ impl Names {
     }
 
     /// Looks at what the control plane has decided since.
-    fn decided(&mut self, View { hosts, control }: View<'_>) -> Result<(), String> {
-        let names = control.names();
+    fn decided(&mut self, view: View<'_>) -> Result<(), String> {
+        let names = view.control.names();
         if self.seen.as_ref().is_some_and(|seen| Arc::ptr_eq(seen, names)) {
             return Ok(());
         }
         self.seen = Some(Arc::clone(names));
-        // Who was confirmed since may have given its name up before anybody heard of that.
+        self.ask_all(view);
+        for (name, decision) in &names.decisions {
+            let Some(holder) = decision.holder else { continue };
+            let before = self.holders.insert(name.clone(), holder);
+            let Some(before) = before.filter(|before| before.id != holder.id) else { continue };
+            if !self.given_up.contains(&(name.clone(), before.id)) {
+                let (fold, was, is) = (&name.fold, before.id, holder.id);
+                return Err(format!("`{fold}` went from {was} to {is}, and nobody gave it up"));
+            }
+            self.given_up.remove(&(name.clone(), holder.id));
+        }
+        // Who was confirmed just now may have given its name up before.
+        self.ask_all(view);
+        Ok(())
+    }
+
+    fn ask_all(&mut self, View { hosts, control }: View<'_>) {
         self.asked.clear();
         for (at, host) in hosts.iter().enumerate() {
             match &host.node {
@@ -88,17 +104,6 @@ impl Names {
                 }
             }
         }
-        for (name, decision) in &names.decisions {
-            let Some(holder) = decision.holder else { continue };
-            let before = self.holders.insert(name.clone(), holder);
-            let Some(before) = before.filter(|before| before.id != holder.id) else { continue };
-            if !self.given_up.contains(&(name.clone(), before.id)) {
-                let (fold, was, is) = (&name.fold, before.id, holder.id);
-                return Err(format!("`{fold}` went from {was} to {is}, and nobody gave it up"));
-            }
-            self.given_up.remove(&(name.clone(), holder.id));
-        }
-        Ok(())
     }
 }
 
