@@ -186,7 +186,10 @@ impl Identity {
                 .map(|(_, entity)| entity)
                 .collect();
             for entity in upto {
-                for (name, dots) in self.claims_of(entity) {
+                // Of names that it was given at once, one may be settled and the other not.
+                let mut claims = self.claims_of(entity);
+                claims.retain(|(_, dots)| dots.iter().any(|dot| covers(settled, dot)));
+                for (name, dots) in claims {
                     if decisions.contains_key(&name) || self.index().is_crowded(&name) {
                         changed.insert(name);
                         continue;

@@ -101,7 +101,10 @@ impl Identity {
                 if self.is_decided(&name, entity.id, &dots) || !done.insert(name.clone()) {
                     continue;
                 }
-                let live = self.live(&name);
+                let mut live = self.live(&name);
+                live.sort_by_cached_key(|(entity, dots)| {
+                    (self.doubt_about(*entity, dots), !self.had_settled(*entity, &name))
+                });
                 let mut dots = live.iter().flat_map(|(_, dots)| dots);
                 if given_up.contains_key(&name) || !dots.all(|dot| covers(safe, dot)) {
                     continue;
@@ -118,6 +121,14 @@ impl Identity {
             }
         }
         claims
+    }
+
+    /// Whether an entity has a name by a write that is settled, or had it so before one that is not
+    /// stable yet. The table does not know such a holder any more once it is given the name again.
+    fn had_settled(&self, entity: Entity, name: &NameKey) -> bool {
+        let key = NAME.key(entity.account, entity.id);
+        let then = self.doubts().seen(&key, self.state().get(&key), &self.names().settled);
+        names(entity, then).iter().any(|(its, _)| its == name)
     }
 
     /// Claims of the table whose entities have the name no more.

@@ -480,6 +480,20 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         caught_by: "-p identity --test it names::told::a_settled_name_is_not",
     },
     Mutation {
+        name: "a name is settled with another that was given at once",
+        file: "crates/identity/src/claims.rs",
+        from: "claims.retain(|(_, dots)| dots.iter().any(|dot| covers(settled, dot)));",
+        to: "claims.retain(|_| true);",
+        caught_by: "-p identity --test it names::told::of_two_names_that_one",
+    },
+    Mutation {
+        name: "who is given its settled name again queues behind strangers",
+        file: "crates/identity/src/claims/propose.rs",
+        from: "!self.had_settled(*entity, &name)",
+        to: "self.had_settled(*entity, &name)",
+        caught_by: "-p identity --test it names::told::who_is_given_its_settled_name",
+    },
+    Mutation {
         name: "who has not seen a name given up may propose",
         file: "crates/node/src/control/name.rs",
         from: "if !dominates(&seen, &self.names.seen) {",

@@ -68,6 +68,42 @@ fn who_was_called_otherwise_for_a_moment_claims_its_name_anew() {
 }
 
 #[test]
+fn of_two_names_that_one_was_given_at_once_each_is_settled_by_itself() {
+    let mut history = History::new();
+    history.run(
+        "root CreateUser ann
+        sync
+        a: root UpdateUser ann bob
+        b: root UpdateUser ann rob
+        sync",
+    );
+    let (settled, open) = (Dot::new(NodeId(1), 2), Dot::new(NodeId(2), 1));
+    let mut names = Names::default();
+    advance(&mut names.settled, settled);
+    let identity = &mut history.replicas[0].identity;
+    identity.set_names(names.into());
+    let verdicts = [settled, open].map(|write| identity.name_verdict(&NamesOf::Write(write)));
+    assert_eq!(verdicts, [NameVerdict::Confirmed, NameVerdict::Provisional]);
+}
+
+/// Tools that move a user send its name along.
+#[test]
+fn who_is_given_its_settled_name_again_is_proposed_before_who_never_heard_of_it() {
+    let mut history = History::new();
+    history.run("a: root CreateUser bob\ndecide\nsettle");
+    let holder = history.ids_of_users(0);
+    history.run("b: root CreateUser bob");
+    history.skip(1);
+    history.run("a: root UpdateUser bob bob\nsync");
+    for replica in &history.replicas {
+        let identity = &replica.identity;
+        let proposal = identity.propose_names(Whose::Anybodys, identity.state().vector());
+        let [(_, first), _] = proposal.unwrap().claims.try_into().unwrap();
+        assert_eq!([first.id], *holder);
+    }
+}
+
+#[test]
 fn each_of_two_writes_that_gave_a_lost_name_is_told_so() {
     let mut history = History::new();
     history.run(
