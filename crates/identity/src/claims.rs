@@ -11,6 +11,7 @@
 //!
 //! **Must not know:** who proposes, how the control plane decides.
 
+mod again;
 mod propose;
 mod scan;
 mod verdict;

@@ -16,6 +16,7 @@
 mod by_id;
 mod change;
 mod keep;
+mod lately;
 mod owner;
 mod rival;
 mod views;
@@ -27,8 +28,7 @@ use std::{
 };
 
 use crdt::{
-    Digest, Dot, Doubter, Found, Name, NodeId, Past, Sibling, Siblings, State, VersionVector,
-    Write, covers,
+    Digest, Dot, Doubter, Found, Name, Past, Sibling, Siblings, State, VersionVector, Write, covers,
 };
 use model::{AccountId, Author, Credential, Key, KeyRef, UniqueId, UniqueIdKind};
 use wire::{
@@ -174,52 +174,6 @@ impl Doubts {
     pub(crate) fn viewed_by_either(&self, other: &Self) -> BTreeSet<Box<[u8]>> {
         let doubted = other.past.slots().filter(|(_, slot)| !slot.doubted.is_empty());
         self.views.keys().map(Into::into).chain(doubted.map(|(key, _)| key)).collect()
-    }
-
-    /// The keys of what a transaction wrote, if it is not settled, without what it relied on.
-    pub(crate) fn keys(&self, dot: &Dot) -> Option<impl Iterator<Item = &[u8]>> {
-        let keys = self.unsettled.get(&name(dot)).map(|transaction| transaction.keys.iter());
-        keys.map(|keys| keys.filter(|key| !says_nothing(key)))
-    }
-
-    /// The keys that the transactions of `vector` beyond `upto` wrote, if these are at most `max`.
-    pub(crate) fn keys_after(
-        &self,
-        upto: &VersionVector,
-        vector: &VersionVector,
-        max: usize,
-    ) -> Option<impl Iterator<Item = &[u8]>> {
-        let after = |node| (node, upto.get(&node) + 1)..=(node, u64::MAX);
-        let after = vector.dots.keys().flat_map(|node| self.unsettled.range(after(*node)));
-        let after: Vec<_> = after.take(max + 1).collect();
-        let few = after.len() <= max;
-        few.then(|| after.into_iter().flat_map(|(_, transaction)| transaction.keys.iter()))
-    }
-
-    /// What a slot was to be read as by who had applied just `upto`, as far as it is not settled.
-    pub(crate) fn seen<'a>(
-        &'a self,
-        key: &[u8],
-        siblings: &'a [Sibling<Meta>],
-        upto: &'a VersionVector,
-    ) -> impl Iterator<Item = &'a Sibling<Meta>> {
-        self.past.seen(key, siblings, upto)
-    }
-
-    /// What a transaction wrote in a slot, as long as it stands or its overwriter is not settled.
-    pub(crate) fn written<'a>(
-        &'a self,
-        key: &[u8],
-        siblings: &'a [Sibling<Meta>],
-        dot: &Dot,
-    ) -> Option<&'a Sibling<Meta>> {
-        let standing = siblings.iter().find(|sibling| sibling.dot == *dot);
-        standing.or_else(|| self.past.written(key, dot))
-    }
-
-    /// Who first doubts what a transaction wrote in a slot.
-    pub(crate) fn doubter(&self, key: &[u8], dot: &Dot) -> Option<&Doubter<Meta>> {
-        self.past.doubters(key, dot).first()
     }
 
     /// Takes down a transaction before it is applied. Gives the slots whose views have to be made
@@ -538,12 +492,10 @@ impl Doubts {
         let Self { past, views, unsettled, resting, changing, had, settled } = self;
         settled.clone_from(stable);
         // While a member is away or behind, a great many are not stable: they are not looked at.
-        let stable_of = |(node, seq): (&NodeId, &u64)| (*node, 0)..=(*node, *seq);
-        let all = stable.dots.iter().map(stable_of).flat_map(|upto| unsettled.range(upto));
-        let written = all.flat_map(|(_, transaction)| transaction.keys.iter());
+        let written = lately::keys_upto(unsettled, stable);
         let keys = written.chain(views.keys()).chain(slots.iter().map(|key| &**key));
         let resolved = past.settle(stable, keys, |key| state.get(key));
-        for upto in stable.dots.iter().map(stable_of) {
+        for upto in lately::ranges(stable) {
             let is_settled = |_: &Name, transaction: &mut Box<Unsettled>| {
                 let Unsettled { doubters, rivals, .. } = &**transaction;
                 doubters.iter().chain(rivals).all(|doubter| covers(stable, &doubter.dot))

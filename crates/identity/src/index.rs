@@ -376,9 +376,9 @@ impl Index {
         self.crowded.contains(name)
     }
 
-    /// Whether there is a name that several entities may have.
-    pub(crate) fn has_crowded(&self) -> bool {
-        !self.crowded.is_empty()
+    /// The names that several entities may have.
+    pub(crate) fn crowded(&self) -> &BTreeSet<NameKey> {
+        &self.crowded
     }
 
     /// Whether anything is in it that a conflict may be about.

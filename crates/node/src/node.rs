@@ -516,13 +516,26 @@ impl Node {
     }
 
     /// What the members are known to have, as a command for the control plane; `None` while a
-    /// member has not told, or if it says nothing new. For the leader to propose.
-    pub fn barrier_to_propose(&self) -> Option<v1::AdvanceBarrier> {
+    /// member has not told, or if they have nothing new. For the leader to propose. Nothing is
+    /// called stable that names hold back; the caller keeps `waiting` for the next time, so that
+    /// what is held back has its turn though the newest always is.
+    pub fn barrier_to_propose(&self, waiting: &mut VersionVector) -> Option<v1::AdvanceBarrier> {
         let Stability { epoch, stable, cut } = self.replication.stability()?;
-        let is_news = self.control.is_next_barrier(&stable, &cut);
-        (is_news && epoch == self.control.epoch()).then(|| v1::AdvanceBarrier {
+        if epoch != self.control.epoch() || !self.control.is_next_barrier(&stable, &cut) {
+            return None;
+        }
+        let known = &self.control.barrier().stable;
+        waiting.glb(&stable);
+        if waiting == known || !crdt::dominates(waiting, known) {
+            waiting.clone_from(&stable);
+        }
+        let mut choices = [&stable, waiting].into_iter();
+        // The cut is told in any case: names may be waiting for what only a removed node had.
+        let stable =
+            choices.find(|stable| !self.identity().names_hold_back(stable)).unwrap_or(known);
+        Some(v1::AdvanceBarrier {
             epoch,
-            stable: Some(transaction::encode_vector(&stable)),
+            stable: Some(transaction::encode_vector(stable)),
             cut: Some(transaction::encode_vector(&cut)),
         })
     }

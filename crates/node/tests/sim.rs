@@ -243,6 +243,33 @@ fn a_node_that_members_say_was_removed_writes_and_answers_no_more() {
     assert_eq!(fences.count(), 1, "it is told once");
 }
 
+#[test]
+fn a_name_that_its_holder_is_given_again_is_decided_before_it_is_stable() {
+    let decide = |world: &mut World| {
+        world.settle(300);
+        let claims = world.node(0).name_proposal(identity::Whose::Anybodys).unwrap();
+        world.agree(Command::ClaimNames(claims));
+    };
+    let mut waiting = crdt::VersionVector::new();
+    let mut advance = |world: &mut World| {
+        world.settle(300);
+        let advance = world.node(0).barrier_to_propose(&mut waiting).unwrap();
+        world.agree(Command::AdvanceBarrier(advance));
+        world.node(0).control().barrier().stable.get(&id(1))
+    };
+    let mut world = World::new(16);
+    world.settle(300);
+    world.create_user(1, "bob").unwrap();
+    decide(&mut world);
+    world.rename_user(1, "bob", "bob").unwrap();
+    assert_eq!(advance(&mut world), 0);
+    decide(&mut world);
+    world.rename_user(1, "bob", "bob").unwrap();
+    assert_eq!(advance(&mut world), 2, "what was held back has its turn");
+    decide(&mut world);
+    assert_eq!(advance(&mut world), 3);
+}
+
 /// Its removal may be on its way for as long as nobody has heard from the others.
 #[test]
 fn a_writer_that_is_to_be_removed_takes_no_writes_until_it_is_agreed_that_it_stays() {

@@ -7,7 +7,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use node::Node;
+use crdt::VersionVector;
 use tokio::time::{MissedTickBehavior, interval};
 use wire::v1::{ControlRefusal, control_command::Command};
 
@@ -25,6 +25,7 @@ const LOOK_EVERY: Duration = Duration::from_secs(2);
 pub async fn agree(app: Arc<App>, mut stop: Stop) {
     let mut ticks = interval(LOOK_EVERY);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut waiting = VersionVector::new();
     loop {
         tokio::select! {
             () = stop.stopped() => return,
@@ -33,7 +34,7 @@ pub async fn agree(app: Arc<App>, mut stop: Stop) {
         if app.control.leader() != Some(app.home.node) {
             continue;
         }
-        let Ok(advance) = app.core.peek(Node::barrier_to_propose) else {
+        let Ok(advance) = app.core.peek(|node| node.barrier_to_propose(&mut waiting)) else {
             return stop.stopped().await;
         };
         let Some(advance) = advance else { continue };

@@ -62,6 +62,8 @@ pub struct Host {
     pub(crate) slow_until_ms: u64,
     /// What the joining nodes that this one leads must reach.
     pub(crate) joining: Joining,
+    /// What it would have called stable as the leader, but for names.
+    pub(crate) waiting: VersionVector,
     ahead_ms: u64,
     shown_ms: u64,
     shown_at_ms: u64,
@@ -90,6 +92,7 @@ impl Host {
             wake_ms: None,
             slow_until_ms: 0,
             joining: Joining::default(),
+            waiting: VersionVector::new(),
             ahead_ms,
             shown_ms: 0,
             shown_at_ms: 0,
@@ -144,6 +147,7 @@ impl Host {
         self.held.clear();
         self.streams.clear();
         self.joining = Joining::default();
+        self.waiting = VersionVector::new();
         self.flushing = 0;
         self.wake_ms = None;
         tore

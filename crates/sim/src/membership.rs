@@ -175,9 +175,9 @@ impl World {
 
     /// As the server's leader does: what all members have is agreed on.
     fn advance_barrier(&mut self, at: usize) {
-        let Some(advance) = self.hosts[at].node.as_ref().and_then(Node::barrier_to_propose) else {
-            return;
-        };
+        let host = &mut self.hosts[at];
+        let Some(node) = &host.node else { return };
+        let Some(advance) = node.barrier_to_propose(&mut host.waiting) else { return };
         self.counts.barriers += u64::from(self.authority.advance(advance));
         self.tell_control(at, self.authority.count() - 1);
     }

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crdt::{Dot, NodeId, VersionVector, covers};
+use crdt::{Dot, NodeId, VersionVector, covers, dominates};
 use model::KeyRef;
 
 use super::names;
@@ -67,7 +67,8 @@ impl Identity {
         {
             return None;
         }
-        let given_up = self.given_up_after(&safe)?;
+        let changed = self.changed_after(&safe)?;
+        let given_up = self.given_up_by(&changed, &safe);
         // They come first: a full table takes nothing but what makes room.
         let released = match whose {
             Whose::Of(_) => Vec::new(),
@@ -83,7 +84,13 @@ impl Identity {
             }
         };
         let settled = self.decided_upto(&safe, &given_up);
-        let tidies = whose == Whose::Anybodys && self.names().count_settled(&settled) >= TIDY_FROM;
+        // Who is given its name again all the time is never decided: it holds by what is settled.
+        let helps = || {
+            !dominates(&self.names().settled, &settled)
+                && changed.iter().any(|entity| self.would_forget_holder(*entity, &safe))
+        };
+        let tidies = whose == Whose::Anybodys
+            && (self.names().count_settled(&settled) >= TIDY_FROM || helps());
         let any = tidies || !claims.is_empty() || !released.is_empty();
         any.then_some(NameProposal { claims, released, settled, safe })
     }
@@ -103,7 +110,7 @@ impl Identity {
                 }
                 let mut live = self.live(&name);
                 live.sort_by_cached_key(|(entity, dots)| {
-                    (self.doubt_about(*entity, dots), !self.had_settled(*entity, &name))
+                    (self.doubt_about(*entity, dots), self.tenure(*entity, &name))
                 });
                 let mut dots = live.iter().flat_map(|(_, dots)| dots);
                 if given_up.contains_key(&name) || !dots.all(|dot| covers(safe, dot)) {
@@ -123,14 +130,6 @@ impl Identity {
         claims
     }
 
-    /// Whether an entity has a name by a write that is settled, or had it so before one that is not
-    /// stable yet. The table does not know such a holder any more once it is given the name again.
-    fn had_settled(&self, entity: Entity, name: &NameKey) -> bool {
-        let key = NAME.key(entity.account, entity.id);
-        let then = self.doubts().seen(&key, self.state().get(&key), &self.names().settled);
-        names(entity, then).iter().any(|(its, _)| its == name)
-    }
-
     /// Claims of the table whose entities have the name no more.
     fn released(&self, max: usize, given_up: &GivenUp) -> Vec<(NameKey, Claim)> {
         let all = self.names().decisions.iter().flat_map(|(name, Decision { holder, lost })| {
@@ -145,34 +144,38 @@ impl Identity {
         released.take(max).map(|(name, claim)| (name.clone(), claim)).collect()
     }
 
-    /// What was given up by what is not safe; `None` if too much is not.
-    fn given_up_after(&self, safe: &VersionVector) -> Option<GivenUp> {
+    /// Whose name or existence was written by what is not safe; `None` if too much is not.
+    fn changed_after(&self, safe: &VersionVector) -> Option<BTreeSet<Entity>> {
         let keys = self.doubts().keys_after(safe, self.state().vector(), UNSAFE_MAX)?;
         let changed = keys.filter_map(|key| {
             let KeyRef { account, id, tag, qualifier: _ } = KeyRef::from_bytes(key).ok()?;
             let names = tag == NAME.tag() || tag == HEAD.tag();
             names.then_some(Entity { account, id })
         });
-        let changed: BTreeSet<Entity> = changed.collect();
+        Some(changed.collect())
+    }
+
+    /// What these gave up by what is not safe.
+    fn given_up_by(&self, changed: &BTreeSet<Entity>, safe: &VersionVector) -> GivenUp {
         let mut given_up = GivenUp::new();
-        for entity in changed {
+        for entity in changed.iter().copied() {
             let (key, claims) = (NAME.key(entity.account, entity.id), self.claims_of(entity));
             let before = names(entity, self.doubts().seen(&key, self.state().get(&key), safe));
             let gone =
                 before.into_iter().filter(|(name, _)| !claims.iter().any(|(n, _)| n == name));
             gone.for_each(|(name, dots)| given_up.entry(name).or_default().extend(dots));
         }
-        Some(given_up)
+        given_up
     }
 
     fn decided_upto(&self, safe: &VersionVector, given_up: &GivenUp) -> VersionVector {
-        let mut upto = safe.clone();
+        let (mut upto, earlier) = (safe.clone(), self.earlier_claims());
         for (node, seq) in &mut upto.dots {
             let settled = self.names().settled.get(node);
             let mut undecided = self.undecided().of(*node).map(|(undecided, _)| undecided);
-            let given_up = given_up.values().flatten().filter(|dot| dot.actor == *node);
-            let given_up = given_up.map(|dot| dot.counter).filter(|seq| *seq > settled);
-            let open = undecided.find(|seq| *seq > settled).into_iter().chain(given_up).min();
+            let gone = given_up.values().flatten().chain(&earlier).filter(|dot| dot.actor == *node);
+            let gone = gone.map(|dot| dot.counter).filter(|seq| *seq > settled);
+            let open = undecided.find(|seq| *seq > settled).into_iter().chain(gone).min();
             *seq = open.map_or(*seq, |open| (*seq).min(open - 1));
         }
         upto.dots.retain(|_, seq| *seq > 0);

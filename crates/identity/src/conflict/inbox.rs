@@ -121,12 +121,13 @@ fn subjects(identity: &Identity, touch: Touch) -> Vec<Subject> {
             let of_entity = Key::entity_prefix(account, id);
             let slots = identity.index().contested(&of_entity).filter_map(slot);
             let index = identity.index();
-            let rivals = id.kind().filter(|_| index.has_crowded()).into_iter().flat_map(|kind| {
-                let names = identity.read(&NAME, Entity { account, id });
-                let names = names.may().map(|name| NameKey::new(account, kind, &name.text));
-                let crowded = names.filter(|name| index.is_crowded(name));
-                crowded.map(Subject::Rivals).collect::<Vec<_>>()
-            });
+            let rivals =
+                id.kind().filter(|_| !index.crowded().is_empty()).into_iter().flat_map(|kind| {
+                    let names = identity.read(&NAME, Entity { account, id });
+                    let names = names.may().map(|name| NameKey::new(account, kind, &name.text));
+                    let crowded = names.filter(|name| index.is_crowded(name));
+                    crowded.map(Subject::Rivals).collect::<Vec<_>>()
+                });
             let limits = index.over_limit(account, id).map(Subject::Limit);
             slots.chain(rivals).chain(limits).collect()
         }

@@ -550,6 +550,14 @@ impl World {
         self.answers.remove(&ticket).unwrap()
     }
 
+    pub(crate) fn rename_user(&mut self, at: usize, name: &str, new_name: &str) -> Answered {
+        self.tickets += 1;
+        let (name, new_name) = (name.parse().unwrap(), new_name.parse().ok());
+        let rename = Command::UpdateUser(identity::Rename { name, new_name, new_path: None });
+        self.handle(at, Self::execute(self.tickets, rename, self.tickets));
+        self.answers.remove(&self.tickets).unwrap()
+    }
+
     fn some_command(&mut self, at: usize) {
         self.tickets += 1;
         let (ticket, random) = (self.tickets, self.rng.next());

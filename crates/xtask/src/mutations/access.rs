@@ -489,9 +489,23 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "who is given its settled name again queues behind strangers",
         file: "crates/identity/src/claims/propose.rs",
-        from: "!self.had_settled(*entity, &name)",
-        to: "self.had_settled(*entity, &name)",
+        from: "self.tenure(*entity, &name)",
+        to: "std::cmp::Reverse(self.tenure(*entity, &name))",
         caught_by: "-p identity --test it names::told::who_is_given_its_settled_name",
+    },
+    Mutation {
+        name: "a rival's overwritten claim is settled",
+        file: "crates/identity/src/claims/propose.rs",
+        from: ".chain(&earlier)",
+        to: ".chain(&earlier[..0])",
+        caught_by: "-p identity --test it names::told::a_rival_that_was_given",
+    },
+    Mutation {
+        name: "a barrier makes forget who holds a name",
+        file: "crates/node/src/node.rs",
+        from: "!self.identity().names_hold_back(stable)",
+        to: "true",
+        caught_by: "-p node --test sim a_name_that_its_holder_is_given_again",
     },
     Mutation {
         name: "who has not seen a name given up may propose",

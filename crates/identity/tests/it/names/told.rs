@@ -104,6 +104,93 @@ fn who_is_given_its_settled_name_again_is_proposed_before_who_never_heard_of_it(
 }
 
 #[test]
+fn a_rival_that_was_given_the_name_twice_does_not_pass_for_its_holder() {
+    for (meanwhile, then) in
+        [("bob", "b: root TagUser bob a=b"), ("rob", "b: root UpdateUser rob bob")]
+    {
+        let mut history = History::new();
+        history.run("a: root CreateUser bob\ndecide\nsettle");
+        let holder = history.ids_of_users(0);
+        history.run(&format!("b: root CreateUser bob\nb: root UpdateUser bob {meanwhile}\n{then}"));
+        history.skip(1);
+        history.run("a: root UpdateUser bob bob\nsync");
+        let identity = &mut history.replicas[0].identity;
+        let all = identity.state().vector().clone();
+        let mut settled = identity.propose_names(Whose::Anybodys, &all).unwrap().settled;
+        if meanwhile == "rob" {
+            // By who had seen it given up, and not given again.
+            advance(&mut settled, Dot::new(NodeId(2), 1));
+        }
+        identity.set_names(Names { settled, ..Names::default() }.into());
+        let claims = identity.propose_names(Whose::Anybodys, &all).unwrap().claims;
+        assert_eq!([claims[0].1.id], *holder, "{meanwhile}");
+    }
+}
+
+#[test]
+fn who_keeps_one_of_two_settled_names_is_proposed_before_a_stranger() {
+    let mut history = History::new();
+    history.run("root CreateUser al\nsync\na: root UpdateUser al bob");
+    let holder = history.ids_of_users(0);
+    history.skip(1);
+    history.run("b: root UpdateUser al carl\nsync\ndecide\nsettle");
+    history.run("b: root UpdateUser carl carl\nb: root CreateUser bob");
+    history.skip(1);
+    history.run("a: root UpdateUser bob bob\nsync");
+    let identity = &history.replicas[0].identity;
+    let claims = identity.propose_names(Whose::Anybodys, identity.state().vector()).unwrap().claims;
+    let first = claims.iter().find(|(name, _)| &*name.fold == "bob").unwrap();
+    assert_eq!([first.1.id], *holder);
+}
+
+#[test]
+fn who_is_given_its_name_again_all_the_time_holds_nothing_back_for_good() {
+    let mut history = History::new();
+    history.run("root CreateUser bob\ndecide\nsettle\nroot UpdateUser bob bob");
+    let safe = history.replicas[0].identity.state().vector().clone();
+    history.run("root UpdateUser bob bob");
+    let identity = &mut history.replicas[0].identity;
+    assert!(identity.names_hold_back(&safe));
+    let settled = identity.propose_names(Whose::Anybodys, &safe).unwrap().settled;
+    identity.set_names(Names { settled, ..Names::default() }.into());
+    assert!(!identity.names_hold_back(&safe));
+    assert_eq!(identity.propose_names(Whose::Anybodys, &safe), None);
+}
+
+#[test]
+fn nothing_is_stable_by_which_it_were_forgotten_who_holds_a_name() {
+    let (again, rename) = ("root UpdateUser bob bob", "root UpdateUser bob rob");
+    // What happens to a new user, how many transactions are to be stable, whether they must wait.
+    for (steps, stable, expected) in [
+        (vec![], 1, false),
+        (vec!["decide", rename], 2, false),
+        (vec!["decide", again], 1, false),
+        (vec!["decide", again], 2, true),
+        (vec!["decide", "settle", again], 2, true),
+        (vec!["decide", "settle", "root UpdateUser bob BOB"], 2, true),
+        (vec!["decide", "settle", again, "decide"], 2, false),
+        // Its first claim may be on its way.
+        (vec![again], 2, true),
+        (vec!["decide", "settle", again, again], 2, true),
+        // A later write may yet be lost.
+        (vec!["decide", "settle", again, rename], 2, true),
+        (vec!["decide", "settle", again, rename], 3, false),
+        (vec!["decide", "settle", again, "root DeleteUser bob"], 2, true),
+        (vec!["decide", "settle", again, "root DeleteUser bob"], 3, false),
+        (vec!["decide", again, "decide", again], 2, false),
+        (vec!["decide", again, "decide", "settle", again], 2, false),
+        (vec!["decide", again, "decide", again], 3, true),
+    ] {
+        let mut history = History::new();
+        history.run(&format!("root CreateUser bob\n{}", steps.join("\n")));
+        let mut upto = VersionVector::new();
+        advance(&mut upto, Dot::new(NodeId(1), stable));
+        let held_back = history.replicas[0].identity.names_hold_back(&upto);
+        assert_eq!(held_back, expected, "{steps:?}, {stable}");
+    }
+}
+
+#[test]
 fn each_of_two_writes_that_gave_a_lost_name_is_told_so() {
     let mut history = History::new();
     history.run(

@@ -1,0 +1,82 @@
+//! What was written and overwritten lately: it is known until it is settled.
+//!
+//! **Must not know:** who asks, and why.
+
+use std::{collections::BTreeMap, ops::RangeInclusive};
+
+use crdt::{Dot, Doubter, Name, Sibling, VersionVector};
+use wire::transaction::Meta;
+
+use super::{Doubts, Unsettled, name, says_nothing};
+
+impl Doubts {
+    /// The keys of what a transaction wrote, if it is not settled, without what it relied on.
+    pub(crate) fn keys(&self, dot: &Dot) -> Option<impl Iterator<Item = &[u8]>> {
+        let keys = self.unsettled.get(&name(dot)).map(|transaction| transaction.keys.iter());
+        keys.map(|keys| keys.filter(|key| !says_nothing(key)))
+    }
+
+    /// The keys that the transactions of `vector` beyond `upto` wrote, if these are at most `max`.
+    pub(crate) fn keys_after(
+        &self,
+        upto: &VersionVector,
+        vector: &VersionVector,
+        max: usize,
+    ) -> Option<impl Iterator<Item = &[u8]>> {
+        let after = |node| (node, upto.get(&node) + 1)..=(node, u64::MAX);
+        let after = vector.dots.keys().flat_map(|node| self.unsettled.range(after(*node)));
+        let after: Vec<_> = after.take(max + 1).collect();
+        let few = after.len() <= max;
+        few.then(|| after.into_iter().flat_map(|(_, transaction)| transaction.keys.iter()))
+    }
+
+    /// The keys that the transactions up to here wrote, as far as they are not settled.
+    pub(crate) fn keys_upto(&self, upto: &VersionVector) -> impl Iterator<Item = &[u8]> {
+        keys_upto(&self.unsettled, upto)
+    }
+
+    /// What was overwritten in a slot and is not forgotten.
+    pub(crate) fn gone(&self, key: &[u8]) -> impl Iterator<Item = &Sibling<Meta>> + use<'_> {
+        self.past.gone(key)
+    }
+
+    /// What a slot was to be read as by who had applied just `upto`, as far as it is not settled.
+    pub(crate) fn seen<'a>(
+        &'a self,
+        key: &[u8],
+        siblings: &'a [Sibling<Meta>],
+        upto: &'a VersionVector,
+    ) -> impl Iterator<Item = &'a Sibling<Meta>> {
+        self.past.seen(key, siblings, upto)
+    }
+
+    /// What a transaction wrote in a slot, as long as it stands or its overwriter is not settled.
+    pub(crate) fn written<'a>(
+        &'a self,
+        key: &[u8],
+        siblings: &'a [Sibling<Meta>],
+        dot: &Dot,
+    ) -> Option<&'a Sibling<Meta>> {
+        let standing = siblings.iter().find(|sibling| sibling.dot == *dot);
+        standing.or_else(|| self.past.written(key, dot))
+    }
+
+    /// Who first doubts what a transaction wrote in a slot.
+    pub(crate) fn doubter(&self, key: &[u8], dot: &Dot) -> Option<&Doubter<Meta>> {
+        self.past.doubters(key, dot).first()
+    }
+}
+
+/// The keys that those of these transactions wrote that a vector covers.
+pub(super) fn keys_upto<'a>(
+    unsettled: &'a BTreeMap<Name, Box<Unsettled>>,
+    upto: &VersionVector,
+) -> impl Iterator<Item = &'a [u8]> {
+    let all = ranges(upto).flat_map(|range| unsettled.range(range));
+    all.flat_map(|(_, transaction)| transaction.keys.iter())
+}
+
+/// The transactions that a vector covers, by node.
+pub(super) fn ranges(upto: &VersionVector) -> impl Iterator<Item = RangeInclusive<Name>> {
+    upto.dots.iter().map(|(node, seq)| (*node, 0)..=(*node, *seq))
+}
