@@ -332,8 +332,8 @@ def test_a_crash_neither_loses_nor_doubles_a_record(cluster):
     for writer in writers:
         writer.join()
 
-    last = recorded(cluster, 3, cluster.iam(3).get_user(UserName=next(iter(done))))
-    assert last["readOnly"]
+    # Changes have files of their own: only a change tells that those before it are in one.
+    recorded(cluster, 3, cluster.iam(3).create_user(UserName="after-the-crashes"))
     found = records(cluster, 3)
     requests = [event["requestID"] for event in found]
     assert len(requests) == len(set(requests)), "a call has two records"
