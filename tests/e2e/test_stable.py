@@ -2,6 +2,7 @@
 
 
 from conftest import eventually, token_of
+from test_wait import NOT_PROPAGATED
 
 # A barrier is agreed on every two seconds.
 STABLE_SECONDS = 60
@@ -55,7 +56,13 @@ def test_what_is_everywhere_becomes_stable_and_what_is_not_does_not(cluster):
 
 
 def test_a_wait_for_stability_ends_once_every_member_has_the_change(cluster):
+    cluster.kill(3)
     made = cluster.iam(2).create_user(UserName="dan")
-    cluster.wait("--token", token_of(made), "--stage", "stable", "--timeout", "60s")
-    for number in cluster.numbers()[:3]:
-        assert unstable(cluster, number) == 0
+    asked = ("--token", token_of(made), "--scope", f"node:{cluster.node(1).id}")
+    cluster.wait(*asked)
+    # The scope has it, and a member has not.
+    early = cluster.writ("wait", *asked, "--stage", "stable", "--timeout", "5s")
+    assert early.returncode == NOT_PROPAGATED, early.stdout + early.stderr
+    cluster.restart(3)
+    cluster.wait(*asked, "--stage", "stable", "--timeout", "60s")
+    assert cluster.iam(3).get_user(UserName="dan")["User"]["UserId"] == made["User"]["UserId"]
