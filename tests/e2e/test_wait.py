@@ -81,9 +81,17 @@ def test_the_path_prefix_chooses_who_must_have_a_write(cluster, token_nobody_els
         with pytest.raises(ClientError) as refused:
             cluster.iam(1, prefix=prefix).create_user(UserName=f"not-{prefix[1:4]}")
         assert refused.value.response["Error"]["Code"] == "PropagationTimeout", prefix
-    with pytest.raises(ClientError) as refused:
-        cluster.iam(1, prefix="~region:nowhere").create_user(UserName="not-nowhere")
-    assert "no node is in region `nowhere`" in refused.value.response["Error"]["Message"]
+
+
+def test_a_write_that_can_never_propagate_is_not_made(cluster):
+    whys = {"~region:nowhere": "no node is in region `nowhere`", "~node:1,99": "there is no node 99"}
+    for prefix, why in whys.items():
+        with pytest.raises(ClientError) as refused:
+            cluster.iam(1, prefix=prefix).create_user(UserName="not-nowhere")
+        error = refused.value.response["Error"]
+        assert (error["Code"], why in error["Message"]) == ("InvalidInput", True), error
+    with pytest.raises(ClientError, match="NoSuchEntity"):
+        cluster.iam(1).get_user(UserName="not-nowhere")
 
 
 def test_a_write_that_could_not_propagate_says_that_it_was_made(cluster, token_nobody_else_has):

@@ -4,7 +4,7 @@
 
 use crdt::{NodeId, VersionVector};
 use model::{AccountId, Timestamp, UniqueId};
-use replication::DigestState;
+use replication::{DigestState, Scope};
 
 use crate::{Node, NodeState, Role, control::RosterEntry};
 
@@ -32,6 +32,11 @@ pub struct NodeStatus {
 }
 
 impl Node {
+    /// Why a scope names a region or a node that is not there, if this node can tell.
+    pub fn nobody_in(&self, scope: &Scope) -> Option<String> {
+        self.replication.nobody_in(scope)
+    }
+
     /// Whether it lacks a thousand transactions or more that one member has.
     pub fn is_catching_up(&self, now: Timestamp) -> bool {
         self.status(now).iter().any(|member| {

@@ -280,6 +280,14 @@ impl<P> Replication<P> {
         }
     }
 
+    /// Why a scope names a region or a node that is not there, if this node can tell: it has a
+    /// roster, and has heard of no newer one.
+    pub fn nobody_in(&self, scope: &Scope) -> Option<String> {
+        let names = matches!(scope, Scope::Region(_) | Scope::Nodes(_));
+        let knows = self.roster.has(self.me) && self.newer_roster().is_none();
+        scope.nobody(&self.roster).filter(|_| names && knows)
+    }
+
     /// Who has told of a newer roster than this node's, itself or by relay, and its epoch. What
     /// those said who were removed is kept for ever: one that lied would end all waits.
     pub fn newer_roster(&self) -> Option<(NodeId, u64)> {

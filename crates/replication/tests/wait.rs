@@ -361,6 +361,16 @@ mod tests {
     }
 
     #[test]
+    fn only_the_newest_roster_tells_that_somebody_is_not_there() {
+        assert_eq!(Machine::new(ME, "c".into()).nobody_in(&nodes(&[9])), None);
+        let mut machine = machine(&[PEER]);
+        assert_eq!(machine.nobody_in(&nodes(&[2, 3])), None);
+        assert_eq!(machine.nobody_in(&nodes(&[2, 9])).unwrap(), "there is no node 9");
+        says_under(2, &mut machine, PEER, (PEER, 0));
+        assert_eq!(machine.nobody_in(&nodes(&[2, 9])), None);
+    }
+
+    #[test]
     fn a_region_is_named_where_one_node_of_it_would_do() {
         let mut machine = machine(&[PEER]);
         machine.set_roster(0, five(2));

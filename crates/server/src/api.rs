@@ -241,6 +241,7 @@ async fn carry_out(app: &Arc<App>, request: Request, call: Call) -> Result<Done,
             let caller = caller()?;
             let change = async {
                 let Until { latest: _, visible, confirmed, propagated: _ } = request.until.clone();
+                visible.iter().try_for_each(|scope| until::can_propagate(app, scope))?;
                 let (reply, token) = write(app, request, caller, command).await?;
                 if let Some(scope) = visible {
                     until::propagated(app, scope, &token).await?;

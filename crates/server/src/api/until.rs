@@ -59,6 +59,13 @@ pub(super) async fn everywhere(
     Err(Refused { error, token: Some(token.clone()) })
 }
 
+/// Refuses a write, before it is made, that could never be where it should be.
+pub(super) fn can_propagate(app: &App, scope: &Scope) -> Result<(), Refused> {
+    let Some(why) = app.core.peek(|node| node.nobody_in(scope))? else { return Ok(()) };
+    let message = format!("The change was not made: of the scope in the endpoint's path, {why}");
+    Err(ApiError::invalid_input(message).into())
+}
+
 /// Waits until a write is where it should be.
 pub(super) async fn propagated(app: &Arc<App>, scope: Scope, token: &str) -> Result<(), Refused> {
     let Err(Missing { why, nodes: _ }) = wait(app, scope, token, PROPAGATE_WITHIN).await? else {
