@@ -86,7 +86,8 @@ pub(crate) fn measure(users: u64) -> Result<ReplayReport, Error> {
     let floor_grown = resident_bytes()?.saturating_sub(before);
     drop(map);
     let list_page_us = history::list_page(&identity, users / 2)?;
-    let (snapshot, encode) = timed(|| Ok(snapshot::encode(identity.state(), &identity.keep())))?;
+    let (snapshot, encode) =
+        timed(|| Ok(snapshot::encode(identity.state(), &identity.keep().to_bytes())))?;
     drop(identity);
     let started = Instant::now();
     let (restored, restore) = timed(|| restore(&snapshot))?;

@@ -37,7 +37,7 @@ use wire::{
     v1,
 };
 
-pub use self::keep::KeptError;
+pub use self::keep::{Kept, KeptError};
 use self::{
     by_id::ById,
     change::Change,
@@ -63,8 +63,9 @@ pub(crate) struct Doubts {
     /// The slots in which somebody's write is doubted, as they are to be read.
     views: Views,
     /// The transactions that something may still come to be concurrent with. They come in order,
-    /// which leaves half of each node of the tree empty: boxed, that half is small.
-    unsettled: BTreeMap<Name, Box<Unsettled>>,
+    /// which leaves half of each node of the tree empty: behind pointers, that half is small. What
+    /// is [`Kept`] shares them.
+    unsettled: BTreeMap<Name, Arc<Unsettled>>,
     /// By entity or access key: the unsettled transactions of those whose right rests on it. Those
     /// of root users stand for the organization, on which the same rest.
     resting: ById,
@@ -245,7 +246,7 @@ impl Doubts {
         self.put(name(dot), unsettled);
         for leader in relied {
             if let Some(leader) = self.unsettled.get_mut(&leader) {
-                leader.leads.push(name(dot));
+                Arc::make_mut(leader).leads.push(name(dot));
             }
         }
         for doubter in &doubters {
@@ -260,7 +261,7 @@ impl Doubts {
     fn put(&mut self, dot: Name, transaction: Unsettled) {
         transaction.rests().for_each(|id| self.resting.insert(id, dot));
         transaction.changes.iter().for_each(|(id, _)| self.changing.insert(*id, dot));
-        self.unsettled.insert(dot, Box::new(transaction));
+        self.unsettled.insert(dot, Arc::new(transaction));
     }
 
     /// What a transaction's author's right rests on: the access key, the user or role, its groups,
@@ -438,7 +439,7 @@ impl Doubts {
         let mut names = vec![dot];
         while let Some(dot) = names.pop() {
             let Self { past, unsettled, .. } = self;
-            let Some(transaction) = unsettled.get_mut(&dot) else { continue };
+            let Some(transaction) = unsettled.get_mut(&dot).map(Arc::make_mut) else { continue };
             if !doubter.join(&mut transaction.doubters) {
                 continue;
             }
@@ -496,7 +497,7 @@ impl Doubts {
         let keys = written.chain(views.keys()).chain(slots.iter().map(|key| &**key));
         let resolved = past.settle(stable, keys, |key| state.get(key));
         for upto in lately::ranges(stable) {
-            let is_settled = |_: &Name, transaction: &mut Box<Unsettled>| {
+            let is_settled = |_: &Name, transaction: &mut Arc<Unsettled>| {
                 let Unsettled { doubters, rivals, .. } = &**transaction;
                 doubters.iter().chain(rivals).all(|doubter| covers(stable, &doubter.dot))
             };

@@ -108,7 +108,7 @@ pub use credential::{
     session_caller,
 };
 pub use delegation::DelegationFault;
-pub use doubt::KeptError;
+pub use doubt::{Kept, KeptError};
 pub use entity::{EntityName, ListByPath, PathPrefix, PolicyOwner, Rename};
 pub use error::{Denial, Error, KeyRefusal, Noun, Obstacle, Quota, SimulationFault};
 pub use field::{FEATURE_LEVEL, Features};

@@ -15,7 +15,6 @@ use model::{AccountId, Key, KeyRef, UniqueId, UniqueIdKind};
 use wire::{
     Calls, Message,
     transaction::{Meta, Transaction},
-    v1,
 };
 
 use crate::{
@@ -23,7 +22,7 @@ use crate::{
     changes::Changes,
     claims::{Claims, Renamed, Undecided},
     conflict::{ConflictEvent, Inbox},
-    doubt::{Doubts, KeptError},
+    doubt::{Doubts, Kept, KeptError},
     entity::Entity,
     field::{ACCESS_KEY, DEFAULT_VERSION, Field, HEAD, NAME, PATH, POLICY_VERSION, TAG},
     index::{Index, Indexing, Sides},
@@ -69,27 +68,38 @@ impl Identity {
     ///
     /// # Errors
     /// When what was kept is malformed.
-    pub fn restore(state: State<Meta>, kept: v1::Doubts) -> Result<Self, KeptError> {
-        let doubts = Doubts::from_message(kept)?;
+    pub fn restore(state: State<Meta>, kept: Vec<u8>) -> Result<Self, KeptError> {
+        let doubts = Doubts::from_bytes(&kept)?;
+        // The indexes can use its room.
+        drop(kept);
         Ok(Self { state, doubts, ..Self::default() }.reindexed())
     }
 
     /// What a snapshot of the state has to keep with it.
-    pub fn keep(&self) -> v1::Doubts {
-        self.doubts.to_message()
+    pub fn keep(&self) -> Kept {
+        self.doubts.keep()
     }
 
     /// Joins what another node had applied, as its snapshot tells it.
     ///
     /// # Errors
     /// When what was kept is malformed; nothing changes then.
-    pub fn join(&mut self, state: State<Meta>, kept: v1::Doubts) -> Result<(), KeptError> {
-        let other = Doubts::from_message(kept)?;
-        let joined = self.doubts.join(&other, [&self.state, &state]);
+    pub fn join(&mut self, state: State<Meta>, kept: Vec<u8>) -> Result<(), KeptError> {
+        let doubts = Doubts::from_bytes(&kept)?;
+        drop(kept);
+        self.absorb(Self { state, doubts, ..Self::default() });
+        Ok(())
+    }
+
+    /// Joins what was restored of another node's snapshot.
+    pub fn absorb(&mut self, other: Self) {
+        // All else of it is let go of before anything grows here.
+        let Self { state, doubts, .. } = { other };
+        let joined = self.doubts.join(&doubts, [&self.state, &state]);
+        drop(doubts);
         self.state.join(state);
         self.doubts.settle_joined(&self.state, &joined);
         *self = std::mem::take(self).reindexed();
-        Ok(())
     }
 
     /// The same, that comes in the place of another: nothing that was derived of that stands.
@@ -103,7 +113,8 @@ impl Identity {
 
     /// The same, with its indexes derived anew.
     fn reindexed(self) -> Self {
-        let Self { state, mut doubts, names, organization, quotas, changes, calls, .. } = self;
+        // The old ones are let go of first.
+        let Self { state, mut doubts, names, organization, quotas, changes, calls, .. } = { self };
         doubts.view_all(&state);
         // Nothing that was derived of it before stands.
         let changes = changes.renewed();
@@ -232,8 +243,8 @@ impl Identity {
     ///
     /// # Errors
     /// When what it kept is malformed; nothing changes then.
-    pub fn take_kept(&mut self, kept: v1::Doubts) -> Result<Vec<ConflictEvent>, KeptError> {
-        let theirs = Doubts::from_message(kept)?;
+    pub fn take_kept(&mut self, kept: &[u8]) -> Result<Vec<ConflictEvent>, KeptError> {
+        let theirs = Doubts::from_bytes(kept)?;
         let mut renamed = Renamed::default();
         let stale = self.doubts.viewed_by_either(&theirs);
         self.leave_out(&stale, &mut renamed);
@@ -249,12 +260,6 @@ impl Identity {
     pub fn digest(&self) -> [u8; 16] {
         let state = self.state.digest();
         self.doubts.digest().map_or_else(|| state.total(), |doubts| state.total_with(doubts))
-    }
-
-    /// What a snapshot holds of it.
-    pub fn into_kept(self) -> (State<Meta>, v1::Doubts) {
-        let kept = self.keep();
-        (self.state, kept)
     }
 
     /// Keeps the replicated state as it is for whoever copies it ([`State::freeze`]).

@@ -14,7 +14,7 @@ use model::Timestamp;
 use replication::{
     AskKept, Digest, Frame, KEPT_BYTES_MAX, KEPT_PIECE_BYTES_MAX, Kept, NodeId, Taken,
 };
-use wire::{Message, repair::encode_kept, v1};
+use wire::repair::encode_kept;
 
 use crate::{Effect, Node, frame};
 
@@ -93,7 +93,7 @@ impl Node {
     }
 
     fn make_kept(&self) -> Made {
-        let bytes = self.identity.keep().encode_to_vec().into();
+        let bytes = self.identity.keep().to_bytes().into();
         Made { of: self.slots_digest(), lsn: self.applied_lsn(), bytes }
     }
 
@@ -128,13 +128,12 @@ impl Node {
         if ours.total != of.total {
             return Taken::Different;
         }
-        let kept = v1::Doubts::decode(bytes).ok();
-        match kept.map(|kept| self.identity.take_kept(kept)) {
-            Some(Ok(news)) => {
+        match self.identity.take_kept(bytes) {
+            Ok(news) => {
                 self.conflicts.extend(news);
                 Taken::Whole
             }
-            Some(Err(_)) | None => Taken::Malformed,
+            Err(_) => Taken::Malformed,
         }
     }
 }

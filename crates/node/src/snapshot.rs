@@ -8,13 +8,12 @@
 use std::sync::Arc;
 
 use crdt::{Slot, Summary};
-use identity::Identity;
+use identity::{Identity, Kept};
 use model::Timestamp;
 use replication::Snapshot;
 use wire::{
     snapshot::encode_join,
     transaction::{Meta, Transaction},
-    v1,
 };
 
 use crate::{Effect, Node};
@@ -23,14 +22,14 @@ use crate::{Effect, Node};
 const TRIM_RECORDS_MAX: u64 = 4096;
 
 /// What is kept of a state that is being copied, besides its slots.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug)]
 pub struct Frozen {
     /// The lsn of the state.
     pub lsn: u64,
     /// What names it.
     pub summary: Summary,
     /// What goes with it of the transactions that are not stable.
-    pub doubts: v1::Doubts,
+    pub doubts: Arc<Kept>,
 }
 
 impl Node {
@@ -50,9 +49,7 @@ impl Node {
                 let names = Arc::clone(self.control.names());
                 self.conflicts.extend(self.identity.set_names(names));
             } else {
-                let (state, kept) = other.into_kept();
-                let joined = self.identity.join(state, kept);
-                joined.expect("what an identity keeps is what it restores");
+                self.identity.absorb(other);
             }
             self.joins.push((lsn, hash));
             Effect::Persist { lsn, bytes: encode_join(&hash) }
@@ -87,8 +84,8 @@ impl Node {
     pub(crate) fn freeze(&mut self) {
         self.identity.freeze();
         let summary = self.identity.state().summary();
-        self.frozen =
-            Some(Frozen { lsn: self.applied_lsn(), summary, doubts: self.identity.keep() });
+        let doubts = Arc::new(self.identity.keep());
+        self.frozen = Some(Frozen { lsn: self.applied_lsn(), summary, doubts });
         self.freezes += 1;
     }
 

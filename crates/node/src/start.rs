@@ -12,7 +12,6 @@ use identity::{Features, Identity, quotas::Quotas};
 use replication::Snapshot;
 use thiserror::Error;
 use wire::{
-    Message,
     repair::{decode_kept, decode_mend},
     snapshot::Restored,
     transaction::{self, DecodeError, Meta},
@@ -181,10 +180,8 @@ impl Node {
         }
         self.replayed_kept.extend(piece);
         if self.replayed_kept.len() as u64 == length {
-            let kept = v1::Doubts::decode(&*std::mem::take(&mut self.replayed_kept));
-            let position = self.replication.applied_lsn();
-            let malformed = |error| ReplayError::Decode(position, DecodeError::Protobuf(error));
-            let _not_news_any_more = self.identity.take_kept(kept.map_err(malformed)?)?;
+            let kept = std::mem::take(&mut self.replayed_kept);
+            let _not_news_any_more = self.identity.take_kept(&kept)?;
             self.replication.trust_kept();
         }
         Ok(())

@@ -298,7 +298,11 @@ fn copy(
     if digest.total() != summary.digest {
         return Err(SnapshotError::Memory);
     }
-    encoder.doubts(doubts, &mut bytes);
+    for piece in doubts.pieces() {
+        encoder.doubts(&piece, &mut bytes);
+        writer.write(&bytes)?;
+        bytes.clear();
+    }
     encoder.finish(&mut bytes);
     writer.write(&bytes)?;
     Ok(writer)

@@ -58,7 +58,7 @@ impl World {
             slots.iter().for_each(|(key, siblings)| encoder.slot(key, siblings, &mut bytes));
             after = Some(last.clone());
         }
-        encoder.doubts(doubts, &mut bytes);
+        doubts.pieces().for_each(|piece| encoder.doubts(&piece, &mut bytes));
         encoder.finish(&mut bytes);
         self.handle(at, Input::Thaw);
         self.counts.snapshots += 1;

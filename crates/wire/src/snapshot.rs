@@ -26,7 +26,10 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use crdt::{Dot, Hlc, NodeId, Restore, RestoreError, Sibling, State, Summary, VersionVector};
 use model::{Author, KeyRef};
-use prost::Message;
+use prost::{
+    Message,
+    encoding::{DecodeContext, decode_key, skip_field},
+};
 use thiserror::Error;
 
 use crate::{
@@ -39,6 +42,8 @@ const MAGIC: &[u8] = b"writ state";
 const FORMAT: u8 = 4;
 /// Bytes of a part of the doubts.
 const PART_BYTES: usize = 1 << 20;
+/// Bytes of the doubts that are decoded at a time, up to the end of a field.
+const DOUBTS_BYTES: usize = 64 << 10;
 /// No message begins with a zero.
 const JOIN: &[u8] = b"\0join\x01";
 /// Bytes of the head, or of one slot, that are accepted.
@@ -78,6 +83,8 @@ pub struct Encoder {
     author: Option<Author>,
     last: Vec<u8>,
     slots: u64,
+    /// Of the doubts, what does not fill a part yet.
+    part: Vec<u8>,
 }
 
 impl Encoder {
@@ -93,7 +100,7 @@ impl Encoder {
         }
         put_number(out, *collected);
         out.extend(digest);
-        Self { told: BTreeMap::new(), author: None, last: Vec::new(), slots: 0 }
+        Self { told: BTreeMap::new(), author: None, last: Vec::new(), slots: 0, part: Vec::new() }
     }
 
     /// The next slot, in the order of the keys.
@@ -132,16 +139,17 @@ impl Encoder {
         }
     }
 
-    /// After the last slot: what is kept of the transactions that are not stable.
-    pub fn doubts(&mut self, doubts: &v1::Doubts, out: &mut Vec<u8>) {
-        for part in doubts.encode_to_vec().chunks(PART_BYTES) {
-            out.push(2);
-            put_bytes(out, part);
-        }
+    /// After the last slot: the next bytes of what is kept of the transactions that are not stable,
+    /// cut anywhere.
+    pub fn doubts(&mut self, bytes: &[u8], out: &mut Vec<u8>) {
+        self.part.extend(bytes);
+        let whole = self.part.len() - self.part.len() % PART_BYTES;
+        put_parts(out, self.part.drain(..whole).as_slice());
     }
 
     /// The end.
     pub fn finish(self, out: &mut Vec<u8>) {
+        put_parts(out, &self.part);
         out.push(0);
         put_number(out, self.slots);
     }
@@ -152,14 +160,14 @@ impl Encoder {
 pub struct Restored {
     /// The state.
     pub state: State<Meta>,
-    /// What is kept of the transactions that are not stable.
-    pub doubts: v1::Doubts,
+    /// What is kept of the transactions that are not stable, as [`doubts_in`] reads it.
+    pub doubts: Vec<u8>,
     /// The latest time at which something of it was written, by the clocks of the nodes.
     pub newest: Hlc,
 }
 
 /// A whole state at once.
-pub fn encode(state: &State<Meta>, doubts: &v1::Doubts) -> Vec<u8> {
+pub fn encode(state: &State<Meta>, doubts: &[u8]) -> Vec<u8> {
     let mut out = Vec::new();
     let mut encoder = Encoder::new(&state.summary(), &mut out);
     for (key, siblings) in state.range(&[]) {
@@ -180,6 +188,24 @@ pub fn decode(bytes: &[u8]) -> Result<Restored, DecodeError> {
     decoder.finish()
 }
 
+/// The bytes of a `v1::Doubts` as many small ones, which merged are that message: decoded as a
+/// whole it takes several times its bytes. Nothing follows an error.
+pub fn doubts_in(mut bytes: &[u8]) -> impl Iterator<Item = Result<v1::Doubts, prost::DecodeError>> {
+    std::iter::from_fn(move || {
+        let all = std::mem::take(&mut bytes);
+        let mut rest = all;
+        while !rest.is_empty() && all.len() - rest.len() < DOUBTS_BYTES {
+            let skipped = decode_key(&mut rest)
+                .and_then(|(tag, kind)| skip_field(kind, tag, &mut rest, DecodeContext::default()));
+            if let Err(error) = skipped {
+                return Some(Err(error));
+            }
+        }
+        let some = all.get(..all.len() - rest.len()).filter(|some| !some.is_empty())?;
+        Some(v1::Doubts::decode(some).inspect(|_| bytes = rest))
+    })
+}
+
 /// The record of a node's log that says that a snapshot of a peer was joined at this place.
 pub fn encode_join(hash: &[u8; 32]) -> Arc<[u8]> {
     [JOIN, hash].concat().into()
@@ -197,6 +223,13 @@ fn put_number(out: &mut Vec<u8>, number: u64) {
 fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
     put_number(out, bytes.len() as u64);
     out.extend(bytes);
+}
+
+fn put_parts(out: &mut Vec<u8>, bytes: &[u8]) {
+    for part in bytes.chunks(PART_BYTES) {
+        out.push(2);
+        put_bytes(out, part);
+    }
 }
 
 fn put_option(out: &mut Vec<u8>, bytes: Option<&[u8]>) {
@@ -421,9 +454,7 @@ impl Slots {
 
     fn end(self) -> Result<Restored, DecodeError> {
         let Self { restore, newest, parts, .. } = self;
-        let doubts = v1::Doubts::decode(parts.as_slice());
-        let doubts = doubts.map_err(|_| DecodeError::Field("doubts"))?;
-        Ok(Restored { state: restore.finish()?, doubts, newest })
+        Ok(Restored { state: restore.finish()?, doubts: parts, newest })
     }
 }
 
@@ -524,10 +555,40 @@ mod tests {
         state
     }
 
-    fn doubts() -> v1::Doubts {
+    fn unsettled(count: usize) -> v1::Doubts {
         let keys = vec![vec![7; 40]];
         let unsettled = v1::Unsettled { keys, ..v1::Unsettled::default() };
-        v1::Doubts { unsettled: vec![unsettled], ..v1::Doubts::default() }
+        v1::Doubts { unsettled: vec![unsettled; count], ..v1::Doubts::default() }
+    }
+
+    fn doubts() -> Vec<u8> {
+        unsettled(1).encode_to_vec()
+    }
+
+    #[test]
+    fn doubts_leave_the_encoder_as_they_come_and_alike_however_they_are_cut() {
+        let (state, doubts) = (State::default(), unsettled(60_000).encode_to_vec());
+        let mut bytes = Vec::new();
+        let mut encoder = Encoder::new(&state.summary(), &mut bytes);
+        doubts.chunks(70_001).for_each(|piece| encoder.doubts(piece, &mut bytes));
+        assert!(bytes.len() > 2 * PART_BYTES, "{} of {}", bytes.len(), doubts.len());
+        encoder.finish(&mut bytes);
+        assert!(bytes == encode(&state, &doubts));
+        assert!(decode(&bytes).unwrap().doubts == doubts);
+    }
+
+    #[test]
+    fn doubts_are_decoded_few_at_a_time() {
+        let bytes = unsettled(5_000).encode_to_vec();
+        let read: Vec<_> = doubts_in(&bytes).map(Result::unwrap).collect();
+        assert!(read.iter().all(|some| some.encoded_len() < DOUBTS_BYTES + 50));
+        assert!(read.iter().flat_map(Message::encode_to_vec).eq(bytes.iter().copied()));
+        assert_eq!(doubts_in(&[]).count(), 0);
+        let cut_off: Vec<_> = doubts_in(&bytes[..bytes.len() - 1]).map(|s| s.is_ok()).collect();
+        assert_eq!(cut_off, [true, true, true, false]);
+        // Its metas are numbers.
+        let wrong = [&[8, 1], &bytes[..]].concat();
+        assert_eq!(doubts_in(&wrong).map(|some| some.is_ok()).collect::<Vec<_>>(), [false]);
     }
 
     #[test]
@@ -547,9 +608,9 @@ mod tests {
             assert_eq!(encode(&restored, &doubts), bytes);
         }
         let empty = State::default();
-        let decoded = decode(&encode(&empty, &v1::Doubts::default())).unwrap();
+        let decoded = decode(&encode(&empty, &[])).unwrap();
         assert_eq!(decoded.state.canonical_bytes(), empty.canonical_bytes());
-        assert_eq!(decoded.doubts, v1::Doubts::default());
+        assert!(decoded.doubts.is_empty());
     }
 
     #[test]

@@ -17,7 +17,8 @@ use crdt::{
 use model::{Key, UniqueId};
 use thiserror::Error;
 use wire::{
-    snapshot::{meta_message, meta_of},
+    Calls, Message,
+    snapshot::{doubts_in, meta_message, meta_of},
     transaction::{Meta, decode_vector, encode_dot, encode_vector},
     v1,
 };
@@ -29,121 +30,197 @@ use super::{Change, Doubts, Keys, Unsettled, name, note_owners};
 #[error("what is kept of transactions that are not stable: `{0}` is malformed")]
 pub struct KeptError(&'static str);
 
-impl Doubts {
-    /// As a message.
-    pub(crate) fn to_message(&self) -> v1::Doubts {
-        let Self { past, views: _, unsettled, resting: _, changing: _, had: _, settled } = self;
-        let mut metas: BTreeMap<Name, Arc<Meta>> = BTreeMap::new();
-        let mut keep = |dot: &Dot, meta: &Arc<Meta>| {
-            metas.entry(name(dot)).or_insert_with(|| Arc::clone(meta));
-            encode_dot(*dot)
-        };
-        let slots = past.slots().map(|(key, PastSlot { gone, doubted })| {
-            let gone = gone.iter().map(|Gone { sibling: Sibling { dot, meta, value }, by }| {
-                let by = by.iter().map(|Overwriter { dot, relies }| v1::Overwriter {
-                    dot: Some(encode_dot(*dot)),
-                    relies: *relies,
-                });
-                v1::Overwritten {
-                    dot: Some(keep(dot, meta)),
-                    value: value.as_ref().map(|value| value.to_vec()),
-                    by: by.collect(),
-                }
-            });
-            let gone = gone.collect();
-            let doubted = doubted.iter().map(|(dot, by)| v1::Doubted {
-                dot: Some(dot_of(dot)),
-                by: by.iter().map(|Doubter { dot, meta }| keep(dot, meta)).collect(),
-            });
-            v1::PastSlot { key: key.into(), gone, doubted: doubted.collect() }
-        });
-        let slots = slots.collect();
-        let unsettled = unsettled.iter().map(|(dot, transaction)| {
-            let Unsettled { keys, rests, changes, leads, doubters, rivals, meta } = &**transaction;
-            let changes = changes.iter().map(|(id, change)| v1::unsettled::Change {
-                id: id.to_string(),
-                may_take: *change == Change::MayTake,
-            });
-            let (node, seq) = dot;
-            v1::Unsettled {
-                dot: Some(keep(&Dot::new(*node, *seq), meta)),
-                keys: keys.iter().map(<[u8]>::to_vec).collect(),
-                rests: rests.iter().map(ToString::to_string).collect(),
-                changes: changes.collect(),
-                leads: leads.iter().map(dot_of).collect(),
-                doubters: doubters.iter().map(|d| keep(&d.dot, &d.meta)).collect(),
-                rivals: rivals.iter().map(|r| keep(&r.dot, &r.meta)).collect(),
-            }
-        });
-        let unsettled = unsettled.collect();
-        let known = |(dot, meta): (&Name, &Arc<Meta>)| v1::KnownMeta {
-            dot: Some(dot_of(dot)),
-            meta: Some(meta_message(meta)),
-        };
-        let settled = (!settled.is_empty()).then(|| encode_vector(settled));
-        v1::Doubts { metas: metas.iter().map(known).collect(), slots, unsettled, settled }
+/// Entries of one message of [`Kept::messages`].
+const ENTRIES_MAX: usize = 256;
+
+/// What was kept of the transactions that are not stable at one moment, whatever is applied since.
+///
+/// While a member is away there may be millions. It shares them with the state that it is of, and
+/// is encoded piece by piece: as one message it would take more than that whole state.
+#[derive(Debug)]
+pub struct Kept {
+    slots: Vec<(Box<[u8]>, PastSlot<Meta>)>,
+    unsettled: Vec<(Name, Arc<Unsettled>)>,
+    settled: VersionVector,
+}
+
+impl Kept {
+    /// The bytes of a `v1::Doubts`, in small pieces.
+    pub fn pieces(&self) -> impl Iterator<Item = Vec<u8>> {
+        self.messages().map(|message| message.encode_to_vec())
     }
 
-    /// From a message, without views.
+    /// All [pieces](Self::pieces) at once.
+    pub fn to_bytes(&self) -> Vec<u8> {
+        let mut bytes = Vec::new();
+        self.pieces().for_each(|piece| bytes.extend(piece));
+        bytes
+    }
+
+    /// Messages that, merged, are the whole; metas come before whatever names them.
+    fn messages(&self) -> impl Iterator<Item = v1::Doubts> {
+        let Self { slots, unsettled, settled } = self;
+        let blank = v1::Doubts::default;
+        let known = |(dot, meta): (Name, &Meta)| v1::KnownMeta {
+            dot: Some(dot_of(&dot)),
+            meta: Some(meta_message(meta)),
+        };
+        let metas = few_at_a_time(self.metas().into_iter().map(known));
+        let slots = few_at_a_time(slots.iter().map(|(key, slot)| slot_message(key, slot)));
+        let unsettled = few_at_a_time(unsettled.iter().map(|(dot, one)| one.to_message(dot)));
+        let settled = (!settled.is_empty()).then(|| encode_vector(settled));
+        (metas.map(move |metas| v1::Doubts { metas, ..blank() }))
+            .chain(slots.map(move |slots| v1::Doubts { slots, ..blank() }))
+            .chain(unsettled.map(move |unsettled| v1::Doubts { unsettled, ..blank() }))
+            .chain([v1::Doubts { settled, ..blank() }])
+    }
+
+    /// Of all transactions that are named, by ascending dot.
+    fn metas(&self) -> Vec<(Name, &Meta)> {
+        let slots = || self.slots.iter().map(|(_, slot)| slot);
+        let gone = slots().flat_map(|slot| slot.gone.iter());
+        let gone = gone.map(|Gone { sibling, .. }| (name(&sibling.dot), &*sibling.meta));
+        let doubters = slots().flat_map(|slot| slot.doubted.values().flatten());
+        let unsettled = || self.unsettled.iter();
+        let more = unsettled().flat_map(|(_, one)| one.doubters.iter().chain(&one.rivals));
+        let doubters = doubters.chain(more).map(|by| (name(&by.dot), &*by.meta));
+        let own = unsettled().map(|(dot, one)| (*dot, &*one.meta));
+        let mut metas: Vec<_> = own.chain(gone).chain(doubters).collect();
+        metas.sort_unstable_by_key(|(dot, _)| *dot);
+        metas.dedup_by_key(|(dot, _)| *dot);
+        metas
+    }
+}
+
+fn few_at_a_time<T>(mut all: impl Iterator<Item = T>) -> impl Iterator<Item = Vec<T>> {
+    std::iter::from_fn(move || {
+        let few: Vec<T> = all.by_ref().take(ENTRIES_MAX).collect();
+        (!few.is_empty()).then_some(few)
+    })
+}
+
+fn slot_message(key: &[u8], PastSlot { gone, doubted }: &PastSlot<Meta>) -> v1::PastSlot {
+    let gone = gone.iter().map(|Gone { sibling: Sibling { dot, meta: _, value }, by }| {
+        let by = by.iter().map(|Overwriter { dot, relies }| v1::Overwriter {
+            dot: Some(encode_dot(*dot)),
+            relies: *relies,
+        });
+        v1::Overwritten {
+            dot: Some(encode_dot(*dot)),
+            value: value.as_ref().map(|value| value.to_vec()),
+            by: by.collect(),
+        }
+    });
+    let doubted =
+        doubted.iter().map(|(dot, by)| v1::Doubted { dot: Some(dot_of(dot)), by: dots_of(by) });
+    v1::PastSlot { key: key.into(), gone: gone.collect(), doubted: doubted.collect() }
+}
+
+impl Unsettled {
+    fn to_message(&self, dot: &Name) -> v1::Unsettled {
+        let Self { keys, rests, changes, leads, doubters, rivals, meta: _ } = self;
+        let changes = changes.iter().map(|(id, change)| v1::unsettled::Change {
+            id: id.to_string(),
+            may_take: *change == Change::MayTake,
+        });
+        v1::Unsettled {
+            dot: Some(dot_of(dot)),
+            keys: keys.iter().map(<[u8]>::to_vec).collect(),
+            rests: rests.iter().map(ToString::to_string).collect(),
+            changes: changes.collect(),
+            leads: leads.iter().map(dot_of).collect(),
+            doubters: dots_of(doubters),
+            rivals: dots_of(rivals),
+        }
+    }
+}
+
+/// The metas that were read, by whose they are.
+#[derive(Default)]
+struct Known {
+    metas: BTreeMap<Name, Arc<Meta>>,
+    calls: Calls,
+}
+
+impl Known {
+    fn read(&mut self, v1::KnownMeta { dot, meta }: v1::KnownMeta) -> Result<(), KeptError> {
+        let Meta { hlc, call } = meta.and_then(meta_of).ok_or(KeptError("metas"))?;
+        self.metas.insert(read_name(dot)?, Arc::new(Meta { hlc, call: self.calls.shared(&call) }));
+        Ok(())
+    }
+
+    fn meta(&self, dot: &Name) -> Result<Arc<Meta>, KeptError> {
+        self.metas.get(dot).cloned().ok_or(KeptError("metas"))
+    }
+
+    fn doubters(&self, dots: Vec<v1::Dot>) -> Result<Vec<Doubter<Meta>>, KeptError> {
+        let doubter = |dot| {
+            let dot = read_dot(Some(dot))?;
+            Ok(Doubter { dot, meta: self.meta(&name(&dot))? })
+        };
+        dots.into_iter().map(doubter).collect()
+    }
+}
+
+impl Doubts {
+    /// As they are now.
+    pub(crate) fn keep(&self) -> Kept {
+        let Self { past, views: _, unsettled, resting: _, changing: _, had: _, settled } = self;
+        Kept {
+            slots: past.slots().map(|(key, slot)| (key, slot.clone())).collect(),
+            unsettled: unsettled.iter().map(|(dot, one)| (*dot, Arc::clone(one))).collect(),
+            settled: settled.clone(),
+        }
+    }
+
+    /// From the bytes of what was kept, without views.
     ///
     /// # Errors
-    /// When it is malformed.
-    pub(crate) fn from_message(message: v1::Doubts) -> Result<Self, KeptError> {
-        let v1::Doubts { metas, slots, unsettled, settled } = message;
-        let mut known: BTreeMap<Name, Arc<Meta>> = BTreeMap::new();
-        for v1::KnownMeta { dot, meta } in metas {
-            let meta = meta.and_then(meta_of).ok_or(KeptError("metas"))?;
-            known.insert(read_name(dot)?, Arc::new(meta));
-        }
-        let doubter = |dot: v1::Dot| {
-            let dot = read_dot(Some(dot))?;
-            let meta = known.get(&name(&dot)).ok_or(KeptError("metas"))?;
-            Ok(Doubter { dot, meta: Arc::clone(meta) })
-        };
-        let settled = settled.as_ref().map(decode_vector).unwrap_or_default();
-        let mut doubts = Self { settled, ..Self::default() };
-        for v1::PastSlot { key, gone, doubted } in slots {
-            Key::from_bytes(&key).map_err(|_| KeptError("key"))?;
-            let mut slot = PastSlot::default();
-            for v1::Overwritten { dot, value, by } in gone {
-                let Doubter { dot, meta } = doubter(dot.ok_or(KeptError("dot"))?)?;
-                let by = by.into_iter().map(|v1::Overwriter { dot, relies }| {
-                    Ok(Overwriter { dot: read_dot(dot)?, relies })
-                });
-                let sibling = Sibling { dot, meta, value: value.map(Into::into) };
-                slot.gone.push(Gone { sibling, by: by.collect::<Result<_, KeptError>>()? });
+    /// When they are malformed.
+    pub(crate) fn from_bytes(bytes: &[u8]) -> Result<Self, KeptError> {
+        let (mut doubts, mut known) = (Self::default(), Known::default());
+        for message in doubts_in(bytes) {
+            let v1::Doubts { metas, slots, unsettled, settled } =
+                message.map_err(|_| KeptError("doubts"))?;
+            metas.into_iter().try_for_each(|meta| known.read(meta))?;
+            slots.into_iter().try_for_each(|slot| doubts.restore_slot(&known, slot))?;
+            unsettled.into_iter().try_for_each(|one| doubts.restore(&known, one))?;
+            if let Some(settled) = settled {
+                doubts.settled = decode_vector(&settled);
             }
-            for v1::Doubted { dot, by } in doubted {
-                let by = by.into_iter().map(doubter).collect::<Result<_, KeptError>>()?;
-                slot.doubted.insert(read_name(dot)?, by);
-            }
-            doubts.past.join_slot(&key, slot);
-            note_owners(&mut doubts.had, &key, doubts.past.gone(&key));
-        }
-        for message in unsettled {
-            doubts.restore(&known, message)?;
         }
         Ok(doubts)
     }
 
-    fn restore(
-        &mut self,
-        known: &BTreeMap<Name, Arc<Meta>>,
-        message: v1::Unsettled,
-    ) -> Result<(), KeptError> {
+    fn restore_slot(&mut self, known: &Known, message: v1::PastSlot) -> Result<(), KeptError> {
+        let v1::PastSlot { key, gone, doubted } = message;
+        Key::from_bytes(&key).map_err(|_| KeptError("key"))?;
+        let mut slot = PastSlot::default();
+        for v1::Overwritten { dot, value, by } in gone {
+            let dot = read_dot(dot)?;
+            let by = by.into_iter().map(|v1::Overwriter { dot, relies }| {
+                Ok(Overwriter { dot: read_dot(dot)?, relies })
+            });
+            let meta = known.meta(&name(&dot))?;
+            let sibling = Sibling { dot, meta, value: value.map(Into::into) };
+            slot.gone.push(Gone { sibling, by: by.collect::<Result<_, KeptError>>()? });
+        }
+        for v1::Doubted { dot, by } in doubted {
+            slot.doubted.insert(read_name(dot)?, known.doubters(by)?);
+        }
+        self.past.join_slot(&key, slot);
+        note_owners(&mut self.had, &key, self.past.gone(&key));
+        Ok(())
+    }
+
+    fn restore(&mut self, known: &Known, message: v1::Unsettled) -> Result<(), KeptError> {
         let v1::Unsettled { dot, keys, rests, changes, leads, doubters, rivals } = message;
         let dot = read_name(dot)?;
         let id = |text: &str| text.parse::<UniqueId>().map_err(|_| KeptError("rests"));
-        let meta = |dot: &Name| known.get(dot).cloned().ok_or(KeptError("metas"));
         let rests = rests.iter().map(|text| id(text)).collect::<Result<Vec<_>, _>>()?;
         let changes = changes.into_iter().map(|v1::unsettled::Change { id: text, may_take }| {
             Ok((id(&text)?, if may_take { Change::MayTake } else { Change::Gives }))
         });
-        let doubter = |dot| {
-            let dot = read_dot(Some(dot))?;
-            Ok(Doubter { dot, meta: meta(&name(&dot))? })
-        };
-        let read = |dots: Vec<_>| dots.into_iter().map(doubter).collect::<Result<_, KeptError>>();
         let transaction = Unsettled {
             keys: Keys::new(keys.iter().map(Vec::as_slice)),
             rests,
@@ -152,9 +229,9 @@ impl Doubts {
                 .into_iter()
                 .map(|dot| read_name(Some(dot)))
                 .collect::<Result<_, KeptError>>()?,
-            doubters: read(doubters)?,
-            rivals: read(rivals)?,
-            meta: meta(&dot)?,
+            doubters: known.doubters(doubters)?,
+            rivals: known.doubters(rivals)?,
+            meta: known.meta(&dot)?,
         };
         self.put(dot, transaction);
         Ok(())
@@ -182,7 +259,7 @@ impl Doubts {
         }
         let mine: Vec<Name> = self.unsettled.keys().copied().collect();
         for (dot, transaction) in &other.unsettled {
-            match self.unsettled.get_mut(dot) {
+            match self.unsettled.get_mut(dot).map(Arc::make_mut) {
                 Some(known) => {
                     let leads = known.leads.drain(..).chain(transaction.leads.iter().copied());
                     known.leads = leads.collect::<BTreeSet<_>>().into_iter().collect();
@@ -254,6 +331,10 @@ fn dot_of((NodeId(node), seq): &Name) -> v1::Dot {
     v1::Dot { node: *node, seq: *seq }
 }
 
+fn dots_of(doubters: &[Doubter<Meta>]) -> Vec<v1::Dot> {
+    doubters.iter().map(|doubter| encode_dot(doubter.dot)).collect()
+}
+
 fn read_dot(dot: Option<v1::Dot>) -> Result<Dot, KeptError> {
     let dot = dot.filter(|dot| dot.seq > 0).ok_or(KeptError("dot"))?;
     Ok(Dot::new(NodeId(dot.node), dot.seq))
@@ -261,4 +342,41 @@ fn read_dot(dot: Option<v1::Dot>) -> Result<Dot, KeptError> {
 
 fn read_name(dot: Option<v1::Dot>) -> Result<Name, KeptError> {
     read_dot(dot).map(|dot| name(&dot))
+}
+
+#[cfg(test)]
+mod tests {
+    use crdt::Hlc;
+    use model::{Author, Credential};
+
+    use super::*;
+
+    #[test]
+    fn a_great_many_are_kept_in_small_pieces_and_share_their_call_when_restored() {
+        let principal = UniqueId::root("123456789012".parse().unwrap());
+        let author = Author { principal, credential: Credential::Node(1) };
+        let mut doubts = Doubts::default();
+        for seq in 1..=5_000 {
+            let transaction = Unsettled {
+                keys: Keys::new([&[7; 40][..]].into_iter()),
+                rests: vec![principal],
+                changes: Vec::new(),
+                leads: Vec::new(),
+                doubters: Vec::new(),
+                rivals: Vec::new(),
+                meta: Arc::new(Meta::new(Hlc::from_bits(seq), author.clone(), "CreateUser")),
+            };
+            doubts.put((NodeId(1), seq), transaction);
+        }
+        let kept = doubts.keep();
+        let bytes = kept.to_bytes();
+        assert!(kept.pieces().all(|piece| piece.len() < bytes.len() / 10));
+        let whole = v1::Doubts::decode(&*bytes).unwrap();
+        assert!(whole.encode_to_vec() == bytes, "they are the bytes of one message");
+
+        let restored = Doubts::from_bytes(&bytes).unwrap();
+        assert!(restored.keep().to_bytes() == bytes);
+        let calls = restored.unsettled.values().map(|one| Arc::as_ptr(&one.meta.call));
+        assert_eq!(calls.collect::<BTreeSet<_>>().len(), 1);
+    }
 }

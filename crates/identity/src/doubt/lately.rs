@@ -2,7 +2,7 @@
 //!
 //! **Must not know:** who asks, and why.
 
-use std::{collections::BTreeMap, ops::RangeInclusive};
+use std::{collections::BTreeMap, ops::RangeInclusive, sync::Arc};
 
 use crdt::{Dot, Doubter, Name, Sibling, VersionVector};
 use wire::transaction::Meta;
@@ -69,7 +69,7 @@ impl Doubts {
 
 /// The keys that those of these transactions wrote that a vector covers.
 pub(super) fn keys_upto<'a>(
-    unsettled: &'a BTreeMap<Name, Box<Unsettled>>,
+    unsettled: &'a BTreeMap<Name, Arc<Unsettled>>,
     upto: &VersionVector,
 ) -> impl Iterator<Item = &'a [u8]> {
     let all = ranges(upto).flat_map(|range| unsettled.range(range));

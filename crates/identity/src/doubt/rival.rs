@@ -8,7 +8,10 @@
 //!
 //! **Must not know:** what a right rests on.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use crdt::{Dot, Doubter, Name, Sibling, State, VersionVector, Write, covers};
 use model::{Key, UniqueId};
@@ -70,7 +73,9 @@ impl Doubts {
                 continue;
             };
             let rival = Doubter { dot: Dot::new(other.0, other.1), meta };
-            let Some(transaction) = self.unsettled.get_mut(&one) else { continue };
+            let Some(transaction) = self.unsettled.get_mut(&one).map(Arc::make_mut) else {
+                continue;
+            };
             if transaction.rivals.iter().any(|known| known.dot == rival.dot) {
                 continue;
             }

@@ -255,7 +255,7 @@ fn who_joins_a_state_that_is_a_barrier_behind_doubts_nothing_of_who_is_gone() {
     assert!(history.replicas[0].identity.collect(&barrier).is_some());
     history.run("quiet b: root CreateUser eve");
     let [a, b] = &mut history.replicas.each_mut().map(|replica| &mut replica.identity);
-    a.join(b.state().clone(), b.keep()).unwrap();
+    a.join(b.state().clone(), b.keep().to_bytes()).unwrap();
     assert!(b.collect(&barrier).is_some());
     assert_eq!(a.state().digest(), b.state().digest());
     assert_eq!(a.digest(), b.digest());
@@ -298,7 +298,24 @@ fn what_is_remembered_grows_with_what_is_written() {
     for number in 0..100 {
         history.run(&format!("quiet bob TagUser bob team=x{number}"));
     }
-    let kept = history.replicas[0].identity.keep();
+    let kept = history.replicas[0].kept();
     let pairs: usize = kept.unsettled.iter().map(|transaction| transaction.leads.len()).sum();
     assert!(pairs < 500, "{pairs} pairs of 100 transactions are remembered");
+}
+
+#[test]
+fn what_was_kept_stays_as_it_was_when_a_doubt_comes() {
+    let mut history = History::new();
+    history.run(
+        "root CreateUser bob
+        root CreateAccessKey bob
+        root PutUserPolicy bob all allow:iam:*
+        sync
+        a: bob CreateUser ann",
+    );
+    let kept = history.replicas[0].identity.keep();
+    let bytes = kept.to_bytes();
+    history.run("b: root DeleteUserPolicy bob all\nsync");
+    assert!(history.replicas[0].kept().unsettled.iter().any(|one| !one.doubters.is_empty()));
+    assert_eq!(kept.to_bytes(), bytes);
 }

@@ -563,18 +563,18 @@ fn who_joins_a_state_whose_doubts_are_settled_has_none() {
         b: eve@222222222222 TagUser eve a=b"
     ));
     history.sync();
-    assert!(history.replicas[0].identity.keep().slots.iter().any(|slot| !slot.doubted.is_empty()));
+    assert!(history.replicas[0].kept().slots.iter().any(|slot| !slot.doubted.is_empty()));
     history.run("root@222222222222 TagUser eve a=c\nsync");
     let before = history.replicas[1].clone();
     history.run("collect");
     history.replicas[1] = before;
     let there = &history.replicas[0].identity;
-    let snapshot = wire::snapshot::encode(there.state(), &there.keep());
+    let snapshot = wire::snapshot::encode(there.state(), &there.keep().to_bytes());
     let Restored { state, doubts, newest: _ } = wire::snapshot::decode(&snapshot).unwrap();
     history.replicas[1].identity.join(state, doubts).unwrap();
     let [a, b] = &history.replicas;
     assert_eq!(a.identity.state().summary(), b.identity.state().summary());
-    assert_eq!(a.identity.keep(), b.identity.keep());
+    assert_eq!(a.kept(), b.kept());
     assert_eq!(a.identity.digest(), b.identity.digest());
 }
 
@@ -586,7 +586,7 @@ fn who_manages_is_not_doubted_by_guard_rails_however_they_arrive() {
     history.run(&format!("a: root AttachGuardRail key4 {root}"));
     history.run("b: root CreateUser new");
     let there = &history.replicas[0].identity;
-    let snapshot = wire::snapshot::encode(there.state(), &there.keep());
+    let snapshot = wire::snapshot::encode(there.state(), &there.keep().to_bytes());
     let Restored { state, doubts, newest: _ } = wire::snapshot::decode(&snapshot).unwrap();
     history.replicas[1].identity.join(state, doubts).unwrap();
     history.exchange();

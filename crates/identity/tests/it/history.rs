@@ -30,6 +30,7 @@ use identity::{
 };
 use model::{AccountId, Credential, Entropy, Timestamp, UniqueId, UniqueIdKind};
 use wire::{
+    Message,
     snapshot::Restored,
     transaction::{Meta, Transaction},
     v1::Doubts,
@@ -54,6 +55,13 @@ pub(crate) struct Replica {
     names: Arc<Names>,
     /// Policies of whoever was asked about: while they stand they say what the state says.
     prepared: BTreeMap<UniqueId, Arc<Prepared>>,
+}
+
+impl Replica {
+    /// What it keeps of the transactions that are not stable.
+    pub(crate) fn kept(&self) -> Doubts {
+        Doubts::decode(&*self.identity.keep().to_bytes()).unwrap()
+    }
 }
 
 /// Two replicas and what clients know.
@@ -582,7 +590,7 @@ impl History {
             let all = replica.identity.state().vector().clone();
             let barrier = Barrier { number: self.steps, stable: all.clone(), cut: all };
             replica.events.extend(replica.identity.collect(&barrier).unwrap());
-            let Doubts { slots, unsettled, .. } = replica.identity.keep();
+            let Doubts { slots, unsettled, .. } = replica.kept();
             assert!(
                 slots.iter().all(|slot| !slot.doubted.is_empty()),
                 "only what is viewed is kept"
@@ -598,7 +606,7 @@ impl History {
     /// State and indexes are the same whether kept up or restored from a snapshot.
     fn check_indexes(&self) {
         for Replica { identity, names, .. } in &self.replicas {
-            let snapshot = wire::snapshot::encode(identity.state(), &identity.keep());
+            let snapshot = wire::snapshot::encode(identity.state(), &identity.keep().to_bytes());
             let Restored { state, doubts, newest: _ } = wire::snapshot::decode(&snapshot).unwrap();
             assert!(state.range(&[]).eq(identity.state().range(&[])));
             let mut anew = Identity::restore(state, doubts).unwrap();

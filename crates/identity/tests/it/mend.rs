@@ -91,7 +91,7 @@ fn who_had_a_wrong_slot_takes_over_whose_writes_are_doubted() {
     assert!(allowed(&mut history, "b").contains("    Allow"), "access is wider here");
 
     let [a, b] = &mut history.replicas;
-    let news = b.identity.take_kept(a.identity.keep()).unwrap();
+    let news = b.identity.take_kept(&a.identity.keep().to_bytes()).unwrap();
     assert_eq!(news.len(), 1, "the conflict is told");
     assert_eq!(a.identity.digest(), b.identity.digest());
     assert!(allowed(&mut history, "b").contains("ImplicitDeny"));

@@ -245,7 +245,7 @@ impl World {
                 self.some_command(at);
             }
         }
-        encoder.doubts(&doubts, &mut bytes);
+        encoder.doubts(&doubts.to_bytes(), &mut bytes);
         encoder.finish(&mut bytes);
         self.handle(at, Input::Thaw);
         self.snapshots += 1;

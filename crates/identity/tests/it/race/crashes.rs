@@ -43,7 +43,7 @@ struct Node<'a> {
 
 impl Node<'_> {
     fn copy(&mut self) {
-        let bytes = snapshot::encode(self.identity.state(), &self.identity.keep());
+        let bytes = snapshot::encode(self.identity.state(), &self.identity.keep().to_bytes());
         self.copied = (bytes, self.applied);
     }
 

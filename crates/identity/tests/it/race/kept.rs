@@ -64,7 +64,7 @@ impl Kept<'_> {
     /// What stands once a snapshot of all was joined; that is forgotten again.
     fn compare_joined(&mut self, race: &Race, mut identity: Identity) {
         let (sets, came) = (self.sets.clone(), self.came);
-        identity.join(race.merged.state().clone(), race.merged.keep()).unwrap();
+        identity.join(race.merged.state().clone(), race.merged.keep().to_bytes()).unwrap();
         self.compare(race, &identity);
         (self.sets, self.came) = (sets, came);
     }

@@ -197,7 +197,7 @@ fn join([a, b, c]: &[Node; 3]) -> Identity {
     let mut joined = b.identity.clone();
     for other in [c, a] {
         let identity = &other.identity;
-        joined.join(identity.state().clone(), identity.keep()).unwrap();
+        joined.join(identity.state().clone(), identity.keep().to_bytes()).unwrap();
     }
     joined
 }
