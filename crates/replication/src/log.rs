@@ -280,11 +280,11 @@ impl Log {
         self.kept.range(from..).map(|record| record.bytes as u64).sum()
     }
 
-    /// The first lsn up to which the records that are kept have at least so many bytes; the base's
-    /// for none.
-    pub(crate) fn lsn_behind_bytes(&self, bytes: u64) -> u64 {
-        let mut left = bytes;
-        let records = self.kept.iter().take_while(|record| {
+    /// The first lsn up to which the records that are kept have at least so many bytes, or
+    /// `lsn_max` if that comes before; the base's for none.
+    pub(crate) fn lsn_behind_bytes(&self, bytes: u64, lsn_max: u64) -> u64 {
+        let (mut left, lsns) = (bytes, self.base_lsn..lsn_max);
+        let records = lsns.zip(&self.kept).take_while(|(_, record)| {
             let goes = left > 0;
             left = left.saturating_sub(record.bytes as u64);
             goes
