@@ -16,9 +16,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use sha2::{Digest, Sha256};
-
-use crate::{Error, SnapshotHash, engine, manifest::sync_directory};
+use crate::{Error, SnapshotHash, engine, hash::read_ahead, manifest::sync_directory};
 
 const EXTENSION: &str = "peer";
 /// Bytes that are read at a time.
@@ -112,22 +110,22 @@ pub(crate) fn sync(dir: &Path, hash: &SnapshotHash, bytes: u64) -> Result<(), Er
 pub(crate) fn read_all<E: From<Error>>(
     dir: &Path,
     hash: &SnapshotHash,
-    mut each: impl FnMut(&[u8]) -> Result<(), E>,
+    each: impl FnMut(&[u8]) -> Result<(), E>,
 ) -> Result<(), E> {
     let doing = || Error::io("reading a peer's snapshot");
     let missing = || Error::damaged("a peer's snapshot that was joined is missing");
     let found = list(dir)?.into_iter().find(|incoming| incoming.hash == *hash);
     let Incoming { bytes, .. } = found.ok_or_else(missing)?;
     let mut file = File::open(path_of(dir, hash, bytes)).map_err(|error| doing()(error))?;
-    let (mut hasher, mut left, mut buffer) = (Sha256::new(), bytes, vec![0; READ_BYTES]);
-    loop {
-        let read = file.read(&mut buffer).map_err(|error| doing()(error))?;
-        let Some(piece) = buffer.get(..read).filter(|piece| !piece.is_empty()) else { break };
-        left = left.saturating_sub(read as u64);
-        hasher.update(piece);
-        each(piece)?;
-    }
-    let whole = left == 0 && SnapshotHash::from(hasher.finalize()) == *hash;
+    let mut left = bytes;
+    let read = || {
+        let mut piece = vec![0; READ_BYTES];
+        let length = file.read(&mut piece).map_err(|error| doing()(error))?;
+        piece.truncate(length);
+        left = left.saturating_sub(length as u64);
+        Ok(piece)
+    };
+    let whole = read_ahead(read, each)? == *hash && left == 0;
     let changed = || Error::damaged("a peer's snapshot is not what its name says");
     if whole { Ok(()) } else { Err(changed().into()) }
 }

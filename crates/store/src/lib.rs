@@ -16,6 +16,7 @@ mod committer;
 mod engine;
 mod error;
 mod frame;
+mod hash;
 mod incoming;
 mod journal;
 mod layers;

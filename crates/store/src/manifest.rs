@@ -23,13 +23,12 @@ use std::{
     path::Path,
 };
 
-use rustix::fs::Advice;
-use sha2::{Digest, Sha256};
-
 use crate::{
     Error,
     frame::{ChainHash, State},
+    hash::Sha256,
 };
+use rustix::fs::Advice;
 
 /// The format of the data directory as a whole. The first had a record for each transaction, the
 /// second no journal, the third checked its records by SHA-256, the fourth summed its digests
@@ -102,7 +101,7 @@ impl Manifest {
              commit {commit}\nlsn {lsn}\nhash {}\n",
             hex(hash)
         );
-        let check = hex(&Sha256::digest(&text));
+        let check = hex(&Sha256::of(&[text.as_bytes()]));
         writeln!(text, "check {check}").expect("a string takes every text");
         text
     }
@@ -255,7 +254,7 @@ impl MarkFile {
         bytes.extend(commit.to_be_bytes());
         bytes.extend(lsn.to_be_bytes());
         bytes.extend(hash);
-        let digest = Sha256::digest(&bytes);
+        let digest = Sha256::of(&[&bytes]);
         bytes.extend(&digest[..8]);
         bytes
     }

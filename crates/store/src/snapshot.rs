@@ -25,11 +25,10 @@ use std::{
     time::Duration,
 };
 
-use sha2::{Digest, Sha256};
-
 use crate::{
     Error, engine,
     frame::{ChainHash, State},
+    hash::{Sha256, read_ahead},
     manifest::sync_directory,
 };
 
@@ -82,11 +81,7 @@ impl Header {
     }
 
     fn check(&self, number: u64, bytes: &[u8]) -> [u8; CHECK_BYTES] {
-        let mut hash = Sha256::new();
-        hash.update(self.to_bytes());
-        hash.update(number.to_be_bytes());
-        hash.update(bytes);
-        let digest = hash.finalize();
+        let digest = Sha256::of(&[&self.to_bytes(), &number.to_be_bytes(), bytes]);
         std::array::from_fn(|at| digest[at])
     }
 
@@ -390,7 +385,7 @@ impl SnapshotWriter {
         if !waiting.is_empty() {
             self.piece(&waiting)?;
         }
-        let hash: SnapshotHash = self.hash.clone().finalize().into();
+        let hash = self.hash.clone().finish();
         let fields = [&self.bytes.to_be_bytes()[..], &hash].concat();
         let check = self.header.check(self.pieces, &fields);
         self.put(&[&[0; 4], &fields, &check])?;
@@ -463,16 +458,11 @@ impl SnapshotReader {
     /// Gives all bytes, in order; what was given is good only if this does not fail.
     pub fn read_all<E: From<Error>>(
         &mut self,
-        mut each: impl FnMut(&[u8]) -> Result<(), E>,
+        each: impl FnMut(&[u8]) -> Result<(), E>,
     ) -> Result<(), E> {
-        let (mut offset, mut hash) = (0, Sha256::new());
-        while offset < self.info.bytes {
-            let bytes = self.read(offset)?;
-            hash.update(&bytes);
-            offset += bytes.len() as u64;
-            each(&bytes)?;
-        }
-        let whole = SnapshotHash::from(hash.finalize()) == self.info.hash;
+        let mut offset = 0;
+        let read = || self.read(offset).inspect(|bytes| offset += bytes.len() as u64);
+        let whole = read_ahead(read, each)? == self.info.hash;
         if whole { Ok(()) } else { Err(damaged(self.info.lsn).into()) }
     }
 
