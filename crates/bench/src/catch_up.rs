@@ -23,9 +23,10 @@ use wire::transaction;
 
 use crate::{
     Setting,
-    cluster::{Cluster, Shape, cpus},
+    cluster::{Cluster, Node, Shape, cpus},
     error::Error,
-    history, ops,
+    history,
+    ops::{self, Ops},
     report::load_average,
     writes::make_users,
 };
@@ -46,6 +47,7 @@ const GOAL_START_SECONDS: f64 = 15.0;
 struct Row {
     what: &'static str,
     count: u64,
+    /// 0 of an amount that nothing was done with, and so is the rate.
     seconds: f64,
     per_second: f64,
     /// The time as a multiple of the floors' together.
@@ -68,6 +70,10 @@ fn row(what: &'static str, count: u64, took: Duration) -> Row {
     let seconds = took.as_secs_f64();
     let per_second = count as f64 / seconds.max(1e-9);
     Row { what, count, seconds, per_second, to_floor: None, met: None }
+}
+
+fn amount(what: &'static str, count: f64) -> Row {
+    Row { per_second: 0.0, ..row(what, count as u64, Duration::ZERO) }
 }
 
 impl Row {
@@ -99,13 +105,13 @@ async fn measure_backlog(
     let begin = Instant::now();
     cluster.start_node(0, &[])?;
     cluster.start_node(1, &[])?;
-    ops::ready(cluster.nodes[0].ops()).await?;
+    ops::ready(&cluster.nodes[0].ops()).await?;
     let start = begin.elapsed();
-    ops::until(cluster.nodes[1].ops(), LAST, |lsn| lsn >= *last).await?;
+    ops::until(&cluster.nodes[1].ops(), LAST, |lsn| lsn >= *last).await?;
     quiet(cluster, 2, *last - SNAPSHOT_EVERY).await?;
     cluster.start_node(2, &[])?;
-    let took = ops::until(cluster.nodes[2].ops(), LAST, |lsn| lsn >= *last).await?;
-    ops::ready(cluster.nodes[2].ops()).await?;
+    let took = ops::until(&cluster.nodes[2].ops(), LAST, |lsn| lsn >= *last).await?;
+    ops::ready(&cluster.nodes[2].ops()).await?;
     cluster.agree().await?;
     let mut caught_up = row("a node catches up from the others' logs", count, took);
     caught_up.met = Some(caught_up.per_second >= GOAL_PER_SECOND);
@@ -118,6 +124,12 @@ async fn measure_backlog(
 
 const LAST: &str = "writ_log_last";
 const SNAPSHOT: &str = "writ_snapshot_lsn";
+/// Of the three writers. Nothing of the first one's was stable when it took its first snapshot.
+const PEAKS: [&str; 3] = [
+    "most bytes of the node that wrote it all alone, by user",
+    "most bytes of one that caught up with that, by user",
+    "most bytes of the other, by user",
+];
 
 /// Measures a node that joins a cluster of so many entities whose logs are cut short.
 pub(crate) async fn bootstrap(setting: &Setting, entities: u64) -> Result<CatchUpReport, Error> {
@@ -141,34 +153,36 @@ async fn measure_bootstrap(
         cluster.start_node(number, &variables)?;
     }
     for number in 0..3 {
-        ops::ready(cluster.nodes[number].ops()).await?;
-        ops::until(cluster.nodes[number].ops(), LAST, |lsn| lsn >= written.last).await?;
+        ops::ready(&cluster.nodes[number].ops()).await?;
+        ops::until(&cluster.nodes[number].ops(), LAST, |lsn| lsn >= written.last).await?;
     }
-    for number in 0..3 {
-        let address = cluster.nodes[number].ops();
-        ops::until(address, "writ_names_provisional", |names| names == 0.0).await?;
+    for node in &cluster.nodes {
+        ops::until(&node.ops(), "writ_names_provisional", |names| names == 0.0).await?;
     }
     quiet(cluster, 3, written.last - 1.0).await?;
     make_users(cluster, "last", 1).await?;
     for node in &cluster.nodes {
-        ops::until(node.ops(), "writ_log_first", |first| first >= written.last).await?;
+        ops::until(&node.ops(), "writ_log_first", |first| first >= written.last).await?;
     }
-    let snapshot = ops::gauge(cluster.nodes[0].ops(), "writ_snapshot_bytes").await;
+    let snapshot = ops::gauge(&cluster.nodes[0].ops(), "writ_snapshot_bytes").await;
     let begin = Instant::now();
-    let late = cluster.join_node().await?;
+    let late = cluster.join_node(&variables).await?;
     ops::ready(&late).await?;
     let took = begin.elapsed();
     cluster.agree().await?;
     let mut joined =
         row("a node joins by a snapshot, from its first start to ready", entities, took);
     joined.met = Some(took.as_secs_f64() <= GOAL_SNAPSHOT_SECONDS);
-    // The others leave the processors to it.
-    ops::until(&late, SNAPSHOT, |lsn| lsn > 0.0).await?;
+    let peaks: Result<Vec<f64>, Error> = cluster.nodes.iter().map(Node::peak_bytes).collect();
+    let peaks = peaks?.into_iter().zip(PEAKS);
+    let peaks = peaks.map(|(bytes, what)| amount(what, bytes / users as f64));
+    // The others leave the processors to it, and it has nothing to replay.
+    let all: Vec<Ops> = cluster.nodes.iter().map(Node::ops).chain([late]).collect();
+    all_in_snapshots(&all).await?;
     cluster.stop_node(1).await?;
-    quiet(cluster, 1, written.last).await?;
     let begin = Instant::now();
     cluster.start_node(1, &variables)?;
-    ops::ready(cluster.nodes[1].ops()).await?;
+    ops::ready(&cluster.nodes[1].ops()).await?;
     let took_to_start = begin.elapsed();
     let mut started = row("a node starts from its own snapshot", entities, took_to_start);
     started.met = Some(took_to_start.as_secs_f64() <= GOAL_START_SECONDS);
@@ -177,9 +191,25 @@ async fn measure_bootstrap(
         joined,
         started,
         row("bytes of the snapshot", snapshot.unwrap_or(0.0) as u64, took),
-        row("resident bytes of the started node, by user", resident as u64, took_to_start),
+        amount("resident bytes of the started node, by user", resident),
     ];
-    Ok(written.report("bootstrap", [append, apply].into_iter().chain(rows).collect()))
+    let rows = [append, apply].into_iter().chain(rows).chain(peaks);
+    Ok(written.report("bootstrap", rows.collect()))
+}
+
+/// Until nodes have no snapshot left to take, each of which takes one for every record.
+async fn all_in_snapshots(nodes: &[Ops]) -> Result<(), Error> {
+    loop {
+        let mut grew = false;
+        for node in nodes {
+            let last = ops::gauge(node, LAST).await;
+            ops::until(node, SNAPSHOT, |lsn| last.is_none_or(|last| lsn >= last)).await?;
+            grew |= last.is_none() || ops::gauge(node, LAST).await != last;
+        }
+        if !grew {
+            return Ok(());
+        }
+    }
 }
 
 async fn stop_all(cluster: &mut Cluster) -> Result<(), Error> {
@@ -192,7 +222,7 @@ async fn stop_all(cluster: &mut Cluster) -> Result<(), Error> {
 /// Until the first nodes have copied what they have to a snapshot and are idle.
 async fn quiet(cluster: &Cluster, count: usize, behind: f64) -> Result<(), Error> {
     for node in cluster.nodes.iter().take(count) {
-        ops::until(node.ops(), SNAPSHOT, |lsn| lsn > behind).await?;
+        ops::until(&node.ops(), SNAPSHOT, |lsn| lsn > behind).await?;
     }
     tokio::time::sleep(Duration::from_secs(2)).await;
     Ok(())
@@ -300,7 +330,10 @@ impl fmt::Display for CatchUpReport {
         writeln!(f, "{:<60}{:>10}{:>9}{:>10}{:>9}", "", "count", "s", "per s", "to floor")?;
         for Row { what, count, seconds, per_second, to_floor, met } in rows {
             let ratio = to_floor.map_or_else(String::new, |ratio| format!("{ratio:.2}"));
-            write!(f, "{what:<60}{count:>10}{seconds:>9.2}{per_second:>10.0}{ratio:>9}")?;
+            write!(f, "{what:<60}{count:>10}")?;
+            if *seconds > 0.0 {
+                write!(f, "{seconds:>9.2}{per_second:>10.0}{ratio:>9}")?;
+            }
             match met {
                 Some(met) => writeln!(f, "  goal {}", if *met { "met" } else { "missed" })?,
                 None => writeln!(f)?,

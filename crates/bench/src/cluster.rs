@@ -19,7 +19,7 @@ use serde::Deserialize;
 use tempfile::TempDir;
 use tokio::process::{Child, Command};
 
-use crate::{error::Error, grpc::Grpc, relay::Relay};
+use crate::{error::Error, grpc::Grpc, ops::Ops, relay::Relay};
 
 /// What a cluster consists of.
 #[derive(Clone, Copy, Debug)]
@@ -101,10 +101,11 @@ impl Node {
         authority(&self.grpc_endpoint)
     }
 
-    /// `host:port` of its operations.
-    pub(crate) fn ops(&self) -> &str {
+    /// Its operations.
+    pub(crate) fn ops(&self) -> Ops {
         let at = self.command.iter().position(|word| word == "--listen-ops");
-        at.and_then(|at| self.command.get(at + 1)).map_or("", String::as_str)
+        let address = at.and_then(|at| self.command.get(at + 1)).cloned().unwrap_or_default();
+        Ops { address, pid: self.pid }
     }
 
     /// CPU time of its process, in seconds. proc_pid_stat(5): `utime` and `stime` are the 14th and
@@ -120,8 +121,17 @@ impl Node {
 
     /// Resident memory of its process.
     pub(crate) fn resident_bytes(&self) -> Result<f64, Error> {
+        self.bytes("VmRSS:")
+    }
+
+    /// The most that was ever resident of its process.
+    pub(crate) fn peak_bytes(&self) -> Result<f64, Error> {
+        self.bytes("VmHWM:")
+    }
+
+    fn bytes(&self, field: &str) -> Result<f64, Error> {
         let text = self.of_process("status")?;
-        let line = text.lines().find_map(|line| line.strip_prefix("VmRSS:"));
+        let line = text.lines().find_map(|line| line.strip_prefix(field));
         let kib = line.and_then(|line| line.split_whitespace().next()?.parse::<f64>().ok());
         Ok(kib.unwrap_or_default() * 1024.0)
     }
@@ -304,8 +314,8 @@ impl Cluster {
         Ok(accounts)
     }
 
-    /// Starts a further read replica; `host:port` of its operations.
-    pub(crate) async fn join_node(&mut self) -> Result<String, Error> {
+    /// Starts a further read replica, with these variables.
+    pub(crate) async fn join_node(&mut self, variables: &[(&str, &str)]) -> Result<Ops, Error> {
         let token = self.operate(&["token", "create", "--role", "replica"]).await?;
         let base = free_ports()?;
         let local = |port: u16| format!("127.0.0.1:{}", base + port);
@@ -315,10 +325,12 @@ impl Cluster {
             .arg(self.directory.path().join("late"))
             .args(["--listen-aws", &local(0), "--listen-grpc", &local(GRPC_PORT)])
             .args(["--listen-ops", &local(OPS_PORT), "--join", self.first().grpc()])
+            .envs(variables.iter().copied())
             .env("WRIT_JOIN_TOKEN", token.trim());
         let child = self.spawn(command)?;
-        self.own.insert(child.id().unwrap_or_default(), child);
-        Ok(local(OPS_PORT))
+        let pid = child.id().unwrap_or_default();
+        self.own.insert(pid, child);
+        Ok(Ops { address: local(OPS_PORT), pid })
     }
 
     fn spawn(&self, mut command: Command) -> Result<Child, Error> {

@@ -15,6 +15,9 @@ pub(crate) enum Error {
     /// `writ dev` ended or did not get ready.
     #[error("the cluster did not start; it printed:\n{0}")]
     NotStarted(String),
+    /// A node's process is gone.
+    #[error("the node at {0} has ended; if it printed nothing, memory may have run out")]
+    Ended(String),
     /// No ports are left for a cluster.
     #[error("no block of free ports")]
     NoPorts,

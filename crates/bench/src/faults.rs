@@ -135,7 +135,7 @@ async fn under(fault: Fault, cluster: &mut Cluster, row: Duration) -> Result<Lat
     cluster.relays[VICTIM].set(WELL);
     if fault == Fault::Down {
         cluster.start_node(VICTIM, &[])?;
-        ops::ready(cluster.nodes[VICTIM].ops()).await?;
+        ops::ready(&cluster.nodes[VICTIM].ops()).await?;
     }
     measured
 }

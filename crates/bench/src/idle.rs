@@ -35,7 +35,7 @@ pub(crate) async fn run(setting: &Setting) -> Result<IdleReport, Error> {
     let mut cluster = setting.start(FIVE).await?;
     let measured = async {
         for node in &cluster.nodes {
-            ops::ready(node.ops()).await?;
+            ops::ready(&node.ops()).await?;
         }
         tokio::time::sleep(SETTLE).await;
         let bytes = || cluster.relays.iter().map(|relay| relay.bytes()).sum::<u64>();

@@ -15,6 +15,24 @@ const POLL_EVERY: Duration = Duration::from_millis(10);
 /// A node of a million users has its state to read before it is ready.
 const WITHIN: Duration = Duration::from_secs(600);
 
+/// The operations listener of a node's process.
+#[derive(Clone, Debug)]
+pub(crate) struct Ops {
+    /// `host:port`.
+    pub(crate) address: String,
+    pub(crate) pid: u32,
+}
+
+impl Ops {
+    /// Nobody waits for a process that has ended. proc_pid_stat(5): one that its parent has not
+    /// asked for yet is in state `Z`.
+    fn runs(&self) -> Result<(), Error> {
+        let stat = std::fs::read_to_string(format!("/proc/{}/stat", self.pid)).unwrap_or_default();
+        let runs = stat.rsplit_once(") ").is_some_and(|(_, fields)| !fields.starts_with('Z'));
+        if runs { Ok(()) } else { Err(Error::Ended(self.address.clone())) }
+    }
+}
+
 async fn get(address: &str, path: &str) -> std::io::Result<String> {
     let mut stream = TcpStream::connect(address).await?;
     let request = format!("GET {path} HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n");
@@ -25,20 +43,22 @@ async fn get(address: &str, path: &str) -> std::io::Result<String> {
 }
 
 /// A gauge; nothing while the node does not answer.
-pub(crate) async fn gauge(address: &str, name: &str) -> Option<f64> {
-    let answer = get(address, "/metrics").await.ok()?;
+pub(crate) async fn gauge(ops: &Ops, name: &str) -> Option<f64> {
+    let answer = get(&ops.address, "/metrics").await.ok()?;
     let values = answer.lines().filter_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
     values.filter_map(|value| value.parse().ok()).next()
 }
 
 /// Waits until the node is ready.
-pub(crate) async fn ready(address: &str) -> Result<(), Error> {
+pub(crate) async fn ready(ops: &Ops) -> Result<(), Error> {
+    let address = &ops.address;
     let deadline = Instant::now() + WITHIN;
     loop {
         let answer = get(address, "/readyz").await.unwrap_or_default();
         if answer.starts_with("HTTP/1.1 200") {
             return Ok(());
         }
+        ops.runs()?;
         if Instant::now() > deadline {
             return Err(Error::TooLate(format!("{address} is not ready: {answer}")));
         }
@@ -48,7 +68,7 @@ pub(crate) async fn ready(address: &str) -> Result<(), Error> {
 
 /// Waits until a gauge is what it should be; how long that took from when it was first told.
 pub(crate) async fn until(
-    address: &str,
+    ops: &Ops,
     name: &str,
     is_reached: impl Fn(f64) -> bool,
 ) -> Result<Duration, Error> {
@@ -56,14 +76,30 @@ pub(crate) async fn until(
     let mut since = None;
     let mut last = None;
     while Instant::now() < deadline {
-        last = gauge(address, name).await;
+        last = gauge(ops, name).await;
         let since = last.map(|_| *since.get_or_insert_with(Instant::now));
         if let Some(since) = since
             && last.is_some_and(&is_reached)
         {
             return Ok(since.elapsed());
         }
+        ops.runs()?;
         tokio::time::sleep(POLL_EVERY).await;
     }
-    Err(Error::TooLate(format!("{address} has {name} at {last:?}")))
+    Err(Error::TooLate(format!("{} has {name} at {last:?}", ops.address)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn nobody_waits_for_a_node_that_has_ended() {
+        let mut child = std::process::Command::new("true").spawn().unwrap();
+        let ops = Ops { address: "127.0.0.1:1".to_owned(), pid: child.id() };
+        assert!(matches!(ready(&ops).await, Err(Error::Ended(_))));
+        child.wait().unwrap();
+        assert!(matches!(until(&ops, "any", |_| true).await, Err(Error::Ended(_))));
+        assert!(Ops { pid: std::process::id(), ..ops }.runs().is_ok());
+    }
 }
