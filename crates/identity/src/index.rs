@@ -6,6 +6,8 @@
 //!
 //! **Must not know:** calls, callers.
 
+mod whole;
+
 use std::{
     collections::{BTreeMap, BTreeSet, btree_map},
     ops::Bound,
@@ -17,6 +19,7 @@ use model::{AccountId, KeyRef, UniqueId, UniqueIdKind};
 use policy::{Document, DocumentKind};
 use wire::{Message, transaction::Meta, v1};
 
+pub(crate) use self::whole::Indexing;
 use crate::{
     NameKey,
     field::{
@@ -92,68 +95,6 @@ enum Entry {
     Device { account: AccountId, owner: UniqueId, device: UniqueId },
     Approved { account: AccountId, approver: UniqueId, request: UniqueId },
     Account(UniqueId, AccountId),
-}
-
-/// Entries of a whole state's index that are added at a time.
-const ENTRIES_AT_A_TIME: usize = 1 << 18;
-
-/// The index of a whole state, while somebody walks through its slots. Neighbours in the index
-/// are added one after the other: most of the work of adding one is to fetch what is around it.
-#[derive(Default)]
-pub(crate) struct Indexing {
-    index: Index,
-    waiting: Vec<Entry>,
-    /// To search a map for each of these would be most of the work.
-    names: Vec<(NameKey, UniqueId)>,
-    /// What the last slots count toward, and how many they are.
-    counted: Option<(Counted, usize)>,
-}
-
-impl Indexing {
-    /// Adds what a slot contributes.
-    pub(crate) fn add(&mut self, key: &[u8], parsed: &KeyRef<'_>, siblings: &[Sibling<Meta>]) {
-        self.index.add_sides(key, parsed, siblings);
-        if let Some(counted) = Counted::of(parsed, siblings) {
-            let last = self.counted.filter(|(last, _)| *last == counted);
-            let (_, count) = *self.counted.insert((counted, last.map_or(1, |(_, n)| n + 1)));
-            if count == counted.never_over() + 1 {
-                self.index.uncounted.push(counted);
-            }
-        }
-        entries(parsed, siblings, |entry| {
-            if let Entry::Name(name, id) = entry {
-                self.names.push((name, id));
-            } else {
-                self.waiting.push(entry);
-            }
-        });
-        if self.waiting.len() >= ENTRIES_AT_A_TIME {
-            self.add_waiting();
-        }
-    }
-
-    fn add_waiting(&mut self) {
-        self.waiting.sort_unstable();
-        self.waiting.drain(..).for_each(|entry| self.index.add_entry(entry));
-    }
-
-    /// The whole. Whose existence a conflict may come from is not noted: all slots were looked at.
-    pub(crate) fn finish(mut self) -> Index {
-        self.add_waiting();
-        let Self { mut index, mut names, waiting: _, counted: _ } = self;
-        names.sort_unstable();
-        let mut sets: Vec<(NameKey, SmallSet<UniqueId>)> = Vec::with_capacity(names.len());
-        for (name, id) in names {
-            match sets.last_mut() {
-                Some((last, ids)) if *last == name => ids.insert(id),
-                _ => sets.push((name, SmallSet::One(id))),
-            }
-        }
-        let crowded = sets.iter().filter(|(_, ids)| ids.is_crowded());
-        crowded.for_each(|(name, _)| index.add_crowded(name.clone()));
-        index.names = sets.into_iter().collect();
-        index
-    }
 }
 
 impl Index {
