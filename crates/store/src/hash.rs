@@ -1,6 +1,6 @@
 //! SHA-256, of snapshots above all: hundreds of megabytes that a node waits for when it starts.
 //!
-//! It is `ring`'s, which is twice as fast as `sha2` on processors without instructions for it.
+//! It is `ring`'s, which is nearly twice as fast as `sha2` where no instructions help.
 //!
 //! **Must not know:** what the bytes are, what hash they should have.
 
