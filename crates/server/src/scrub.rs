@@ -45,7 +45,7 @@ pub async fn scrub(core: Core, store: StoreHandle, every: Duration, mut stop: St
 
 fn scrub_one(store: &StoreHandle, info: SnapshotInfo) -> Result<(), Error> {
     let Some(mut reader) = store.snapshot(&info.hash) else { return Ok(()) };
-    let read = reader.read_all(|_| Ok(()));
+    let read = reader.verify();
     if let Err(Error::Damaged { .. }) = read {
         store.put_snapshot_aside(info.lsn)?;
     }

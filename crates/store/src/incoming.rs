@@ -16,7 +16,9 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use crate::{Error, SnapshotHash, engine, hash::read_ahead, manifest::sync_directory};
+use crate::{
+    Error, SnapshotHash, ahead::read_ahead, engine, hash::Sha256, manifest::sync_directory,
+};
 
 const EXTENSION: &str = "peer";
 /// Bytes that are read at a time.
@@ -117,15 +119,17 @@ pub(crate) fn read_all<E: From<Error>>(
     let found = list(dir)?.into_iter().find(|incoming| incoming.hash == *hash);
     let Incoming { bytes, .. } = found.ok_or_else(missing)?;
     let mut file = File::open(path_of(dir, hash, bytes)).map_err(|error| doing()(error))?;
-    let mut left = bytes;
+    let (mut left, mut hashed) = (bytes, Sha256::new());
     let read = || {
         let mut piece = vec![0; READ_BYTES];
         let length = file.read(&mut piece).map_err(|error| doing()(error))?;
         piece.truncate(length);
         left = left.saturating_sub(length as u64);
+        hashed.update(&piece);
         Ok(piece)
     };
-    let whole = read_ahead(read, each)? == *hash && left == 0;
+    read_ahead(read, each)?;
+    let whole = hashed.finish() == *hash && left == 0;
     let changed = || Error::damaged("a peer's snapshot is not what its name says");
     if whole { Ok(()) } else { Err(changed().into()) }
 }

@@ -10,6 +10,7 @@
 //!
 //! **Must not know:** what a transaction or a Raft entry means, any other node, any runtime.
 
+mod ahead;
 mod batch;
 mod check;
 mod committer;

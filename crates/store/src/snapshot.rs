@@ -26,9 +26,11 @@ use std::{
 };
 
 use crate::{
-    Error, engine,
+    Error,
+    ahead::read_ahead,
+    engine,
     frame::{ChainHash, State},
-    hash::{Sha256, read_ahead},
+    hash::Sha256,
     manifest::sync_directory,
 };
 
@@ -455,15 +457,24 @@ impl SnapshotReader {
         Ok(bytes)
     }
 
-    /// Gives all bytes, in order; what was given is good only if this does not fail.
+    /// Gives all bytes, in order; they are all only if this does not fail. The checks of the pieces
+    /// cover each byte and its place: who waits for them does not wait for the whole's hash too.
     pub fn read_all<E: From<Error>>(
         &mut self,
         each: impl FnMut(&[u8]) -> Result<(), E>,
     ) -> Result<(), E> {
         let mut offset = 0;
-        let read = || self.read(offset).inspect(|bytes| offset += bytes.len() as u64);
-        let whole = read_ahead(read, each)? == self.info.hash;
-        if whole { Ok(()) } else { Err(damaged(self.info.lsn).into()) }
+        read_ahead(|| self.read(offset).inspect(|bytes| offset += bytes.len() as u64), each)
+    }
+
+    /// Reads all bytes, and checks that they have the hash by which peers ask for them.
+    pub fn verify(&mut self) -> Result<(), Error> {
+        let mut hash = Sha256::new();
+        self.read_all(|piece| {
+            hash.update(piece);
+            Ok::<_, Error>(())
+        })?;
+        if hash.finish() == self.info.hash { Ok(()) } else { Err(damaged(self.info.lsn)) }
     }
 
     fn read_header(&self) -> Result<Header, Error> {

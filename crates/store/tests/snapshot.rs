@@ -131,6 +131,23 @@ fn every_cut_and_every_flipped_bit_is_refused() {
     assert_eq!(read(&store, &store.snapshots()[0]).unwrap(), content);
 }
 
+/// No peer would take it.
+#[test]
+fn whole_pieces_under_the_name_of_other_bytes_do_not_verify() {
+    let (dir, store) = filled(5);
+    let other = write(&store, 3, b"other");
+    store.snapshot(&other.hash).unwrap().verify().unwrap();
+    let path = files(dir.path()).remove(0);
+    let end = |file: &[u8]| file.len() - (4 + 8 + 32 + 8);
+    let before = fs::read(&path).unwrap();
+    write(&store, 3, b"these");
+    let after = fs::read(&path).unwrap();
+    fs::write(&path, [&after[..end(&after)], &before[end(&before)..]].concat()).unwrap();
+    let mut reader = Store::newest_snapshot_of(dir.path()).unwrap().unwrap();
+    assert_eq!((reader.info(), reader.read(0).unwrap()), (other, b"these".to_vec()));
+    assert!(matches!(reader.verify(), Err(Error::Damaged { .. })));
+}
+
 #[test]
 fn a_log_must_go_on_from_its_snapshot() {
     let (dir, store) = filled(5);
