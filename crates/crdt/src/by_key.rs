@@ -7,6 +7,7 @@
 
 use std::{
     collections::{BTreeMap, btree_map},
+    iter,
     ops::Bound,
     panic, thread,
 };
@@ -16,10 +17,12 @@ use crate::Value;
 /// Keys that agree in so many bytes are kept together. A key's length and meaning are the
 /// application's: this number is about speed and size, and about how close the count is that
 /// [`ByKey::update_each`] gives. With fewer bytes it may be greater than it has to be; with more it
-/// may miss entries that the application counts together.
+/// may miss entries that the application counts together, or part those that it folds together.
 const GROUP_BYTES: usize = 30;
 /// Entries of a group that takes no more room than it needs.
 const SMALL_GROUP: usize = 16;
+/// Groups that are worth a thread: some milliseconds of work.
+const SHARE_GROUPS_MIN: usize = 1 << 14;
 
 /// What can be so that nothing is kept of it: the default value is.
 pub(crate) trait Blank: Default {
@@ -233,6 +236,40 @@ impl<V: Blank> ByKey<V> {
         show(self.groups.iter(), each);
     }
 
+    /// Into how many shares the work with all entries is worth splitting.
+    pub(crate) fn shares(&self) -> usize {
+        match self.groups.len() / SHARE_GROUPS_MIN {
+            0 | 1 => 1,
+            most => most.min(thread::available_parallelism().map_or(1, usize::from)),
+        }
+    }
+
+    /// Folds all in at most so many shares, which follow each other and split no group. Each but
+    /// the first has a thread of its own.
+    pub(crate) fn fold<S: Default + Send>(
+        &self,
+        shares: usize,
+        each: impl Fn(&mut S, &[u8], &V) + Sync,
+    ) -> Vec<S>
+    where
+        V: Sync,
+    {
+        let length = self.groups.len().div_ceil(shares).max(1);
+        let fold = &|before: usize| {
+            let mut sum = S::default();
+            let groups = self.groups.iter().skip(before).take(length);
+            show(groups, |key, value| each(&mut sum, key, value));
+            sum
+        };
+        thread::scope(|scope| {
+            let others = (length..self.groups.len()).step_by(length);
+            let others: Vec<_> = others.map(|before| scope.spawn(move || fold(before))).collect();
+            let others = others.into_iter().map(thread::ScopedJoinHandle::join);
+            let others = others.map(|sum| sum.unwrap_or_else(|panic| panic::resume_unwind(panic)));
+            iter::once(fold(0)).chain(others).collect()
+        })
+    }
+
     /// All whose key sorts behind `after`, in order.
     pub(crate) fn after(&self, after: Option<&[u8]>) -> impl Iterator<Item = (Box<[u8]>, &V)> {
         let (first, rest) = after.map(Group::split).map_or((None, &[][..]), |(g, r)| (Some(g), r));
@@ -321,34 +358,6 @@ impl<V> Ascending<V> {
         }
     }
 
-    /// Folds all: each of so many threads a share of them, in order.
-    pub(crate) fn fold<S: Default + Send>(
-        &mut self,
-        threads: usize,
-        each: impl Fn(&mut S, &[u8], &V) + Sync,
-    ) -> Vec<S>
-    where
-        V: Send + Sync,
-    {
-        self.end_group();
-        let share = self.groups.len().div_ceil(threads).max(1);
-        let each = &each;
-        let fold = |groups: &[(Group, Vec<Entry<V>>)]| {
-            let mut sum = S::default();
-            let groups = groups.iter().map(|(group, entries)| (group, entries));
-            show(groups, |key, value| each(&mut sum, key, value));
-            sum
-        };
-        thread::scope(|scope| {
-            let shares = self.groups.chunks(share);
-            let threads: Vec<_> = shares.map(|groups| scope.spawn(move || fold(groups))).collect();
-            let join = |thread: thread::ScopedJoinHandle<'_, S>| {
-                thread.join().unwrap_or_else(|panic| panic::resume_unwind(panic))
-            };
-            threads.into_iter().map(join).collect()
-        })
-    }
-
     /// All of them.
     pub(crate) fn finish(mut self) -> ByKey<V> {
         self.end_group();
@@ -417,10 +426,11 @@ mod tests {
         });
         assert!(by_key.range(&[]).eq(shown));
         assert!(!ascending.push(&[], vec![1]), "it sorts before the last");
-        for threads in [1, 3] {
+        for shares in [1, 3, 1_000] {
             let each = |keys: &mut Vec<Box<[u8]>>, key: &[u8], _: &Vec<u32>| keys.push(key.into());
-            let folded: Vec<_> = ascending.fold(threads, each).into_iter().flatten().collect();
-            assert!(by_key.range(&[]).map(|(key, _)| key).eq(folded));
+            let folded = by_key.fold(shares, each);
+            assert_eq!(folded.len(), shares.min(by_key.groups.len()));
+            assert!(by_key.range(&[]).map(|(key, _)| key).eq(folded.concat()));
         }
         assert!(ascending.finish().range(&[]).eq(by_key.range(&[])));
         by_key.update_each(keys.iter().map(|key| (&key[..], ())), |_, value, ()| value.clear());

@@ -1,6 +1,6 @@
 //! The map, how transactions change it, and how two states join.
 
-use std::{collections::BTreeSet, sync::Arc, thread};
+use std::{collections::BTreeSet, sync::Arc};
 
 use crdts::{CmRDT, CvRDT};
 use thiserror::Error;
@@ -72,22 +72,17 @@ pub struct State<M> {
 struct Follows {
     digest: Digest,
     removed: BTreeSet<Box<[u8]>>,
+    /// Of the slot that is being hashed; kept for its memory.
+    bytes: Vec<u8>,
 }
 
 impl Follows {
     /// Counts a slot that is added.
     fn add<M>(&mut self, key: &[u8], siblings: &[Sibling<M>]) {
-        self.digest.count(key, siblings);
+        self.digest.add(bucket(key), slot_hash(&mut self.bytes, key, siblings));
         if is_removed(siblings) {
             self.removed.insert(key.into());
         }
-    }
-
-    /// Of other slots, as well.
-    fn join(&mut self, other: Self) {
-        let Self { digest, mut removed } = other;
-        self.digest.join(&digest);
-        self.removed.append(&mut removed);
     }
 }
 
@@ -428,22 +423,17 @@ impl<M> State<M> {
     }
 
     /// A state of these slots, if they have the digest that the summary names.
-    pub(crate) fn of_slots(summary: Summary, mut slots: Ascending<Sides<M>>) -> Option<Self>
+    pub(crate) fn of_slots(summary: Summary, slots: Ascending<Sides<M>>) -> Option<Self>
     where
         M: Send + Sync,
     {
         let Summary { vector, collected, digest: total } = summary;
-        // Most of the work is to hash, which all processors share.
-        let processors = thread::available_parallelism().map_or(1, usize::from);
-        let mut all = Follows::default();
-        let add = |follows: &mut Follows, key: &[u8], sides: &Sides<M>| {
-            follows.add(key, sides.as_slice());
-        };
-        slots.fold(processors, add).into_iter().for_each(|follows| all.join(follows));
-        let Follows { digest, removed } = all;
-        let is_whole = digest.total() == total;
-        let slots = slots.finish();
-        is_whole.then_some(Self { vector, slots, digest, removed, collected, frozen: None })
+        let mut state = Self { vector, slots: slots.finish(), collected, ..Self::default() };
+        for Follows { digest, mut removed, .. } in state.fold(Follows::add) {
+            state.digest.join(&digest);
+            state.removed.append(&mut removed);
+        }
+        (state.digest.total() == total).then_some(state)
     }
 
     /// The siblings of a key; empty if it was never written.
@@ -463,6 +453,18 @@ impl<M> State<M> {
     /// its own.
     pub fn for_each<'a>(&'a self, mut each: impl FnMut(&[u8], &'a [Sibling<M>])) {
         self.slots.for_each(|key, sides| each(key, sides.as_slice()));
+    }
+
+    /// Folds all slots, those of a large state in a share for each processor. The shares follow
+    /// each other, there is at least one, and keys that agree in 30 bytes are in the same.
+    pub fn fold<S: Default + Send>(
+        &self,
+        each: impl Fn(&mut S, &[u8], &[Sibling<M>]) + Sync,
+    ) -> Vec<S>
+    where
+        M: Send + Sync,
+    {
+        self.slots.fold(self.slots.shares(), |sum, key, sides| each(sum, key, sides.as_slice()))
     }
 
     /// All slots whose key begins with `prefix`, in order.

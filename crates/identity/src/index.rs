@@ -85,8 +85,7 @@ pub(crate) enum Touch {
     Existence { account: AccountId, id: UniqueId, may: bool, must: bool },
 }
 
-/// What a slot contributes, besides documents. They sort as the index has them.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
+/// What a slot contributes, besides documents.
 enum Entry {
     Name(NameKey, UniqueId),
     Head(AccountId, UniqueIdKind, UniqueId),

@@ -101,6 +101,17 @@ impl<T: Ord> SmallSet<T> {
     }
 }
 
+impl<T: Ord> FromIterator<T> for SmallSet<T> {
+    fn from_iter<I: IntoIterator<Item = T>>(elements: I) -> Self {
+        let mut elements = elements.into_iter();
+        let Some(first) = elements.next() else { return Self::None };
+        let Some(second) = elements.find(|element| *element != first) else {
+            return Self::One(first);
+        };
+        Self::Many([first, second].into_iter().chain(elements).collect())
+    }
+}
+
 /// Takes an element out of the set of a key; a set that has none is not kept.
 pub(crate) fn take<K: Ord, V: Ord>(map: &mut BTreeMap<K, SmallSet<V>>, key: &K, value: &V) {
     if let Some(set) = map.get_mut(key) {
@@ -137,8 +148,7 @@ mod tests {
                 assert_eq!(small.contains(&1), set.contains(&1), "{history}");
                 let are = (small.is_empty(), small.is_crowded());
                 assert_eq!(are, (set.is_empty(), set.len() > 1), "{history}");
-                let mut again = SmallSet::default();
-                set.iter().for_each(|element| again.insert(*element));
+                let again = set.iter().chain(&set).copied().collect();
                 assert_eq!(small, again, "{history}");
             }
         }

@@ -118,19 +118,19 @@ impl Identity {
         doubts.view_all(&state);
         // Nothing that was derived of it before stands.
         let changes = changes.renewed();
-        let (mut indexing, mut claims) = (Indexing::default(), Claims::default());
-        state.for_each(|key, siblings| {
+        let shares = state.fold(|(indexing, claims): &mut (Indexing, Claims), key, siblings| {
             let siblings = doubts.view(key).map_or(siblings, Vec::as_slice);
             if let Ok(parsed) = KeyRef::from_bytes(key) {
                 indexing.add(key, &parsed, siblings);
                 claims.look(&parsed, siblings);
             }
         });
-        let undecided = claims.undecided();
+        let (indexing, claims) = shares.into_iter().unzip();
+        let undecided = Claims::undecided(claims);
         let mut identity = Self {
             state,
             doubts,
-            index: indexing.finish(),
+            index: Indexing::finish(indexing),
             inbox: Inbox::default(),
             names: Arc::default(),
             undecided,

@@ -14,7 +14,7 @@ use crate::{
     field::{HEAD, NAME},
 };
 
-/// The claims of a whole state about whose names nothing is decided.
+/// The claims of some entities that follow each other, about whose names nothing is decided.
 #[derive(Debug, Default)]
 pub(crate) struct Claims {
     /// Who exists, of those whose slots come next.
@@ -38,9 +38,13 @@ impl Claims {
         }
     }
 
-    /// All that there are.
-    pub(crate) fn undecided(self) -> Undecided {
-        let of_nodes = self.found.into_iter();
+    /// All that there are in the shares of a state.
+    pub(crate) fn undecided(shares: Vec<Self>) -> Undecided {
+        let mut found: BTreeMap<NodeId, Vec<_>> = BTreeMap::new();
+        for (node, claims) in shares.into_iter().flat_map(|share| share.found) {
+            found.entry(node).or_default().extend(claims);
+        }
+        let of_nodes = found.into_iter();
         Undecided(of_nodes.map(|(node, claims)| (node, claims.into_iter().collect())).collect())
     }
 }

@@ -72,8 +72,8 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "a state that is restored has collected by no barrier",
         file: "crates/crdt/src/state.rs",
-        from: "Self { vector, slots, digest, removed, collected, frozen: None }",
-        to: "Self { vector, slots, digest, removed, collected: collected.min(0), frozen: None }",
+        from: "slots: slots.finish(), collected,",
+        to: "slots: slots.finish(), collected: collected.min(0),",
         caught_by: "-p crdt --test crashes",
     },
     Mutation {
