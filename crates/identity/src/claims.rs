@@ -21,7 +21,7 @@ use std::{
     sync::Arc,
 };
 
-use crdt::{Dot, Moment, NodeId, Sibling, covers};
+use crdt::{Dot, Moment, NodeId, Sibling, VersionVector, covers};
 use model::{AccountId, KeyRef, UniqueId, UniqueIdKind};
 use wire::{Message as _, transaction::Meta, v1};
 
@@ -180,27 +180,19 @@ impl Identity {
         let before = std::mem::replace(self.names_mut(), names);
         let Names { decisions, settled, seen: _ } = &*Arc::clone(self.names());
         let mut changed = changed(&before.decisions, decisions);
-        for dot in settled.iter().filter(|dot| dot.counter > before.settled.get(dot.actor)) {
-            let upto = self.undecided().of(*dot.actor);
-            let upto: Vec<Entity> = upto
-                .take_while(|(counter, _)| *counter <= dot.counter)
-                .map(|(_, entity)| entity)
-                .collect();
-            for entity in upto {
-                // Of names that it was given at once, one may be settled and the other not.
-                let mut claims = self.claims_of(entity);
-                claims.retain(|(_, dots)| dots.iter().any(|dot| covers(settled, dot)));
-                for (name, dots) in claims {
-                    if decisions.contains_key(&name) || self.index().is_crowded(&name) {
-                        changed.insert(name);
-                        continue;
-                    }
-                    // Most names are one's alone. That it is so for good changes nothing else; a
-                    // node that starts is told so of all names at once.
-                    for dot in dots {
-                        self.undecided_mut().put(entity, dot, false);
-                    }
-                }
+        let newly = settled.iter().filter(|dot| dot.counter > before.settled.get(dot.actor));
+        let claims = newly.flat_map(|dot| {
+            self.undecided().of(*dot.actor).take_while(move |(counter, _)| *counter <= dot.counter)
+        });
+        let entities: Vec<Entity> = claims.map(|(_, entity)| entity).collect();
+        // A node that starts is told of all names at once: it looks at the others, which are few.
+        let others = self.provisional_names() - entities.len();
+        if others + decisions.len() + self.index().crowded().len() < entities.len() {
+            self.settle_all(settled);
+            changed.extend(decisions.keys().chain(self.index().crowded()).cloned());
+        } else {
+            for entity in entities {
+                changed.extend(self.settle(entity, settled));
             }
         }
         for name in changed {
@@ -209,6 +201,34 @@ impl Identity {
             self.index_mut().touch(Touch::Name(name));
         }
         self.keep_up_inbox()
+    }
+
+    /// Most names are one's alone: that an entity has such a name for good changes nothing else.
+    /// Gives its other names that are settled.
+    fn settle(&mut self, entity: Entity, settled: &VersionVector) -> Vec<NameKey> {
+        let mut others = Vec::new();
+        // Of names that it was given at once, one may be settled and the other not.
+        let mut claims = self.claims_of(entity);
+        claims.retain(|(_, dots)| dots.iter().any(|dot| covers(settled, dot)));
+        for (name, dots) in claims {
+            if self.names().decisions.contains_key(&name) || self.index().is_crowded(&name) {
+                others.push(name);
+            } else {
+                dots.into_iter().for_each(|dot| self.undecided_mut().put(entity, dot, false));
+            }
+        }
+        others
+    }
+
+    /// The same of all entities. Names that are not one's alone are to be looked at again.
+    fn settle_all(&mut self, settled: &VersionVector) {
+        let Undecided(before) = std::mem::take(self.undecided_mut());
+        for (node, claims) in before {
+            let upto = settled.get(&node);
+            for (_, account, id) in claims.into_iter().filter(|(counter, ..)| *counter > upto) {
+                self.look_again_at(Entity { account, id });
+            }
+        }
     }
 
     /// Keeps the undecided claims up with what a transaction changed.

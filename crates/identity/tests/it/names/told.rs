@@ -86,6 +86,34 @@ fn of_two_names_that_one_was_given_at_once_each_is_settled_by_itself() {
     assert_eq!(verdicts, [NameVerdict::Confirmed, NameVerdict::Provisional]);
 }
 
+/// As a node is that starts: it does not look at each name then.
+#[test]
+fn told_of_many_settled_names_at_once_it_knows_what_it_would_one_by_one() {
+    let mut history = History::new();
+    history.run(
+        "root CreateUser ann
+        root CreateUser cat
+        sync
+        a: root UpdateUser ann bob
+        b: root UpdateUser ann rob
+        a: root UpdateUser cat kit
+        b: root UpdateUser cat kit
+        a: root CreateUser dan
+        b: root CreateUser dan",
+    );
+    (0..8).for_each(|number| _ = history.run(&format!("a: root CreateUser user{number}")));
+    history.run("sync");
+    let mut one_by_one = history.replicas[0].identity.clone();
+    let (mut at_once, mut names) = (one_by_one.clone(), Names::default());
+    for counter in 1..=at_once.state().vector().get(&NodeId(1)) {
+        advance(&mut names.settled, Dot::new(NodeId(1), counter));
+        one_by_one.set_names(names.clone().into());
+    }
+    at_once.set_names(names.into());
+    assert_eq!(at_once.provisional_names(), 2, "rob, and the other dan");
+    assert_eq!(format!("{at_once:?}"), format!("{one_by_one:?}"));
+}
+
 /// Tools that move a user send its name along.
 #[test]
 fn who_is_given_its_settled_name_again_is_proposed_before_who_never_heard_of_it() {
