@@ -15,6 +15,7 @@
 
 mod by_id;
 mod change;
+mod dots;
 mod keep;
 mod lately;
 mod owner;

@@ -7,7 +7,6 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     mem,
-    ops::RangeBounds,
 };
 
 /// An ordered set; most of an index's keys have one entry.
@@ -80,16 +79,6 @@ impl<T: Ord> SmallSet<T> {
         matches!(self, Self::None)
     }
 
-    /// The elements within a range, ascending.
-    pub(crate) fn range(&self, range: impl RangeBounds<T>) -> impl DoubleEndedIterator<Item = &T> {
-        let (one, many) = match self {
-            Self::None => (None, None),
-            Self::One(one) => (Some(one).filter(|one| range.contains(one)), None),
-            Self::Many(set) => (None, Some(set.range(range))),
-        };
-        one.into_iter().chain(many.into_iter().flatten())
-    }
-
     /// The elements, ascending.
     pub(crate) fn iter(&self) -> impl Iterator<Item = &T> {
         let (one, many) = match self {
@@ -144,7 +133,6 @@ mod tests {
                 }
                 rest /= 6;
                 assert!(small.iter().eq(&set) && small.len() == set.len(), "{history}");
-                assert!(small.range(1..).eq(set.range(1..)), "{history}");
                 assert_eq!(small.contains(&1), set.contains(&1), "{history}");
                 let are = (small.is_empty(), small.is_crowded());
                 assert_eq!(are, (set.is_empty(), set.len() > 1), "{history}");

@@ -5,15 +5,20 @@
 //!
 //! **Must not know:** what a transaction has to do with them.
 
-use std::{collections::BTreeMap, ops::RangeInclusive};
+use std::{
+    collections::{BTreeMap, btree_map::Entry},
+    ops::RangeInclusive,
+};
 
 use crdt::{Name, NodeId, each_node};
 use model::{AccountId, UniqueId, UniqueIdKind};
 
-use crate::small_set::{SmallSet, take};
+use super::dots::Dots;
+
+const LAST: Name = (NodeId(u32::MAX), u64::MAX);
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct ById(BTreeMap<UniqueId, SmallSet<Name>>);
+pub(super) struct ById(BTreeMap<UniqueId, Dots>);
 
 impl ById {
     pub(super) fn insert(&mut self, id: UniqueId, dot: Name) {
@@ -21,16 +26,21 @@ impl ById {
     }
 
     pub(super) fn remove(&mut self, id: UniqueId, dot: Name) {
-        take(&mut self.0, &id, &dot);
+        if let Entry::Occupied(mut dots) = self.0.entry(id) {
+            dots.get_mut().remove(dot);
+            if *dots.get() == Dots::None {
+                dots.remove();
+            }
+        }
     }
 
     pub(super) fn has(&self, id: UniqueId, dot: Name) -> bool {
-        self.0.get(&id).is_some_and(|dots| dots.contains(&dot))
+        self.within(id, dot..=dot).next().is_some()
     }
 
     /// All of an entity or access key.
     pub(super) fn of(&self, id: UniqueId) -> impl Iterator<Item = Name> {
-        self.0.get(&id).into_iter().flat_map(SmallSet::iter).copied()
+        self.within(id, (NodeId(0), 0)..=LAST)
     }
 
     /// The root users that any have to do with.
@@ -42,7 +52,7 @@ impl ById {
     /// The nodes that made any of them.
     pub(super) fn nodes(&self, id: UniqueId) -> impl Iterator<Item = NodeId> {
         let dots = self.0.get(&id);
-        each_node(move |from| dots?.range((from, 0)..).next().map(|(node, _)| *node))
+        each_node(move |from| dots?.range((from, 0)..=LAST).next().map(|(node, _)| node))
     }
 
     /// Those of them that one node made, of some seqs.
@@ -52,7 +62,15 @@ impl ById {
         node: NodeId,
         seqs: RangeInclusive<u64>,
     ) -> impl DoubleEndedIterator<Item = Name> {
-        let seqs = (node, *seqs.start())..=(node, *seqs.end());
-        self.0.get(&id).into_iter().flat_map(move |dots| dots.range(seqs.clone())).copied()
+        self.within(id, (node, *seqs.start())..=(node, *seqs.end()))
+    }
+
+    fn within(
+        &self,
+        id: UniqueId,
+        range: RangeInclusive<Name>,
+    ) -> impl DoubleEndedIterator<Item = Name> {
+        const NONE: &Dots = &Dots::None;
+        self.0.get(&id).unwrap_or(NONE).range(range)
     }
 }
