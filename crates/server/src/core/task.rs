@@ -52,9 +52,13 @@ pub(super) struct Limits {
     pub(super) waiting_bytes_max: usize,
     /// Bytes of one append; a longer record goes alone.
     pub(super) append_bytes_max: usize,
+    /// Bytes of new records after which the lock is let go of and they are appended. A part of what
+    /// a peer may send ahead: else the node, its disk and that peer would work one after the other.
+    pub(super) turn_bytes_max: usize,
 }
 
-const LIMITS: Limits = Limits { waiting_bytes_max: 8 << 20, append_bytes_max: 4 << 20 };
+const LIMITS: Limits =
+    Limits { waiting_bytes_max: 8 << 20, append_bytes_max: 4 << 20, turn_bytes_max: 256 << 10 };
 
 type Executes = Result<Executed, Refusal>;
 type RootKeys = Result<Answer<NewAccessKey>, Refusal>;
@@ -142,7 +146,7 @@ pub struct Task {
     journal: Arc<dyn Journal>,
     pub(super) limits: Limits,
     durable: watch::Sender<Durable>,
-    /// Taken in and not handled: there is no room for what would come of them.
+    /// Taken in and not handled: there was no room for what would come of them, or the turn ended.
     inbox: VecDeque<(Input, Room)>,
     /// Records that wait for the append that is under way.
     records: VecDeque<LogRecord>,
@@ -216,7 +220,7 @@ impl Task {
         let mut messages = Vec::with_capacity(BATCH_MAX);
         loop {
             let (pause, takes_in) = (self.pause(), self.inbox.is_empty() && self.has_room());
-            let gathers = self.gathers();
+            let (gathers, goes_on) = (self.gathers(), !self.inbox.is_empty() && self.has_room());
             let woken = tokio::select! {
                 biased;
                 changed = durable.changed() => {
@@ -231,6 +235,7 @@ impl Task {
                     Woken::Messages(count)
                 }
                 Ok(()) = read_lsn.changed(), if gathers => Woken::Time,
+                () = tokio::task::yield_now(), if goes_on => Woken::Time,
                 () = tokio::time::sleep(pause) => Woken::Time,
             };
             let mut inputs = std::mem::take(&mut self.next);
@@ -383,7 +388,8 @@ impl Task {
 
     fn handle_inbox(&mut self, now: Timestamp, node: &mut Node, effects: &mut Vec<Effect>) {
         let mut waiting = self.waiting_bytes() + persisted_bytes(effects);
-        while waiting < self.limits.waiting_bytes_max
+        let upto = self.limits.waiting_bytes_max.min(waiting + self.limits.turn_bytes_max);
+        while waiting < upto
             && let Some((input, room)) = self.inbox.pop_front()
         {
             let more = node.handle(now, input);

@@ -291,7 +291,7 @@ async fn it_stops_when_told_and_answers_nobody_after() {
 #[tokio::test]
 async fn nothing_is_taken_in_while_too_much_waits_for_the_disk() {
     const WRITES: u64 = 100;
-    let limits = Limits { waiting_bytes_max: 4096, append_bytes_max: 1024 };
+    let limits = Limits { waiting_bytes_max: 4096, append_bytes_max: 1024, turn_bytes_max: 4096 };
     let mut slow = start_slow(Some(limits), Clock::start()).await;
     let writes: Vec<_> =
         (0..WRITES).map(|number| slow.spawn(&format!("CreateUser&UserName=u{number}"))).collect();
@@ -372,8 +372,26 @@ async fn nothing_gathers_for_which_a_reader_or_a_refusal_waits() {
 }
 
 #[tokio::test]
+async fn the_disk_begins_on_what_one_turn_made_while_the_node_goes_on() {
+    let limits =
+        Limits { waiting_bytes_max: 1 << 20, append_bytes_max: 1 << 20, turn_bytes_max: 1 };
+    let mut slow = start_slow(Some(limits), Clock::start()).await;
+    let writes = ["a", "b", "c"].map(|name| slow.spawn(&format!("CreateUser&UserName={name}")));
+    slow.settled().await;
+    for records in [1, 2] {
+        let append = slow.appends.recv().await.unwrap();
+        assert_eq!(append.records.len(), records);
+        append.finish();
+    }
+    for write in writes {
+        write.await.unwrap().unwrap().unwrap();
+    }
+}
+
+#[tokio::test]
 async fn a_record_over_the_limit_of_an_append_goes_alone() {
-    let limits = Limits { waiting_bytes_max: 1 << 20, append_bytes_max: 1 };
+    let limits =
+        Limits { waiting_bytes_max: 1 << 20, append_bytes_max: 1, turn_bytes_max: 1 << 20 };
     let mut slow = start_slow(Some(limits), Clock::start()).await;
     let writes = ["a", "b"].map(|name| slow.spawn(&format!("CreateUser&UserName={name}")));
     for lsn in [1, 2] {
