@@ -2,11 +2,15 @@
 //!
 //! **Invariants.** All settings are measured in turn, several times, with the same steady load at
 //! the same nodes; between two of them the member gets well and catches up. A ratio is of two
-//! medians of one run.
+//! medians of one run. Every call counts in these; the rows below them are of the calls of all
+//! rounds that a virtual machine's host spared.
 //!
 //! **Must not know:** how nodes replicate.
 
-use std::time::{Duration, Instant};
+use std::{
+    ops::Range,
+    time::{Duration, Instant},
+};
 
 use tokio::{
     task::JoinSet,
@@ -23,6 +27,7 @@ use crate::{
     ops,
     relay::Conditions,
     report::{Goal, Measured, Report, Row},
+    steal::Steal,
     writes::make_users,
 };
 
@@ -44,6 +49,8 @@ const CUT: Conditions = Conditions { cut: true, ..WELL };
 const WELL: Conditions = Conditions { delay: Duration::ZERO, bytes_per_second: None, cut: false };
 /// How long it is there and how long it is not.
 const FLAP_EVERY: Duration = Duration::from_millis(700);
+/// Of fewer calls the 99th percentile says nothing.
+const SPARED_MIN: usize = 1000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Fault {
@@ -60,11 +67,11 @@ impl Fault {
 
     fn what(self) -> &'static str {
         match self {
-            Self::None => "TagUser, all are well",
-            Self::Down => "TagUser, a member is down",
-            Self::Slow => "TagUser, a member is slow",
-            Self::Flapping => "TagUser, a member comes and goes",
-            Self::NoneAgain => "TagUser, all are well again (the noise)",
+            Self::None => "all are well",
+            Self::Down => "a member is down",
+            Self::Slow => "a member is slow",
+            Self::Flapping => "a member comes and goes",
+            Self::NoneAgain => "all are well again (the noise)",
         }
     }
 }
@@ -85,32 +92,54 @@ async fn measure(
 ) -> Result<Measured, Error> {
     make_users(cluster, "load", CLIENTS as usize).await?;
     let mut rounds: [Vec<Row>; Fault::ALL.len()] = Default::default();
+    let mut spared: [Vec<Duration>; Fault::ALL.len()] = Default::default();
     for _ in 0..setting.rounds {
-        for (rows, fault) in rounds.iter_mut().zip(Fault::ALL) {
+        for ((rows, spared), fault) in rounds.iter_mut().zip(&mut spared).zip(Fault::ALL) {
             cluster.agree().await?;
-            let latencies = under(fault, cluster, setting.row).await?;
-            rows.push(Row::new(fault.what(), &latencies));
+            let calls = under(fault, cluster, setting.row).await?;
+            rows.push(Row::new(format!("TagUser, {}", fault.what()), &calls.all));
+            spared.extend(calls.spared);
         }
     }
     cluster.agree().await?;
     let medians: Vec<Row> = rounds.into_iter().filter_map(Row::median_of).collect();
-    let well_us = medians.first().map_or(0, Row::p99_us);
-    let goal = Goal { p50_us: None, p99_us: well_us + well_us / 10 };
-    let floor_us = appends.p50_us();
-    let rows = medians.into_iter().enumerate().map(|(number, row)| {
-        let row = row.p50_against(floor_us);
-        if number == 0 { row } else { row.p99_against(well_us).with_goal(goal) }
-    });
+    let mut rows = against_the_first(medians, &appends);
+    if spared.iter().all(|calls| calls.len() >= SPARED_MIN) {
+        let pooled = spared.into_iter().zip(Fault::ALL).map(|(calls, fault)| {
+            let latencies = Latencies::new(calls, setting.row * setting.rounds);
+            Row::new(format!("no steal, {}", fault.what()), &latencies)
+        });
+        rows.extend(against_the_first(pooled.collect(), &appends));
+    }
     Ok(Measured {
         method: "300 writes/s at the four other writers, from request to acknowledgement; goal: \
                  p99 at most 10 % above that with all members well; the p99's ratio to it under \
-                 rate/f; latencies against an append",
+                 rate/f; latencies against an append; then, if there are enough, only the calls \
+                 around which a virtual machine's host stole no CPU time",
         floor: vec![appends],
-        rows: rows.collect(),
+        rows,
     })
 }
 
-async fn under(fault: Fault, cluster: &mut Cluster, row: Duration) -> Result<Latencies, Error> {
+/// Gives the rows of faults their ratios and their goal.
+fn against_the_first(rows: Vec<Row>, appends: &Row) -> Vec<Row> {
+    let well_us = rows.first().map_or(0, Row::p99_us);
+    let goal = Goal { p50_us: None, p99_us: well_us + well_us / 10 };
+    let rows = rows.into_iter().enumerate().map(|(number, row)| {
+        let row = row.p50_against(appends.p50_us());
+        if number == 0 { row } else { row.p99_against(well_us).with_goal(goal) }
+    });
+    rows.collect()
+}
+
+/// How long the calls of one row took.
+struct Calls {
+    all: Latencies,
+    /// Those around which no CPU time was stolen.
+    spared: Vec<Duration>,
+}
+
+async fn under(fault: Fault, cluster: &mut Cluster, row: Duration) -> Result<Calls, Error> {
     match fault {
         Fault::None | Fault::NoneAgain => {}
         Fault::Down => cluster.kill_node(VICTIM).await?,
@@ -141,7 +170,7 @@ async fn under(fault: Fault, cluster: &mut Cluster, row: Duration) -> Result<Lat
 }
 
 /// Writes at a steady rate.
-async fn write(cluster: &Cluster, warm_up: Duration, length: Duration) -> Result<Latencies, Error> {
+async fn write(cluster: &Cluster, warm_up: Duration, length: Duration) -> Result<Calls, Error> {
     let begin = Instant::now() + warm_up;
     let end = begin + length;
     let mut clients = JoinSet::new();
@@ -162,15 +191,20 @@ async fn write(cluster: &Cluster, warm_up: Duration, length: Duration) -> Result
                 }
                 aws.tag(&user, value).await?;
                 if sent >= begin {
-                    samples.push(sent.elapsed());
+                    samples.push(sent..Instant::now());
                 }
             }
             Ok::<_, Error>(samples)
         });
     }
+    let steal = Steal::watch(end).await;
     let mut samples = Vec::new();
     while let Some(done) = clients.join_next().await {
         samples.extend(done??);
     }
-    Ok(Latencies::new(samples, length))
+    let took = |call: &Range<Instant>| call.end - call.start;
+    Ok(Calls {
+        all: Latencies::new(samples.iter().map(took).collect(), length),
+        spared: samples.iter().filter(|call| steal.spared(call)).map(took).collect(),
+    })
 }

@@ -33,6 +33,7 @@ mod relay;
 mod replay;
 mod report;
 mod sets;
+mod steal;
 mod workload;
 mod writes;
 
