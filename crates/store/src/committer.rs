@@ -1,7 +1,7 @@
 //! The thread that owns all writing.
 //!
 //! A commit goes into the journal, and once enough has gathered there, all of it into sled: what
-//! sled fails to take whole is still in the journal then.
+//! sled fails to take whole is still in the journal then. So no acknowledgement waits for sled.
 //!
 //! **Invariants.** A `Done` hears of success only after its batch is applied, synced and marked.
 //! Every `Done` is called once, in the order of submission. After the first failure nothing is
@@ -13,11 +13,12 @@ use std::{
     panic::{AssertUnwindSafe, catch_unwind},
     path::PathBuf,
     sync::Arc,
-    time::{Duration, Instant},
+    time::Instant,
 };
 
 use crate::{
     Committed, Done, Error,
+    chores::{Chore, Chores},
     engine::{guarded, restrict},
     frame::State,
     journal::Journal,
@@ -28,9 +29,6 @@ use crate::{
     store::Shared,
 };
 
-/// A manifest is written this long after the log moved, at the latest.
-const CHECKPOINT_EVERY: Duration = Duration::from_secs(1);
-
 /// What the thread owns.
 pub(crate) struct Committer {
     shared: Arc<Shared>,
@@ -39,8 +37,7 @@ pub(crate) struct Committer {
     journal: Journal,
     mark_file: MarkFile,
     state: State,
-    /// When the log first moved since the last checkpoint.
-    moved_at: Option<Instant>,
+    chores: Chores,
 }
 
 impl Committer {
@@ -52,7 +49,7 @@ impl Committer {
         mark_file: MarkFile,
         state: State,
     ) -> Self {
-        Self { shared, dir, identity, journal, mark_file, state, moved_at: None }
+        Self { shared, dir, identity, journal, mark_file, state, chores: Chores::default() }
     }
 
     /// Commits until the queue is closed and empty, or something fails, even by a bug here: nobody
@@ -70,15 +67,20 @@ impl Committer {
 
     fn run_unguarded(mut self) -> Result<(), Error> {
         loop {
-            let idle_after = self.moved_at.map(|at| CHECKPOINT_EVERY.saturating_sub(at.elapsed()));
-            let outcome = match self.shared.queue.next(idle_after) {
+            let idle_after =
+                self.chores.due().map(|at| at.saturating_duration_since(Instant::now()));
+            match self.shared.queue.next(idle_after) {
                 Next::Closed => return self.close(),
-                Next::Idle => self.write_checkpoint(),
-                Next::Commit(submissions) => self.commit_all(submissions),
-            };
-            outcome?;
-            if self.moved_at.is_some_and(|at| at.elapsed() >= CHECKPOINT_EVERY) {
-                self.write_checkpoint()?;
+                Next::Idle => {}
+                Next::Commit(submissions) => self.commit_all(submissions)?,
+            }
+            if self.shared.with_layers(|layers| Ok(layers.are_full()))? {
+                self.settle()?;
+            }
+            match self.chores.take(Instant::now()) {
+                None => {}
+                Some(Chore::SyncMark) => self.sync_mark()?,
+                Some(Chore::Checkpoint) => self.write_checkpoint()?,
             }
         }
     }
@@ -99,21 +101,18 @@ impl Committer {
 
     fn commit(&mut self, batches: &[crate::Batch]) -> Result<Committed, Error> {
         let trim_upto_max = self.shared.with_snapshots(|snapshots| snapshots.in_all());
-        let (entry, may_wait, state) = self.shared.with_layers_changing(|layers| {
+        let (entry, state) = self.shared.with_layers_changing(|layers| {
             let mut plan = Plan::new(&*layers, self.state.clone(), trim_upto_max);
             batches.iter().try_for_each(|batch| plan.add(batch))?;
             let (changes, state) = plan.finish()?;
-            let (entry, may_wait) = (changes.to_bytes(), layers.have_room_for(&changes));
+            let entry = changes.to_bytes();
             layers.add(changes);
-            Ok((entry, may_wait, state))
+            Ok((entry, state))
         })?;
         self.journal.append(state.commit, &entry)?;
-        if !may_wait {
-            self.settle()?;
-        }
         self.mark_file.write(&HighWater::of(&state))?;
         self.state = state;
-        self.moved_at.get_or_insert_with(Instant::now);
+        self.chores.committed(Instant::now());
         self.shared.publish(&self.state);
         Ok(Committed { commit: self.state.commit, last_lsn: self.state.last_lsn })
     }
@@ -129,20 +128,23 @@ impl Committer {
         Ok(())
     }
 
+    fn sync_mark(&self) -> Result<(), Error> {
+        self.mark_file.sync()?;
+        // sled creates files at any time.
+        restrict(&self.dir)
+    }
+
     fn write_checkpoint(&mut self) -> Result<(), Error> {
         if !self.shared.with_layers(|layers| Ok(layers.are_settled()))? {
             self.settle()?;
         }
         let high_water = HighWater::of(&self.state);
-        self.mark_file.sync()?;
-        Manifest { identity: self.identity.clone(), high_water }.write(&self.dir)?;
-        restrict(&self.dir)?;
-        self.moved_at = None;
-        Ok(())
+        self.sync_mark()?;
+        Manifest { identity: self.identity.clone(), high_water }.write(&self.dir)
     }
 
     fn close(mut self) -> Result<(), Error> {
-        if self.moved_at.is_some() { self.write_checkpoint() } else { Ok(()) }
+        if self.chores.due().is_some() { self.write_checkpoint() } else { Ok(()) }
     }
 }
 

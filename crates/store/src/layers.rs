@@ -32,9 +32,9 @@ impl<R: Records> Layers<R> {
         Self { below, waiting: Changes::default(), commits: 0, bytes: 0 }
     }
 
-    /// Whether a commit's changes may wait, or are to go into sled at once, with all others.
-    pub(crate) fn have_room_for(&self, changes: &Changes) -> bool {
-        self.commits < COMMITS_MAX && self.bytes + changes.bytes() <= BYTES_MAX
+    /// Whether what waits is to go into sled before the next commit.
+    pub(crate) fn are_full(&self) -> bool {
+        self.commits > COMMITS_MAX || self.bytes > BYTES_MAX
     }
 
     /// Adds a commit's changes.

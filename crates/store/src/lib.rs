@@ -13,6 +13,7 @@
 mod ahead;
 mod batch;
 mod check;
+mod chores;
 mod committer;
 mod engine;
 mod error;

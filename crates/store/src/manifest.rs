@@ -3,12 +3,12 @@
 //!
 //! sled opens a shortened file as if the lost records had never been, so what it must have is kept
 //! elsewhere. MANIFEST is replaced whole (temporary name, fsync, rename, fsync of the directory),
-//! about once a second. MARK has two slots written in turn after each commit's sync and before its
-//! acknowledgement, without a sync of their own: that survives a killed process and tells a
-//! shortened log to the last acknowledged commit, and after a power cut MARK is at worst as old
-//! as MANIFEST, which is written together with a sync of MARK. A sync of MARK for each commit would
-//! double the syncs and buy only the detection, after a power cut, of a disk that lost what it
-//! had confirmed as synced during the last second.
+//! when the store is opened, comes to rest or is closed. MARK has two slots written in turn after
+//! each commit's sync and before its acknowledgement, and is synced once a second (`chores.rs`):
+//! that survives a killed process and tells a shortened log to the last acknowledged commit, and
+//! after a power cut MARK is at worst a second old. A sync of MARK for each commit would double the
+//! syncs and buy only the detection, after a power cut, of a disk that lost what it had confirmed
+//! as synced during the last second.
 //!
 //! **Invariants.** A mark never runs ahead of what is synced in the journal or in sled. Both files
 //! carry a check.

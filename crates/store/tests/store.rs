@@ -7,6 +7,8 @@ use std::{
     os::unix::fs::{FileExt as _, PermissionsExt as _},
     path::Path,
     sync::{Arc, Mutex, mpsc},
+    thread,
+    time::{Duration, Instant},
 };
 
 use store::{Batch, Error, Op, QUEUE_MAX, Store, StoreHandle, StoreIdentity, TRIM_RECORDS_MAX};
@@ -142,6 +144,35 @@ fn every_commit_has_a_sync_of_its_own() {
         assert_eq!(committed.last_lsn, lsn);
         assert!(store.stats().syncs >= committed.commit);
     }
+}
+
+#[test]
+fn a_commit_is_acknowledged_before_sled_is_waited_for() {
+    let dir = temp();
+    let store = create(&dir);
+    let (handle, before) = (store.handle(), store.stats().syncs);
+    let (sender, receiver) = mpsc::channel();
+    let done = Box::new(move |_| sender.send(handle.stats().syncs).unwrap());
+    // More than may wait for sled.
+    store.submit(append(1, vec![0; 2 << 20]), done);
+    assert_eq!(receiver.recv().unwrap(), before + 1, "the journal's");
+    store.submit_and_wait(append(2, vec![0])).unwrap();
+    assert!(store.stats().syncs > before + 2, "sled's are before the next commit");
+}
+
+#[test]
+fn a_store_at_rest_has_everything_in_sled_and_says_so() {
+    let (dir, cut) = (temp(), temp());
+    let store = create(&dir);
+    store.submit_and_wait(append(1, vec![1])).unwrap();
+    let deadline = Instant::now() + Duration::from_mins(1);
+    while !fs::read_to_string(dir.path().join("MANIFEST")).unwrap().contains("\nlsn 1\n") {
+        assert!(Instant::now() < deadline, "no manifest was written");
+        thread::sleep(Duration::from_millis(20));
+    }
+    copy(dir.path(), cut.path());
+    fs::write(cut.path().join("JOURNAL"), []).unwrap();
+    assert_eq!(contents(&Store::open(cut.path()).unwrap()).0, [[1]]);
 }
 
 #[test]
