@@ -2,7 +2,9 @@
 //!
 //! A connected origin that does not deliver is *suspect* for a while: it is not excluded from the
 //! subscriptions at the others, so that its transactions come by relay. One that this node holds up
-//! is not: it sends no more than a window of what is not on this node's disk.
+//! is not: it sends no more than a window of what is not on this node's disk. Nor is one whose next
+//! transaction is here and waits for its causes: else one late origin would make all suspect, and
+//! every link would carry everything.
 //!
 //! **Invariants.** Asking again backs off, so that a slow link is not made slower.
 //!
@@ -78,7 +80,8 @@ impl<P> Replication<P> {
                 again_ms: now_ms.saturating_add(AGAIN_MS),
                 wait_ms: AGAIN_MS,
             });
-            if now_ms.saturating_sub(gap.since_ms) >= GAP_MS {
+            let has_delivered = self.early.get(&applied.inc(origin)).is_some();
+            if now_ms.saturating_sub(gap.since_ms) >= GAP_MS && !has_delivered {
                 let until = now_ms.saturating_add(SUSPECT_MS);
                 self.gaps.suspect_until_ms.insert(origin, until);
             }

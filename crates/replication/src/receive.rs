@@ -111,10 +111,6 @@ impl<P> Replication<P> {
 
     fn deliver(&mut self, item: Item<P>) {
         let lsn = self.log.append(item.dot, item.bytes.clone());
-        let origin = item.dot.actor;
-        if self.streams.iter().any(|(peer, to)| *peer != origin && !to.sender.peer_hears(origin)) {
-            self.to_send_lsn = lsn;
-        }
         self.out.push(Effect::Apply { lsn, item });
     }
 

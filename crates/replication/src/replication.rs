@@ -45,8 +45,8 @@ pub struct Replication<P> {
     /// The newest one: what is agreed to be at every member.
     pub(crate) barrier: Barrier,
     pub(crate) settled: Settled,
-    /// The last record that a peer gets from this node alone.
-    pub(crate) to_send_lsn: u64,
+    /// The last record that this node has made itself.
+    pub(crate) own_lsn: u64,
     pub(crate) hlc: u64,
     /// This node may lack what waits said to be everywhere.
     pub(crate) is_newcomer: bool,
@@ -250,7 +250,7 @@ impl<P> Replication<P> {
             waits: Waits::default(),
             barrier: Barrier::default(),
             settled: Settled::default(),
-            to_send_lsn: 0,
+            own_lsn: 0,
             hlc: 0,
             is_newcomer: false,
             now_ms: 0,
@@ -349,15 +349,16 @@ impl<P> Replication<P> {
             dot.actor == self.me && self.log.admits(&dot, deps),
             "a node's own transaction is made from its own state"
         );
-        self.to_send_lsn = self.log.append(dot, bytes);
-        self.to_send_lsn
+        self.own_lsn = self.log.append(dot, bytes);
+        self.own_lsn
     }
 
-    /// Whether the records that are not durable hold up a peer, a wait here or at a peer, or the
-    /// checks that a read replica is there for. If not, they are others' transactions, which are on
-    /// their origins' disks, and may gather before they are written.
+    /// Whether the records that are not durable are this node's own, or hold up a wait here or at a
+    /// peer, or the checks that a read replica is there for. If not, they are others' transactions,
+    /// which are on their origins' disks, and may gather before they are written. So may what is
+    /// relayed: else one member with bad links would cost all others a flush for every write.
     pub fn is_disk_awaited(&self) -> bool {
-        self.to_send_lsn > self.log.durable_lsn()
+        self.own_lsn > self.log.durable_lsn()
             || !self.roster.is_origin(self.me)
             || !self.waits.is_empty()
             || self.streams.values().any(|stream| stream.is_awaited)

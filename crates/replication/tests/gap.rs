@@ -20,8 +20,8 @@ mod tests {
         [Dot::new(ORIGIN, seq)].into_iter().filter(|dot| dot.counter > 0).collect()
     }
 
-    /// A node that has the first transaction of an origin with many.
-    fn behind() -> Machine {
+    /// A node with streams to the two other members.
+    fn connected() -> Machine {
         let mut machine = Machine::new(ME, "c".into());
         let member =
             || Member { role: Role::Writer, state: MemberState::Active, region: String::new() };
@@ -31,24 +31,30 @@ mod tests {
             machine.peer_up(0, node, 1);
             let hello = Hello { cluster_id: "c".into(), node, epoch: 1 };
             machine.frame(0, node, 1, Frame::Hello(hello));
-            let progress = Progress {
-                received: vector(99),
-                durable: vector(99),
-                visible: vector(99),
-                epoch: 1,
-            };
-            let progress = vec![(node, progress)];
-            machine.frame(
-                0,
-                node,
-                1,
-                Frame::Heartbeat(Heartbeat { progress, ..Heartbeat::default() }),
-            );
         }
-        let item =
-            Item { dot: Dot::new(ORIGIN, 1), deps: vector(0), bytes: [1].into(), payload: () };
-        machine.frame(0, ORIGIN, 1, Frame::Batch(vec![item]));
         machine
+    }
+
+    /// A node that has the first transaction of an origin with many.
+    fn behind() -> Machine {
+        let mut machine = connected();
+        has(&mut machine, ORIGIN, 99);
+        has(&mut machine, OTHER, 99);
+        deliver(&mut machine, Dot::new(ORIGIN, 1), vector(0));
+        machine
+    }
+
+    /// A peer says how many of the origin's transactions are on its disk.
+    fn has(machine: &mut Machine, peer: NodeId, seq: u64) {
+        let (received, durable, visible) = (vector(seq), vector(seq), vector(seq));
+        let progress = vec![(peer, Progress { received, durable, visible, epoch: 1 })];
+        machine.frame(0, peer, 1, Frame::Heartbeat(Heartbeat { progress, ..Heartbeat::default() }));
+    }
+
+    /// A transaction comes from its origin.
+    fn deliver(machine: &mut Machine, dot: Dot, deps: VersionVector) {
+        let item = Item { dot, deps, bytes: [1].into(), payload: () };
+        machine.frame(0, dot.actor, 1, Frame::Batch(vec![item]));
     }
 
     /// What the node does not want of the other member, wherever it says so until then.
@@ -70,5 +76,17 @@ mod tests {
         assert!(excluded(&mut machine, 900, 1_000).is_empty(), "it has just been told");
         let told = excluded(&mut machine, 1_000, 1_300);
         assert_eq!(told, [BTreeSet::from([ME])], "by relay, then");
+    }
+
+    #[test]
+    fn an_origin_is_not_suspect_whose_transaction_waits_for_anothers() {
+        let mut machine = connected();
+        let cause = [Dot::new(OTHER, 1)].into_iter().collect();
+        deliver(&mut machine, Dot::new(ORIGIN, 1), cause);
+        assert!(excluded(&mut machine, 100, 900).is_empty(), "a relay would bring it once more");
+        deliver(&mut machine, Dot::new(OTHER, 1), vector(0));
+        machine.persisted(900, 2);
+        has(&mut machine, ORIGIN, 2);
+        assert_eq!(excluded(&mut machine, 900, 1_300), [BTreeSet::from([ME])], "now it is late");
     }
 }

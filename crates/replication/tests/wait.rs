@@ -468,7 +468,7 @@ mod tests {
     }
 
     #[test]
-    fn the_disk_is_awaited_by_whoever_is_sent_a_record_or_waits() {
+    fn the_disk_is_awaited_for_own_records_and_by_whoever_waits() {
         let with = |exclude: &[NodeId], more: fn(&mut Machine)| {
             let mut machine = machine(&[PEER, THIRD]);
             subscribe(&mut machine, exclude);
@@ -477,8 +477,7 @@ mod tests {
             machine.is_disk_awaited()
         };
         assert!(!with(&[THIRD], |_| {}), "the peer has it of its origin");
-        assert!(with(&[], |_| {}), "it is relayed");
-        assert!(!with(&[], |machine| _ = machine.persisted(0, 2)));
+        assert!(!with(&[], |_| {}), "a relay hurries nobody");
         assert!(with(&[THIRD], |machine| _ = wait(machine, Scope::All)));
         assert!(with(&[THIRD], |machine| {
             let mut roster = all_active(1);
@@ -487,6 +486,10 @@ mod tests {
         }));
         assert!(with(&[THIRD], |machine| {
             machine.append(Dot::new(ME, 2), &vector(&[(ME, 1)]), (*b"y").into());
+        }));
+        assert!(!with(&[THIRD], |machine| {
+            machine.append(Dot::new(ME, 2), &vector(&[(ME, 1)]), (*b"y").into());
+            machine.persisted(0, 3);
         }));
         assert!(with(&[THIRD], |machine| {
             let waiting = Heartbeat { waits: true, ..Heartbeat::default() };

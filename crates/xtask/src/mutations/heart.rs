@@ -379,11 +379,18 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         caught_by: "-p server --lib nothing_gathers_for_which",
     },
     Mutation {
-        name: "what is relayed waits while records gather",
-        file: "crates/replication/src/receive.rs",
-        from: "self.to_send_lsn = lsn;",
+        name: "who waits at a peer waits while records gather",
+        file: "crates/replication/src/replication.rs",
+        from: "|| self.streams.values().any(|stream| stream.is_awaited)",
         to: "",
         caught_by: "-p replication --test wait",
+    },
+    Mutation {
+        name: "one late origin makes all origins suspect",
+        file: "crates/replication/src/gap.rs",
+        from: " && !has_delivered",
+        to: "",
+        caught_by: "-p replication --test gap",
     },
     Mutation {
         name: "who has ceased to serve answers a call that came before",
