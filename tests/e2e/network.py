@@ -129,6 +129,10 @@ class Network:
             if host.number != number:
                 self.cut(number, host.number)
 
+    def close_port(self, number: int, port: int):
+        """Nobody reaches this TCP port of a host, which still reaches the others."""
+        self._nft(f'add rule bridge cuts between oifname "v{number}" tcp dport {port} drop')
+
     def heal(self):
         """Removes all cuts."""
         self._nft("flush chain bridge cuts between")

@@ -30,6 +30,7 @@ from conftest import (
     assert_no_alarms,
     binary,
     eventually,
+    metric_at,
     token_of,
 )
 
@@ -248,6 +249,28 @@ def test_what_two_nodes_cannot_tell_each_other_a_third_one_relays(deployment):
             "--token", token_of(written), "--timeout", "30s",
         )  # fmt: skip
         assert has_user(deployment, target, name)
+
+
+def test_a_node_without_streams_asks_where_it_stands_over_one_connection(deployment):
+    def connections() -> set[str]:
+        command = ("ss", "-Htn", "state", "established", "dst", deployment.grpc(1))
+        listed = network.run(*deployment.host(3).command(*command)).stdout
+        return {line.split()[2] for line in listed.splitlines()}
+
+    def asked() -> int:
+        name = 'writ_requests_total{api="grpc",op="Standing",code="ok"}'
+        return deployment.host(1).call(lambda: metric_at(f"127.0.0.1:{OPS_PORT}", name))
+
+    def after_two_more_questions() -> set[str]:
+        enough = asked() + 2
+        eventually(lambda: asked() >= enough, QUORUM_SECONDS, "node 3 asks node 1")
+        return connections()
+
+    before = connections()
+    # The others dial node 3: of two writers the lower does.
+    deployment.network.close_port(3, GRPC_PORT)
+    made = after_two_more_questions() - before
+    assert made & after_two_more_questions()
 
 
 def propagated(deployment, number):

@@ -11,13 +11,21 @@
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
-use crdt::NodeId;
 use node::{Input, Node};
-use rpc::{client::connect, v1::peer_client::PeerClient};
-use tokio::time::{Instant, MissedTickBehavior, interval, timeout_at};
+use rpc::v1::peer_client::PeerClient;
+use tokio::time::{MissedTickBehavior, interval, timeout};
+use tonic::{Status, transport::Channel};
 use wire::v1::StandingRequest;
 
-use crate::{app::App, bootstrap::BootstrapError, home, server::ServerError, stop::Stop, vouched};
+use crate::{
+    app::App,
+    bootstrap::BootstrapError,
+    home,
+    server::ServerError,
+    stop::Stop,
+    vouched,
+    writers::{Writer, Writers},
+};
 
 /// How often members without a stream are asked.
 const ASK_EVERY: Duration = Duration::from_secs(1);
@@ -31,15 +39,19 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 pub async fn ask(app: Arc<App>, mut stop: Stop) -> Result<(), ServerError> {
     let mut ticks = interval(ASK_EVERY);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    // Kept while there is no stream: a handshake a second would show in the others' latency.
+    let connections = Writers::default();
     loop {
         tokio::select! {
             () = stop.stopped() => return Ok(()),
             _ = ticks.tick() => {}
         }
         let asked = async {
-            for (member, address) in app.core.peek(|node| strangers(node, &app)).ok()? {
-                if says_removed(&app, member, address).await {
-                    app.core.input(Input::Removed { by: member }).await.ok()?;
+            let strangers = app.core.peek(|node| strangers(node, &app)).ok()?;
+            connections.keep(|member| strangers.contains(member));
+            for member in &strangers {
+                if says_removed(&app, &connections, member).await {
+                    app.core.input(Input::Removed { by: member.0 }).await.ok()?;
                 }
             }
             vouched::ask(&app).await.ok()?;
@@ -53,7 +65,7 @@ pub async fn ask(app: Arc<App>, mut stop: Stop) -> Result<(), ServerError> {
 }
 
 /// The writers that there is no stream with; nobody if this node is fenced.
-fn strangers(node: &Node, app: &App) -> Vec<(NodeId, String)> {
+fn strangers(node: &Node, app: &App) -> Vec<Writer> {
     if node.fenced().is_some() {
         return Vec::new();
     }
@@ -65,14 +77,12 @@ fn strangers(node: &Node, app: &App) -> Vec<(NodeId, String)> {
     strangers.map(|status| (status.entry.node, status.entry.grpc_address)).collect()
 }
 
-async fn says_removed(app: &App, member: NodeId, address: String) -> bool {
-    let deadline = Instant::now() + ANSWER_WITHIN;
-    let answer = async {
-        let channel = connect(&app.target(member, address)).await.ok()?;
-        let reply = PeerClient::new(channel).standing(StandingRequest {}).await.ok()?;
-        Some(reply.get_ref().removed)
+async fn says_removed(app: &App, connections: &Writers, member: &Writer) -> bool {
+    let question = |mut member: PeerClient<Channel>| async move {
+        let answer = timeout(ANSWER_WITHIN, member.standing(StandingRequest {})).await;
+        answer.map_err(|_| Status::deadline_exceeded("no answer in time"))?
     };
-    timeout_at(deadline, answer).await.ok().flatten().unwrap_or(false)
+    connections.ask_one(app, member, question).await.is_ok_and(|reply| reply.removed)
 }
 
 /// Writes a fence to the data directory when there is one.

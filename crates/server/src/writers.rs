@@ -19,7 +19,7 @@ use tonic::{Response, Status, transport::Channel};
 use crate::{app::App, core::Stopping};
 
 /// A node and its address.
-type Writer = (NodeId, String);
+pub type Writer = (NodeId, String);
 
 /// Connections to writers.
 #[derive(Debug, Default)]
@@ -42,17 +42,38 @@ impl Writers {
         let (_epoch, writers) = self.others(app)?;
         let mut failures = Vec::new();
         for (writer, _) in writers.into_iter().filter(|(_, state)| *state == NodeState::Active) {
-            let failure = match self.channel(app, &writer) {
-                Ok(channel) => match question(PeerClient::new(channel)).await {
-                    Ok(reply) => return Ok(Ok(reply.into_inner())),
-                    Err(status) => reason(&status),
-                },
-                Err(error) => error.to_string(),
-            };
-            self.channels().remove(&writer);
-            failures.push(format!("node {}: {failure}", writer.0));
+            match self.ask_one(app, &writer, &question).await {
+                Ok(answer) => return Ok(Ok(answer)),
+                Err(failure) => failures.push(format!("node {}: {failure}", writer.0)),
+            }
         }
         Ok(Err(failures.join("; ")))
+    }
+
+    /// The answer of this one.
+    ///
+    /// # Errors
+    /// Why it gives none.
+    pub async fn ask_one<T, F>(
+        &self,
+        app: &App,
+        writer: &Writer,
+        question: impl FnOnce(PeerClient<Channel>) -> F,
+    ) -> Result<T, String>
+    where
+        F: Future<Output = Result<Response<T>, Status>>,
+    {
+        let channel = self.channel(app, writer).map_err(|error| error.to_string())?;
+        let answer = question(PeerClient::new(channel)).await;
+        answer.map(Response::into_inner).map_err(|status| {
+            self.channels().remove(writer);
+            reason(&status)
+        })
+    }
+
+    /// Drops the connections to all others.
+    pub fn keep(&self, is_kept: impl Fn(&Writer) -> bool) {
+        self.channels().retain(|known, _| is_kept(known));
     }
 
     /// What each of the other writers answers, joining ones included, and the epoch of the roster
@@ -120,7 +141,7 @@ impl Writers {
                 others.map(|entry| ((entry.node, entry.grpc_address.clone()), entry.state));
             (node.control().epoch(), others.collect::<Vec<_>>())
         })?;
-        self.channels().retain(|known, _| writers.iter().any(|(writer, _)| writer == known));
+        self.keep(|known| writers.iter().any(|(writer, _)| writer == known));
         Ok((epoch, writers))
     }
 
