@@ -1,9 +1,9 @@
 //! What a member that is down, slow, or comes and goes costs the writers that are well.
 //!
 //! **Invariants.** All settings are measured in turn, several times, with the same steady load at
-//! the same nodes; between two of them the member gets well and catches up. A ratio is of two
-//! medians of one run. Every call counts in these; the rows below them are of the calls of all
-//! rounds that a virtual machine's host spared.
+//! the same nodes; between two of them the member gets well, has all its streams again and catches
+//! up. A ratio is of two medians of one run. Every call counts in these; the rows below them are of
+//! the calls of all rounds that a virtual machine's host spared.
 //!
 //! **Must not know:** how nodes replicate.
 
@@ -65,6 +65,13 @@ enum Fault {
 impl Fault {
     const ALL: [Self; 5] = [Self::None, Self::Down, Self::Slow, Self::Flapping, Self::NoneAgain];
 
+    /// The order of a round. What a setting leaves behind must not be held against one other: in
+    /// four rounds each follows each once, five being a prime.
+    fn in_round(round: u32) -> [Self; 5] {
+        let step = 1 + round as usize % (Self::ALL.len() - 1);
+        std::array::from_fn(|place| Self::ALL[place * step % Self::ALL.len()])
+    }
+
     fn what(self) -> &'static str {
         match self {
             Self::None => "all are well",
@@ -93,13 +100,11 @@ async fn measure(
     make_users(cluster, "load", CLIENTS as usize).await?;
     let mut rounds: [Vec<Row>; Fault::ALL.len()] = Default::default();
     let mut spared: [Vec<Duration>; Fault::ALL.len()] = Default::default();
-    for _ in 0..setting.rounds {
-        for ((rows, spared), fault) in rounds.iter_mut().zip(&mut spared).zip(Fault::ALL) {
-            cluster.agree().await?;
-            let calls = under(fault, cluster, setting.row).await?;
-            rows.push(Row::new(format!("TagUser, {}", fault.what()), &calls.all));
-            spared.extend(calls.spared);
-        }
+    for fault in (0..setting.rounds).flat_map(Fault::in_round) {
+        until_all_are_well(cluster).await?;
+        let calls = under(fault, cluster, setting.row).await?;
+        rounds[fault as usize].push(Row::new(format!("TagUser, {}", fault.what()), &calls.all));
+        spared[fault as usize].extend(calls.spared);
     }
     cluster.agree().await?;
     let medians: Vec<Row> = rounds.into_iter().filter_map(Row::median_of).collect();
@@ -119,6 +124,15 @@ async fn measure(
         floor: vec![appends],
         rows,
     })
+}
+
+/// Agreement alone is reached by relay, while writers that failed to dial the member still pause.
+async fn until_all_are_well(cluster: &Cluster) -> Result<(), Error> {
+    let peers = (cluster.nodes.len() - 1) as f64;
+    for node in &cluster.nodes {
+        ops::until(&node.ops(), "writ_replication_streams_open", |open| open >= peers).await?;
+    }
+    cluster.agree().await
 }
 
 /// Gives the rows of faults their ratios and their goal.
@@ -207,4 +221,20 @@ async fn write(cluster: &Cluster, warm_up: Duration, length: Duration) -> Result
         all: Latencies::new(samples.iter().map(took).collect(), length),
         spared: samples.iter().filter(|call| steal.spared(call)).map(took).collect(),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn in_four_rounds_each_setting_follows_each_other_once() {
+        let order: Vec<_> = (0..5).flat_map(Fault::in_round).map(|fault| fault as usize).collect();
+        let pairs: BTreeSet<_> = order.windows(2).take(20).collect();
+        assert_eq!(pairs.len(), 20);
+        assert!(pairs.iter().all(|pair| pair[0] != pair[1]));
+        assert_eq!(Fault::ALL.map(|fault| fault as usize), [0, 1, 2, 3, 4], "rows go by number");
+    }
 }

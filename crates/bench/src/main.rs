@@ -93,6 +93,7 @@ struct Arguments {
     #[arg(long)]
     json: bool,
     /// How often the rows of `propagation` and `faults` are measured, in turn; medians are printed.
+    /// `faults` changes their order, which is even over a multiple of four.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=100))]
     rounds: u32,
     /// How long each row is measured, in seconds.
