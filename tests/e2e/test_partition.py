@@ -257,15 +257,20 @@ def test_a_node_without_streams_asks_where_it_stands_over_one_connection(deploym
         listed = network.run(*deployment.host(3).command(*command)).stdout
         return {line.split()[2] for line in listed.splitlines()}
 
+    def metric(number, name) -> int:
+        return deployment.host(number).call(lambda: metric_at(f"127.0.0.1:{OPS_PORT}", name))
+
     def asked() -> int:
-        name = 'writ_requests_total{api="grpc",op="Standing",code="ok"}'
-        return deployment.host(1).call(lambda: metric_at(f"127.0.0.1:{OPS_PORT}", name))
+        return metric(1, 'writ_requests_total{api="grpc",op="Standing",code="ok"}')
 
     def after_two_more_questions() -> set[str]:
         enough = asked() + 2
         eventually(lambda: asked() >= enough, QUORUM_SECONDS, "node 3 asks node 1")
         return connections()
 
+    # After another test's cut it may still be asking, over a connection that it would keep.
+    connected = 'writ_replication_connected{peer="1"}'
+    eventually(lambda: metric(3, connected), QUORUM_SECONDS, "node 3 has its stream with node 1")
     before = connections()
     # The others dial node 3: of two writers the lower does.
     deployment.network.close_port(3, GRPC_PORT)
