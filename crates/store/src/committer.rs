@@ -1,7 +1,8 @@
 //! The thread that owns all writing.
 //!
 //! A commit goes into the journal, and once enough has gathered there, all of it into sled: what
-//! sled fails to take whole is still in the journal then. So no acknowledgement waits for sled.
+//! sled fails to take whole is still in the journal then. The commit that fills the journal is
+//! acknowledged before that; the next one waits.
 //!
 //! **Invariants.** A `Done` hears of success only after its batch is applied, synced and marked.
 //! Every `Done` is called once, in the order of submission. After the first failure nothing is
