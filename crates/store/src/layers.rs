@@ -13,9 +13,10 @@ use crate::{
     records::{Changes, Records},
 };
 
-/// Commits that wait for sled at most. Reads look at them first; 128 take it a millisecond.
+/// Sled is given the commits once more than these wait. Reads look at them first; 128 take it a
+/// millisecond.
 const COMMITS_MAX: usize = 128;
-/// Bytes of keys and values that wait at most.
+/// Or once more bytes of keys and values than these wait.
 pub(crate) const BYTES_MAX: usize = 1 << 20;
 
 /// The two layers.
