@@ -500,7 +500,8 @@ impl Node {
         self.replication.durable_lsn()
     }
 
-    /// Whether the records that are not durable are its own, or hold up a wait or a reader.
+    /// Whether the records that are not durable are its own, or hold up a wait or a replica's
+    /// checks.
     pub fn is_disk_awaited(&self) -> bool {
         self.replication.is_disk_awaited()
     }
