@@ -63,6 +63,17 @@ def recorded(cluster, number, response) -> dict:
     return found[0]
 
 
+def all_records(cluster, number) -> list[dict]:
+    """The records of all calls so far.
+
+    Calls of one period go into several files, which appear one by one. They are all there once a
+    call is in a file that was made after the first of them had appeared.
+    """
+    for _ in range(2):
+        recorded(cluster, number, cluster.iam(number).list_account_aliases())
+    return records(cluster, number)
+
+
 def refused(call, **parameters) -> dict:
     """The answer to a call that is refused."""
     with pytest.raises(ClientError) as error:
@@ -164,8 +175,8 @@ def test_changes_by_writs_own_api_are_recorded(cluster):
     assert made.returncode == 0, made.stderr
     settled = cluster.writ("conflicts", "resolve", "0" * 20, "--remove", "--endpoint", cluster.grpc(1))
     assert settled.returncode == 1, settled.stdout
-    recorded(cluster, 1, cluster.iam(1).list_users())
-    own = {event["eventName"]: event for event in records(cluster, 1) if event["eventSource"].startswith("writ.")}
+    found = all_records(cluster, 1)
+    own = {event["eventName"]: event for event in found if event["eventSource"].startswith("writ.")}
     assert own.keys() == {"CreateAccount", "ResolveConflict"}
     account, conflict = own["CreateAccount"], own["ResolveConflict"]
     assert account["requestParameters"] == {"accountId": "333333333333"}
@@ -224,10 +235,9 @@ def test_no_secret_of_any_action_is_recorded(cluster, tmp_path):
     made = cluster.writ("account", "create", member, "--endpoint", cluster.grpc(1))
     assert made.returncode == 0, made.stderr
     journey(call, refusal, cluster.account_id, member, ISSUER, IdentityProvider(tmp_path))
-    last = cluster.iam(1).list_account_aliases()
-    recorded(cluster, 1, last)
-    kept = json.dumps(records(cluster, 1))
-    names = {event["eventName"] for event in records(cluster, 1)}
+    found = all_records(cluster, 1)
+    kept = json.dumps(found)
+    names = {event["eventName"] for event in found}
     assert called <= names, called - names
     # Shorter ones, such as a password of six letters, may be part of something else.
     long = {json.dumps(secret)[1:-1] for secret in secrets if len(secret) >= 8}
@@ -332,9 +342,7 @@ def test_a_crash_neither_loses_nor_doubles_a_record(cluster):
     for writer in writers:
         writer.join()
 
-    # Changes have files of their own: only a change tells that those before it are in one.
-    recorded(cluster, 3, cluster.iam(3).create_user(UserName="after-the-crashes"))
-    found = records(cluster, 3)
+    found = all_records(cluster, 3)
     requests = [event["requestID"] for event in found]
     assert len(requests) == len(set(requests)), "a call has two records"
     assert set(done.values()) <= set(requests), "a call has no record"
@@ -396,10 +404,9 @@ def test_no_call_is_carried_out_that_cannot_be_recorded(cluster, small_disk):
     # Nobody calls a node that is not ready.
     eventually(lambda: cluster.metric(2, "writ_audit_failing") == 0, FILE_SECONDS, "a disk that takes records")
     assert refusal_of(iam, "after") is None
-    recorded(cluster, 2, iam.list_users())
     kept = {
         event["requestParameters"]["userName"]
-        for event in records(cluster, 2)
+        for event in all_records(cluster, 2)
         if event["eventName"] == "CreateUser" and "errorCode" not in event
     }
     users = {user["UserName"] for user in iam.list_users(MaxItems=1000)["Users"]}
