@@ -50,13 +50,38 @@ pub struct Target {
     pub identity: Option<Identity>,
 }
 
+/// Connects to one target again and again, for less than [`connect`] takes: certificates and the
+/// key are read once, and the session of an earlier connection is resumed (RFC 8446, section 2.2).
+pub struct Dialer {
+    address: String,
+    endpoint: Endpoint,
+}
+
+impl Dialer {
+    /// For a target.
+    ///
+    /// # Errors
+    /// When its parts do not parse.
+    pub fn new(target: &Target) -> Result<Self, ConnectError> {
+        Ok(Self { address: target.address.clone(), endpoint: endpoint(target)? })
+    }
+
+    /// Makes a new connection and verifies the server.
+    ///
+    /// # Errors
+    /// When it cannot be reached or is not who it should be.
+    pub async fn connect(&self) -> Result<Channel, ConnectError> {
+        let connected = self.endpoint.connect().await;
+        connected.map_err(|source| ConnectError::Connect { address: self.address.clone(), source })
+    }
+}
+
 /// Connects and verifies the server.
 ///
 /// # Errors
 /// When it cannot be reached or is not who it should be.
 pub async fn connect(target: &Target) -> Result<Channel, ConnectError> {
-    let connected = endpoint(target)?.connect().await;
-    connected.map_err(|source| ConnectError::Connect { address: target.address.clone(), source })
+    Dialer::new(target)?.connect().await
 }
 
 /// A channel that connects when it is first used, and again after its connection broke. Must be

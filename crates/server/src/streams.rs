@@ -20,7 +20,7 @@ use crdt::NodeId;
 use node::{Input, NodeState, Role};
 use rpc::{
     MESSAGE_BYTES_MAX,
-    client::connect,
+    client::Dialer,
     peer::fingerprint,
     v1::{replication_client::ReplicationClient, replication_server::Replication},
 };
@@ -91,13 +91,17 @@ fn to_dial(control: &node::ControlState, me: NodeId) -> Vec<(NodeId, String)> {
     dialed.map(|entry| (entry.node, entry.grpc_address.clone())).collect()
 }
 
-/// Keeps a stream to one node. Ends when the node is stopping.
+/// Keeps a stream to one node. Ends when the node is stopping, or if no try could ever succeed.
 async fn dial(app: Arc<App>, peer: NodeId, address: String) {
+    let dialer = match Dialer::new(&app.target(peer, address.clone())) {
+        Ok(dialer) => dialer,
+        Err(error) => return tracing::error!(peer = peer.0, %error, "a peer cannot be dialed"),
+    };
     let mut pause = PAUSE_FIRST;
     let mut outage = Outage::since(Instant::now());
     loop {
         let started = Instant::now();
-        match stream_to(&app, peer, &address).await {
+        match stream_to(&app, peer, &dialer).await {
             Ok(()) => {
                 tracing::info!(peer = peer.0, "the stream ended");
                 outage = Outage::since(Instant::now());
@@ -159,10 +163,9 @@ impl From<Stopping> for StreamError {
     }
 }
 
-async fn stream_to(app: &Arc<App>, peer: NodeId, address: &str) -> Result<(), StreamError> {
+async fn stream_to(app: &Arc<App>, peer: NodeId, dialer: &Dialer) -> Result<(), StreamError> {
     let unreached = |error: String| StreamError::Unreached(error);
-    let target = app.target(peer, address.to_owned());
-    let channel = connect(&target).await.map_err(|error| unreached(error.to_string()))?;
+    let channel = dialer.connect().await.map_err(|error| unreached(error.to_string()))?;
     let mut client = ReplicationClient::new(channel)
         .max_decoding_message_size(MESSAGE_BYTES_MAX)
         .max_encoding_message_size(MESSAGE_BYTES_MAX);

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use rpc::{
-    client::{self, ServerName, Target, Trust},
+    client::{self, Dialer, ServerName, Target, Trust},
     tls::{ANY_NODE, CONNECTION_CALLS_MAX, Identity, node_name},
     v1::reads_client::ReadsClient,
 };
@@ -13,7 +13,7 @@ use rustls::{
 };
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
-    net::TcpStream,
+    net::{TcpListener, TcpStream},
     task::JoinSet,
 };
 use tokio_rustls::TlsConnector;
@@ -84,6 +84,48 @@ async fn a_client_certificate_is_optional_but_must_be_the_clusters() {
     assert_eq!(seen.len(), "seen ".len() + 64, "{seen}");
     let foreign = other.identity(&[&node_name(2, "c1"), ANY_NODE]);
     assert_eq!(call(&server, trust(), ServerName::AnyNode, Some(foreign)).await, "refused");
+    server.stop().await;
+}
+
+/// Makes a call over a new connection, which `relay` takes and passes on to the server. Gives the
+/// fingerprint that the server saw and the bytes that it sent.
+async fn relayed_call(dialer: &Dialer, relay: &TcpListener, server: &Running) -> (Vec<u8>, u64) {
+    let call = async {
+        let mut client = ReadsClient::new(dialer.connect().await.unwrap());
+        client.query(QueryRequest::default()).await.unwrap().into_inner().xml
+    };
+    let pass_on = async {
+        let (mut near, _) = relay.accept().await.unwrap();
+        let mut far = TcpStream::connect(server.address).await.unwrap();
+        let ((mut near_in, mut near_out), (far_in, mut far_out)) = (near.split(), far.split());
+        let mut counted = far_in.take(u64::MAX);
+        // The call's end closes the connection, in order or not.
+        tokio::select! {
+            _ = tokio::io::copy(&mut near_in, &mut far_out) => {}
+            _ = tokio::io::copy(&mut counted, &mut near_out) => {}
+        }
+        u64::MAX - counted.limit()
+    };
+    tokio::join!(call, pass_on)
+}
+
+#[tokio::test]
+async fn who_dials_again_is_shown_no_certificates_and_is_known_as_before() {
+    let ca = Ca::new();
+    let server = Running::start(&ca.identity(&[ANY_NODE]), &ca.pem());
+    let relay = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let target = Target {
+        address: relay.local_addr().unwrap().to_string(),
+        trust: Trust::Ca(ca.pem()),
+        name: ServerName::AnyNode,
+        identity: Some(ca.identity(&[&node_name(2, "c1")])),
+    };
+    let dialer = Dialer::new(&target).unwrap();
+    let (seen, bytes) = relayed_call(&dialer, &relay, &server).await;
+    let (seen_again, bytes_again) = relayed_call(&dialer, &relay, &server).await;
+    assert_eq!((seen.len(), &seen), (64, &seen_again));
+    let certificate = CertificateDer::from_pem_slice(ca.pem().as_bytes()).unwrap();
+    assert!(bytes_again + (certificate.len() as u64) < bytes, "{bytes_again} after {bytes}");
     server.stop().await;
 }
 
