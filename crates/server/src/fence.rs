@@ -13,7 +13,7 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use node::{Input, Node};
 use rpc::v1::peer_client::PeerClient;
-use tokio::time::{MissedTickBehavior, interval, timeout};
+use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 use tonic::{Status, transport::Channel};
 use wire::v1::StandingRequest;
 
@@ -29,6 +29,10 @@ use crate::{
 
 /// How often members without a stream are asked.
 const ASK_EVERY: Duration = Duration::from_secs(1);
+/// How often, while there are streams with most writers. They would end them if they knew of a
+/// removal, so it is the others that are unwell, and each question to those takes a new connection.
+/// They are asked all the same: those who keep their streams may have been removed together.
+const ASK_BESIDE_MOST_EVERY: Duration = Duration::from_secs(10);
 /// How long one may take to answer.
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 
@@ -41,17 +45,22 @@ pub async fn ask(app: Arc<App>, mut stop: Stop) -> Result<(), ServerError> {
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     // Kept while there is no stream: a handshake a second would show in the others' latency.
     let connections = Writers::default();
+    let mut asked_at = Instant::now();
     loop {
         tokio::select! {
             () = stop.stopped() => return Ok(()),
             _ = ticks.tick() => {}
         }
         let asked = async {
-            let strangers = app.core.peek(|node| strangers(node, &app)).ok()?;
+            let look = |node: &Node| (strangers(node, &app), node.control().writers().count());
+            let (strangers, writers) = app.core.peek(look).ok()?;
             connections.keep(|member| strangers.contains(member));
-            for member in &strangers {
-                if says_removed(&app, &connections, member).await {
-                    app.core.input(Input::Removed { by: member.0 }).await.ok()?;
+            if is_due(strangers.len(), writers, asked_at.elapsed()) {
+                asked_at = Instant::now();
+                for member in &strangers {
+                    if says_removed(&app, &connections, member).await {
+                        app.core.input(Input::Removed { by: member.0 }).await.ok()?;
+                    }
                 }
             }
             vouched::ask(&app).await.ok()?;
@@ -62,6 +71,11 @@ pub async fn ask(app: Arc<App>, mut stop: Stop) -> Result<(), ServerError> {
             _goes_on_or_stops = asked => {}
         }
     }
+}
+
+/// Whether the strangers among so many writers are asked, so long after the last time.
+fn is_due(strangers: usize, writers: usize, since: Duration) -> bool {
+    2 * strangers >= writers || since >= ASK_BESIDE_MOST_EVERY
 }
 
 /// The writers that there is no stream with; nobody if this node is fenced.
@@ -105,4 +119,25 @@ pub async fn remember(app: Arc<App>, data_dir: PathBuf, mut stop: Stop) -> Resul
     }
     stop.stopped().await;
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn who_has_streams_with_most_writers_asks_the_others_seldom() {
+        let almost = ASK_BESIDE_MOST_EVERY.saturating_sub(ASK_EVERY);
+        for (strangers, writers) in [(1, 3), (1, 4), (2, 5)] {
+            assert!(!is_due(strangers, writers, almost), "{strangers} of {writers}");
+            assert!(is_due(strangers, writers, ASK_BESIDE_MOST_EVERY), "{strangers} of {writers}");
+        }
+    }
+
+    #[test]
+    fn who_lacks_half_of_the_writers_asks_at_once() {
+        for (strangers, writers) in [(1, 1), (1, 2), (2, 3), (2, 4), (3, 5)] {
+            assert!(is_due(strangers, writers, Duration::ZERO), "{strangers} of {writers}");
+        }
+    }
 }
