@@ -293,6 +293,7 @@ def halved(file: bytes) -> bytes:
 
 def test_the_real_cli_copies_the_files(cluster, tmp_path):
     recorded(cluster, 2, cluster.iam(2).list_users())
+    eventually(lambda: len(files(cluster, 2, "CloudTrail-Digest")) >= 2, FILE_SECONDS, "digests")
     bucket = describe(cluster, 2)["S3BucketName"]
     done = cluster.aws(2, "s3", "sync", f"s3://{bucket}", tmp_path)
     assert done.returncode == 0, done.stdout + done.stderr
