@@ -7,6 +7,7 @@ ever searched for by name.
 Must not know: how a node works. It starts `writ dev` and reads the file that describes the result.
 """
 
+import contextlib
 import dataclasses
 import json
 import os
@@ -23,6 +24,7 @@ from pathlib import Path
 
 import boto3
 import botocore.config
+import locks
 import pytest
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -41,13 +43,44 @@ DIGEST_SECONDS = 30
 PORTS_PER_CLUSTER = 64
 # Below the range from which Linux picks ports for outgoing connections.
 PORT_RANGE = range(20000, 32000, PORTS_PER_CLUSTER)
+# The locks on the port blocks that the current module uses.
+RESERVED_PORTS = contextlib.ExitStack()
 
 TOKEN_HEADER = "x-writ-consistency-token"
+
+# The slowest files, longest first, as `./test --durations=0` measures them.
+SLOWEST_FILES = [
+    "test_partition.py",
+    "test_first_day.py",
+    "test_organization.py",
+    "test_power.py",
+    "test_audit.py",
+    "test_wait.py",
+    "test_latest.py",
+    "test_journey.py",
+    "test_compatibility.py",
+    "test_snapshot.py",
+    "test_mfa.py",
+    "test_terraform.py",
+    "test_damaged_store.py",
+    "test_web_identity.py",
+    "test_damage.py",
+]
+
+
+def pytest_collection_modifyitems(items):
+    """Starts the slowest files first, so that the workers finish together.
+
+    The sort is stable: the tests of one file share a cluster and keep their order.
+    """
+    rank = {name: index for index, name in enumerate(SLOWEST_FILES)}
+    items.sort(key=lambda item: rank.get(item.path.name, len(rank)))
 
 
 def binary() -> Path:
     """The program under test: the release build, or what WRIT_BIN names."""
-    return Path(os.environ.get("WRIT_BIN", ROOT / "target" / "release" / "writ")).resolve()
+    target = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
+    return Path(os.environ.get("WRIT_BIN", target / "release" / "writ")).resolve()
 
 
 def eventually(condition, seconds, what="the condition"):
@@ -384,11 +417,18 @@ def end(process: subprocess.Popen):
 
 
 def free_base_port() -> int:
-    """The first port of a block in which nothing listens."""
-    # Runs side by side start at different blocks, so that they seldom want the same one.
+    """Reserves a block of free ports until the module ends, and returns its first port.
+
+    The lock keeps other workers out while the ports are unbound: before a node starts, and after
+    a test kills it.
+    """
     first = os.getpid() % len(PORT_RANGE)
     for offset in range(len(PORT_RANGE)):
         base = PORT_RANGE[(first + offset) % len(PORT_RANGE)]
+        try:
+            RESERVED_PORTS.enter_context(locks.try_hold(f"ports-{base}"))
+        except BlockingIOError:
+            continue
         if all(is_free(port) for port in range(base, base + PORTS_PER_CLUSTER)):
             return base
     pytest.fail("no block of free ports")
@@ -428,6 +468,13 @@ def nothing_from_this_machine():
         patch.setenv("AWS_EC2_METADATA_DISABLED", "true")
         patch.setenv("AWS_DEFAULT_REGION", "us-east-1")
         patch.setenv("AWS_PAGER", "")
+        yield
+
+
+@pytest.fixture(scope="module", autouse=True)
+def release_ports():
+    """Releases a module's port blocks after its clusters have stopped."""
+    with RESERVED_PORTS:
         yield
 
 

@@ -12,6 +12,8 @@ import shutil
 import subprocess
 import threading
 
+import locks
+
 CLONE_NEWNET = 0x40000000
 SUBNET = "10.77.0"
 LIBC = ctypes.CDLL(None, use_errno=True)
@@ -21,7 +23,7 @@ def why_unavailable() -> str | None:
     """Why there can be no hosts here; installs what is missing where that is possible."""
     if os.geteuid() != 0:
         return "network namespaces need root"
-    for tool, package in (("ip", "iproute2"), ("nft", "nftables")):
+    for tool, package in (("ip", "iproute2"), ("nft", "nftables"), ("nsenter", "util-linux")):
         if shutil.which(tool) is None and not install(package):
             return f"`{tool}` is missing: install {package}"
     probe = f"writ-{os.getpid()}-probe"
@@ -36,8 +38,10 @@ def install(package: str) -> bool:
     """Installs a Debian package."""
     if shutil.which("apt-get") is None:
         return False
-    for command in (("update", "-qq"), ("install", "-y", "-qq", package)):
-        done = run("apt-get", *command, check=False)
+    # apt-get fails if another worker is running it.
+    with locks.hold("apt"):
+        for command in (("update", "-qq"), ("install", "-y", "-qq", package)):
+            done = run("apt-get", *command, check=False)
     return done.returncode == 0
 
 
@@ -50,6 +54,15 @@ def run(*command, check=True) -> subprocess.CompletedProcess:
     )  # fmt: skip
 
 
+def inside(namespace: str) -> list[str]:
+    """The prefix that runs a command in a network namespace.
+
+    `ip netns exec` and `ip -n` also copy the mount table. The copy would keep another worker's loop
+    device mounted after that worker has unmounted it to simulate a power cut.
+    """
+    return ["nsenter", f"--net=/run/netns/{namespace}"]
+
+
 class Host:
     """One namespace with one address."""
 
@@ -60,7 +73,7 @@ class Host:
 
     def command(self, *words) -> list[str]:
         """A command line that runs on this host."""
-        return ["ip", "netns", "exec", self.namespace, *(str(word) for word in words)]
+        return [*inside(self.namespace), *(str(word) for word in words)]
 
     def call(self, function):
         """Calls a function whose new sockets are this host's, and returns what it returns."""
@@ -97,12 +110,12 @@ class Network:
             raise
 
     def _make(self):
-        in_switch = ("ip", "-n", self.switch)
+        in_switch = (*inside(self.switch), "ip")
         run("ip", "netns", "add", self.switch)
         run(*in_switch, "link", "add", "br0", "type", "bridge")
         run(*in_switch, "link", "set", "br0", "up")
         for host in self.hosts:
-            port, in_host = f"v{host.number}", ("ip", "-n", host.namespace)
+            port, in_host = f"v{host.number}", (*inside(host.namespace), "ip")
             run("ip", "netns", "add", host.namespace)
             run(*in_host, "link", "set", "lo", "up")
             run(
@@ -116,7 +129,7 @@ class Network:
         self._nft("add chain bridge cuts between { type filter hook forward priority 0 ; }")
 
     def _nft(self, command: str):
-        run("ip", "netns", "exec", self.switch, "nft", command)
+        run(*inside(self.switch), "nft", command)
 
     def cut(self, one: int, other: int):
         """Drops every frame between two hosts, silently, as a broken path does."""

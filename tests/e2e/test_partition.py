@@ -172,7 +172,7 @@ class Deployment:
             eventually(lambda number=number: equal(number), DIGEST_SECONDS, f"digests at {number}")
 
     def stop(self):
-        """Ends the nodes, by process id: `ip netns exec` has become the node."""
+        """Ends the nodes, by process id: `nsenter` has become the node."""
         for process in self.processes:
             if process.poll() is None:
                 process.send_signal(signal.SIGTERM)

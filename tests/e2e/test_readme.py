@@ -14,7 +14,22 @@ import subprocess
 import sys
 from pathlib import Path
 
-from conftest import ROOT, binary, end, wait_for_start
+import locks
+import pytest
+from conftest import ROOT, STOP_SECONDS, binary, end, eventually, is_free, wait_for_start
+
+DOCUMENTED_PORTS = range(7400, 7440)
+
+
+@pytest.fixture(autouse=True)
+def documented_ports():
+    """Gives one test at a time the fixed ports that the documents use."""
+    with locks.hold(f"ports-{DOCUMENTED_PORTS.start}"):
+        # The nodes of the previous test may still be exiting.
+        eventually(
+            lambda: all(map(is_free, DOCUMENTED_PORTS)), STOP_SECONDS, f"{DOCUMENTED_PORTS} is free"
+        )
+        yield
 
 
 def blocks(path: str, title: str) -> list[str]:
@@ -27,8 +42,6 @@ def blocks(path: str, title: str) -> list[str]:
 def test_the_five_minute_tour_works_as_pasted(tmp_path):
     tour = blocks("README.md", "Five minutes")
     assert len(tour) == 4
-    (tmp_path / "target").mkdir()
-    (tmp_path / "target" / "release").symlink_to(binary().parent)
     directory = tmp_path / "writ-dev"
     directory.mkdir()
     with (directory / "output.log").open("wb") as output:
@@ -63,7 +76,7 @@ def paste(commands: str, directory: Path) -> subprocess.CompletedProcess:
         ["bash", "-euxo", "pipefail", "-c", commands],
         cwd=directory,
         env={
-            "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}",
+            "PATH": f"{binary().parent}:{Path(sys.executable).parent}:{os.environ['PATH']}",
             "HOME": str(directory),
             "AWS_EC2_METADATA_DISABLED": "true",
             "AWS_PAGER": "",
