@@ -7,7 +7,7 @@
 
 use identity::{
     Command, Listing, Query,
-    access_key::{
+    credentials::access_key::{
         AccessKey, CreateAccessKey, DeleteAccessKey, ListAccessKeys, NewAccessKey, UpdateAccessKey,
     },
 };
@@ -87,7 +87,7 @@ pub(crate) fn write_listed(xml: &mut Xml, keys: &Listing<AccessKey>) {
 #[cfg(test)]
 mod tests {
     use expect_test::expect_file;
-    use identity::{Reply, access_key::Status};
+    use identity::{Reply, credentials::access_key::Status};
     use model::{Secret, Timestamp};
 
     use super::*;

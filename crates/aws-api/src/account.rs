@@ -9,7 +9,7 @@ use std::str::FromStr;
 
 use identity::{
     Command, Listing, Query,
-    account::{
+    iam::account::{
         Alias, DetailKind, Details, GetDetails, GetSummary, GroupDetail, ListAliases, Policies,
         PolicyDetail, RoleDetail, SetTokenVersion, Summary, UserDetail,
     },
@@ -160,13 +160,15 @@ mod tests {
     use expect_test::expect_file;
     use identity::{
         Reply,
-        attachment::AttachedPolicy,
-        group::Group,
-        instance_profile::InstanceProfile,
-        policy::{Policy, PolicyVersion},
-        role::{MaxSessionDuration, Role},
-        tag::Tag,
-        user::User,
+        iam::{
+            attachment::AttachedPolicy,
+            group::Group,
+            instance_profile::InstanceProfile,
+            policy::{Policy, PolicyVersion},
+            role::{MaxSessionDuration, Role},
+            tag::Tag,
+            user::User,
+        },
     };
     use model::Timestamp;
 

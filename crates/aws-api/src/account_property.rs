@@ -6,7 +6,7 @@ use std::str::FromStr;
 
 use identity::{
     Command, Query,
-    account_property::{GetProperties, PropertyFault, PutProperties},
+    iam::account_property::{GetProperties, PropertyFault, PutProperties},
 };
 use model::Constraint;
 

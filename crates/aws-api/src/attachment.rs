@@ -9,7 +9,7 @@ use std::{fmt::Display, str::FromStr};
 
 use identity::{
     Command, EntityName, Listing, Noun, Query,
-    attachment::{
+    iam::attachment::{
         AttachedPolicy, Edge, Entities, EntityFilter, ListAttached, ListEntities, PolicyUsage,
     },
 };

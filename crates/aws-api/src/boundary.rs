@@ -7,8 +7,10 @@
 
 use identity::{
     Command, EntityName,
-    boundary::{DeleteBoundary, PutBoundary},
-    policy::PolicyArn,
+    iam::{
+        boundary::{DeleteBoundary, PutBoundary},
+        policy::PolicyArn,
+    },
 };
 
 use crate::{

@@ -10,7 +10,7 @@ use std::{fmt, str::FromStr};
 
 use identity::{
     Command, EntityName, ListByPath, Listing, Page, PathPrefix, Query, Reply,
-    saml_assertion::AssumeRoleWithSaml, web_identity::AssumeRoleWithWebIdentity,
+    sts::{saml_assertion::AssumeRoleWithSaml, web_identity::AssumeRoleWithWebIdentity},
 };
 use model::{Arn, Constraint};
 
@@ -389,8 +389,8 @@ pub(crate) mod testing {
 
     use expect_test::ExpectFile;
     use identity::{
+        iam::user::User,
         sts::{AssumedRole, Credentials},
-        user::User,
     };
     use model::{Secret, Timestamp};
 

@@ -11,7 +11,7 @@ use std::str::FromStr;
 
 use identity::{
     Command, Query,
-    delegation::{
+    sts::delegation::{
         AnswerDelegationRequest, CreateDelegationRequest, DelegatedAccess, DelegationRequest,
         GetDelegatedAccessToken, GetDelegationRequest, GetSummary, GotDelegationRequest,
         ListDelegationRequests, OneDelegationRequest, Parameter, ParameterKind, PermissionCheck,
@@ -306,7 +306,10 @@ pub(crate) fn write_access(xml: &mut Xml, access: &DelegatedAccess) {
 #[cfg(test)]
 mod tests {
     use expect_test::expect_file;
-    use identity::{Listing, Reply, delegation::State, sts::Credentials};
+    use identity::{
+        Listing, Reply,
+        sts::{Credentials, delegation::State},
+    };
     use model::{Arn, Secret, Timestamp};
 
     use super::*;

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 
 use identity::{
     Principal, RequestContext,
-    user_identity::{CallerKind, SessionIdentity, SessionIssuer, UserIdentity},
+    reports::user_identity::{CallerKind, SessionIdentity, SessionIssuer, UserIdentity},
 };
 use model::{AccountId, Arn, Timestamp};
 use serde_json::{Map, Value, json, value::RawValue};

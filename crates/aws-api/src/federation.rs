@@ -6,7 +6,7 @@
 //!
 //! **Must not know:** what a token or an assertion looks like.
 
-use identity::{
+use identity::sts::{
     federation::RoleRequest,
     saml_assertion::{AssumeRoleWithSaml, SamlSession},
     web_identity::{AssumeRoleWithWebIdentity, WebIdentitySession},

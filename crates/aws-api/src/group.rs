@@ -7,7 +7,9 @@
 
 use identity::{
     Command, Listing, Query, Rename,
-    group::{CreateGroup, DeleteGroup, GetGroup, GotGroup, Group, ListGroupsForUser, Membership},
+    iam::group::{
+        CreateGroup, DeleteGroup, GetGroup, GotGroup, Group, ListGroupsForUser, Membership,
+    },
 };
 use model::GroupName;
 

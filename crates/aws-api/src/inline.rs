@@ -9,7 +9,7 @@ use std::fmt::Display;
 
 use identity::{
     Command, EntityName, Listing, Query,
-    inline::{InlinePolicy, List, OneOf, Put},
+    iam::inline::{InlinePolicy, List, OneOf, Put},
 };
 
 use crate::{

@@ -8,7 +8,7 @@
 
 use identity::{
     Command, Listing, Query,
-    instance_profile::{
+    iam::instance_profile::{
         CreateInstanceProfile, InstanceProfile, ListForRole, OneInstanceProfile, RoleInProfile,
     },
 };
@@ -97,8 +97,10 @@ mod tests {
     use expect_test::expect_file;
     use identity::{
         Reply,
-        role::{MaxSessionDuration, Role},
-        tag::Tag,
+        iam::{
+            role::{MaxSessionDuration, Role},
+            tag::Tag,
+        },
     };
     use model::Timestamp;
 

@@ -7,7 +7,7 @@
 
 use identity::{
     Query,
-    key_use::{GetKeyLastUsed, LastUsed},
+    reports::key_use::{GetKeyLastUsed, LastUsed},
 };
 
 use crate::{
@@ -42,7 +42,7 @@ pub(crate) fn write(xml: &mut Xml, LastUsed { user, used }: &LastUsed) {
 #[cfg(test)]
 mod tests {
     use expect_test::expect_file;
-    use identity::{Reply, key_use::KeyUse};
+    use identity::{Reply, reports::key_use::KeyUse};
     use model::Timestamp;
 
     use super::*;

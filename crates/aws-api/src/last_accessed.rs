@@ -8,7 +8,7 @@
 
 use identity::{
     Listing, Query,
-    last_accessed::{
+    reports::last_accessed::{
         AccessedService, AccessingEntity, Generate, GetDetails, GetEntities, GrantingPolicies,
         GrantingPolicy, Granularity, LastAccess, ListGranting, Report,
     },
@@ -206,7 +206,7 @@ pub(crate) fn write_granting(xml: &mut Xml, all: &Listing<GrantingPolicies>) {
 #[cfg(test)]
 mod tests {
     use expect_test::expect_file;
-    use identity::{Reply, service_access::LastUse};
+    use identity::{Reply, reports::service_access::LastUse};
     use model::Timestamp;
 
     use super::*;

@@ -7,7 +7,7 @@
 
 use identity::{
     Command, Password, Query,
-    login_profile::{
+    credentials::login_profile::{
         ChangePassword, CreateLoginProfile, LoginProfile, OneLoginProfile, Reset,
         UpdateLoginProfile,
     },

@@ -11,7 +11,7 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use data_encoding::BASE32_NOPAD;
 use identity::{
     Command, Listing, Query,
-    mfa_device::{
+    credentials::mfa_device::{
         AssignmentStatus, CreateVirtualMfaDevice, DeleteVirtualMfaDevice, ListMfaDevices,
         ListVirtualMfaDevices, MfaDevice, NewVirtualMfaDevice, OwnMfaDevice, SerialNumber,
         TwoCodes, VirtualMfaDevice,
@@ -193,7 +193,10 @@ pub(crate) fn write_virtual(xml: &mut Xml, devices: &Listing<VirtualMfaDevice>) 
 #[cfg(test)]
 mod tests {
     use expect_test::expect_file;
-    use identity::{Reply, tag::Tag, user::GotUser};
+    use identity::{
+        Reply,
+        iam::{tag::Tag, user::GotUser},
+    };
     use model::Timestamp;
 
     use super::*;

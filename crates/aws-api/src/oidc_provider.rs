@@ -9,7 +9,7 @@
 
 use identity::{
     Command, Query,
-    oidc_provider::{
+    iam::oidc_provider::{
         ClientOf, CreateOidcProvider, ListOidcProviders, OidcProvider, OneOidcProvider,
         UpdateThumbprints,
     },
@@ -115,7 +115,7 @@ pub(crate) fn write_listed(xml: &mut Xml, arns: &[Arn]) {
 #[cfg(test)]
 mod tests {
     use expect_test::expect_file;
-    use identity::{Reply, tag::Tag};
+    use identity::{Reply, iam::tag::Tag};
     use model::Timestamp;
 
     use super::*;

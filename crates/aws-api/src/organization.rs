@@ -10,12 +10,14 @@ use std::collections::BTreeMap;
 
 use identity::{
     Command, Listing, Organization, OrganizationRefusal, Page, Query, Reply,
-    guard_rail::{
-        CreateGuardRail, GuardRail, GuardRailEdge, GuardRailTarget, ListGuardRailTargets,
-        ListGuardRails, OneGuardRail, UpdateGuardRail,
+    iam::tag::{ListTags, Tag},
+    organizations::{
+        organization::{DescribeOrganization, ListAccounts, Member},
+        scp::{
+            CreateGuardRail, GuardRail, GuardRailEdge, GuardRailTarget, ListGuardRailTargets,
+            ListGuardRails, OneGuardRail, UpdateGuardRail,
+        },
     },
-    organization::{DescribeOrganization, ListAccounts, Member},
-    tag::{ListTags, Tag},
 };
 use serde_json::{Value, json};
 

@@ -8,7 +8,7 @@
 
 use identity::{
     Command, Query,
-    outbound_federation::{
+    sts::outbound_federation::{
         DisableOutboundFederation, EnableOutboundFederation, GetOutboundFederation,
         GetWebIdentityToken, SigningAlgorithm, WebIdentityToken,
     },

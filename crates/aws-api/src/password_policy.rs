@@ -7,7 +7,7 @@
 
 use identity::{
     Command, Query,
-    password_policy::{DeletePasswordPolicy, GetPasswordPolicy, PasswordPolicy},
+    credentials::password_policy::{DeletePasswordPolicy, GetPasswordPolicy, PasswordPolicy},
 };
 
 use crate::{

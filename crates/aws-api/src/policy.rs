@@ -10,7 +10,7 @@ use std::str::FromStr;
 
 use identity::{
     Command, Listing, Query,
-    policy::{
+    iam::policy::{
         Attached, CreatePolicy, CreatePolicyVersion, DeletePolicy, GetPolicy, ListPolicies,
         ListPolicyVersions, NewVersion, Policy, PolicyArn, PolicyVersion, Scope, VersionOf,
     },

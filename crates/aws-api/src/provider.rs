@@ -3,7 +3,7 @@
 //!
 //! **Must not know:** what a provider is.
 
-use identity::{EntityName, provider::ProviderArn};
+use identity::{EntityName, iam::provider::ProviderArn};
 
 use crate::{ApiError, form::Params, policy::arn_text};
 

@@ -8,9 +8,12 @@
 
 use identity::{
     DelegationFault, Denial, Error, KeyRefusal, MfaRefusal, Noun, Obstacle, Quota, SimulationFault,
-    outbound_federation::OutboundRefusal, password_policy::PasswordRule,
-    saml_assertion::AssertionRefusal, service_linked_role::LinkedRoleFault,
-    web_identity::TokenRefusal,
+    credentials::password_policy::PasswordRule,
+    iam::service_linked_role::LinkedRoleFault,
+    sts::{
+        outbound_federation::OutboundRefusal, saml_assertion::AssertionRefusal,
+        web_identity::TokenRefusal,
+    },
 };
 
 use crate::{ApiError, Service, account_property, organization, role_template};

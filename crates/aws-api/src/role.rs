@@ -9,11 +9,11 @@
 
 use identity::{
     Command, Listing, Query,
-    role::{
+    iam::role::{
         CreateRole, DeleteRole, GetRole, MaxSessionDuration, Role, UpdateAssumeRolePolicy,
         UpdateRole, UpdateRoleDescription,
     },
-    service_access::LastUse,
+    reports::service_access::LastUse,
 };
 
 use crate::{
@@ -172,7 +172,10 @@ pub(crate) fn write(xml: &mut Xml, role: &Role) {
 #[cfg(test)]
 mod tests {
     use expect_test::expect_file;
-    use identity::{Reply, role_template::RoleSource, tag::Tag};
+    use identity::{
+        Reply,
+        iam::{role_template::RoleSource, tag::Tag},
+    };
     use model::Timestamp;
 
     use super::*;

@@ -4,10 +4,10 @@
 
 use identity::{
     Command, Query,
-    delegation::ParameterKind,
-    role_template::{
+    iam::role_template::{
         AcquireRole, GetTemplate, RoleSource, RoleTemplate, TemplateParameter, TemplateRefusal,
     },
+    sts::delegation::ParameterKind,
 };
 
 use crate::{

@@ -5,7 +5,7 @@
 
 use identity::{
     Command, Query,
-    root_access::{EnabledFeatures, RootFeature, RootFeatures},
+    organizations::root_access::{EnabledFeatures, RootFeature, RootFeatures},
 };
 
 use crate::{

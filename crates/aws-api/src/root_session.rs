@@ -4,7 +4,7 @@
 
 use identity::{
     Query,
-    root_session::{AssumeRoot, AssumedRoot},
+    sts::root_session::{AssumeRoot, AssumedRoot},
 };
 
 use crate::{

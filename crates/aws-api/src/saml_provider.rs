@@ -8,7 +8,7 @@
 
 use identity::{
     Command, Query,
-    saml_provider::{
+    iam::saml_provider::{
         CreateSamlProvider, EncryptionMode, ListSamlProviders, ListedSamlProvider, OneSamlProvider,
         SamlProvider, UpdateSamlProvider,
     },
@@ -112,7 +112,10 @@ pub(crate) fn write_listed(xml: &mut Xml, providers: &[ListedSamlProvider]) {
 #[cfg(test)]
 mod tests {
     use expect_test::expect_file;
-    use identity::{Reply, saml_provider::ShownPrivateKey, tag::Tag};
+    use identity::{
+        Reply,
+        iam::{saml_provider::ShownPrivateKey, tag::Tag},
+    };
     use model::Timestamp;
 
     use super::*;

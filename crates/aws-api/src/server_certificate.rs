@@ -8,7 +8,9 @@
 
 use identity::{
     Command, Listing, Query, Rename,
-    server_certificate::{OneServerCertificate, ServerCertificate, UploadServerCertificate},
+    credentials::server_certificate::{
+        OneServerCertificate, ServerCertificate, UploadServerCertificate,
+    },
 };
 
 use crate::{
@@ -98,7 +100,7 @@ fn write(xml: &mut Xml, certificate: &ServerCertificate) {
 #[cfg(test)]
 mod tests {
     use expect_test::expect_file;
-    use identity::{Reply, tag::Tag};
+    use identity::{Reply, iam::tag::Tag};
     use model::Timestamp;
 
     use super::*;

@@ -9,7 +9,7 @@
 
 use identity::{
     Command, Listing, Query,
-    service_credential::{
+    credentials::service_credential::{
         AgeDays, CreateServiceCredential, ListServiceCredentials, NewServiceCredential,
         OneServiceCredential, Owners, ServiceCredential, ServiceName, UpdateServiceCredential,
     },
@@ -137,7 +137,10 @@ pub(crate) fn write_listed(xml: &mut Xml, credentials: &Listing<ServiceCredentia
 #[cfg(test)]
 mod tests {
     use expect_test::expect_file;
-    use identity::{Reply, access_key::Status, service_credential::ServiceCredentialStatus};
+    use identity::{
+        Reply,
+        credentials::{access_key::Status, service_credential::ServiceCredentialStatus},
+    };
     use model::{Secret, Timestamp};
 
     use super::*;

@@ -7,7 +7,7 @@
 
 use identity::{
     Command, Query,
-    service_linked_role::{
+    iam::service_linked_role::{
         CreateServiceLinkedRole, DeleteServiceLinkedRole, DeletionStatus, GetDeletionStatus,
     },
 };

@@ -7,7 +7,7 @@
 
 use std::str::FromStr;
 
-use identity::authorization_message::ENCODED_CHARS_MAX;
+use identity::authz::authorization_message::ENCODED_CHARS_MAX;
 use model::Constraint;
 
 /// A text that needs no type of its own further in.

@@ -7,7 +7,7 @@
 
 use identity::{
     Command, Listing, Query,
-    signing_certificate::{
+    credentials::signing_certificate::{
         DeleteSigningCertificate, ListSigningCertificates, SigningCertificate,
         UpdateSigningCertificate, UploadSigningCertificate,
     },
@@ -87,7 +87,7 @@ fn write(xml: &mut Xml, certificate: &SigningCertificate) {
 #[cfg(test)]
 mod tests {
     use expect_test::expect_file;
-    use identity::{Reply, access_key::Status};
+    use identity::{Reply, credentials::access_key::Status};
     use model::Timestamp;
 
     use super::*;

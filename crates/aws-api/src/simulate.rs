@@ -11,7 +11,7 @@ use std::{collections::BTreeSet, str::FromStr};
 
 use identity::{
     Listing, Query,
-    simulate::{
+    authz::simulate::{
         Across, Excluded, KeysOfPolicies, KeysOfPrincipal, SimulatePrincipal, Simulated,
         SimulatedStatement, Simulation, UserArn,
     },

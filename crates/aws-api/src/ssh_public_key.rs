@@ -7,7 +7,7 @@
 
 use identity::{
     Command, Listing, Query,
-    ssh_public_key::{
+    credentials::ssh_public_key::{
         DeleteSshPublicKey, GetSshPublicKey, ListSshPublicKeys, SshPublicKey, SshPublicKeyMetadata,
         UpdateSshPublicKey, UploadSshPublicKey,
     },
@@ -109,7 +109,7 @@ pub(crate) fn write_listed(xml: &mut Xml, keys: &Listing<SshPublicKeyMetadata>) 
 #[cfg(test)]
 mod tests {
     use expect_test::expect_file;
-    use identity::{Reply, access_key::Status};
+    use identity::{Reply, credentials::access_key::Status};
     use model::Timestamp;
 
     use super::*;

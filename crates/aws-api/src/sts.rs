@@ -11,15 +11,15 @@ use std::collections::BTreeSet;
 
 use identity::{
     Command, Query, WithCode,
-    authorization_message::DecodeAuthorizationMessage,
-    federated_user::{FederatedUser, GetFederationToken},
-    mfa_device::SerialNumber,
-    session_tags::SessionTags,
+    authz::authorization_message::DecodeAuthorizationMessage,
+    credentials::mfa_device::SerialNumber,
+    iam::tag::Tag,
     sts::{
         AssumeRole, AssumedRole, CallerIdentity, Credentials, Duration, GetAccessKeyInfo,
         GetCallerIdentity, GetSessionToken,
+        federated_user::{FederatedUser, GetFederationToken},
+        session_tags::SessionTags,
     },
-    tag::Tag,
 };
 use model::{
     Arn, Secret,

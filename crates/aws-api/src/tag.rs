@@ -6,7 +6,7 @@
 
 use identity::{
     Command, Listing, Query,
-    tag::{AddTags, ListTags, RemoveTags, Tag},
+    iam::tag::{AddTags, ListTags, RemoveTags, Tag},
 };
 use model::limits::TAGS_MAX;
 

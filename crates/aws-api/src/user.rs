@@ -7,7 +7,7 @@
 
 use identity::{
     Command, Listing, Query, Rename,
-    user::{CreateUser, DeleteUser, GetUser, GotUser, User},
+    iam::user::{CreateUser, DeleteUser, GetUser, GotUser, User},
 };
 use model::UserName;
 
@@ -105,7 +105,7 @@ pub(crate) fn write(xml: &mut Xml, user: &User) {
 #[cfg(test)]
 mod tests {
     use expect_test::expect_file;
-    use identity::{Reply, tag::Tag};
+    use identity::{Reply, iam::tag::Tag};
     use model::Timestamp;
 
     use super::*;

@@ -12,12 +12,15 @@ use std::{sync::Arc, time::Instant};
 use crdt::{Dot, Hlc, NodeId, VersionVector, Write, advance};
 use identity::{
     AccountInfo, Accounts, Caller, Command, Ctx, Identity, KeyRing, ListByPath, Outcome, Page,
-    PathPrefix, Principal, Query, RequestContext, access_key,
-    attachment::Edge,
-    group,
-    policy::{CreatePolicy, CreatePolicyVersion, PolicyArn},
-    tag::{AddTags, Tag},
-    user,
+    PathPrefix, Principal, Query, RequestContext,
+    credentials::access_key,
+    iam::{
+        attachment::Edge,
+        group,
+        policy::{CreatePolicy, CreatePolicyVersion, PolicyArn},
+        tag::{AddTags, Tag},
+        user,
+    },
 };
 use model::{
     AccountId, Credential, Entropy, GroupName, Path, Timestamp, UniqueId, UserName,

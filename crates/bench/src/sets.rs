@@ -10,7 +10,7 @@ use std::{collections::BTreeMap, fmt, sync::Arc, time::Instant};
 use ::policy::{Compiled, Document, DocumentKind, Layers, Verdict};
 use identity::{
     Alike, Caller, CheckRequest, Identity, Prepared,
-    policy::{CreatePolicyVersion, NewVersion},
+    iam::policy::{CreatePolicyVersion, NewVersion},
     verdict,
 };
 use model::{Timestamp, UniqueId};

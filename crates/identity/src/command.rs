@@ -11,16 +11,35 @@ use model::{
 };
 
 use crate::{
-    Ctx, Error, Identity, ListByPath, Listing, Organization, Rename, access_key, account,
-    account_property, attachment, authorization_message, boundary, conflict, credential_report,
-    delegation, federated_user, group, guard_rail, inline, instance_profile, key_use,
-    last_accessed as accessed, login_profile, mfa_device as mfa, oidc_provider,
-    oidc_provider::OidcProviderArn, organization, organization_access,
-    outbound_federation as outbound, password_policy, policy as managed, policy::PolicyArn,
-    provider, reliance, role, role_template, root_access, root_access::RootFeatures, root_session,
-    saml_assertion, saml_provider, saml_provider::SamlProviderArn, second_factor::WithCode,
-    server_certificate, service_access, service_credential, service_linked_role as linked,
-    signing_certificate, simulate, ssh_public_key, state::Writes, sts, tag, user, web_identity,
+    Ctx, Error, Identity, ListByPath, Listing, Organization, Rename,
+    authz::{authorization_message, simulate},
+    credentials::{
+        access_key, login_profile, mfa_device as mfa, password_policy, server_certificate,
+        service_credential, signing_certificate, ssh_public_key,
+    },
+    iam::{
+        account, account_property, attachment, boundary, group, inline, instance_profile,
+        oidc_provider::{self, OidcProviderArn},
+        policy as managed,
+        policy::PolicyArn,
+        provider, role, role_template,
+        saml_provider::{self, SamlProviderArn},
+        service_linked_role as linked, tag, user,
+    },
+    merge::{conflict, reliance},
+    organizations::{
+        organization,
+        root_access::{self, RootFeatures},
+        scp,
+    },
+    reports::{
+        credential_report, key_use, last_accessed as accessed, organization_access, service_access,
+    },
+    state::Writes,
+    sts::{
+        self, delegation, federated_user, outbound_federation as outbound, root_session,
+        saml_assertion, second_factor::WithCode, web_identity,
+    },
 };
 
 /// What a command comes to.
@@ -341,13 +360,13 @@ commands! {
         => root_access::disable_credentials_management;
     EnableOrganizationsRootSessions(RootFeatures) => root_access::enable_sessions;
     DisableOrganizationsRootSessions(RootFeatures) => root_access::disable_sessions;
-    CreateGuardRail(guard_rail::CreateGuardRail) => guard_rail::create;
-    UpdateGuardRail(guard_rail::UpdateGuardRail) => guard_rail::update;
-    DeleteGuardRail(guard_rail::OneGuardRail) => guard_rail::delete;
-    AttachGuardRail(guard_rail::GuardRailEdge) => guard_rail::attach;
-    DetachGuardRail(guard_rail::GuardRailEdge) => guard_rail::detach;
-    TagGuardRail(tag::AddTags<String>) => guard_rail::add_tags;
-    UntagGuardRail(tag::RemoveTags<String>) => guard_rail::remove_tags;
+    CreateGuardRail(scp::CreateGuardRail) => scp::create;
+    UpdateGuardRail(scp::UpdateGuardRail) => scp::update;
+    DeleteGuardRail(scp::OneGuardRail) => scp::delete;
+    AttachGuardRail(scp::GuardRailEdge) => scp::attach;
+    DetachGuardRail(scp::GuardRailEdge) => scp::detach;
+    TagGuardRail(tag::AddTags<String>) => scp::add_tags;
+    UntagGuardRail(tag::RemoveTags<String>) => scp::remove_tags;
     ResolveConflict(conflict::Resolve) => conflict::resolve;
     NoteKeyUse(key_use::NoteKeyUse) => key_use::note;
     CreateServiceLinkedRole(linked::CreateServiceLinkedRole) => linked::create;
@@ -467,12 +486,12 @@ queries! {
     ListRoots(organization::DescribeOrganization) -> Organization => organization::list_roots;
     ListAccounts(organization::ListAccounts) -> Listing<organization::Member>
         => organization::list_accounts;
-    DescribeGuardRail(guard_rail::OneGuardRail) -> guard_rail::GuardRail => guard_rail::describe;
-    ListGuardRails(guard_rail::ListGuardRails) -> Listing<guard_rail::GuardRail>
-        => guard_rail::list;
-    ListGuardRailTargets(guard_rail::ListGuardRailTargets) -> Listing<guard_rail::GuardRailTarget>
-        => guard_rail::list_targets;
-    ListGuardRailTags(tag::ListTags<String>) -> Listing<tag::Tag> => guard_rail::list_tags;
+    DescribeGuardRail(scp::OneGuardRail) -> scp::GuardRail => scp::describe;
+    ListGuardRails(scp::ListGuardRails) -> Listing<scp::GuardRail>
+        => scp::list;
+    ListGuardRailTargets(scp::ListGuardRailTargets) -> Listing<scp::GuardRailTarget>
+        => scp::list_targets;
+    ListGuardRailTags(tag::ListTags<String>) -> Listing<tag::Tag> => scp::list_tags;
     GetSessionToken(sts::GetSessionToken) -> sts::Credentials => sts::session_token;
     GetFederationToken(federated_user::GetFederationToken) -> federated_user::FederatedUser
         => federated_user::token;

@@ -8,11 +8,17 @@
 use thiserror::Error as ThisError;
 
 use crate::{
-    account_property::PropertyFault, conflict::ConflictId, delegation::DelegationFault,
-    organization::OrganizationRefusal, outbound_federation::OutboundRefusal,
-    password_policy::PasswordRule, role_template::TemplateRefusal,
-    saml_assertion::AssertionRefusal, second_factor::MfaRefusal,
-    service_linked_role::LinkedRoleFault, web_identity::TokenRefusal,
+    credentials::password_policy::PasswordRule,
+    iam::{
+        account_property::PropertyFault, role_template::TemplateRefusal,
+        service_linked_role::LinkedRoleFault,
+    },
+    merge::conflict::ConflictId,
+    organizations::organization::OrganizationRefusal,
+    sts::{
+        delegation::DelegationFault, outbound_federation::OutboundRefusal,
+        saml_assertion::AssertionRefusal, second_factor::MfaRefusal, web_identity::TokenRefusal,
+    },
 };
 
 /// What an error speaks of.

@@ -16,7 +16,7 @@ use std::{
 use aws_api::{ApiError, Call, Fault, Service, form::Form, sigv4::AuthError};
 use identity::{
     Caller, Command, ConflictId, Ctx, MfaRefusal, Query, Reply, RequestContext,
-    credential_report::{Generated, Report},
+    reports::credential_report::{Generated, Report},
 };
 use model::AccountId;
 use node::{Refusal, Scope, WaitOutcome};

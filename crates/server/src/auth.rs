@@ -24,7 +24,7 @@ use aws_api::{
 use crdt::VersionVector;
 use identity::{
     Caller, SessionError,
-    key_use::{NoteKeyUse, is_due},
+    reports::key_use::{NoteKeyUse, is_due},
 };
 use model::{Credential, Secret, Timestamp};
 use sha2::{Digest as _, Sha256};

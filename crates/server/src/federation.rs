@@ -8,9 +8,11 @@
 use aws_api::Federated;
 use identity::{
     Error, Identity, Reply, RequestContext,
-    federation::Unsigned,
-    saml_assertion::{self, AssertionRefusal},
-    web_identity::{self, TokenRefusal},
+    sts::{
+        federation::Unsigned,
+        saml_assertion::{self, AssertionRefusal},
+        web_identity::{self, TokenRefusal},
+    },
 };
 
 use crate::{

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use identity::{
     Command,
-    key_use::{NoteKeyUse, is_due},
+    reports::key_use::{NoteKeyUse, is_due},
 };
 use model::AccountId;
 

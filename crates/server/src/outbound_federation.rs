@@ -11,7 +11,7 @@ use std::sync::Arc;
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use identity::{
     Caller, Command, Ctx, RequestContext,
-    outbound_federation::{
+    sts::outbound_federation::{
         EnableOutboundFederation, Issuer, NewTokenKey, SigningAlgorithm, TokenToSign,
         WebIdentityToken,
     },
@@ -78,8 +78,9 @@ pub async fn page(
     account: AccountId,
     page: Page,
 ) -> Result<Option<String>, Unauthenticated> {
-    let read =
-        app.core.answer(|node| identity::outbound_federation::issuer(node.identity(), account));
+    let read = app
+        .core
+        .answer(|node| identity::sts::outbound_federation::issuer(node.identity(), account));
     let (issuer, _token) = read.await?;
     Ok(issuer.map(|issuer| page.text(&issuer)))
 }

@@ -2,7 +2,7 @@
 //!
 //! **Invariants.** Nothing of a response is looked at before the role's account is known to have
 //! the provider, and nothing of it is read but what a key of that provider signed. What is decided
-//! about an assertion besides, [`identity::saml_assertion`] decides.
+//! about an assertion besides, [`identity::sts::saml_assertion`] decides.
 //!
 //! **Must not know:** roles, trust policies.
 
@@ -11,11 +11,11 @@ mod xml_signature;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use identity::{
-    saml_assertion::{
+    iam::saml_provider::DecryptionKey,
+    sts::saml_assertion::{
         Assertion, AssertionRefusal, AssumeRoleWithSaml, ProviderKeys, VerifiedAssertion,
         provider_keys,
     },
-    saml_provider::DecryptionKey,
 };
 use model::Secret;
 use tokio::sync::Semaphore;

@@ -18,7 +18,7 @@ use std::{
 
 use identity::{
     Caller, Command, Identity,
-    service_access::{NoteServiceUses, ServiceUse, USES_MAX, is_due},
+    reports::service_access::{NoteServiceUses, ServiceUse, USES_MAX, is_due},
 };
 use model::{AccountId, Timestamp, UniqueId};
 use wire::v1;

@@ -5,7 +5,7 @@
 //! where the keys are, for each account at most every `ASK_AGAIN_AFTER` for a key that it did not
 //! have, and by one request at a time. However slow the issuers of an account are, those of others
 //! are asked. What is decided about a token, besides that its issuer signed it,
-//! [`identity::web_identity`] decides.
+//! [`identity::sts::web_identity`] decides.
 //!
 //! **Must not know:** client ids, trust policies.
 
@@ -19,7 +19,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use identity::web_identity::{
+use identity::sts::web_identity::{
     AssumeRoleWithWebIdentity, KeySource, TokenClaims, TokenRefusal, VerifiedToken, Voucher,
     knows_issuer,
 };

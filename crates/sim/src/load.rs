@@ -8,10 +8,9 @@
 use identity::{
     Accounts, Caller, Command, Ctx, Identity, KeyRing, NameKey, Page, PathPrefix, Principal, Query,
     Rename, Reply, RequestContext,
-    access_key::{self, Status},
-    attachment, boundary, group,
-    policy::PolicyArn,
-    principal_id, tag, user,
+    credentials::access_key::{self, Status},
+    iam::{attachment, boundary, group, policy::PolicyArn, tag, user},
+    principal_id,
 };
 use model::{
     AccountId, Credential, Entropy, GroupName, Timestamp, UniqueId, UniqueIdKind, UserName,

@@ -1,7 +1,7 @@
 use std::net::{IpAddr, Ipv4Addr};
 
 use expect_test::{Expect, expect};
-use identity::{Reply, user_identity::SessionIdentity};
+use identity::{Reply, reports::user_identity::SessionIdentity};
 
 use super::*;
 use crate::{call::testing::bob, render};

@@ -452,7 +452,7 @@ fn everything_else_has_awss_code() {
 
 #[test]
 fn a_template_that_gives_no_role_says_why() {
-    use identity::{account_property::PropertyFault, role_template::TemplateRefusal};
+    use identity::iam::{account_property::PropertyFault, role_template::TemplateRefusal};
     let name = || "X".to_owned();
     let templates = [
         TemplateRefusal::Account,

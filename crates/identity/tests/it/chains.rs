@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use expect_test::expect;
-use identity::{Reply, outbound_federation::WebIdentityToken};
+use identity::{Reply, sts::outbound_federation::WebIdentityToken};
 use model::Timestamp;
 
 use crate::{history::History, parse::parse};

@@ -5,9 +5,11 @@ use std::collections::BTreeSet;
 use expect_test::expect;
 use identity::{
     Error, Reply, SessionError,
-    delegation::{DelegationRequest, PermissionCheck},
-    sts::Credentials,
-    user_identity::UserIdentity,
+    reports::user_identity::UserIdentity,
+    sts::{
+        Credentials,
+        delegation::{DelegationRequest, PermissionCheck},
+    },
 };
 
 use crate::{history::History, parse::parse};

@@ -3,10 +3,10 @@
 use expect_test::{Expect, expect};
 use identity::{
     Error, Query, Reply, RequestContext, SessionError,
-    authorization_message::{DecodeAuthorizationMessage, ENCODED_CHARS_MAX},
-    federated_user::FederatedUser,
+    authz::authorization_message::{DecodeAuthorizationMessage, ENCODED_CHARS_MAX},
+    reports::user_identity::{CallerKind, UserIdentity},
     session_caller,
-    user_identity::{CallerKind, UserIdentity},
+    sts::federated_user::FederatedUser,
 };
 use model::UniqueIdKind;
 use wire::v1::SessionClaims;

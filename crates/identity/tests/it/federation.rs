@@ -1,6 +1,6 @@
 //! What the tests of sessions by identity providers have in common.
 
-use identity::federation::RoleRequest;
+use identity::sts::federation::RoleRequest;
 use model::Arn;
 
 use crate::history::ACCOUNT;

@@ -21,11 +21,12 @@ use identity::{
     AccountInfo, Accounts, Caller, CheckRequest, Command, Conflict, ConflictEvent, ConflictId, Ctx,
     Error, Identity, KeyRing, LostName, NameProposal, NameVerdict, Names, NamesOf, Organization,
     Outcome, Page, Prepared, Principal, Query, Reply, RequestContext, Session, Whose,
-    access_key::{AccessKey, Status},
     authenticate_key, check,
-    conflict::{Choice, ConflictEntity, Resolve, Review, ReviewedWrite, Side, WayOut},
-    execute, query,
-    session_tags::SessionTags,
+    credentials::access_key::{AccessKey, Status},
+    execute,
+    merge::conflict::{Choice, ConflictEntity, Resolve, Review, ReviewedWrite, Side, WayOut},
+    query,
+    sts::session_tags::SessionTags,
     verdict,
 };
 use model::{AccountId, Credential, Entropy, Timestamp, UniqueId, UniqueIdKind};
@@ -455,7 +456,7 @@ impl History {
         let action = if kind == UniqueIdKind::User { "GetUser" } else { "GetRole" };
         let Call::Query(get) = parse(action, &[name], &[]) else { panic!("a query") };
         match self.query(node, &root(account), &get) {
-            Ok(Reply::GetUser(identity::user::GotUser::User(user))) => user.id,
+            Ok(Reply::GetUser(identity::iam::user::GotUser::User(user))) => user.id,
             Ok(Reply::GetRole(role)) => role.id,
             other => panic!("{name}: {other:?}"),
         }

@@ -2,12 +2,15 @@
 
 use identity::{
     Command, Page, Query, Reply,
-    last_accessed::{
-        AccessedService, AccessingEntity, Generate, GetDetails, GetEntities, GrantingPolicy,
-        Granularity, ListGranting, Report,
-    },
-    service_access::{
-        ACTIONS_MAX, KNOWN_ACTIONS_MAX, NoteServiceUses, SERVICES_MAX, ServiceUse, USES_MAX, is_due,
+    reports::{
+        last_accessed::{
+            AccessedService, AccessingEntity, Generate, GetDetails, GetEntities, GrantingPolicy,
+            Granularity, ListGranting, Report,
+        },
+        service_access::{
+            ACTIONS_MAX, KNOWN_ACTIONS_MAX, NoteServiceUses, SERVICES_MAX, ServiceUse, USES_MAX,
+            is_due,
+        },
     },
 };
 

@@ -1,6 +1,9 @@
 //! Pages of users and of groups' members: however many fit on one, each user is on one of them.
 
-use identity::{ListByPath, Listing, Page, Query, Reply, group::GetGroup, user::User};
+use identity::{
+    ListByPath, Listing, Page, Query, Reply,
+    iam::{group::GetGroup, user::User},
+};
 
 use crate::history::{ACCOUNT, History, root};
 

@@ -2,8 +2,10 @@
 
 use identity::{
     Command, Page, Query, Reply,
-    organization_access::{AccountsReport, Generate, Get, SortKey},
-    service_access::{NoteServiceUses, SERVICES_MAX, ServiceUse},
+    reports::{
+        organization_access::{AccountsReport, Generate, Get, SortKey},
+        service_access::{NoteServiceUses, SERVICES_MAX, ServiceUse},
+    },
 };
 
 use crate::history::{ACCOUNT, History};

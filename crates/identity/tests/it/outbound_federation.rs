@@ -3,8 +3,8 @@
 use expect_test::{Expect, expect};
 use identity::{
     Command, Reply,
-    inline::Put,
-    outbound_federation::{Issuer, WebIdentityToken, issuer},
+    iam::inline::Put,
+    sts::outbound_federation::{Issuer, WebIdentityToken, issuer},
 };
 use model::UserName;
 use serde_json::Value;

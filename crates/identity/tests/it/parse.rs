@@ -5,10 +5,14 @@
 //! created `limit:P`.
 
 use identity::{
-    Command, ListByPath, Page, Password, Query, Rename, access_key as k, account as c,
-    attachment as at, authorization_message as am, boundary as b, federated_user as fu, group as g,
-    inline as i, instance_profile as ip, login_profile as lp, password_policy as pp, policy as p,
-    role as r, session_tags::SessionTags, simulate as si, sts, tag as t, user as u,
+    Command, ListByPath, Page, Password, Query, Rename,
+    authz::{authorization_message as am, simulate as si},
+    credentials::{access_key as k, login_profile as lp, password_policy as pp},
+    iam::{
+        account as c, attachment as at, boundary as b, group as g, inline as i,
+        instance_profile as ip, policy as p, role as r, tag as t, user as u,
+    },
+    sts::{self, federated_user as fu, session_tags::SessionTags},
 };
 
 use crate::{

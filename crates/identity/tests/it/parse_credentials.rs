@@ -2,9 +2,13 @@
 //! `testdata/`: `ssh-1.pub`.
 
 use identity::{
-    Command, ListByPath, Query, Rename, credential_report as cr, key_use as ku,
-    server_certificate as srv, service_credential as sv, signing_certificate as sc,
-    ssh_public_key as ssh, tag as t,
+    Command, ListByPath, Query, Rename,
+    credentials::{
+        server_certificate as srv, service_credential as sv, signing_certificate as sc,
+        ssh_public_key as ssh,
+    },
+    iam::tag as t,
+    reports::{credential_report as cr, key_use as ku},
 };
 
 use crate::parse::{made_id, name, optional_user, page, tags};

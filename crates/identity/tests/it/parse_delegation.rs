@@ -6,7 +6,7 @@
 
 use identity::{
     Command, Query,
-    delegation::{
+    sts::delegation::{
         AnswerDelegationRequest, CreateDelegationRequest, GetDelegatedAccessToken,
         GetDelegationRequest, GetSummary, ListDelegationRequests, OneDelegationRequest, Parameter,
         Permissions,

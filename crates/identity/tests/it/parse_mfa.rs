@@ -5,11 +5,12 @@
 use hmac::{Hmac, Mac};
 use identity::{
     Command, Query, WithCode,
-    mfa_device::{
+    credentials::mfa_device::{
         AssignmentStatus, CreateVirtualMfaDevice, DeleteVirtualMfaDevice, ListMfaDevices,
         ListVirtualMfaDevices, OwnMfaDevice, SerialNumber, TwoCodes,
     },
-    sts, tag as t,
+    iam::tag as t,
+    sts,
 };
 use model::{Secret, UserName};
 use sha1::Sha1;

@@ -1,8 +1,10 @@
 //! Calls about the organization as words.
 
 use identity::{
-    Command, Query, account as c, guard_rail as gr, organization as o, root_access::RootFeatures,
-    root_session::AssumeRoot, tag as t,
+    Command, Query,
+    iam::{account as c, tag as t},
+    organizations::{organization as o, root_access::RootFeatures, scp as gr},
+    sts::root_session::AssumeRoot,
 };
 
 use crate::parse::{document, made_id, name, page, tags};

@@ -3,7 +3,7 @@
 
 use identity::{
     Command, Query,
-    outbound_federation::{
+    sts::outbound_federation::{
         DisableOutboundFederation, EnableOutboundFederation, GetOutboundFederation,
         GetWebIdentityToken, NewTokenKey, SigningAlgorithm,
     },

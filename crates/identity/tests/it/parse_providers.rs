@@ -5,10 +5,10 @@
 
 use identity::{
     Command, EntityName, Query,
-    oidc_provider::{self as op, OidcProviderArn},
-    provider::ProviderArn,
-    saml_provider::{self as sp, SamlProviderArn},
-    tag as t,
+    iam::{
+        oidc_provider as op, oidc_provider::OidcProviderArn, provider::ProviderArn,
+        saml_provider as sp, saml_provider::SamlProviderArn, tag as t,
+    },
 };
 use model::Secret;
 

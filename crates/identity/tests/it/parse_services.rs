@@ -3,8 +3,9 @@
 //! parameters as `NAME=a,b`.
 
 use identity::{
-    Command, Query, account_property as ap, last_accessed as la, organization_access as oa,
-    role_template as rt, service_linked_role as sl,
+    Command, Query,
+    iam::{account_property as ap, role_template as rt, service_linked_role as sl},
+    reports::{last_accessed as la, organization_access as oa},
 };
 
 use crate::{

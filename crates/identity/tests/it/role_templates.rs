@@ -1,7 +1,7 @@
 //! Roles that are made from a template.
 
 use expect_test::{Expect, expect};
-use identity::{Reply, role_template::RoleTemplate};
+use identity::{Reply, iam::role_template::RoleTemplate};
 
 use crate::{
     history::{History, check_history},

@@ -3,9 +3,11 @@
 use expect_test::{Expect, expect};
 use identity::{
     Error, KeyRing,
-    federation::Unsigned,
-    saml_assertion::{
-        Assertion, AssumeRoleWithSaml, SamlSession, VerifiedAssertion, assume, provider_keys,
+    sts::{
+        federation::Unsigned,
+        saml_assertion::{
+            Assertion, AssumeRoleWithSaml, SamlSession, VerifiedAssertion, assume, provider_keys,
+        },
     },
 };
 use model::{Entropy, Secret};

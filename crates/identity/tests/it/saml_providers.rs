@@ -1,7 +1,7 @@
 //! SAML providers of an account.
 
 use expect_test::expect;
-use identity::{Reply, saml_provider::EncryptionMode};
+use identity::{Reply, iam::saml_provider::EncryptionMode};
 
 use crate::{
     history::{History, check_history},

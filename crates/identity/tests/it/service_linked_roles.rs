@@ -3,7 +3,7 @@
 use expect_test::expect;
 use identity::{
     Reply,
-    service_linked_role::{DELETIONS_MAX, DeletionStatus},
+    iam::service_linked_role::{DELETIONS_MAX, DeletionStatus},
 };
 
 use crate::{

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use expect_test::expect;
 use identity::{
     Ctx, Error, Listing, Organization, Page, Principal, Query, Reply, SimulationFault, authorize,
-    simulate::{Across, Excluded, SimulatePrincipal, Simulated, Simulation, UserArn},
+    authz::simulate::{Across, Excluded, SimulatePrincipal, Simulated, Simulation, UserArn},
 };
 use model::{Arn, Entropy};
 use policy::Verdict;

@@ -2,12 +2,13 @@
 
 use expect_test::{Expect, expect};
 use identity::{
-    Error, authenticate_key,
-    federation::Unsigned,
-    open_session,
-    web_identity::{
-        AssumeRoleWithWebIdentity, KeySource, TokenClaims, VerifiedToken, Voucher,
-        WebIdentitySession, assume, knows_issuer,
+    Error, authenticate_key, open_session,
+    sts::{
+        federation::Unsigned,
+        web_identity::{
+            AssumeRoleWithWebIdentity, KeySource, TokenClaims, VerifiedToken, Voucher,
+            WebIdentitySession, assume, knows_issuer,
+        },
     },
 };
 use model::{Entropy, Secret};

@@ -9,7 +9,7 @@ use std::{
 };
 
 use crdt::{NodeId, VersionVector, dominates};
-use identity::{Caller, Command, Identity, Principal, Reply, RequestContext, user};
+use identity::{Caller, Command, Identity, Principal, Reply, RequestContext, iam::user};
 use model::{Credential, Entropy, Timestamp};
 use node::{
     Answer, ControlState, Effect, Execute, Frozen, Input, Node, Piece, Refusal, Role, Scope,

@@ -12,7 +12,7 @@ use aws_api::{
 };
 use identity::{
     RequestContext,
-    user_identity::{UserIdentity, account_of_key},
+    reports::user_identity::{UserIdentity, account_of_key},
 };
 use model::AccountId;
 

@@ -25,7 +25,7 @@ use http::{
 };
 use http_body_util::Full;
 use hyper::body::Incoming;
-use identity::{Caller, RequestContext, user_identity::UserIdentity};
+use identity::{Caller, RequestContext, reports::user_identity::UserIdentity};
 use serde::Deserialize;
 use serde_json::{json, value::RawValue};
 use tokio::sync::{Semaphore, SemaphorePermit};

@@ -16,7 +16,7 @@ use std::{
 };
 
 use crdt::NodeId;
-use identity::{ConflictEvent, NewAccessKey, conflict::Change};
+use identity::{ConflictEvent, NewAccessKey, merge::conflict::Change};
 use model::Timestamp;
 use node::{Answer, Effect, Input, Node, Refusal};
 use store::LogRecord;

@@ -7,7 +7,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use identity::{Accounts, Caller, CheckRequest, Identity, service_access::ServiceUse};
+use identity::{Accounts, Caller, CheckRequest, Identity, reports::service_access::ServiceUse};
 use node::Node;
 use policy::{Decision, Effect, MatchedStatement, SourceLabel, Verdict};
 use rpc::v1::authorization_server::Authorization;

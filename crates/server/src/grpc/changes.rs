@@ -9,7 +9,7 @@
 use std::sync::Arc;
 
 use aws_api::{ApiError, Fault, event};
-use identity::{RequestContext, user_identity::UserIdentity};
+use identity::{RequestContext, reports::user_identity::UserIdentity};
 use serde_json::Value;
 use tonic::Status;
 use tracing::Instrument as _;

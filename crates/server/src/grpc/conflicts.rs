@@ -13,7 +13,7 @@ use std::{
 
 use identity::{
     Command, ConflictEvent, ConflictId, Page,
-    conflict::{Change, Choice, Conflict, ConflictEntity, Resolve, Side, WayOut},
+    merge::conflict::{Change, Choice, Conflict, ConflictEntity, Resolve, Side, WayOut},
 };
 use node::{Node, Refusal};
 use rpc::v1::conflicts_server::Conflicts;
@@ -142,7 +142,7 @@ fn page(max_items: u32, marker: &str) -> Result<Page, Status> {
 }
 
 fn conflict_id(text: &str) -> Result<ConflictId, Status> {
-    text.parse().map_err(|error: identity::conflict::NotAConflictId| {
+    text.parse().map_err(|error: identity::merge::conflict::NotAConflictId| {
         Status::invalid_argument(error.to_string())
     })
 }

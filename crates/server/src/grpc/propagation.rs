@@ -15,7 +15,7 @@ use std::{
 use crdt::{Dot, VersionVector, covers};
 use identity::{
     NameVerdict, NamesOf,
-    conflict::{Fate, Survival, Written},
+    merge::conflict::{Fate, Survival, Written},
 };
 use model::AccountId;
 use node::{Node, NodeWait, Stage, WaitOutcome};

@@ -14,7 +14,7 @@
 //! **Must not know:** signatures, whose keys these are.
 
 use cbc::cipher::{BlockDecryptMut, KeyIvInit, block_padding::NoPadding};
-use identity::saml_provider::DecryptionKey;
+use identity::iam::saml_provider::DecryptionKey;
 use ring::aead::{AES_128_GCM, AES_256_GCM, Aad, Algorithm, LessSafeKey, Nonce, UnboundKey};
 use rsa::{
     PrivateKey, oaep::DecryptingKey, pkcs1::DecodeRsaPrivateKey as _, sha2::Sha256,

@@ -20,7 +20,7 @@ use bytes::Bytes;
 use http::{Request, StatusCode, header};
 use http_body_util::{BodyExt as _, Empty, Limited};
 use hyper_util::rt::TokioIo;
-use identity::{oidc_provider::Thumbprint, web_identity::Voucher};
+use identity::{iam::oidc_provider::Thumbprint, sts::web_identity::Voucher};
 use ring::digest;
 use rustls::{
     CertificateError, ClientConfig, DigitallySignedStruct, Error as TlsError, RootCertStore,

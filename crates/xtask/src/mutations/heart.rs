@@ -225,14 +225,14 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "a session goes on writing about who is gone",
-        file: "crates/identity/src/reliance.rs",
+        file: "crates/identity/src/merge/reliance.rs",
         from: "said(author, ",
         to: "said(Entity { id: *id, ..author }, ",
         caught_by: "-p identity --test it who_is_gone_is_forgotten_alike",
     },
     Mutation {
         name: "a session says nothing of an assumer that has not arrived",
-        file: "crates/identity/src/reliance.rs",
+        file: "crates/identity/src/merge/reliance.rs",
         from: "&session.assumers);",
         to: "&session.assumers)
             .filter(|(account, id)| identity.may_exist(Entity { account: *account, id: *id }));",
@@ -345,14 +345,14 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "a name is called confirmed by who has not heard of it",
-        file: "crates/identity/src/claims/verdict.rs",
+        file: "crates/identity/src/merge/name_claims/verdict.rs",
         from: "!asked.are_covered(self.state().vector()) || ",
         to: "",
         caught_by: "-p identity --test it who_lacks_a_write_does_not_call",
     },
     Mutation {
         name: "a name that was lost is called confirmed",
-        file: "crates/identity/src/claims/verdict.rs",
+        file: "crates/identity/src/merge/name_claims/verdict.rs",
         from: "if lost.is_empty() {",
         to: "if lost.len() < 2 {",
         caught_by: SIM,

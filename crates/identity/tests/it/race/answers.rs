@@ -7,15 +7,15 @@ use std::{
 
 use identity::{
     Caller, CheckRequest, Command, ConflictKind, Error, Identity, MfaRefusal, Page, Principal,
-    Query, Reply, WithCode,
-    access_key::Status,
-    authenticate_key, check,
-    mfa_device::SerialNumber,
-    service_credential::{ListServiceCredentials, Owners, ServiceCredentialStatus},
-    session_tags::SessionTags,
-    signing_certificate::ListSigningCertificates,
-    ssh_public_key::ListSshPublicKeys,
-    sts,
+    Query, Reply, WithCode, authenticate_key, check,
+    credentials::{
+        access_key::Status,
+        mfa_device::SerialNumber,
+        service_credential::{ListServiceCredentials, Owners, ServiceCredentialStatus},
+        signing_certificate::ListSigningCertificates,
+        ssh_public_key::ListSshPublicKeys,
+    },
+    sts::{self, session_tags::SessionTags},
 };
 use model::{Arn, Credential, Timestamp, UniqueId, UniqueIdKind, UserName};
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use identity::{Identity, Noun, Reply, policy::PolicyVersion};
+use identity::{Identity, Noun, Reply, iam::policy::PolicyVersion};
 use model::{Timestamp, UniqueId};
 
 use super::{nodes::Operation, world::World};
@@ -64,7 +64,7 @@ impl World {
     pub(crate) fn find(&self, identity: &Identity, kind: &str, name: &str) -> Option<UniqueId> {
         let Call::Query(get) = parse(&format!("Get{kind}"), &[name], &[]) else { panic!("{kind}") };
         match self.ask(identity, &self.root, &get) {
-            Ok(Reply::GetUser(identity::user::GotUser::User(user))) => Some(user.id),
+            Ok(Reply::GetUser(identity::iam::user::GotUser::User(user))) => Some(user.id),
             Ok(Reply::GetGroup(got)) => Some(got.group.id),
             Ok(Reply::GetRole(role)) => Some(role.id),
             Ok(Reply::GetOpenIDConnectProvider(provider)) => Some(provider.id),

@@ -10,12 +10,13 @@ use crdt::{Barrier, Dot, Hlc, NodeId};
 use identity::{
     AccountInfo, Accounts, Caller, Command, Ctx, Identity, KeyRing, Noun, Organization, Outcome,
     Password, Query, Reply, RequestContext, authenticate_key, execute,
-    federation::Unsigned,
+    iam::{role_template::TemplateRefusal, service_linked_role::LinkedRoleFault},
     open_session, query,
-    role_template::TemplateRefusal,
-    saml_assertion::{self, Assertion, VerifiedAssertion, provider_keys},
-    service_linked_role::LinkedRoleFault,
-    web_identity::{self, KeySource, TokenClaims, VerifiedToken, Voucher},
+    sts::{
+        federation::Unsigned,
+        saml_assertion::{self, Assertion, VerifiedAssertion, provider_keys},
+        web_identity::{self, KeySource, TokenClaims, VerifiedToken, Voucher},
+    },
 };
 use model::{AccountId, Credential, Entropy, Timestamp, UniqueId};
 use wire::transaction::{Meta, Transaction};

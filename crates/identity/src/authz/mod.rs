@@ -1,0 +1,11 @@
+//! Authorization: collects a principal's policies and has the `policy` crate evaluate them, for
+//! Writ's own API, for checks and for simulations.
+
+pub(crate) mod access;
+pub mod authorization_message;
+pub(crate) mod authorize;
+pub(crate) mod check;
+pub(crate) mod compiled;
+pub(crate) mod effective;
+pub(crate) mod principal;
+pub mod simulate;

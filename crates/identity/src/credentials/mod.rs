@@ -1,0 +1,17 @@
+//! Long-lived credentials: access keys, passwords, MFA devices, SSH keys and certificates.
+
+pub mod access_key;
+pub(crate) mod certificate;
+pub(crate) mod credential;
+pub mod login_profile;
+pub mod mfa_device;
+pub(crate) mod password;
+pub mod password_policy;
+pub(crate) mod private_key;
+pub(crate) mod rsa_public_key;
+pub mod server_certificate;
+pub mod service_credential;
+pub mod signing_certificate;
+pub mod ssh_public_key;
+pub(crate) mod totp;
+pub(crate) mod user_credential;

@@ -1,0 +1,411 @@
+//! The account as a whole: its alias, its summary, everything in it. AWS: `CreateAccountAlias`,
+//! `GetAccountSummary`, `GetAccountAuthorizationDetails` and their kin.
+//!
+//! **Invariants.** An alias is unique among all accounts, so the control plane decides; what is
+//! checked here only spares it hopeless proposals.
+//!
+//! **Must not know:** how the control plane decides.
+
+use std::{collections::BTreeMap, str::FromStr};
+
+use model::{AccountAlias, Constraint, GroupName, UniqueId, UniqueIdKind};
+use wire::v1;
+
+use crate::{
+    ControlChange, Ctx, Error, Identity, Listing, Noun, Outcome, Page, Quota, Reply,
+    authz::{authorize::demand, effective::PolicyRef},
+    credentials::{login_profile, mfa_device, signing_certificate},
+    iam::{
+        attachment::{self, AttachedPolicy},
+        group::{self, Group},
+        inline,
+        instance_profile::{self, InstanceProfile},
+        policy as managed,
+        policy::{Policy, PolicyVersion, Scope, managed_id},
+        role::{self, Role},
+        user::{self, User},
+    },
+    state::{
+        Writes,
+        entity::Entity,
+        field::{POLICY_VERSION, TOKEN_VERSION},
+    },
+};
+
+/// AWS: `CreateAccountAlias`, `DeleteAccountAlias`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Alias {
+    /// The alias.
+    pub alias: AccountAlias,
+}
+
+/// AWS: `ListAccountAliases`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ListAliases {
+    /// Which part of the one there is.
+    pub page: Page,
+}
+
+/// AWS: `GetAccountSummary`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct GetSummary;
+
+/// A version of the tokens that the global endpoint of STS gives. Here all are of one kind, and
+/// good at every node: which version an account wants is kept and shown. AWS:
+/// `globalEndpointTokenVersion`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TokenVersion {
+    /// AWS: `v1Token`, unless another was set.
+    V1,
+    /// AWS: `v2Token`.
+    V2,
+}
+
+impl TokenVersion {
+    /// AWS's word.
+    pub fn word(self) -> &'static str {
+        match self {
+            Self::V1 => "v1Token",
+            Self::V2 => "v2Token",
+        }
+    }
+
+    /// As `GetAccountSummary` has it.
+    fn number(self) -> usize {
+        match self {
+            Self::V1 => 1,
+            Self::V2 => 2,
+        }
+    }
+}
+
+impl FromStr for TokenVersion {
+    type Err = Constraint;
+
+    fn from_str(text: &str) -> Result<Self, Constraint> {
+        let version = [Self::V1, Self::V2].into_iter().find(|version| version.word() == text);
+        version.ok_or(Constraint::Enum(&["v1Token", "v2Token"]))
+    }
+}
+
+/// AWS: `SetSecurityTokenServicePreferences`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SetTokenVersion {
+    /// The version.
+    pub version: TokenVersion,
+}
+
+/// AWS's `SummaryMap`: counts and quotas by their names.
+pub type Summary = BTreeMap<&'static str, usize>;
+
+/// A kind of entity in `GetAccountAuthorizationDetails`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum DetailKind {
+    /// AWS: `User`.
+    User,
+    /// AWS: `Group`.
+    Group,
+    /// AWS: `Role`.
+    Role,
+    /// AWS: `LocalManagedPolicy`.
+    LocalPolicy,
+    /// AWS: `AWSManagedPolicy`.
+    AwsPolicy,
+}
+
+/// AWS: `GetAccountAuthorizationDetails`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct GetDetails {
+    /// Which kinds; all if it is empty. Of AWS's own policies those in use.
+    pub filter: Vec<DetailKind>,
+    /// Which part of all lists together.
+    pub page: Page,
+}
+
+/// A principal's policies.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Policies {
+    /// Name and text of each inline policy.
+    pub inline: Vec<(String, String)>,
+    /// The managed ones.
+    pub attached: Vec<AttachedPolicy>,
+}
+
+/// A user with everything that decides on its access.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct UserDetail {
+    /// The user.
+    pub user: User,
+    /// Its groups.
+    pub groups: Vec<GroupName>,
+    /// Its policies.
+    pub policies: Policies,
+}
+
+/// A group with its policies.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GroupDetail {
+    /// The group.
+    pub group: Group,
+    /// Its policies.
+    pub policies: Policies,
+}
+
+/// A role with its policies.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RoleDetail {
+    /// The role.
+    pub role: Role,
+    /// The instance profiles that it may be in.
+    pub instance_profiles: Vec<InstanceProfile>,
+    /// Its policies.
+    pub policies: Policies,
+}
+
+/// A managed policy with its versions.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PolicyDetail {
+    /// The policy.
+    pub policy: Policy,
+    /// Its versions.
+    pub versions: Vec<PolicyVersion>,
+}
+
+/// A part of everything in the account.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Details {
+    /// Users.
+    pub users: Vec<UserDetail>,
+    /// Groups.
+    pub groups: Vec<GroupDetail>,
+    /// Roles.
+    pub roles: Vec<RoleDetail>,
+    /// Managed policies.
+    pub policies: Vec<PolicyDetail>,
+    /// The marker of the next page, if there is one.
+    pub next: Option<String>,
+}
+
+pub(crate) fn create_alias(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    Alias { alias }: &Alias,
+) -> Result<Outcome, Error> {
+    demand(identity, ctx, "iam:CreateAccountAlias", "*", &Vec::new())?;
+    let account = ctx.caller.account;
+    let taken = |(other, info): (&_, &crate::AccountInfo)| {
+        *other != account && info.alias.as_ref() == Some(alias)
+    };
+    if ctx.accounts.0.iter().any(taken) {
+        let (noun, name) = (Noun::AccountAlias, alias.to_string());
+        return Err(Error::EntityAlreadyExists { noun, name });
+    }
+    // AWS: a new alias replaces the old one.
+    let change = ControlChange::SetAlias { account, alias: alias.clone() };
+    Ok(Outcome::Control { change, reply: Reply::Done })
+}
+
+pub(crate) fn delete_alias(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    Alias { alias }: &Alias,
+) -> Result<Outcome, Error> {
+    demand(identity, ctx, "iam:DeleteAccountAlias", "*", &Vec::new())?;
+    let account = ctx.caller.account;
+    if own_alias(ctx) != Some(alias) {
+        let (noun, name) = (Noun::AccountAlias, alias.to_string());
+        return Err(Error::NoSuchEntity { noun, name });
+    }
+    let change = ControlChange::RemoveAlias { account, alias: alias.clone() };
+    Ok(Outcome::Control { change, reply: Reply::Done })
+}
+
+fn own_alias<'a>(ctx: &Ctx<'a>) -> Option<&'a AccountAlias> {
+    ctx.accounts.0.get(&ctx.caller.account)?.alias.as_ref()
+}
+
+pub(crate) fn list_aliases(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    ListAliases { page }: &ListAliases,
+) -> Result<Listing<AccountAlias>, Error> {
+    demand(identity, ctx, "iam:ListAccountAliases", "*", &Vec::new())?;
+    Ok(page.cut(own_alias(ctx).map(|alias| (alias.to_string(), alias.clone()))))
+}
+
+pub(crate) fn set_token_version(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    SetTokenVersion { version }: &SetTokenVersion,
+) -> Result<Outcome, Error> {
+    demand(identity, ctx, "iam:SetSecurityTokenServicePreferences", "*", &Vec::new())?;
+    let account = ctx.caller.account;
+    let mut writes = Writes::new(account);
+    let text = version.word().to_owned();
+    writes.put(&TOKEN_VERSION, UniqueId::root(account), &v1::Text { text });
+    Ok(Outcome::written(writes, Reply::Done))
+}
+
+fn token_version(identity: &Identity, root: Entity) -> TokenVersion {
+    let read = identity.read(&TOKEN_VERSION, root);
+    let version = read.must().and_then(|text| text.text.parse().ok());
+    version.unwrap_or(TokenVersion::V1)
+}
+
+pub(crate) fn summary(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    GetSummary: &GetSummary,
+) -> Result<Summary, Error> {
+    demand(identity, ctx, "iam:GetAccountSummary", "*", &Vec::new())?;
+    let account = ctx.caller.account;
+    let count = |kind| identity.count(account, kind);
+    let quota = |quota| identity.quotas().max(quota);
+    let root = UniqueId::root(account);
+    let root_keys = identity.index().sources(account, root).count();
+    let root_certificates = signing_certificate::count(identity, Entity { account, id: root });
+    let root = Entity { account, id: root };
+    let root_has_mfa = mfa_device::of(identity, root)
+        .any(|device| mfa_device::enabled_for(identity, device) == Some(root.id));
+    let (devices, devices_in_use) = mfa_device::counts(identity, account);
+    let versions = identity
+        .all(account, UniqueIdKind::Policy)
+        .map(|(_, policy)| identity.read_all(&POLICY_VERSION, policy).len())
+        .sum();
+    Ok(BTreeMap::from([
+        ("AccessKeysPerUserQuota", quota(Quota::AccessKeysPerUser)),
+        ("AccountAccessKeysPresent", usize::from(root_keys > 0)),
+        ("AccountMFAEnabled", usize::from(root_has_mfa)),
+        ("AccountPasswordPresent", usize::from(login_profile::is_possible(identity, root))),
+        ("AccountSigningCertificatesPresent", usize::from(root_certificates > 0)),
+        ("AssumeRolePolicySizeQuota", quota(Quota::TrustPolicySize)),
+        ("AttachedPoliciesPerGroupQuota", quota(Quota::PoliciesPerGroup)),
+        ("AttachedPoliciesPerRoleQuota", quota(Quota::PoliciesPerRole)),
+        ("AttachedPoliciesPerUserQuota", quota(Quota::PoliciesPerUser)),
+        ("GlobalEndpointTokenVersion", token_version(identity, root).number()),
+        ("GroupPolicySizeQuota", quota(Quota::GroupInlineSize)),
+        ("Groups", count(UniqueIdKind::Group)),
+        ("GroupsPerUserQuota", quota(Quota::GroupsPerUser)),
+        ("GroupsQuota", quota(Quota::GroupsPerAccount)),
+        ("InstanceProfiles", count(UniqueIdKind::InstanceProfile)),
+        ("InstanceProfilesQuota", quota(Quota::InstanceProfilesPerAccount)),
+        ("MFADevices", devices),
+        ("MFADevicesInUse", devices_in_use),
+        ("Policies", count(UniqueIdKind::Policy)),
+        ("PoliciesQuota", quota(Quota::PoliciesPerAccount)),
+        ("PolicySizeQuota", quota(Quota::PolicySize)),
+        ("PolicyVersionsInUse", versions),
+        ("Providers", count(UniqueIdKind::OidcProvider) + count(UniqueIdKind::SamlProvider)),
+        ("RolePolicySizeQuota", quota(Quota::RoleInlineSize)),
+        ("Roles", count(UniqueIdKind::Role)),
+        ("RolesQuota", quota(Quota::RolesPerAccount)),
+        ("ServerCertificates", count(UniqueIdKind::ServerCertificate)),
+        ("ServerCertificatesQuota", quota(Quota::ServerCertificatesPerAccount)),
+        ("SigningCertificatesPerUserQuota", quota(Quota::SigningCertificatesPerUser)),
+        ("UserPolicySizeQuota", quota(Quota::UserInlineSize)),
+        ("Users", count(UniqueIdKind::User)),
+        ("UsersQuota", quota(Quota::UsersPerAccount)),
+        ("VersionsPerPolicyQuota", quota(Quota::VersionsPerPolicy)),
+    ]))
+}
+
+fn policies(identity: &Identity, owner: Entity) -> Policies {
+    let inline = inline::all(identity, owner).into_iter().map(|(_, policy)| policy).collect();
+    let attached =
+        attachment::all(identity, owner).into_iter().map(|(_, (_, policy))| policy).collect();
+    Policies { inline, attached }
+}
+
+/// One entity of the account.
+enum Detailed {
+    Entity(Entity),
+    Policy(PolicyRef),
+}
+
+pub(crate) fn details(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    GetDetails { filter, page }: &GetDetails,
+) -> Result<Details, Error> {
+    demand(identity, ctx, "iam:GetAccountAuthorizationDetails", "*", &Vec::new())?;
+    let account = ctx.caller.account;
+    let wanted = |kind| filter.is_empty() || filter.contains(&kind);
+    let entities = |detail, kind: UniqueIdKind| {
+        let first = page.first_word_in(kind.prefix()).filter(|_| wanted(detail));
+        let entities = first.map(|first| identity.all_from(account, kind, first));
+        entities.into_iter().flatten().map(move |(key, entity)| {
+            (format!("{} {key}", kind.prefix()), Detailed::Entity(entity))
+        })
+    };
+    let policies = || {
+        let scope = match (wanted(DetailKind::AwsPolicy), wanted(DetailKind::LocalPolicy)) {
+            (true, true) => Scope::All,
+            (true, false) => Scope::Aws,
+            (false, true) => Scope::Local,
+            (false, false) => return None,
+        };
+        let prefix = UniqueIdKind::Policy.prefix();
+        let all = managed::all_from(identity, account, scope, page.first_word_in(prefix)?);
+        Some(all.map(move |(key, policy)| (format!("{prefix} {key}"), Detailed::Policy(policy))))
+    };
+    // In the order of their prefixes.
+    let all = entities(DetailKind::Group, UniqueIdKind::Group)
+        .chain(entities(DetailKind::User, UniqueIdKind::User))
+        .chain(policies().into_iter().flatten())
+        .chain(entities(DetailKind::Role, UniqueIdKind::Role));
+    let is_used = |detailed: &Detailed| match detailed {
+        Detailed::Policy(PolicyRef::Managed(policy)) => {
+            let (id, index) = (managed_id(policy.name), identity.index());
+            index.sources(account, id).chain(index.bounded(account, id)).next().is_some()
+        }
+        Detailed::Policy(PolicyRef::Customer(_)) | Detailed::Entity(_) => true,
+    };
+    let listing = page.walk(all, |detailed| Some(detailed).filter(is_used));
+    let mut details = Details { next: listing.next, ..Details::default() };
+    for item in listing.items {
+        match item {
+            Detailed::Entity(entity) => add_entity(identity, ctx, &mut details, entity),
+            Detailed::Policy(policy) => details.policies.push(PolicyDetail {
+                policy: managed::show(identity, account, policy),
+                versions: managed::versions(identity, policy).into_iter().map(|v| v.1).collect(),
+            }),
+        }
+    }
+    Ok(details)
+}
+
+fn add_entity(identity: &Identity, ctx: &Ctx<'_>, details: &mut Details, entity: Entity) {
+    let policies = policies(identity, entity);
+    match entity.id.kind() {
+        Some(UniqueIdKind::User) => {
+            let groups = group::groups(identity, entity).into_iter();
+            let groups = groups.map(|group| identity.face(group).typed_name()).collect();
+            let user = user::show(identity, entity);
+            details.users.push(UserDetail { user, groups, policies });
+        }
+        Some(UniqueIdKind::Group) => {
+            details.groups.push(GroupDetail { group: group::show(identity, entity), policies });
+        }
+        Some(UniqueIdKind::Role) => {
+            let profiles = instance_profile::of_role(identity, entity);
+            let mut instance_profiles: Vec<InstanceProfile> =
+                profiles.map(|profile| instance_profile::show(identity, profile)).collect();
+            instance_profiles.sort_by_key(|profile| profile.name.fold());
+            let role = role::show_used(identity, ctx, entity);
+            details.roles.push(RoleDetail { role, instance_profiles, policies });
+        }
+        Some(
+            UniqueIdKind::Root
+            | UniqueIdKind::Policy
+            | UniqueIdKind::InstanceProfile
+            | UniqueIdKind::ServerCertificate
+            | UniqueIdKind::OidcProvider
+            | UniqueIdKind::SamlProvider
+            | UniqueIdKind::MfaDevice
+            | UniqueIdKind::DelegationRequest
+            | UniqueIdKind::AccessKey
+            | UniqueIdKind::SessionKey,
+        )
+        | None => {}
+    }
+}

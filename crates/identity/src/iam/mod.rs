@@ -1,0 +1,19 @@
+//! IAM entities, one file each: users, groups, roles, policies, accounts and identity providers.
+
+pub mod account;
+pub mod account_property;
+pub mod attachment;
+pub mod boundary;
+pub mod group;
+pub mod inline;
+pub mod instance_profile;
+pub mod oidc_provider;
+pub mod policy;
+pub mod provider;
+pub mod role;
+pub mod role_template;
+pub(crate) mod saml_metadata;
+pub mod saml_provider;
+pub mod service_linked_role;
+pub mod tag;
+pub mod user;

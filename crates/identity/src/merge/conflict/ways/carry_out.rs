@@ -1,0 +1,84 @@
+//! How a way out is taken: the writes that leave one side of a contested slot.
+//!
+//! **Must not know:** which ways there are.
+
+use crdt::Value;
+use model::{Key, UniqueIdKind};
+
+use super::{ConflictKind, Slot, Way};
+use crate::{
+    Ctx, Error, Identity, Outcome,
+    authz::authorize::{demand, demand_entity},
+    execute,
+    merge::reliance,
+    organizations::scp,
+    state::Writes,
+};
+
+/// The writes that leave a slot with the chosen bytes alone.
+pub(in crate::merge::conflict) fn writes(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    key: &Key,
+    way: Way,
+    value: Option<Value>,
+) -> Result<Vec<crdt::Write>, Error> {
+    let slot = Slot::of(key);
+    let command = match way {
+        Way::Call(command) => command,
+        Way::Rights(actions) => return by_rights(identity, ctx, &slot, actions, value),
+    };
+    let Outcome::Write { mut writes, reply: _ } = execute(identity, ctx, &command)? else {
+        return Err(identity.contested(slot.entity));
+    };
+    // The call finds its entity by name.
+    let bytes = key.to_bytes();
+    let write = writes.iter_mut().find(|write| write.key == bytes);
+    let write = write.ok_or_else(|| identity.contested(slot.entity))?;
+    write.value = value;
+    Ok(writes)
+}
+
+/// Writes a side that no call writes: an existence needs its name to be free, all else an entity
+/// that is beyond doubt, which is re-asserted.
+fn by_rights(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    slot: &Slot<'_>,
+    actions: &[&str],
+    value: Option<Value>,
+) -> Result<Vec<crdt::Write>, Error> {
+    let entity = slot.entity;
+    let is_accounts = entity.id.kind() == Some(UniqueIdKind::Root);
+    // Whoever brings a guard rail back is asked as its maker was.
+    let asked = if slot.kind == ConflictKind::GuardRail { &[] } else { actions };
+    for action in asked {
+        if is_accounts {
+            demand(identity, ctx, action, "*", &Vec::new())?;
+        } else {
+            demand_entity(identity, ctx, action, entity, Vec::new())?;
+        }
+    }
+    let (noun, name) = identity.noun_and_name(entity);
+    let mut writes = Writes::new(entity.account);
+    // An account has no head.
+    if is_accounts {
+        if let (ConflictKind::GuardRail, Some(document)) = (slot.kind, &value) {
+            scp::bring_back(identity, ctx, &mut writes, slot.qualifier(), document)?;
+        }
+        writes.put_bytes(slot.key, value);
+        return Ok(writes.finish());
+    }
+    if slot.kind == ConflictKind::Existence {
+        let kind = entity.id.kind().ok_or_else(|| identity.contested(entity))?;
+        let bare = identity.face(entity).name;
+        identity.name_is_free(entity.account, (kind, noun), &bare, Some(entity))?;
+    } else {
+        identity.must_be_meant(entity, noun, &name)?;
+        writes.reassert_head(identity, entity.id);
+    }
+    writes.put_bytes(slot.key, value);
+    let mut writes = writes.finish();
+    reliance::tell(identity, ctx, actions, &mut writes)?;
+    Ok(writes)
+}

@@ -1,0 +1,74 @@
+//! The calls that write what an account prefers, or what its organization decided.
+//!
+//! **Must not know:** whose rights they need.
+
+use wire::v1;
+
+use super::{Slot, decode};
+use crate::{
+    Command, Identity,
+    iam::account::SetTokenVersion,
+    merge::conflict::ConflictKind,
+    organizations::{
+        root_access::{RootFeature, RootFeatures},
+        scp::{self, OneGuardRail, UpdateGuardRail},
+    },
+};
+
+/// The call that writes a value.
+pub(super) fn call(identity: &Identity, slot: &Slot<'_>, value: Option<&[u8]>) -> Option<Command> {
+    let (at, is_there) = ((slot.entity, slot.qualifier()), value.is_some());
+    if slot.kind == ConflictKind::TokenVersion {
+        let version = decode::<v1::Text>(value)?.text.parse().ok()?;
+        return Some(Command::SetSecurityTokenServicePreferences(SetTokenVersion { version }));
+    }
+    if slot.kind == ConflictKind::GuardRail {
+        let id = slot.qualifier().to_owned();
+        if !is_there {
+            return Some(Command::DeleteGuardRail(OneGuardRail { id }));
+        }
+        let v1::Document { text, name, .. } = decode(value)?;
+        let (name, document) = (Some(name), Some(text));
+        let update = UpdateGuardRail { id, name, description: None, document };
+        return Some(Command::UpdateGuardRail(update));
+    }
+    if slot.kind == ConflictKind::Description {
+        let (id, description) = (slot.qualifier().to_owned(), decode::<v1::Text>(value)?.text);
+        let (name, document, description) = (None, None, Some(description));
+        return Some(Command::UpdateGuardRail(UpdateGuardRail { id, name, description, document }));
+    }
+    if slot.kind == ConflictKind::GuardRailTag {
+        return scp::tag_call(slot.qualifier(), decode(value).as_ref());
+    }
+    if slot.kind == ConflictKind::GuardRailEdge {
+        return scp::edge_call(identity, at, is_there);
+    }
+    if slot.kind == ConflictKind::FullAccess {
+        return scp::edge_call(identity, at, !is_there);
+    }
+    switch(slot.qualifier(), is_there)
+}
+
+fn switch(feature: &str, on: bool) -> Option<Command> {
+    let switch = match (RootFeature::of(feature)?, on) {
+        (RootFeature::CredentialsManagement, true) => {
+            Command::EnableOrganizationsRootCredentialsManagement
+        }
+        (RootFeature::CredentialsManagement, false) => {
+            Command::DisableOrganizationsRootCredentialsManagement
+        }
+        (RootFeature::Sessions, true) => Command::EnableOrganizationsRootSessions,
+        (RootFeature::Sessions, false) => Command::DisableOrganizationsRootSessions,
+    };
+    Some(switch(RootFeatures))
+}
+
+/// The action that policies know a command by.
+pub(super) fn action(command: &Command) -> String {
+    let name = command.action();
+    match name.strip_suffix("GuardRail") {
+        Some(verb @ ("Tag" | "Untag")) => format!("organizations:{verb}Resource"),
+        Some(verb) => format!("organizations:{verb}Policy"),
+        None => format!("iam:{name}"),
+    }
+}

@@ -1,0 +1,482 @@
+//! What a write changes that somebody's right may rest on, and whether it may take that right.
+//!
+//! **Invariants.** What only gives is never said to take. Whatever is not known to give may take.
+//!
+//! **Must not know:** who is doubted, since when.
+
+use crdt::Found;
+use model::{AccountId, Key, KeyRef, UniqueId, UniqueIdKind, fold};
+use policy::{Document, DocumentKind, Effect};
+use twox_hash::XxHash3_128;
+use wire::{Message, v1};
+
+use crate::{
+    credentials::access_key::Status,
+    merge::reliance::{
+        EXISTS, IS_FREE, IS_THERE, ITS_PASSWORD, PASSWORD_RULES, RIGHTS_IN, SAYS, STAYS, TAGS_OF,
+        THE_WHOLE, WAS_MADE, WHAT_WAS_CLEARED,
+    },
+    organizations::organization::whole,
+    state::field::{
+        ACCESS_KEY, ACCESS_KEY_STATUS, ATTACHMENT, BOUNDARY, DEFAULT_VERSION, DELEGATION_DECISION,
+        DELEGATION_OWNER, DELEGATION_TOKEN, FULL_ACCESS_DETACHED, GUARD_RAIL, GUARD_RAIL_EDGE,
+        GUARD_RAIL_TAG, HEAD, INLINE_POLICY, LOGIN_PROFILE, MAX_SESSION_DURATION, MEMBERSHIP,
+        MFA_OWNER, NAME, OIDC_CLIENT_ID, OIDC_THUMBPRINTS, PASSWORD_POLICY, PATH, POLICY_VERSION,
+        ROOT_FEATURE, SAML_ENCRYPTION, SAML_METADATA, SAML_PRIVATE_KEY, SERVICE_CREDENTIAL,
+        SIGNING_CERTIFICATE, SSH_PUBLIC_KEY, TAG, TRUST_POLICY,
+    },
+};
+
+/// The fields that somebody's right may rest on.
+const RESTED_ON: &[u16] = &[
+    HEAD.tag(),
+    NAME.tag(),
+    PATH.tag(),
+    TAG.tag(),
+    TRUST_POLICY.tag(),
+    INLINE_POLICY.tag(),
+    MEMBERSHIP.tag(),
+    ATTACHMENT.tag(),
+    BOUNDARY.tag(),
+    POLICY_VERSION.tag(),
+    DEFAULT_VERSION.tag(),
+    ACCESS_KEY.tag(),
+    ACCESS_KEY_STATUS.tag(),
+    MFA_OWNER.tag(),
+    DELEGATION_OWNER.tag(),
+    DELEGATION_DECISION.tag(),
+    DELEGATION_TOKEN.tag(),
+    GUARD_RAIL.tag(),
+    GUARD_RAIL_EDGE.tag(),
+    FULL_ACCESS_DETACHED.tag(),
+    MAX_SESSION_DURATION.tag(),
+    OIDC_CLIENT_ID.tag(),
+    OIDC_THUMBPRINTS.tag(),
+    SAML_METADATA.tag(),
+    SAML_ENCRYPTION.tag(),
+    SAML_PRIVATE_KEY.tag(),
+    PASSWORD_POLICY.tag(),
+];
+
+/// What a change does to a right that rests on it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Change {
+    /// It gives, and takes nothing.
+    Gives,
+    /// It may take.
+    MayTake,
+}
+
+/// All that a write changes that somebody's right may rest on. How an entity is described that the
+/// same call made takes nothing from anybody.
+pub(super) fn changes(
+    key: &[u8],
+    value: Option<&[u8]>,
+    found: Found,
+    is_made: bool,
+) -> impl Iterator<Item = (UniqueId, Change)> {
+    let redescribes = if is_made { Change::Gives } else { Change::MayTake };
+    let description = redescribed(key, found).and_then(description).map(|id| (id, redescribes));
+    let change = change(key, value, found).into_iter();
+    let named = named(key, value, found).map(|id| (id, Change::MayTake));
+    let cleared = cleared_by(key, value, found).into_iter().flatten().flatten();
+    let gives = cleared.chain(made_by(key, value, found)).map(|id| (id, Change::Gives));
+    change
+        .chain(description)
+        .chain(railed(key, value, found))
+        .chain(used(key, value, found).map(|id| (id, Change::MayTake)))
+        .chain(named)
+        .chain(existing(key, value, found))
+        .chain(left(key, value, found))
+        .chain(gives)
+}
+
+/// Whether somebody's right may rest on what a slot holds.
+pub(super) fn is_rested_on(key: &[u8]) -> bool {
+    Key::tag_of(key).is_some_and(|tag| RESTED_ON.contains(&tag) || tag == GUARD_RAIL_TAG.tag())
+}
+
+/// What stands for the part of an entity that an author says its right rested on.
+pub(super) fn relied_on(
+    (account, id): (AccountId, UniqueId),
+    part: &str,
+) -> impl Iterator<Item = UniqueId> {
+    let freed = part.strip_prefix(IS_FREE).and_then(|text| given_up(account, id, text));
+    stands_for((account, id), part).into_iter().chain(freed)
+}
+
+fn stands_for((account, id): (AccountId, UniqueId), part: &str) -> Option<UniqueId> {
+    if let Some(text) = part.strip_prefix(IS_FREE) {
+        return name(account, id, text);
+    }
+    if let Some(qualifier) = part.strip_prefix(WAS_MADE) {
+        return made(account, id, qualifier);
+    }
+    if let Some(guard_rail) = part.strip_prefix(STAYS) {
+        return stays(account, id, guard_rail);
+    }
+    match part {
+        THE_WHOLE => Some(id),
+        EXISTS => existence(id),
+        ITS_PASSWORD => password(id),
+        PASSWORD_RULES => password_rules(id),
+        WHAT_WAS_CLEARED => cleared(id),
+        guard_rail if id == whole() => {
+            let says = guard_rail.strip_prefix(SAYS).map(text);
+            let tags = || guard_rail.strip_prefix(TAGS_OF).map(tags);
+            let there = || guard_rail.strip_prefix(IS_THERE).map(there);
+            says.or_else(tags).or_else(there).unwrap_or_else(|| places(guard_rail))
+        }
+        _ => description(id),
+    }
+}
+
+/// Whose right an author says that its own rested on.
+pub(super) fn relied_on_rights(part: &str) -> Option<(AccountId, UniqueId)> {
+    let (account, id) = part.strip_prefix(RIGHTS_IN)?.split_once(' ')?;
+    Some((account.parse().ok()?, id.parse().ok()?))
+}
+
+/// What a write changes of an entity or access key as a whole, or of who may sign in.
+fn change(key: &[u8], value: Option<&[u8]>, found: Found) -> Option<(UniqueId, Change)> {
+    // Equal values are one.
+    if found == Found::Same {
+        return None;
+    }
+    let KeyRef { account, id, tag, qualifier: _ } = KeyRef::from_bytes(key).ok()?;
+    if tag == LOGIN_PROFILE.tag() {
+        // Who changes it concurrently contests it.
+        return Some((password(id)?, Change::Gives));
+    }
+    if tag == PASSWORD_POLICY.tag() {
+        return Some((password_rules(id)?, Change::MayTake));
+    }
+    if tag == ROOT_FEATURE.tag() {
+        let change = if value.is_some() { Change::Gives } else { Change::MayTake };
+        return Some((root_access(account)?, change));
+    }
+    let counts = match id.kind() {
+        // What is attached to the management account binds nobody.
+        Some(UniqueIdKind::Root) => id != UniqueId::root(account),
+        // Nobody's right rests on what an MFA device is tagged with, nor on what its groups are
+        // called and its policies tagged with.
+        Some(UniqueIdKind::MfaDevice) => [HEAD.tag(), MFA_OWNER.tag()].contains(&tag),
+        Some(UniqueIdKind::Group) => ![NAME.tag(), PATH.tag()].contains(&tag),
+        Some(UniqueIdKind::Policy) => tag != TAG.tag(),
+        _ => true,
+    };
+    if !RESTED_ON.contains(&tag) || !counts {
+        return None;
+    }
+    // A removal of nothing takes what was given concurrently. A guard rail is deleted only where it
+    // is attached to nothing, and where full access is not detached nothing is taken.
+    let only_gives = match value {
+        Some(value) => gives(tag, value, found),
+        None => [GUARD_RAIL.tag(), FULL_ACCESS_DETACHED.tag()].contains(&tag),
+    };
+    Some((id, if only_gives { Change::Gives } else { Change::MayTake }))
+}
+
+/// What stands for all that a policy can tell an entity by among what rights rest on: its name,
+/// path, tags and permissions boundary.
+fn description(id: UniqueId) -> Option<UniqueId> {
+    part(b'X', id)
+}
+
+/// What stands for the password that a user has.
+fn password(id: UniqueId) -> Option<UniqueId> {
+    part(b'P', id)
+}
+
+/// What stands for the password policy of a root user's account.
+fn password_rules(root: UniqueId) -> Option<UniqueId> {
+    part(b'Q', root)
+}
+
+/// What stands for an entity being there.
+fn existence(id: UniqueId) -> Option<UniqueId> {
+    part(b'E', id)
+}
+
+/// What a write makes or deletes.
+fn existing(key: &[u8], value: Option<&[u8]>, found: Found) -> Option<(UniqueId, Change)> {
+    if Key::tag_of(key) != Some(HEAD.tag()) || (value.is_some() && found == Found::Same) {
+        return None;
+    }
+    let change = if value.is_some() { Change::Gives } else { Change::MayTake };
+    Some((existence(KeyRef::from_bytes(key).ok()?.id)?, change))
+}
+
+/// What stands for all that was cleared away from an entity, and for which versions a policy has:
+/// whoever deletes it or one of them, or enables it, relies on that.
+pub(super) fn cleared(id: UniqueId) -> Option<UniqueId> {
+    part(b'C', id)
+}
+
+/// What stands for what the management account may do as the root users of others.
+pub(super) fn root_access(management: AccountId) -> Option<UniqueId> {
+    part(b'F', UniqueId::root(management))
+}
+
+/// What stands for the making of what an entity has of a kind, such as a guard rail. Whoever
+/// changes all that it says would else have made it sound.
+fn made(account: AccountId, id: UniqueId, qualifier: &str) -> Option<UniqueId> {
+    hashed('M', &format!("{account} {id} {qualifier}"))
+}
+
+/// What a write makes that others change as a whole.
+fn made_by(key: &[u8], value: Option<&[u8]>, found: Found) -> Option<UniqueId> {
+    let KeyRef { account, id, tag, qualifier } = KeyRef::from_bytes(key).ok()?;
+    let is_made = value.is_some() && found == Found::Nothing;
+    let counts = is_made && [GUARD_RAIL.tag(), SERVICE_CREDENTIAL.tag()].contains(&tag);
+    if counts { made(account, id, qualifier) } else { None }
+}
+
+/// What stands for a guard rail being attached to a place: whoever detaches another from that would
+/// else have been refused.
+fn stays(account: AccountId, id: UniqueId, guard_rail: &str) -> Option<UniqueId> {
+    hashed('S', &format!("{account} {id} {guard_rail}"))
+}
+
+/// What a write changes of a guard rail being there, or attached to a place.
+fn left(key: &[u8], value: Option<&[u8]>, found: Found) -> Option<(UniqueId, Change)> {
+    let changes = found != Found::Same && (value.is_some() || found != Found::Nothing);
+    let tag = Key::tag_of(key).filter(|_| changes)?;
+    let is_there = if [GUARD_RAIL.tag(), GUARD_RAIL_EDGE.tag()].contains(&tag) {
+        value.is_some()
+    } else if tag == FULL_ACCESS_DETACHED.tag() {
+        value.is_none()
+    } else {
+        return None;
+    };
+    let KeyRef { account, id, qualifier, .. } = KeyRef::from_bytes(key).ok()?;
+    let change = if is_there { Change::Gives } else { Change::MayTake };
+    let left =
+        if tag == GUARD_RAIL.tag() { there(qualifier) } else { stays(account, id, qualifier) };
+    Some((left?, change))
+}
+
+/// From what a write clears something away, or whose versions it changes.
+fn cleared_by(key: &[u8], value: Option<&[u8]>, found: Found) -> Option<[Option<UniqueId>; 2]> {
+    let tag = Key::tag_of(key).filter(|_| found != Found::Same)?;
+    let is_version = [POLICY_VERSION.tag(), DEFAULT_VERSION.tag()].contains(&tag);
+    let clears = [
+        ATTACHMENT.tag(),
+        MEMBERSHIP.tag(),
+        INLINE_POLICY.tag(),
+        LOGIN_PROFILE.tag(),
+        SSH_PUBLIC_KEY.tag(),
+        SIGNING_CERTIFICATE.tag(),
+        SERVICE_CREDENTIAL.tag(),
+        MFA_OWNER.tag(),
+    ]
+    .contains(&tag);
+    if !is_version && (!clears || value.is_some()) {
+        return None;
+    }
+    let KeyRef { id, qualifier, .. } = KeyRef::from_bytes(key).ok()?;
+    let other = if clears { qualifier.parse().ok() } else { None };
+    let may_be_cleared = |id: &UniqueId| {
+        let kinds = [
+            UniqueIdKind::User,
+            UniqueIdKind::Group,
+            UniqueIdKind::Role,
+            UniqueIdKind::Policy,
+            UniqueIdKind::MfaDevice,
+        ];
+        id.kind().is_some_and(|kind| kinds.contains(&kind))
+    };
+    Some([Some(id), other].map(|id| id.filter(may_be_cleared).and_then(cleared)))
+}
+
+/// No kind of thing begins with these letters.
+fn part(letter: u8, id: UniqueId) -> Option<UniqueId> {
+    let mut text = id.to_bytes();
+    *text.first_mut()? = letter;
+    UniqueId::from_bytes(text)
+}
+
+/// The name that a value of a slot gives.
+fn name_in(key: &[u8], value: &[u8]) -> Option<String> {
+    let tag = Key::tag_of(key)?;
+    if tag == NAME.tag() {
+        Some(v1::Text::decode(value).ok()?.text)
+    } else if tag == GUARD_RAIL.tag() {
+        Some(v1::Document::decode(value).ok()?.name)
+    } else {
+        None
+    }
+}
+
+/// What stands for a name that a write gives to somebody who had none: two may not have it.
+fn named(key: &[u8], value: Option<&[u8]>, found: Found) -> Option<UniqueId> {
+    let text = name_in(key, value.filter(|_| found == Found::Nothing)?)?;
+    let KeyRef { account, id, .. } = KeyRef::from_bytes(key).ok()?;
+    name(account, id, &text)
+}
+
+/// The slot with the names that whoever had them may lose by a write.
+pub(super) fn renames_in(key: &[u8], value: Option<&[u8]>, found: Found) -> Option<Box<[u8]>> {
+    let tag = Key::tag_of(key)?;
+    if tag == HEAD.tag() && value.is_none() {
+        let KeyRef { account, id, .. } = KeyRef::from_bytes(key).ok()?;
+        return Some(NAME.key(account, id));
+    }
+    let is_other = [Found::Other, Found::Doubted].contains(&found)
+        && [NAME.tag(), GUARD_RAIL.tag()].contains(&tag);
+    is_other.then(|| key.into())
+}
+
+/// What a write changes of who has which name, where some were given `before`.
+pub(super) fn renamed<'a>(
+    key: &[u8],
+    value: Option<&[u8]>,
+    before: impl Iterator<Item = &'a [u8]>,
+) -> Vec<(UniqueId, Change)> {
+    let Ok(KeyRef { account, id, .. }) = KeyRef::from_bytes(key) else { return Vec::new() };
+    let name_in = |value: &[u8]| Some(fold(&name_in(key, value)?));
+    let before: Vec<String> = before.filter_map(name_in).collect();
+    let new = value.and_then(name_in);
+    let given = new.as_ref().and_then(|new| {
+        let change = if before.contains(new) { Change::Gives } else { Change::MayTake };
+        Some((name(account, id, new)?, change))
+    });
+    let lost = before.iter().filter(|name| Some(*name) != new.as_ref());
+    let lost = lost.filter_map(|name| Some((given_up(account, id, name)?, Change::Gives)));
+    lost.chain(given).collect()
+}
+
+/// What stands for the name that a write gives an identity provider having been given up by
+/// another: roles trust providers by their names, whoever that is.
+pub(super) fn taken_over(key: &[u8], value: Option<&[u8]>) -> Option<UniqueId> {
+    let value = value.filter(|_| Key::tag_of(key) == Some(NAME.tag()))?;
+    let KeyRef { account, id, .. } = KeyRef::from_bytes(key).ok()?;
+    let is_provider =
+        matches!(id.kind(), Some(UniqueIdKind::OidcProvider | UniqueIdKind::SamlProvider));
+    if is_provider { given_up(account, id, &name_in(key, value)?) } else { None }
+}
+
+/// What stands for a name of such a thing as this is; guard rails are the organization's.
+fn name(account: AccountId, id: UniqueId, text: &str) -> Option<UniqueId> {
+    of_name('N', (account, id), text)
+}
+
+/// What stands for such a thing having lost a name.
+fn given_up(account: AccountId, id: UniqueId, text: &str) -> Option<UniqueId> {
+    of_name('G', (account, id), text)
+}
+
+fn of_name(letter: char, (account, id): (AccountId, UniqueId), text: &str) -> Option<UniqueId> {
+    let kind = id.kind().map_or("", UniqueIdKind::prefix);
+    hashed(letter, &format!("{account} {kind} {}", fold(text)))
+}
+
+/// No kind of thing begins with these letters.
+fn hashed(letter: char, text: &str) -> Option<UniqueId> {
+    format!("{letter}{:020X}", XxHash3_128::oneshot(text.as_bytes()) >> 48).parse().ok()
+}
+
+/// Whether something stands for a name having been given up.
+pub(super) fn is_given_up(id: &UniqueId) -> bool {
+    id.as_str().starts_with('G')
+}
+
+/// Whether something stands for a name.
+pub(super) fn is_name(id: &UniqueId) -> bool {
+    id.as_str().starts_with('N')
+}
+
+/// What stands for where a guard rail is attached: whoever deletes it relies on that being nowhere.
+fn places(guard_rail: &str) -> Option<UniqueId> {
+    of_guard_rail("RAIL", guard_rail)
+}
+
+/// What stands for what a guard rail says.
+fn text(guard_rail: &str) -> Option<UniqueId> {
+    of_guard_rail("SAYS", guard_rail)
+}
+
+/// What stands for there being a guard rail.
+fn there(guard_rail: &str) -> Option<UniqueId> {
+    of_guard_rail("HERE", guard_rail)
+}
+
+/// What stands for how a guard rail is tagged.
+fn tags(guard_rail: &str) -> Option<UniqueId> {
+    of_guard_rail("TAGS", guard_rail)
+}
+
+/// No kind of thing begins with these letters.
+fn of_guard_rail(letters: &str, guard_rail: &str) -> Option<UniqueId> {
+    format!("{letters}{}", guard_rail.strip_prefix("p-")?.to_uppercase()).parse().ok()
+}
+
+/// What stands for a guard rail being somewhere, if a write says again that there is one: who
+/// deletes it at once relies on nobody having use for it.
+fn used(key: &[u8], value: Option<&[u8]>, found: Found) -> Option<UniqueId> {
+    let is_said_again = Key::tag_of(key) == Some(GUARD_RAIL.tag()) && found != Found::Nothing;
+    let key = value.filter(|_| is_said_again).and_then(|_| KeyRef::from_bytes(key).ok())?;
+    places(key.qualifier)
+}
+
+/// What a write changes of a guard rail that somebody else's call may rest on.
+fn railed(key: &[u8], value: Option<&[u8]>, found: Found) -> Option<(UniqueId, Change)> {
+    let tag = Key::tag_of(key)?;
+    let guard_rail = || Some(KeyRef::from_bytes(key).ok()?.qualifier);
+    if tag == GUARD_RAIL_TAG.tag() && found != Found::Same {
+        return Some((tags(guard_rail()?.split(' ').next()?)?, Change::MayTake));
+    }
+    if tag == GUARD_RAIL_EDGE.tag() {
+        let change = if value.is_some() { Change::MayTake } else { Change::Gives };
+        return Some((places(guard_rail()?)?, change));
+    }
+    value?;
+    let says_else = tag == GUARD_RAIL.tag() && found != Found::Same;
+    // Who changes that concurrently contests it.
+    if says_else { Some((text(guard_rail()?)?, Change::Gives)) } else { None }
+}
+
+/// Whose description a write changes.
+fn redescribed(key: &[u8], found: Found) -> Option<UniqueId> {
+    let tag = Key::tag_of(key)?;
+    let describes = [NAME.tag(), PATH.tag(), TAG.tag(), BOUNDARY.tag()].contains(&tag);
+    if !describes || found == Found::Same {
+        return None;
+    }
+    KeyRef::from_bytes(key).ok().map(|key| key.id)
+}
+
+/// Whether a value only gives: whoever had a right before has it after.
+fn gives(tag: u16, value: &[u8], found: Found) -> bool {
+    let is_new = found == Found::Nothing;
+    if [HEAD.tag(), ACCESS_KEY.tag(), MFA_OWNER.tag(), TRUST_POLICY.tag()].contains(&tag) {
+        // Calls say again all the time that what they are about is there.
+        return is_new || found == Found::Doubted;
+    }
+    // Who takes a request on or decides on it does so in the place of whoever else would have, but
+    // a token that was sent was sent.
+    if tag == DELEGATION_TOKEN.tag() {
+        return true;
+    }
+    // Whom a provider speaks to besides, and by what it can be understood.
+    if [OIDC_CLIENT_ID.tag(), SAML_PRIVATE_KEY.tag()].contains(&tag) {
+        return true;
+    }
+    if tag == ACCESS_KEY_STATUS.tag() {
+        let status = v1::Text::decode(value).ok().and_then(|text| text.text.parse().ok());
+        return status == Some(Status::Active);
+    }
+    if tag == POLICY_VERSION.tag() || tag == GUARD_RAIL.tag() {
+        // It says nothing before it is the default, or attached.
+        return is_new;
+    }
+    tag == INLINE_POLICY.tag() && is_new && denies_nothing(value)
+}
+
+fn denies_nothing(value: &[u8]) -> bool {
+    let text = v1::Document::decode(value).unwrap_or_default().text;
+    let document = Document::parse(&text, DocumentKind::Identity);
+    document.is_ok_and(|document| {
+        document.statements().iter().all(|statement| statement.effect() == Effect::Allow)
+    })
+}

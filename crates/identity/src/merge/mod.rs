@@ -1,0 +1,12 @@
+//! The results of concurrent writes: conflicts, name claims, exceeded limits and doubted
+//! transactions. A transaction is *doubted* if its authorization raced with a change to its
+//! author's permissions.
+//!
+//! **Invariants.** No merge widens access.
+
+pub mod conflict;
+pub(crate) mod doubt;
+pub(crate) mod name_claims;
+pub(crate) mod names;
+pub(crate) mod over_limit;
+pub(crate) mod reliance;

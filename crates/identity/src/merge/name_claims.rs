@@ -1,0 +1,487 @@
+//! Names that are provisional, confirmed or lost, as this state and the control plane's decisions
+//! have it together.
+//!
+//! Who has a name that the control plane has confirmed is its holder, and works whoever else has
+//! it. All others who have it are quarantined, as is who lost it, until they are renamed or
+//! deleted: they read as what must not be relied on. While nothing is decided, several who have one
+//! name are rivals, and all of them read so.
+//!
+//! **Invariants.** Of what must exist, at most one entity of a name may act. The undecided claims
+//! are those that a scan of the state finds; a test compares.
+//!
+//! **Must not know:** who proposes, how the control plane decides.
+
+mod again;
+mod propose;
+mod scan;
+mod verdict;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use crdt::{Dot, Moment, NodeId, Sibling, VersionVector, covers};
+use model::{AccountId, KeyRef, UniqueId, UniqueIdKind};
+use wire::{Message as _, transaction::Meta, v1};
+
+pub(crate) use self::scan::Claims;
+pub use self::{
+    propose::{NameProposal, Whose},
+    verdict::{LostName, NameVerdict, NamesOf},
+};
+use crate::{
+    Claim, ConflictEvent, Decision, Identity, NameKey, Names,
+    merge::names::NAME_BYTES_MAX,
+    state::{
+        entity::Entity,
+        field::{HEAD, NAME},
+        index::Touch,
+        small_set::SmallSet,
+    },
+};
+
+/// Writes of names about which nothing is decided, by dot.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct Undecided(BTreeMap<NodeId, BTreeSet<(u64, AccountId, UniqueId)>>);
+
+/// The names that a change touched.
+#[derive(Debug, Default)]
+pub(crate) struct Renamed {
+    /// Those that somebody had.
+    names: SmallSet<NameKey>,
+    /// Who has others now, came to exist, or ceased to.
+    entities: SmallSet<Entity>,
+    existed: SmallSet<Entity>,
+    /// Whoever may have been made, deleted or renamed by somebody who is doubted: who is likelier
+    /// to have a name rests on that, though it may read as before.
+    doubted: SmallSet<Entity>,
+}
+
+/// Who has a name that is not beyond doubt.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Contenders {
+    /// Nobody but who may have it.
+    None,
+    /// Several, about whom nothing is decided: all of them.
+    Rivals(Vec<Entity>),
+    /// Those that lost it, and who has it instead, if it is known.
+    Quarantined { holder: Option<UniqueId>, lost: Vec<Entity> },
+}
+
+impl Undecided {
+    fn put(&mut self, entity: Entity, dot: Dot, undecided: bool) {
+        let entry = (dot.counter, entity.account, entity.id);
+        if undecided {
+            self.0.entry(dot.actor).or_default().insert(entry);
+        } else if let Some(of_node) = self.0.get_mut(&dot.actor) {
+            of_node.remove(&entry);
+            if of_node.is_empty() {
+                self.0.remove(&dot.actor);
+            }
+        }
+    }
+
+    fn of(&self, node: NodeId) -> impl Iterator<Item = (u64, Entity)> {
+        let entity = |(seq, account, id): &(u64, AccountId, UniqueId)| {
+            (*seq, Entity { account: *account, id: *id })
+        };
+        self.0.get(&node).into_iter().flatten().map(entity)
+    }
+}
+
+impl Renamed {
+    /// A slot is to be read anew in which somebody is doubted.
+    pub(crate) fn note_doubted(&mut self, key: &[u8]) {
+        if let Ok(KeyRef { account, id, tag, qualifier: _ }) = KeyRef::from_bytes(key)
+            && [HEAD.tag(), NAME.tag()].contains(&tag)
+        {
+            self.doubted.insert(Entity { account, id });
+        }
+    }
+
+    /// Looks at a slot before and after it changes.
+    pub(crate) fn look(
+        &mut self,
+        undecided: &mut Undecided,
+        moment: Moment,
+        KeyRef { account, id, tag, qualifier: _ }: &KeyRef<'_>,
+        siblings: &[Sibling<Meta>],
+    ) {
+        let entity = Entity { account: *account, id: *id };
+        if *tag == NAME.tag() {
+            match moment {
+                Moment::Before => {
+                    for (name, dots) in names(entity, siblings) {
+                        dots.into_iter().for_each(|dot| undecided.put(entity, dot, false));
+                        self.names.insert(name);
+                    }
+                }
+                Moment::After => self.entities.insert(entity),
+            }
+        } else if *tag == HEAD.tag() {
+            let exists = siblings.iter().any(|sibling| sibling.value.is_some());
+            match moment {
+                Moment::Before if exists => self.existed.insert(entity),
+                Moment::After if self.existed.contains(&entity) != exists => {
+                    self.entities.insert(entity);
+                }
+                Moment::Before | Moment::After => {}
+            }
+        }
+    }
+}
+
+/// The names that a slot gives, each with the writes that gave it.
+fn names<'a>(
+    entity: Entity,
+    siblings: impl IntoIterator<Item = &'a Sibling<Meta>>,
+) -> Vec<(NameKey, Vec<Dot>)> {
+    let Entity { account, id } = entity;
+    let mut names: Vec<(NameKey, Vec<Dot>)> = Vec::new();
+    let Some(kind) = id.kind().filter(|kind| is_named(*kind)) else { return names };
+    for Sibling { dot, meta: _, value } in siblings {
+        let text = value.as_deref().map(v1::Text::decode);
+        let Some(Ok(v1::Text { text })) = text else { continue };
+        let name = NameKey::new(account, kind, &text);
+        match names.iter_mut().find(|(known, _)| *known == name) {
+            Some((_, dots)) => dots.push(*dot),
+            None => names.push((name, vec![*dot])),
+        }
+    }
+    names
+}
+
+/// What no call makes the control plane would refuse: it is never decided.
+fn is_name(name: &NameKey) -> bool {
+    !name.fold.is_empty() && name.fold.len() <= NAME_BYTES_MAX
+}
+
+fn is_named(kind: UniqueIdKind) -> bool {
+    match kind {
+        UniqueIdKind::User
+        | UniqueIdKind::Group
+        | UniqueIdKind::Role
+        | UniqueIdKind::Policy
+        | UniqueIdKind::InstanceProfile
+        | UniqueIdKind::ServerCertificate
+        | UniqueIdKind::OidcProvider
+        | UniqueIdKind::SamlProvider
+        | UniqueIdKind::MfaDevice => true,
+        UniqueIdKind::Root
+        | UniqueIdKind::DelegationRequest
+        | UniqueIdKind::AccessKey
+        | UniqueIdKind::SessionKey => false,
+    }
+}
+
+impl Identity {
+    /// Takes the control plane's newest decisions. Tells which conflicts appeared by them, and
+    /// which are gone.
+    pub fn set_names(&mut self, names: Arc<Names>) -> Vec<ConflictEvent> {
+        let before = std::mem::replace(self.names_mut(), names);
+        let Names { decisions, settled, seen: _ } = &*Arc::clone(self.names());
+        let mut changed = changed(&before.decisions, decisions);
+        let newly = settled.iter().filter(|dot| dot.counter > before.settled.get(dot.actor));
+        let claims = newly.flat_map(|dot| {
+            self.undecided().of(*dot.actor).take_while(move |(counter, _)| *counter <= dot.counter)
+        });
+        let entities: Vec<Entity> = claims.map(|(_, entity)| entity).collect();
+        // A node that starts is told of all names at once: it looks at the others, which are few.
+        let others = self.provisional_names() - entities.len();
+        if others + decisions.len() + self.index().crowded().len() < entities.len() {
+            self.settle_all(settled);
+            changed.extend(decisions.keys().chain(self.index().crowded()).cloned());
+        } else {
+            for entity in entities {
+                changed.extend(self.settle(entity, settled));
+            }
+        }
+        for name in changed {
+            self.changes_mut().note_name(&name);
+            self.look_again(&name);
+            self.index_mut().touch(Touch::Name(name));
+        }
+        self.keep_up_inbox()
+    }
+
+    /// Most names are one's alone: that an entity has such a name for good changes nothing else.
+    /// Gives its other names that are settled.
+    fn settle(&mut self, entity: Entity, settled: &VersionVector) -> Vec<NameKey> {
+        let mut others = Vec::new();
+        // Of names that it was given at once, one may be settled and the other not.
+        let mut claims = self.claims_of(entity);
+        claims.retain(|(_, dots)| dots.iter().any(|dot| covers(settled, dot)));
+        for (name, dots) in claims {
+            if self.names().decisions.contains_key(&name) || self.index().is_crowded(&name) {
+                others.push(name);
+            } else {
+                dots.into_iter().for_each(|dot| self.undecided_mut().put(entity, dot, false));
+            }
+        }
+        others
+    }
+
+    /// The same of all entities. Names that are not one's alone are to be looked at again.
+    fn settle_all(&mut self, settled: &VersionVector) {
+        let Undecided(before) = std::mem::take(self.undecided_mut());
+        for (node, claims) in before {
+            let upto = settled.get(&node);
+            for (_, account, id) in claims.into_iter().filter(|(counter, ..)| *counter > upto) {
+                self.look_again_at(Entity { account, id });
+            }
+        }
+    }
+
+    /// Keeps the undecided claims up with what a transaction changed.
+    pub(crate) fn keep_up_names(&mut self, renamed: Renamed) {
+        let Renamed { mut names, entities, existed: _, doubted } = renamed;
+        for entity in doubted.iter() {
+            for (name, _) in self.claims_of(*entity) {
+                if self.index().is_crowded(&name) {
+                    self.index_mut().touch(Touch::Name(name));
+                }
+            }
+        }
+        for entity in entities.iter() {
+            for (name, _) in self.look_again_at(*entity) {
+                // Nearly always nobody else has it.
+                if self.index().is_crowded(&name) {
+                    names.insert(name);
+                } else {
+                    self.note_name(&name);
+                }
+            }
+        }
+        for name in names.iter() {
+            self.look_again(name);
+            self.note_name(name);
+        }
+    }
+
+    fn note_name(&mut self, name: &NameKey) {
+        self.changes_mut().note_name(name);
+        if self.names().decisions.contains_key(name) {
+            self.index_mut().touch(Touch::Name(name.clone()));
+        }
+    }
+
+    fn look_again(&mut self, name: &NameKey) {
+        for entity in self.named(name) {
+            self.look_again_at(entity);
+        }
+    }
+
+    /// Gives the names that the entity may have, as [`names`] does.
+    fn look_again_at(&mut self, entity: Entity) -> Vec<(NameKey, Vec<Dot>)> {
+        let exists = self.may_exist(entity);
+        let names = names(entity, self.slot(&NAME.key(entity.account, entity.id)));
+        for (name, dots) in &names {
+            let undecided = exists && is_name(name) && !self.is_decided(name, entity.id, dots);
+            for dot in dots {
+                self.undecided_mut().put(entity, *dot, undecided);
+            }
+        }
+        names
+    }
+
+    /// The names that an entity may have, with the writes that gave them; none if it is gone.
+    fn claims_of(&self, entity: Entity) -> Vec<(NameKey, Vec<Dot>)> {
+        if !self.may_exist(entity) {
+            return Vec::new();
+        }
+        names(entity, self.slot(&NAME.key(entity.account, entity.id)))
+    }
+
+    /// The writes by which an entity may have a name; `None` if it has another, or is gone.
+    fn claims_to(&self, name: &NameKey, entity: Entity) -> Option<Vec<Dot>> {
+        let mut claims = self.claims_of(entity).into_iter();
+        claims.find(|(its, _)| its == name).map(|(_, dots)| dots)
+    }
+
+    fn named(&self, name: &NameKey) -> Vec<Entity> {
+        let account = name.account;
+        self.index().named(name).map(|id| Entity { account, id }).collect()
+    }
+
+    /// Whoever may have a name and may exist, the likeliest first, then who was given it first:
+    /// whoever had heard of another name comes after that with all its own.
+    fn live(&self, name: &NameKey) -> Vec<(Entity, Vec<Dot>)> {
+        let dots = |entity| Some((entity, self.claims_to(name, entity)?));
+        let mut live: Vec<_> = self.named(name).into_iter().filter_map(dots).collect();
+        live.sort_by_cached_key(|(entity, dots)| {
+            let slot = self.slot(&NAME.key(entity.account, entity.id)).iter();
+            let given = slot.filter(|sibling| dots.contains(&sibling.dot));
+            let first = given.map(|Sibling { dot, meta, .. }| (meta.hlc, dot.actor, dot.counter));
+            (self.doubt_about(*entity, dots), first.min())
+        });
+        live
+    }
+
+    /// Whether an entity has its name only if somebody is doubted who gave it another or deleted
+    /// it, and whether it may not exist.
+    fn doubt_about(&self, entity: Entity, dots: &[Dot]) -> (bool, bool) {
+        let Entity { account, id } = entity;
+        let [head, name] = [HEAD.key(account, id), NAME.key(account, id)];
+        let exists = self.state().get(&head).iter().any(|sibling| sibling.value.is_some());
+        let has_name = self.state().get(&name).iter().any(|sibling| dots.contains(&sibling.dot));
+        (!(exists && has_name), self.read(&HEAD, entity).must().is_none())
+    }
+
+    fn is_decided(&self, name: &NameKey, id: UniqueId, dots: &[Dot]) -> bool {
+        match self.names().decisions.get(name) {
+            // Who was called otherwise meanwhile may have lost it to somebody by now.
+            Some(Decision { holder, lost: _ })
+                if holder.is_some_and(|h| h.id == id && dots.contains(&h.dot)) =>
+            {
+                true
+            }
+            Some(decision) => has_lost(decision, id, dots),
+            None => {
+                let settled = |dot| covers(&self.names().settled, dot);
+                dots.iter().any(settled) && self.unsaid_holder(name) == Some(id)
+            }
+        }
+    }
+
+    /// Who holds a name for good, if that is decided and it did not give it up.
+    pub fn holder(&self, name: &NameKey) -> Option<UniqueId> {
+        match self.names().decisions.get(name) {
+            Some(Decision { holder: Some(Claim { id, dot }), lost: _ }) => {
+                let entity = Entity { account: name.account, id: *id };
+                let arrived = covers(self.state().vector(), dot);
+                let holds = !arrived || self.claims_to(name, entity).is_some();
+                holds.then_some(*id)
+            }
+            Some(Decision { holder: None, lost: _ }) => None,
+            None => self.unsaid_holder(name),
+        }
+    }
+
+    /// Who holds a name that the table need not have. Of two (one was deleted or renamed, and came
+    /// back by a call that raced that, or by a doubt) the likelier.
+    fn unsaid_holder(&self, name: &NameKey) -> Option<UniqueId> {
+        let settled = &self.names().settled;
+        if settled.is_empty() {
+            return None;
+        }
+        let mut live = self.live(name);
+        live.retain(|(_, dots)| dots.iter().any(|dot| covers(settled, dot)));
+        let doubt = |(entity, dots): &(Entity, Vec<Dot>)| self.doubt_about(*entity, dots);
+        match live.as_slice() {
+            [] => None,
+            [(one, _)] => Some(one.id),
+            [first, second, ..] => (doubt(first) < doubt(second)).then_some(first.0.id),
+        }
+    }
+
+    /// Who has a name that others have too, or that was decided to be another's.
+    pub(crate) fn contenders(&self, name: &NameKey) -> Contenders {
+        let live = self.live(name);
+        let decision = self.names().decisions.get(name);
+        if live.len() < 2 && decision.is_none() {
+            return Contenders::None;
+        }
+        let holder = self.holder(name);
+        let all = live.iter().map(|(entity, _)| *entity);
+        let lost: Vec<Entity> = match holder {
+            Some(holder) => all.filter(|entity| entity.id != holder).collect(),
+            None => {
+                let lost = |(entity, dots): &&(Entity, Vec<Dot>)| {
+                    decision.is_some_and(|decision| has_lost(decision, entity.id, dots))
+                };
+                live.iter().filter(lost).map(|(entity, _)| *entity).collect()
+            }
+        };
+        if !lost.is_empty() {
+            let rest = || live.iter().find(|(entity, _)| !lost.contains(entity));
+            let holder = holder.or_else(|| rest().map(|(entity, _)| entity.id));
+            return Contenders::Quarantined { holder, lost };
+        }
+        let certain = live.iter().any(|(entity, _)| self.read(&HEAD, *entity).must().is_some());
+        if holder.is_none() && live.len() > 1 && certain {
+            Contenders::Rivals(live.into_iter().map(|(entity, _)| entity).collect())
+        } else {
+            Contenders::None
+        }
+    }
+
+    /// Whether an entity must not be relied on: it lost a name that it may have, or another that
+    /// must exist, or must if nobody's right to make it is doubted, may have it too and nothing is
+    /// decided.
+    pub(crate) fn has_rival(&self, entity: Entity) -> bool {
+        if entity.id.kind().is_none() {
+            return true;
+        }
+        self.claims_of(entity).into_iter().any(|(name, dots)| {
+            let decision = self.names().decisions.get(&name);
+            let others = self.named(&name).into_iter().filter(|other| *other != entity);
+            let others: Vec<Entity> = others.collect();
+            if decision.is_none() && others.is_empty() {
+                return false;
+            }
+            match self.holder(&name) {
+                Some(holder) => holder != entity.id,
+                None => {
+                    let has_lost =
+                        |id, dots: &[Dot]| decision.is_some_and(|d| has_lost(d, id, dots));
+                    let in_the_way = |other: &Entity| {
+                        let dots = self.claims_to(&name, *other).unwrap_or_default();
+                        self.was_made(*other) && !has_lost(other.id, &dots)
+                    };
+                    has_lost(entity.id, &dots) || others.iter().any(in_the_way)
+                }
+            }
+        })
+    }
+
+    /// The names that an entity may have, if [`Self::has_rival`] rests on who has them and what is
+    /// decided about them alone: each was given to it for good, or nobody else has it.
+    pub(crate) fn own_names(&self, entity: Entity) -> Option<Vec<NameKey>> {
+        entity.id.kind()?;
+        let claims = self.claims_of(entity).into_iter();
+        let names: Vec<NameKey> = claims.map(|(name, _)| name).collect();
+        let is_own = |name: &NameKey| match self.names().decisions.get(name) {
+            Some(Decision { holder, lost: _ }) => holder.is_some_and(|h| h.id == entity.id),
+            None => self.named(name).iter().all(|other| *other == entity),
+        };
+        names.iter().all(is_own).then_some(names)
+    }
+
+    /// Whether a name is known to be another's than those that this state has.
+    pub(crate) fn is_held_elsewhere(&self, name: &NameKey) -> bool {
+        let held = |Claim { id: _, dot }: Claim| !covers(self.state().vector(), &dot);
+        let decision = self.names().decisions.get(name);
+        decision.and_then(|decision| decision.holder).is_some_and(held)
+    }
+
+    /// Whoever may have a name and may exist, each with whether it may be relied on.
+    pub fn bearers(&self, name: &NameKey) -> BTreeMap<UniqueId, bool> {
+        let bearers = self.live(name).into_iter();
+        bearers.map(|(entity, _)| (entity.id, self.can_act(entity))).collect()
+    }
+
+    /// Whether any name that a node gave is undecided.
+    pub fn has_provisional_names_of(&self, node: NodeId) -> bool {
+        self.undecided().0.contains_key(&node)
+    }
+
+    /// How many names are undecided.
+    pub fn provisional_names(&self) -> usize {
+        self.undecided().0.values().map(BTreeSet::len).sum()
+    }
+}
+
+fn has_lost(decision: &Decision, id: UniqueId, dots: &[Dot]) -> bool {
+    decision.lost.iter().any(|lost| lost.id == id && dots.contains(&lost.dot))
+}
+
+/// The names whose decisions differ.
+fn changed(
+    before: &BTreeMap<NameKey, Decision>,
+    after: &BTreeMap<NameKey, Decision>,
+) -> BTreeSet<NameKey> {
+    let gone = before.keys().filter(|name| !after.contains_key(*name));
+    let new = after.iter().filter(|(name, decision)| before.get(*name) != Some(*decision));
+    gone.chain(new.map(|(name, _)| name)).cloned().collect()
+}

@@ -1,0 +1,181 @@
+//! What a caller's right to a change rested on that its author's name does not tell.
+//!
+//! A policy may allow a change of some users and not of others, and a session may have been given
+//! policies. Whoever makes a change because of such a policy says so in the transaction
+//! ([`RELIED_ON`]), so that a concurrent change of the entity's name, path, tags or permissions
+//! boundary, or of the session's policies, casts doubt on it (`doubt`). So does a change of the
+//! right of whoever assumed the role that it acts as.
+//!
+//! Who sets a password says that it found the one before, or none; who changes its own, that the
+//! account's password policy may have let it besides (`login_profile`). Who changes a guard rail's
+//! name alone says again what it says, as it found it (`guard_rail`). Who deletes a group, a policy
+//! or a version, or makes another the default, says that others had made that possible.
+//!
+//! **Invariants.** Only a transaction whose right would stand whatever the entity is called says
+//! nothing of it.
+//!
+//! **Must not know:** who is doubted.
+
+use std::collections::BTreeSet;
+
+use crdt::Write;
+use model::{Arn, Credential, KeyRef, UniqueId, UniqueIdKind};
+use policy::{Layers, rests_on_resource};
+
+use crate::{
+    Ctx, Error, Identity,
+    authz::{
+        authorize::{Extra, context},
+        effective::layers,
+    },
+    organizations::organization::whole,
+    state::{
+        entity::{Entity, arn_word},
+        field::{ACCESS_KEY, GUARD_RAIL, GUARD_RAIL_EDGE, GUARD_RAIL_TAG, MFA_OWNER, RELIED_ON},
+    },
+};
+
+/// The qualifier of [`RELIED_ON`] where a right rests on all of an entity, not on its description.
+pub(crate) const THE_WHOLE: &str = "all";
+/// The same where a call would have done nothing at all, had the entity been deleted.
+pub(crate) const EXISTS: &str = "exists";
+/// The same where it rests on the password that a user has.
+pub(crate) const ITS_PASSWORD: &str = "password";
+/// The same where it rests on what an account's password policy, a field of the root user, lets
+/// users do.
+pub(crate) const PASSWORD_RULES: &str = "password-policy";
+/// The same where it rests on what others cleared away from a group or policy, or on which versions
+/// a policy has.
+pub(crate) const WHAT_WAS_CLEARED: &str = "cleared";
+/// Before a guard rail's id: the same where it rests on what that says, not on where it is.
+pub(crate) const SAYS: &str = "says ";
+/// Before a guard rail's id: the same where it rests on there being that.
+pub(crate) const IS_THERE: &str = "there ";
+/// Before a guard rail's id, or nothing for full access: the same where it rests on that being
+/// attached to a place.
+pub(crate) const STAYS: &str = "stays ";
+/// Before a guard rail's id: the same where it rests on how that is tagged.
+pub(crate) const TAGS_OF: &str = "tags of ";
+/// Before what tells one thing of an entity from others of its kind: the same where it rests on who
+/// made that.
+pub(crate) const WAS_MADE: &str = "made ";
+/// Before a name: the same where a call would have done nothing at all, had somebody else had that.
+pub(crate) const IS_FREE: &str = "free ";
+/// Before an account's number and a unique id: the same where it rests on the right of that user,
+/// role or identity provider to assume the role that the author acts as.
+pub(crate) const RIGHTS_IN: &str = "rights in ";
+
+/// What can be called otherwise, or moved: all else keeps its name and path.
+const RENAMED: [UniqueIdKind; 3] =
+    [UniqueIdKind::User, UniqueIdKind::Group, UniqueIdKind::ServerCertificate];
+
+/// The actions that change a guard rail or where it is attached.
+const CHANGE_GUARD_RAILS: [&str; 6] = [
+    "organizations:UpdatePolicy",
+    "organizations:DeletePolicy",
+    "organizations:AttachPolicy",
+    "organizations:DetachPolicy",
+    "organizations:TagResource",
+    "organizations:UntagResource",
+];
+
+/// Adds to the writes of a call what its caller's right to some actions rested on.
+///
+/// # Errors
+/// When it rested on what an entity is called that another one may be called.
+pub(crate) fn tell(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    actions: &[&str],
+    writes: &mut Vec<Write>,
+) -> Result<(), Error> {
+    // A node's own right rests on nothing, nor does what changes nothing.
+    if writes.is_empty() || matches!(ctx.caller.credential, Credential::Node(_)) {
+        return Ok(());
+    }
+    // A removal is forgotten once everybody has it, and so long it matters.
+    let said = |Entity { account, id }, what: &str| Write {
+        key: RELIED_ON.key_of(account, id, what),
+        value: None,
+    };
+    let given = ctx.caller.session.iter().flat_map(|session| &session.policy_ids);
+    let given = given.map(|id| Entity { account: ctx.caller.account, id: *id });
+    let given = given.filter(|policy| identity.may_exist(*policy));
+    let assumers = ctx.caller.session.iter().flat_map(|session| &session.assumers);
+    // It is said of the author, who is here: whoever assumed the role may be gone and forgotten, or
+    // not have arrived.
+    let author = Entity { account: ctx.caller.account, id: ctx.caller.unique_id() };
+    let assumers =
+        assumers.map(|(account, id)| said(author, &format!("{RIGHTS_IN}{account} {id}")));
+    let given = given.map(|policy| said(policy, THE_WHOLE));
+    let mut relied: Vec<Write> = given.chain(assumers).collect();
+    let layers = layers(identity, ctx.caller);
+    let changed = layers.iter().flat_map(|layers| {
+        changed(identity, writes).into_iter().map(move |entity| (layers, entity))
+    });
+    for (layers, entity) in changed {
+        let Some(kind) = entity.id.kind().filter(|_| Some(entity) != ctx.caller.entity()) else {
+            continue;
+        };
+        let beginning = Arn::iam(entity.account, format_args!("{}/", arn_word(kind)));
+        let context = context(identity, ctx, beginning.as_str(), &Extra::new());
+        let named = RENAMED.contains(&kind).then_some(beginning.as_str());
+        if actions.iter().any(|action| rests_on_resource(layers, action, named, &context)) {
+            if named.is_some() && identity.has_rival(entity) {
+                return Err(identity.contested(entity));
+            }
+            relied.push(said(entity, ""));
+        }
+    }
+    let asks_for_tags = |layers: &Layers| {
+        let context = context(identity, ctx, "*", &Extra::new());
+        CHANGE_GUARD_RAILS.iter().any(|action| rests_on_resource(layers, action, None, &context))
+    };
+    let tags = guard_rails(writes).map(|(of, id)| said(of, &format!("{TAGS_OF}{id}")));
+    let tags: Vec<Write> = tags.collect();
+    if !tags.is_empty() && layers.as_ref().is_some_and(asks_for_tags) {
+        relied.extend(tags);
+    }
+    if !relied.is_empty() {
+        writes.extend(relied);
+        writes.sort_by(|one, other| one.key.cmp(&other.key));
+        // A call that makes others says what they said.
+        writes.dedup_by(|one, other| one.key == other.key);
+    }
+    Ok(())
+}
+
+/// The guard rails that a call is about, each with its organization.
+fn guard_rails(writes: &[Write]) -> impl Iterator<Item = (Entity, &str)> {
+    let keys = writes.iter().filter_map(|write| KeyRef::from_bytes(&write.key).ok());
+    let tags = [GUARD_RAIL.tag(), GUARD_RAIL_EDGE.tag(), GUARD_RAIL_TAG.tag()];
+    keys.filter(move |key| tags.contains(&key.tag)).filter_map(
+        |KeyRef { account, qualifier, .. }| {
+            Some((Entity { account, id: whole() }, qualifier.split(' ').next()?))
+        },
+    )
+}
+
+/// The entities that were there before and that a call is about: whose fields change, to whom
+/// something of theirs leads, or whose access keys and MFA devices change.
+fn changed(identity: &Identity, writes: &[Write]) -> BTreeSet<Entity> {
+    let mut entities = BTreeSet::new();
+    let keys = writes.iter().filter_map(|write| KeyRef::from_bytes(&write.key).ok());
+    // What a call relies on it is not about.
+    let keys = keys.filter(|key| key.tag != RELIED_ON.tag());
+    for KeyRef { account, id, tag: _, qualifier } in keys {
+        let entity = Entity { account, id };
+        let mut add = |id: UniqueId| _ = entities.insert(Entity { account, id });
+        add(id);
+        qualifier.parse().into_iter().for_each(&mut add);
+        if id.kind() == Some(UniqueIdKind::AccessKey) {
+            let keys = identity.read(&ACCESS_KEY, entity);
+            keys.may().filter_map(|key| key.owner.parse().ok()).for_each(&mut add);
+        } else if id.kind() == Some(UniqueIdKind::MfaDevice) {
+            let owners = identity.read(&MFA_OWNER, entity);
+            owners.may().filter_map(|owner| owner.text.parse().ok()).for_each(&mut add);
+        }
+    }
+    entities.retain(|entity| identity.may_exist(*entity));
+    entities
+}

@@ -1,0 +1,597 @@
+//! The replicated state with its indexes, and how fields of it are read and written.
+//!
+//! **Invariants.** What changes the state changes its indexes, together. What the control plane
+//! decides comes in beside them and is never replicated.
+//!
+//! **Must not know:** calls, callers.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use crdt::{
+    ApplyError, Barrier, Dot, Doubter, Fate, Moment, Sibling, Slot, State, Value, VersionVector,
+    Write,
+};
+use model::{AccountId, Key, KeyRef, UniqueId, UniqueIdKind};
+use wire::{
+    Calls, Message,
+    transaction::{Meta, Transaction},
+};
+
+use crate::{
+    Names, Organization, Read,
+    merge::{
+        conflict::{ConflictEvent, Inbox},
+        doubt::{Doubts, Kept, KeptError},
+        name_claims::{Claims, Renamed, Undecided},
+    },
+    quotas::Quotas,
+    state::{
+        changes::Changes,
+        entity::Entity,
+        field::{ACCESS_KEY, DEFAULT_VERSION, Field, HEAD, NAME, PATH, POLICY_VERSION, TAG},
+        index::{Index, Indexing, Sides},
+        read::read,
+    },
+};
+
+/// All accounts' identities: the replicated map, and what is derived from it.
+#[derive(Clone, Debug, Default)]
+pub struct Identity {
+    state: State<Meta>,
+    doubts: Doubts,
+    index: Index,
+    inbox: Inbox,
+    /// What the control plane has decided about names.
+    names: Arc<Names>,
+    undecided: Undecided,
+    organization: Option<Organization>,
+    quotas: Quotas,
+    changes: Changes,
+    /// Those of the transactions that were applied.
+    calls: Calls,
+}
+
+/// What keeps up with each slot as it changes.
+struct Followers<'a> {
+    index: &'a mut Index,
+    undecided: &'a mut Undecided,
+    changes: &'a mut Changes,
+    renamed: &'a mut Renamed,
+}
+
+/// What follows the slots that a transaction writes.
+struct Writing<'a> {
+    followers: Followers<'a>,
+    /// What the slot that is being written held, if that was one side.
+    before: Option<Sibling<Meta>>,
+}
+
+impl Identity {
+    /// From a snapshot: a state, and what was kept with it of the transactions that were not
+    /// stable. Nothing is decided about its names until [`Identity::set_names`] is called.
+    ///
+    /// # Errors
+    /// When what was kept is malformed.
+    pub fn restore(state: State<Meta>, kept: Vec<u8>) -> Result<Self, KeptError> {
+        let doubts = Doubts::from_bytes(&kept)?;
+        // The indexes can use its room.
+        drop(kept);
+        Ok(Self { state, doubts, ..Self::default() }.reindexed())
+    }
+
+    /// What a snapshot of the state has to keep with it.
+    pub fn keep(&self) -> Kept {
+        self.doubts.keep()
+    }
+
+    /// Joins what another node had applied, as its snapshot tells it.
+    ///
+    /// # Errors
+    /// When what was kept is malformed; nothing changes then.
+    pub fn join(&mut self, state: State<Meta>, kept: Vec<u8>) -> Result<(), KeptError> {
+        let doubts = Doubts::from_bytes(&kept)?;
+        drop(kept);
+        self.absorb(Self { state, doubts, ..Self::default() });
+        Ok(())
+    }
+
+    /// Joins what was restored of another node's snapshot.
+    pub fn absorb(&mut self, other: Self) {
+        // All else of it is let go of before anything grows here.
+        let Self { state, doubts, .. } = { other };
+        let joined = self.doubts.join(&doubts, [&self.state, &state]);
+        drop(doubts);
+        self.state.join(state);
+        self.doubts.settle_joined(&self.state, &joined);
+        *self = std::mem::take(self).reindexed();
+    }
+
+    /// The same, that comes in the place of another: nothing that was derived of that stands.
+    #[must_use]
+    pub fn in_place_of(mut self, other: &Self) -> Self {
+        self.changes = other.changes.renewed();
+        self.organization.clone_from(&other.organization);
+        self.quotas.clone_from(&other.quotas);
+        self
+    }
+
+    /// The same, with its indexes derived anew.
+    fn reindexed(self) -> Self {
+        // The old ones are let go of first.
+        let Self { state, mut doubts, names, organization, quotas, changes, calls, .. } = { self };
+        doubts.view_all(&state);
+        // Nothing that was derived of it before stands.
+        let changes = changes.renewed();
+        let shares = state.fold(|(indexing, claims): &mut (Indexing, Claims), key, siblings| {
+            let siblings = doubts.view(key).map_or(siblings, Vec::as_slice);
+            if let Ok(parsed) = KeyRef::from_bytes(key) {
+                indexing.add(key, &parsed, siblings);
+                claims.look(&parsed, siblings);
+            }
+        });
+        let (indexing, claims) = shares.into_iter().unzip();
+        let undecided = Claims::undecided(claims);
+        let mut identity = Self {
+            state,
+            doubts,
+            index: Indexing::finish(indexing),
+            inbox: Inbox::default(),
+            names: Arc::default(),
+            undecided,
+            organization,
+            quotas,
+            changes,
+            calls,
+        };
+        let _all_are_news = identity.keep_up_inbox();
+        let _news_too = identity.set_names(names);
+        identity
+    }
+
+    /// Applies a transaction. Tells which conflicts appeared by it, and which are gone.
+    ///
+    /// # Errors
+    /// When it was applied before, or came before what it depends on; nothing changes then.
+    pub fn apply(&mut self, transaction: &Transaction) -> Result<Vec<ConflictEvent>, ApplyError> {
+        let admitted = self.state.admits(transaction)?;
+        let mut renamed = Renamed::default();
+        let Meta { hlc, call } = &*transaction.meta;
+        let meta = Arc::new(Meta { hlc: *hlc, call: self.calls.shared(call) });
+        let stale = self.doubts.learn(&self.state, &self.index, transaction, &meta);
+        self.leave_out(&stale, &mut renamed);
+        let Self { state, index, undecided, changes, .. } = self;
+        let followers = Followers { index, undecided, changes, renamed: &mut renamed };
+        let mut writing = Writing { followers, before: None };
+        let most = state.apply_observed(admitted, &meta, |moment, key, siblings| {
+            if !stale.contains(key) {
+                writing.follow(moment, key, siblings);
+            }
+        });
+        self.index.leave_uncounted(most);
+        self.view_again(stale, &mut renamed);
+        self.keep_up_names(renamed);
+        Ok(self.keep_up_inbox())
+    }
+
+    /// Takes slots out of the index, as they are to be read before they change.
+    fn leave_out<'a>(
+        &mut self,
+        keys: impl IntoIterator<Item = &'a Box<[u8]>>,
+        renamed: &mut Renamed,
+    ) {
+        let Self { state, doubts, index, undecided, changes, .. } = self;
+        let mut followers = Followers { index, undecided, changes, renamed };
+        for key in keys {
+            let siblings = doubts.view(key).map_or_else(|| state.get(key), Vec::as_slice);
+            followers.follow(Moment::Before, key, siblings);
+        }
+    }
+
+    /// Makes the views of slots anew, which the index does not have at the moment.
+    fn view_again(&mut self, stale: impl IntoIterator<Item = Box<[u8]>>, renamed: &mut Renamed) {
+        let Self { state, doubts, index, undecided, changes, .. } = self;
+        let mut followers = Followers { index, undecided, changes, renamed };
+        for key in stale {
+            followers.renamed.note_doubted(&key);
+            let siblings = state.get(&key);
+            doubts.look_again(&key, siblings);
+            let siblings = doubts.view(&key).map_or(siblings, Vec::as_slice);
+            if !siblings.is_empty() {
+                followers.follow(Moment::After, &key, siblings);
+            }
+        }
+    }
+
+    /// Forgets what nobody needs once a barrier is agreed on: removals that stand alone, and all of
+    /// an entity that is gone. Nothing reads otherwise afterwards. Tells which conflicts are gone
+    /// with it; `None` if it is not to be done here and now, as [`State::collect`] has it.
+    pub fn collect(&mut self, barrier: &Barrier) -> Option<Vec<ConflictEvent>> {
+        if !self.state.is_due(barrier) {
+            return None;
+        }
+        let mut renamed = Renamed::default();
+        let stale = self.doubts.settle(&self.state, &barrier.stable);
+        self.leave_out(&stale, &mut renamed);
+        self.view_again(stale, &mut renamed);
+        let Self { state, doubts, index, undecided, changes, .. } = self;
+        let mut followers = Followers { index, undecided, changes, renamed: &mut renamed };
+        let mut forgotten = Vec::new();
+        let fate = |key: &[u8]| fate(key, doubts.view(key).is_some());
+        state.collect(barrier, fate, |moment, key, siblings| {
+            let siblings = doubts.view(key).map_or(siblings, Vec::as_slice);
+            followers.follow(moment, key, siblings);
+            forgotten.push(Box::<[u8]>::from(key));
+        });
+        for key in forgotten {
+            doubts.forget(&key);
+        }
+        self.keep_up_names(renamed);
+        Some(self.keep_up_inbox())
+    }
+
+    /// Takes on slots as another replica had them when it had applied `at` ([`State::mend`]). Tells
+    /// which conflicts appeared by it, and which are gone.
+    pub fn mend(&mut self, at: &VersionVector, slots: Vec<Slot<Meta>>) -> Vec<ConflictEvent> {
+        let mut renamed = Renamed::default();
+        let keys: Vec<_> = slots.iter().map(|(key, _)| key.clone()).collect();
+        self.leave_out(&keys, &mut renamed);
+        self.state.mend(at, slots, |_, _, _| {});
+        self.view_again(keys, &mut renamed);
+        self.keep_up_names(renamed);
+        self.keep_up_inbox()
+    }
+
+    /// Takes what another replica keeps of the transactions that are not stable in the place of
+    /// what is kept here. That replica had applied the same, was collected by the same barrier and
+    /// held the same. Tells which conflicts appeared by it, and which are gone.
+    ///
+    /// # Errors
+    /// When what it kept is malformed; nothing changes then.
+    pub fn take_kept(&mut self, kept: &[u8]) -> Result<Vec<ConflictEvent>, KeptError> {
+        let theirs = Doubts::from_bytes(kept)?;
+        let mut renamed = Renamed::default();
+        let stale = self.doubts.viewed_by_either(&theirs);
+        self.leave_out(&stale, &mut renamed);
+        self.doubts = theirs;
+        self.view_again(stale, &mut renamed);
+        self.keep_up_names(renamed);
+        Ok(self.keep_up_inbox())
+    }
+
+    /// By this replicas prove that they agree: it covers the replicated state, and whose writes in
+    /// it are doubted. Replicas that applied the same and were collected by the same barrier have
+    /// equal ones.
+    pub fn digest(&self) -> [u8; 16] {
+        let state = self.state.digest();
+        self.doubts.digest().map_or_else(|| state.total(), |doubts| state.total_with(doubts))
+    }
+
+    /// Keeps the replicated state as it is for whoever copies it ([`State::freeze`]).
+    pub fn freeze(&mut self) {
+        self.state.freeze();
+    }
+
+    /// Slots up to this key were copied ([`State::copied`]).
+    pub fn copied(&mut self, upto: &[u8]) {
+        self.state.copied(upto);
+    }
+
+    /// Nobody copies the replicated state any more ([`State::thaw`]).
+    pub fn thaw(&mut self) {
+        self.state.thaw();
+    }
+
+    pub(crate) fn keep_up_inbox(&mut self) -> Vec<ConflictEvent> {
+        while let Some(counted) = self.index.next_uncounted() {
+            let is_over = !counted.over(self).is_empty();
+            self.index.limit(counted, is_over);
+        }
+        let touched = self.index.take_touched();
+        if touched.is_empty() {
+            return Vec::new();
+        }
+        let mut inbox = std::mem::take(&mut self.inbox);
+        let events = inbox.keep_up(self, touched);
+        self.inbox = inbox;
+        events
+    }
+
+    /// The open conflicts.
+    pub(crate) fn inbox(&self) -> &Inbox {
+        &self.inbox
+    }
+
+    /// The replicated state.
+    pub fn state(&self) -> &State<Meta> {
+        &self.state
+    }
+
+    pub(crate) fn index(&self) -> &Index {
+        &self.index
+    }
+
+    pub(crate) fn index_mut(&mut self) -> &mut Index {
+        &mut self.index
+    }
+
+    pub(crate) fn changes(&self) -> &Changes {
+        &self.changes
+    }
+
+    pub(crate) fn changes_mut(&mut self) -> &mut Changes {
+        &mut self.changes
+    }
+
+    pub(crate) fn names(&self) -> &Arc<Names> {
+        &self.names
+    }
+
+    pub(crate) fn names_mut(&mut self) -> &mut Arc<Names> {
+        &mut self.names
+    }
+
+    /// The quotas that hold here.
+    pub fn quotas(&self) -> &Quotas {
+        &self.quotas
+    }
+
+    /// Sets them. They should be the same at every node.
+    pub fn set_quotas(&mut self, quotas: Quotas) {
+        self.quotas = quotas;
+    }
+
+    /// The organization; `None` before the control plane has told of its first account.
+    pub fn organization(&self) -> Option<&Organization> {
+        self.organization.as_ref()
+    }
+
+    pub(crate) fn organization_mut(&mut self) -> &mut Option<Organization> {
+        &mut self.organization
+    }
+
+    pub(crate) fn undecided(&self) -> &Undecided {
+        &self.undecided
+    }
+
+    pub(crate) fn undecided_mut(&mut self) -> &mut Undecided {
+        &mut self.undecided
+    }
+
+    pub(crate) fn doubts(&self) -> &Doubts {
+        &self.doubts
+    }
+
+    /// What a transaction that is not settled wrote.
+    pub(crate) fn unsettled_writes(&self, dot: &Dot) -> Option<Vec<Write>> {
+        let writes = self.doubts.keys(dot)?.map(|key| {
+            let sibling = self.doubts.written(key, self.state.get(key), dot)?;
+            Some(Write { key: key.into(), value: sibling.value.clone() })
+        });
+        writes.collect()
+    }
+
+    /// Who first doubts what a transaction wrote in a slot.
+    pub(crate) fn doubter(&self, key: &[u8], dot: &Dot) -> Option<&Doubter<Meta>> {
+        self.doubts.doubter(key, dot)
+    }
+
+    /// The sides of a slot, as they are to be read.
+    pub(crate) fn slot(&self, key: &[u8]) -> &[Sibling<Meta>] {
+        self.doubts.view(key).map_or_else(|| self.state.get(key), Vec::as_slice)
+    }
+
+    /// All slots whose key begins with `prefix`, as they are to be read, in order.
+    pub(crate) fn slots(
+        &self,
+        prefix: &[u8],
+    ) -> impl Iterator<Item = (Box<[u8]>, &[Sibling<Meta>])> {
+        self.state.range(prefix).map(|(key, siblings)| {
+            let siblings = self.doubts.view(&key).map_or(siblings, Vec::as_slice);
+            (key, siblings)
+        })
+    }
+
+    /// A field of an entity.
+    pub(crate) fn read<M: Message + Default>(&self, field: &Field<M>, entity: Entity) -> Read<M> {
+        self.read_of(field, entity, "")
+    }
+
+    /// One of an entity's fields that have a qualifier.
+    pub(crate) fn read_of<M: Message + Default>(
+        &self,
+        field: &Field<M>,
+        Entity { account, id }: Entity,
+        qualifier: &str,
+    ) -> Read<M> {
+        read(self.slot(&field.key_of(account, id, qualifier)))
+    }
+
+    /// All of an entity's fields with this tag that may have a value, by qualifier.
+    pub(crate) fn read_all<M: Message + Default>(
+        &self,
+        field: &Field<M>,
+        Entity { account, id }: Entity,
+    ) -> Vec<(Box<str>, Read<M>)> {
+        self.slots(&Key::field_prefix(account, id, field.tag()))
+            .filter_map(|(key, siblings)| {
+                let qualifier = Key::from_bytes(&key).ok()?.field.qualifier;
+                Some((qualifier, read(siblings)))
+            })
+            .filter(|(_, value)| value.is_possible())
+            .collect()
+    }
+
+    /// The qualifiers of all an entity's fields with this tag that were ever written, removed ones
+    /// included.
+    pub(crate) fn qualifiers_ever<M>(
+        &self,
+        field: &Field<M>,
+        Entity { account, id }: Entity,
+    ) -> Vec<Box<str>> {
+        self.slots(&Key::field_prefix(account, id, field.tag()))
+            .filter_map(|(key, _)| Some(Key::from_bytes(&key).ok()?.field.qualifier))
+            .collect()
+    }
+
+    /// All sides of a document, parsed.
+    pub(crate) fn document(
+        &self,
+        field: &Field<wire::v1::Document>,
+        Entity { account, id }: Entity,
+        qualifier: &str,
+    ) -> &[Option<Arc<crate::state::index::StoredDocument>>] {
+        self.index.document(&field.key_of(account, id, qualifier))
+    }
+
+    /// All of an entity's documents with this tag that may exist, with their qualifiers.
+    pub(crate) fn documents(
+        &self,
+        field: &Field<wire::v1::Document>,
+        entity: Entity,
+    ) -> Vec<(Box<str>, Sides)> {
+        self.qualifiers_ever(field, entity)
+            .into_iter()
+            .map(|qualifier| {
+                let sides = self.document(field, entity, &qualifier).to_vec();
+                (qualifier, sides)
+            })
+            .filter(|(_, sides)| !sides.is_empty())
+            .collect()
+    }
+}
+
+impl Followers<'_> {
+    /// A slot is about to change, or has changed.
+    fn follow(&mut self, moment: Moment, key: &[u8], siblings: &[Sibling<Meta>]) {
+        let Self { index, undecided, changes, renamed } = self;
+        changes.note_slot(key);
+        let Ok(parsed) = KeyRef::from_bytes(key) else { return };
+        renamed.look(undecided, moment, &parsed, siblings);
+        match moment {
+            Moment::Before => index.remove(key, &parsed, siblings),
+            Moment::After => index.add(key, &parsed, siblings),
+        }
+    }
+}
+
+impl Writing<'_> {
+    /// Calls write again what they rely on, mostly the heads of entities. What then reads as it did
+    /// changes nothing that is derived of it; of a name it counts who wrote it.
+    fn follow(&mut self, moment: Moment, key: &[u8], siblings: &[Sibling<Meta>]) {
+        let Self { followers, before } = self;
+        match (moment, siblings) {
+            (Moment::Before, [one]) if Key::tag_of(key) != Some(NAME.tag()) => {
+                *before = Some(one.clone());
+            }
+            (Moment::Before, _) => followers.follow(moment, key, siblings),
+            (Moment::After, _) => {
+                let before = before.take();
+                match (&before, siblings) {
+                    (Some(before), [one]) if before.value == one.value => return,
+                    (Some(before), _) => {
+                        followers.follow(Moment::Before, key, std::slice::from_ref(before));
+                    }
+                    (None, _) => {}
+                }
+                followers.follow(moment, key, siblings);
+            }
+        }
+    }
+}
+
+/// What becomes of a slot once what it held was removed, for ever unless that is doubted.
+fn fate(key: &[u8], doubted: bool) -> Fate {
+    if doubted {
+        return Fate::Keep;
+    }
+    let Ok(Key { account, id, field }) = Key::from_bytes(key) else { return Fate::Forget };
+    let is_key = id.kind() == Some(UniqueIdKind::AccessKey) && field.tag == ACCESS_KEY.tag();
+    if field.tag == HEAD.tag() || is_key {
+        // Every call that gives something to an entity re-asserts its head: with the head gone
+        // beyond doubt, no such call can come. Nor do nodes note uses of what they know is gone.
+        return Fate::ForgetAll { prefix: Key::entity_prefix(account, id).into() };
+    }
+    // AWS: a version's id is never given to another (CreatePolicyVersion).
+    if field.tag == POLICY_VERSION.tag() { Fate::Keep } else { Fate::Forget }
+}
+
+/// The writes of one transaction, in the order of their keys.
+pub(crate) struct Writes {
+    account: AccountId,
+    writes: BTreeMap<Box<[u8]>, Option<Value>>,
+}
+
+impl Writes {
+    pub(crate) fn new(account: AccountId) -> Self {
+        Self { account, writes: BTreeMap::new() }
+    }
+
+    /// Sets a field.
+    pub(crate) fn put<M: Message>(&mut self, field: &Field<M>, id: UniqueId, value: &M) {
+        self.put_of(field, id, "", value);
+    }
+
+    /// Sets a field that has a qualifier.
+    pub(crate) fn put_of<M: Message>(
+        &mut self,
+        field: &Field<M>,
+        id: UniqueId,
+        qualifier: &str,
+        value: &M,
+    ) {
+        let key = field.key_of(self.account, id, qualifier);
+        self.writes.insert(key, Some(value.encode_to_vec().into()));
+    }
+
+    /// Removes a field that has a qualifier, in a way that others can see.
+    pub(crate) fn remove_of<M>(&mut self, field: &Field<M>, id: UniqueId, qualifier: &str) {
+        self.writes.insert(field.key_of(self.account, id, qualifier), None);
+    }
+
+    /// Removes every field that an entity may have, but for its name, its path, its tags and the
+    /// documents of a managed policy: when its head turns out to be contested, people must be able
+    /// to address it, and what it denies, or others are denied of it, must still be known. Without
+    /// a head nothing reads them.
+    pub(crate) fn remove_entity(&mut self, identity: &Identity, id: UniqueId) {
+        let kept = [NAME.tag(), PATH.tag(), TAG.tag(), POLICY_VERSION.tag(), DEFAULT_VERSION.tag()];
+        for (key, siblings) in identity.slots(&Key::entity_prefix(self.account, id)) {
+            let removed = Key::from_bytes(&key).is_ok_and(|key| !kept.contains(&key.field.tag));
+            if removed && siblings.iter().any(|sibling| sibling.value.is_some()) {
+                self.writes.insert(key, None);
+            }
+        }
+    }
+
+    /// Writes a field's bytes as they are: this call relies on them, and a concurrent removal must
+    /// show as a contest (DESIGN §4). A field that is absent or contested has none to write.
+    pub(crate) fn reassert_of<M>(
+        &mut self,
+        identity: &Identity,
+        field: &Field<M>,
+        id: UniqueId,
+        qualifier: &str,
+    ) {
+        let key = field.key_of(self.account, id, qualifier);
+        let mut values = identity.slot(&key).iter().map(|sibling| sibling.value.clone());
+        if let Some(Some(first)) = values.next()
+            && values.all(|value| value.as_ref() == Some(&first))
+        {
+            self.writes.insert(key, Some(first));
+        }
+    }
+
+    /// Writes a field's bytes as one of its sides has them, or removes it.
+    pub(crate) fn put_bytes(&mut self, key: &Key, value: Option<Value>) {
+        self.writes.insert(key.to_bytes(), value);
+    }
+
+    /// Re-asserts that an entity exists.
+    pub(crate) fn reassert_head(&mut self, identity: &Identity, id: UniqueId) {
+        self.reassert_of(identity, &HEAD, id, "");
+    }
+
+    /// The finished list.
+    pub(crate) fn finish(self) -> Vec<crdt::Write> {
+        self.writes.into_iter().map(|(key, value)| crdt::Write { key, value }).collect()
+    }
+}

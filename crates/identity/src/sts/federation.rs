@@ -1,0 +1,222 @@
+//! Sessions of whom an identity provider vouches for, of whichever kind the provider is.
+//!
+//! **Invariants.** Nobody calls: what the provider says is all that is known of who asks, and it
+//! was verified before. The role's trust policy sees all of it, and decides. Whether a role exists
+//! shows only to whom it trusts.
+//!
+//! **Must not know:** tokens, assertions.
+
+use model::{AccountId, Arn, Entropy, SessionName, Timestamp, UniqueIdKind};
+use policy::{Context, ContextValue, Request, evaluate_federated};
+use wire::v1;
+
+use crate::{
+    Accounts, Error, Identity, KeyRing, RequestContext,
+    authz::{
+        authorize::{find_arn, resource_tags},
+        principal::{FEDERATED_PROVIDER, request_context},
+    },
+    iam::{policy::PolicyArn, role::max_session_duration},
+    state::{entity::Entity, field::TRUST_POLICY},
+    sts::{
+        AssumedRole, Duration, RoleSession, saml_assertion, session_tags::SessionTags, web_identity,
+    },
+};
+
+/// How far an identity provider's clock may be ahead.
+const AHEAD_MS_MAX: u64 = 300_000;
+
+/// What a call takes that nobody signed: [`crate::Ctx`] without a caller.
+#[derive(Clone, Copy, Debug)]
+pub struct Unsigned<'a> {
+    /// The time.
+    pub now: Timestamp,
+    /// All that is random in the call.
+    pub entropy: &'a Entropy,
+    /// The request.
+    pub request: &'a RequestContext,
+    /// Data keys; empty at a read replica.
+    pub keys: &'a KeyRing,
+    /// The control plane's part.
+    pub accounts: &'a Accounts,
+}
+
+/// The session that is asked for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RoleRequest {
+    /// The role.
+    pub role_arn: Arn,
+    /// How long it shall last; one hour if `None`.
+    pub duration: Option<Duration<43_200>>,
+    /// The text of a session policy.
+    pub policy: Option<String>,
+    /// Managed policies of the role's account that limit the session as well.
+    pub policy_arns: Vec<PolicyArn>,
+    /// The least length of the session's token in bytes.
+    pub token_bytes_min: usize,
+}
+
+/// Condition keys with their values; one without values is unknown.
+pub(crate) type Keys = Vec<(String, Vec<String>)>;
+
+/// What a provider says of whom it vouches for.
+pub(crate) struct Vouched<'a> {
+    /// The action that the trust policy must allow.
+    pub(crate) action: &'static str,
+    /// The provider.
+    pub(crate) provider: &'a Arn,
+    /// The same.
+    pub(crate) entity: Entity,
+    /// What the session is called.
+    pub(crate) session_name: &'a SessionName,
+    /// What conditions see of the subject, the session's too.
+    pub(crate) keys: Keys,
+    /// What only the trust policy's see.
+    pub(crate) more_keys: Keys,
+    /// Session tags.
+    pub(crate) tags: &'a SessionTags,
+    /// Who is behind the session.
+    pub(crate) source_identity: Option<&'a SessionName>,
+    /// How long the session may last at most, in seconds, whatever is asked for.
+    pub(crate) secs_max: Option<u32>,
+}
+
+/// Whether all that should have begun has. To an end nothing is added.
+pub(crate) fn have_begun<'a>(
+    begins: impl IntoIterator<Item = &'a Timestamp>,
+    now: Timestamp,
+) -> bool {
+    begins.into_iter().all(|begins| *begins <= now.plus_ms(AHEAD_MS_MAX))
+}
+
+/// The account of a role, if it is one of the cluster's.
+pub(crate) fn account_of(accounts: &Accounts, role: &Arn) -> Option<AccountId> {
+    role.account().parse().ok().filter(|account| accounts.0.contains_key(account))
+}
+
+/// Gives the session, if the role trusts the provider with the subject.
+pub(crate) fn assume(
+    identity: &Identity,
+    unsigned: &Unsigned<'_>,
+    wanted: &RoleRequest,
+    vouched: Vouched<'_>,
+) -> Result<AssumedRole, Error> {
+    let role = permit(identity, unsigned, wanted, &vouched)?;
+    let Vouched { provider, entity, session_name, keys, tags, source_identity, secs_max, .. } =
+        vouched;
+    let tags = tags.for_session(None)?;
+    let secs = wanted.duration.map_or(3600, Duration::secs);
+    let max_secs = max_session_duration(identity, role).secs();
+    if secs > max_secs {
+        return Err(Error::DurationExceedsRoleMax { max_secs });
+    }
+    let session = RoleSession {
+        role,
+        name: session_name,
+        secs: secs_max.map_or(secs, |most| secs.min(most)),
+        policy: wanted.policy.as_deref(),
+        policy_arns: &wanted.policy_arns,
+        tags,
+        source_identity: source_identity.map(ToString::to_string),
+        given_to: provider,
+        token_bytes_min: wanted.token_bytes_min,
+    };
+    let to_message = |(key, values)| v1::SessionKey { key, values };
+    let vouched = v1::SessionClaims {
+        parent_key: FEDERATED_PROVIDER.to_owned(),
+        federated_keys: keys.into_iter().map(to_message).collect(),
+        assumers: vec![v1::Assumer { account: entity.account.number(), id: entity.id.to_string() }],
+        ..v1::SessionClaims::default()
+    };
+    session.give(identity, (unsigned.now, unsigned.entropy, unsigned.keys), vouched)
+}
+
+/// Asks the role's trust policy for all that the provider says. A role that there is not trusts
+/// nobody.
+fn permit(
+    identity: &Identity,
+    unsigned: &Unsigned<'_>,
+    RoleRequest { role_arn, .. }: &RoleRequest,
+    vouched: &Vouched<'_>,
+) -> Result<Entity, Error> {
+    let mut actions = vec![vouched.action];
+    if vouched.tags.are_any(None) {
+        actions.push("sts:TagSession");
+    }
+    if vouched.source_identity.is_some() {
+        actions.push("sts:SetSourceIdentity");
+    }
+    let refused = |action| Error::NotTrusted { action };
+    let found = find_arn(identity, role_arn).filter(|(role, session)| {
+        session.is_none() && role.id.kind() == Some(UniqueIdKind::Role) && identity.can_act(*role)
+    });
+    let (role, _) = found.ok_or(refused(vouched.action))?;
+    let sides = identity.document(&TRUST_POLICY, role, "");
+    // A policy that may have been removed trusts nobody.
+    let stored: Option<Vec<_>> = sides.iter().map(Option::as_ref).collect();
+    let stored = stored.filter(|stored| !stored.is_empty()).ok_or(refused(vouched.action))?;
+    let alternatives: Vec<_> = stored.iter().map(|stored| stored.document.clone()).collect();
+    let context = context(identity, unsigned, role, vouched);
+    for action in actions {
+        let request = Request { action, resource: role_arn.as_str(), context: &context };
+        if !evaluate_federated(&alternatives, vouched.provider.as_str(), &request).is_allowed() {
+            return Err(refused(action));
+        }
+    }
+    Ok(role)
+}
+
+/// What the conditions of a trust policy see.
+fn context(
+    identity: &Identity,
+    unsigned: &Unsigned<'_>,
+    role: Entity,
+    vouched: &Vouched<'_>,
+) -> Context {
+    let mut context = request_context(unsigned.request, unsigned.now);
+    let mut extra = vouched.tags.told();
+    extra.extend(resource_tags(identity, role));
+    for (key, value) in extra {
+        match value {
+            ContextValue::Known(values) => context.insert_many(&key, values),
+            ContextValue::Unknown => context.insert_unknown(&key),
+        }
+    }
+    context.insert("sts:RoleSessionName", vouched.session_name.as_str());
+    if let Some(source) = vouched.source_identity {
+        context.insert("sts:SourceIdentity", source.as_str());
+    }
+    insert_federation(&mut context, vouched.provider.as_str(), &vouched.keys);
+    insert_keys(&mut context, &vouched.more_keys);
+    context
+}
+
+/// The condition keys of whom a provider vouches for.
+pub(crate) fn insert_federation(
+    context: &mut Context,
+    provider: &str,
+    keys: &[(String, Vec<String>)],
+) {
+    context.insert(FEDERATED_PROVIDER, provider);
+    insert_keys(context, keys);
+}
+
+fn insert_keys(context: &mut Context, keys: &[(String, Vec<String>)]) {
+    for (key, values) in keys {
+        if values.is_empty() {
+            context.insert_unknown(key);
+        } else {
+            context.insert_many(key, values.clone());
+        }
+    }
+}
+
+/// The condition keys that a session of an account's role may have by an identity provider.
+pub(crate) fn possible_keys(
+    identity: &Identity,
+    account: AccountId,
+) -> impl Iterator<Item = String> {
+    web_identity::possible_keys(identity, account)
+        .chain(saml_assertion::SESSION_KEYS.map(str::to_owned))
+        .chain([FEDERATED_PROVIDER.to_owned()])
+}

@@ -1,0 +1,17 @@
+//! Temporary credentials: role sessions, federation and delegation.
+//!
+//! **Invariants.** A session exists only in its sealed token. The node looks up the entities that a
+//! session depends on at every use.
+
+pub mod delegation;
+pub mod federated_user;
+pub mod federation;
+pub mod outbound_federation;
+pub mod root_session;
+pub mod saml_assertion;
+pub(crate) mod second_factor;
+mod session;
+pub mod session_tags;
+pub mod web_identity;
+
+pub use self::session::*;

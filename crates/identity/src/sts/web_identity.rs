@@ -1,0 +1,263 @@
+//! Sessions of whom an OpenID Connect provider vouches for. AWS STS: `AssumeRoleWithWebIdentity`.
+//!
+//! **Invariants.** Nobody calls: a token is all that is known of who asks. Its signature is
+//! verified before, with a key of the issuer that it names; all else is decided here, in one state:
+//! that the role's account has that issuer as a provider, which is beyond doubt and has no rival,
+//! that a known authority vouches for the issuer's hosts, or each side of the thumbprints, that the
+//! token is for a client id that the provider must have, that its time has come and is not over,
+//! and what the role's trust policy says. Whether a role exists shows only to whom it trusts.
+//!
+//! **Must not know:** signatures, where keys come from.
+
+mod token;
+
+use model::{AccountId, Arn, Secret, SessionName, Timestamp, UniqueIdKind};
+use thiserror::Error as ThisError;
+use wire::v1;
+
+pub use self::token::{KeySource, TokenClaims, VerifiedToken, Voucher};
+use crate::{
+    Accounts, Error, Identity, Read,
+    iam::oidc_provider::Thumbprint,
+    state::{
+        entity::Entity,
+        field::{OIDC_CLIENT_ID, OIDC_THUMBPRINTS},
+    },
+    sts::{
+        AssumedRole,
+        federation::{self, Keys, RoleRequest, Unsigned, Vouched, account_of},
+        outbound_federation::is_own_issuer,
+    },
+};
+
+/// Why a token gives no session.
+#[derive(Clone, Debug, PartialEq, Eq, ThisError)]
+pub enum TokenRefusal {
+    /// AWS: `InvalidIdentityToken`.
+    #[error("it is no JSON web token")]
+    NotAToken,
+    /// AWS: `InvalidIdentityToken`.
+    #[error("it lacks the claim `{name}`")]
+    MissingClaim {
+        /// The claim.
+        name: &'static str,
+    },
+    /// AWS: `InvalidIdentityToken`.
+    #[error("its claim `{name}` is malformed, or not supported")]
+    WrongClaim {
+        /// The claim.
+        name: &'static str,
+    },
+    /// AWS: `InvalidIdentityToken`.
+    #[error("it has too many claims")]
+    TooMuch,
+    /// AWS: `InvalidIdentityToken`.
+    #[error("`{issuer}` is no provider of the role's account")]
+    NoProvider {
+        /// Who issued the token, as it says itself.
+        issuer: String,
+    },
+    /// AWS: `InvalidIdentityToken`.
+    #[error("an account of this cluster issued it")]
+    OwnIssuer,
+    /// AWS: `InvalidIdentityToken`: no key of the issuer's verifies it.
+    #[error("no key of its issuer verifies it")]
+    NoKey,
+    /// AWS: `InvalidIdentityToken`: neither an authority nor a thumbprint vouches for a host.
+    #[error("nobody vouches for its issuer's host")]
+    Thumbprint,
+    /// AWS: `InvalidIdentityToken`.
+    #[error("it is for somebody else")]
+    Audience,
+    /// AWS: `InvalidIdentityToken`.
+    #[error("it is not valid yet")]
+    NotYet,
+    /// AWS: `ExpiredTokenException`.
+    #[error("it expired at {expired}, and it is {now}")]
+    Expired {
+        /// The time.
+        now: Timestamp,
+        /// When it expired.
+        expired: Timestamp,
+    },
+    /// AWS: `IDPCommunicationError`.
+    #[error("its issuer cannot be asked for keys")]
+    Unreachable,
+}
+
+impl From<TokenRefusal> for Error {
+    fn from(refusal: TokenRefusal) -> Self {
+        Self::Token(refusal)
+    }
+}
+
+/// AWS: `AssumeRoleWithWebIdentity`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AssumeRoleWithWebIdentity {
+    /// The session.
+    pub wanted: RoleRequest,
+    /// What it is called.
+    pub session_name: SessionName,
+    /// Who vouches for whom, signed. Whoever verifies it makes it a [`VerifiedToken`].
+    pub token: Secret<String>,
+}
+
+/// A session of whom a provider vouches for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct WebIdentitySession {
+    /// The session.
+    pub role: AssumedRole,
+    /// For whom it is, as the token says.
+    pub subject: String,
+    /// The provider's ARN.
+    pub provider: Arn,
+    /// For which client the token was.
+    pub audience: String,
+}
+
+/// The role's account, if it has the issuer of a token as a provider: only then is the issuer to be
+/// asked for keys. Nothing is decided by it: [`assume`] looks again.
+///
+/// # Errors
+/// [`TokenRefusal::NoProvider`].
+pub fn knows_issuer(
+    identity: &Identity,
+    accounts: &Accounts,
+    role: &Arn,
+    claims: &TokenClaims,
+) -> Result<AccountId, Error> {
+    Ok(find_provider(identity, accounts, role, claims)?.account)
+}
+
+fn find_provider(
+    identity: &Identity,
+    accounts: &Accounts,
+    role: &Arn,
+    claims: &TokenClaims,
+) -> Result<Entity, TokenRefusal> {
+    if is_own_issuer(identity, &claims.issuer) {
+        return Err(TokenRefusal::OwnIssuer);
+    }
+    let name = claims.issuer.as_str();
+    let kind = UniqueIdKind::OidcProvider;
+    // Of a URL the path has case, so that another spelling is another issuer.
+    let found = account_of(accounts, role)
+        .and_then(|account| identity.find_by_spelling(account, kind, name));
+    let found = found.filter(|provider| identity.can_act(*provider));
+    found.ok_or_else(|| TokenRefusal::NoProvider { issuer: format!("https://{name}") })
+}
+
+/// Refuses keys that came by a host that nobody vouches for. AWS: thumbprints do for hosts that no
+/// trusted authority does, and are not looked at for others. Each side of them must; a list that
+/// nobody can read does for none.
+fn check_hosts(
+    identity: &Identity,
+    provider: Entity,
+    source: &KeySource,
+) -> Result<(), TokenRefusal> {
+    let KeySource::Hosts(hosts) = source else { return Ok(()) };
+    let unknown = |voucher| match voucher {
+        &Voucher::Authority => None,
+        Voucher::Certificates(certificates) => Some(certificates),
+    };
+    let unknown: Vec<&Vec<Thumbprint>> = hosts.iter().filter_map(unknown).collect();
+    if unknown.is_empty() {
+        return Ok(());
+    }
+    let satisfies = |v1::Thumbprints { sha1 }: &v1::Thumbprints| {
+        unknown.iter().all(|shown| shown.iter().any(|one| sha1.contains(&one.to_string())))
+    };
+    let satisfied = match identity.read(&OIDC_THUMBPRINTS, provider) {
+        Read::Absent => false,
+        Read::Known(list) => satisfies(&list),
+        Read::Contested(sides) => sides.iter().all(|side| side.as_ref().is_some_and(satisfies)),
+    };
+    satisfied.then_some(()).ok_or(TokenRefusal::Thumbprint)
+}
+
+/// What conditions see of a subject, after the provider's name and a colon. AWS: "Available keys
+/// for AWS OIDC federation".
+const SUBJECT_KEYS: [&str; 6] = ["aud", "oaud", "azp", "sub", "amr", EMAIL];
+const EMAIL: &str = "email";
+
+/// The condition keys that a session of an account's role may have by a provider of this kind.
+pub(crate) fn possible_keys(
+    identity: &Identity,
+    account: AccountId,
+) -> impl Iterator<Item = String> {
+    let providers = identity.all(account, UniqueIdKind::OidcProvider);
+    providers.flat_map(|(_, provider)| {
+        let name = identity.face(provider).name;
+        SUBJECT_KEYS.map(|key| format!("{name}:{key}"))
+    })
+}
+
+/// What the token says of its subject, as condition keys: with `azp`, `aud` is that, and `oaud` the
+/// token's own.
+fn subject_keys(claims: &TokenClaims, audience: &str) -> Keys {
+    let TokenClaims { issuer, subject, audiences, authorized, methods, email, .. } = claims;
+    let original = authorized.as_ref().map(|_| audiences.clone()).unwrap_or_default();
+    // An address that its issuer does not know to be the subject's is nobody's in particular.
+    let (verified, unverified) = match email {
+        Some((email, true)) => (vec![email.clone()], false),
+        Some((_, false)) => (Vec::new(), true),
+        None => (Vec::new(), false),
+    };
+    let values = [
+        vec![audience.to_owned()],
+        original,
+        authorized.iter().cloned().collect(),
+        vec![subject.clone()],
+        methods.clone(),
+        verified,
+    ];
+    let keys = SUBJECT_KEYS.into_iter().zip(values);
+    keys.filter(|(name, values)| !values.is_empty() || (unverified && *name == EMAIL))
+        .map(|(name, values)| (format!("{issuer}:{name}"), values))
+        .collect()
+}
+
+/// What only the conditions of a trust policy see: all else that the token claims. AWS has such
+/// keys for some issuers, such as `token.actions.githubusercontent.com:repository_id`.
+fn trust_keys(TokenClaims { issuer, all, .. }: &TokenClaims) -> Keys {
+    // What a host called `aws` claims would pass for what is known of a request, and of a name with
+    // a colon a part for a port: `HOST:8443/a:sub` is another issuer's.
+    let has_domain = issuer.as_str().contains(['.', ':', '/']);
+    let is_free = |name: &str| !SUBJECT_KEYS.contains(&name) && !name.contains(':');
+    all.iter()
+        .filter(|(name, _)| has_domain && is_free(name))
+        .map(|(name, values)| (format!("{issuer}:{name}"), values.clone()))
+        .collect()
+}
+
+/// Carries out the call for a token that was verified.
+///
+/// # Errors
+/// Each [`TokenRefusal`], and what is wrong with the session that is asked for.
+pub fn assume(
+    identity: &Identity,
+    unsigned: &Unsigned<'_>,
+    AssumeRoleWithWebIdentity { wanted, session_name, token: _ }: &AssumeRoleWithWebIdentity,
+    VerifiedToken { claims, source }: &VerifiedToken,
+) -> Result<WebIdentitySession, Error> {
+    let provider = find_provider(identity, unsigned.accounts, &wanted.role_arn, claims)?;
+    check_hosts(identity, provider, source)?;
+    claims.check_time(unsigned.now)?;
+    let is_client = |id: &str| identity.read_of(&OIDC_CLIENT_ID, provider, id).must().is_some();
+    let audience = claims.audience(is_client).ok_or(TokenRefusal::Audience)?;
+    let (entity, provider) = (provider, identity.face(provider).arn);
+    let vouched = Vouched {
+        action: "sts:AssumeRoleWithWebIdentity",
+        provider: &provider,
+        entity,
+        session_name,
+        keys: subject_keys(claims, audience),
+        more_keys: trust_keys(claims),
+        tags: &claims.tags,
+        source_identity: claims.source_identity.as_ref(),
+        secs_max: None,
+    };
+    let role = federation::assume(identity, unsigned, wanted, vouched)?;
+    let (subject, audience) = (claims.subject.clone(), audience.to_owned());
+    Ok(WebIdentitySession { role, subject, provider, audience })
+}
