@@ -15,16 +15,24 @@ use identity::{
 use model::{Arn, Constraint};
 
 use crate::{
-    ApiError, Service, access_key, account, account_property, attachment, boundary,
-    credential_report, delegation, federation,
-    form::{Form, Params, Violation},
-    group, inline, instance_profile, key_use, last_accessed, login_profile, mfa_device,
-    oidc_provider, organization, organization_access, outbound_federation,
-    pagination::{Marker, PageRequest},
-    password_policy, policy, role, role_template, root_access, root_session, saml_provider,
-    server_certificate, service_credential, service_linked_role, signing_certificate, simulate,
-    ssh_public_key, sts, tag, user,
-    xml::{self, Xml},
+    ApiError, Service,
+    authz::simulate,
+    credentials::{
+        access_key, login_profile, mfa_device, password_policy, server_certificate,
+        service_credential, signing_certificate, ssh_public_key,
+    },
+    iam::{
+        account, account_property, attachment, boundary, group, inline, instance_profile,
+        oidc_provider, policy, role, role_template, saml_provider, service_linked_role, tag, user,
+    },
+    organizations::{organization, root_access},
+    protocol::{
+        form::{Form, Params, Violation},
+        pagination::{Marker, PageRequest},
+        xml::{self, Xml},
+    },
+    reports::{credential_report, key_use, last_accessed, organization_access},
+    sts::{self, delegation, federation, outbound_federation, root_session},
 };
 
 /// What a request asks for.

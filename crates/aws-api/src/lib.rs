@@ -1,65 +1,35 @@
-//! The AWS query protocol without the network: SigV4, form parameters in, XML out.
+//! The AWS Query protocol without the network: verifies SigV4, parses a form into a command, and
+//! renders the reply. The folders for actions have the same names as in the `identity` crate.
 //!
-//! **Invariants.** Every function here is a function of its arguments: time comes in as a value,
-//! and nothing opens, waits or draws a random byte. Bytes from a client are refused with AWS's code
-//! and text, never asserted. Secrets and signatures show in no error and no `Debug`.
+//! **Invariants.** Every function depends on its arguments only: it does no IO, reads no clock and
+//! draws no random bytes. Bad input gets AWS's error code and text, never a panic. Secrets and
+//! signatures appear in no error and no `Debug` output.
 //!
 //! **Must not know:** tokio, sockets, HTTP libraries, replication, storage.
 #![deny(clippy::indexing_slicing, clippy::string_slice)]
 
-mod access_key;
-mod account;
-mod account_property;
-mod attachment;
-mod boundary;
+pub mod audit;
+mod authz;
 mod call;
+mod compat;
 #[cfg(test)]
 mod compatibility;
-mod credential_report;
-mod delegation;
+mod credentials;
 pub mod error;
-pub mod event;
-mod federation;
-pub mod form;
-mod group;
-mod inline;
-mod instance_profile;
-mod key_use;
-mod last_accessed;
-mod login_profile;
-mod mfa_device;
-mod oidc_provider;
-mod organization;
-mod organization_access;
-mod outbound_federation;
-pub mod pagination;
-mod password_policy;
-mod percent;
-mod policy;
-mod provider;
+mod iam;
+mod organizations;
+pub mod protocol;
 mod refusal;
-mod role;
-mod role_template;
-mod root_access;
-mod root_session;
-mod saml_provider;
-mod server_certificate;
+mod reports;
 mod service;
-mod service_credential;
-mod service_linked_role;
-mod shape;
-mod signing_certificate;
 pub mod sigv4;
-mod simulate;
-mod ssh_public_key;
 mod sts;
-mod tag;
-pub mod trail;
-mod user;
-pub mod xml;
 
 pub use call::{Call, Federated, action, parse, render};
 pub use error::{ApiError, Fault};
-pub use federation::is_unsigned;
 pub use refusal::error_of;
 pub use service::Service;
+pub use sts::federation::is_unsigned;
+
+#[doc(hidden)]
+pub use compat::*;

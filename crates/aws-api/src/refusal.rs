@@ -16,7 +16,11 @@ use identity::{
     },
 };
 
-use crate::{ApiError, Service, account_property, organization, role_template};
+use crate::{
+    ApiError, Service,
+    iam::{account_property, role_template},
+    organizations::organization,
+};
 
 /// What a client is answered when the core refuses.
 #[expect(clippy::too_many_lines, reason = "a table: one arm for each refusal")]

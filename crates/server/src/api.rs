@@ -13,7 +13,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use aws_api::{ApiError, Call, Fault, Service, form::Form, sigv4::AuthError};
+use aws_api::{ApiError, Call, Fault, Service, protocol::form::Form, sigv4::AuthError};
 use identity::{
     Caller, Command, ConflictId, Ctx, MfaRefusal, Query, Reply, RequestContext,
     reports::credential_report::{Generated, Report},
@@ -199,7 +199,7 @@ async fn refused(
         Some(token) => token,
         None => app.core.read(|_| ()).await.map(|((), token)| token).unwrap_or_default(),
     };
-    let body = aws_api::xml::error_response(service, error, request_id);
+    let body = aws_api::protocol::xml::error_response(service, error, request_id);
     let content_type = service.content_type();
     let (status, code) = (error.status, error.code);
     Answer { body, content_type, status, token, action, code, contested: Vec::new() }

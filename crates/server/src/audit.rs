@@ -26,7 +26,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use aws_api::event::Event;
+use aws_api::audit::event::Event;
 use model::{AccountId, Timestamp};
 use store::StoreHandle;
 use thiserror::Error;
@@ -374,7 +374,7 @@ fn keep(
 
 #[cfg(test)]
 mod tests {
-    use aws_api::event::{Asked, Who};
+    use aws_api::audit::event::{Asked, Who};
     use identity::RequestContext;
 
     use super::*;

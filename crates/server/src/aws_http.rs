@@ -16,7 +16,7 @@ use std::{
 
 use aws_api::{
     ApiError, Fault, Service,
-    form::Form,
+    protocol::form::Form,
     sigv4::{API_SERVICES, AuthError, HttpRequest, SignedHead, SignedRequest},
 };
 use bytes::Bytes;

@@ -6,16 +6,16 @@
 
 use crate::workspace::{Error, Workspace};
 
-/// The nouns clients see. The second name is AWS's for the service that speaks of the noun.
+/// The entity types that clients see, each with the file names that it may have.
 const NOUNS: &[&[&str]] = &[
-    &["user"],
-    &["group"],
-    &["role"],
-    &["policy"],
-    &["access_key"],
-    &["tag"],
-    &["account"],
-    &["session", "sts"],
+    &["iam/user"],
+    &["iam/group"],
+    &["iam/role"],
+    &["iam/policy"],
+    &["credentials/access_key"],
+    &["iam/tag"],
+    &["iam/account"],
+    &["sts/session", "sts/mod"],
 ];
 
 /// Compares the two crates' files.
@@ -62,23 +62,23 @@ mod tests {
 
     #[test]
     fn a_noun_that_aws_api_lacks_is_found_once_it_has_any() {
-        check_nouns(&["user", "group"], &["lib"], expect![""]);
-        check_nouns(&["user", "group"], &["user", "group"], expect![""]);
+        check_nouns(&["iam/user", "iam/group"], &["lib"], expect![""]);
+        check_nouns(&["iam/user", "iam/group"], &["iam/user", "iam/group"], expect![""]);
         check_nouns(
-            &["user", "group"],
-            &["user"],
-            expect!["identity has `group`, aws-api has not"],
+            &["iam/user", "iam/group"],
+            &["iam/user"],
+            expect!["identity has `iam/group`, aws-api has not"],
         );
-        check_nouns(&["command"], &["user"], expect![""]);
+        check_nouns(&["command"], &["iam/user"], expect![""]);
     }
 
     #[test]
     fn sessions_may_go_by_the_services_name() {
-        check_nouns(&["session"], &["sts"], expect![""]);
+        check_nouns(&["sts/session"], &["sts/mod"], expect![""]);
         check_nouns(
-            &["session"],
-            &["user"],
-            expect!["identity has `session` or `sts`, aws-api has not"],
+            &["sts/session"],
+            &["iam/user"],
+            expect!["identity has `sts/session` or `sts/mod`, aws-api has not"],
         );
     }
 }

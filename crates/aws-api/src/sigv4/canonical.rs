@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 
 use super::{AuthError, HttpRequest};
-use crate::percent::{decode, encode, is_unreserved};
+use crate::protocol::percent::{decode, encode, is_unreserved};
 
 /// Headers whose meaning is lost if they are given twice.
 const ONCE: &[&str] = &[

@@ -9,7 +9,7 @@ use model::Timestamp;
 use thiserror::Error;
 
 use super::{earlier, plus_skew};
-use crate::{ApiError, percent::EscapeError};
+use crate::{ApiError, protocol::percent::EscapeError};
 
 /// Why a request is not authenticated.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]

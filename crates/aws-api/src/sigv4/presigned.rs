@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use model::{Secret, Timestamp};
 
 use super::{ALGORITHM, AuthError, basic_date};
-use crate::percent::decode;
+use crate::protocol::percent::decode;
 
 const SIGNATURE: &str = "X-Amz-Signature";
 const NAMES: [&str; 7] = [

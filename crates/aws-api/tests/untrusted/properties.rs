@@ -3,11 +3,10 @@
 
 use aws_api::{
     ApiError, Call, Service,
-    event::{Asked, Event, Who},
-    form::Form,
+    audit::event::{Asked, Event, Who},
     parse,
+    protocol::{form::Form, xml::error_response},
     sigv4::{API_SERVICES, AuthError, HttpRequest, Scope, SignedRequest, SigningCredentials, sign},
-    xml::error_response,
 };
 use identity::RequestContext;
 use model::{Secret, Timestamp};

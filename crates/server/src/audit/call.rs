@@ -7,8 +7,8 @@
 
 use aws_api::{
     ApiError, Call, Service,
-    event::{Asked, Event, Who},
-    form::Form,
+    audit::event::{Asked, Event, Who},
+    protocol::form::Form,
 };
 use identity::{
     RequestContext,

@@ -21,7 +21,7 @@ use std::{
     time::Duration,
 };
 
-use aws_api::event::is_change;
+use aws_api::audit::event::is_change;
 use flate2::{Compression, GzBuilder};
 use model::{Secret, Timestamp};
 use serde::{Deserialize, Serialize};

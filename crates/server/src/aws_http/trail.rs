@@ -15,9 +15,11 @@ use std::{
 
 use aws_api::{
     ApiError,
-    event::{Asked, Event, Who},
+    audit::{
+        event::{Asked, Event, Who},
+        trail::{self, Call, Lookup, Object, Trail},
+    },
     sigv4::{SignedHead, TRAIL_SERVICES},
-    trail::{self, Call, Lookup, Object, Trail},
 };
 use bytes::Bytes;
 use http::{

@@ -189,7 +189,8 @@ fn create_user(name: &str) -> Execute {
 
 fn execute(command: &str) -> Execute {
     let form = format!("Version=2010-05-08&Action={command}");
-    let form = aws_api::form::Form::parse("application/x-www-form-urlencoded", form.as_bytes());
+    let form =
+        aws_api::protocol::form::Form::parse("application/x-www-form-urlencoded", form.as_bytes());
     let call = aws_api::parse(aws_api::Service::Iam, &form.unwrap()).unwrap();
     let aws_api::Call::Command(command) = call else { unreachable!("it writes") };
     let request = RequestContext::default();

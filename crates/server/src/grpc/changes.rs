@@ -8,7 +8,7 @@
 
 use std::sync::Arc;
 
-use aws_api::{ApiError, Fault, event};
+use aws_api::{ApiError, Fault, audit::event};
 use identity::{RequestContext, reports::user_identity::UserIdentity};
 use serde_json::Value;
 use tonic::Status;

@@ -7,7 +7,7 @@
 
 use std::sync::Arc;
 
-use aws_api::{ApiError, Call, Service, form::Form};
+use aws_api::{ApiError, Call, Service, protocol::form::Form};
 use rpc::v1::reads_server::Reads;
 use tonic::{Request, Response, Status};
 use wire::v1;

@@ -1,0 +1,286 @@
+//! What of requests and answers is recorded: members with these names, whatever the action.
+//!
+//! **Invariants.** No name here is one of a password, a key's secret half, a token, a seed, a code
+//! or an assertion. What has such a name is left out, and so is every name that is missing here.
+//!
+//! **Must not know:** which action has which member.
+
+use serde_json::Value;
+
+use crate::protocol::form::camel;
+
+/// Whether an action changes nothing that others see. AWS's records have sessions so as well.
+pub(super) fn is_read(action: &str) -> bool {
+    let reads = ["Get", "List", "Simulate", "Generate", "Decode", "Describe", "Lookup"];
+    reads.iter().any(|verb| action.starts_with(verb)) || action.starts_with("AssumeRole")
+}
+
+/// Whether an action's answer is recorded: of a change, and whose session was made.
+pub(super) fn has_elements(action: &str) -> bool {
+    let sessions = ["AssumeRole", "GetSessionToken", "GetFederationToken"];
+    !is_read(action) || sessions.iter().any(|session| action.starts_with(session))
+}
+
+/// The member, if it is one that is recorded.
+pub(super) fn recorded(name: &str) -> Option<&'static str> {
+    [TEXTS, NUMBERS, FLAGS].into_iter().find_map(|names| {
+        let at = names.binary_search(&name).ok()?;
+        names.get(at).copied()
+    })
+}
+
+/// A member's name in a record: `UserName` is `userName`.
+pub(super) fn shown(name: &str) -> String {
+    camel(name)
+}
+
+/// Whether a member of an answer is a list.
+pub(super) fn is_list(name: &str) -> bool {
+    LISTS.binary_search(&name).is_ok()
+}
+
+/// A member's value. A number that is none was refused, and is recorded as it came.
+pub(super) fn value(name: &str, text: String) -> Value {
+    if NUMBERS.binary_search(&name).is_ok()
+        && let Ok(number) = text.parse::<i64>()
+    {
+        return number.into();
+    }
+    if FLAGS.binary_search(&name).is_ok()
+        && let Ok(flag) = text.parse::<bool>()
+    {
+        return flag.into();
+    }
+    text.into()
+}
+
+/// Texts, and what has members.
+const TEXTS: &[&str] = &[
+    "AWSServiceName",
+    "AccessKey",
+    "AccessKeyId",
+    "AccountAlias",
+    "ActionNames",
+    "Arn",
+    "AssertionEncryptionMode",
+    "AssignmentStatus",
+    "AssumeRolePolicyDocument",
+    "AssumedRoleId",
+    "AssumedRoleUser",
+    "Audience",
+    "CallerArn",
+    "Certificate",
+    "CertificateBody",
+    "CertificateChain",
+    "CertificateId",
+    "ClientID",
+    "ClientIDList",
+    "Content",
+    "ContextEntries",
+    "ContextKeyName",
+    "ContextKeyType",
+    "ContextKeyValues",
+    "CreateDate",
+    "Credentials",
+    "CustomSuffix",
+    "DefaultVersionId",
+    "DelegationRequestId",
+    "DeletionTaskId",
+    "Description",
+    "Document",
+    "EnableDate",
+    "EnabledFeatures",
+    "Encoding",
+    "EntityArn",
+    "EntityFilter",
+    "EntityPath",
+    "Expiration",
+    "ExpirationDate",
+    "ExternalId",
+    "Filter",
+    "Fingerprint",
+    "GlobalEndpointTokenVersion",
+    "Granularity",
+    "Group",
+    "GroupId",
+    "GroupName",
+    "Id",
+    "InstanceProfile",
+    "InstanceProfileId",
+    "InstanceProfileName",
+    "Issuer",
+    "IssuerIdentifier",
+    "JobId",
+    "Key",
+    "LastUsedDate",
+    "Locale",
+    "LoginProfile",
+    "Marker",
+    "Name",
+    "NameQualifier",
+    "NewGroupName",
+    "NewPath",
+    "NewServerCertificateName",
+    "NewUserName",
+    "Notes",
+    "NotificationChannel",
+    "OpenIDConnectProviderArn",
+    "OrganizationId",
+    "OrganizationsPolicyId",
+    "OwnerAccountId",
+    "OwnerId",
+    "Parameters",
+    "PasswordLastUsed",
+    "Path",
+    "PathPrefix",
+    "Permissions",
+    "PermissionsBoundary",
+    "PermissionsBoundaryArn",
+    "PermissionsBoundaryPolicyInputList",
+    "PermissionsBoundaryType",
+    "Policy",
+    "PolicyArn",
+    "PolicyArns",
+    "PolicyDocument",
+    "PolicyId",
+    "PolicyInputList",
+    "PolicyName",
+    "PolicySourceArn",
+    "PolicySummary",
+    "PolicyTemplateArn",
+    "PolicyUsageFilter",
+    "PolicyVersion",
+    "PrincipalArn",
+    "Properties",
+    "ProvidedContexts",
+    "Provider",
+    "ProviderArn",
+    "ProviderId",
+    "RedirectUrl",
+    "Region",
+    "RemovePrivateKey",
+    "ReplacementValues",
+    "RequestMessage",
+    "RequestorWorkflowId",
+    "ResourceArns",
+    "ResourceHandlingOption",
+    "ResourceId",
+    "ResourceOwner",
+    "ResourcePolicy",
+    "Role",
+    "RoleArn",
+    "RoleId",
+    "RoleLastUsed",
+    "RoleName",
+    "RoleSessionName",
+    "Roles",
+    "SAMLMetadataDocument",
+    "SAMLProviderArn",
+    "SSHPublicKey",
+    "SSHPublicKeyBody",
+    "SSHPublicKeyId",
+    "Scope",
+    "SerialNumber",
+    "ServerCertificateId",
+    "ServerCertificateMetadata",
+    "ServerCertificateName",
+    "ServiceCredentialAlias",
+    "ServiceName",
+    "ServiceNamespace",
+    "ServiceNamespaces",
+    "ServiceSpecificCredential",
+    "ServiceSpecificCredentialId",
+    "ServiceUserName",
+    "SigningAlgorithm",
+    "SortKey",
+    "SourceIdentity",
+    "State",
+    "Status",
+    "Subject",
+    "SubjectFromWebIdentityToken",
+    "SubjectType",
+    "TagKeys",
+    "Tags",
+    "TargetId",
+    "TargetPrincipal",
+    "TaskPolicyArn",
+    "TemplateArn",
+    "ThumbprintList",
+    "TransitiveTagKeys",
+    "Type",
+    "UpdateDate",
+    "UploadDate",
+    "Url",
+    "User",
+    "UserId",
+    "UserName",
+    "Value",
+    "Values",
+    "VersionId",
+    "VirtualMFADevice",
+    "VirtualMFADeviceName",
+    "arn",
+];
+
+/// Whole numbers.
+const NUMBERS: &[&str] = &[
+    "AttachmentCount",
+    "CredentialAgeDays",
+    "DurationSeconds",
+    "MaxItems",
+    "MaxPasswordAge",
+    "MaxResults",
+    "MaxSessionDuration",
+    "MinimumPasswordLength",
+    "MinorVersion",
+    "PackedPolicySize",
+    "PasswordReusePrevention",
+    "PermissionsBoundaryUsageCount",
+    "SessionDuration",
+    "TemplateMinorVersion",
+];
+
+/// `true` or `false`.
+const FLAGS: &[&str] = &[
+    "AllUsers",
+    "AllowUsersToChangePassword",
+    "AwsManaged",
+    "DelegationPermissionCheck",
+    "HardExpiry",
+    "IsAttachable",
+    "IsDefaultVersion",
+    "OnlyAttached",
+    "OnlySendByOwner",
+    "PasswordResetRequired",
+    "RequireLowercaseCharacters",
+    "RequireNumbers",
+    "RequireSymbols",
+    "RequireUppercaseCharacters",
+    "SetAsDefault",
+];
+
+/// Of the texts, those that are lists in answers: an empty one shows nothing else.
+const LISTS: &[&str] = &["EnabledFeatures", "Roles", "Tags"];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_are_found_and_none_is_of_a_secret() {
+        for names in [TEXTS, NUMBERS, FLAGS, LISTS] {
+            assert!(names.is_sorted());
+            for name in names {
+                assert_eq!(recorded(name), Some(*name));
+                let folded = name.to_lowercase();
+                for secret in ["secret", "privatekey", "seed", "code", "assertion", "qr"] {
+                    let is_word = ["AssertionEncryptionMode", "RemovePrivateKey"].contains(name);
+                    assert!(!folded.contains(secret) || is_word, "{name}");
+                }
+                let is_id = folded.ends_with("version") || folded.ends_with("fromwebidentitytoken");
+                assert!(!folded.contains("token") || is_id, "{name}");
+            }
+        }
+        assert_eq!(recorded("Password"), None);
+    }
+}

@@ -1,0 +1,4 @@
+//! CloudTrail's formats: the record of a call, and the requests that read the trail.
+
+pub mod event;
+pub mod trail;

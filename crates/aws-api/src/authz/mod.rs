@@ -1,0 +1,3 @@
+//! Requests and replies of the policy simulator.
+
+pub(crate) mod simulate;

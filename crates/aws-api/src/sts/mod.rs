@@ -1,0 +1,9 @@
+//! Requests and replies for temporary credentials. Each file matches one in `identity::sts`.
+
+pub(crate) mod delegation;
+pub(crate) mod federation;
+pub(crate) mod outbound_federation;
+pub(crate) mod root_session;
+mod session;
+
+pub(crate) use self::session::*;
