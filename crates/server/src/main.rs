@@ -8,9 +8,9 @@ use std::{
 use clap::{Parser, Subcommand};
 use mimalloc::MiMalloc;
 use server::{
+    commands::dev::DevArguments,
     config::{Config, Flags, Log, LogFormat, Otlp},
-    dev::DevArguments,
-    telemetry,
+    observability::telemetry,
 };
 
 /// Transactions, records and replies are many small pieces that one thread makes and another lets
@@ -42,7 +42,7 @@ enum Command {
     ///
     /// Each transaction that no member has, with its author, its time and what it wrote, as JSON.
     /// Nothing comes back by itself: who reviews it does again, with calls, what shall be.
-    Recover(server::recover::Arguments),
+    Recover(server::commands::recover::Arguments),
     #[command(flatten)]
     Operator(cli::Command),
     /// Print the version.
@@ -102,7 +102,7 @@ async fn serve(flags: Flags) -> ExitCode {
         Ok(telemetry) => telemetry,
         Err(error) => return fail(&error.to_string()),
     };
-    let result = server::server::run(config).await;
+    let result = server::commands::serve::run(config).await;
     if let Err(error) = &result {
         tracing::error!(%error, "the node ends");
     }
@@ -123,14 +123,14 @@ async fn dev(arguments: DevArguments) -> ExitCode {
     let greet = |text: &str| {
         show(text);
     };
-    match server::dev::run(arguments, greet).await {
+    match server::commands::dev::run(arguments, greet).await {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => fail(&error.to_string()),
     }
 }
 
-async fn recover(arguments: &server::recover::Arguments) -> ExitCode {
-    match server::recover::run(arguments, &cli::Environment::of_process()).await {
+async fn recover(arguments: &server::commands::recover::Arguments) -> ExitCode {
+    match server::commands::recover::run(arguments, &cli::Environment::of_process()).await {
         Ok(text) => show(&text),
         Err(error) => fail(&error.to_string()),
     }

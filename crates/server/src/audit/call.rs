@@ -17,7 +17,11 @@ use identity::{
 use model::AccountId;
 
 use super::{Audit, CannotRecord, Recording};
-use crate::{api::Request, app::App, clock, core::Stopping, random};
+use crate::{
+    engine::handle::Stopping,
+    runtime::{clock, random},
+    service::{app::App, dispatch::Request},
+};
 
 /// What a call came to.
 #[derive(Clone, Copy)]

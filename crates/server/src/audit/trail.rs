@@ -33,9 +33,9 @@ use super::{
     journal::{self, Entry, Segment},
 };
 use crate::{
-    clock,
-    home::{self, HomeError},
-    rsa_key::RsaKey,
+    crypto::rsa_key::RsaKey,
+    engine::data_dir::{self, HomeError},
+    runtime::clock,
 };
 
 const KEY_FILE: &str = "signing.key";
@@ -173,19 +173,20 @@ impl Trail {
     /// When the operating system says no, or what is there is not a trail's.
     pub fn open(directory: &Path, names: Names) -> Result<Self, HomeError> {
         let made = DirBuilder::new().recursive(true).mode(0o700).create(directory);
-        made.map_err(home::io_error("create", directory))?;
+        made.map_err(data_dir::io_error("create", directory))?;
         let key = match read(directory, KEY_FILE)? {
             Some(bytes) => RsaKey::from_pkcs8(Secret::new(bytes))
-                .map_err(|error| home::damaged(&directory.join(KEY_FILE), error.to_string()))?,
+                .map_err(|error| data_dir::damaged(&directory.join(KEY_FILE), error.to_string()))?,
             None => {
                 let key = RsaKey::create();
-                home::write(directory, KEY_FILE, key.pkcs8().expose())?;
+                data_dir::write(directory, KEY_FILE, key.pkcs8().expose())?;
                 key
             }
         };
         let chains = match read(directory, CHAINS_FILE)? {
-            Some(bytes) => serde_json::from_slice(&bytes)
-                .map_err(|error| home::damaged(&directory.join(CHAINS_FILE), error.to_string()))?,
+            Some(bytes) => serde_json::from_slice(&bytes).map_err(|error| {
+                data_dir::damaged(&directory.join(CHAINS_FILE), error.to_string())
+            })?,
             None => Chains { digested_ms: clock::wall().ms(), ..Chains::default() },
         };
         let trail = Self { directory: directory.to_owned(), names, key, chains, bytes: None };
@@ -210,13 +211,13 @@ impl Trail {
     /// When the operating system says no; it can be tried again.
     pub fn take(&mut self, journal: &Path, number: u64) -> Result<usize, HomeError> {
         let path = journal::path(journal, number);
-        let segment = journal::read(journal, number).map_err(home::io_error("read", &path))?;
+        let segment = journal::read(journal, number).map_err(data_dir::io_error("read", &path))?;
         let is_new = number > self.chains.segment;
         let count = if is_new { self.write_records(number, &segment)? } else { 0 };
         if segment.rest > 0 {
             tracing::warn!(number, bytes = segment.rest, "the end of a segment cannot be read");
         }
-        journal::remove(journal, number, &segment).map_err(home::io_error("remove", &path))?;
+        journal::remove(journal, number, &segment).map_err(data_dir::io_error("remove", &path))?;
         Ok(count)
     }
 
@@ -342,7 +343,7 @@ impl Trail {
 
     fn save(&mut self, chains: Chains) -> Result<(), HomeError> {
         let text = serde_json::to_vec(&chains).expect("text and numbers are JSON");
-        home::write(&self.directory, CHAINS_FILE, &text)?;
+        data_dir::write(&self.directory, CHAINS_FILE, &text)?;
         self.chains = chains;
         Ok(())
     }
@@ -368,10 +369,10 @@ impl Trail {
             archive.write_all(body)?;
             archive.finish()
         };
-        let bytes = compressed().map_err(home::io_error("compress", &path))?;
+        let bytes = compressed().map_err(data_dir::io_error("compress", &path))?;
         let (Some(parent), Some(name)) = (path.parent(), path.file_name()) else { return Ok(0) };
-        self.create(parent).map_err(home::io_error("create", parent))?;
-        home::write(parent, &name.to_string_lossy(), &bytes)?;
+        self.create(parent).map_err(data_dir::io_error("create", parent))?;
+        data_dir::write(parent, &name.to_string_lossy(), &bytes)?;
         Ok(bytes.len() as u64)
     }
 
@@ -397,8 +398,8 @@ impl Trail {
     /// # Errors
     /// When the operating system says no.
     pub fn prune(&mut self, days_max: u64, bytes_max: u64) -> Result<Size, HomeError> {
-        let files =
-            list(&self.directory, "AWSLogs").map_err(home::io_error("list", &self.directory))?;
+        let files = list(&self.directory, "AWSLogs")
+            .map_err(data_dir::io_error("list", &self.directory))?;
         let days: BTreeSet<&str> = files.iter().map(Listed::day).collect();
         let days_max = usize::try_from(days_max).unwrap_or(usize::MAX);
         let since =
@@ -434,7 +435,7 @@ impl Trail {
     /// Removes a file, and its day's folder if it was the last there.
     fn remove(&self, file: &Listed) -> Result<(), HomeError> {
         let path = self.directory.join(&file.key);
-        fs::remove_file(&path).map_err(home::io_error("remove", &path))?;
+        fs::remove_file(&path).map_err(data_dir::io_error("remove", &path))?;
         let _others = path.parent().map(fs::remove_dir);
         Ok(())
     }
@@ -463,7 +464,7 @@ fn read(directory: &Path, name: &str) -> Result<Option<Vec<u8>>, HomeError> {
     match fs::read(&path) {
         Ok(bytes) => Ok(Some(bytes)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(home::io_error("read", &path)(error)),
+        Err(error) => Err(data_dir::io_error("read", &path)(error)),
     }
 }
 

@@ -23,7 +23,7 @@ use tokio::{
 };
 
 use super::journal::{Entry, Journal};
-use crate::{metrics::Metrics, server::ServerError};
+use crate::{commands::serve::ServerError, observability::metrics::Metrics};
 
 /// Messages that are taken together, at most.
 const BATCH_MAX: usize = 256;

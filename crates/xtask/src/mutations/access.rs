@@ -140,10 +140,10 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "a token's header decides which key verifies it",
-        file: "crates/server/src/web_identity/jwt.rs",
+        file: "crates/server/src/authn/oidc/jwt.rs",
         from: "named && key.algorithm.is_none_or(|algorithm| algorithm == self.algorithm)",
         to: "named",
-        caught_by: "-p server --lib web_identity::jwt::tests::a_key_verifies_what_was_signed",
+        caught_by: "-p server --lib authn::oidc::jwt::tests::a_key_verifies_what_was_signed",
     },
     Mutation {
         name: "prepared policies outlive what was decided about a name",
@@ -168,10 +168,10 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "a freeze is taken for the one before",
-        file: "crates/server/src/snapshots.rs",
+        file: "crates/server/src/engine/snapshots.rs",
         from: "node.freezes() > before",
         to: "node.freezes() >= before && node.frozen().is_some()",
-        caught_by: "-p server --lib core::tests::a_freeze_is_not_taken_for",
+        caught_by: "-p server --lib engine::handle::tests::a_freeze_is_not_taken_for",
     },
     Mutation {
         name: "a policy's version is made again once its removal is stable",

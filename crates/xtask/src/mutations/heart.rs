@@ -331,17 +331,17 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "a node takes its state for the latest without having what others have",
-        file: "crates/server/src/latest.rs",
+        file: "crates/server/src/cluster/read_barrier.rs",
         from: "core.covers(&all, deadline.saturating_duration_since(Instant::now())).await?;",
         to: "",
-        caught_by: "-p server --lib latest::tests::what_any_writer_has_is_waited_for",
+        caught_by: "-p server --lib what_any_writer_has_is_waited_for",
     },
     Mutation {
         name: "a writer that only others know of is not asked for the latest",
-        file: "crates/server/src/latest.rs",
+        file: "crates/server/src/cluster/read_barrier.rs",
         from: "if newest <= epoch {",
         to: "if newest <= epoch || newest > epoch {",
-        caught_by: "-p server --lib latest::tests::a_writer_that_others_know_of_is_asked_as_well",
+        caught_by: "-p server --lib a_writer_that_others_know_of_is_asked_as_well",
     },
     Mutation {
         name: "a name is called confirmed by who has not heard of it",
@@ -366,14 +366,14 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "a writer that lags tells a replica that a key is none",
-        file: "crates/server/src/grpc/peer.rs",
+        file: "crates/server/src/api/grpc/peer.rs",
         from: "core.covers(&seen, limit).await.map_err(not_reached)?;",
         to: "",
         caught_by: "-p server --lib only_who_has_all_that_a_replica_has",
     },
     Mutation {
         name: "a reader waits while records gather",
-        file: "crates/server/src/core/task.rs",
+        file: "crates/server/src/engine/handle/task.rs",
         from: "is_awaited || is_read ||",
         to: "is_awaited ||",
         caught_by: "-p server --lib nothing_gathers_for_which",
@@ -394,7 +394,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "who has ceased to serve answers a call that came before",
-        file: "crates/server/src/core.rs",
+        file: "crates/server/src/engine/handle.rs",
         from: "node.serves().then(|| read(node))",
         to: "Some(read(node))",
         caught_by: "-p server --lib who_has_ceased_to_serve",

@@ -1,0 +1,528 @@
+//! The AWS Query API over HTTP.
+//!
+//! **Invariants.** Every reply, refusals included, carries a request id and the token of the
+//! state that it is from. Of a request whose head cannot be answered no body is read; the others'
+//! are read within a size, a time and a room that all share.
+//!
+//! **Must not know:** what an action does.
+
+mod trail;
+
+use std::{
+    net::SocketAddr,
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use aws_api::{
+    ApiError, Fault, Service,
+    protocol::form::Form,
+    sigv4::{API_SERVICES, AuthError, HttpRequest, SignedHead, SignedRequest},
+};
+use bytes::Bytes;
+use http::{HeaderValue, Method, Request, Response, StatusCode, header, request::Parts};
+use http_body_util::Full;
+use hyper::body::{Body as _, Incoming};
+use identity::{Caller, RequestContext};
+use model::AccountId;
+use node::Scope;
+use rpc::{
+    bodies::{Bodies, BodyError, BodyLimits, Held},
+    shares::{Share, Shares},
+};
+use tracing::{Instrument as _, field::Empty};
+
+use crate::{
+    api::listener::{Client, Handler, Limits},
+    audit::call::unproven,
+    authn::{
+        outbound_federation::{self, Page},
+        sigv4::{Authenticator, Unauthenticated},
+    },
+    observability::metrics,
+    runtime::random,
+    service::{
+        app::App,
+        dispatch::{self, Answer, Until},
+    },
+};
+
+/// The longest user agent that conditions see, in bytes.
+const USER_AGENT_BYTES_MAX: usize = 1024;
+
+/// The longest body of a request that nobody signed, in bytes: an assertion of 100 000 characters
+/// in base64, a policy of 2048 and ten ARNs, all of them escaped, have room.
+const UNSIGNED_BYTES_MAX: u64 = 160 << 10;
+/// Requests that an address may have under way and that nobody signed.
+const UNSIGNED_UNDER_WAY_MAX: usize = 16;
+/// How long who signs nothing may take to send a body.
+const UNSIGNED_WITHIN: Duration = Duration::from_secs(5);
+/// Bytes of all bodies that nobody signed and that are held at a time.
+const UNSIGNED_BODIES_BYTES_MAX: usize = 8 << 20;
+
+const REQUEST_ID: &str = "x-amzn-requestid";
+/// Carries the token of the state that an answer is from, or those of the states that a request is
+/// to be answered from.
+pub const TOKEN: &str = "x-writ-consistency-token";
+/// The ids of the open conflicts about what an answer shows, with commas between them.
+const CONTESTED: &str = "x-writ-contested";
+
+/// Names the action of a request that is JSON.
+const TARGET: &str = "x-amz-target";
+
+/// Who signed a request, as it says.
+#[derive(Debug)]
+enum Signer {
+    Somebody(Box<SignedHead>),
+    Nobody,
+}
+
+/// The listener's handler.
+pub struct AwsHttp {
+    app: Arc<App>,
+    authenticator: Arc<Authenticator>,
+    bodies: Bodies,
+    /// Of requests that nobody signed: they take no room from the others.
+    unsigned_bodies: Bodies,
+    /// What each address has under way of them.
+    unsigned: Arc<Shares>,
+}
+
+impl AwsHttp {
+    /// Of this node.
+    pub fn new(app: Arc<App>, authenticator: Arc<Authenticator>, limits: Limits) -> Self {
+        let unsigned_bodies = Bodies::new(BodyLimits {
+            within: UNSIGNED_WITHIN,
+            all_bytes_max: UNSIGNED_BODIES_BYTES_MAX,
+            ..limits.bodies
+        });
+        let (bodies, unsigned) = (Bodies::new(limits.bodies), Shares::new(UNSIGNED_UNDER_WAY_MAX));
+        Self { app, authenticator, bodies, unsigned_bodies, unsigned }
+    }
+
+    /// What services outside are shown of an account's tokens; nobody signs these.
+    async fn issuer_page(
+        &self,
+        account: AccountId,
+        page: Page,
+        started: Instant,
+    ) -> Response<Full<Bytes>> {
+        let (status, code, text) = match outbound_federation::page(&self.app, account, page).await {
+            Ok(Some(text)) => (StatusCode::OK, "ok", text),
+            Ok(None) => (StatusCode::NOT_FOUND, "NotFound", "{}".to_owned()),
+            Err(_) => (StatusCode::SERVICE_UNAVAILABLE, "ServiceUnavailable", "{}".to_owned()),
+        };
+        let labels = metrics::Request { api: "aws", op: "WellKnown", code };
+        self.app.core.metrics().answered(labels, started.elapsed());
+        let mut response = Response::new(Full::from(text));
+        *response.status_mut() = status;
+        let json = HeaderValue::from_static("application/json");
+        response.headers_mut().insert(header::CONTENT_TYPE, json);
+        response
+    }
+
+    async fn answer(&self, client: Client, request: Request<Incoming>, request_id: &str) -> Answer {
+        let peer = client.address;
+        let (parts, body) = request.into_parts();
+        let head = self.bodies.check_length(&body).map_err(body_error);
+        let length = body.size_hint().exact();
+        let body = match head.and_then(|()| check_head(&parts, length)) {
+            Ok((until, signer)) => {
+                let body = self.read(peer, &signer, body).await;
+                body.map(|body| (until, signer, body)).map_err(body_error)
+            }
+            Err(error) => Err(error),
+        };
+        let (until, signer, (body, share)) = match body {
+            Ok(read) => read,
+            Err(error) => {
+                return dispatch::refuse(&self.app, Service::Iam, &error, request_id).await;
+            }
+        };
+        match self.authenticated(peer, &parts, (until, signer), &body.bytes, request_id).await {
+            Ok(request) => dispatch::call(&self.app, request, (body, share, client)).await,
+            Err((service, error)) => dispatch::refuse(&self.app, service, &error, request_id).await,
+        }
+    }
+
+    /// Reads a body; with it comes the share that who signs nothing has.
+    async fn read(
+        &self,
+        peer: SocketAddr,
+        signer: &Signer,
+        body: Incoming,
+    ) -> Result<(Held, Option<Share>), BodyError> {
+        match signer {
+            Signer::Somebody(_) => Ok((self.bodies.read(peer.ip(), body).await?, None)),
+            Signer::Nobody => {
+                let share = self.unsigned.take(peer.ip()).ok_or(BodyError::NoRoom)?;
+                Ok((self.unsigned_bodies.read(peer.ip(), body).await?, Some(share)))
+            }
+        }
+    }
+
+    async fn authenticated(
+        &self,
+        peer: SocketAddr,
+        parts: &Parts,
+        (until, signer): (Until, Signer),
+        body: &Bytes,
+        request_id: &str,
+    ) -> Result<dispatch::Request, (Service, ApiError)> {
+        let form = match text(parts, TARGET) {
+            Some(target) => {
+                Form::parse_json(target, body).map_err(|error| (Service::Organizations, error))?
+            }
+            None => {
+                let content_type = text(parts, header::CONTENT_TYPE.as_str()).unwrap_or_default();
+                let query = parts.uri.query().unwrap_or_default();
+                Form::read(content_type, query, body).map_err(|error| (Service::Iam, error))?
+            }
+        };
+        let service = form.service().unwrap_or(Service::Iam);
+        let wrong = |error| (service, error);
+        let token = tokens(parts);
+        let mut context = RequestContext {
+            source_ip: Some(peer.ip()),
+            secure_transport: false,
+            region: String::new(),
+            user_agent: user_agent(parts),
+        };
+        let caller = match signer {
+            Signer::Nobody if aws_api::is_unsigned(&form) => None,
+            Signer::Nobody => return Err(wrong(AuthError::MissingAuthenticationToken.into())),
+            Signer::Somebody(head) => {
+                let signed = head.with_body(body).map_err(|error| wrong(error.into()))?;
+                check_scope(signed.scope().service, &form).map_err(|error| wrong(error.into()))?;
+                signed.scope().region.clone_into(&mut context.region);
+                match self.authenticate(peer, &signed, token.as_deref()).await {
+                    Ok(caller) => Some(caller),
+                    Err(error) => {
+                        let key = signed.access_key_id();
+                        let noted = unproven(&self.app, key, &context, request_id, &form, &error);
+                        Box::pin(noted).await;
+                        return Err(wrong(error));
+                    }
+                }
+            }
+        };
+        let request_id = request_id.to_owned();
+        Ok(dispatch::Request { caller, context, request_id, form, token, until })
+    }
+
+    /// Who signed. A key that is not known may be part of what the request's token stands for, and
+    /// is waited for then: as long as that takes, the caller is nobody, and has the room of those.
+    async fn authenticate(
+        &self,
+        peer: SocketAddr,
+        signed: &SignedRequest,
+        token: Option<&str>,
+    ) -> Result<Caller, ApiError> {
+        let is_here = match token {
+            Some(token) => self.app.core.reached(token, Duration::ZERO).await.is_ok(),
+            None => true,
+        };
+        match (self.authenticator.authenticate(signed).await, token) {
+            (Err(Unauthenticated::InvalidKey), Some(token)) if !is_here => {
+                let share = self.unsigned.take(peer.ip());
+                let _share = share.ok_or_else(|| body_error(BodyError::NoRoom))?;
+                dispatch::reached(&self.app, token).await?;
+                Ok(self.authenticator.authenticate(signed).await?)
+            }
+            (result, _) => Ok(result?),
+        }
+    }
+}
+
+impl Handler for AwsHttp {
+    async fn handle(&self, client: Client, request: Request<Incoming>) -> Response<Full<Bytes>> {
+        if trail::is_for_trail(&request) {
+            // As with a call's task: what few requests need takes no room in all.
+            return Box::pin(self.read_trail(client.address, request)).await;
+        }
+        let started = Instant::now();
+        if request.method() == Method::GET
+            && let Some((account, page)) = Page::of(request.uri().path())
+        {
+            return Box::pin(self.issuer_page(account, page, started)).await;
+        }
+        let request_id = random::uuid();
+        let span = tracing::info_span!("aws", request_id, action = Empty, code = Empty);
+        let answer = self.answer(client, request, &request_id).instrument(span.clone()).await;
+        let Answer { body, content_type, status, token, action, code, contested } = answer;
+        span.record("action", action).record("code", code);
+        let labels = metrics::Request { api: "aws", op: action, code };
+        self.app.core.metrics().answered(labels, started.elapsed());
+        tracing::debug!(request_id, action, code, "answered");
+        let mut response = Response::new(Full::from(body));
+        // Codes come from the table of errors; each is a status.
+        *response.status_mut() = StatusCode::from_u16(status).unwrap_or_default();
+        let headers = response.headers_mut();
+        headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(content_type));
+        let contested: Vec<String> = contested.iter().map(ToString::to_string).collect();
+        let contested = (!contested.is_empty()).then(|| (CONTESTED, contested.join(",")));
+        for (name, value) in [(REQUEST_ID, request_id), (TOKEN, token)].into_iter().chain(contested)
+        {
+            if let Ok(value) = HeaderValue::try_from(value) {
+                headers.insert(name, value);
+            }
+        }
+        response
+    }
+}
+
+/// Refuses what no body of this length could make good; gives what the endpoint's prefix asks to
+/// wait for, and who signed.
+fn check_head(parts: &Parts, length: Option<u64>) -> Result<(Until, Signer), ApiError> {
+    if parts.method != Method::POST && parts.method != Method::GET {
+        let message = "Only POST and GET requests are answered".to_owned();
+        let (code, fault) = ("MethodNotAllowed", Fault::Sender);
+        return Err(ApiError { code, status: 405, fault, message, encoded_message: None });
+    }
+    let until = path_until(parts.uri.path())?;
+    match SignedHead::parse_either(&as_signed(parts, &signable_headers(parts)), API_SERVICES) {
+        Ok(head) => Ok((until, Signer::Somebody(Box::new(head)))),
+        // It may be a call that nobody signs: those are short.
+        Err(AuthError::MissingAuthenticationToken)
+            if length.is_some_and(|length| length <= UNSIGNED_BYTES_MAX)
+                && (length != Some(0) || parts.uri.query().is_some()) =>
+        {
+            Ok((until, Signer::Nobody))
+        }
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// A signature must be scoped to the service that is called: a key that was derived for another is
+/// good for that one only.
+fn check_scope(scope: &str, form: &Form) -> Result<(), AuthError> {
+    let called = form.service().map(Service::name);
+    let mut services = API_SERVICES.iter().copied();
+    let own = services.find(|own| called.as_ref().is_ok_and(|called| called == own));
+    own.filter(|own| *own != scope).map_or(Ok(()), |own| Err(AuthError::ScopeService(own)))
+}
+
+/// A request's head as it was signed.
+fn as_signed<'a>(parts: &'a Parts, headers: &'a [(String, Vec<u8>)]) -> HttpRequest<'a> {
+    HttpRequest {
+        method: parts.method.as_str(),
+        path: parts.uri.path(),
+        query: parts.uri.query().unwrap_or_default(),
+        headers,
+        body: &[],
+    }
+}
+
+fn body_error(error: BodyError) -> ApiError {
+    let (code, status, message) = match error {
+        BodyError::TooLarge => {
+            ("RequestEntityTooLarge", 413, "The body is over the limit".to_owned())
+        }
+        BodyError::NoRoom => {
+            return ApiError::service_unavailable("too many requests are under way");
+        }
+        BodyError::Incomplete => {
+            ("RequestTimeout", 408, "The body was not received in time".to_owned())
+        }
+    };
+    ApiError { code, status, fault: Fault::Sender, message, encoded_message: None }
+}
+
+/// As much of the user agent as conditions see.
+fn user_agent(parts: &Parts) -> String {
+    let agent = text(parts, header::USER_AGENT.as_str()).unwrap_or_default();
+    agent.get(..USER_AGENT_BYTES_MAX).unwrap_or(agent).to_owned()
+}
+
+fn text<'a>(parts: &'a Parts, name: &str) -> Option<&'a str> {
+    parts.headers.get(name).and_then(|value| value.to_str().ok())
+}
+
+/// The consistency tokens of a request: the header may be repeated, and hold several.
+fn tokens(parts: &Parts) -> Option<String> {
+    // What is no text is no token: it is refused as one, not passed over.
+    let values = parts.headers.get_all(TOKEN).iter();
+    let values = values.map(|value| String::from_utf8_lossy(value.as_bytes()));
+    let values = values.collect::<Vec<_>>().join(",");
+    let tokens = values.split(',').map(str::trim).filter(|token| !token.is_empty());
+    let tokens = tokens.collect::<Vec<_>>().join(",");
+    (!tokens.is_empty()).then_some(tokens)
+}
+
+fn signable_headers(parts: &Parts) -> Vec<(String, Vec<u8>)> {
+    let headers = parts.headers.iter();
+    headers.map(|(name, value)| (name.as_str().to_owned(), value.as_bytes().to_vec())).collect()
+}
+
+/// What a path may ask for.
+const PREFIXES: &str =
+    "one or several of ~latest, ~propagated, ~confirmed and ~SCOPE between slashes";
+
+/// What the endpoint's prefix asks to wait for: `/` is nothing, `/~SCOPE/` a scope,
+/// `/~confirmed/` a name; with several, one after the other. `/~propagated/` is `/~serving/` for
+/// reads as well. `/~latest/` waits before the call, for what other writers have.
+fn path_until(path: &str) -> Result<Until, ApiError> {
+    let wrong = ApiError::malformed_query_string;
+    let mut until = Until::default();
+    for part in path.trim_matches('/').split('/').filter(|part| !part.is_empty()) {
+        let part = part.strip_prefix('~');
+        let part = part.ok_or_else(|| wrong(format!("The path is /, or {PREFIXES}")))?;
+        // Clients escape these in paths, or do not.
+        let part = part.replace("%3A", ":").replace("%2C", ",");
+        let twice = if part == "confirmed" {
+            std::mem::replace(&mut until.confirmed, true)
+        } else if part == "latest" {
+            std::mem::replace(&mut until.latest, true)
+        } else if part == "propagated" {
+            until.propagated = true;
+            until.visible.replace(Scope::Serving).is_some()
+        } else {
+            let scope = node::parse_scope(&part);
+            let scope = scope.map_err(|error| {
+                wrong(format!("The path has an unknown part: it is {PREFIXES}, where {error}"))
+            })?;
+            until.visible.replace(scope).is_some()
+        };
+        if twice {
+            return Err(wrong("The path asks for one thing twice".to_owned()));
+        }
+    }
+    Ok(until)
+}
+
+#[cfg(test)]
+mod tests {
+    use crdt::NodeId;
+
+    use super::*;
+
+    #[test]
+    fn the_path_tells_what_to_wait_for() {
+        let until = |visible, confirmed| Ok(Until { visible, confirmed, ..Until::default() });
+        let check = |path, scope| assert_eq!(path_until(path), until(scope, false), "{path}");
+        check("/", None);
+        check("/~all/", Some(Scope::All));
+        check("/~all", Some(Scope::All));
+        check("/~serving/", Some(Scope::Serving));
+        check("/~quorum/", Some(Scope::Quorum));
+        check("/~regions/", Some(Scope::Regions));
+        let eu = || Some(Scope::Region("eu".to_owned()));
+        check("/~region:eu/", eu());
+        check("/~region%3Aeu/", eu());
+        let nodes = || Some(Scope::Nodes([NodeId(1), NodeId(3)].into()));
+        check("/~node:1,3/", nodes());
+        check("/~node%3A1%2C3/", nodes());
+        for path in ["/all/", "/~", "/~every/", "/~all/x", "/x", "/~node:0/", "/~region:/"] {
+            assert!(path_until(path).is_err(), "{path}");
+        }
+        for path in ["/newest/", "/~newest/"] {
+            let told = path_until(path).unwrap_err().message;
+            let all = ["~latest", "~propagated", "~confirmed", "~SCOPE"];
+            assert!(all.iter().all(|part| told.contains(part)), "{told}");
+        }
+        assert_eq!(path_until("/~confirmed/"), until(None, true));
+        assert_eq!(path_until("/~all/~confirmed/"), until(Some(Scope::All), true));
+        assert_eq!(path_until("/~confirmed/~quorum"), until(Some(Scope::Quorum), true));
+        assert!(path_until("/~confirmed/~confirmed/").is_err());
+        assert!(path_until("/~all/~quorum/").is_err());
+        let visible = Some(Scope::Serving);
+        let propagated = Until { visible, propagated: true, ..Until::default() };
+        assert_eq!(path_until("/~propagated/"), Ok(propagated.clone()));
+        assert_eq!(path_until("/~latest/"), Ok(Until { latest: true, ..Until::default() }));
+        let both = Until { latest: true, ..propagated };
+        assert_eq!(path_until("/~latest/~propagated/"), Ok(both));
+        assert!(path_until("/~latest/~latest/").is_err());
+        assert!(path_until("/~propagated/~all/").is_err());
+    }
+
+    #[test]
+    fn tokens_are_one_list_however_they_came() {
+        let check = |values: &[&[u8]], expected: Option<&str>| {
+            let request = values.iter().fold(Request::post("/"), |request, value| {
+                request.header(TOKEN, HeaderValue::from_bytes(value).unwrap())
+            });
+            let (parts, ()) = request.body(()).unwrap().into_parts();
+            assert_eq!(tokens(&parts).as_deref(), expected, "{values:?}");
+        };
+        check(&[], None);
+        check(&[b"", b" , "], None);
+        check(&[b"a"], Some("a"));
+        check(&[b"a, b", b"c"], Some("a,b,c"));
+        check(&[b"a\xff"], Some("a\u{fffd}"));
+    }
+
+    #[test]
+    fn a_signature_is_for_the_service_that_is_called() {
+        let check = |version: &str, scope: &str, is_good| {
+            let query = format!("Action=GetUser&Version={version}");
+            let form = Form::read("", &query, &[]).unwrap();
+            assert_eq!(check_scope(scope, &form).is_ok(), is_good, "{version} {scope}");
+        };
+        for (version, called, other) in [("2010-05-08", "iam", "sts"), ("2011-06-15", "sts", "iam")]
+        {
+            check(version, called, true);
+            check(version, other, false);
+            // There is nothing to call.
+            check("", called, true);
+        }
+    }
+
+    #[test]
+    fn a_body_that_is_too_large_is_a_413() {
+        assert_eq!(body_error(BodyError::TooLarge).status, 413);
+        assert_eq!(body_error(BodyError::Incomplete).status, 408);
+        assert_eq!(body_error(BodyError::NoRoom).status, 503);
+    }
+
+    const CREDENTIAL: &str = "AWS4-HMAC-SHA256 \
+        Credential=AKIAIOSFODNN7EXAMPLE/20260301/us-east-1/iam/aws4_request, \
+        SignedHeaders=host;x-amz-content-sha256;x-amz-date, Signature=00";
+
+    #[test]
+    fn what_nobody_signed_is_read_if_it_is_short() {
+        for (length, read) in [
+            (None, false),
+            (Some(0), false),
+            (Some(1), true),
+            (Some(UNSIGNED_BYTES_MAX), true),
+            (Some(UNSIGNED_BYTES_MAX + 1), false),
+        ] {
+            let (parts, ()) = Request::post("/").body(()).unwrap().into_parts();
+            assert_eq!(check_head(&parts, length).is_ok(), read, "{length:?}");
+            let (parts, ()) = Request::post("/?X-Amz-Signature=0").body(()).unwrap().into_parts();
+            assert!(check_head(&parts, length).is_err(), "{length:?}");
+        }
+    }
+
+    /// The code that a head is refused with before its body is read.
+    fn check(method: &str, path: &str, authorization: Option<&str>, expected: &str) {
+        let mut request = Request::builder()
+            .method(method)
+            .uri(path)
+            .header("host", "h")
+            .header("x-amz-date", "20260301T120000Z")
+            .header("x-amz-content-sha256", "0".repeat(64));
+        if let Some(authorization) = authorization {
+            request = request.header("authorization", authorization);
+        }
+        let (parts, ()) = request.body(()).unwrap().into_parts();
+        let code = check_head(&parts, None).map_or_else(|error| error.code, |_| "ok");
+        assert_eq!(code, expected, "{method} {path} {authorization:?}");
+    }
+
+    #[test]
+    fn a_head_that_cannot_be_answered_is_refused_without_its_body() {
+        check("POST", "/", Some(CREDENTIAL), "ok");
+        check("POST", "/~all/", Some(CREDENTIAL), "ok");
+        check("GET", "/", Some(CREDENTIAL), "ok");
+        check("PUT", "/", Some(CREDENTIAL), "MethodNotAllowed");
+        check("POST", "/x", Some(CREDENTIAL), "MalformedQueryString");
+        check("POST", "/", None, "MissingAuthenticationToken");
+        check("POST", "/?X-Amz-Signature=0", None, "IncompleteSignature");
+        check("GET", "/?Action=GetCallerIdentity", None, "MissingAuthenticationToken");
+        check("POST", "/", Some("Bearer x"), "IncompleteSignature");
+        check("POST", "/", Some("AWS4-HMAC-SHA256 Credential=x"), "IncompleteSignature");
+        let other = CREDENTIAL.replace("/iam/", "/s3/");
+        check("POST", "/", Some(&other), "SignatureDoesNotMatch");
+    }
+}

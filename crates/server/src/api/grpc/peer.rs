@@ -1,0 +1,283 @@
+//! `Peer`: what other nodes ask of a writer.
+//!
+//! **Invariants.** Only members are answered. A signing key is derived for the current day only,
+//! so that a replica's memory is worth a day; of a session, the claims leave without their
+//! secret.
+//!
+//! **Must not know:** who signed what.
+
+use std::{sync::Arc, time::Duration};
+
+use aws_api::sigv4::{API_SERVICES, RPC_SERVICES, Scope, SigningKey, TRAIL_SERVICES};
+use identity::SessionError;
+use model::Secret;
+use node::{Node, NodeState, Role, RosterEntry};
+use rpc::{peer, v1::peer_server::Peer};
+use tonic::{Request, Response, Status};
+use wire::{Message as _, transaction, v1};
+
+use super::{counted, no_answer, not_reached, stopping};
+use crate::{
+    authn::sigv4::{is_near, is_region},
+    cluster::membership::drain,
+    engine::handle::Core,
+    runtime::clock,
+    service::app::App,
+    usage::service_uses,
+};
+
+/// How long this node waits for what a replica has that asks for a signing key; less than that one
+/// waits for the answer.
+const CATCH_UP_WITHIN: Duration = Duration::from_secs(1);
+
+/// The service.
+pub struct Peers {
+    app: Arc<App>,
+}
+
+impl Peers {
+    /// Of this node.
+    pub fn new(app: Arc<App>) -> Self {
+        Self { app }
+    }
+
+    /// Whoever has a certificate of this cluster's CA may ask: it learns only of itself.
+    fn standing(
+        &self,
+        request: &Request<v1::StandingRequest>,
+    ) -> Result<v1::StandingReply, Status> {
+        let fingerprint = peer::fingerprint(request);
+        let fingerprint = fingerprint
+            .ok_or_else(|| Status::unauthenticated("this call needs a node's certificate"))?;
+        let removed = self.app.core.peek(|node| {
+            // A node that is itself cut off from the others is not to be believed.
+            node.serves() && node.control().removed(fingerprint.as_str()).is_some()
+        });
+        Ok(v1::StandingReply { removed: removed.map_err(stopping)? })
+    }
+
+    async fn derive(
+        &self,
+        request: &Request<v1::DeriveSigningKeyRequest>,
+    ) -> Result<v1::DeriveSigningKeyReply, Status> {
+        self.check_member(request)?;
+        let request = request.get_ref();
+        if !is_near(&request.date, clock::wall()) {
+            return Err(Status::invalid_argument("signing keys are derived for the current day"));
+        }
+        if !is_region(&request.region) {
+            return Err(Status::invalid_argument("`region` is no region"));
+        }
+        let service = request.service.as_str();
+        let mut known = [API_SERVICES, TRAIL_SERVICES, RPC_SERVICES].into_iter().flatten();
+        if !known.any(|known| *known == service) {
+            return Err(Status::invalid_argument("no such service"));
+        }
+        derive_as_seen(&self.app.core, request, CATCH_UP_WITHIN).await
+    }
+
+    /// Takes what a read replica noticed. It is written down as what this node noticed itself.
+    fn note(
+        &self,
+        request: &Request<v1::NoteServiceUsesRequest>,
+    ) -> Result<v1::NoteServiceUsesReply, Status> {
+        self.check_member(request)?;
+        let uses = service_uses::from_message(request.get_ref());
+        let uses = uses.ok_or_else(|| Status::invalid_argument("these are no uses of services"))?;
+        uses.into_iter().for_each(|used| self.app.service_uses.saw(used));
+        Ok(v1::NoteServiceUsesReply {})
+    }
+
+    fn latest(&self, request: &Request<v1::LatestRequest>) -> Result<v1::LatestReply, Status> {
+        self.check_member(request)?;
+        self.app.core.peek(latest).map_err(stopping)?.map_err(Status::unavailable)
+    }
+
+    fn members(&self, request: &Request<v1::MembersRequest>) -> Result<v1::MembersReply, Status> {
+        self.check_member(request)?;
+        let members = self.app.core.peek(|node| {
+            // As in `standing`.
+            node.serves().then(|| node.control().present().map(RosterEntry::to_message).collect())
+        });
+        let members = members.map_err(stopping)?;
+        let members = members.ok_or_else(|| Status::unavailable("this node does not serve"))?;
+        Ok(v1::MembersReply { members })
+    }
+
+    async fn leave(&self, request: &Request<v1::LeaveRequest>) -> Result<v1::LeaveReply, Status> {
+        match self.check_member(request)?.role {
+            Role::Writer => {}
+            // What it is worth to who has stolen it is what it may read.
+            Role::Replica => return Err(Status::permission_denied("only writers may ask this")),
+        }
+        let v1::LeaveRequest { epoch } = *request.get_ref();
+        let durable = drain::leave(&self.app, epoch).await.map_err(stopping)?;
+        let durable = durable.map_err(Status::unavailable)?;
+        Ok(v1::LeaveReply { durable: Some(transaction::encode_vector(&durable)) })
+    }
+
+    /// The member that asks.
+    fn check_member<T>(&self, request: &Request<T>) -> Result<RosterEntry, Status> {
+        let no_member = || Status::unauthenticated("this call needs a node's certificate");
+        let fingerprint = peer::fingerprint(request).ok_or_else(no_member)?;
+        let member = self.app.member(&fingerprint).map_err(stopping)?;
+        member.filter(|entry| entry.state != NodeState::Removed).ok_or_else(no_member)
+    }
+}
+
+/// What a writer has answered with, and which roster it knows; else why it does not know.
+fn latest(node: &Node) -> Result<v1::LatestReply, &'static str> {
+    // Its log may have lost its end.
+    if node.fenced().is_some() {
+        return Err("it has lost what it wrote, and must be removed");
+    }
+    // It may have known of a writer that the caller does not know.
+    if node.control().cluster_id().is_empty() {
+        return Err("it has just started, and does not know the roster yet");
+    }
+    // No answer has left before this covered it.
+    let durable = Some(transaction::encode_vector(node.durable()));
+    Ok(v1::LatestReply { durable, epoch: node.control().epoch() })
+}
+
+/// Derives a signing key. That there is none is said only from a state that has all the asker has:
+/// another writer may have made the credential a moment ago. Else the asker goes on to the next.
+async fn derive_as_seen(
+    core: &Core,
+    request: &v1::DeriveSigningKeyRequest,
+    limit: Duration,
+) -> Result<v1::DeriveSigningKeyReply, Status> {
+    let first = core.answer(|node| (derive(node, request), is_hopeless(node, request)));
+    let ((reply, is_hopeless), _token) = first.await.map_err(no_answer)?;
+    if reply.signing_key.is_some() || is_hopeless {
+        return Ok(reply);
+    }
+    let seen = request.seen.as_ref().map(transaction::decode_vector).unwrap_or_default();
+    core.covers(&seen, limit).await.map_err(not_reached)?;
+    let (reply, _token) = core.answer(|node| derive(node, request)).await.map_err(no_answer)?;
+    Ok(reply)
+}
+
+/// Whether a session token is forged or has expired: anybody can bring such a one to a replica, and
+/// must not make it wait.
+fn is_hopeless(node: &Node, request: &v1::DeriveSigningKeyRequest) -> bool {
+    let (token, key_id) = (&request.session_token, &request.access_key_id);
+    !token.is_empty() && identity::open_claims(node.keys(), token, key_id, clock::wall()).is_err()
+}
+
+fn derive(node: &Node, request: &v1::DeriveSigningKeyRequest) -> v1::DeriveSigningKeyReply {
+    let scope = Scope { region: &request.region, service: &request.service };
+    let reply = |secret: &Secret<String>, session: Vec<u8>| {
+        let key = SigningKey::derive(secret, &request.date, scope);
+        let signing_key = Some(key.bytes().expose().to_vec());
+        v1::DeriveSigningKeyReply { signing_key, session }
+    };
+    let (identity, keys, key_id) = (node.identity(), node.keys(), request.access_key_id.as_str());
+    if request.session_token.is_empty() {
+        return match identity::authenticate_key(identity, keys, key_id) {
+            Some((_, secret)) => reply(&secret, Vec::new()),
+            None => v1::DeriveSigningKeyReply::default(),
+        };
+    }
+    match session(node, request) {
+        Ok((secret, mut claims)) => {
+            claims.secret_access_key = Vec::new();
+            reply(&secret, claims.encode_to_vec())
+        }
+        Err(_) => v1::DeriveSigningKeyReply::default(),
+    }
+}
+
+fn session(
+    node: &Node,
+    request: &v1::DeriveSigningKeyRequest,
+) -> Result<(Secret<String>, v1::SessionClaims), SessionError> {
+    let (token, key_id) = (request.session_token.as_str(), request.access_key_id.as_str());
+    let now = clock::wall();
+    let (_, secret) = identity::open_session(node.identity(), node.keys(), token, key_id, now)?;
+    Ok((secret, identity::open_claims(node.keys(), token, key_id, now)?))
+}
+
+#[tonic::async_trait]
+impl Peer for Peers {
+    async fn derive_signing_key(
+        &self,
+        request: Request<v1::DeriveSigningKeyRequest>,
+    ) -> Result<Response<v1::DeriveSigningKeyReply>, Status> {
+        counted(&self.app, "DeriveSigningKey", self.derive(&request)).await
+    }
+
+    async fn standing(
+        &self,
+        request: Request<v1::StandingRequest>,
+    ) -> Result<Response<v1::StandingReply>, Status> {
+        counted(&self.app, "Standing", async { self.standing(&request) }).await
+    }
+
+    async fn members(
+        &self,
+        request: Request<v1::MembersRequest>,
+    ) -> Result<Response<v1::MembersReply>, Status> {
+        counted(&self.app, "Members", async { self.members(&request) }).await
+    }
+
+    async fn note_service_uses(
+        &self,
+        request: Request<v1::NoteServiceUsesRequest>,
+    ) -> Result<Response<v1::NoteServiceUsesReply>, Status> {
+        counted(&self.app, "NoteServiceUses", async { self.note(&request) }).await
+    }
+
+    async fn latest(
+        &self,
+        request: Request<v1::LatestRequest>,
+    ) -> Result<Response<v1::LatestReply>, Status> {
+        counted(&self.app, "Latest", async { self.latest(&request) }).await
+    }
+
+    async fn leave(
+        &self,
+        request: Request<v1::LeaveRequest>,
+    ) -> Result<Response<v1::LeaveReply>, Status> {
+        counted(&self.app, "Leave", self.leave(&request)).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crdt::NodeId;
+
+    use super::*;
+    use crate::engine::handle::tests::{account, start};
+
+    #[tokio::test]
+    async fn only_who_has_all_that_a_replica_has_tells_it_that_a_key_is_none() {
+        let running = start().await;
+        let made = running.core.root_key(account(), String::new()).await.unwrap().unwrap().reply;
+        let check = async |key: &str, token: &str, seq| {
+            let seen = [crdt::Dot::new(NodeId(1), seq)].into_iter().collect();
+            let request = v1::DeriveSigningKeyRequest {
+                access_key_id: key.to_owned(),
+                session_token: token.to_owned(),
+                seen: Some(transaction::encode_vector(&seen)),
+                ..Default::default()
+            };
+            let reply = derive_as_seen(&running.core, &request, Duration::ZERO).await;
+            reply.map(|reply| reply.signing_key.is_some()).map_err(|status| status.code())
+        };
+        assert_eq!(check(made.id.as_str(), "", 2).await, Ok(true));
+        assert_eq!(check("AKIAIOSFODNN7EXAMPLE", "", 1).await, Ok(false));
+        assert_eq!(check("AKIAIOSFODNN7EXAMPLE", "", 2).await, Err(tonic::Code::Unavailable));
+        assert_eq!(check("ASIAIOSFODNN7EXAMPLE", "forged", 2).await, Ok(false));
+    }
+
+    #[tokio::test]
+    async fn a_writer_tells_the_latest_once_it_knows_the_roster() {
+        let started = Node::new(NodeId(1), "c".to_owned(), Role::Writer);
+        let why = "it has just started, and does not know the roster yet";
+        assert_eq!(latest(&started), Err(why));
+        let running = start().await;
+        running.core.until(|node| node.control().epoch() > 0).await.unwrap();
+        assert_eq!(running.core.peek(|node| latest(node).unwrap().epoch).unwrap(), 1);
+    }
+}

@@ -1,0 +1,11 @@
+//! The listeners, one module per protocol. A listener decodes a request, calls `service` or
+//! `authz`, and encodes the reply.
+
+pub mod aws;
+pub mod grpc;
+pub mod listener;
+pub mod ops;
+
+// Paths of release 0.1.0.
+#[doc(hidden)]
+pub use crate::service::dispatch::*;

@@ -1,0 +1,9 @@
+//! Authentication: SigV4 signatures, OpenID Connect tokens, SAML assertions, and the tokens that
+//! Writ issues for outside services.
+
+pub mod federation;
+pub mod oidc;
+pub mod outbound_federation;
+pub mod saml;
+pub mod sigv4;
+pub mod throttle;

@@ -1,0 +1,383 @@
+//! Verifies the tokens of identity providers.
+//!
+//! **Invariants.** Only an issuer that the role's account has as a provider is asked for keys, or
+//! one whose keys the configuration has in a file. An issuer is asked at its own host, which says
+//! where the keys are, for each account at most every `ASK_AGAIN_AFTER` for a key that it did not
+//! have, and by one request at a time. However slow the issuers of an account are, those of others
+//! are asked. What is decided about a token, besides that its issuer signed it,
+//! [`identity::sts::web_identity`] decides.
+//!
+//! **Must not know:** client ids, trust policies.
+
+mod fetch;
+mod jwt;
+
+use std::{
+    collections::BTreeMap,
+    path::PathBuf,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::{Duration, Instant},
+};
+
+use identity::sts::web_identity::{
+    AssumeRoleWithWebIdentity, KeySource, TokenClaims, TokenRefusal, VerifiedToken, Voucher,
+    knows_issuer,
+};
+use model::{AccountId, OidcProviderName};
+use rpc::shares::Shares;
+use serde::Deserialize;
+use thiserror::Error as ThisError;
+use tokio::{
+    sync::{Mutex as AsyncMutex, Semaphore},
+    time::timeout,
+};
+
+pub use self::fetch::TrustError;
+use self::{
+    fetch::{Addresses, Fetcher, HttpsUrl},
+    jwt::{Jwt, Key, parse_keys},
+};
+use crate::{authn::federation::NoSession, config::WebIdentity, engine::handle::Core};
+
+/// How long keys are good before they are asked for again.
+const KEYS_GOOD_FOR: Duration = Duration::from_secs(900);
+/// How much longer they are while the issuer is asked, or cannot be.
+const KEYS_KEPT_FOR: Duration = Duration::from_secs(4 * 3600);
+/// How long after an issuer was asked it may be asked again, for a key that it did not have or
+/// after it failed.
+const ASK_AGAIN_AFTER: Duration = Duration::from_secs(10);
+/// How long a call waits for its turn to ask.
+const TURN_WITHIN: Duration = Duration::from_secs(5);
+/// Issuers whose keys are kept, of all accounts together.
+const ISSUERS_MAX: usize = 1_000;
+/// Issuers that are asked at a time.
+const ASKS_MAX: usize = 64;
+/// Those of one account.
+const ASKS_PER_ACCOUNT_MAX: usize = 4;
+
+/// Why keys were not got.
+#[derive(Debug, ThisError)]
+enum KeysError {
+    #[error("{0}")]
+    Fetch(#[from] fetch::FetchError),
+    #[error("the file cannot be read: {0}")]
+    File(std::io::Error),
+    #[error("what should be a set of keys is none, or has too many")]
+    Set,
+    #[error("the discovery document is none, or is another issuer's")]
+    Discovery,
+    #[error("too many issuers are asked at once")]
+    Busy,
+}
+
+/// Keys as they were got.
+#[derive(Clone)]
+struct Keys {
+    keys: Arc<Vec<Key>>,
+    source: KeySource,
+    /// From then on others are asked for.
+    old: Instant,
+}
+
+impl Keys {
+    fn new(set: &[u8], source: KeySource) -> Result<Self, KeysError> {
+        let keys = Arc::new(parse_keys(set).ok_or(KeysError::Set)?);
+        Ok(Self { keys, source, old: Instant::now() + KEYS_GOOD_FOR })
+    }
+
+    /// Whether they are the issuer's, whatever a provider's thumbprints say.
+    fn are_vouched_for(&self) -> bool {
+        match &self.source {
+            KeySource::Configured => true,
+            KeySource::Hosts(hosts) => hosts.iter().all(|host| *host == Voucher::Authority),
+        }
+    }
+}
+
+/// One issuer.
+#[derive(Default)]
+struct Issuer {
+    known: Mutex<Known>,
+    /// Held by who asks it. Keys that are good are given without it.
+    asking: AsyncMutex<()>,
+}
+
+/// What is known of one issuer.
+#[derive(Default)]
+struct Known {
+    keys: Option<Keys>,
+    /// When it was last asked: the beginning, then the end.
+    asked: Option<Instant>,
+}
+
+impl Known {
+    /// Goes on with others, unless those that there are were the issuer's for certain, and these
+    /// may be of somebody who answers in its place.
+    fn renew(&mut self, others: Keys, now: Instant) {
+        let better = |keys: &Keys| keys.are_vouched_for() && now < keys.old + KEYS_KEPT_FOR;
+        if others.are_vouched_for() || !self.keys.as_ref().is_some_and(better) {
+            self.keys = Some(others);
+        }
+    }
+}
+
+impl Issuer {
+    fn known(&self) -> MutexGuard<'_, Known> {
+        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The keys that are good.
+    fn keys(&self, now: Instant) -> Option<Keys> {
+        let kept_for = if self.was_asked(now) { KEYS_KEPT_FOR } else { Duration::ZERO };
+        self.known().keys.clone().filter(|keys| now < keys.old + kept_for)
+    }
+
+    /// Whether it was asked so lately that it is not to be asked again.
+    fn was_asked(&self, now: Instant) -> bool {
+        self.known().asked.is_some_and(|asked| now < asked + ASK_AGAIN_AFTER)
+    }
+}
+
+/// Verifies tokens.
+pub struct Verifier {
+    fetcher: Fetcher,
+    files: BTreeMap<String, PathBuf>,
+    issuers: Mutex<Issuers>,
+    asks: Semaphore,
+    /// What each account has of them.
+    account_asks: Arc<Shares<AccountId>>,
+}
+
+/// What is known of issuers, by the account that has them as providers and by name: each account
+/// has its own, so that none can take what others need.
+#[derive(Default)]
+struct Issuers(BTreeMap<(AccountId, String), Arc<Issuer>>);
+
+impl Issuers {
+    /// What is known of one. If there is no room for it, the account that has most loses that which
+    /// was asked longest ago.
+    fn entry(&mut self, account: AccountId, issuer: &str) -> Arc<Issuer> {
+        let key = (account, issuer.to_owned());
+        if self.0.len() >= ISSUERS_MAX && !self.0.contains_key(&key) {
+            let mut counts: BTreeMap<AccountId, usize> = BTreeMap::new();
+            for (account, _) in self.0.keys() {
+                *counts.entry(*account).or_default() += 1;
+            }
+            let most =
+                counts.into_iter().max_by_key(|(_, count)| *count).map(|(account, _)| account);
+            let own = self.0.iter().filter(|((account, _), _)| Some(*account) == most);
+            let oldest = own.min_by_key(|(_, issuer)| issuer.known().asked);
+            if let Some(key) = oldest.map(|(key, _)| key.clone()) {
+                self.0.remove(&key);
+            }
+        }
+        Arc::clone(self.0.entry(key).or_default())
+    }
+}
+
+/// The part of a discovery document that is of use. OpenID Connect Discovery 1.0, section 3.
+#[derive(Deserialize)]
+struct Discovery {
+    issuer: String,
+    jwks_uri: String,
+}
+
+impl Verifier {
+    /// As the configuration has it.
+    ///
+    /// # Errors
+    /// When the certificates to trust cannot be read.
+    pub fn new(config: &WebIdentity) -> Result<Self, TrustError> {
+        let addresses = if config.private_addresses { Addresses::Any } else { Addresses::Public };
+        Ok(Self {
+            fetcher: Fetcher::new(config.ca_file.as_deref(), addresses)?,
+            files: config.files().collect(),
+            issuers: Mutex::default(),
+            asks: Semaphore::new(ASKS_MAX),
+            account_asks: Shares::new(ASKS_PER_ACCOUNT_MAX),
+        })
+    }
+
+    /// Verifies that the issuer that a call's token names signed it.
+    ///
+    /// # Errors
+    /// When it is no token, of no issuer that the role's account knows, or not signed by it.
+    pub async fn verify(
+        &self,
+        core: &Core,
+        call: &AssumeRoleWithWebIdentity,
+    ) -> Result<VerifiedToken, NoSession> {
+        let token = Jwt::parse(call.token.expose()).ok_or(TokenRefusal::NotAToken)?;
+        let claims = TokenClaims::parse(&token.payload)?;
+        let account = core.peek(|node| {
+            knows_issuer(node.identity(), node.accounts(), &call.wanted.role_arn, &claims)
+        })?;
+        let source = self.find_key(account?, claims.issuer(), &token).await?;
+        Ok(VerifiedToken { claims, source })
+    }
+
+    /// Where the issuer's key came from that verifies a token. The keys are asked for anew if they
+    /// are old or none does: an issuer may give a new key the name of the last, or none.
+    async fn find_key(
+        &self,
+        account: AccountId,
+        issuer: &OidcProviderName,
+        token: &Jwt<'_>,
+    ) -> Result<KeySource, TokenRefusal> {
+        let entry = {
+            let mut issuers = self.issuers.lock().unwrap_or_else(PoisonError::into_inner);
+            issuers.entry(account, issuer.as_str())
+        };
+        let verify = |keys: Keys| token.is_signed_by(&keys.keys).then_some(keys.source);
+        if let Some(source) = entry.keys(Instant::now()).and_then(verify) {
+            return Ok(source);
+        }
+        let turn = timeout(TURN_WITHIN, entry.asking.lock()).await;
+        let _turn = turn.map_err(|_| TokenRefusal::Unreachable)?;
+        // Whoever had the turn before may have asked.
+        if !entry.was_asked(Instant::now()) {
+            self.renew(account, issuer, &entry).await;
+        }
+        let keys = entry.keys(Instant::now()).ok_or(TokenRefusal::Unreachable)?;
+        verify(keys).ok_or(TokenRefusal::NoKey)
+    }
+
+    async fn renew(&self, account: AccountId, issuer: &OidcProviderName, entry: &Issuer) {
+        let before = entry.known().asked.replace(Instant::now());
+        let asked = self.ask(account, issuer).await;
+        let mut known = entry.known();
+        known.asked = Some(Instant::now());
+        match asked {
+            Ok(keys) => known.renew(keys, Instant::now()),
+            // Nobody was asked, and there is nothing to go on with.
+            Err(KeysError::Busy) if known.keys.is_none() => known.asked = before,
+            Err(error) => {
+                tracing::warn!(%issuer, %error, "cannot get the keys of an identity provider");
+            }
+        }
+    }
+
+    async fn ask(&self, account: AccountId, issuer: &OidcProviderName) -> Result<Keys, KeysError> {
+        if let Some(path) = self.files.get(issuer.as_str()) {
+            let set = tokio::fs::read(path).await.map_err(KeysError::File)?;
+            return Keys::new(&set, KeySource::Configured);
+        }
+        let _share = self.account_asks.take_for(account).ok_or(KeysError::Busy)?;
+        let turn = timeout(TURN_WITHIN, self.asks.acquire()).await;
+        let _turn = turn.ok().and_then(Result::ok).ok_or(KeysError::Busy)?;
+        let url = format!("https://{issuer}");
+        let discovery = format!("{}/.well-known/openid-configuration", url.trim_end_matches('/'));
+        let discovery = HttpsUrl::parse(&discovery).ok_or(KeysError::Discovery)?;
+        let document = self.fetcher.get(&discovery).await?;
+        let Discovery { issuer: named, jwks_uri } =
+            serde_json::from_slice(&document.bytes).map_err(|_| KeysError::Discovery)?;
+        if named != url {
+            return Err(KeysError::Discovery);
+        }
+        let jwks = HttpsUrl::parse(&jwks_uri).ok_or(KeysError::Discovery)?;
+        let set = self.fetcher.get(&jwks).await?;
+        Keys::new(&set.bytes, KeySource::Hosts([document.voucher, set.voucher]))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::net::TcpListener;
+
+    use super::{jwt::testing::ed25519, *};
+
+    fn accounts() -> (AccountId, AccountId) {
+        ("111111111111".parse().unwrap(), "222222222222".parse().unwrap())
+    }
+
+    #[tokio::test]
+    async fn slow_issuers_of_an_account_keep_no_other_waiting() {
+        let config = WebIdentity { private_addresses: true, ..WebIdentity::default() };
+        let (verifier, (greedy, modest)) = (Verifier::new(&config).unwrap(), accounts());
+        let asks = || verifier.account_asks.take_for(greedy);
+        let held: Vec<_> = std::iter::repeat_with(asks).take(ASKS_PER_ACCOUNT_MAX).collect();
+        assert!(held.iter().all(Option::is_some));
+        let host = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let name = format!("localhost:{}", host.local_addr().unwrap().port());
+        let issuer = name.parse().unwrap();
+        let token = Jwt::parse("eyJhbGciOiJFZERTQSJ9.e30.AA").unwrap();
+        let refused = verifier.find_key(greedy, &issuer, &token).await;
+        assert_eq!(refused, Err(TokenRefusal::Unreachable));
+        let entry = verifier.issuers.lock().unwrap().entry(greedy, &name);
+        assert!(entry.known().asked.is_none());
+        tokio::select! {
+            found = verifier.find_key(modest, &issuer, &token) => panic!("{found:?}"),
+            asked = host.accept() => drop(asked.unwrap()),
+        }
+    }
+
+    #[tokio::test]
+    async fn a_new_key_that_is_called_like_the_last_is_asked_for() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("keys.json");
+        let key_files = vec![format!("https://idp.example.com={}", path.display())];
+        let verifier = Verifier::new(&WebIdentity { key_files, ..WebIdentity::default() }).unwrap();
+        let ((account, _), issuer) = (accounts(), "idp.example.com".parse().unwrap());
+        let [(old, sign_old), (new, sign_new)] = [ed25519(1), ed25519(2)];
+        let show = |key: serde_json::Value| {
+            std::fs::write(&path, serde_json::json!({ "keys": [key] }).to_string()).unwrap();
+        };
+        let header = r#"{"alg":"EdDSA","kid":"one"}"#;
+        let (before, after) = (sign_old(header, "{}"), sign_new(header, "{}"));
+        let find = async |token: &str| {
+            verifier.find_key(account, &issuer, &Jwt::parse(token).unwrap()).await
+        };
+        show(old);
+        assert_eq!(find(&before).await, Ok(KeySource::Configured));
+        show(new);
+        assert_eq!(find(&after).await, Err(TokenRefusal::NoKey), "it was asked just before");
+        let entry = verifier.issuers.lock().unwrap().entry(account, issuer.as_str());
+        entry.known().asked = None;
+        assert_eq!(find(&after).await, Ok(KeySource::Configured));
+        assert_eq!(find(&before).await, Err(TokenRefusal::NoKey));
+        // Keys that are old do until there are others, but not for ever.
+        std::fs::remove_file(&path).unwrap();
+        let old = Instant::now();
+        *entry.known() =
+            Known { keys: entry.keys(old).map(|keys| Keys { old, ..keys }), asked: None };
+        assert!(entry.keys(old).is_none());
+        assert_eq!(find(&after).await, Ok(KeySource::Configured));
+        entry.known().asked = Some(old + KEYS_KEPT_FOR);
+        assert!(entry.keys(old + KEYS_KEPT_FOR - Duration::from_secs(1)).is_some());
+        assert!(entry.keys(old + KEYS_KEPT_FOR).is_none());
+    }
+
+    #[test]
+    fn who_answers_in_an_issuers_place_does_not_take_its_keys_away() {
+        let keys = |voucher: Voucher| {
+            let source = KeySource::Hosts([Voucher::Authority, voucher]);
+            Keys::new(br#"{"keys":[]}"#, source).unwrap()
+        };
+        let (own, other) = (keys(Voucher::Authority), keys(Voucher::Certificates(Vec::new())));
+        let (later, late) = (own.old, own.old + KEYS_KEPT_FOR);
+        let after = |first: &Keys, then: &Keys, now| {
+            let mut known = Known { keys: Some(first.clone()), asked: None };
+            known.renew(then.clone(), now);
+            known.keys.unwrap().source
+        };
+        assert_eq!(after(&own, &other, later), own.source);
+        assert_eq!(after(&own, &other, late), other.source);
+        assert_eq!(after(&other, &other, later), other.source);
+        assert_eq!(after(&other, &own, later), own.source);
+    }
+
+    #[test]
+    fn who_has_most_issuers_makes_room_for_others() {
+        let (greedy, modest) = accounts();
+        let mut issuers = Issuers::default();
+        let kept = issuers.entry(modest, "idp.example.com");
+        for number in 0..2 * ISSUERS_MAX {
+            issuers.entry(greedy, &format!("idp{number}.example.com"));
+        }
+        assert_eq!(issuers.0.len(), ISSUERS_MAX);
+        assert!(Arc::ptr_eq(&kept, &issuers.entry(modest, "idp.example.com")));
+        issuers.entry(modest, "other.example.com");
+        let of = |account| issuers.0.keys().filter(|(other, _)| *other == account).count();
+        assert_eq!((of(greedy), of(modest)), (ISSUERS_MAX - 2, 2));
+    }
+}

@@ -1,0 +1,3 @@
+//! Authorization checks, independent of the protocol that carries them.
+
+pub mod policy_cache;

@@ -1,0 +1,182 @@
+//! Nodes that join become active: the leader sees that they have caught up, and says so.
+//!
+//! **Invariants.** Only the leader proposes; if it falls, the next one begins anew.
+//!
+//! **Must not know:** when a node has caught up ([`node::Joining`]), how Raft's own configuration
+//! follows the roster.
+
+use std::{
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::Duration,
+};
+
+use crdt::NodeId;
+use identity::FEATURE_LEVEL;
+use node::{Input, Joining, NodeState};
+use wire::v1::{self, control_command::Command};
+
+use crate::{
+    cluster::{bootstrap::BootstrapError, control},
+    commands::serve::ServerError,
+    engine::{
+        data_dir::{self, Home},
+        handle::Stopping,
+    },
+    runtime::shutdown::Stop,
+    service::app::App,
+};
+
+/// How often joining nodes are looked at.
+const LOOK_EVERY: Duration = Duration::from_millis(50);
+/// How long to wait before a new address is told again.
+const TELL_EVERY: Duration = Duration::from_secs(1);
+
+/// Activates joining nodes while this node leads, until told to stop.
+pub async fn activate(app: Arc<App>, mut stop: Stop) {
+    let mut targets = Joining::default();
+    let mut state = app.control.watch();
+    loop {
+        let joining = state.borrow_and_update().0.present().any(is_joining);
+        let leads = app.control.leader() == Some(app.home.node);
+        if joining && leads {
+            if look(&app, &mut targets).await.is_err() {
+                return stop.stopped().await;
+            }
+        } else {
+            targets = Joining::default();
+        }
+        let pause = async {
+            if joining {
+                tokio::time::sleep(LOOK_EVERY).await;
+            } else {
+                // An error means that Raft has stopped; then there is nothing left to do.
+                let _stopped = state.changed().await;
+            }
+        };
+        tokio::select! {
+            () = stop.stopped() => return,
+            () = pause => {}
+        }
+        if state.has_changed().is_err() {
+            // Raft has stopped: whoever watches it tells why.
+            return stop.stopped().await;
+        }
+    }
+}
+
+fn is_joining(entry: &node::RosterEntry) -> bool {
+    entry.state == NodeState::Joining
+}
+
+async fn look(app: &Arc<App>, joining: &mut Joining) -> Result<(), Stopping> {
+    let ready = app.core.peek(|node| joining.caught_up(app.core.now(), node))?;
+    for node in ready {
+        let command = Command::ActivateNode(v1::ActivateNode { node: node.0 });
+        match control::propose(&app.control, command).await {
+            Ok(_) => tracing::info!(node = node.0, "a node has joined"),
+            Err(error) => tracing::warn!(%error, node = node.0, "cannot activate a node"),
+        }
+    }
+    Ok(())
+}
+
+/// Takes down that this node is no newcomer, once it is none.
+///
+/// # Errors
+/// When the disk does not take it.
+pub async fn settle(app: Arc<App>, data_dir: PathBuf, mut stop: Stop) -> Result<(), ServerError> {
+    if app.home.is_newcomer {
+        let settled = tokio::select! {
+            () = stop.stopped() => return Ok(()),
+            settled = app.core.until(|node| !node.is_newcomer()) => settled,
+        };
+        if settled.is_ok() {
+            let forgotten =
+                tokio::task::spawn_blocking(move || data_dir::forget_newcomer(&data_dir));
+            let forgotten = forgotten.await.map_err(ServerError::Task)?;
+            forgotten.map_err(|error| ServerError::Bootstrap(BootstrapError::Home(error)))?;
+        }
+    }
+    stop.stopped().await;
+    Ok(())
+}
+
+/// Tells the cluster where this node is and what it knows, if the roster says something else or
+/// the cluster may still believe what an earlier process told.
+///
+/// # Errors
+/// When the disk does not take what the cluster is told.
+pub async fn announce(
+    app: Arc<App>,
+    data_dir: PathBuf,
+    (grpc_address, aws_address): (String, String),
+    mut stop: Stop,
+) -> Result<(), ServerError> {
+    let mut home = app.home.clone();
+    let mut state = app.control.watch();
+    loop {
+        let moved = {
+            let rules = state.borrow_and_update();
+            let own = rules.0.node(NodeId(app.home.node));
+            own.filter(|own| own.state != NodeState::Removed).is_some_and(|own| {
+                own.grpc_address != grpc_address
+                    || own.aws_address != aws_address
+                    || own.feature_level != FEATURE_LEVEL
+                    || home.feature_level != FEATURE_LEVEL
+            })
+        };
+        if moved {
+            // This node may end before it hears that the cluster knows, and be an older one then.
+            let level = home.feature_level.max(FEATURE_LEVEL);
+            remember(&mut home, &data_dir, level).await?;
+            let update = Command::UpdateNode(v1::UpdateNode {
+                node: app.home.node,
+                grpc_address: grpc_address.clone(),
+                aws_address: aws_address.clone(),
+                feature_level: FEATURE_LEVEL,
+            });
+            let told = tokio::select! {
+                () = stop.stopped() => return Ok(()),
+                told = control::propose(&app.control, update) => told,
+            };
+            match told {
+                Ok(_) => {
+                    remember(&mut home, &data_dir, FEATURE_LEVEL).await?;
+                    let _stopping = app.core.input(Input::LevelTold).await;
+                    tracing::info!(grpc_address, FEATURE_LEVEL, "the cluster knows of the change");
+                }
+                Err(error) => {
+                    tracing::warn!(%error, "cannot tell the cluster of a change, trying again");
+                }
+            }
+        }
+        let pause = async {
+            if moved {
+                tokio::time::sleep(TELL_EVERY).await;
+                true
+            } else {
+                state.changed().await.is_ok()
+            }
+        };
+        tokio::select! {
+            () = stop.stopped() => return Ok(()),
+            goes_on = pause => if !goes_on {
+                stop.stopped().await;
+                return Ok(());
+            },
+        }
+    }
+}
+
+/// Writes down what the cluster may believe that this node knows.
+async fn remember(home: &mut Home, data_dir: &Path, level: u32) -> Result<(), ServerError> {
+    if home.feature_level == level {
+        return Ok(());
+    }
+    home.feature_level = level;
+    let (home, data_dir) = (home.clone(), data_dir.to_owned());
+    let written = tokio::task::spawn_blocking(move || home.save_node(&data_dir));
+    let written = written.await.map_err(ServerError::Task)?;
+    written.map_err(|error| ServerError::Bootstrap(BootstrapError::Home(error)))
+}

@@ -1,0 +1,145 @@
+//! A node that the cluster has removed finds out, and never serves again.
+//!
+//! Members refuse a removed node's streams and the control plane does not talk to it any more, so
+//! that a node which was cut off when it was removed would go on as if nothing had happened. It
+//! asks: a member that it has no stream with tells it where it stands.
+//!
+//! **Invariants.** A fence is on disk before this part goes on; a directory with a fence never
+//! starts again. Only members of the roster are asked, and each proves itself by its certificate.
+//!
+//! **Must not know:** what the node does about a fence.
+
+use std::{path::PathBuf, sync::Arc, time::Duration};
+
+use node::{Input, Node};
+use rpc::v1::peer_client::PeerClient;
+use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
+use tonic::{Status, transport::Channel};
+use wire::v1::StandingRequest;
+
+use crate::{
+    cluster::{
+        bootstrap::BootstrapError,
+        membership::peer_reported,
+        writer_client::{Writer, Writers},
+    },
+    commands::serve::ServerError,
+    engine::data_dir,
+    runtime::shutdown::Stop,
+    service::app::App,
+};
+
+/// How often members without a stream are asked.
+const ASK_EVERY: Duration = Duration::from_secs(1);
+/// How often, while there are streams with most writers. They would end them if they knew of a
+/// removal, so it is the others that are unwell, and each question to those takes a new connection.
+/// They are asked all the same: those who keep their streams may have been removed together.
+const ASK_BESIDE_MOST_EVERY: Duration = Duration::from_secs(10);
+/// How long one may take to answer.
+const ANSWER_WITHIN: Duration = Duration::from_secs(2);
+
+/// Asks members without a stream whether this node still belongs to them, until told to stop.
+///
+/// # Errors
+/// None: who cannot be asked is asked again.
+pub async fn ask(app: Arc<App>, mut stop: Stop) -> Result<(), ServerError> {
+    let mut ticks = interval(ASK_EVERY);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    // Kept while there is no stream: a handshake a second would show in the others' latency.
+    let connections = Writers::default();
+    let mut asked_at = Instant::now();
+    loop {
+        tokio::select! {
+            () = stop.stopped() => return Ok(()),
+            _ = ticks.tick() => {}
+        }
+        let asked = async {
+            let look = |node: &Node| (strangers(node, &app), node.control().writers().count());
+            let (strangers, writers) = app.core.peek(look).ok()?;
+            connections.keep(|member| strangers.contains(member));
+            if is_due(strangers.len(), writers, asked_at.elapsed()) {
+                asked_at = Instant::now();
+                for member in &strangers {
+                    if says_removed(&app, &connections, member).await {
+                        app.core.input(Input::Removed { by: member.0 }).await.ok()?;
+                    }
+                }
+            }
+            peer_reported::ask(&app).await.ok()?;
+            Some(())
+        };
+        tokio::select! {
+            () = stop.stopped() => return Ok(()),
+            _goes_on_or_stops = asked => {}
+        }
+    }
+}
+
+/// Whether the strangers among so many writers are asked, so long after the last time.
+fn is_due(strangers: usize, writers: usize, since: Duration) -> bool {
+    2 * strangers >= writers || since >= ASK_BESIDE_MOST_EVERY
+}
+
+/// The writers that there is no stream with; nobody if this node is fenced.
+fn strangers(node: &Node, app: &App) -> Vec<Writer> {
+    if node.fenced().is_some() {
+        return Vec::new();
+    }
+    let present = node.control().writers().map(|entry| entry.node).collect::<Vec<_>>();
+    let strangers = node.status(app.core.now()).into_iter().filter(|status| {
+        let other = status.entry.node != node.id() && !status.connected;
+        other && present.contains(&status.entry.node)
+    });
+    strangers.map(|status| (status.entry.node, status.entry.grpc_address)).collect()
+}
+
+async fn says_removed(app: &App, connections: &Writers, member: &Writer) -> bool {
+    let question = |mut member: PeerClient<Channel>| async move {
+        let answer = timeout(ANSWER_WITHIN, member.standing(StandingRequest {})).await;
+        answer.map_err(|_| Status::deadline_exceeded("no answer in time"))?
+    };
+    connections.ask_one(app, member, question).await.is_ok_and(|reply| reply.removed)
+}
+
+/// Writes a fence to the data directory when there is one.
+///
+/// # Errors
+/// When it cannot be written: the node must not go on as if it could forget.
+pub async fn remember(app: Arc<App>, data_dir: PathBuf, mut stop: Stop) -> Result<(), ServerError> {
+    let mut fences = app.core.fences();
+    let fence = tokio::select! {
+        () = stop.stopped() => return Ok(()),
+        fence = fences.wait_for(Option::is_some) => fence.ok().and_then(|fence| *fence),
+    };
+    if let Some(fence) = fence {
+        tracing::error!(%fence, "this node writes and answers no more: it must join as a new one");
+        let written = tokio::task::spawn_blocking(move || {
+            data_dir::write(&data_dir, data_dir::FENCE_FILE, fence.to_string().as_bytes())
+        });
+        let written = written.await.map_err(ServerError::Task)?;
+        written.map_err(|error| ServerError::Bootstrap(BootstrapError::Home(error)))?;
+    }
+    stop.stopped().await;
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn who_has_streams_with_most_writers_asks_the_others_seldom() {
+        let almost = ASK_BESIDE_MOST_EVERY.saturating_sub(ASK_EVERY);
+        for (strangers, writers) in [(1, 3), (1, 4), (2, 5)] {
+            assert!(!is_due(strangers, writers, almost), "{strangers} of {writers}");
+            assert!(is_due(strangers, writers, ASK_BESIDE_MOST_EVERY), "{strangers} of {writers}");
+        }
+    }
+
+    #[test]
+    fn who_lacks_half_of_the_writers_asks_at_once() {
+        for (strangers, writers) in [(1, 1), (1, 2), (2, 3), (2, 4), (3, 5)] {
+            assert!(is_due(strangers, writers, Duration::ZERO), "{strangers} of {writers}");
+        }
+    }
+}

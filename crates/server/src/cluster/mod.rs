@@ -1,0 +1,11 @@
+//! Communication between nodes: replication streams, the Raft control plane and membership.
+
+pub mod bootstrap;
+pub mod control;
+pub mod gc_barrier;
+pub mod membership;
+pub mod name_claims;
+pub mod raft;
+pub mod read_barrier;
+pub mod streams;
+pub mod writer_client;

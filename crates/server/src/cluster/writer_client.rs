@@ -1,0 +1,167 @@
+//! What nodes ask of writers.
+//!
+//! **Invariants.** A connection that failed is made anew, and one to who is no writer any more is
+//! dropped.
+//!
+//! **Must not know:** what is asked.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Mutex, MutexGuard, PoisonError},
+};
+
+use crdt::NodeId;
+use node::NodeState;
+use rpc::{client, v1::peer_client::PeerClient};
+use tokio::task::JoinSet;
+use tonic::{Response, Status, transport::Channel};
+
+use crate::{engine::handle::Stopping, service::app::App};
+
+/// A node and its address.
+pub type Writer = (NodeId, String);
+
+/// Connections to writers.
+#[derive(Debug, Default)]
+pub struct Writers(Mutex<BTreeMap<Writer, Channel>>);
+
+impl Writers {
+    /// The answer of the first that gives one, the connected ones first; else what each of them
+    /// said.
+    ///
+    /// # Errors
+    /// When the node is stopping.
+    pub async fn ask<T, F>(
+        &self,
+        app: &App,
+        question: impl Fn(PeerClient<Channel>) -> F,
+    ) -> Result<Result<T, String>, Stopping>
+    where
+        F: Future<Output = Result<Response<T>, Status>>,
+    {
+        let (_epoch, writers) = self.others(app)?;
+        let mut failures = Vec::new();
+        for (writer, _) in writers.into_iter().filter(|(_, state)| *state == NodeState::Active) {
+            match self.ask_one(app, &writer, &question).await {
+                Ok(answer) => return Ok(Ok(answer)),
+                Err(failure) => failures.push(format!("node {}: {failure}", writer.0)),
+            }
+        }
+        Ok(Err(failures.join("; ")))
+    }
+
+    /// The answer of this one.
+    ///
+    /// # Errors
+    /// Why it gives none.
+    pub async fn ask_one<T, F>(
+        &self,
+        app: &App,
+        writer: &Writer,
+        question: impl FnOnce(PeerClient<Channel>) -> F,
+    ) -> Result<T, String>
+    where
+        F: Future<Output = Result<Response<T>, Status>>,
+    {
+        let channel = self.channel(app, writer).map_err(|error| error.to_string())?;
+        let answer = question(PeerClient::new(channel)).await;
+        answer.map(Response::into_inner).map_err(|status| {
+            self.channels().remove(writer);
+            reason(&status)
+        })
+    }
+
+    /// Drops the connections to all others.
+    pub fn keep(&self, is_kept: impl Fn(&Writer) -> bool) {
+        self.channels().retain(|known, _| is_kept(known));
+    }
+
+    /// What each of the other writers answers, joining ones included, and the epoch of the roster
+    /// that names them; else who gives no answer, and why.
+    ///
+    /// # Errors
+    /// When the node is stopping.
+    pub async fn ask_all<T, F>(
+        &self,
+        app: &App,
+        question: impl Fn(PeerClient<Channel>) -> F,
+    ) -> Result<Result<(u64, Vec<T>), String>, Stopping>
+    where
+        T: Send + 'static,
+        F: Future<Output = Result<Response<T>, Status>> + Send + 'static,
+    {
+        let (epoch, answers, failures) = self.ask_each(app, question).await?;
+        Ok(if failures.is_empty() { Ok((epoch, answers)) } else { Err(failures.join("; ")) })
+    }
+
+    /// The same, with the answers that there are beside who gives none.
+    ///
+    /// # Errors
+    /// When the node is stopping.
+    pub async fn ask_each<T, F>(
+        &self,
+        app: &App,
+        question: impl Fn(PeerClient<Channel>) -> F,
+    ) -> Result<(u64, Vec<T>, Vec<String>), Stopping>
+    where
+        T: Send + 'static,
+        F: Future<Output = Result<Response<T>, Status>> + Send + 'static,
+    {
+        let (epoch, writers) = self.others(app)?;
+        let mut asked = JoinSet::new();
+        for (writer, _) in writers {
+            let answer =
+                self.channel(app, &writer).map(|channel| question(PeerClient::new(channel)));
+            asked.spawn(async move {
+                let answer = match answer {
+                    Ok(answer) => answer.await.map_err(|status| reason(&status)),
+                    Err(error) => Err(error.to_string()),
+                };
+                answer.map(Response::into_inner).map_err(|failure| (writer, failure))
+            });
+        }
+        let (mut answers, mut failures) = (Vec::new(), Vec::new());
+        for answer in asked.join_all().await {
+            match answer {
+                Ok(answer) => answers.push(answer),
+                Err((writer, failure)) => {
+                    self.channels().remove(&writer);
+                    failures.push(format!("node {}: {failure}", writer.0));
+                }
+            }
+        }
+        Ok((epoch, answers, failures))
+    }
+
+    /// The other writers, connected ones first, and the epoch of the roster that names them.
+    fn others(&self, app: &App) -> Result<(u64, Vec<(Writer, NodeState)>), Stopping> {
+        let (epoch, writers) = app.core.peek(|node| {
+            let others = node.other_writers().into_iter();
+            let others =
+                others.map(|entry| ((entry.node, entry.grpc_address.clone()), entry.state));
+            (node.control().epoch(), others.collect::<Vec<_>>())
+        })?;
+        self.keep(|known| writers.iter().any(|(writer, _)| writer == known));
+        Ok((epoch, writers))
+    }
+
+    fn channel(&self, app: &App, writer: &Writer) -> Result<Channel, client::ConnectError> {
+        if let Some(channel) = self.channels().get(writer) {
+            return Ok(channel.clone());
+        }
+        let channel = client::connect_lazy(&app.target(writer.0, writer.1.clone()))?;
+        self.channels().insert(writer.clone(), channel.clone());
+        Ok(channel)
+    }
+
+    fn channels(&self) -> MutexGuard<'_, BTreeMap<Writer, Channel>> {
+        // A panic under the lock leaves connections, at worst without one.
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Why there is no answer. A node of an older version says nothing of a question that it lacks.
+fn reason(status: &Status) -> String {
+    let message = status.message();
+    if message.is_empty() { status.code().to_string() } else { message.to_owned() }
+}

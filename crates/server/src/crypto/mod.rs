@@ -1,0 +1,4 @@
+//! The cluster's certificate authority, the key-encryption key and RSA signing keys.
+
+pub mod pki;
+pub mod rsa_key;

@@ -1,0 +1,10 @@
+//! Runs the pure [`node::Node`]: the task that owns it, its data directory and its snapshots.
+//!
+//! **Invariants.** One task changes the node. Other tasks read it or send it inputs through
+//! [`handle::Core`].
+
+pub mod data_dir;
+pub mod handle;
+pub(crate) mod huge_pages;
+pub mod scrub;
+pub mod snapshots;

@@ -1,0 +1,496 @@
+//! One call of the AWS API, from an authenticated caller's form to XML: for the HTTP listener and
+//! for gRPC's `Reads.Query`.
+//!
+//! **Invariants.** An answer is durable, and carries the token of the state it is from. What was
+//! written and has not propagated in time is told as exactly that.
+//!
+//! **Must not know:** HTTP, signatures, what a command means.
+
+mod until;
+
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use aws_api::{ApiError, Call, Fault, Service, protocol::form::Form, sigv4::AuthError};
+use identity::{
+    Caller, Command, ConflictId, Ctx, MfaRefusal, Query, Reply, RequestContext,
+    reports::credential_report::{Generated, Report},
+};
+use model::AccountId;
+use node::{Refusal, Scope, WaitOutcome};
+use tokio::sync::Semaphore;
+use tracing::Instrument as _;
+use wire::v1::ControlRefusal;
+
+use crate::{
+    audit::{self, call::Outcome},
+    authn::{
+        federation::{self, NoSession},
+        outbound_federation,
+        throttle::Guess,
+    },
+    cluster::{
+        control::{self, CommandError},
+        raft::ProposeError,
+        read_barrier,
+    },
+    engine::handle::{Execute, Executed, NoAnswer, NotReached, Stopping},
+    runtime::{clock, random},
+    service::app::App,
+    usage::credential_reports::NoReport,
+};
+
+/// How long a request waits for the state that its token asks for.
+pub const REACH_WITHIN: Duration = Duration::from_secs(5);
+
+/// One call.
+pub struct Request {
+    /// Who asks; `None` if nobody signed it.
+    pub caller: Option<Caller>,
+    /// From where, how.
+    pub context: RequestContext,
+    /// Its id.
+    pub request_id: String,
+    /// What.
+    pub form: Form,
+    /// The state to answer from, at least: consistency tokens.
+    pub token: Option<String>,
+    /// What must be so before anybody is told anything.
+    pub until: Until,
+}
+
+/// What must be so before a call is answered, besides that what it tells is durable.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Until {
+    /// Whether this node must have all that any writer has answered with, before it looks at the
+    /// call.
+    pub latest: bool,
+    /// Who must have what the call wrote.
+    pub visible: Option<Scope>,
+    /// Whether the name that it gave must be confirmed.
+    pub confirmed: bool,
+    /// Whether answers to reads, too, tell only what every serving node has.
+    pub propagated: bool,
+}
+
+/// What a call comes to.
+pub struct Answer {
+    /// The body: XML, or JSON from a service that answers so.
+    pub body: String,
+    /// Which of the two it is.
+    pub content_type: &'static str,
+    /// The HTTP status.
+    pub status: u16,
+    /// The token of the state that it is from; empty if there is none.
+    pub token: String,
+    /// The action, if it is one.
+    pub action: &'static str,
+    /// `ok` or the error's code.
+    pub code: &'static str,
+    /// Open conflicts about what it shows: of a contested value it has one side.
+    pub contested: Vec<ConflictId>,
+}
+
+/// A reply, the token of the state that it is from, and the conflicts about what it shows.
+struct Done {
+    reply: Reply,
+    token: String,
+    contested: Vec<ConflictId>,
+}
+
+impl From<(Reply, String)> for Done {
+    fn from((reply, token): (Reply, String)) -> Self {
+        Self { reply, token, contested: Vec::new() }
+    }
+}
+
+/// A refusal, and the token of what was done all the same.
+struct Refused {
+    error: ApiError,
+    token: Option<String>,
+}
+
+impl From<ApiError> for Refused {
+    fn from(error: ApiError) -> Self {
+        Self { error, token: None }
+    }
+}
+
+impl From<NoAnswer> for Refused {
+    fn from(error: NoAnswer) -> Self {
+        ApiError::service_unavailable(error.to_string()).into()
+    }
+}
+
+impl From<Stopping> for Refused {
+    fn from(error: Stopping) -> Self {
+        ApiError::service_unavailable(error.to_string()).into()
+    }
+}
+
+/// Carries a call out, also if who asked goes away meanwhile: its record tells how it ended. What
+/// the request takes up of what all share is held until then.
+pub async fn call(app: &Arc<App>, request: Request, held: impl Send + 'static) -> Answer {
+    let service = request.form.service().unwrap_or(Service::Iam);
+    let request_id = request.request_id.clone();
+    let carried_out = tokio::spawn(recorded(Arc::clone(app), request, held).in_current_span());
+    match carried_out.await {
+        Ok(answer) => answer,
+        Err(_) => refuse(app, service, &Refused::from(Stopping).error, &request_id).await,
+    }
+}
+
+async fn recorded(app: Arc<App>, request: Request, _held: impl Send) -> Answer {
+    let app = &app;
+    let service = request.form.service().unwrap_or(Service::Iam);
+    let request_id = request.request_id.clone();
+    let parsed = aws_api::parse(service, &request.form);
+    let action = parsed.as_ref().ok().and_then(|_| aws_api::action(service, &request.form));
+    let action = action.unwrap_or("Unknown");
+    if let (Ok(_), Some(caller)) = (&parsed, &request.caller) {
+        let used = format!("{}:{action}", service.name());
+        app.service_uses.called(caller, &used, &request.context.region);
+    }
+    let recording = match audit::call::begin(app, &request, parsed.as_ref().ok()).await {
+        Ok(recording) => recording,
+        Err(error) => {
+            let error = ApiError::service_unavailable(error.to_string());
+            return refused(app, service, action, &error, None, &request_id).await;
+        }
+    };
+    let result = match parsed {
+        Ok(parsed) => carry_out(app, request, parsed).await,
+        Err(error) => Err(error.into()),
+    };
+    let (answer, error) = match result {
+        Ok(Done { reply, token, contested }) => {
+            let body = aws_api::render(service, action, &reply, &request_id);
+            let (content_type, status) = (service.content_type(), 200);
+            (Answer { body, content_type, status, token, action, code: "ok", contested }, None)
+        }
+        Err(Refused { error, token }) => {
+            (refused(app, service, action, &error, token, &request_id).await, Some(error))
+        }
+    };
+    if let Some(recording) = recording {
+        let outcome = error.as_ref().map_or(Outcome::Done(&answer.body), Outcome::Refused);
+        audit::call::end(app, recording, outcome, &answer.token).await;
+    }
+    answer
+}
+
+/// The answer to what is refused before anybody is known to ask.
+pub async fn refuse(
+    app: &Arc<App>,
+    service: Service,
+    error: &ApiError,
+    request_id: &str,
+) -> Answer {
+    refused(app, service, "Unknown", error, None, request_id).await
+}
+
+async fn refused(
+    app: &Arc<App>,
+    service: Service,
+    action: &'static str,
+    error: &ApiError,
+    token: Option<String>,
+    request_id: &str,
+) -> Answer {
+    let token = match token {
+        Some(token) => token,
+        None => app.core.read(|_| ()).await.map(|((), token)| token).unwrap_or_default(),
+    };
+    let body = aws_api::protocol::xml::error_response(service, error, request_id);
+    let content_type = service.content_type();
+    let (status, code) = (error.status, error.code);
+    Answer { body, content_type, status, token, action, code, contested: Vec::new() }
+}
+
+async fn carry_out(app: &Arc<App>, request: Request, call: Call) -> Result<Done, Refused> {
+    if let Some(token) = &request.token {
+        reached(app, token).await?;
+    }
+    // INVARIANT: who is nobody yet does not make this node ask others.
+    if request.until.latest && request.caller.is_some() {
+        let reached = Box::pin(read_barrier::reached(app, REACH_WITHIN)).await;
+        reached.map_err(|why| ApiError::service_unavailable(why.to_string()))?;
+    }
+    let caller = || {
+        let missing = || ApiError::from(AuthError::MissingAuthenticationToken);
+        request.caller.clone().ok_or_else(missing)
+    };
+    // A task is made and moved for each call, and has room for whatever could be done in it. Most
+    // calls read: what others need is put elsewhere.
+    match call {
+        Call::Federated(call) => {
+            let answer = federation::answer(app, &request.context, &call);
+            Box::pin(answer).await.map(Done::from).map_err(no_session)
+        }
+        Call::Query(mut query) => {
+            let caller = caller()?;
+            if let Query::GenerateCredentialReport(generate) = &mut query {
+                generate.kept = app.reports.has(caller.account, clock::wall());
+            }
+            let answered = answer(app, &request, &caller, &query).await;
+            if request.until.propagated {
+                Box::pin(until::everywhere(app, &caller, answered)).await
+            } else {
+                answered
+            }
+        }
+        Call::Command(command) => {
+            let caller = caller()?;
+            let change = async {
+                let Until { latest: _, visible, confirmed, propagated: _ } = request.until.clone();
+                visible.iter().try_for_each(|scope| until::can_propagate(app, scope))?;
+                let (reply, token) = write(app, request, caller, command).await?;
+                if let Some(scope) = visible {
+                    until::propagated(app, scope, &token).await?;
+                }
+                if confirmed {
+                    until::confirmed(app, &token).await?;
+                }
+                Ok((reply, token).into())
+            };
+            Box::pin(change).await
+        }
+    }
+}
+
+/// Waits until this node has what a token stands for.
+///
+/// # Errors
+/// When the token is none, or that takes too long.
+pub async fn reached(app: &App, token: &str) -> Result<(), ApiError> {
+    app.core.reached(token, REACH_WITHIN).await.map_err(not_reached)
+}
+
+fn not_reached(error: NotReached) -> ApiError {
+    match error {
+        NotReached::Token(error) => ApiError::invalid_input(error.to_string()),
+        behind @ NotReached::Behind { .. } => ApiError::service_unavailable(behind.to_string()),
+        NotReached::Stopping(error) => ApiError::service_unavailable(error.to_string()),
+    }
+}
+
+fn no_session(why: NoSession) -> Refused {
+    match why {
+        NoSession::Refused(refusal) => aws_api::error_of(&refusal).into(),
+        NoSession::NoAnswer(error) => error.into(),
+    }
+}
+
+async fn answer(
+    app: &Arc<App>,
+    request: &Request,
+    caller: &Caller,
+    query: &Query,
+) -> Result<Done, Refused> {
+    let entropy = random::entropy();
+    let read = app.core.answer(|node| {
+        let ctx = Ctx {
+            now: clock::wall(),
+            entropy: &entropy,
+            caller,
+            request: &request.context,
+            keys: node.keys(),
+            accounts: node.accounts(),
+        };
+        let result = identity::query(node.identity(), &ctx, query);
+        let contested = |reply| node.identity().contested_in(caller.account, query, reply);
+        let contested = result.as_ref().map(contested).unwrap_or_default();
+        (result, contested)
+    });
+    let ((result, contested), token) = read.await?;
+    let reply = result.map_err(|error| aws_api::error_of(&error));
+    let reply = reply.and_then(|reply| with_report(app, caller.account, reply)).and_then(signed);
+    match reply {
+        Ok(reply) => Ok(Done { reply, token, contested }),
+        Err(error) => Err(Refused { error, token: Some(token) }),
+    }
+}
+
+/// Keeps a credential report that was made, and puts that which is kept into the answer that is to
+/// have it.
+fn with_report(app: &App, account: AccountId, reply: Reply) -> Result<Reply, ApiError> {
+    if let Reply::GenerateCredentialReport(Generated::New(report)) = &reply
+        && !app.reports.keep(account, report.clone())
+    {
+        return Ok(Reply::GenerateCredentialReport(Generated::Kept));
+    }
+    if let Reply::GetCredentialReport(Report::Allowed) = &reply {
+        let report = app.reports.get(account, clock::wall()).map_err(no_report)?;
+        return Ok(Reply::GetCredentialReport(Report::Kept(report)));
+    }
+    Ok(reply)
+}
+
+/// Signs the token that an answer is to have.
+fn signed(reply: Reply) -> Result<Reply, ApiError> {
+    let Reply::GetWebIdentityToken(token) = reply else { return Ok(reply) };
+    let signed = outbound_federation::signed(token);
+    let failed = |_| ApiError::service_failure(Service::Sts, "The key of the token is none");
+    signed.map(Reply::GetWebIdentityToken).map_err(failed)
+}
+
+fn no_report(why: NoReport) -> ApiError {
+    match why {
+        NoReport::NotPresent => ApiError::report_not_present(
+            "No report is present. Use GenerateCredentialReport to make one at this node.",
+        ),
+        NoReport::Expired => ApiError::report_expired(
+            "The report is older than four hours. Use GenerateCredentialReport to make a new one.",
+        ),
+    }
+}
+
+async fn write(
+    app: &Arc<App>,
+    request: Request,
+    caller: Caller,
+    command: Command,
+) -> Result<(Reply, String), Refused> {
+    let Request { context, request_id, .. } = request;
+    let tries = guess(&command).map(|guess| (caller.account, caller.unique_id(), guess));
+    if let Some(who @ (_, _, guess)) = tries {
+        app.attempts.begin(who, Instant::now()).map_err(|wait| too_many(guess, wait))?;
+    }
+    let command = hash_passwords(app, &caller, &context, command).await?;
+    let command = outbound_federation::prepare(app, &caller, &context, command).await?;
+    let execute = Execute { caller, request: context, request_id, command };
+    let executed = app.core.execute(execute).await?.map_err(|refusal| {
+        use identity::Error as E;
+        let wrong = [E::Mfa(MfaRefusal::Code), E::WrongPassword].map(Refusal::Identity);
+        if !wrong.contains(&refusal) {
+            tries.into_iter().for_each(|who| app.attempts.was_none(who));
+        }
+        refusal_error(&refusal)
+    })?;
+    match executed {
+        Executed::Done(node::Answer { reply, token, lsn: _ }) => {
+            tries.into_iter().for_each(|who| app.attempts.succeeded(who));
+            Ok((reply, token))
+        }
+        Executed::Propose { change, reply } => {
+            let command = control::change_command(&change);
+            control::propose(&app.control, command).await.map_err(|error| command_error(&error))?;
+            let ((), token) = app.core.read(|_| ()).await?;
+            Ok((reply, token))
+        }
+    }
+}
+
+/// What a command tries that can be guessed. Two codes of an MFA device in a row cannot.
+fn guess(command: &Command) -> Option<Guess> {
+    if matches!(command, Command::AssumeRole(_) | Command::GetSessionToken(_)) {
+        return Some(Guess::Code);
+    }
+    matches!(command, Command::ChangePassword(_)).then_some(Guess::Password)
+}
+
+fn too_many(guess: Guess, wait: Duration) -> ApiError {
+    let what = match guess {
+        Guess::Code => "MultiFactorAuthentication failed",
+        Guess::Password => "The old password was incorrect",
+    };
+    let secs = wait.as_secs() + 1;
+    ApiError::access_denied(format!("{what} too often. Try again in {secs} seconds."))
+}
+
+/// Hashes the passwords that a command brings, away from the task that carries it out, one at a
+/// time: each takes tens of milliseconds and mebibytes.
+async fn hash_passwords(
+    app: &Arc<App>,
+    caller: &Caller,
+    request: &RequestContext,
+    mut command: Command,
+) -> Result<Command, Refused> {
+    static HASHING: Semaphore = Semaphore::const_new(1);
+    let entropy = random::entropy();
+    let owner = app.core.peek(|node| {
+        let (keys, accounts) = (node.keys(), node.accounts());
+        let ctx = Ctx { now: clock::wall(), entropy: &entropy, caller, request, keys, accounts };
+        command.password_owner(node.identity(), &ctx)
+    })?;
+    let Some(owner) = owner else { return Ok(command) };
+    let _turn = HASHING.acquire().await.expect("nobody closes it");
+    let hashed = tokio::task::spawn_blocking(move || {
+        for password in command.passwords() {
+            password.hash_ahead(owner);
+        }
+        command
+    });
+    hashed.await.map_err(|_| Stopping.into())
+}
+
+fn refusal_error(refusal: &Refusal) -> ApiError {
+    match refusal {
+        Refusal::Identity(error) => aws_api::error_of(error),
+        Refusal::NotAWriter { writer } => {
+            let writer =
+                writer.as_ref().map(|writer| format!(": ask http://{}", writer.aws_address));
+            let message = format!("{refusal}{}", writer.unwrap_or_default());
+            // Of the sender: a client that tried again here would be refused again.
+            ApiError {
+                code: "NotAWriter",
+                status: 400,
+                fault: Fault::Sender,
+                message,
+                encoded_message: None,
+            }
+        }
+        Refusal::NotReady
+        | Refusal::Leaving
+        | Refusal::Removed
+        | Refusal::CutOff
+        | Refusal::FeatureLevel => ApiError::service_unavailable(refusal.to_string()),
+        Refusal::TooLarge => ApiError::limit_exceeded(refusal.to_string()),
+        Refusal::NoAccount(_) => ApiError::no_such_entity(refusal.to_string()),
+        Refusal::AccountInUse(_) => ApiError::entity_already_exists(refusal.to_string()),
+    }
+}
+
+fn command_error(error: &CommandError) -> ApiError {
+    match error {
+        CommandError::Refused(ControlRefusal::AliasTaken) => {
+            ApiError::entity_already_exists("The account alias already exists.")
+        }
+        CommandError::Refused(ControlRefusal::AliasUnknown) => {
+            ApiError::no_such_entity("The account alias does not exist.")
+        }
+        CommandError::Refused(_) => ApiError::invalid_input(error.to_string()),
+        CommandError::Unanswered(
+            ProposeError::NoLeader
+            | ProposeError::Unknown
+            | ProposeError::Stopped
+            | ProposeError::Forbidden
+            | ProposeError::TooLarge { .. },
+        ) => ApiError::service_unavailable(error.to_string()),
+    }
+}
+
+/// How a wait ended, as metrics name it.
+pub fn outcome_name(outcome: &WaitOutcome) -> &'static str {
+    match outcome {
+        WaitOutcome::Propagated => "propagated",
+        WaitOutcome::TimedOut { .. } => "timed_out",
+        WaitOutcome::Unsatisfiable { .. } => "unsatisfiable",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_task_of_a_call_is_small() {
+        fn size<F>(_: impl FnOnce(Arc<App>, Request) -> F) -> usize {
+            size_of::<F>()
+        }
+        let size = size(|app, request| recorded(app, request, ()));
+        assert!(size <= 6 << 10, "{size}");
+    }
+}
