@@ -7,7 +7,8 @@
 //! **Must not know:** what was asked for.
 
 use identity::{
-    DelegationFault, Denial, Error, KeyRefusal, MfaRefusal, Noun, Obstacle, Quota, SimulationFault,
+    DelegationFault, Denial, EntityType, Error, KeyRefusal, MfaRefusal, Obstacle, Quota,
+    SimulationFault,
     credentials::password_policy::PasswordRule,
     iam::service_linked_role::LinkedRoleFault,
     sts::{
@@ -359,105 +360,113 @@ fn key_refusal(refusal: KeyRefusal) -> ApiError {
     }
 }
 
-fn already_exists(noun: Noun, name: &str) -> String {
+fn already_exists(noun: EntityType, name: &str) -> String {
     let kind = match noun {
-        Noun::User => "User",
-        Noun::Group => "Group",
-        Noun::Role => "Role",
-        Noun::InstanceProfile => return format!("Instance Profile {name} already exists."),
-        Noun::ServerCertificate => {
+        EntityType::User => "User",
+        EntityType::Group => "Group",
+        EntityType::Role => "Role",
+        EntityType::InstanceProfile => return format!("Instance Profile {name} already exists."),
+        EntityType::ServerCertificate => {
             return format!("The Server Certificate with name {name} already exists.");
         }
-        Noun::OidcProvider => return format!("Provider with url https://{name} already exists."),
-        Noun::SamlProvider => return format!("A SAML provider called {name} already exists."),
-        Noun::MfaDevice => {
+        EntityType::OidcProvider => {
+            return format!("Provider with url https://{name} already exists.");
+        }
+        EntityType::SamlProvider => {
+            return format!("A SAML provider called {name} already exists.");
+        }
+        EntityType::MfaDevice => {
             return "MFADevice entity at the same path and name already exists.".to_owned();
         }
-        Noun::MfaDeviceInUse => return format!("MFADevice {name} is already in use."),
-        Noun::Policy | Noun::AttachablePolicy | Noun::BoundaryPolicy => {
+        EntityType::MfaDeviceInUse => return format!("MFADevice {name} is already in use."),
+        EntityType::Policy | EntityType::AttachablePolicy | EntityType::BoundaryPolicy => {
             return format!(
                 "A policy called {name} already exists. Duplicate names are not allowed."
             );
         }
-        Noun::AccountAlias => return format!("The account alias {name} already exists."),
-        Noun::LoginProfile => return format!("Login Profile for user {name} already exists."),
-        Noun::Attachment
-        | Noun::PasswordPolicy
-        | Noun::PolicyVersion
-        | Noun::UserPolicy
-        | Noun::GroupPolicy
-        | Noun::RolePolicy
-        | Noun::AccessKey
-        | Noun::InstanceProfileRole
-        | Noun::SshPublicKey
-        | Noun::SigningCertificate
-        | Noun::SamlPrivateKey
-        | Noun::ServiceCredential
-        | Noun::Service
-        | Noun::MfaDeviceOfUser
-        | Noun::Account
-        | Noun::Principal
-        | Noun::Arn
-        | Noun::RoleDeletion
-        | Noun::Job
-        | Noun::RoleTemplate
-        | Noun::Membership => return format!("The {noun} {name} already exists."),
-        Noun::DelegationRequest => {
+        EntityType::AccountAlias => return format!("The account alias {name} already exists."),
+        EntityType::LoginProfile => {
+            return format!("Login Profile for user {name} already exists.");
+        }
+        EntityType::Attachment
+        | EntityType::PasswordPolicy
+        | EntityType::PolicyVersion
+        | EntityType::UserPolicy
+        | EntityType::GroupPolicy
+        | EntityType::RolePolicy
+        | EntityType::AccessKey
+        | EntityType::InstanceProfileRole
+        | EntityType::SshPublicKey
+        | EntityType::SigningCertificate
+        | EntityType::SamlPrivateKey
+        | EntityType::ServiceCredential
+        | EntityType::Service
+        | EntityType::MfaDeviceOfUser
+        | EntityType::Account
+        | EntityType::Principal
+        | EntityType::Arn
+        | EntityType::RoleDeletion
+        | EntityType::Job
+        | EntityType::RoleTemplate
+        | EntityType::Membership => return format!("The {noun} {name} already exists."),
+        EntityType::DelegationRequest => {
             return format!("A delegation request with workflow id {name} already exists.");
         }
     };
     format!("{kind} with name {name} already exists.")
 }
 
-fn no_such(noun: Noun, name: &str) -> String {
+fn no_such(noun: EntityType, name: &str) -> String {
     match noun {
-        Noun::User
-        | Noun::Group
-        | Noun::Role
-        | Noun::UserPolicy
-        | Noun::GroupPolicy
-        | Noun::RolePolicy
-        | Noun::AccountAlias => format!("The {noun} with name {name} cannot be found."),
-        Noun::InstanceProfile => format!("Instance Profile {name} cannot be found."),
-        Noun::InstanceProfileRole => {
+        EntityType::User
+        | EntityType::Group
+        | EntityType::Role
+        | EntityType::UserPolicy
+        | EntityType::GroupPolicy
+        | EntityType::RolePolicy
+        | EntityType::AccountAlias => format!("The {noun} with name {name} cannot be found."),
+        EntityType::InstanceProfile => format!("Instance Profile {name} cannot be found."),
+        EntityType::InstanceProfileRole => {
             format!("The role with name {name} is not in the instance profile.")
         }
-        Noun::Policy | Noun::Attachment => format!("Policy {name} was not found."),
-        Noun::AttachablePolicy | Noun::PolicyVersion => {
+        EntityType::Policy | EntityType::Attachment => format!("Policy {name} was not found."),
+        EntityType::AttachablePolicy | EntityType::PolicyVersion => {
             format!("Policy {name} does not exist or is not attachable.")
         }
-        Noun::BoundaryPolicy => {
+        EntityType::BoundaryPolicy => {
             format!("Scope ARN: {name} does not exist or is not attachable.")
         }
-        Noun::LoginProfile => format!("Login Profile for User {name} cannot be found."),
-        Noun::PasswordPolicy => {
+        EntityType::LoginProfile => format!("Login Profile for User {name} cannot be found."),
+        EntityType::PasswordPolicy => {
             format!("The Password Policy with domain name {name} cannot be found.")
         }
-        Noun::AccessKey => format!("The Access Key with id {name} cannot be found."),
-        Noun::SamlPrivateKey => format!("The Private Key with id {name} cannot be found."),
-        Noun::SshPublicKey => format!("The Public Key with id {name} cannot be found."),
-        Noun::SigningCertificate => format!("The Certificate with id {name} cannot be found."),
-        Noun::ServiceCredential => format!("No such credential {name} exists"),
-        Noun::Service => {
+        EntityType::AccessKey => format!("The Access Key with id {name} cannot be found."),
+        EntityType::SamlPrivateKey => format!("The Private Key with id {name} cannot be found."),
+        EntityType::SshPublicKey => format!("The Public Key with id {name} cannot be found."),
+        EntityType::SigningCertificate => {
+            format!("The Certificate with id {name} cannot be found.")
+        }
+        EntityType::ServiceCredential => format!("No such credential {name} exists"),
+        EntityType::Service => {
             format!("No such service {name} is supported for Service Specific Credentials")
         }
-        Noun::ServerCertificate => {
+        EntityType::ServerCertificate => {
             format!("The Server Certificate with name {name} cannot be found.")
         }
-        Noun::OidcProvider => format!("OpenIDConnect Provider not found for arn {name}"),
-        Noun::SamlProvider => format!("Manifest not found for arn {name}"),
-        Noun::MfaDevice | Noun::MfaDeviceInUse => {
+        EntityType::OidcProvider => format!("OpenIDConnect Provider not found for arn {name}"),
+        EntityType::SamlProvider => format!("Manifest not found for arn {name}"),
+        EntityType::MfaDevice | EntityType::MfaDeviceInUse => {
             format!("VirtualMFADevice with serial number {name} doesn't exist.")
         }
-        Noun::MfaDeviceOfUser => format!("MFADevice {name} is not enabled for the user."),
-        Noun::Account => format!("The account with id {name} cannot be found."),
-        Noun::Principal => format!("The principal {name} cannot be found."),
-        Noun::Arn => format!("ARN {name} does not exist."),
-        Noun::Job => format!("Job {name} does not exist."),
-        Noun::RoleDeletion => format!("Deletion task {name} cannot be found."),
-        Noun::RoleTemplate => format!("Role Template {name} cannot be found."),
-        Noun::DelegationRequest => format!("DelegationRequest not found: {name}"),
-        Noun::Membership => format!("The user with name {name} is not in the group."),
+        EntityType::MfaDeviceOfUser => format!("MFADevice {name} is not enabled for the user."),
+        EntityType::Account => format!("The account with id {name} cannot be found."),
+        EntityType::Principal => format!("The principal {name} cannot be found."),
+        EntityType::Arn => format!("ARN {name} does not exist."),
+        EntityType::Job => format!("Job {name} does not exist."),
+        EntityType::RoleDeletion => format!("Deletion task {name} cannot be found."),
+        EntityType::RoleTemplate => format!("Role Template {name} cannot be found."),
+        EntityType::DelegationRequest => format!("DelegationRequest not found: {name}"),
+        EntityType::Membership => format!("The user with name {name} is not in the group."),
     }
 }
 

@@ -9,7 +9,7 @@ use std::{collections::BTreeMap, fmt, sync::Arc, time::Instant};
 
 use ::policy::{Compiled, Document, DocumentKind, Layers, Verdict};
 use identity::{
-    Alike, Caller, CheckRequest, Identity, Prepared,
+    Caller, CheckRequest, Identity, PolicySetInterner, Prepared,
     iam::policy::{CreatePolicyVersion, NewVersion},
     verdict,
 };
@@ -138,7 +138,7 @@ fn different(principals: u64) -> Result<(usize, u64), Error> {
 #[derive(Default)]
 struct Kept {
     sets: BTreeMap<UniqueId, Arc<Prepared>>,
-    alike: Alike,
+    alike: PolicySetInterner,
 }
 
 impl Kept {

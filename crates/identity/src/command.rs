@@ -360,11 +360,11 @@ commands! {
         => root_access::disable_credentials_management;
     EnableOrganizationsRootSessions(RootFeatures) => root_access::enable_sessions;
     DisableOrganizationsRootSessions(RootFeatures) => root_access::disable_sessions;
-    CreateGuardRail(scp::CreateGuardRail) => scp::create;
-    UpdateGuardRail(scp::UpdateGuardRail) => scp::update;
-    DeleteGuardRail(scp::OneGuardRail) => scp::delete;
-    AttachGuardRail(scp::GuardRailEdge) => scp::attach;
-    DetachGuardRail(scp::GuardRailEdge) => scp::detach;
+    CreateGuardRail(scp::CreateScp) => scp::create;
+    UpdateGuardRail(scp::UpdateScp) => scp::update;
+    DeleteGuardRail(scp::OneScp) => scp::delete;
+    AttachGuardRail(scp::ScpEdge) => scp::attach;
+    DetachGuardRail(scp::ScpEdge) => scp::detach;
     TagGuardRail(tag::AddTags<String>) => scp::add_tags;
     UntagGuardRail(tag::RemoveTags<String>) => scp::remove_tags;
     ResolveConflict(conflict::Resolve) => conflict::resolve;
@@ -486,10 +486,10 @@ queries! {
     ListRoots(organization::DescribeOrganization) -> Organization => organization::list_roots;
     ListAccounts(organization::ListAccounts) -> Listing<organization::Member>
         => organization::list_accounts;
-    DescribeGuardRail(scp::OneGuardRail) -> scp::GuardRail => scp::describe;
-    ListGuardRails(scp::ListGuardRails) -> Listing<scp::GuardRail>
+    DescribeGuardRail(scp::OneScp) -> scp::Scp => scp::describe;
+    ListGuardRails(scp::ListScps) -> Listing<scp::Scp>
         => scp::list;
-    ListGuardRailTargets(scp::ListGuardRailTargets) -> Listing<scp::GuardRailTarget>
+    ListGuardRailTargets(scp::ListScpTargets) -> Listing<scp::ScpTarget>
         => scp::list_targets;
     ListGuardRailTags(tag::ListTags<String>) -> Listing<tag::Tag> => scp::list_tags;
     GetSessionToken(sts::GetSessionToken) -> sts::Credentials => sts::session_token;

@@ -24,3 +24,9 @@ pub use crate::{
         session_tags, web_identity,
     },
 };
+
+#[doc(hidden)]
+pub use crate::{
+    ClaimScope as Whose, EntityType as Noun, PolicySetInterner as Alike, UnstableSnapshot as Kept,
+    UnstableSnapshotError as KeptError,
+};

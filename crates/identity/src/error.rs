@@ -23,7 +23,7 @@ use crate::{
 
 /// What an error speaks of.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Noun {
+pub enum EntityType {
     /// A user, by name.
     User,
     /// A group, by name.
@@ -98,7 +98,7 @@ pub enum Noun {
     RoleTemplate,
 }
 
-impl std::fmt::Display for Noun {
+impl std::fmt::Display for EntityType {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(match self {
             Self::User => "user",
@@ -404,7 +404,7 @@ pub enum Error {
     #[error("{noun} `{name}` already exists")]
     EntityAlreadyExists {
         /// What.
-        noun: Noun,
+        noun: EntityType,
         /// Which.
         name: String,
     },
@@ -412,7 +412,7 @@ pub enum Error {
     #[error("{noun} `{name}` does not exist")]
     NoSuchEntity {
         /// What.
-        noun: Noun,
+        noun: EntityType,
         /// Which.
         name: String,
     },
@@ -552,7 +552,7 @@ pub enum Error {
     #[error("{noun} `{name}` is contested by concurrent changes")]
     ConcurrentModification {
         /// What.
-        noun: Noun,
+        noun: EntityType,
         /// Which.
         name: String,
     },

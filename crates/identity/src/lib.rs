@@ -36,7 +36,7 @@ pub use authz::access::{
 };
 pub use authz::authorize::authorize;
 pub use authz::check::{CheckRequest, check, explain, principal_account, principal_id, verdict};
-pub use authz::compiled::{Alike, Prepared, PreparedOf};
+pub use authz::compiled::{PolicySetInterner, Prepared, PreparedOf};
 pub use authz::principal::{
     AccountInfo, Accounts, Caller, Ctx, Federation, Principal, RequestContext, Session,
 };
@@ -47,10 +47,10 @@ pub use credentials::credential::{
     session_caller,
 };
 pub use credentials::password::Password;
-pub use error::{Denial, Error, KeyRefusal, Noun, Obstacle, Quota, SimulationFault};
+pub use error::{Denial, EntityType, Error, KeyRefusal, Obstacle, Quota, SimulationFault};
 pub use merge::conflict::{Conflict, ConflictEvent, ConflictId, ConflictKind};
-pub use merge::doubt::{Kept, KeptError};
-pub use merge::name_claims::{LostName, NameProposal, NameVerdict, NamesOf, Whose};
+pub use merge::doubt::{UnstableSnapshot, UnstableSnapshotError};
+pub use merge::name_claims::{ClaimScope, LostName, NameProposal, NameVerdict, NamesOf};
 pub use merge::names::{Claim, Decision, NAME_BYTES_MAX, NAME_CLAIMS_MAX, NameKey, Names};
 pub use organizations::organization::{Organization, OrganizationRefusal};
 pub use page::{Listing, Page};

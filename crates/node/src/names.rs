@@ -7,7 +7,7 @@
 //! **Must not know:** what the control plane makes of it, how it is asked.
 
 use crdt::{VersionVector, dominates};
-use identity::{Claim, NameKey, NameProposal, Whose};
+use identity::{Claim, ClaimScope, NameKey, NameProposal};
 use wire::{transaction::encode_vector, v1};
 
 use crate::{Node, control::claim_message};
@@ -15,9 +15,9 @@ use crate::{Node, control::claim_message};
 impl Node {
     /// The command to propose, if there is anything to tell. Whoever proposes it waits until
     /// [`Node::applied_lsn`] as read with it is durable.
-    pub fn name_proposal(&self, whose: Whose) -> Option<v1::ClaimNames> {
+    pub fn name_proposal(&self, whose: ClaimScope) -> Option<v1::ClaimNames> {
         // Most changes give no name, and each is asked about.
-        if let Whose::Of(node) = whose
+        if let ClaimScope::Of(node) = whose
             && !self.identity().has_provisional_names_of(node)
         {
             return None;

@@ -8,7 +8,7 @@
 use std::sync::Arc;
 
 use crdt::{Slot, Summary};
-use identity::{Identity, Kept};
+use identity::{Identity, UnstableSnapshot};
 use model::Timestamp;
 use replication::Snapshot;
 use wire::{
@@ -29,7 +29,7 @@ pub struct Frozen {
     /// What names it.
     pub summary: Summary,
     /// What goes with it of the transactions that are not stable.
-    pub doubts: Arc<Kept>,
+    pub doubts: Arc<UnstableSnapshot>,
 }
 
 impl Node {

@@ -31,7 +31,7 @@ pub enum ReplayError {
     Order(#[from] replication::ReplayError),
     /// What a snapshot holds is malformed.
     #[error(transparent)]
-    Kept(#[from] identity::KeptError),
+    Kept(#[from] identity::UnstableSnapshotError),
 }
 
 /// What a snapshot holds, with all that follows from it: most of the work of starting from it, for

@@ -247,7 +247,7 @@ fn a_node_that_members_say_was_removed_writes_and_answers_no_more() {
 fn a_name_that_its_holder_is_given_again_is_decided_before_it_is_stable() {
     let decide = |world: &mut World| {
         world.settle(300);
-        let claims = world.node(0).name_proposal(identity::Whose::Anybodys).unwrap();
+        let claims = world.node(0).name_proposal(identity::ClaimScope::Anybodys).unwrap();
         world.agree(Command::ClaimNames(claims));
     };
     let mut waiting = crdt::VersionVector::new();

@@ -5,7 +5,7 @@
 //!
 //! **Must not know:** the rules; `node::control` has them.
 
-use identity::Whose;
+use identity::ClaimScope;
 use node::{Input, Node, NodeState, Role};
 
 use crate::{
@@ -73,12 +73,12 @@ impl World {
                 self.tell_control(at, newest);
             }
             self.announce(at);
-            self.propose_names(at, Whose::Of(self.hosts[at].id));
+            self.propose_names(at, ClaimScope::Of(self.hosts[at].id));
             if leader == at {
                 self.activate(at);
                 self.advance_barrier(at);
                 if self.rng.percent(30) {
-                    self.propose_names(at, Whose::Anybodys);
+                    self.propose_names(at, ClaimScope::Anybodys);
                 }
             }
         }
@@ -127,7 +127,7 @@ impl World {
 
     /// As the server does, once what it has read is durable. What a node proposes may be late, and
     /// come twice.
-    fn propose_names(&mut self, at: usize, whose: Whose) {
+    fn propose_names(&mut self, at: usize, whose: ClaimScope) {
         let Some(node) = &self.hosts[at].node else { return };
         if node.applied_lsn() > node.durable_lsn() {
             return;

@@ -8,7 +8,7 @@
 use std::{fmt::Display, str::FromStr};
 
 use identity::{
-    Command, EntityName, Listing, Noun, Query,
+    Command, EntityName, EntityType, Listing, Query,
     iam::attachment::{
         AttachedPolicy, Edge, Entities, EntityFilter, ListAttached, ListEntities, PolicyUsage,
     },
@@ -51,7 +51,7 @@ pub(crate) const ACTIONS: &[Action] = &[
 /// Whose attached policies, or permissions boundary, are meant. AWS: `userNameType`, shorter than
 /// elsewhere.
 pub(crate) fn attached_owner<N: EntityName>(params: &mut Params<'_>) -> Result<N, ApiError> {
-    if N::NOUN == Noun::User {
+    if N::NOUN == EntityType::User {
         return Ok(params.required_up_to("UserName", USER_NAME_CHARS_MAX)?);
     }
     owner(params)

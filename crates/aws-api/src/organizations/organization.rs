@@ -13,10 +13,7 @@ use identity::{
     iam::tag::{ListTags, Tag},
     organizations::{
         organization::{DescribeOrganization, ListAccounts, Member},
-        scp::{
-            CreateGuardRail, GuardRail, GuardRailEdge, GuardRailTarget, ListGuardRailTargets,
-            ListGuardRails, OneGuardRail, UpdateGuardRail,
-        },
+        scp::{CreateScp, ListScpTargets, ListScps, OneScp, Scp, ScpEdge, ScpTarget, UpdateScp},
     },
 };
 use serde_json::{Value, json};
@@ -102,7 +99,7 @@ pub(crate) const ACTIONS: &[Action] = &[
     Action::new("ListTargetsForPolicy", |mut params| {
         let (id, page) = (params.required_shape("PolicyId", &POLICY_ID), page(&mut params));
         params.finish()?;
-        let query = ListGuardRailTargets { id: id?, page: page? };
+        let query = ListScpTargets { id: id?, page: page? };
         Ok(Call::Query(Query::ListGuardRailTargets(query)))
     }),
     Action::new("TagResource", |params| {
@@ -187,17 +184,17 @@ fn page(params: &mut Params<'_>) -> Result<Page, ApiError> {
     PageRequest::read_token(params).map(PageRequest::into_page)
 }
 
-fn one(mut params: Params<'_>) -> Result<OneGuardRail, ApiError> {
+fn one(mut params: Params<'_>) -> Result<OneScp, ApiError> {
     let id = params.required_shape("PolicyId", &POLICY_ID);
     params.finish()?;
-    Ok(OneGuardRail { id: id? })
+    Ok(OneScp { id: id? })
 }
 
-fn edge(mut params: Params<'_>) -> Result<GuardRailEdge, ApiError> {
+fn edge(mut params: Params<'_>) -> Result<ScpEdge, ApiError> {
     let id = params.required_shape("PolicyId", &POLICY_ID);
     let target = params.required_shape("TargetId", &TARGET_ID);
     params.finish()?;
-    Ok(GuardRailEdge { id: id?, target: target? })
+    Ok(ScpEdge { id: id?, target: target? })
 }
 
 /// Of all that AWS lets people tag policies alone have tags.
@@ -220,7 +217,7 @@ fn create(mut params: Params<'_>) -> Result<Call, ApiError> {
     params.finish()?;
     check_kind(&kind?)?;
     let (name, description, document, tags) = (name?, description?, document?, tags?);
-    let create = CreateGuardRail { name, description, document, tags };
+    let create = CreateScp { name, description, document, tags };
     Ok(Call::Command(Command::CreateGuardRail(create)))
 }
 
@@ -231,7 +228,7 @@ fn update(mut params: Params<'_>) -> Result<Call, ApiError> {
     let name = params.optional_text("Name", 1, 128);
     params.finish()?;
     let (name, description, document) = (name?, description?, document?);
-    let update = UpdateGuardRail { id: id?, name, description, document };
+    let update = UpdateScp { id: id?, name, description, document };
     Ok(Call::Command(Command::UpdateGuardRail(update)))
 }
 
@@ -240,7 +237,7 @@ fn list(mut params: Params<'_>, target: Option<String>) -> Result<Call, ApiError
     let page = page(&mut params);
     params.finish()?;
     check_kind(&kind?)?;
-    Ok(Call::Query(Query::ListGuardRails(ListGuardRails { target, page: page? })))
+    Ok(Call::Query(Query::ListGuardRails(ListScps { target, page: page? })))
 }
 
 /// The answer to an action that succeeded.
@@ -316,8 +313,8 @@ fn account(Member { id, arn, alias, created }: &Member) -> Value {
     })
 }
 
-fn summary(policy: &GuardRail) -> Value {
-    let GuardRail { id, arn, name, description, document: _, managed } = policy;
+fn summary(policy: &Scp) -> Value {
+    let Scp { id, arn, name, description, document: _, managed } = policy;
     json!({
         "Id": id,
         "Arn": arn,
@@ -328,7 +325,7 @@ fn summary(policy: &GuardRail) -> Value {
     })
 }
 
-fn target(GuardRailTarget { id, arn, root }: &GuardRailTarget) -> Value {
+fn target(ScpTarget { id, arn, root }: &ScpTarget) -> Value {
     let (name, kind) = if *root { ("Root", "ROOT") } else { (id.as_str(), "ACCOUNT") };
     json!({ "TargetId": id, "Arn": arn, "Name": name, "Type": kind })
 }
@@ -446,9 +443,9 @@ mod tests {
         expect![[r#"
             Query(ListRoots(DescribeOrganization))
             {"Message":"1 validation error detected: Value '21' at 'maxResults' failed to satisfy constraint: Member must have value less than or equal to 20","__type":"InvalidInputException"}
-            Command(CreateGuardRail(CreateGuardRail { name: "n", description: "", document: "{}", tags: [Tag { key: TagKey("k"), value: TagValue("v") }] }))
+            Command(CreateGuardRail(CreateScp { name: "n", description: "", document: "{}", tags: [Tag { key: TagKey("k"), value: TagValue("v") }] }))
             {"Message":"Of policies there are those of the type SERVICE_CONTROL_POLICY","__type":"InvalidInputException"}
-            Command(AttachGuardRail(GuardRailEdge { id: "p-abcdefgh", target: "222222222222" }))
+            Command(AttachGuardRail(ScpEdge { id: "p-abcdefgh", target: "222222222222" }))
             {"Message":"1 validation error detected: Value null at 'targetId' failed to satisfy constraint: Member must not be null","__type":"InvalidInputException"}
             {"Message":"The parameter Force is not recognized","__type":"InvalidInputException"}
             Command(UntagGuardRail(RemoveTags { owner: "p-abcdefgh", keys: [TagKey("k"), TagKey("l")] }))
@@ -480,7 +477,7 @@ mod tests {
 
     #[test]
     fn replies_are_written() {
-        let policy = GuardRail {
+        let policy = Scp {
             id: "p-abcdefgh".to_owned(),
             arn: "arn:p".to_owned(),
             name: "n".to_owned(),
@@ -489,8 +486,7 @@ mod tests {
             managed: false,
         };
         let policies = Listing { items: vec![policy.clone()], next: Some("p".to_owned()) };
-        let target =
-            GuardRailTarget { id: "r-abcd".to_owned(), arn: "arn:r".to_owned(), root: true };
+        let target = ScpTarget { id: "r-abcd".to_owned(), arn: "arn:r".to_owned(), root: true };
         let targets = Listing { items: vec![target], next: None };
         let tag = Tag { key: "k".parse().unwrap(), value: "v".parse().unwrap() };
         let all: String = [

@@ -14,7 +14,7 @@ use ::policy::{
 use model::{AccountId, Arn, Credential, Timestamp, UniqueId, UniqueIdKind};
 
 use crate::{
-    Accounts, Caller, Error, Identity, Listing, Noun, Page, Principal,
+    Accounts, Caller, EntityType, Error, Identity, Listing, Page, Principal,
     authz::{
         check::{context_of, precluded, principal_of, resolve},
         effective::{Overlay, PolicyRef, layers, layers_with},
@@ -172,7 +172,8 @@ pub fn what_can(
     principal: &str,
     given: &[(String, Vec<String>)],
 ) -> Result<PrincipalAccess, Error> {
-    let missing = || Error::NoSuchEntity { noun: Noun::Principal, name: principal.to_owned() };
+    let missing =
+        || Error::NoSuchEntity { noun: EntityType::Principal, name: principal.to_owned() };
     let asked = resolve(identity, accounts, principal).filter(|asked| asked.session.is_none());
     let caller = asked.ok_or_else(missing)?.caller;
     let arn = caller.arn(identity);
@@ -249,13 +250,13 @@ fn plan(identity: &Identity, account: AccountId, change: &PolicyChange) -> Resul
         PolicyChange::Version { policy, from, to } => {
             let found = find_policy(identity, account, policy)?;
             let PolicyRef::Customer(entity) = found else {
-                return Err(missing(Noun::Policy, policy));
+                return Err(missing(EntityType::Policy, policy));
             };
             let stored = |version: &String| {
                 let sides = identity.document(&POLICY_VERSION, entity, version);
                 match sides {
                     [Some(stored)] => Ok(Arc::clone(&stored.document)),
-                    _ => Err(missing(Noun::PolicyVersion, version)),
+                    _ => Err(missing(EntityType::PolicyVersion, version)),
                 }
             };
             let new = match to {
@@ -286,7 +287,7 @@ fn plan(identity: &Identity, account: AccountId, change: &PolicyChange) -> Resul
         PolicyChange::Group { group, attach, detach } => {
             let entity = find_group(identity, group)
                 .filter(|entity| entity.account == account)
-                .ok_or_else(|| missing(Noun::Group, group))?;
+                .ok_or_else(|| missing(EntityType::Group, group))?;
             let find = |arns: &Vec<PolicyArn>| -> Result<Vec<PolicyRef>, Error> {
                 arns.iter().map(|arn| find_policy(identity, account, arn)).collect()
             };
@@ -302,7 +303,7 @@ fn plan(identity: &Identity, account: AccountId, change: &PolicyChange) -> Resul
     }
 }
 
-fn missing(noun: Noun, name: &impl ToString) -> Error {
+fn missing(noun: EntityType, name: &impl ToString) -> Error {
     Error::NoSuchEntity { noun, name: name.to_string() }
 }
 
@@ -324,7 +325,7 @@ fn find_policy(
     account: AccountId,
     arn: &PolicyArn,
 ) -> Result<PolicyRef, Error> {
-    arn.may_find(identity, account).ok_or_else(|| missing(Noun::Policy, arn))
+    arn.may_find(identity, account).ok_or_else(|| missing(EntityType::Policy, arn))
 }
 
 fn find_group(identity: &Identity, arn: &Arn) -> Option<Entity> {

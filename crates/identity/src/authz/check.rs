@@ -15,7 +15,7 @@ use policy::{
 };
 
 use crate::{
-    Accounts, Caller, Error, Identity, Noun, Prepared, Principal,
+    Accounts, Caller, EntityType, Error, Identity, Prepared, Principal,
     authz::{
         authorize::{allowed, find_arn},
         effective::layers,
@@ -150,8 +150,10 @@ fn ask<T>(
     decide: impl FnOnce(&Asked, &Request<'_>) -> Option<T>,
 ) -> Result<T, Error> {
     let CheckRequest { principal, action, resource, context: given } = request;
-    let asked = resolve(identity, accounts, principal)
-        .ok_or_else(|| Error::NoSuchEntity { noun: Noun::Principal, name: principal.clone() })?;
+    let asked = resolve(identity, accounts, principal).ok_or_else(|| Error::NoSuchEntity {
+        noun: EntityType::Principal,
+        name: principal.clone(),
+    })?;
     let Asked { caller, session } = &asked;
     let mut context = context_of(identity, now, caller, session.as_ref(), given);
     organization::insert_resource(&mut context, identity, resource, None);

@@ -48,7 +48,7 @@ impl Prepared {
     }
 
     /// [`Self::new`], where `same` gives what the same policies already are to others:
-    /// [`Alike::same`].
+    /// [`PolicySetInterner::same`].
     pub fn among(
         identity: &Identity,
         caller: &Caller,
@@ -90,13 +90,13 @@ impl Prepared {
 
 /// The sets of policies that principals have, each once: members of the same groups share theirs.
 #[derive(Debug, Default)]
-pub struct Alike {
+pub struct PolicySetInterner {
     sets: BTreeMap<u64, Weak<Compiled>>,
     /// How many there may be before those are forgotten that nobody has.
     room: usize,
 }
 
-impl Alike {
+impl PolicySetInterner {
     /// The set that equals this one, which it becomes if there is none.
     pub fn same(&mut self, made: Compiled) -> Arc<Compiled> {
         let number = made.number();
@@ -184,7 +184,7 @@ mod tests {
 
     #[test]
     fn only_the_same_documents_in_the_same_places_are_one_set() {
-        let mut alike = Alike::default();
+        let mut alike = PolicySetInterner::default();
         let (read, write, other) = (source("s3:Get*"), source("s3:Put*"), source("s3:Get*"));
         let first = alike.same(compiled(&[&read, &write], None));
         assert!(Arc::ptr_eq(&first, &alike.same(compiled(&[&read, &write], None))));
@@ -202,7 +202,7 @@ mod tests {
 
     #[test]
     fn sets_that_nobody_has_are_forgotten() {
-        let mut alike = Alike::default();
+        let mut alike = PolicySetInterner::default();
         let sources: Vec<Source> = (0..200).map(|n| source(&format!("s3:Get{n}"))).collect();
         let kept: Vec<_> =
             sources.iter().take(10).map(|one| alike.same(compiled(&[one], None))).collect();

@@ -22,7 +22,7 @@ use policy::{
 
 pub use self::exclusion::Excluded;
 use crate::{
-    Caller, Ctx, Error, Identity, Listing, Noun, Page, Principal, SimulationFault,
+    Caller, Ctx, EntityType, Error, Identity, Listing, Page, Principal, SimulationFault,
     authz::{
         authorize::{demand, demand_entity, find_arn},
         check::{context_of, precluded, principal_of},
@@ -477,7 +477,7 @@ fn find_subject(
     let found = find_source(identity, source).filter(|found| found.account == ctx.caller.account);
     let Some(entity) = found else {
         demand(identity, ctx, action, source.as_str(), &Vec::new())?;
-        return Err(Error::NoSuchEntity { noun: Noun::Principal, name: source.to_string() });
+        return Err(Error::NoSuchEntity { noun: EntityType::Principal, name: source.to_string() });
     };
     demand_entity(identity, ctx, action, entity, Vec::new())?;
     let caller = |principal: Principal| Caller {

@@ -11,7 +11,7 @@ use model::{
 use wire::v1;
 
 use crate::{
-    Ctx, Error, Identity, KeyRing, Listing, Noun, Outcome, Page, Quota, Reply,
+    Ctx, EntityType, Error, Identity, KeyRing, Listing, Outcome, Page, Quota, Reply,
     credentials::{
         credential::{fresh_secret, secret_aad},
         user_credential::{check_owner, owner, owner_name},
@@ -120,7 +120,7 @@ pub struct AccessKey {
 
 /// The owner's key with this id, if it may exist.
 fn key_of(identity: &Identity, owner: Entity, key_id: &str) -> Result<Entity, Error> {
-    let missing = || Error::NoSuchEntity { noun: Noun::AccessKey, name: key_id.to_owned() };
+    let missing = || Error::NoSuchEntity { noun: EntityType::AccessKey, name: key_id.to_owned() };
     let id: UniqueId = key_id.parse().map_err(|_| missing())?;
     let Entity { account, id: owner } = owner;
     let owned = identity.index().sources(account, owner).any(|key| key == id);
@@ -238,7 +238,7 @@ pub(crate) fn update(
     let owner = owner(identity, ctx, "iam:UpdateAccessKey", user.as_ref())?;
     let key = key_of(identity, owner, key_id)?;
     if identity.read(&ACCESS_KEY, key).must().is_none() {
-        let (noun, name) = (Noun::AccessKey, key_id.clone());
+        let (noun, name) = (EntityType::AccessKey, key_id.clone());
         return Err(Error::ConcurrentModification { noun, name });
     }
     let mut writes = Writes::new(account);

@@ -12,7 +12,7 @@ use model::{Timestamp, UniqueId, UniqueIdKind, UserName};
 use wire::v1;
 
 use crate::{
-    Caller, Command, Ctx, EntityName, Error, Identity, Noun, OrganizationRefusal, Outcome,
+    Caller, Command, Ctx, EntityName, EntityType, Error, Identity, OrganizationRefusal, Outcome,
     Principal, Read, Reply,
     authz::authorize::{decide, demand_granted, denied, resource_tags},
     command::execute,
@@ -139,7 +139,7 @@ impl Command {
 }
 
 fn missing(identity: &Identity, user: Entity) -> Error {
-    Error::NoSuchEntity { noun: Noun::LoginProfile, name: name(identity, user).to_string() }
+    Error::NoSuchEntity { noun: EntityType::LoginProfile, name: name(identity, user).to_string() }
 }
 
 /// Authorizes the caller for an action on a user, then finds it. AWS: whoever has the credentials
@@ -173,7 +173,7 @@ fn profile(identity: &Identity, user: Entity) -> Result<v1::LoginProfile, Error>
     if !read.is_possible() {
         return Err(missing(identity, user));
     }
-    let (noun, name) = (Noun::LoginProfile, identity.face(user).name);
+    let (noun, name) = (EntityType::LoginProfile, identity.face(user).name);
     read.must().cloned().ok_or(Error::ConcurrentModification { noun, name })
 }
 
@@ -248,7 +248,7 @@ pub(crate) fn create(
     }
     if is_possible(identity, user) {
         let name = name(identity, user).to_string();
-        return Err(Error::EntityAlreadyExists { noun: Noun::LoginProfile, name });
+        return Err(Error::EntityAlreadyExists { noun: EntityType::LoginProfile, name });
     }
     let mut writes = Writes::new(user.account);
     let now_ms = ctx.now.ms();
@@ -286,7 +286,7 @@ pub(crate) fn update(
     UpdateLoginProfile { user, password, reset }: &UpdateLoginProfile,
 ) -> Result<Outcome, Error> {
     let user = user::named_or_own(identity, ctx, "iam:UpdateLoginProfile", Some(user))?;
-    identity.must_be_meant(user, Noun::User, &identity.face(user).name)?;
+    identity.must_be_meant(user, EntityType::User, &identity.face(user).name)?;
     let read = identity.read(&LOGIN_PROFILE, user);
     let shown = read.shown().ok_or_else(|| missing(identity, user))?;
     let mut writes = Writes::new(user.account);

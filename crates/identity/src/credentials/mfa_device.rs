@@ -17,8 +17,8 @@ use model::{
 use wire::v1;
 
 use crate::{
-    Ctx, Error, Identity, Listing, MfaRefusal, Noun, Obstacle, Outcome, Page, Principal, Quota,
-    Reply,
+    Ctx, EntityType, Error, Identity, Listing, MfaRefusal, Obstacle, Outcome, Page, Principal,
+    Quota, Reply,
     authz::authorize::{Extra, demand, demand_entity, request_tags, tag_keys},
     credentials::{
         totp,
@@ -178,12 +178,12 @@ impl SerialNumber {
     }
 
     fn may_find(&self, identity: &Identity, account: AccountId) -> Result<Entity, Error> {
-        let missing = || Error::NoSuchEntity { noun: Noun::MfaDevice, name: self.0.clone() };
+        let missing = || Error::NoSuchEntity { noun: EntityType::MfaDevice, name: self.0.clone() };
         self.find(identity, account).ok_or_else(missing)
     }
 
     fn contested(&self) -> Error {
-        Error::ConcurrentModification { noun: Noun::MfaDevice, name: self.0.clone() }
+        Error::ConcurrentModification { noun: EntityType::MfaDevice, name: self.0.clone() }
     }
 
     /// Authorizes the caller for an action on the device, then finds it.
@@ -319,7 +319,7 @@ fn own_device(identity: &Identity, owner: Entity, serial: &SerialNumber) -> Resu
     if owners(identity, device).contains(&owner.id) {
         return Ok(device);
     }
-    Err(Error::NoSuchEntity { noun: Noun::MfaDeviceOfUser, name: serial.0.clone() })
+    Err(Error::NoSuchEntity { noun: EntityType::MfaDeviceOfUser, name: serial.0.clone() })
 }
 
 pub(crate) fn create(
@@ -335,7 +335,7 @@ pub(crate) fn create(
         demand(identity, ctx, "iam:TagMFADevice", arn.as_str(), &extra)?;
     }
     tag::check(tags)?;
-    identity.name_is_free(account, (KIND, Noun::MfaDevice), name.as_str(), None)?;
+    identity.name_is_free(account, (KIND, EntityType::MfaDevice), name.as_str(), None)?;
     identity.allow(Quota::MfaDevicesPerAccount, identity.count(account, KIND) + 1)?;
     let device = Entity { account, id: UniqueId::generate(KIND, ctx.entropy, "mfa-device-id") };
     let mut seed = vec![0; SEED_BYTES];
@@ -365,10 +365,10 @@ pub(crate) fn enable(
     let owner = named_owner(identity, ctx, "iam:EnableMFADevice", user)?;
     let device = serial.may_find(identity, owner.account)?;
     check_owner(identity, owner)?;
-    identity.must_be_meant(device, Noun::MfaDevice, &serial.0)?;
+    identity.must_be_meant(device, EntityType::MfaDevice, &serial.0)?;
     let before = identity.read(&MFA_OWNER, device);
     if before.must().is_some() {
-        let (noun, name) = (Noun::MfaDeviceInUse, serial.0.clone());
+        let (noun, name) = (EntityType::MfaDeviceInUse, serial.0.clone());
         return Err(Error::EntityAlreadyExists { noun, name });
     }
     if before.is_possible() {
@@ -517,7 +517,7 @@ pub(crate) fn tag(
     AddTags { owner: serial, tags }: &AddTags<SerialNumber>,
 ) -> Result<Outcome, Error> {
     let device = serial.demand(identity, ctx, "iam:TagMFADevice", request_tags(tags))?;
-    identity.must_be_meant(device, Noun::MfaDevice, &serial.0)?;
+    identity.must_be_meant(device, EntityType::MfaDevice, &serial.0)?;
     tag::add_writes(identity, device, tags)
 }
 

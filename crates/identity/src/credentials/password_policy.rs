@@ -11,7 +11,7 @@ use model::{AccountId, UniqueId};
 use wire::{Message as _, v1};
 
 use crate::{
-    Command, Ctx, Error, Identity, Noun, Outcome, Reply,
+    Command, Ctx, EntityType, Error, Identity, Outcome, Reply,
     authz::authorize::demand,
     state::{Writes, entity::Entity, field::PASSWORD_POLICY},
 };
@@ -240,7 +240,7 @@ pub(crate) fn update(
 }
 
 fn missing(account: AccountId) -> Error {
-    Error::NoSuchEntity { noun: Noun::PasswordPolicy, name: account.to_string() }
+    Error::NoSuchEntity { noun: EntityType::PasswordPolicy, name: account.to_string() }
 }
 
 pub(crate) fn delete(

@@ -11,7 +11,8 @@ use model::{Arn, Path, Secret, ServerCertificateName, Timestamp, UniqueId, Uniqu
 use wire::v1;
 
 use crate::{
-    Ctx, Error, Identity, KeyRefusal, ListByPath, Listing, Noun, Outcome, Quota, Rename, Reply,
+    Ctx, EntityType, Error, Identity, KeyRefusal, ListByPath, Listing, Outcome, Quota, Rename,
+    Reply,
     authz::authorize::{demand, demand_named, request_tags},
     credentials::{certificate::Certificate, private_key},
     iam::{
@@ -135,7 +136,7 @@ pub(crate) fn upload(
     }
     tag::check(tags)?;
     let record = check(ctx.now, command).map_err(Error::Key)?;
-    identity.name_is_free(account, (KIND, Noun::ServerCertificate), name.as_str(), None)?;
+    identity.name_is_free(account, (KIND, EntityType::ServerCertificate), name.as_str(), None)?;
     identity.allow(Quota::ServerCertificatesPerAccount, identity.count(account, KIND) + 1)?;
     let id = UniqueId::generate(KIND, ctx.entropy, "server-certificate-id");
     let aad = format!("{account}|{id}|server_certificate_private_key");
@@ -169,7 +170,7 @@ pub(crate) fn get(
     demand_named(identity, ctx, "iam:GetServerCertificate", name, Vec::new())?;
     let entity = identity.may_find(ctx.caller.account, name)?;
     let read = identity.read(&SERVER_CERTIFICATE, entity);
-    let (noun, name) = (Noun::ServerCertificate, name.to_string());
+    let (noun, name) = (EntityType::ServerCertificate, name.to_string());
     let record = read.shown().ok_or(Error::ConcurrentModification { noun, name })?;
     Ok(show(identity, entity, record))
 }

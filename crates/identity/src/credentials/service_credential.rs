@@ -15,7 +15,7 @@ use policy::ContextValue;
 use wire::v1;
 
 use crate::{
-    Ctx, Error, Identity, KeyRing, Listing, Noun, Outcome, Page, Quota, Reply,
+    Ctx, EntityType, Error, Identity, KeyRing, Listing, Outcome, Page, Quota, Reply,
     authz::authorize::{demand, demand_named},
     credentials::{
         access_key::Status,
@@ -60,7 +60,7 @@ impl Service {
         [Self::CodeCommit, Self::Keyspaces, Self::Bedrock, Self::Logs]
             .into_iter()
             .find(|service| service.name() == name)
-            .ok_or_else(|| Error::NoSuchEntity { noun: Noun::Service, name: name.to_owned() })
+            .ok_or_else(|| Error::NoSuchEntity { noun: EntityType::Service, name: name.to_owned() })
     }
 
     /// Whether its credentials are API keys, which may expire, and not names with passwords.
@@ -202,7 +202,7 @@ pub struct NewServiceCredential {
 }
 
 fn credential(owner: Entity, id: &str) -> UserCredential<'_, v1::ServiceCredential> {
-    UserCredential { field: &SERVICE_CREDENTIAL, noun: Noun::ServiceCredential, owner, id }
+    UserCredential { field: &SERVICE_CREDENTIAL, noun: EntityType::ServiceCredential, owner, id }
 }
 
 fn show(

@@ -10,7 +10,7 @@ use model::{Timestamp, UniqueId, UniqueIdKind, UserName};
 use wire::v1;
 
 use crate::{
-    Ctx, Error, Identity, KeyRefusal, Listing, Noun, Outcome, Page, Quota, Reply,
+    Ctx, EntityType, Error, Identity, KeyRefusal, Listing, Outcome, Page, Quota, Reply,
     credentials::{
         access_key::Status,
         certificate::Certificate,
@@ -73,7 +73,7 @@ pub struct SigningCertificate {
 }
 
 fn certificate(owner: Entity, id: &str) -> UserCredential<'_, v1::SigningCertificate> {
-    UserCredential { field: &SIGNING_CERTIFICATE, noun: Noun::SigningCertificate, owner, id }
+    UserCredential { field: &SIGNING_CERTIFICATE, noun: EntityType::SigningCertificate, owner, id }
 }
 
 /// How many certificates an owner may have.

@@ -10,7 +10,7 @@ use model::{Constraint, Timestamp, UserName};
 use wire::v1;
 
 use crate::{
-    Ctx, Error, Identity, KeyRefusal, Listing, Noun, Outcome, Page, Quota, Reply,
+    Ctx, EntityType, Error, Identity, KeyRefusal, Listing, Outcome, Page, Quota, Reply,
     credentials::{
         access_key::Status,
         rsa_public_key::{KeyError, RsaPublicKey},
@@ -115,7 +115,7 @@ pub struct SshPublicKey {
 }
 
 fn key(owner: Entity, id: &str) -> UserCredential<'_, v1::SshPublicKey> {
-    UserCredential { field: &SSH_PUBLIC_KEY, noun: Noun::SshPublicKey, owner, id }
+    UserCredential { field: &SSH_PUBLIC_KEY, noun: EntityType::SshPublicKey, owner, id }
 }
 
 fn metadata(
@@ -138,7 +138,7 @@ pub(crate) fn upload(
     UploadSshPublicKey { user, body }: &UploadSshPublicKey,
 ) -> Result<Outcome, Error> {
     let owner = user::named_or_own(identity, ctx, "iam:UploadSSHPublicKey", Some(user))?;
-    identity.must_be_meant(owner, Noun::User, &identity.face(owner).name)?;
+    identity.must_be_meant(owner, EntityType::User, &identity.face(owner).name)?;
     let parsed = RsaPublicKey::parse(body).map_err(|error| match error {
         KeyError::Unrecognized => Error::Key(KeyRefusal::UnrecognizedPublicKeyEncoding),
         KeyError::Invalid => Error::Key(KeyRefusal::InvalidPublicKey),

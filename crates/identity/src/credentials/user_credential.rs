@@ -11,7 +11,7 @@ use model::{Entropy, UniqueId, UniqueIdKind, UserName};
 use wire::{Message, v1};
 
 use crate::{
-    Ctx, Error, Identity, Noun, Principal, Read,
+    Ctx, EntityType, Error, Identity, Principal, Read,
     authz::authorize::demand,
     credentials::access_key::Status,
     iam::user,
@@ -27,7 +27,7 @@ pub(crate) struct UserCredential<'a, M> {
     /// The field that holds it.
     pub(crate) field: &'a Field<M>,
     /// What errors call it.
-    pub(crate) noun: Noun,
+    pub(crate) noun: EntityType,
     /// Whose it is.
     pub(crate) owner: Entity,
     /// Its id, whatever it looks like: what is none is not found.
@@ -145,7 +145,7 @@ pub(crate) fn owner(
 /// Refuses an owner who must not be relied on.
 pub(crate) fn check_owner(identity: &Identity, owner: Entity) -> Result<(), Error> {
     match owner_name(identity, owner) {
-        Some(name) => identity.must_be_meant(owner, Noun::User, name.as_str()),
+        Some(name) => identity.must_be_meant(owner, EntityType::User, name.as_str()),
         None => Ok(()),
     }
 }

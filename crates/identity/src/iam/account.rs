@@ -12,7 +12,7 @@ use model::{AccountAlias, Constraint, GroupName, UniqueId, UniqueIdKind};
 use wire::v1;
 
 use crate::{
-    ControlChange, Ctx, Error, Identity, Listing, Noun, Outcome, Page, Quota, Reply,
+    ControlChange, Ctx, EntityType, Error, Identity, Listing, Outcome, Page, Quota, Reply,
     authz::{authorize::demand, effective::PolicyRef},
     credentials::{login_profile, mfa_device, signing_certificate},
     iam::{
@@ -197,7 +197,7 @@ pub(crate) fn create_alias(
         *other != account && info.alias.as_ref() == Some(alias)
     };
     if ctx.accounts.0.iter().any(taken) {
-        let (noun, name) = (Noun::AccountAlias, alias.to_string());
+        let (noun, name) = (EntityType::AccountAlias, alias.to_string());
         return Err(Error::EntityAlreadyExists { noun, name });
     }
     // AWS: a new alias replaces the old one.
@@ -213,7 +213,7 @@ pub(crate) fn delete_alias(
     demand(identity, ctx, "iam:DeleteAccountAlias", "*", &Vec::new())?;
     let account = ctx.caller.account;
     if own_alias(ctx) != Some(alias) {
-        let (noun, name) = (Noun::AccountAlias, alias.to_string());
+        let (noun, name) = (EntityType::AccountAlias, alias.to_string());
         return Err(Error::NoSuchEntity { noun, name });
     }
     let change = ControlChange::RemoveAlias { account, alias: alias.clone() };

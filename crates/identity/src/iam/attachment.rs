@@ -14,7 +14,7 @@ use policy::ContextValue;
 use wire::v1;
 
 use crate::{
-    Ctx, Error, Identity, Listing, Noun, Outcome, Page, PathPrefix, PolicyOwner, Reply,
+    Ctx, EntityType, Error, Identity, Listing, Outcome, Page, PathPrefix, PolicyOwner, Reply,
     authz::{
         authorize::{Extra, demand_named},
         effective::PolicyRef,
@@ -143,7 +143,7 @@ pub(crate) fn attach<N: PolicyOwner>(
     check_modifiable(identity, entity)?;
     let mut writes = Writes::new(account);
     // A policy of AWS has no head to re-assert.
-    let id = policy.must_find(identity, account, Noun::AttachablePolicy)?.id();
+    let id = policy.must_find(identity, account, EntityType::AttachablePolicy)?.id();
     writes.reassert_head(identity, id);
     let attached = identity.read_all(&ATTACHMENT, entity);
     let others = attached.iter().filter(|(other, _)| **other != *id.as_str()).count();
@@ -165,7 +165,7 @@ pub(crate) fn detach<N: PolicyOwner>(
     check_modifiable(identity, entity)?;
     let id = policy.may_find(identity, account).map(|policy| policy.id());
     let attached = id.filter(|id| identity.read_of(&ATTACHMENT, entity, id.as_str()).is_possible());
-    let missing = || Error::NoSuchEntity { noun: Noun::Attachment, name: policy.to_string() };
+    let missing = || Error::NoSuchEntity { noun: EntityType::Attachment, name: policy.to_string() };
     let id = attached.ok_or_else(missing)?;
     let mut writes = Writes::new(account);
     writes.remove_of(&ATTACHMENT, entity.id, id.as_str());
@@ -211,7 +211,7 @@ pub(crate) fn list_entities(
 ) -> Result<Entities, Error> {
     let account = ctx.caller.account;
     demand_policy(identity, ctx, "iam:ListEntitiesForPolicy", policy, Vec::new())?;
-    let missing = || Error::NoSuchEntity { noun: Noun::Policy, name: policy.to_string() };
+    let missing = || Error::NoSuchEntity { noun: EntityType::Policy, name: policy.to_string() };
     let id = policy.may_find(identity, account).ok_or_else(missing)?.id();
     let wanted = |kind: UniqueIdKind| match filter {
         EntityFilter::All => true,

@@ -13,7 +13,7 @@ use policy::ContextValue;
 use wire::{Message, v1};
 
 use crate::{
-    Ctx, EntityName, Error, Identity, Noun, Outcome, Reply,
+    Ctx, EntityName, EntityType, Error, Identity, Outcome, Reply,
     authz::{
         authorize::{Extra, demand_named},
         effective::PolicyRef,
@@ -100,7 +100,7 @@ pub(crate) fn write(
     owner: UniqueId,
     policy: &PolicyArn,
 ) -> Result<(), Error> {
-    let id = policy.must_find(identity, account, Noun::BoundaryPolicy)?.id();
+    let id = policy.must_find(identity, account, EntityType::BoundaryPolicy)?.id();
     writes.put(&BOUNDARY, owner, &v1::Text { text: id.to_string() });
     writes.reassert_head(identity, id);
     writes.remove_of(&RELIED_ON, id, EXISTS);

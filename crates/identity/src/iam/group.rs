@@ -9,7 +9,8 @@ use model::{Arn, GroupName, Path, Timestamp, UniqueId, UniqueIdKind, UserName, f
 use wire::v1;
 
 use crate::{
-    Ctx, Error, Identity, ListByPath, Listing, Noun, Obstacle, Outcome, Page, Quota, Rename, Reply,
+    Ctx, EntityType, Error, Identity, ListByPath, Listing, Obstacle, Outcome, Page, Quota, Rename,
+    Reply,
     authz::authorize::{demand, demand_named},
     iam::user::{self, User},
     merge::reliance::WHAT_WAS_CLEARED,
@@ -108,7 +109,7 @@ pub(crate) fn create(
     let kind = UniqueIdKind::Group;
     let arn = arn(account, kind, path.as_str(), name.as_str());
     demand(identity, ctx, "iam:CreateGroup", arn.as_str(), &Vec::new())?;
-    identity.name_is_free(account, (kind, Noun::Group), name.as_str(), None)?;
+    identity.name_is_free(account, (kind, EntityType::Group), name.as_str(), None)?;
     identity.allow(Quota::GroupsPerAccount, identity.count(account, kind) + 1)?;
     let id = UniqueId::generate(kind, ctx.entropy, "group-id");
     let mut writes = Writes::new(account);

@@ -13,7 +13,7 @@ use policy::ContextValue;
 use wire::v1;
 
 use crate::{
-    Ctx, Error, Identity, ListByPath, Listing, Noun, Obstacle, Outcome, Page, Quota, Reply,
+    Ctx, EntityType, Error, Identity, ListByPath, Listing, Obstacle, Outcome, Page, Quota, Reply,
     authz::authorize::{demand, demand_named, request_tags},
     iam::{
         role::{self, Role},
@@ -133,7 +133,7 @@ pub(crate) fn create(
         demand(identity, ctx, "iam:TagInstanceProfile", arn.as_str(), &extra)?;
     }
     tag::check(tags)?;
-    identity.name_is_free(account, (kind, Noun::InstanceProfile), name.as_str(), None)?;
+    identity.name_is_free(account, (kind, EntityType::InstanceProfile), name.as_str(), None)?;
     identity.allow(Quota::InstanceProfilesPerAccount, identity.count(account, kind) + 1)?;
     let id = UniqueId::generate(kind, ctx.entropy, "instance-profile-id");
     let mut writes = Writes::new(account);
@@ -232,7 +232,7 @@ pub(crate) fn remove_role(
     let role = identity.may_find(account, name)?;
     check_modifiable(identity, role)?;
     if !identity.read_of(&INSTANCE_PROFILE_ROLE, profile, role.id.as_str()).is_possible() {
-        let (noun, name) = (Noun::InstanceProfileRole, name.to_string());
+        let (noun, name) = (EntityType::InstanceProfileRole, name.to_string());
         return Err(Error::NoSuchEntity { noun, name });
     }
     let mut writes = Writes::new(account);

@@ -15,7 +15,7 @@ use model::{Arn, Constraint, OidcProviderName, Timestamp, UniqueId, UniqueIdKind
 use wire::v1;
 
 use crate::{
-    Ctx, Error, Identity, Noun, Outcome, Quota, Reply,
+    Ctx, EntityType, Error, Identity, Outcome, Quota, Reply,
     authz::authorize::{demand, request_tags},
     iam::{
         provider::ProviderArn,
@@ -193,7 +193,7 @@ pub(crate) fn create(
     if is_own_issuer(identity, name) {
         return Err(OutboundRefusal::OwnIssuer.into());
     }
-    identity.name_is_free(account, (KIND, Noun::OidcProvider), name.as_str(), None)?;
+    identity.name_is_free(account, (KIND, EntityType::OidcProvider), name.as_str(), None)?;
     identity.allow(Quota::OidcProvidersPerAccount, identity.count(account, KIND) + 1)?;
     let mut client_ids = client_ids.clone();
     client_ids.sort_unstable();

@@ -21,7 +21,7 @@ pub use arn::PolicyArn;
 pub(crate) use arn::managed_id;
 
 use crate::{
-    Ctx, Error, Identity, Listing, Noun, Obstacle, Outcome, Page, PathPrefix, Quota, Reply,
+    Ctx, EntityType, Error, Identity, Listing, Obstacle, Outcome, Page, PathPrefix, Quota, Reply,
     authz::{
         authorize::{Extra, demand, demand_entity, denied, request_tags},
         effective::PolicyRef,
@@ -336,7 +336,7 @@ pub(crate) fn changeable(
             let bare = Decision { verdict: Verdict::Allow, statements: Vec::new(), grant: None };
             Err(denied(identity, ctx, &bare, (action, arn.as_str()), &Vec::new()))
         }
-        None => Err(Error::NoSuchEntity { noun: Noun::Policy, name: arn.to_string() }),
+        None => Err(Error::NoSuchEntity { noun: EntityType::Policy, name: arn.to_string() }),
     }
 }
 
@@ -355,7 +355,7 @@ pub(crate) fn create(
     }
     tag::check(tags)?;
     let first = document(ctx, text)?;
-    identity.name_is_free(account, (kind, Noun::Policy), name.as_str(), None)?;
+    identity.name_is_free(account, (kind, EntityType::Policy), name.as_str(), None)?;
     identity.allow(Quota::PoliciesPerAccount, identity.count(account, kind) + 1)?;
     let id = UniqueId::generate(kind, ctx.entropy, "policy-id");
     let version = VersionId::numbered(1);
@@ -395,7 +395,7 @@ pub(crate) fn get(
 
 /// The policy of an ARN, to show.
 fn shown(identity: &Identity, ctx: &Ctx<'_>, arn: &PolicyArn) -> Result<PolicyRef, Error> {
-    let missing = || Error::NoSuchEntity { noun: Noun::Policy, name: arn.to_string() };
+    let missing = || Error::NoSuchEntity { noun: EntityType::Policy, name: arn.to_string() };
     arn.may_find(identity, ctx.caller.account).ok_or_else(missing)
 }
 
@@ -481,7 +481,7 @@ pub(crate) fn create_version(
     demand_policy(identity, ctx, ACTION, arn, Vec::new())?;
     let document = document(ctx, text)?;
     let entity = changeable(identity, ctx, ACTION, arn)?;
-    identity.must_be_meant(entity, Noun::Policy, arn.as_str())?;
+    identity.must_be_meant(entity, EntityType::Policy, arn.as_str())?;
     Quota::VersionsPerPolicy.allow(identity.read_all(&POLICY_VERSION, entity).len() + 1)?;
     let ever = identity.qualifiers_ever(&POLICY_VERSION, entity);
     let last = ever.iter().filter_map(|id| VersionId::number(id)).max().unwrap_or(0);
@@ -503,7 +503,7 @@ pub(crate) fn create_version(
 
 fn missing_version(VersionOf { arn, version }: &VersionOf) -> Error {
     let name = format!("{arn} version {}", version.as_str());
-    Error::NoSuchEntity { noun: Noun::PolicyVersion, name }
+    Error::NoSuchEntity { noun: EntityType::PolicyVersion, name }
 }
 
 pub(crate) fn get_version(
@@ -561,7 +561,7 @@ pub(crate) fn set_default_version(
     let VersionOf { arn, version } = command;
     demand_policy(identity, ctx, ACTION, arn, Vec::new())?;
     let entity = changeable(identity, ctx, ACTION, arn)?;
-    identity.must_be_meant(entity, Noun::Policy, arn.as_str())?;
+    identity.must_be_meant(entity, EntityType::Policy, arn.as_str())?;
     let meant = identity.read_of(&POLICY_VERSION, entity, version.as_str());
     if !meant.is_possible() {
         return Err(missing_version(command));
@@ -577,7 +577,7 @@ pub(crate) fn set_default_version(
 }
 
 fn contested_version(version: &VersionId) -> Error {
-    Error::ConcurrentModification { noun: Noun::PolicyVersion, name: version.0.clone() }
+    Error::ConcurrentModification { noun: EntityType::PolicyVersion, name: version.0.clone() }
 }
 
 #[cfg(test)]

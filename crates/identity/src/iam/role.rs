@@ -13,7 +13,8 @@ use policy::{Document, DocumentKind, Problem};
 use wire::v1;
 
 use crate::{
-    Command, Ctx, Error, Identity, ListByPath, Listing, Noun, Obstacle, Outcome, Quota, Reply,
+    Command, Ctx, EntityType, Error, Identity, ListByPath, Listing, Obstacle, Outcome, Quota,
+    Reply,
     authz::authorize::{Extra, demand, demand_named, find_arn, request_tags},
     iam::{
         boundary, instance_profile,
@@ -293,7 +294,7 @@ pub(crate) fn make(
     check_path(path)?;
     tag::check(tags)?;
     let trust = trust(identity, ctx, trust_policy)?;
-    identity.name_is_free(account, (kind, Noun::Role), name.as_str(), None)?;
+    identity.name_is_free(account, (kind, EntityType::Role), name.as_str(), None)?;
     identity.allow(Quota::RolesPerAccount, identity.count(account, kind) + 1)?;
     let id = UniqueId::generate(kind, ctx.entropy, "role-id");
     let mut writes = Writes::new(account);

@@ -19,7 +19,7 @@ use wire::v1;
 
 pub use self::catalogue::{RoleTemplate, TemplateParameter};
 use crate::{
-    Ctx, Error, Identity, Noun, Outcome, Quota, Reply,
+    Ctx, EntityType, Error, Identity, Outcome, Quota, Reply,
     authz::authorize::{Extra, demand, demand_entity, tags_of_new},
     iam::{
         boundary, inline,
@@ -145,7 +145,7 @@ pub(crate) fn get(
     let is_meant = |template: &&RoleTemplate| {
         template.arn() == *arn && asked == i64::from(catalogue::MINOR_VERSION)
     };
-    let missing = || Error::NoSuchEntity { noun: Noun::RoleTemplate, name: arn.clone() };
+    let missing = || Error::NoSuchEntity { noun: EntityType::RoleTemplate, name: arn.clone() };
     catalogue::TEMPLATES.iter().find(is_meant).ok_or_else(missing)
 }
 
@@ -180,7 +180,7 @@ fn again(
         role::demand_new(identity, ctx, &blueprint.role, vec![source])?;
     }
     seen?;
-    identity.must_be_meant(role, Noun::Role, &name)?;
+    identity.must_be_meant(role, EntityType::Role, &name)?;
     let read = identity.read(&ROLE_SOURCE, role);
     let Some(made) = read.must().filter(|made| made.template == template.arn()) else {
         return Err(refused(TemplateRefusal::OtherRole { name }));
@@ -221,7 +221,7 @@ fn make(
         let known = ContextValue::Known(vec![policy.to_string()]);
         extra.push(("iam:PolicyARN".to_owned(), known));
         demand(identity, ctx, "iam:AttachRolePolicy", arn, &extra)?;
-        let id = policy.must_find(identity, ctx.caller.account, Noun::AttachablePolicy)?.id();
+        let id = policy.must_find(identity, ctx.caller.account, EntityType::AttachablePolicy)?.id();
         writes.put_of(&ATTACHMENT, made.id, id.as_str(), &v1::Edge {});
     }
     let source = v1::RoleSource {

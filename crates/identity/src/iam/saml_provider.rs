@@ -16,7 +16,7 @@ use model::{
 use wire::v1;
 
 use crate::{
-    Ctx, Error, Identity, KeyRing, Noun, Outcome, Quota, Read, Reply,
+    Ctx, EntityType, Error, Identity, KeyRing, Outcome, Quota, Read, Reply,
     authz::authorize::{demand, request_tags},
     credentials::{private_key, user_credential::fresh_id},
     iam::{
@@ -278,7 +278,7 @@ pub(crate) fn create(
         demand(identity, ctx, "iam:TagSAMLProvider", arn.as_str(), &extra)?;
     }
     tag::check(tags)?;
-    identity.name_is_free(account, (KIND, Noun::SamlProvider), name.as_str(), None)?;
+    identity.name_is_free(account, (KIND, EntityType::SamlProvider), name.as_str(), None)?;
     identity.allow(Quota::SamlProvidersPerAccount, identity.count(account, KIND) + 1)?;
     let id = UniqueId::generate(KIND, ctx.entropy, "saml-provider-id");
     let mut writes = Writes::new(account);
@@ -342,7 +342,7 @@ pub(crate) fn update(
     }
     let mut keys = identity.read_all(&SAML_PRIVATE_KEY, provider).len();
     if let Some(id) = remove_key {
-        let (noun, name) = (Noun::SamlPrivateKey, id.clone());
+        let (noun, name) = (EntityType::SamlPrivateKey, id.clone());
         let key = identity.read_of(&SAML_PRIVATE_KEY, provider, id);
         if !key.is_possible() {
             return Err(Error::NoSuchEntity { noun, name });

@@ -15,7 +15,7 @@ use thiserror::Error as ThisError;
 use wire::v1;
 
 use crate::{
-    Ctx, Error, Identity, Noun, Outcome, Quota, Reply,
+    Ctx, EntityType, Error, Identity, Outcome, Quota, Reply,
     authz::authorize::{demand, demand_named},
     iam::role::{Description, MaxSessionDuration, Role},
     platform,
@@ -185,7 +185,7 @@ pub(crate) fn create(
     let Ok(role_name) = name.parse::<RoleName>() else {
         return fault(LinkedRoleFault::NameTooLong { name });
     };
-    if identity.name_is_free(account, (kind, Noun::Role), &name, None).is_err() {
+    if identity.name_is_free(account, (kind, EntityType::Role), &name, None).is_err() {
         return fault(LinkedRoleFault::NameTaken { name });
     }
     identity.allow(Quota::RolesPerAccount, identity.count(account, kind) + 1)?;
@@ -247,7 +247,7 @@ pub(crate) fn delete(
     demand_named(identity, ctx, "iam:DeleteServiceLinkedRole", name, Vec::new())?;
     let account = ctx.caller.account;
     let role = identity.may_find(account, name)?;
-    let missing = || Error::NoSuchEntity { noun: Noun::Role, name: name.to_string() };
+    let missing = || Error::NoSuchEntity { noun: EntityType::Role, name: name.to_string() };
     let service = service(identity, role).ok_or_else(missing)?;
     let name = identity.face(role).name;
     let (root, id) = (records(account), deletion_id(role));
@@ -301,7 +301,7 @@ pub(crate) fn status(
     }
     let role = identity.find(account, UniqueIdKind::Role, name.as_str());
     let meant = role.filter(|role| service(identity, *role).is_some() && deletion_id(*role) == id);
-    let missing = || Error::NoSuchEntity { noun: Noun::RoleDeletion, name: task.clone() };
+    let missing = || Error::NoSuchEntity { noun: EntityType::RoleDeletion, name: task.clone() };
     meant.map(|_| DeletionStatus::NotStarted).ok_or_else(missing)
 }
 

@@ -11,7 +11,7 @@ use model::{TagKey, TagValue};
 use wire::v1;
 
 use crate::{
-    Ctx, EntityName, Error, Identity, Listing, Noun, Outcome, Page, Quota, Reply,
+    Ctx, EntityName, EntityType, Error, Identity, Listing, Outcome, Page, Quota, Reply,
     authz::{
         authorize::{demand_named, request_tags, tag_keys},
         effective::PolicyRef,
@@ -159,7 +159,7 @@ pub(crate) fn add_to_policy(
 ) -> Result<Outcome, Error> {
     demand_policy(identity, ctx, "iam:TagPolicy", owner, request_tags(tags))?;
     let entity = changeable(identity, ctx, "iam:TagPolicy", owner)?;
-    identity.must_be_meant(entity, Noun::Policy, owner.as_str())?;
+    identity.must_be_meant(entity, EntityType::Policy, owner.as_str())?;
     add_writes(identity, entity, tags)
 }
 
@@ -182,7 +182,7 @@ pub(crate) fn list_of_policy(
     ListTags { owner, page }: &ListTags<PolicyArn>,
 ) -> Result<Listing<Tag>, Error> {
     demand_policy(identity, ctx, "iam:ListPolicyTags", owner, Vec::new())?;
-    let missing = || Error::NoSuchEntity { noun: Noun::Policy, name: owner.to_string() };
+    let missing = || Error::NoSuchEntity { noun: EntityType::Policy, name: owner.to_string() };
     match owner.may_find(identity, ctx.caller.account).ok_or_else(missing)? {
         PolicyRef::Managed(_) => Ok(page.cut(Vec::new())),
         PolicyRef::Customer(entity) => Ok(page.cut(keyed(identity, entity))),

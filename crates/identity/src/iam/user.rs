@@ -9,8 +9,8 @@ use model::{Arn, Path, Timestamp, UniqueId, UniqueIdKind, UserName};
 use wire::v1;
 
 use crate::{
-    Ctx, Error, Identity, ListByPath, Listing, Noun, Obstacle, Outcome, Principal, Quota, Rename,
-    Reply,
+    Ctx, EntityType, Error, Identity, ListByPath, Listing, Obstacle, Outcome, Principal, Quota,
+    Rename, Reply,
     authz::authorize::{demand, demand_entity, demand_named, request_tags, resource_tags},
     credentials::mfa_device,
     iam::{
@@ -140,7 +140,7 @@ pub(crate) fn create(
         demand(identity, ctx, "iam:TagUser", arn.as_str(), &extra)?;
     }
     tag::check(tags)?;
-    identity.name_is_free(account, (kind, Noun::User), name.as_str(), None)?;
+    identity.name_is_free(account, (kind, EntityType::User), name.as_str(), None)?;
     identity.allow(Quota::UsersPerAccount, identity.count(account, kind) + 1)?;
     let id = UniqueId::generate(kind, ctx.entropy, "user-id");
     let mut writes = Writes::new(account);

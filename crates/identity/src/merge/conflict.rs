@@ -188,7 +188,7 @@ pub struct Conflict {
     /// What does not count until it is settled.
     pub withheld: &'static str,
     /// How it can be settled.
-    pub ways_out: Vec<WayOut>,
+    pub ways_out: Vec<ResolutionOption>,
 }
 
 /// What a conflict is a conflict of.
@@ -259,7 +259,7 @@ pub struct ReviewedWrite {
 
 /// A way to settle a conflict.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct WayOut {
+pub struct ResolutionOption {
     /// What [`Resolve`] takes for it; `None` if it takes a call of one's own.
     pub choice: Option<Choice>,
     /// The actions whose rights it needs; any of them if it is a call of one's own.
@@ -381,6 +381,10 @@ fn chosen(identity: &Identity, key: &Key, choice: Choice) -> Result<Option<Value
         }
     }
 }
+
+// Names of release 0.1.0.
+#[doc(hidden)]
+pub use self::ResolutionOption as WayOut;
 
 #[cfg(test)]
 mod tests {

@@ -38,7 +38,7 @@ use wire::{
     v1,
 };
 
-pub use self::keep::{Kept, KeptError};
+pub use self::keep::{UnstableSnapshot, UnstableSnapshotError};
 use self::{
     by_id::ById,
     change::Change,
@@ -67,7 +67,7 @@ pub(crate) struct Doubts {
     views: Views,
     /// The transactions that something may still come to be concurrent with. They come in order,
     /// which leaves half of each node of the tree empty: behind pointers, that half is small. What
-    /// is [`Kept`] shares them.
+    /// is [`UnstableSnapshot`] shares them.
     unsettled: BTreeMap<Name, Arc<Unsettled>>,
     /// By entity or access key: the unsettled transactions of those whose right rests on it. Those
     /// of root users stand for the organization, on which the same rest.

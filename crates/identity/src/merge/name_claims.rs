@@ -27,7 +27,7 @@ use wire::{Message as _, transaction::Meta, v1};
 
 pub(crate) use self::scan::Claims;
 pub use self::{
-    propose::{NameProposal, Whose},
+    propose::{ClaimScope, NameProposal},
     verdict::{LostName, NameVerdict, NamesOf},
 };
 use crate::{

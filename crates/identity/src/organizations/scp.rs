@@ -18,8 +18,8 @@ use policy::{ContextValue, Document, DocumentKind};
 use wire::{Message as _, v1};
 
 use crate::{
-    Command, Ctx, Error, Identity, Listing, Noun, Organization, OrganizationRefusal, Outcome, Page,
-    Quota, Read, Reply,
+    Command, Ctx, EntityType, Error, Identity, Listing, Organization, OrganizationRefusal, Outcome,
+    Page, Quota, Read, Reply,
     authz::{
         authorize::{Extra, demand, request_tags},
         effective::everything,
@@ -44,7 +44,7 @@ const FULL_ACCESS: &str = "p-FullAWSAccess";
 
 /// A guard rail as it is shown.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct GuardRail {
+pub struct Scp {
     /// Its id, `p-…`.
     pub id: String,
     /// Its ARN.
@@ -61,7 +61,7 @@ pub struct GuardRail {
 
 /// AWS Organizations: `CreatePolicy`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct CreateGuardRail {
+pub struct CreateScp {
     /// Its name.
     pub name: String,
     /// What it is for.
@@ -74,7 +74,7 @@ pub struct CreateGuardRail {
 
 /// AWS Organizations: `UpdatePolicy`; what is `None` stays.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct UpdateGuardRail {
+pub struct UpdateScp {
     /// Its id.
     pub id: String,
     /// Its name.
@@ -87,14 +87,14 @@ pub struct UpdateGuardRail {
 
 /// AWS Organizations: `DescribePolicy`, `DeletePolicy`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct OneGuardRail {
+pub struct OneScp {
     /// Its id.
     pub id: String,
 }
 
 /// AWS Organizations: `AttachPolicy`, `DetachPolicy`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct GuardRailEdge {
+pub struct ScpEdge {
     /// Its id.
     pub id: String,
     /// The organization's root, `r-…`, or an account.
@@ -103,7 +103,7 @@ pub struct GuardRailEdge {
 
 /// AWS Organizations: `ListPolicies`, `ListPoliciesForTarget`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ListGuardRails {
+pub struct ListScps {
     /// Only those that are attached there.
     pub target: Option<String>,
     /// Which part.
@@ -112,7 +112,7 @@ pub struct ListGuardRails {
 
 /// AWS Organizations: `ListTargetsForPolicy`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ListGuardRailTargets {
+pub struct ListScpTargets {
     /// Its id.
     pub id: String,
     /// Which part.
@@ -121,7 +121,7 @@ pub struct ListGuardRailTargets {
 
 /// Where a guard rail is attached, as it is shown.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct GuardRailTarget {
+pub struct ScpTarget {
     /// Its id.
     pub id: String,
     /// Its ARN.
@@ -206,7 +206,7 @@ fn missing() -> Error {
 }
 
 fn contested(id: &str) -> Error {
-    Error::ConcurrentModification { noun: Noun::Policy, name: id.to_owned() }
+    Error::ConcurrentModification { noun: EntityType::Policy, name: id.to_owned() }
 }
 
 /// A guard rail that may exist.
@@ -219,11 +219,11 @@ fn find(
     if read.is_possible() { Ok(read) } else { Err(missing()) }
 }
 
-fn show(identity: &Identity, organization: &Organization, id: &str) -> Result<GuardRail, Error> {
+fn show(identity: &Identity, organization: &Organization, id: &str) -> Result<Scp, Error> {
     let arn = arn_of(organization, id);
     if id == FULL_ACCESS {
         let all = everything().alternatives;
-        return Ok(GuardRail {
+        return Ok(Scp {
             id: id.to_owned(),
             arn,
             name: "FullAWSAccess".to_owned(),
@@ -236,7 +236,7 @@ fn show(identity: &Identity, organization: &Organization, id: &str) -> Result<Gu
     let v1::Document { text, name, .. } = read.shown().cloned().unwrap_or_default();
     let description = identity.read_of(&DESCRIPTION, organization.entity(), id);
     let description = description.shown().map(|text| text.text.clone()).unwrap_or_default();
-    Ok(GuardRail { id: id.to_owned(), arn, name, description, document: text, managed: false })
+    Ok(Scp { id: id.to_owned(), arn, name, description, document: text, managed: false })
 }
 
 fn ids(identity: &Identity, organization: &Organization) -> Vec<String> {
@@ -291,7 +291,7 @@ fn check_document(text: &str) -> Result<(), Error> {
 pub(crate) fn create(
     identity: &Identity,
     ctx: &Ctx<'_>,
-    CreateGuardRail { name, description, document, tags }: &CreateGuardRail,
+    CreateScp { name, description, document, tags }: &CreateScp,
 ) -> Result<Outcome, Error> {
     may_create(identity, ctx, tags)?;
     let organization = managed(identity, ctx)?;
@@ -309,7 +309,7 @@ pub(crate) fn create(
     writes.remove_of(&RELIED_ON, place, &format!("{IS_FREE}{}", made.name));
     writes.put_of(&DESCRIPTION, place, &id, &v1::Text { text: description.clone() });
     tags::put(&mut writes, organization, &id, tags);
-    let shown = GuardRail {
+    let shown = Scp {
         arn: arn_of(organization, &id),
         id,
         name: made.name,
@@ -351,7 +351,7 @@ fn permit<'a>(
 pub(crate) fn update(
     identity: &Identity,
     ctx: &Ctx<'_>,
-    UpdateGuardRail { id, name, description, document }: &UpdateGuardRail,
+    UpdateScp { id, name, description, document }: &UpdateScp,
 ) -> Result<Outcome, Error> {
     let (organization, read) =
         find_own(identity, ctx, ("organizations:UpdatePolicy", Extra::new()), id)?;
@@ -391,7 +391,7 @@ pub(crate) fn update(
 pub(crate) fn delete(
     identity: &Identity,
     ctx: &Ctx<'_>,
-    OneGuardRail { id }: &OneGuardRail,
+    OneScp { id }: &OneScp,
 ) -> Result<Outcome, Error> {
     let (organization, _) =
         find_own(identity, ctx, ("organizations:DeletePolicy", Extra::new()), id)?;
@@ -439,7 +439,7 @@ fn permit_edge<'a>(
     identity: &'a Identity,
     ctx: &Ctx<'_>,
     action: &str,
-    GuardRailEdge { id, target }: &GuardRailEdge,
+    ScpEdge { id, target }: &ScpEdge,
 ) -> Result<(&'a Organization, Entity), Error> {
     let organization = permit(identity, ctx, (action, Extra::new()), id)?;
     let target = Target::parse(organization, target)?;
@@ -447,11 +447,7 @@ fn permit_edge<'a>(
     Ok((organization, target.place(organization)))
 }
 
-pub(crate) fn attach(
-    identity: &Identity,
-    ctx: &Ctx<'_>,
-    edge: &GuardRailEdge,
-) -> Result<Outcome, Error> {
+pub(crate) fn attach(identity: &Identity, ctx: &Ctx<'_>, edge: &ScpEdge) -> Result<Outcome, Error> {
     let (organization, place) = permit_edge(identity, ctx, "organizations:AttachPolicy", edge)?;
     let id = &edge.id;
     // A deletion that races must find what it deletes re-asserted.
@@ -473,11 +469,7 @@ pub(crate) fn attach(
     Ok(Outcome::written(writes, Reply::Done))
 }
 
-pub(crate) fn detach(
-    identity: &Identity,
-    ctx: &Ctx<'_>,
-    edge: &GuardRailEdge,
-) -> Result<Outcome, Error> {
+pub(crate) fn detach(identity: &Identity, ctx: &Ctx<'_>, edge: &ScpEdge) -> Result<Outcome, Error> {
     let (organization, place) = permit_edge(identity, ctx, "organizations:DetachPolicy", edge)?;
     let id = &edge.id;
     if !attached(identity, place, id).0 {
@@ -525,8 +517,8 @@ pub(crate) fn detach(
 pub(crate) fn describe(
     identity: &Identity,
     ctx: &Ctx<'_>,
-    OneGuardRail { id }: &OneGuardRail,
-) -> Result<GuardRail, Error> {
+    OneScp { id }: &OneScp,
+) -> Result<Scp, Error> {
     let organization = permit(identity, ctx, ("organizations:DescribePolicy", Extra::new()), id)?;
     show(identity, organization, id)
 }
@@ -534,8 +526,8 @@ pub(crate) fn describe(
 pub(crate) fn list(
     identity: &Identity,
     ctx: &Ctx<'_>,
-    ListGuardRails { target, page }: &ListGuardRails,
-) -> Result<Listing<GuardRail>, Error> {
+    ListScps { target, page }: &ListScps,
+) -> Result<Listing<Scp>, Error> {
     let action = match target {
         None => "organizations:ListPolicies",
         Some(_) => "organizations:ListPoliciesForTarget",
@@ -555,8 +547,8 @@ pub(crate) fn list(
 pub(crate) fn list_targets(
     identity: &Identity,
     ctx: &Ctx<'_>,
-    ListGuardRailTargets { id, page }: &ListGuardRailTargets,
-) -> Result<Listing<GuardRailTarget>, Error> {
+    ListScpTargets { id, page }: &ListScpTargets,
+) -> Result<Listing<ScpTarget>, Error> {
     let organization =
         permit(identity, ctx, ("organizations:ListTargetsForPolicy", Extra::new()), id)?;
     if id != FULL_ACCESS {
@@ -564,7 +556,7 @@ pub(crate) fn list_targets(
     }
     let show = |target: Target| {
         let (id, arn) = (target.id(organization), target.arn(organization));
-        let shown = GuardRailTarget { arn, root: target == Target::Root, id };
+        let shown = ScpTarget { arn, root: target == Target::Root, id };
         (shown.id.clone(), shown)
     };
     Ok(page.cut(targets(identity, organization, id).map(show)))
@@ -585,7 +577,15 @@ pub(crate) fn edge_call(
     is_attached: bool,
 ) -> Option<Command> {
     let id = if id.is_empty() { FULL_ACCESS } else { id }.to_owned();
-    let edge = GuardRailEdge { id, target: target_at(identity, place)? };
+    let edge = ScpEdge { id, target: target_at(identity, place)? };
     let call = if is_attached { Command::AttachGuardRail } else { Command::DetachGuardRail };
     Some(call(edge))
 }
+
+// Names of release 0.1.0.
+#[doc(hidden)]
+pub use self::{
+    CreateScp as CreateGuardRail, ListScpTargets as ListGuardRailTargets,
+    ListScps as ListGuardRails, OneScp as OneGuardRail, Scp as GuardRail, ScpEdge as GuardRailEdge,
+    ScpTarget as GuardRailTarget, UpdateScp as UpdateGuardRail,
+};

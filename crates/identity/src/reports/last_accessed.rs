@@ -15,7 +15,7 @@ use policy::{Document, Source, SourceLabel};
 use sha2::{Digest, Sha256};
 
 use crate::{
-    Caller, Ctx, Error, Identity, Listing, Noun, Page, Principal,
+    Caller, Ctx, EntityType, Error, Identity, Listing, Page, Principal,
     authz::{
         authorize::{demand, demand_entity},
         effective::{PolicyRef, group_layers, layers},
@@ -178,7 +178,7 @@ impl Subject {
         let account = ctx.caller.account;
         let invalid = || Error::InvalidArn { arn: arn.to_owned() };
         let parsed: Arn = arn.parse().map_err(|_| invalid())?;
-        let missing = || Error::NoSuchEntity { noun: Noun::Arn, name: arn.to_owned() };
+        let missing = || Error::NoSuchEntity { noun: EntityType::Arn, name: arn.to_owned() };
         let is_own = parsed == Arn::iam(account, parsed.resource());
         if let Ok(policy) = arn.parse::<PolicyArn>() {
             demand_policy(identity, ctx, action, &policy, Vec::new())?;
@@ -340,7 +340,7 @@ pub(crate) fn generate(
     let subject = Subject::demand(identity, ctx, GENERATE, arn)?;
     let created_secs = u32::try_from(ctx.now.secs()).unwrap_or(u32::MAX);
     let job = Job { subject: subject.id(), granularity: *granularity, created_secs };
-    let missing = || Error::NoSuchEntity { noun: Noun::Arn, name: arn.clone() };
+    let missing = || Error::NoSuchEntity { noun: EntityType::Arn, name: arn.clone() };
     job.id(ctx.caller.unique_id()).ok_or_else(missing)
 }
 
@@ -352,7 +352,7 @@ fn open(
     id: &str,
 ) -> Result<(Subject, Job), Error> {
     demand(identity, ctx, action, "*", &Vec::new())?;
-    let missing = || Error::NoSuchEntity { noun: Noun::Job, name: id.to_owned() };
+    let missing = || Error::NoSuchEntity { noun: EntityType::Job, name: id.to_owned() };
     let job = Job::read(id, ctx.caller.unique_id()).ok_or_else(missing)?;
     let entity = Entity { account: ctx.caller.account, id: job.subject };
     let subject = Subject::of(entity);

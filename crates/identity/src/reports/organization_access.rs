@@ -14,7 +14,7 @@ use policy::Source;
 use sha2::{Digest, Sha256};
 
 use crate::{
-    Ctx, Error, Identity, Listing, Noun, Page,
+    Ctx, EntityType, Error, Identity, Listing, Page,
     authz::authorize::{Extra, demand},
     organizations::{organization::Organization, scp},
     platform,
@@ -189,11 +189,11 @@ pub(crate) fn generate(
     demand(identity, ctx, "iam:GenerateOrganizationsAccessReport", arn.as_str(), &Extra::new())?;
     let organization = managed(identity, ctx)?;
     let missing = |noun, name: &str| Error::NoSuchEntity { noun, name: name.to_owned() };
-    let scope = Scope::of(organization, path).ok_or_else(|| missing(Noun::Account, path))?;
+    let scope = Scope::of(organization, path).ok_or_else(|| missing(EntityType::Account, path))?;
     if let Some(policy) = policy
         && scp::reach(identity, policy).is_none()
     {
-        return Err(missing(Noun::Policy, policy));
+        return Err(missing(EntityType::Policy, policy));
     }
     let policy = policy.as_deref().map(Mark::of);
     let created_secs = u32::try_from(ctx.now.secs()).unwrap_or(u32::MAX);
@@ -207,7 +207,7 @@ pub(crate) fn get(
 ) -> Result<AccountsReport, Error> {
     demand(identity, ctx, "iam:GetOrganizationsAccessReport", "*", &Extra::new())?;
     let organization = managed(identity, ctx)?;
-    let missing = || Error::NoSuchEntity { noun: Noun::Job, name: id.clone() };
+    let missing = || Error::NoSuchEntity { noun: EntityType::Job, name: id.clone() };
     let job = Job::read(id, ctx.caller.unique_id()).ok_or_else(missing)?;
     let Extent { levels, accounts } = extent(identity, organization, job).ok_or_else(missing)?;
     let mut uses: BTreeMap<String, Vec<(LastUse, AccountId)>> = BTreeMap::new();

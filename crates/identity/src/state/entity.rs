@@ -23,7 +23,7 @@ use model::{
 use wire::v1;
 
 use crate::{
-    Error, Identity, Listing, NameKey, Noun, Page, Quota, Read,
+    EntityType, Error, Identity, Listing, NameKey, Page, Quota, Read,
     state::{
         Writes,
         field::{HEAD, NAME, PATH},
@@ -44,7 +44,7 @@ pub trait EntityName: Clone + fmt::Debug + fmt::Display + FromStr<Err = Constrai
     /// The kind of its unique id.
     const KIND: UniqueIdKind;
     /// What errors call it.
-    const NOUN: Noun;
+    const NOUN: EntityType;
     /// The word in the names of actions, such as `AttachUserPolicy`.
     const WORD: &'static str;
 }
@@ -52,7 +52,7 @@ pub trait EntityName: Clone + fmt::Debug + fmt::Display + FromStr<Err = Constrai
 /// The name of what has policies: a user, group or role.
 pub trait PolicyOwner: EntityName {
     /// What errors call its inline policies.
-    const INLINE_NOUN: Noun;
+    const INLINE_NOUN: EntityType;
     /// How many managed policies may be attached to it.
     const ATTACHED_QUOTA: Quota;
     /// How long its inline policies may be together.
@@ -61,61 +61,61 @@ pub trait PolicyOwner: EntityName {
 
 impl EntityName for UserName {
     const KIND: UniqueIdKind = UniqueIdKind::User;
-    const NOUN: Noun = Noun::User;
+    const NOUN: EntityType = EntityType::User;
     const WORD: &'static str = "User";
 }
 
 impl PolicyOwner for UserName {
-    const INLINE_NOUN: Noun = Noun::UserPolicy;
+    const INLINE_NOUN: EntityType = EntityType::UserPolicy;
     const ATTACHED_QUOTA: Quota = Quota::PoliciesPerUser;
     const INLINE_QUOTA: Quota = Quota::UserInlineSize;
 }
 
 impl EntityName for GroupName {
     const KIND: UniqueIdKind = UniqueIdKind::Group;
-    const NOUN: Noun = Noun::Group;
+    const NOUN: EntityType = EntityType::Group;
     const WORD: &'static str = "Group";
 }
 
 impl PolicyOwner for GroupName {
-    const INLINE_NOUN: Noun = Noun::GroupPolicy;
+    const INLINE_NOUN: EntityType = EntityType::GroupPolicy;
     const ATTACHED_QUOTA: Quota = Quota::PoliciesPerGroup;
     const INLINE_QUOTA: Quota = Quota::GroupInlineSize;
 }
 
 impl EntityName for RoleName {
     const KIND: UniqueIdKind = UniqueIdKind::Role;
-    const NOUN: Noun = Noun::Role;
+    const NOUN: EntityType = EntityType::Role;
     const WORD: &'static str = "Role";
 }
 
 impl PolicyOwner for RoleName {
-    const INLINE_NOUN: Noun = Noun::RolePolicy;
+    const INLINE_NOUN: EntityType = EntityType::RolePolicy;
     const ATTACHED_QUOTA: Quota = Quota::PoliciesPerRole;
     const INLINE_QUOTA: Quota = Quota::RoleInlineSize;
 }
 
 impl EntityName for ServerCertificateName {
     const KIND: UniqueIdKind = UniqueIdKind::ServerCertificate;
-    const NOUN: Noun = Noun::ServerCertificate;
+    const NOUN: EntityType = EntityType::ServerCertificate;
     const WORD: &'static str = "ServerCertificate";
 }
 
 impl EntityName for OidcProviderName {
     const KIND: UniqueIdKind = UniqueIdKind::OidcProvider;
-    const NOUN: Noun = Noun::OidcProvider;
+    const NOUN: EntityType = EntityType::OidcProvider;
     const WORD: &'static str = "OpenIDConnectProvider";
 }
 
 impl EntityName for SamlProviderName {
     const KIND: UniqueIdKind = UniqueIdKind::SamlProvider;
-    const NOUN: Noun = Noun::SamlProvider;
+    const NOUN: EntityType = EntityType::SamlProvider;
     const WORD: &'static str = "SAMLProvider";
 }
 
 impl EntityName for InstanceProfileName {
     const KIND: UniqueIdKind = UniqueIdKind::InstanceProfile;
-    const NOUN: Noun = Noun::InstanceProfile;
+    const NOUN: EntityType = EntityType::InstanceProfile;
     const WORD: &'static str = "InstanceProfile";
 }
 
@@ -273,7 +273,7 @@ impl Identity {
     pub(crate) fn must_be_meant(
         &self,
         entity: Entity,
-        noun: Noun,
+        noun: EntityType,
         name: &str,
     ) -> Result<(), Error> {
         self.must_exist(entity, noun, name)?;
@@ -289,7 +289,12 @@ impl Identity {
     }
 
     /// Refuses an entity whose existence is contested: it can only be taken apart and deleted.
-    pub(crate) fn must_exist(&self, entity: Entity, noun: Noun, name: &str) -> Result<(), Error> {
+    pub(crate) fn must_exist(
+        &self,
+        entity: Entity,
+        noun: EntityType,
+        name: &str,
+    ) -> Result<(), Error> {
         let contested = Error::ConcurrentModification { noun, name: name.to_owned() };
         self.read(&HEAD, entity).must().map(|_| ()).ok_or(contested)
     }
@@ -298,7 +303,7 @@ impl Identity {
     pub(crate) fn name_is_free(
         &self,
         account: AccountId,
-        (kind, noun): (UniqueIdKind, Noun),
+        (kind, noun): (UniqueIdKind, EntityType),
         name: &str,
         except: Option<Entity>,
     ) -> Result<(), Error> {
@@ -359,21 +364,21 @@ impl Identity {
     }
 
     /// What errors call an entity.
-    pub(crate) fn noun_and_name(&self, entity: Entity) -> (Noun, String) {
+    pub(crate) fn noun_and_name(&self, entity: Entity) -> (EntityType, String) {
         let face = self.face(entity);
         match entity.id.kind() {
-            Some(UniqueIdKind::User | UniqueIdKind::Root) | None => (Noun::User, face.name),
-            Some(UniqueIdKind::Group) => (Noun::Group, face.name),
-            Some(UniqueIdKind::Role) => (Noun::Role, face.name),
-            Some(UniqueIdKind::Policy) => (Noun::Policy, face.arn.to_string()),
-            Some(UniqueIdKind::InstanceProfile) => (Noun::InstanceProfile, face.name),
-            Some(UniqueIdKind::ServerCertificate) => (Noun::ServerCertificate, face.name),
-            Some(UniqueIdKind::OidcProvider) => (Noun::OidcProvider, face.arn.to_string()),
-            Some(UniqueIdKind::SamlProvider) => (Noun::SamlProvider, face.arn.to_string()),
-            Some(UniqueIdKind::MfaDevice) => (Noun::MfaDevice, face.arn.to_string()),
-            Some(UniqueIdKind::DelegationRequest) => (Noun::DelegationRequest, face.name),
+            Some(UniqueIdKind::User | UniqueIdKind::Root) | None => (EntityType::User, face.name),
+            Some(UniqueIdKind::Group) => (EntityType::Group, face.name),
+            Some(UniqueIdKind::Role) => (EntityType::Role, face.name),
+            Some(UniqueIdKind::Policy) => (EntityType::Policy, face.arn.to_string()),
+            Some(UniqueIdKind::InstanceProfile) => (EntityType::InstanceProfile, face.name),
+            Some(UniqueIdKind::ServerCertificate) => (EntityType::ServerCertificate, face.name),
+            Some(UniqueIdKind::OidcProvider) => (EntityType::OidcProvider, face.arn.to_string()),
+            Some(UniqueIdKind::SamlProvider) => (EntityType::SamlProvider, face.arn.to_string()),
+            Some(UniqueIdKind::MfaDevice) => (EntityType::MfaDevice, face.arn.to_string()),
+            Some(UniqueIdKind::DelegationRequest) => (EntityType::DelegationRequest, face.name),
             Some(UniqueIdKind::AccessKey | UniqueIdKind::SessionKey) => {
-                (Noun::AccessKey, entity.id.to_string())
+                (EntityType::AccessKey, entity.id.to_string())
             }
         }
     }

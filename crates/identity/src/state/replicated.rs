@@ -21,7 +21,7 @@ use crate::{
     Names, Organization, Read,
     merge::{
         conflict::{ConflictEvent, Inbox},
-        doubt::{Doubts, Kept, KeptError},
+        doubt::{Doubts, UnstableSnapshot, UnstableSnapshotError},
         name_claims::{Claims, Renamed, Undecided},
     },
     quotas::Quotas,
@@ -72,7 +72,7 @@ impl Identity {
     ///
     /// # Errors
     /// When what was kept is malformed.
-    pub fn restore(state: State<Meta>, kept: Vec<u8>) -> Result<Self, KeptError> {
+    pub fn restore(state: State<Meta>, kept: Vec<u8>) -> Result<Self, UnstableSnapshotError> {
         let doubts = Doubts::from_bytes(&kept)?;
         // The indexes can use its room.
         drop(kept);
@@ -80,7 +80,7 @@ impl Identity {
     }
 
     /// What a snapshot of the state has to keep with it.
-    pub fn keep(&self) -> Kept {
+    pub fn keep(&self) -> UnstableSnapshot {
         self.doubts.keep()
     }
 
@@ -88,7 +88,7 @@ impl Identity {
     ///
     /// # Errors
     /// When what was kept is malformed; nothing changes then.
-    pub fn join(&mut self, state: State<Meta>, kept: Vec<u8>) -> Result<(), KeptError> {
+    pub fn join(&mut self, state: State<Meta>, kept: Vec<u8>) -> Result<(), UnstableSnapshotError> {
         let doubts = Doubts::from_bytes(&kept)?;
         drop(kept);
         self.absorb(Self { state, doubts, ..Self::default() });
@@ -247,7 +247,7 @@ impl Identity {
     ///
     /// # Errors
     /// When what it kept is malformed; nothing changes then.
-    pub fn take_kept(&mut self, kept: &[u8]) -> Result<Vec<ConflictEvent>, KeptError> {
+    pub fn take_kept(&mut self, kept: &[u8]) -> Result<Vec<ConflictEvent>, UnstableSnapshotError> {
         let theirs = Doubts::from_bytes(kept)?;
         let mut renamed = Renamed::default();
         let stale = self.doubts.viewed_by_either(&theirs);

@@ -30,7 +30,7 @@ pub use self::{
     summary::{GetSummary, Summary},
 };
 use crate::{
-    Ctx, Error, Identity, Listing, Noun, Outcome, Page, Quota, Reply,
+    Ctx, EntityType, Error, Identity, Listing, Outcome, Page, Quota, Reply,
     authz::authorize::{Extra, demand, demand_granted},
     merge::reliance::THE_WHOLE,
     state::{
@@ -220,11 +220,11 @@ fn resource(account: AccountId, id: &str) -> Arn {
 }
 
 fn missing(id: &str) -> Error {
-    Error::NoSuchEntity { noun: Noun::DelegationRequest, name: id.to_owned() }
+    Error::NoSuchEntity { noun: EntityType::DelegationRequest, name: id.to_owned() }
 }
 
 fn contested(id: &str) -> Error {
-    Error::ConcurrentModification { noun: Noun::DelegationRequest, name: id.to_owned() }
+    Error::ConcurrentModification { noun: EntityType::DelegationRequest, name: id.to_owned() }
 }
 
 fn is_in(state: State, allowed: &[State]) -> Result<(), Error> {
@@ -328,7 +328,7 @@ pub(crate) fn create(
             && !is_over(identity, ctx, id)
     };
     if identity.index().heads(account, KIND).any(is_taken) {
-        let (noun, name) = (Noun::DelegationRequest, asked.workflow_id.clone());
+        let (noun, name) = (EntityType::DelegationRequest, asked.workflow_id.clone());
         return Err(Error::EntityAlreadyExists { noun, name });
     }
     // It is copied: what becomes of the template afterwards changes nothing.

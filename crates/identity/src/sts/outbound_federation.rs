@@ -23,7 +23,7 @@ use thiserror::Error as ThisError;
 use wire::{Message as _, v1};
 
 use crate::{
-    Command, Ctx, Error, Identity, Noun, Outcome, Read, Reply,
+    Command, Ctx, EntityType, Error, Identity, Outcome, Read, Reply,
     authz::authorize::{demand, request_tags},
     iam::tag::{self, Tag},
     state::{
@@ -444,7 +444,7 @@ fn principal(identity: &Identity, ctx: &Ctx<'_>) -> Result<String, Error> {
         [arn] => Ok(arn.to_string()),
         _ => {
             let name = entity.id.to_string();
-            Err(Error::ConcurrentModification { noun: Noun::Principal, name })
+            Err(Error::ConcurrentModification { noun: EntityType::Principal, name })
         }
     }
 }

@@ -22,7 +22,7 @@ use policy::{
 use wire::v1;
 
 use crate::{
-    Ctx, Error, Identity, KeyRing, Noun, Outcome, Principal, Quota, Reply,
+    Ctx, EntityType, Error, Identity, KeyRing, Outcome, Principal, Quota, Reply,
     authz::authorize::{
         Extra, context, decide, demand, demand_granted, denied, find_arn, resource_tags,
     },
@@ -248,7 +248,7 @@ pub(crate) fn access_key_info(
         }
         find_key(identity, key_id).map(|key| key.account)
     };
-    let missing = || Error::NoSuchEntity { noun: Noun::AccessKey, name: key_id.clone() };
+    let missing = || Error::NoSuchEntity { noun: EntityType::AccessKey, name: key_id.clone() };
     known().ok_or_else(missing)
 }
 
@@ -444,7 +444,7 @@ pub(crate) fn session_policies(
     account: AccountId,
 ) -> Result<Vec<UniqueId>, Error> {
     Quota::SessionPolicyArns.allow(arns.len())?;
-    let find = |arn: &PolicyArn| arn.must_find(identity, account, Noun::AttachablePolicy);
+    let find = |arn: &PolicyArn| arn.must_find(identity, account, EntityType::AttachablePolicy);
     arns.iter().map(|arn| Ok(find(arn)?.id())).collect()
 }
 

@@ -57,7 +57,7 @@ fn a_guard_rail_binds_every_principal_of_an_account_and_none_of_who_manages() {
             may arn:aws:iam::123456789012:root s3:PutObject *
                 Allow
             root UpdateGuardRail key4 deny:iam:Create*
-                DescribeGuardRail(GuardRail { id: "p-oposj7nxjcbk", arn: "arn:aws:organizations::123456789012:policy/o-emcrh5mqx5/service_control_policy/p-oposj7nxjcbk", name: "freeze", description: "", document: "{\"Version\":\"2012-10-17\",\"Statement\":\n            {\"Effect\":\"Deny\",\"Action\":\"iam:Create*\",\"Resource\":\"*\"}}", managed: false })
+                DescribeGuardRail(Scp { id: "p-oposj7nxjcbk", arn: "arn:aws:organizations::123456789012:policy/o-emcrh5mqx5/service_control_policy/p-oposj7nxjcbk", name: "freeze", description: "", document: "{\"Version\":\"2012-10-17\",\"Statement\":\n            {\"Effect\":\"Deny\",\"Action\":\"iam:Create*\",\"Resource\":\"*\"}}", managed: false })
             may arn:aws:iam::222222222222:user/eve s3:PutObject *
                 Allow
             eve@222222222222 CreateUser new
@@ -141,11 +141,11 @@ fn what_is_attached_to_the_root_binds_every_member() {
         may arn:aws:iam::123456789012:root s3:PutObject *
             Allow
         root ListGuardRailTargets key4
-            ListGuardRailTargets(Listing { items: [GuardRailTarget { id: "r-rs6t", arn: "arn:aws:organizations::123456789012:root/o-emcrh5mqx5/r-rs6t", root: true }], next: None })
+            ListGuardRailTargets(Listing { items: [ScpTarget { id: "r-rs6t", arn: "arn:aws:organizations::123456789012:root/o-emcrh5mqx5/r-rs6t", root: true }], next: None })
         root ListGuardRailTargets p-FullAWSAccess
-            ListGuardRailTargets(Listing { items: [GuardRailTarget { id: "123456789012", arn: "arn:aws:organizations::123456789012:account/o-emcrh5mqx5/123456789012", root: false }, GuardRailTarget { id: "222222222222", arn: "arn:aws:organizations::123456789012:account/o-emcrh5mqx5/222222222222", root: false }, GuardRailTarget { id: "r-rs6t", arn: "arn:aws:organizations::123456789012:root/o-emcrh5mqx5/r-rs6t", root: true }], next: None })
+            ListGuardRailTargets(Listing { items: [ScpTarget { id: "123456789012", arn: "arn:aws:organizations::123456789012:account/o-emcrh5mqx5/123456789012", root: false }, ScpTarget { id: "222222222222", arn: "arn:aws:organizations::123456789012:account/o-emcrh5mqx5/222222222222", root: false }, ScpTarget { id: "r-rs6t", arn: "arn:aws:organizations::123456789012:root/o-emcrh5mqx5/r-rs6t", root: true }], next: None })
         root ListGuardRails 222222222222
-            ListGuardRails(Listing { items: [GuardRail { id: "p-FullAWSAccess", arn: "arn:aws:organizations::aws:policy/service_control_policy/p-FullAWSAccess", name: "FullAWSAccess", description: "Allows access to every operation", document: "{\n  \"Version\": \"2012-10-17\",\n  \"Statement\": [{\"Effect\": \"Allow\", \"Action\": \"*\", \"Resource\": \"*\"}]\n}", managed: true }], next: None })
+            ListGuardRails(Listing { items: [Scp { id: "p-FullAWSAccess", arn: "arn:aws:organizations::aws:policy/service_control_policy/p-FullAWSAccess", name: "FullAWSAccess", description: "Allows access to every operation", document: "{\n  \"Version\": \"2012-10-17\",\n  \"Statement\": [{\"Effect\": \"Allow\", \"Action\": \"*\", \"Resource\": \"*\"}]\n}", managed: true }], next: None })
         root DeleteGuardRail key4
             Organization(PolicyInUse)
         root AttachGuardRail key4 r-rs6t
@@ -192,7 +192,7 @@ fn a_guard_rail_that_races_counts_for_what_it_denies() {
             a: root DetachGuardRail key4 222222222222
                 done
             b: root UpdateGuardRail key4 deny:ec2:*
-                DescribeGuardRail(GuardRail { id: "p-oposj7nxjcbk", arn: "arn:aws:organizations::123456789012:policy/o-emcrh5mqx5/service_control_policy/p-oposj7nxjcbk", name: "freeze", description: "", document: "{\"Version\":\"2012-10-17\",\"Statement\":\n            {\"Effect\":\"Deny\",\"Action\":\"ec2:*\",\"Resource\":\"*\"}}", managed: false })
+                DescribeGuardRail(Scp { id: "p-oposj7nxjcbk", arn: "arn:aws:organizations::123456789012:policy/o-emcrh5mqx5/service_control_policy/p-oposj7nxjcbk", name: "freeze", description: "", document: "{\"Version\":\"2012-10-17\",\"Statement\":\n            {\"Effect\":\"Deny\",\"Action\":\"ec2:*\",\"Resource\":\"*\"}}", managed: false })
             may arn:aws:iam::222222222222:user/eve s3:PutObject *
                 Allow
             may arn:aws:iam::222222222222:user/eve ec2:RunInstances *
@@ -433,20 +433,20 @@ fn a_contested_guard_rail_is_attached_nowhere_before_it_is_settled() {
         may EVE ec2:RunInstances *",
         expect![[r#"
             a: root UpdateGuardRail key4 deny:ec2:*
-                DescribeGuardRail(GuardRail { id: "p-oposj7nxjcbk", arn: "arn:aws:organizations::123456789012:policy/o-emcrh5mqx5/service_control_policy/p-oposj7nxjcbk", name: "freeze", description: "", document: "{\"Version\":\"2012-10-17\",\"Statement\":\n            {\"Effect\":\"Deny\",\"Action\":\"ec2:*\",\"Resource\":\"*\"}}", managed: false })
+                DescribeGuardRail(Scp { id: "p-oposj7nxjcbk", arn: "arn:aws:organizations::123456789012:policy/o-emcrh5mqx5/service_control_policy/p-oposj7nxjcbk", name: "freeze", description: "", document: "{\"Version\":\"2012-10-17\",\"Statement\":\n            {\"Effect\":\"Deny\",\"Action\":\"ec2:*\",\"Resource\":\"*\"}}", managed: false })
             b: root DeleteGuardRail key4
                 done
             root AttachGuardRail key4 222222222222
                 ConcurrentModification { noun: Policy, name: "p-oposj7nxjcbk" }
             conflicts
                 description: account 123456789012, description
-                  node 1, 123456789012:root, CreateGuardRail: 
-                  node 2, 123456789012:root, DeleteGuardRail: removed; doubted: its author's right was changed by UpdateGuardRail, node 1
+                  node 1, 123456789012:root, CreateScp: 
+                  node 2, 123456789012:root, DeleteGuardRail: removed; doubted: its author's right was changed by UpdateScp, node 1
                   withheld: nothing
                   1: organizations:UpdatePolicy
                 guard_rail: account 123456789012, guard rail p-oposj7nxjcbk
-                  node 1, 123456789012:root, UpdateGuardRail: a document of 99 characters
-                  node 2, 123456789012:root, DeleteGuardRail: removed; doubted: its author's right was changed by UpdateGuardRail, node 1
+                  node 1, 123456789012:root, UpdateScp: a document of 99 characters
+                  node 2, 123456789012:root, DeleteGuardRail: removed; doubted: its author's right was changed by UpdateScp, node 1
                   withheld: what not every side allows; what any side denies counts
                   1: organizations:CreatePolicy
                   remove: organizations:DeletePolicy
@@ -499,8 +499,8 @@ fn policies_of_who_manages_may_ask_for_tags_of_guard_rails() {
                   2: organizations:TagResource
                   remove: organizations:UntagResource
                 guard_rail: account 123456789012, guard rail p-oposj7nxjcbk
-                  node 1, 123456789012:root, CreateGuardRail: a document of 101 characters
-                  node 1, 123456789012:user/mgr, UpdateGuardRail: a document of 99 characters; doubted: its author's right was changed by TagGuardRail, node 2
+                  node 1, 123456789012:root, CreateScp: a document of 101 characters
+                  node 1, 123456789012:user/mgr, UpdateScp: a document of 99 characters; doubted: its author's right was changed by TagGuardRail, node 2
                   withheld: what not every side allows; what any side denies counts
                   1: organizations:UpdatePolicy
                   2: organizations:UpdatePolicy

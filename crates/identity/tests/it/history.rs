@@ -18,13 +18,15 @@ use std::{
 
 use crdt::{Barrier, Dot, Hlc, NodeId, covers};
 use identity::{
-    AccountInfo, Accounts, Caller, CheckRequest, Command, Conflict, ConflictEvent, ConflictId, Ctx,
-    Error, Identity, KeyRing, LostName, NameProposal, NameVerdict, Names, NamesOf, Organization,
-    Outcome, Page, Prepared, Principal, Query, Reply, RequestContext, Session, Whose,
+    AccountInfo, Accounts, Caller, CheckRequest, ClaimScope, Command, Conflict, ConflictEvent,
+    ConflictId, Ctx, Error, Identity, KeyRing, LostName, NameProposal, NameVerdict, Names, NamesOf,
+    Organization, Outcome, Page, Prepared, Principal, Query, Reply, RequestContext, Session,
     authenticate_key, check,
     credentials::access_key::{AccessKey, Status},
     execute,
-    merge::conflict::{Choice, ConflictEntity, Resolve, Review, ReviewedWrite, Side, WayOut},
+    merge::conflict::{
+        Choice, ConflictEntity, ResolutionOption, Resolve, Review, ReviewedWrite, Side,
+    },
     query,
     sts::session_tags::SessionTags,
     verdict,
@@ -257,7 +259,7 @@ impl History {
     fn decide(&mut self, node: usize) -> String {
         let replica = &self.replicas[node];
         let safe = replica.identity.state().vector();
-        let proposal = replica.identity.propose_names(Whose::Anybodys, safe);
+        let proposal = replica.identity.propose_names(ClaimScope::Anybodys, safe);
         let Some(NameProposal { claims, released, .. }) = proposal else {
             return "nothing".to_owned();
         };
@@ -327,7 +329,7 @@ impl History {
                 write!(said, "\n      node {}, {author}, {action}: {value}", node.0).unwrap();
             }
             write!(said, "\n      withheld: {withheld}").unwrap();
-            for WayOut { choice, actions } in ways_out {
+            for ResolutionOption { choice, actions } in ways_out {
                 let choice = choice.map_or("by a call".to_owned(), |choice| choice.to_string());
                 write!(said, "\n      {choice}: {}", actions.join(" ")).unwrap();
             }

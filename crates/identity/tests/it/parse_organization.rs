@@ -13,7 +13,7 @@ use crate::parse::{document, made_id, name, page, tags};
 pub(crate) fn command(action: &str, a: &[&str], made: &[String]) -> Option<Command> {
     use Command as C;
     let id = || made_id(a[0], made);
-    let edge = || gr::GuardRailEdge { id: id(), target: a[1].to_owned() };
+    let edge = || gr::ScpEdge { id: id(), target: a[1].to_owned() };
     Some(match action {
         "EnableOrganizationsRootCredentialsManagement" => {
             C::EnableOrganizationsRootCredentialsManagement(RootFeatures)
@@ -26,7 +26,7 @@ pub(crate) fn command(action: &str, a: &[&str], made: &[String]) -> Option<Comma
         "SetSecurityTokenServicePreferences" => {
             C::SetSecurityTokenServicePreferences(c::SetTokenVersion { version: name(a[0]) })
         }
-        "CreateGuardRail" => C::CreateGuardRail(gr::CreateGuardRail {
+        "CreateGuardRail" => C::CreateGuardRail(gr::CreateScp {
             name: a[0].to_owned(),
             description: String::new(),
             document: document(a[1]),
@@ -36,13 +36,13 @@ pub(crate) fn command(action: &str, a: &[&str], made: &[String]) -> Option<Comma
         "UntagGuardRail" => {
             C::UntagGuardRail(t::RemoveTags { owner: id(), keys: vec![name(a[1])] })
         }
-        "UpdateGuardRail" => C::UpdateGuardRail(gr::UpdateGuardRail {
+        "UpdateGuardRail" => C::UpdateGuardRail(gr::UpdateScp {
             id: id(),
             name: a.get(2).map(|name| (*name).to_owned()),
             description: a.get(3).map(|text| (*text).to_owned()),
             document: (a[1] != "-").then(|| document(a[1])),
         }),
-        "DeleteGuardRail" => C::DeleteGuardRail(gr::OneGuardRail { id: id() }),
+        "DeleteGuardRail" => C::DeleteGuardRail(gr::OneScp { id: id() }),
         "AttachGuardRail" => C::AttachGuardRail(edge()),
         "DetachGuardRail" => C::DetachGuardRail(edge()),
         _ => return None,
@@ -55,14 +55,14 @@ pub(crate) fn query(action: &str, a: &[&str], made: &[String]) -> Option<Query> 
         "DescribeOrganization" => Q::DescribeOrganization(o::DescribeOrganization),
         "ListRoots" => Q::ListRoots(o::DescribeOrganization),
         "ListAccounts" => Q::ListAccounts(o::ListAccounts { page: page() }),
-        "DescribeGuardRail" => Q::DescribeGuardRail(gr::OneGuardRail { id: made_id(a[0], made) }),
+        "DescribeGuardRail" => Q::DescribeGuardRail(gr::OneScp { id: made_id(a[0], made) }),
         "ListGuardRails" => {
             let target = a.first().map(|text| (*text).to_owned());
-            Q::ListGuardRails(gr::ListGuardRails { target, page: page() })
+            Q::ListGuardRails(gr::ListScps { target, page: page() })
         }
         "ListGuardRailTargets" => {
             let id = made_id(a[0], made);
-            Q::ListGuardRailTargets(gr::ListGuardRailTargets { id, page: page() })
+            Q::ListGuardRailTargets(gr::ListScpTargets { id, page: page() })
         }
         "ListGuardRailTags" => {
             Q::ListGuardRailTags(t::ListTags { owner: made_id(a[0], made), page: page() })

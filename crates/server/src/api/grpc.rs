@@ -52,7 +52,7 @@ use crate::{
 };
 
 /// Who makes a call.
-enum Who {
+enum Requester {
     /// Somebody with an access key.
     Caller(Box<Caller>, RequestContext),
     /// Whoever holds this writer's own certificate: its operator.
@@ -60,7 +60,7 @@ enum Who {
 }
 
 /// Who makes a call; other nodes have no business here.
-fn who<T>(app: &App, request: &Request<T>) -> Result<Who, Status> {
+fn who<T>(app: &App, request: &Request<T>) -> Result<Requester, Status> {
     if let Some(AuthenticatedBy((caller, region))) =
         request.extensions().get::<AuthenticatedBy<(Caller, String)>>()
     {
@@ -70,7 +70,7 @@ fn who<T>(app: &App, request: &Request<T>) -> Result<Who, Status> {
             region: region.clone(),
             user_agent: String::new(),
         };
-        return Ok(Who::Caller(Box::new(caller.clone()), context));
+        return Ok(Requester::Caller(Box::new(caller.clone()), context));
     }
     let fingerprint =
         fingerprint(request).ok_or_else(|| Status::unauthenticated("sign the call with SigV4"))?;
@@ -82,7 +82,7 @@ fn who<T>(app: &App, request: &Request<T>) -> Result<Who, Status> {
             && entry.role == node::Role::Writer
             && entry.state != NodeState::Removed
     });
-    own.map(|_| Who::Own).ok_or_else(|| {
+    own.map(|_| Requester::Own).ok_or_else(|| {
         Status::permission_denied("this call takes this writer's own certificate only")
     })
 }
@@ -97,7 +97,12 @@ enum Concern {
 }
 
 /// Refuses who may not do an action. What allows it is durable.
-async fn authorize(app: &App, who: &Who, action: &str, concern: Concern) -> Result<(), Status> {
+async fn authorize(
+    app: &App,
+    who: &Requester,
+    action: &str,
+    concern: Concern,
+) -> Result<(), Status> {
     note(app, who, action);
     let resource = app.cluster_arn();
     let read = app.core.read(|node| authorized(node, who, action, &resource, concern));
@@ -108,7 +113,7 @@ async fn authorize(app: &App, who: &Who, action: &str, concern: Concern) -> Resu
 /// once this lsn is.
 async fn authorize_read(
     app: &App,
-    who: &Who,
+    who: &Requester,
     action: &str,
     concern: Concern,
 ) -> Result<u64, Status> {
@@ -123,17 +128,17 @@ async fn authorize_read(
 }
 
 /// The caller of what concerns an account alone: the operator's certificate is of none.
-fn signed(who: &Who) -> Result<(&Caller, &RequestContext), Status> {
+fn signed(who: &Requester) -> Result<(&Caller, &RequestContext), Status> {
     match who {
-        Who::Caller(caller, context) => Ok((caller, context)),
-        Who::Own => Err(Status::unauthenticated("this is asked for with an access key")),
+        Requester::Caller(caller, context) => Ok((caller, context)),
+        Requester::Own => Err(Status::unauthenticated("this is asked for with an access key")),
     }
 }
 
 /// Reads of its account for a caller that may do the action, from a state that covers its token.
 async fn read_own<T>(
     app: &App,
-    who: &Who,
+    who: &Requester,
     action: &str,
     token: &str,
     read: impl FnOnce(&Node, AccountId) -> T,
@@ -148,20 +153,20 @@ async fn read_own<T>(
 }
 
 /// Notes that a caller uses this service.
-fn note(app: &App, who: &Who, action: &str) {
-    if let Who::Caller(caller, context) = who {
+fn note(app: &App, who: &Requester, action: &str) {
+    if let Requester::Caller(caller, context) = who {
         app.service_uses.called(caller, action, &context.region);
     }
 }
 
 fn authorized(
     node: &Node,
-    who: &Who,
+    who: &Requester,
     action: &str,
     resource: &str,
     concern: Concern,
 ) -> Result<(), Status> {
-    let Who::Caller(caller, context) = who else { return Ok(()) };
+    let Requester::Caller(caller, context) = who else { return Ok(()) };
     if concern == Concern::Cluster && node.control().first_account() != Some(caller.account) {
         let message = "only callers of the cluster's first account may be given this action";
         return Err(Status::permission_denied(message));

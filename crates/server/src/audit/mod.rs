@@ -45,9 +45,9 @@ use self::{
 use crate::{
     commands::serve::ServerError,
     config::Config,
-    engine::data_dir::{Home, HomeError, io_error},
+    engine::data_dir::{DataDirError, LocalNode, io_error},
     observability::metrics::Metrics,
-    runtime::{clock, shutdown::Stop, supervisor::Parts},
+    runtime::{clock, shutdown::Stop, supervisor::Supervisor},
 };
 
 /// Records that wait for the journal; who brings more waits.
@@ -110,7 +110,7 @@ pub struct Running {
 /// When the operating system says no, or what is there is not a trail's.
 pub async fn start(
     config: &Config,
-    home: &Home,
+    home: &LocalNode,
     store: StoreHandle,
     metrics: &Arc<Metrics>,
 ) -> Result<(Option<Audit>, Running), ServerError> {
@@ -129,7 +129,7 @@ pub async fn start(
 
 impl Running {
     /// Starts the part that makes files.
-    pub fn keep(&mut self, parts: &mut Parts, stop: &Stop) {
+    pub fn keep(&mut self, parts: &mut Supervisor, stop: &Stop) {
         if let Some(keeper) = self.keeper.take() {
             let kept = keeper.run(stop.clone());
             parts.spawn("audit files", async {
@@ -167,7 +167,7 @@ fn open(
     settings: AuditSettings,
     store: &StoreHandle,
     metrics: Arc<Metrics>,
-) -> Result<(Audit, Writer, Keeper), HomeError> {
+) -> Result<(Audit, Writer, Keeper), DataDirError> {
     let trail = Trail::open(&directory, names.clone())?;
     let journal = directory.join("journal");
     let (mut writing, cut_off) =
@@ -349,7 +349,7 @@ fn keep(
     open: u64,
     settings: AuditSettings,
     metrics: &Metrics,
-) -> Result<(), HomeError> {
+) -> Result<(), DataDirError> {
     let segments = journal::segments(journal).map_err(io_error("list", journal))?;
     for number in segments.into_iter().filter(|number| *number < open) {
         trail.take(journal, number)?;

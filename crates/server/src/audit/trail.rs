@@ -34,7 +34,7 @@ use super::{
 };
 use crate::{
     crypto::rsa_key::RsaKey,
-    engine::data_dir::{self, HomeError},
+    engine::data_dir::{self, DataDirError},
     runtime::clock,
 };
 
@@ -171,7 +171,7 @@ impl Trail {
     ///
     /// # Errors
     /// When the operating system says no, or what is there is not a trail's.
-    pub fn open(directory: &Path, names: Names) -> Result<Self, HomeError> {
+    pub fn open(directory: &Path, names: Names) -> Result<Self, DataDirError> {
         let made = DirBuilder::new().recursive(true).mode(0o700).create(directory);
         made.map_err(data_dir::io_error("create", directory))?;
         let key = match read(directory, KEY_FILE)? {
@@ -209,7 +209,7 @@ impl Trail {
     ///
     /// # Errors
     /// When the operating system says no; it can be tried again.
-    pub fn take(&mut self, journal: &Path, number: u64) -> Result<usize, HomeError> {
+    pub fn take(&mut self, journal: &Path, number: u64) -> Result<usize, DataDirError> {
         let path = journal::path(journal, number);
         let segment = journal::read(journal, number).map_err(data_dir::io_error("read", &path))?;
         let is_new = number > self.chains.segment;
@@ -221,7 +221,7 @@ impl Trail {
         Ok(count)
     }
 
-    fn write_records(&mut self, number: u64, segment: &Segment) -> Result<usize, HomeError> {
+    fn write_records(&mut self, number: u64, segment: &Segment) -> Result<usize, DataDirError> {
         let mut files: BTreeMap<(String, char), Vec<(u64, &str)>> = BTreeMap::new();
         for entry in &segment.entries {
             if let Entry::Ended { call: _, at_ms, account, json } = entry {
@@ -258,7 +258,7 @@ impl Trail {
     ///
     /// # Errors
     /// When the operating system says no; it can be tried again.
-    pub fn digest(&mut self, now: Timestamp) -> Result<(), HomeError> {
+    pub fn digest(&mut self, now: Timestamp) -> Result<(), DataDirError> {
         self.write_digests()?;
         let mut chains = self.chains.clone();
         for (account, chain) in &mut chains.accounts {
@@ -341,7 +341,7 @@ impl Trail {
         LastDigest { key, body, signature, end_ms: end.ms() }
     }
 
-    fn save(&mut self, chains: Chains) -> Result<(), HomeError> {
+    fn save(&mut self, chains: Chains) -> Result<(), DataDirError> {
         let text = serde_json::to_vec(&chains).expect("text and numbers are JSON");
         data_dir::write(&self.directory, CHAINS_FILE, &text)?;
         self.chains = chains;
@@ -350,7 +350,7 @@ impl Trail {
 
     /// Makes files of the chains' newest digests, where there are none: a crash or a full disk may
     /// have come between.
-    fn write_digests(&self) -> Result<(), HomeError> {
+    fn write_digests(&self) -> Result<(), DataDirError> {
         let newest = self.chains.accounts.values().filter_map(|chain| chain.last.as_ref());
         for digest in newest.filter(|digest| !self.directory.join(&digest.key).exists()) {
             self.write(&digest.key, digest.body.as_bytes(), &digest.signature)?;
@@ -360,7 +360,7 @@ impl Trail {
 
     /// Compresses; the comment of the archive keeps a signature with what it signs. Gives the
     /// file's length.
-    fn write(&self, key: &str, body: &[u8], comment: &str) -> Result<u64, HomeError> {
+    fn write(&self, key: &str, body: &[u8], comment: &str) -> Result<u64, DataDirError> {
         let path = self.directory.join(key);
         let compressed = || {
             // Records are seven parts in a hundred longer than they could be, for half the time.
@@ -397,7 +397,7 @@ impl Trail {
     ///
     /// # Errors
     /// When the operating system says no.
-    pub fn prune(&mut self, days_max: u64, bytes_max: u64) -> Result<Size, HomeError> {
+    pub fn prune(&mut self, days_max: u64, bytes_max: u64) -> Result<Size, DataDirError> {
         let files = list(&self.directory, "AWSLogs")
             .map_err(data_dir::io_error("list", &self.directory))?;
         let days: BTreeSet<&str> = files.iter().map(Listed::day).collect();
@@ -433,7 +433,7 @@ impl Trail {
     }
 
     /// Removes a file, and its day's folder if it was the last there.
-    fn remove(&self, file: &Listed) -> Result<(), HomeError> {
+    fn remove(&self, file: &Listed) -> Result<(), DataDirError> {
         let path = self.directory.join(&file.key);
         fs::remove_file(&path).map_err(data_dir::io_error("remove", &path))?;
         let _others = path.parent().map(fs::remove_dir);
@@ -459,7 +459,7 @@ pub fn fingerprint(public_key: &[u8]) -> String {
     hash(public_key)
 }
 
-fn read(directory: &Path, name: &str) -> Result<Option<Vec<u8>>, HomeError> {
+fn read(directory: &Path, name: &str) -> Result<Option<Vec<u8>>, DataDirError> {
     let path = directory.join(name);
     match fs::read(&path) {
         Ok(bytes) => Ok(Some(bytes)),

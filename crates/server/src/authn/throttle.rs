@@ -47,7 +47,7 @@ type Account = BTreeMap<(UniqueId, Guess), Failed>;
 
 /// The tries of all.
 #[derive(Debug, Default)]
-pub struct Attempts(Mutex<BTreeMap<AccountId, Account>>);
+pub struct Throttle(Mutex<BTreeMap<AccountId, Account>>);
 
 #[derive(Clone, Copy, Debug)]
 struct Failed {
@@ -64,8 +64,8 @@ impl Failed {
     }
 }
 
-impl Attempts {
-    /// Counts a try, which has failed unless [`Attempts::succeeded`] is called.
+impl Throttle {
+    /// Counts a try, which has failed unless [`Throttle::succeeded`] is called.
     ///
     /// # Errors
     /// How long to wait, if it is too early.
@@ -118,6 +118,10 @@ impl Attempts {
     }
 }
 
+// Names of release 0.1.0.
+#[doc(hidden)]
+pub use self::Throttle as Attempts;
+
 #[cfg(test)]
 mod tests {
     use model::{Entropy, UniqueIdKind};
@@ -131,7 +135,7 @@ mod tests {
 
     #[test]
     fn tries_that_fail_wait_for_longer_and_longer() {
-        let (attempts, start) = (Attempts::default(), Instant::now());
+        let (attempts, start) = (Throttle::default(), Instant::now());
         let at = |secs: u64| start + Duration::from_secs(secs);
         for _ in 0..FREE {
             assert_eq!(attempts.begin(who(1), start), Ok(()));
@@ -162,7 +166,7 @@ mod tests {
 
     #[test]
     fn what_was_no_try_does_not_count() {
-        let (attempts, start) = (Attempts::default(), Instant::now());
+        let (attempts, start) = (Throttle::default(), Instant::now());
         for _ in 0..3 * FREE {
             assert_eq!(attempts.begin(who(1), start), Ok(()));
             attempts.was_none(who(1));
@@ -172,7 +176,7 @@ mod tests {
 
     #[test]
     fn an_account_is_watched_within_a_bound_and_takes_nothing_from_others() {
-        let (attempts, start) = (Attempts::default(), Instant::now());
+        let (attempts, start) = (Throttle::default(), Instant::now());
         let (account, _, guess) = who(1);
         let entropy = Entropy::new([1; 32]);
         let user = |number: usize| {

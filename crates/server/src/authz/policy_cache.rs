@@ -7,7 +7,7 @@
 
 use std::sync::{Arc, Mutex, PoisonError};
 
-use identity::{Alike, Caller, Identity, Prepared, PreparedOf};
+use identity::{Caller, Identity, PolicySetInterner, Prepared, PreparedOf};
 use quick_cache::{Weighter, sync::Cache};
 
 use crate::observability::metrics::{Metrics, Outcome};
@@ -16,9 +16,9 @@ use crate::observability::metrics::{Metrics, Outcome};
 const BYTES_EACH: u64 = 2048;
 
 /// Keeps prepared policies.
-pub struct PreparedPolicies {
+pub struct PolicyCache {
     sets: Cache<PreparedOf, Arc<Prepared>, Bytes>,
-    alike: Mutex<Alike>,
+    alike: Mutex<PolicySetInterner>,
     metrics: Arc<Metrics>,
 }
 
@@ -31,7 +31,7 @@ impl Weighter<PreparedOf, Arc<Prepared>> for Bytes {
     }
 }
 
-impl PreparedPolicies {
+impl PolicyCache {
     /// Keeps up to so many bytes of them.
     pub fn new(bytes_max: u64, metrics: Arc<Metrics>) -> Self {
         let items = usize::try_from(bytes_max / BYTES_EACH).unwrap_or(usize::MAX);
@@ -62,3 +62,7 @@ impl PreparedPolicies {
         Some(made)
     }
 }
+
+// Names of release 0.1.0.
+#[doc(hidden)]
+pub use self::PolicyCache as PreparedPolicies;

@@ -23,8 +23,8 @@ use crate::{
     config::Config,
     crypto::pki::{self, Authority, KeyEncryptionKey, NodeKey},
     engine::{
-        data_dir::{self, Home, HomeError},
-        snapshots::{self, Ahead},
+        data_dir::{self, DataDirError, LocalNode},
+        snapshots::{self, Preloaded},
     },
     runtime::{clock, random},
 };
@@ -39,7 +39,7 @@ const FIRST_NODE: u32 = 1;
 pub enum BootstrapError {
     /// The data directory.
     #[error(transparent)]
-    Home(#[from] HomeError),
+    Home(#[from] DataDirError),
     /// The store in it.
     #[error("the store in the data directory: {}", .0.with_causes())]
     Store(#[from] store::Error),
@@ -69,11 +69,11 @@ pub enum BootstrapError {
 /// A node that is ready to run.
 pub struct Ready {
     /// Who it is.
-    pub home: Home,
+    pub home: LocalNode,
     /// Its store, open.
     pub store: Store,
     /// The snapshot that it starts from.
-    pub ahead: Ahead,
+    pub ahead: Preloaded,
     /// The key-encryption key, at writers.
     pub kek: Option<KeyEncryptionKey>,
     /// For a cluster's first node: what its cluster begins with. The home is to be saved after
@@ -86,7 +86,7 @@ pub struct Ready {
 /// # Errors
 /// When it is, or cannot be read.
 pub fn check(config: &Config) -> Result<(), BootstrapError> {
-    if let Some(home) = Home::load(&config.data_dir)? {
+    if let Some(home) = LocalNode::load(&config.data_dir)? {
         home.check(&config.data_dir, config.node.role, &config.node.region)?;
     }
     Ok(())
@@ -100,7 +100,7 @@ pub async fn prepare(config: &Config) -> Result<Ready, BootstrapError> {
     let kek = config.kek_file.as_deref().map(read_kek).transpose()?;
     let directory = &config.data_dir;
     data_dir::create_dir(directory)?;
-    if let Some(home) = Home::load(directory)? {
+    if let Some(home) = LocalNode::load(directory)? {
         home.check(directory, config.node.role, &config.node.region)?;
         let opened = snapshots::open(&data_dir::store_dir(directory), &store_identity(&home));
         let (store, ahead) = opened?;
@@ -122,7 +122,7 @@ pub async fn prepare(config: &Config) -> Result<Ready, BootstrapError> {
     }
 }
 
-pub(crate) fn store_identity(home: &Home) -> StoreIdentity {
+pub(crate) fn store_identity(home: &LocalNode) -> StoreIdentity {
     StoreIdentity { cluster_id: home.cluster_id.clone(), node_id: home.node }
 }
 
@@ -136,7 +136,7 @@ fn read_kek(path: &Path) -> Result<KeyEncryptionKey, BootstrapError> {
 fn init(
     config: &Config,
     kek: &KeyEncryptionKey,
-) -> Result<(Home, v1::InitCluster), BootstrapError> {
+) -> Result<(LocalNode, v1::InitCluster), BootstrapError> {
     let now = clock::wall();
     let cluster_id = random::uuid();
     let authority = Authority::create(&cluster_id, now)?;
@@ -165,7 +165,7 @@ fn init(
         ca_key: Some(kek.seal_authority(&cluster_id, &authority)),
         first_node: Some(first_node.clone()),
     };
-    let home = Home {
+    let home = LocalNode {
         cluster_id,
         node: FIRST_NODE,
         role: config.node.role,
@@ -181,7 +181,7 @@ fn init(
 }
 
 /// Asks members, one after the other, to be admitted.
-async fn join(config: &Config) -> Result<Home, BootstrapError> {
+async fn join(config: &Config) -> Result<LocalNode, BootstrapError> {
     let token = config.join.token.as_ref().ok_or(BootstrapError::NoToken)?;
     let ca_hash = ca_hash(token.expose(), config.join.ca_fingerprint.as_deref())?;
     let key = NodeKey::create()?;
@@ -234,13 +234,13 @@ fn admitted(
     key: &NodeKey,
     ca_hash: &str,
     reply: v1::JoinReply,
-) -> Result<Home, BootstrapError> {
+) -> Result<LocalNode, BootstrapError> {
     let v1::JoinReply { cluster_id, node, certificate, ca_certificate, roster } = reply;
     if rpc::tls::certificate_hash(&ca_certificate) != ca_hash {
         return Err(BootstrapError::Answer("the CA certificate is another one".to_owned()));
     }
     pki::fingerprint(&certificate)?;
-    Ok(Home {
+    Ok(LocalNode {
         cluster_id,
         node,
         role: config.node.role,

@@ -17,7 +17,7 @@ use wire::{
 };
 
 use crate::{
-    cluster::raft::{ControlMachine, ControlPlane, Malformed, Member, Part, ProposeError},
+    cluster::raft::{ControlMachine, ControlPlane, Malformed, Member, ProposeError, RaftRole},
     runtime::random,
 };
 
@@ -55,10 +55,10 @@ impl ControlMachine for Rules {
 }
 
 /// How a node of a role takes part in Raft.
-pub fn part(role: node::Role) -> Part {
+pub fn part(role: node::Role) -> RaftRole {
     match role {
-        node::Role::Writer => Part::Voter,
-        node::Role::Replica => Part::Learner,
+        node::Role::Writer => RaftRole::Voter,
+        node::Role::Replica => RaftRole::Learner,
     }
 }
 

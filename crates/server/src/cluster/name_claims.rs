@@ -10,7 +10,7 @@
 use std::{sync::Arc, time::Duration};
 
 use crdt::NodeId;
-use identity::{NameVerdict, NamesOf, Whose};
+use identity::{ClaimScope, NameVerdict, NamesOf};
 use node::Node;
 use tokio::time::{Instant, sleep, sleep_until};
 use wire::v1::{ControlRefusal, control_command::Command};
@@ -41,11 +41,11 @@ async fn claim_all(app: &App) -> Result<(), Stopping> {
     let mut changes = app.core.changes();
     let mut look_at = Instant::now() + LOOK_EVERY;
     loop {
-        let mut whose = Whose::Of(NodeId(app.home.node));
+        let mut whose = ClaimScope::Of(NodeId(app.home.node));
         if Instant::now() >= look_at {
             look_at = Instant::now() + LOOK_EVERY;
             if app.control.leader() == Some(app.home.node) {
-                whose = Whose::Anybodys;
+                whose = ClaimScope::Anybodys;
             }
         }
         match tell(app, whose).await? {
@@ -59,7 +59,7 @@ async fn claim_all(app: &App) -> Result<(), Stopping> {
 }
 
 /// Proposes what there is to tell. `None` if there is nothing, else for how long to pause.
-async fn tell(app: &App, whose: Whose) -> Result<Option<Duration>, Stopping> {
+async fn tell(app: &App, whose: ClaimScope) -> Result<Option<Duration>, Stopping> {
     let read = |node: &Node| (node.name_proposal(whose), node.applied_lsn());
     let (Some(proposal), lsn) = app.core.peek(read)? else { return Ok(None) };
     app.core.durable(lsn).await?;

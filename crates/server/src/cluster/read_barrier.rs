@@ -52,9 +52,9 @@ type Asked = Result<Result<(u64, Vec<v1::LatestReply>), String>, Stopping>;
 
 /// What the writers said last, and when they were asked.
 #[derive(Default)]
-pub struct LastAsked(Mutex<Option<(Instant, Asked)>>);
+pub struct ReadBarrier(Mutex<Option<(Instant, Asked)>>);
 
-impl LastAsked {
+impl ReadBarrier {
     /// What they say to a question that is put after this was called, by whoever puts it.
     async fn or_ask<F: Future<Output = Asked>>(&self, ask: impl FnOnce() -> F) -> Asked {
         let called = Instant::now();
@@ -109,6 +109,10 @@ where
     }
 }
 
+// Names of release 0.1.0.
+#[doc(hidden)]
+pub use self::ReadBarrier as LastAsked;
+
 #[cfg(test)]
 mod tests {
     use std::cell::RefCell;
@@ -144,7 +148,7 @@ mod tests {
 
     #[tokio::test]
     async fn who_comes_while_others_ask_shares_the_next_questions() {
-        let (last, rounds) = (LastAsked::default(), RefCell::new(0));
+        let (last, rounds) = (ReadBarrier::default(), RefCell::new(0));
         let ask = || async {
             *rounds.borrow_mut() += 1;
             tokio::task::yield_now().await;

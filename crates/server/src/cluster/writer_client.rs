@@ -23,9 +23,9 @@ pub type Writer = (NodeId, String);
 
 /// Connections to writers.
 #[derive(Debug, Default)]
-pub struct Writers(Mutex<BTreeMap<Writer, Channel>>);
+pub struct WriterClient(Mutex<BTreeMap<Writer, Channel>>);
 
-impl Writers {
+impl WriterClient {
     /// The answer of the first that gives one, the connected ones first; else what each of them
     /// said.
     ///
@@ -165,3 +165,7 @@ fn reason(status: &Status) -> String {
     let message = status.message();
     if message.is_empty() { status.code().to_string() } else { message.to_owned() }
 }
+
+// Names of release 0.1.0.
+#[doc(hidden)]
+pub use self::WriterClient as Writers;

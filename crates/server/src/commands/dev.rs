@@ -19,7 +19,7 @@ use thiserror::Error;
 use tokio::signal::unix::{SignalKind, signal};
 
 use self::{child::Child, layout::Layout};
-use crate::{config::Role, engine::data_dir::HomeError};
+use crate::{config::Role, engine::data_dir::DataDirError};
 
 /// How long nodes may take to become ready.
 const READY_WITHIN: Duration = Duration::from_secs(90);
@@ -59,7 +59,7 @@ fn parse_account(text: &str) -> Result<AccountId, String> {
 pub enum DevError {
     /// A file.
     #[error(transparent)]
-    Home(#[from] HomeError),
+    Home(#[from] DataDirError),
     /// A file of this module that is not what it wrote.
     #[error("`{}` is damaged: {why}", path.display())]
     Damaged {

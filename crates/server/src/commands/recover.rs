@@ -26,7 +26,7 @@ use crate::{
     cluster::bootstrap::store_identity,
     commands::serve::{ServerError, replay},
     engine::{
-        data_dir::{self, Home, HomeError},
+        data_dir::{self, DataDirError, LocalNode},
         snapshots,
     },
 };
@@ -52,7 +52,7 @@ pub struct Arguments {
 pub enum RecoverError {
     /// The directory's files, or the file that is written.
     #[error(transparent)]
-    Home(#[from] HomeError),
+    Home(#[from] DataDirError),
     /// The directory is none of a node.
     #[error("`{0}` is no node's data directory")]
     Nothing(PathBuf),
@@ -91,7 +91,7 @@ pub async fn run(
     environment: &cli::Environment,
 ) -> Result<String, RecoverError> {
     let Arguments { data_dir, output, common } = arguments;
-    let home = Home::load(data_dir)?.ok_or_else(|| RecoverError::Nothing(data_dir.clone()))?;
+    let home = LocalNode::load(data_dir)?.ok_or_else(|| RecoverError::Nothing(data_dir.clone()))?;
     let cli::Known { cluster_id, removed, durable } = cli::known(common, environment).await?;
     if cluster_id != home.cluster_id {
         let (found, asked) = (home.cluster_id, cluster_id);
@@ -114,7 +114,7 @@ pub async fn run(
     Ok(String::new())
 }
 
-fn bundle(home: &Home, data_dir: &Path, known: &VersionVector) -> Result<Value, RecoverError> {
+fn bundle(home: &LocalNode, data_dir: &Path, known: &VersionVector) -> Result<Value, RecoverError> {
     let (store, ahead) = snapshots::open(&data_dir::store_dir(data_dir), &store_identity(home))?;
     // For the names of what was written to.
     let node = replay(home, &store, ahead)?;

@@ -43,9 +43,9 @@ use crate::{
     authn::{
         oidc::{TrustError, Verifier},
         sigv4::Authenticator,
-        throttle::Attempts,
+        throttle::Throttle,
     },
-    authz::policy_cache::PreparedPolicies,
+    authz::policy_cache::PolicyCache,
     cluster::{
         bootstrap::{self, BootstrapError, Ready},
         control::{self, CommandError, Rules},
@@ -54,30 +54,30 @@ use crate::{
             activation,
             drain::{self, Leaving},
             fence,
-            peer_reported::Vouched,
+            peer_reported::PeerReported,
             removal,
         },
         name_claims,
         raft::{ControlPlane, Start, StartError, Timing},
-        read_barrier::LastAsked,
+        read_barrier::ReadBarrier,
         streams::{self, Streams},
-        writer_client::Writers,
+        writer_client::WriterClient,
     },
     config::{Config, Role},
     crypto::pki::KeyEncryptionKey,
     engine::{
         handle, huge_pages, scrub,
-        snapshots::{self, Ahead},
+        snapshots::{self, Preloaded},
     },
     observability::metrics::{Listener, Metrics},
     runtime::{
         panics,
         shutdown::{self, Stop},
-        supervisor::Parts,
+        supervisor::Supervisor,
     },
     service::app::{self, App},
     usage::{
-        credential_reports::Reports,
+        credential_reports::ReportCache,
         key_uses,
         service_uses::{self, ServiceUses},
     },
@@ -127,7 +127,7 @@ pub enum ServerError {
     Memory,
     /// The audit trail cannot be opened.
     #[error("the audit trail: {0}")]
-    Trail(crate::engine::data_dir::HomeError),
+    Trail(crate::engine::data_dir::DataDirError),
     /// Records may be lost.
     #[error("calls cannot be recorded any more: {0}")]
     Audit(std::io::Error),
@@ -189,15 +189,15 @@ pub async fn run(config: Config) -> Result<(), ServerError> {
         leaving: Leaving::new(config.data_dir.clone(), home.leaving),
         home,
         kek,
-        prepared: PreparedPolicies::new(config.checks.prepared_bytes_max, Arc::clone(&metrics)),
+        prepared: PolicyCache::new(config.checks.prepared_bytes_max, Arc::clone(&metrics)),
         verifier,
         saml_endpoint: config.web_identity.saml_endpoint.clone(),
         issuer_url: config.web_identity.issuer_url.clone(),
-        attempts: Attempts::default(),
-        reports: Reports::default(),
-        vouched: Vouched::default(),
-        writers: Writers::default(),
-        latest: LastAsked::default(),
+        attempts: Throttle::default(),
+        reports: ReportCache::default(),
+        vouched: PeerReported::default(),
+        writers: WriterClient::default(),
+        latest: ReadBarrier::default(),
         key_uses: key_uses::uses(),
         service_uses: ServiceUses::default(),
         audit,
@@ -258,9 +258,9 @@ async fn close(store: Store) -> Result<(), ServerError> {
 
 /// A node with what its store holds.
 pub(crate) fn replay(
-    home: &crate::engine::data_dir::Home,
+    home: &crate::engine::data_dir::LocalNode,
     store: &Store,
-    ahead: Ahead,
+    ahead: Preloaded,
 ) -> Result<Node, ServerError> {
     let role = match home.role {
         Role::Writer => node::Role::Writer,
@@ -281,7 +281,7 @@ pub(crate) fn replay(
 }
 
 async fn start_raft(
-    home: &crate::engine::data_dir::Home,
+    home: &crate::engine::data_dir::LocalNode,
     store: StoreHandle,
 ) -> Result<ControlPlane<Rules>, ServerError> {
     let start = Start {
@@ -314,8 +314,8 @@ fn spawn_parts(
     listeners: Listeners,
     store: StoreHandle,
     stop: &Stop,
-) -> Result<Parts, ServerError> {
-    let mut parts = Parts::default();
+) -> Result<Supervisor, ServerError> {
+    let mut parts = Supervisor::default();
     let authenticator = Arc::new(Authenticator::new(Arc::clone(app)));
     parts.spawn("key uses", done(key_uses::note(Arc::clone(app), stop.clone())));
     parts.spawn("service uses", done(service_uses::note(Arc::clone(app), stop.clone())));

@@ -40,7 +40,7 @@ const STORE_DIR: &str = "store";
 
 /// Why a data directory cannot be used.
 #[derive(Debug, Error)]
-pub enum HomeError {
+pub enum DataDirError {
     /// The operating system says no.
     #[error("cannot {doing} `{}`: {source}", path.display())]
     Io {
@@ -102,8 +102,8 @@ pub enum HomeError {
 }
 
 /// What the operating system refused.
-pub(crate) fn io_error(doing: &'static str, path: &Path) -> impl FnOnce(io::Error) -> HomeError {
-    move |source| HomeError::Io { doing, path: path.to_owned(), source }
+pub(crate) fn io_error(doing: &'static str, path: &Path) -> impl FnOnce(io::Error) -> DataDirError {
+    move |source| DataDirError::Io { doing, path: path.to_owned(), source }
 }
 
 /// Who a node is, for ever.
@@ -131,7 +131,7 @@ fn is_first_level(level: &u32) -> bool {
 
 /// Who this node is, and what it proves it with.
 #[derive(Clone, Debug)]
-pub struct Home {
+pub struct LocalNode {
     /// The cluster's id.
     pub cluster_id: String,
     /// The node's number.
@@ -165,24 +165,24 @@ pub fn store_dir(data_dir: &Path) -> PathBuf {
 ///
 /// # Errors
 /// When the operating system says no.
-pub fn create_dir(data_dir: &Path) -> Result<(), HomeError> {
+pub fn create_dir(data_dir: &Path) -> Result<(), DataDirError> {
     let made = DirBuilder::new().recursive(true).mode(0o700).create(data_dir);
     made.map_err(io_error("create", data_dir))
 }
 
-impl Home {
+impl LocalNode {
     /// The node whose directory this is; `None` if it is nobody's yet.
     ///
     /// # Errors
     /// When it is damaged, unfinished, or of another format.
-    pub fn load(data_dir: &Path) -> Result<Option<Self>, HomeError> {
+    pub fn load(data_dir: &Path) -> Result<Option<Self>, DataDirError> {
         let path = data_dir.join(NODE_FILE);
         let text = match fs::read_to_string(&path) {
             Ok(text) => text,
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 let path = data_dir.to_owned();
                 return match store_dir(data_dir).exists() {
-                    true => Err(HomeError::Unfinished { path }),
+                    true => Err(DataDirError::Unfinished { path }),
                     false => Ok(None),
                 };
             }
@@ -220,7 +220,7 @@ impl Home {
     ///
     /// # Errors
     /// When the file holds no certificate.
-    pub fn ca_der(&self) -> Result<Vec<u8>, HomeError> {
+    pub fn ca_der(&self) -> Result<Vec<u8>, DataDirError> {
         let parsed = CertificateDer::from_pem_slice(self.ca_pem.as_bytes());
         let certificate = parsed.map_err(|error| damaged(Path::new(CA_FILE), error.to_string()))?;
         Ok(certificate.to_vec())
@@ -231,10 +231,10 @@ impl Home {
     ///
     /// # Errors
     /// When role or region differ, or the node must never start again.
-    pub fn check(&self, data_dir: &Path, role: Role, region: &str) -> Result<(), HomeError> {
+    pub fn check(&self, data_dir: &Path, role: Role, region: &str) -> Result<(), DataDirError> {
         let fence = data_dir.join(FENCE_FILE);
         match fs::read_to_string(&fence) {
-            Ok(why) => return Err(HomeError::Fenced { path: data_dir.to_owned(), why }),
+            Ok(why) => return Err(DataDirError::Fenced { path: data_dir.to_owned(), why }),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             Err(error) => return Err(io_error("read", &fence)(error)),
         }
@@ -242,14 +242,14 @@ impl Home {
             return Ok(());
         }
         let (path, found) = (data_dir.to_owned(), self.role.as_str());
-        Err(HomeError::Different { path, found, region: self.region.clone() })
+        Err(DataDirError::Different { path, found, region: self.region.clone() })
     }
 
     /// Writes everything, `node.toml` last.
     ///
     /// # Errors
     /// When the operating system says no.
-    pub fn save(&self, data_dir: &Path) -> Result<(), HomeError> {
+    pub fn save(&self, data_dir: &Path) -> Result<(), DataDirError> {
         let Self { identity, ca_pem, first_roster, .. } = self;
         write(data_dir, KEY_FILE, identity.key_pem.expose().as_bytes())?;
         write(data_dir, CHAIN_FILE, identity.chain_pem.as_bytes())?;
@@ -266,7 +266,7 @@ impl Home {
     ///
     /// # Errors
     /// When the operating system says no.
-    pub fn save_node(&self, data_dir: &Path) -> Result<(), HomeError> {
+    pub fn save_node(&self, data_dir: &Path) -> Result<(), DataDirError> {
         let file = NodeFile {
             format: FORMAT,
             cluster_id: self.cluster_id.clone(),
@@ -285,7 +285,7 @@ impl Home {
 ///
 /// # Errors
 /// When the operating system says no.
-pub fn forget_newcomer(data_dir: &Path) -> Result<(), HomeError> {
+pub fn forget_newcomer(data_dir: &Path) -> Result<(), DataDirError> {
     let path = data_dir.join(NEWCOMER_FILE);
     match fs::remove_file(&path) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => {
@@ -299,11 +299,11 @@ pub fn forget_newcomer(data_dir: &Path) -> Result<(), HomeError> {
 ///
 /// # Errors
 /// When the operating system says no.
-pub fn remember_leaving(data_dir: &Path, epoch: u64) -> Result<(), HomeError> {
+pub fn remember_leaving(data_dir: &Path, epoch: u64) -> Result<(), DataDirError> {
     write(data_dir, LEAVING_FILE, epoch.to_string().as_bytes())
 }
 
-fn load_leaving(path: &Path) -> Result<Option<u64>, HomeError> {
+fn load_leaving(path: &Path) -> Result<Option<u64>, DataDirError> {
     match fs::read_to_string(path) {
         Ok(epoch) => epoch.parse().map(Some).map_err(|_| damaged(path, "no number".to_owned())),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -311,29 +311,29 @@ fn load_leaving(path: &Path) -> Result<Option<u64>, HomeError> {
     }
 }
 
-fn parse_node(path: &Path, text: &str) -> Result<NodeFile, HomeError> {
+fn parse_node(path: &Path, text: &str) -> Result<NodeFile, DataDirError> {
     let file: toml::Table = toml::from_str(text).map_err(|e| damaged(path, e.to_string()))?;
     // The format is looked at before the rest: another one may have other fields.
     let found = file.get("format").and_then(toml::Value::as_integer).unwrap_or_default();
     let found = u32::try_from(found).unwrap_or_default();
     if found != FORMAT {
-        return Err(HomeError::Format { path: path.to_owned(), found });
+        return Err(DataDirError::Format { path: path.to_owned(), found });
     }
     file.try_into().map_err(|error: toml::de::Error| damaged(path, error.to_string()))
 }
 
-fn load_roster(path: &Path) -> Result<Vec<v1::RosterEntry>, HomeError> {
+fn load_roster(path: &Path) -> Result<Vec<v1::RosterEntry>, DataDirError> {
     let bytes = fs::read(path).map_err(io_error("read", path))?;
     let reply = v1::JoinReply::decode(bytes.as_slice());
     Ok(reply.map_err(|error| damaged(path, error.to_string()))?.roster)
 }
 
 /// A file that is not what this version writes.
-pub(crate) fn damaged(path: &Path, why: String) -> HomeError {
-    HomeError::Damaged { path: path.to_owned(), why }
+pub(crate) fn damaged(path: &Path, why: String) -> DataDirError {
+    DataDirError::Damaged { path: path.to_owned(), why }
 }
 
-fn read(data_dir: &Path, name: &str) -> Result<String, HomeError> {
+fn read(data_dir: &Path, name: &str) -> Result<String, DataDirError> {
     let path = data_dir.join(name);
     fs::read_to_string(&path).map_err(io_error("read", &path))
 }
@@ -342,7 +342,7 @@ fn read(data_dir: &Path, name: &str) -> Result<String, HomeError> {
 ///
 /// # Errors
 /// When the operating system says no.
-pub fn write(directory: &Path, name: &str, bytes: &[u8]) -> Result<(), HomeError> {
+pub fn write(directory: &Path, name: &str, bytes: &[u8]) -> Result<(), DataDirError> {
     let path = directory.join(name);
     let temporary = directory.join(format!("{name}.new"));
     let written = || {
@@ -357,14 +357,18 @@ pub fn write(directory: &Path, name: &str, bytes: &[u8]) -> Result<(), HomeError
     written().map_err(io_error("write", &path))
 }
 
+// Names of release 0.1.0.
+#[doc(hidden)]
+pub use self::{DataDirError as HomeError, LocalNode as Home};
+
 #[cfg(test)]
 mod tests {
     use std::os::unix::fs::PermissionsExt as _;
 
     use super::*;
 
-    fn home() -> Home {
-        Home {
+    fn home() -> LocalNode {
+        LocalNode {
             cluster_id: "c".to_owned(),
             node: 7,
             role: Role::Replica,
@@ -384,9 +388,9 @@ mod tests {
     #[test]
     fn what_is_saved_is_loaded_and_the_key_is_the_owners() {
         let directory = tempfile::tempdir().unwrap();
-        assert!(Home::load(directory.path()).unwrap().is_none());
+        assert!(LocalNode::load(directory.path()).unwrap().is_none());
         home().save(directory.path()).unwrap();
-        let loaded = Home::load(directory.path()).unwrap().unwrap();
+        let loaded = LocalNode::load(directory.path()).unwrap().unwrap();
         assert_eq!((loaded.node, loaded.role, loaded.cluster_id.as_str()), (7, Role::Replica, "c"));
         assert_eq!(loaded.first_roster, home().first_roster);
         let mode = fs::metadata(directory.path().join(KEY_FILE)).unwrap().permissions().mode();
@@ -405,15 +409,15 @@ mod tests {
         let text = || fs::read_to_string(directory.path().join(NODE_FILE)).unwrap();
         home().save(directory.path()).unwrap();
         assert!(!text().contains("feature_level"), "{}", text());
-        Home { feature_level: 2, ..home() }.save_node(directory.path()).unwrap();
-        assert_eq!(Home::load(directory.path()).unwrap().unwrap().feature_level, 2);
+        LocalNode { feature_level: 2, ..home() }.save_node(directory.path()).unwrap();
+        assert_eq!(LocalNode::load(directory.path()).unwrap().unwrap().feature_level, 2);
     }
 
     #[test]
     fn who_joined_is_a_newcomer_until_it_has_served() {
         let directory = tempfile::tempdir().unwrap();
-        let is_newcomer = || Home::load(directory.path()).unwrap().unwrap().is_newcomer;
-        Home { is_newcomer: true, ..home() }.save(directory.path()).unwrap();
+        let is_newcomer = || LocalNode::load(directory.path()).unwrap().unwrap().is_newcomer;
+        LocalNode { is_newcomer: true, ..home() }.save(directory.path()).unwrap();
         assert!(is_newcomer());
         home().save_node(directory.path()).unwrap();
         assert!(is_newcomer(), "what the cluster is told changes nothing");
@@ -425,25 +429,25 @@ mod tests {
     #[test]
     fn who_was_to_be_removed_knows_so_when_it_starts_again() {
         let directory = tempfile::tempdir().unwrap();
-        let leaving = || Home::load(directory.path()).map(|home| home.unwrap().leaving);
+        let leaving = || LocalNode::load(directory.path()).map(|home| home.unwrap().leaving);
         home().save(directory.path()).unwrap();
         assert_eq!(leaving().unwrap(), None);
         remember_leaving(directory.path(), 41).unwrap();
         assert_eq!(leaving().unwrap(), Some(41));
         write(directory.path(), LEAVING_FILE, b"").unwrap();
-        assert!(matches!(leaving(), Err(HomeError::Damaged { .. })));
+        assert!(matches!(leaving(), Err(DataDirError::Damaged { .. })));
     }
 
     #[test]
     fn directories_of_others_are_refused() {
         let directory = tempfile::tempdir().unwrap();
-        let load = || Home::load(directory.path()).map(|_| ()).unwrap_err();
+        let load = || LocalNode::load(directory.path()).map(|_| ()).unwrap_err();
         write(directory.path(), NODE_FILE, b"format = 2\nwhatever = 1").unwrap();
-        assert!(matches!(load(), HomeError::Format { found: 2, .. }));
+        assert!(matches!(load(), DataDirError::Format { found: 2, .. }));
         write(directory.path(), NODE_FILE, b"format = 1\nwhatever = 1").unwrap();
-        assert!(matches!(load(), HomeError::Damaged { .. }));
+        assert!(matches!(load(), DataDirError::Damaged { .. }));
         fs::remove_file(directory.path().join(NODE_FILE)).unwrap();
         fs::create_dir(store_dir(directory.path())).unwrap();
-        assert!(matches!(load(), HomeError::Unfinished { .. }));
+        assert!(matches!(load(), DataDirError::Unfinished { .. }));
     }
 }

@@ -72,13 +72,13 @@ pub enum SnapshotError {
 }
 
 /// A store's newest snapshot, by its name, or why it is of no use.
-pub type Ahead = Option<(SnapshotHash, Result<Loaded, SnapshotError>)>;
+pub type Preloaded = Option<(SnapshotHash, Result<Loaded, SnapshotError>)>;
 
 /// Opens a store, and loads its newest snapshot meanwhile: each is seconds of work for a processor.
 ///
 /// # Errors
 /// When the store does not open; nobody waits for the snapshot then.
-pub fn open(directory: &Path, expected: &StoreIdentity) -> Result<(Store, Ahead), Error> {
+pub fn open(directory: &Path, expected: &StoreIdentity) -> Result<(Store, Preloaded), Error> {
     let place = directory.to_owned();
     let ahead = thread::spawn(move || {
         // What is wrong with a directory the store tells.
@@ -103,7 +103,7 @@ fn load(mut reader: SnapshotReader) -> Result<Loaded, SnapshotError> {
 ///
 /// # Errors
 /// When there are snapshots and none of them can be started from.
-pub fn restore(node: &mut Node, store: &Store, mut ahead: Ahead) -> Result<(), SnapshotError> {
+pub fn restore(node: &mut Node, store: &Store, mut ahead: Preloaded) -> Result<(), SnapshotError> {
     for info in store.snapshots() {
         let loaded = match ahead.take_if(|(hash, _)| *hash == info.hash) {
             Some((_, loaded)) => loaded,
@@ -307,6 +307,10 @@ fn copy(
     writer.write(&bytes)?;
     Ok(writer)
 }
+
+// Names of release 0.1.0.
+#[doc(hidden)]
+pub use self::Preloaded as Ahead;
 
 #[cfg(test)]
 mod tests {

@@ -15,12 +15,12 @@ type Ended = Result<(), ServerError>;
 
 /// The parts that run.
 #[derive(Default)]
-pub struct Parts {
+pub struct Supervisor {
     set: JoinSet<Ended>,
     names: VecDeque<(Id, &'static str)>,
 }
 
-impl Parts {
+impl Supervisor {
     /// Starts a part.
     pub fn spawn(
         &mut self,
@@ -75,13 +75,17 @@ impl Parts {
     }
 }
 
+// Names of release 0.1.0.
+#[doc(hidden)]
+pub use self::Supervisor as Parts;
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     /// Beside a part that runs on, one ends like this: what is told of it.
     async fn first_end(part: impl Future<Output = Ended> + Send + 'static) -> String {
-        let mut parts = Parts::default();
+        let mut parts = Supervisor::default();
         parts.spawn("listener", std::future::pending());
         parts.spawn("dialer", part);
         parts.first_end().await.to_string()
@@ -95,12 +99,15 @@ mod tests {
         assert_eq!(told, "the control plane stopped: x");
         let told = first_end(async { panic!("as this test wants") }).await;
         assert!(told.starts_with("a part of the server failed: "), "{told}");
-        assert!(matches!(Parts::default().first_end().await, ServerError::Ended("every part")));
+        assert!(matches!(
+            Supervisor::default().first_end().await,
+            ServerError::Ended("every part")
+        ));
     }
 
     #[tokio::test]
     async fn parts_that_fail_or_panic_while_they_stop_are_told_and_no_panic_spreads() {
-        let mut parts = Parts::default();
+        let mut parts = Supervisor::default();
         parts.spawn("listener", async { Ok(()) });
         assert!(parts.stopped(Duration::MAX).await.is_ok());
         parts.spawn("listener", async { Ok(()) });

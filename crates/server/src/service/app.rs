@@ -20,22 +20,22 @@ use wire::v1::ControlCommand;
 
 use crate::{
     audit::Audit,
-    authn::{oidc::Verifier, throttle::Attempts},
-    authz::policy_cache::PreparedPolicies,
+    authn::{oidc::Verifier, throttle::Throttle},
+    authz::policy_cache::PolicyCache,
     cluster::{
         control::{self, Rules},
-        membership::{drain::Leaving, peer_reported::Vouched},
+        membership::{drain::Leaving, peer_reported::PeerReported},
         raft::{self, ControlPlane, Peers},
-        read_barrier::LastAsked,
-        writer_client::Writers,
+        read_barrier::ReadBarrier,
+        writer_client::WriterClient,
     },
     crypto::pki::KeyEncryptionKey,
     engine::{
-        data_dir::Home,
+        data_dir::LocalNode,
         handle::{Core, Stopping},
     },
     runtime::random,
-    usage::{credential_reports::Reports, key_uses::KeyUses, service_uses::ServiceUses},
+    usage::{credential_reports::ReportCache, key_uses::KeyUses, service_uses::ServiceUses},
 };
 
 /// The parts of a running server.
@@ -45,27 +45,27 @@ pub struct App {
     /// Raft.
     pub control: Arc<ControlPlane<Rules>>,
     /// Who this node is.
-    pub home: Home,
+    pub home: LocalNode,
     /// Whether it was to be removed.
     pub leaving: Leaving,
     /// The key-encryption key, at writers.
     pub kek: Option<KeyEncryptionKey>,
     /// Policies for checks.
-    pub prepared: PreparedPolicies,
+    pub prepared: PolicyCache,
     /// How often codes of MFA devices were tried.
-    pub attempts: Attempts,
+    pub attempts: Throttle,
     /// Credential reports that were asked for.
-    pub reports: Reports,
+    pub reports: ReportCache,
     /// Tokens of identity providers.
     pub verifier: Verifier,
     /// Where SAML providers may send assertions, besides AWS's sign-in.
     pub saml_endpoint: Option<String>,
     /// Who may lead, by other members' word.
-    pub vouched: Vouched,
+    pub vouched: PeerReported,
     /// What writers are asked.
-    pub writers: Writers,
+    pub writers: WriterClient,
     /// What they said of the latest changes.
-    pub latest: LastAsked,
+    pub latest: ReadBarrier,
     /// When access keys are used.
     pub key_uses: KeyUses,
     /// Who uses which service.
@@ -116,7 +116,7 @@ impl App {
 /// When the node is stopping.
 pub fn member(
     core: &Core,
-    home: &Home,
+    home: &LocalNode,
     fingerprint: &Fingerprint,
 ) -> Result<Option<RosterEntry>, Stopping> {
     core.peek(|node| {

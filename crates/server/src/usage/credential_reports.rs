@@ -30,9 +30,9 @@ pub enum NoReport {
 
 /// The reports of all accounts.
 #[derive(Debug, Default)]
-pub struct Reports(Mutex<BTreeMap<AccountId, CredentialReport>>);
+pub struct ReportCache(Mutex<BTreeMap<AccountId, CredentialReport>>);
 
-impl Reports {
+impl ReportCache {
     /// Keeps a report that was made, unless there is one that is not too old: `false` then.
     pub fn keep(&self, account: AccountId, report: CredentialReport) -> bool {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
@@ -72,6 +72,10 @@ fn is_new(kept: &CredentialReport, now: Timestamp) -> bool {
     now.ms().abs_diff(kept.made.ms()) < KEPT_MS
 }
 
+// Names of release 0.1.0.
+#[doc(hidden)]
+pub use self::ReportCache as Reports;
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -86,7 +90,7 @@ mod tests {
 
     #[test]
     fn a_report_is_kept_for_four_hours() {
-        let reports = Reports::default();
+        let reports = ReportCache::default();
         let get = |ms| reports.get(account(1), Timestamp::from_ms(ms));
         assert_eq!(get(0), Err(NoReport::NotPresent));
         assert!(reports.keep(account(1), report(1, 1)));
@@ -99,7 +103,7 @@ mod tests {
 
     #[test]
     fn the_oldest_make_room() {
-        let reports = Reports::default();
+        let reports = ReportCache::default();
         let has = |number| reports.has(account(number), Timestamp::from_ms(9));
         assert!(reports.keep(account(1), report(2, BYTES_MAX / 2)));
         assert!(reports.keep(account(2), report(1, BYTES_MAX / 2)));

@@ -17,18 +17,18 @@ use crate::{
     engine::handle::Stopping,
     runtime::{clock, shutdown::Stop},
     service::app::App,
-    usage::queue::{Notes, write_down},
+    usage::queue::{UsageQueue, record},
 };
 
 /// How many uses wait to be written down.
 const WAITING_MAX: usize = 256;
 
 /// Uses of keys, each with the key's account.
-pub type KeyUses = Notes<(AccountId, NoteKeyUse)>;
+pub type KeyUses = UsageQueue<(AccountId, NoteKeyUse)>;
 
 /// Takes uses.
 pub fn uses() -> KeyUses {
-    Notes::new(WAITING_MAX)
+    UsageQueue::new(WAITING_MAX)
 }
 
 /// Writes uses down until told to stop.
@@ -40,7 +40,7 @@ async fn note_all(app: &App, uses: Vec<(AccountId, NoteKeyUse)>) -> Result<(), S
     for (account, used) in uses {
         let (key, now) = (used.key, clock::wall());
         if app.core.peek(|node| is_due(node.identity(), account, key, now))? {
-            write_down(app, account, Command::NoteKeyUse(used)).await?;
+            record(app, account, Command::NoteKeyUse(used)).await?;
         }
     }
     Ok(())

@@ -19,13 +19,13 @@ use crate::{
 
 /// Takes what was noticed.
 #[derive(Debug)]
-pub struct Notes<T> {
+pub struct UsageQueue<T> {
     sender: mpsc::Sender<T>,
     /// Taken by who writes it down.
     receiver: Mutex<Option<mpsc::Receiver<T>>>,
 }
 
-impl<T> Notes<T> {
+impl<T> UsageQueue<T> {
     /// Room for so many that wait to be written down.
     pub fn new(waiting_max: usize) -> Self {
         let (sender, receiver) = mpsc::channel(waiting_max);
@@ -64,7 +64,7 @@ impl<T> Notes<T> {
 ///
 /// # Errors
 /// When the node is stopping.
-pub async fn write_down(app: &App, account: AccountId, command: Command) -> Result<(), Stopping> {
+pub async fn record(app: &App, account: AccountId, command: Command) -> Result<(), Stopping> {
     let action = command.action();
     let execute = Execute {
         caller: Caller {
@@ -83,6 +83,10 @@ pub async fn write_down(app: &App, account: AccountId, command: Command) -> Resu
     Ok(())
 }
 
+// Names of release 0.1.0.
+#[doc(hidden)]
+pub use self::{UsageQueue as Notes, record as write_down};
+
 #[cfg(test)]
 mod tests {
     use std::future::ready;
@@ -92,7 +96,7 @@ mod tests {
 
     #[tokio::test]
     async fn what_there_is_no_room_for_is_dropped_and_the_rest_written_down_together() {
-        let notes = Notes::new(2);
+        let notes = UsageQueue::new(2);
         (1..=3).for_each(|noticed| notes.saw(noticed));
         let ((stopper, stop), written) = (shutdown::pair(), Mutex::new(Vec::new()));
         let write = |noticed| {

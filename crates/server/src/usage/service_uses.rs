@@ -28,7 +28,7 @@ use crate::{
     engine::handle::Stopping,
     runtime::{clock, shutdown::Stop},
     service::app::App,
-    usage::queue::{Notes, write_down},
+    usage::queue::{UsageQueue, record},
 };
 
 /// How many uses wait to be written down.
@@ -46,7 +46,7 @@ pub type UseIn = (AccountId, ServiceUse);
 /// Takes uses.
 #[derive(Debug)]
 pub struct ServiceUses {
-    notes: Notes<UseIn>,
+    notes: UsageQueue<UseIn>,
     /// The upper bits of a use's hash, and in the lower 16 when it was noticed.
     noticed: Box<[AtomicU64]>,
     hasher: RandomState,
@@ -55,7 +55,7 @@ pub struct ServiceUses {
 impl Default for ServiceUses {
     fn default() -> Self {
         Self {
-            notes: Notes::new(WAITING_MAX),
+            notes: UsageQueue::new(WAITING_MAX),
             noticed: (0..PLACES).map(|_| AtomicU64::new(0)).collect(),
             hasher: RandomState::new(),
         }
@@ -99,7 +99,7 @@ async fn note_all(app: &App, uses: Vec<UseIn>) -> Result<(), Stopping> {
             match app.home.role {
                 crate::config::Role::Writer => {
                     let command = NoteServiceUses { uses: uses.to_vec() };
-                    write_down(app, account, Command::NoteServiceUses(command)).await?;
+                    record(app, account, Command::NoteServiceUses(command)).await?;
                 }
                 crate::config::Role::Replica => pass_on(app, &message(account, uses)).await?,
             }

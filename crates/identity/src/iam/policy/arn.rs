@@ -9,7 +9,7 @@ use std::{fmt, str::FromStr};
 use model::{AccountId, Arn, ArnError, PolicyName, UniqueId, UniqueIdKind};
 use sha2::{Digest, Sha256};
 
-use crate::{Error, Identity, Noun, authz::effective::PolicyRef};
+use crate::{EntityType, Error, Identity, authz::effective::PolicyRef};
 
 /// The ARN of a managed policy: `arn:aws:iam::ACCOUNT:policy/PATH/NAME`, account `aws` for AWS's
 /// own.
@@ -62,7 +62,7 @@ impl PolicyArn {
         &self,
         identity: &Identity,
         account: AccountId,
-        noun: Noun,
+        noun: EntityType,
     ) -> Result<PolicyRef, Error> {
         let found = self.may_find(identity, account);
         let found = found.ok_or_else(|| Error::NoSuchEntity { noun, name: self.to_string() })?;

@@ -14,8 +14,8 @@ use wire::{
 };
 
 use super::{
-    Choice, Conflict, ConflictEntity, ConflictId, ConflictKind, Review, ReviewedWrite, Side,
-    WayOut,
+    Choice, Conflict, ConflictEntity, ConflictId, ConflictKind, ResolutionOption, Review,
+    ReviewedWrite, Side,
     inbox::Subject,
     ways::{self, Slot},
 };
@@ -99,10 +99,10 @@ fn all_over(identity: &Identity, counted: &Counted) -> Vec<Side> {
 }
 
 /// How a conflict can be settled.
-pub(super) fn ways_out(identity: &Identity, subject: &Subject) -> Vec<WayOut> {
+pub(super) fn ways_out(identity: &Identity, subject: &Subject) -> Vec<ResolutionOption> {
     let own = |actions: &[&str]| {
         let actions = actions.iter().map(|action| format!("iam:{action}")).collect();
-        vec![WayOut { choice: None, actions }]
+        vec![ResolutionOption { choice: None, actions }]
     };
     match subject {
         Subject::Slot(key) if ConflictKind::of(key.field.tag) == ConflictKind::DelegationOwner => {
@@ -118,10 +118,15 @@ pub(super) fn ways_out(identity: &Identity, subject: &Subject) -> Vec<WayOut> {
             let siblings = identity.slot(&key.to_bytes()).iter().zip(1..);
             let kept = siblings.filter_map(|(sibling, number)| {
                 let way = ways::way(identity, &slot, Some(sibling.value.as_deref()?))?;
-                Some(WayOut { choice: Some(Choice::Side(number)), actions: way.actions() })
+                Some(ResolutionOption {
+                    choice: Some(Choice::Side(number)),
+                    actions: way.actions(),
+                })
             });
-            let removed = ways::way(identity, &slot, None)
-                .map(|way| WayOut { choice: Some(Choice::Remove), actions: way.actions() });
+            let removed = ways::way(identity, &slot, None).map(|way| ResolutionOption {
+                choice: Some(Choice::Remove),
+                actions: way.actions(),
+            });
             kept.chain(removed).collect()
         }
         Subject::Rivals(name) => match name.kind {
@@ -145,7 +150,9 @@ pub(super) fn ways_out(identity: &Identity, subject: &Subject) -> Vec<WayOut> {
             // Any of them can go, each by the same call.
             let keys = counted.over(identity);
             let way = keys.iter().find_map(|key| ways::way(identity, &Slot::of(key), None));
-            way.map(|way| WayOut { choice: None, actions: way.actions() }).into_iter().collect()
+            way.map(|way| ResolutionOption { choice: None, actions: way.actions() })
+                .into_iter()
+                .collect()
         }
     }
 }

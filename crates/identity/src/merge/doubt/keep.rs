@@ -28,9 +28,9 @@ use super::{Change, Doubts, Keys, Unsettled, name, note_owners};
 /// A message that cannot be what a node kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("what is kept of transactions that are not stable: `{0}` is malformed")]
-pub struct KeptError(&'static str);
+pub struct UnstableSnapshotError(&'static str);
 
-/// Entries of one message of [`Kept::messages`].
+/// Entries of one message of [`UnstableSnapshot::messages`].
 const ENTRIES_MAX: usize = 256;
 
 /// What was kept of the transactions that are not stable at one moment, whatever is applied since.
@@ -38,13 +38,13 @@ const ENTRIES_MAX: usize = 256;
 /// While a member is away there may be millions. It shares them with the state that it is of, and
 /// is encoded piece by piece: as one message it would take more than that whole state.
 #[derive(Debug)]
-pub struct Kept {
+pub struct UnstableSnapshot {
     slots: Vec<(Box<[u8]>, PastSlot<Meta>)>,
     unsettled: Vec<(Name, Arc<Unsettled>)>,
     settled: VersionVector,
 }
 
-impl Kept {
+impl UnstableSnapshot {
     /// The bytes of a `v1::Doubts`, in small pieces.
     pub fn pieces(&self) -> impl Iterator<Item = Vec<u8>> {
         self.messages().map(|message| message.encode_to_vec())
@@ -143,17 +143,20 @@ struct Known {
 }
 
 impl Known {
-    fn read(&mut self, v1::KnownMeta { dot, meta }: v1::KnownMeta) -> Result<(), KeptError> {
-        let Meta { hlc, call } = meta.and_then(meta_of).ok_or(KeptError("metas"))?;
+    fn read(
+        &mut self,
+        v1::KnownMeta { dot, meta }: v1::KnownMeta,
+    ) -> Result<(), UnstableSnapshotError> {
+        let Meta { hlc, call } = meta.and_then(meta_of).ok_or(UnstableSnapshotError("metas"))?;
         self.metas.insert(read_name(dot)?, Arc::new(Meta { hlc, call: self.calls.shared(&call) }));
         Ok(())
     }
 
-    fn meta(&self, dot: &Name) -> Result<Arc<Meta>, KeptError> {
-        self.metas.get(dot).cloned().ok_or(KeptError("metas"))
+    fn meta(&self, dot: &Name) -> Result<Arc<Meta>, UnstableSnapshotError> {
+        self.metas.get(dot).cloned().ok_or(UnstableSnapshotError("metas"))
     }
 
-    fn doubters(&self, dots: Vec<v1::Dot>) -> Result<Vec<Doubter<Meta>>, KeptError> {
+    fn doubters(&self, dots: Vec<v1::Dot>) -> Result<Vec<Doubter<Meta>>, UnstableSnapshotError> {
         let doubter = |dot| {
             let dot = read_dot(Some(dot))?;
             Ok(Doubter { dot, meta: self.meta(&name(&dot))? })
@@ -164,9 +167,9 @@ impl Known {
 
 impl Doubts {
     /// As they are now.
-    pub(crate) fn keep(&self) -> Kept {
+    pub(crate) fn keep(&self) -> UnstableSnapshot {
         let Self { past, views: _, unsettled, resting: _, changing: _, had: _, settled } = self;
-        Kept {
+        UnstableSnapshot {
             slots: past.slots().map(|(key, slot)| (key, slot.clone())).collect(),
             unsettled: unsettled.iter().map(|(dot, one)| (*dot, Arc::clone(one))).collect(),
             settled: settled.clone(),
@@ -177,11 +180,11 @@ impl Doubts {
     ///
     /// # Errors
     /// When they are malformed.
-    pub(crate) fn from_bytes(bytes: &[u8]) -> Result<Self, KeptError> {
+    pub(crate) fn from_bytes(bytes: &[u8]) -> Result<Self, UnstableSnapshotError> {
         let (mut doubts, mut known) = (Self::default(), Known::default());
         for message in doubts_in(bytes) {
             let v1::Doubts { metas, slots, unsettled, settled } =
-                message.map_err(|_| KeptError("doubts"))?;
+                message.map_err(|_| UnstableSnapshotError("doubts"))?;
             metas.into_iter().try_for_each(|meta| known.read(meta))?;
             slots.into_iter().try_for_each(|slot| doubts.restore_slot(&known, slot))?;
             unsettled.into_iter().try_for_each(|one| doubts.restore(&known, one))?;
@@ -192,9 +195,13 @@ impl Doubts {
         Ok(doubts)
     }
 
-    fn restore_slot(&mut self, known: &Known, message: v1::PastSlot) -> Result<(), KeptError> {
+    fn restore_slot(
+        &mut self,
+        known: &Known,
+        message: v1::PastSlot,
+    ) -> Result<(), UnstableSnapshotError> {
         let v1::PastSlot { key, gone, doubted } = message;
-        Key::from_bytes(&key).map_err(|_| KeptError("key"))?;
+        Key::from_bytes(&key).map_err(|_| UnstableSnapshotError("key"))?;
         let mut slot = PastSlot::default();
         for v1::Overwritten { dot, value, by } in gone {
             let dot = read_dot(dot)?;
@@ -203,7 +210,7 @@ impl Doubts {
             });
             let meta = known.meta(&name(&dot))?;
             let sibling = Sibling { dot, meta, value: value.map(Into::into) };
-            slot.gone.push(Gone { sibling, by: by.collect::<Result<_, KeptError>>()? });
+            slot.gone.push(Gone { sibling, by: by.collect::<Result<_, UnstableSnapshotError>>()? });
         }
         for v1::Doubted { dot, by } in doubted {
             slot.doubted.insert(read_name(dot)?, known.doubters(by)?);
@@ -213,10 +220,14 @@ impl Doubts {
         Ok(())
     }
 
-    fn restore(&mut self, known: &Known, message: v1::Unsettled) -> Result<(), KeptError> {
+    fn restore(
+        &mut self,
+        known: &Known,
+        message: v1::Unsettled,
+    ) -> Result<(), UnstableSnapshotError> {
         let v1::Unsettled { dot, keys, rests, changes, leads, doubters, rivals } = message;
         let dot = read_name(dot)?;
-        let id = |text: &str| text.parse::<UniqueId>().map_err(|_| KeptError("rests"));
+        let id = |text: &str| text.parse::<UniqueId>().map_err(|_| UnstableSnapshotError("rests"));
         let rests = rests.iter().map(|text| id(text)).collect::<Result<Vec<_>, _>>()?;
         let changes = changes.into_iter().map(|v1::unsettled::Change { id: text, may_take }| {
             Ok((id(&text)?, if may_take { Change::MayTake } else { Change::Gives }))
@@ -224,11 +235,11 @@ impl Doubts {
         let transaction = Unsettled {
             keys: Keys::new(keys.iter().map(Vec::as_slice)),
             rests,
-            changes: changes.collect::<Result<_, KeptError>>()?,
+            changes: changes.collect::<Result<_, UnstableSnapshotError>>()?,
             leads: leads
                 .into_iter()
                 .map(|dot| read_name(Some(dot)))
-                .collect::<Result<_, KeptError>>()?,
+                .collect::<Result<_, UnstableSnapshotError>>()?,
             doubters: known.doubters(doubters)?,
             rivals: known.doubters(rivals)?,
             meta: known.meta(&dot)?,
@@ -335,12 +346,12 @@ fn dots_of(doubters: &[Doubter<Meta>]) -> Vec<v1::Dot> {
     doubters.iter().map(|doubter| encode_dot(doubter.dot)).collect()
 }
 
-fn read_dot(dot: Option<v1::Dot>) -> Result<Dot, KeptError> {
-    let dot = dot.filter(|dot| dot.seq > 0).ok_or(KeptError("dot"))?;
+fn read_dot(dot: Option<v1::Dot>) -> Result<Dot, UnstableSnapshotError> {
+    let dot = dot.filter(|dot| dot.seq > 0).ok_or(UnstableSnapshotError("dot"))?;
     Ok(Dot::new(NodeId(dot.node), dot.seq))
 }
 
-fn read_name(dot: Option<v1::Dot>) -> Result<Name, KeptError> {
+fn read_name(dot: Option<v1::Dot>) -> Result<Name, UnstableSnapshotError> {
     read_dot(dot).map(|dot| name(&dot))
 }
 

@@ -21,7 +21,7 @@ use crate::{
 
 /// Whose claims to propose.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Whose {
+pub enum ClaimScope {
     /// Of names that this node gave.
     Of(NodeId),
     /// Of names that any node gave.
@@ -55,7 +55,7 @@ impl Identity {
     /// Nothing else is claimed, or counts as given up: were it lost with the disks that have it, a
     /// name would be nobody's, or another's than that of who is called so everywhere. And nothing
     /// else is settled, since who lacks something of it may propose nothing.
-    pub fn propose_names(&self, whose: Whose, safe: &VersionVector) -> Option<NameProposal> {
+    pub fn propose_names(&self, whose: ClaimScope, safe: &VersionVector) -> Option<NameProposal> {
         let mut safe = safe.clone();
         safe.glb(self.state().vector());
         // What a node wrote last is safe last: a node that is cut off may have given thousands.
@@ -64,7 +64,7 @@ impl Identity {
             let undecided = self.undecided().of(node).take_while(move |(seq, _)| *seq <= upto);
             undecided.map(|(_, entity)| entity)
         };
-        if let Whose::Of(node) = whose
+        if let ClaimScope::Of(node) = whose
             && of(node).next().is_none()
         {
             return None;
@@ -73,14 +73,14 @@ impl Identity {
         let given_up = self.given_up_by(&changed, &safe);
         // They come first: a full table takes nothing but what makes room.
         let released = match whose {
-            Whose::Of(_) => Vec::new(),
-            Whose::Anybodys => self.released(NAME_CLAIMS_MAX, &given_up),
+            ClaimScope::Of(_) => Vec::new(),
+            ClaimScope::Anybodys => self.released(NAME_CLAIMS_MAX, &given_up),
         };
         let max = NAME_CLAIMS_MAX - released.len();
         let claims = match whose {
             _ if max == 0 => Vec::new(),
-            Whose::Of(node) => self.claims(of(node), max, &safe, &given_up),
-            Whose::Anybodys => {
+            ClaimScope::Of(node) => self.claims(of(node), max, &safe, &given_up),
+            ClaimScope::Anybodys => {
                 let all = self.undecided().0.keys().flat_map(|node| of(*node));
                 self.claims(all, max, &safe, &given_up)
             }
@@ -91,7 +91,7 @@ impl Identity {
             !dominates(&self.names().settled, &settled)
                 && changed.iter().any(|entity| self.would_forget_holder(*entity, &safe))
         };
-        let tidies = whose == Whose::Anybodys
+        let tidies = whose == ClaimScope::Anybodys
             && (self.names().count_settled(&settled) >= TIDY_FROM || helps());
         let any = tidies || !claims.is_empty() || !released.is_empty();
         any.then_some(NameProposal { claims, released, settled, safe })

@@ -13,7 +13,7 @@ use policy::{Document, DocumentKind};
 use serde_json::Value;
 
 use super::{Parameter, ParameterKind, Permissions};
-use crate::{DelegationFault, Error, Identity, Noun, Quota, iam::policy::PolicyArn};
+use crate::{DelegationFault, EntityType, Error, Identity, Quota, iam::policy::PolicyArn};
 
 /// The text of what is asked for.
 pub(super) fn fill(
@@ -25,13 +25,13 @@ pub(super) fn fill(
     let arn = template.clone().unwrap_or_default();
     let no_template = || fault(DelegationFault::Template { arn: arn.clone() });
     let policy: PolicyArn = arn.parse().map_err(|_| no_template())?;
-    let policy = match policy.must_find(identity, account, Noun::Policy) {
+    let policy = match policy.must_find(identity, account, EntityType::Policy) {
         Err(Error::NoSuchEntity { .. }) => return Err(no_template()),
         found => found?,
     };
     let documents = policy.documents(identity);
     let [document] = documents.as_slice() else {
-        return Err(Error::ConcurrentModification { noun: Noun::Policy, name: arn });
+        return Err(Error::ConcurrentModification { noun: EntityType::Policy, name: arn });
     };
     let text = put_in(document.text(), parameters).map_err(fault)?;
     let refused = |error: policy::ParseError| {

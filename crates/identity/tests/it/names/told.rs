@@ -2,7 +2,7 @@
 
 use crdt::{Dot, NodeId, VersionVector, advance, covers};
 use expect_test::expect;
-use identity::{Decision, NAME_CLAIMS_MAX, NameVerdict, Names, NamesOf, Whose};
+use identity::{ClaimScope, Decision, NAME_CLAIMS_MAX, NameVerdict, Names, NamesOf};
 
 use super::{check, check_bobs};
 use crate::history::History;
@@ -125,7 +125,7 @@ fn who_is_given_its_settled_name_again_is_proposed_before_who_never_heard_of_it(
     history.run("a: root UpdateUser bob bob\nsync");
     for replica in &history.replicas {
         let identity = &replica.identity;
-        let proposal = identity.propose_names(Whose::Anybodys, identity.state().vector());
+        let proposal = identity.propose_names(ClaimScope::Anybodys, identity.state().vector());
         let [(_, first), _] = proposal.unwrap().claims.try_into().unwrap();
         assert_eq!([first.id], *holder);
     }
@@ -144,13 +144,13 @@ fn a_rival_that_was_given_the_name_twice_does_not_pass_for_its_holder() {
         history.run("a: root UpdateUser bob bob\nsync");
         let identity = &mut history.replicas[0].identity;
         let all = identity.state().vector().clone();
-        let mut settled = identity.propose_names(Whose::Anybodys, &all).unwrap().settled;
+        let mut settled = identity.propose_names(ClaimScope::Anybodys, &all).unwrap().settled;
         if meanwhile == "rob" {
             // By who had seen it given up, and not given again.
             advance(&mut settled, Dot::new(NodeId(2), 1));
         }
         identity.set_names(Names { settled, ..Names::default() }.into());
-        let claims = identity.propose_names(Whose::Anybodys, &all).unwrap().claims;
+        let claims = identity.propose_names(ClaimScope::Anybodys, &all).unwrap().claims;
         assert_eq!([claims[0].1.id], *holder, "{meanwhile}");
     }
 }
@@ -166,7 +166,8 @@ fn who_keeps_one_of_two_settled_names_is_proposed_before_a_stranger() {
     history.skip(1);
     history.run("a: root UpdateUser bob bob\nsync");
     let identity = &history.replicas[0].identity;
-    let claims = identity.propose_names(Whose::Anybodys, identity.state().vector()).unwrap().claims;
+    let claims =
+        identity.propose_names(ClaimScope::Anybodys, identity.state().vector()).unwrap().claims;
     let first = claims.iter().find(|(name, _)| &*name.fold == "bob").unwrap();
     assert_eq!([first.1.id], *holder);
 }
@@ -179,10 +180,10 @@ fn who_is_given_its_name_again_all_the_time_holds_nothing_back_for_good() {
     history.run("root UpdateUser bob bob");
     let identity = &mut history.replicas[0].identity;
     assert!(identity.names_hold_back(&safe));
-    let settled = identity.propose_names(Whose::Anybodys, &safe).unwrap().settled;
+    let settled = identity.propose_names(ClaimScope::Anybodys, &safe).unwrap().settled;
     identity.set_names(Names { settled, ..Names::default() }.into());
     assert!(!identity.names_hold_back(&safe));
-    assert_eq!(identity.propose_names(Whose::Anybodys, &safe), None);
+    assert_eq!(identity.propose_names(ClaimScope::Anybodys, &safe), None);
 }
 
 #[test]
@@ -229,7 +230,7 @@ fn each_of_two_writes_that_gave_a_lost_name_is_told_so() {
         sync",
     );
     let identity = &mut history.replicas[0].identity;
-    let proposal = identity.propose_names(Whose::Anybodys, &identity.state().vector().clone());
+    let proposal = identity.propose_names(ClaimScope::Anybodys, &identity.state().vector().clone());
     let [(name, lost)] = proposal.unwrap().claims.try_into().unwrap();
     let mut names = Names::default();
     names.decisions.insert(name, Decision { holder: None, lost: vec![lost] });
@@ -262,7 +263,7 @@ fn what_is_given_up_is_told_before_what_is_claimed() {
         history.run(&format!("root CreateUser user{number}"));
     }
     let identity = &history.replicas[0].identity;
-    let proposal = identity.propose_names(Whose::Anybodys, identity.state().vector()).unwrap();
+    let proposal = identity.propose_names(ClaimScope::Anybodys, identity.state().vector()).unwrap();
     let told = (proposal.claims.len(), proposal.released.len());
     assert_eq!(told, (NAME_CLAIMS_MAX - 1, 1));
 }
@@ -273,7 +274,7 @@ fn nothing_is_claimed_or_taken_for_given_up_before_a_majority_has_it() {
     history.run("root CreateUser bob");
     let safe = history.replicas[0].identity.state().vector().clone();
     let claims = |history: &History, safe: &VersionVector| {
-        let proposal = history.replicas[0].identity.propose_names(Whose::Anybodys, safe);
+        let proposal = history.replicas[0].identity.propose_names(ClaimScope::Anybodys, safe);
         proposal.map_or((0, 0), |proposal| (proposal.claims.len(), proposal.released.len()))
     };
     assert_eq!(claims(&history, &VersionVector::new()), (0, 0));
@@ -301,9 +302,9 @@ fn a_settled_name_is_not_given_up_before_a_majority_has_it() {
     b.into_iter().for_each(|dot| advance(&mut before, dot));
     history.run("root DeleteUser bob\nsync");
     let identity = &history.replicas[0].identity;
-    assert_eq!(identity.propose_names(Whose::Anybodys, &before), None);
+    assert_eq!(identity.propose_names(ClaimScope::Anybodys, &before), None);
     let all = identity.state().vector();
-    let proposal = identity.propose_names(Whose::Anybodys, all).unwrap();
+    let proposal = identity.propose_names(ClaimScope::Anybodys, all).unwrap();
     assert_eq!((proposal.claims.len(), proposal.released.len()), (1, 0));
     assert_eq!(proposal.safe, *all);
 }
@@ -315,7 +316,7 @@ fn who_is_written_to_all_the_time_is_decided_and_settled() {
     let safe = history.replicas[0].identity.state().vector().clone();
     history.run("root TagUser ann team=a\nroot TagUser bob team=a");
     let identity = &history.replicas[0].identity;
-    let proposal = identity.propose_names(Whose::Anybodys, &safe).unwrap();
+    let proposal = identity.propose_names(ClaimScope::Anybodys, &safe).unwrap();
     assert_eq!(proposal.claims.len(), 1);
     assert!(covers(&proposal.settled, &Dot::new(NodeId(1), 1)), "{proposal:?}");
 }

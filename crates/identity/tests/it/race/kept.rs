@@ -33,7 +33,7 @@ impl Came {
 /// Runs a history, and compares at one node after each transaction.
 pub(crate) fn run(world: &World, plan: &Plan, node: usize) -> Came {
     let race = world.race(plan);
-    let mut kept = Kept { world, plan, sets: BTreeMap::new(), came: Came::default() };
+    let mut kept = UnstableSnapshot { world, plan, sets: BTreeMap::new(), came: Came::default() };
     let mut identity = race.before.clone();
     kept.compare(&race, &identity);
     let log = &race.logs[node];
@@ -53,14 +53,14 @@ pub(crate) fn run(world: &World, plan: &Plan, node: usize) -> Came {
     kept.came
 }
 
-struct Kept<'a> {
+struct UnstableSnapshot<'a> {
     world: &'a World,
     plan: &'a Plan,
     sets: BTreeMap<UniqueId, Arc<Prepared>>,
     came: Came,
 }
 
-impl Kept<'_> {
+impl UnstableSnapshot<'_> {
     /// What stands once a snapshot of all was joined; that is forgotten again.
     fn compare_joined(&mut self, race: &Race, mut identity: Identity) {
         let (sets, came) = (self.sets.clone(), self.came);

@@ -6,7 +6,7 @@ use std::{
 };
 
 use crdt::{Barrier, Dot, NodeId, meet};
-use identity::{Caller, Claim, Decision, Identity, NameKey, Page, Reply, Whose};
+use identity::{Caller, Claim, ClaimScope, Decision, Identity, NameKey, Page, Reply};
 use model::{UniqueId, fold};
 use wire::transaction::Transaction;
 
@@ -84,7 +84,7 @@ impl Race {
     /// half of the histories who comes first in another order.
     pub(crate) fn decisions(&self) -> Option<(identity::Names, Holders)> {
         let safe = self.merged.state().vector();
-        let proposal = self.merged.propose_names(Whose::Anybodys, safe)?;
+        let proposal = self.merged.propose_names(ClaimScope::Anybodys, safe)?;
         let mut live: BTreeMap<NameKey, Vec<Claim>> = BTreeMap::new();
         for (name, claim) in proposal.claims {
             live.entry(name).or_default().push(claim);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use identity::{Identity, Noun, Reply, iam::policy::PolicyVersion};
+use identity::{EntityType, Identity, Reply, iam::policy::PolicyVersion};
 use model::{Timestamp, UniqueId};
 
 use super::{nodes::Operation, world::World};
@@ -119,16 +119,18 @@ impl World {
     ) -> bool {
         let identity::Error::EntityAlreadyExists { noun, name } = error else { return false };
         // Roles trust a provider by its name, whoever has that.
-        let providers = [Noun::OidcProvider, Noun::SamlProvider];
-        if [Noun::MfaDeviceInUse, Noun::LoginProfile].contains(noun) || providers.contains(noun) {
+        let providers = [EntityType::OidcProvider, EntityType::SamlProvider];
+        if [EntityType::MfaDeviceInUse, EntityType::LoginProfile].contains(noun)
+            || providers.contains(noun)
+        {
             return false;
         }
         let (kind, delete, update) = match noun {
-            Noun::User => ("User", "DeleteUser", "UpdateUser"),
-            Noun::Group => ("Group", "DeleteGroup", "UpdateGroup"),
-            Noun::Role => ("Role", "DeleteRole", ""),
-            Noun::Policy => ("Policy", "DeletePolicy", ""),
-            Noun::InstanceProfile => ("InstanceProfile", "DeleteInstanceProfile", ""),
+            EntityType::User => ("User", "DeleteUser", "UpdateUser"),
+            EntityType::Group => ("Group", "DeleteGroup", "UpdateGroup"),
+            EntityType::Role => ("Role", "DeleteRole", ""),
+            EntityType::Policy => ("Policy", "DeletePolicy", ""),
+            EntityType::InstanceProfile => ("InstanceProfile", "DeleteInstanceProfile", ""),
             other => panic!("{other:?} has no name"),
         };
         let name = name.rsplit('/').next().unwrap_or(name);

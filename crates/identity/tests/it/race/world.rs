@@ -8,8 +8,8 @@ use std::{
 
 use crdt::{Barrier, Dot, Hlc, NodeId};
 use identity::{
-    AccountInfo, Accounts, Caller, Command, Ctx, Identity, KeyRing, Noun, Organization, Outcome,
-    Password, Query, Reply, RequestContext, authenticate_key, execute,
+    AccountInfo, Accounts, Caller, Command, Ctx, EntityType, Identity, KeyRing, Organization,
+    Outcome, Password, Query, Reply, RequestContext, authenticate_key, execute,
     iam::{role_template::TemplateRefusal, service_linked_role::LinkedRoleFault},
     open_session, query,
     sts::{
@@ -325,7 +325,7 @@ impl World {
         let ctx = self.ctx(caller, moment, &entropy);
         let mut command = self.command(words);
         self.hash_passwords(identity, &ctx, &mut command);
-        let taken = |name| identity::Error::EntityAlreadyExists { noun: Noun::Role, name };
+        let taken = |name| identity::Error::EntityAlreadyExists { noun: EntityType::Role, name };
         let done = execute(identity, &ctx, &command).map_err(|error| match error {
             identity::Error::RoleTemplate(
                 TemplateRefusal::OtherRole { name }

@@ -18,7 +18,8 @@ use tonic::{Request, Response, Status};
 use wire::v1::{self, compare_access_request::Change, version_change::To};
 
 use super::{
-    Who, authorization, authorization::question_limits, counted, read_own, refused, too_long, who,
+    Requester, authorization, authorization::question_limits, counted, read_own, refused, too_long,
+    who,
 };
 use crate::{runtime::clock, service::app::App};
 
@@ -46,7 +47,7 @@ impl AccessQuestions {
 
     async fn holders(
         &self,
-        who: &Who,
+        who: &Requester,
         message: v1::WhoCanRequest,
     ) -> Result<v1::WhoCanReply, Status> {
         let v1::WhoCanRequest { action, resource, context, max_items, marker, consistency_token } =
@@ -73,7 +74,7 @@ impl AccessQuestions {
 
     async fn access(
         &self,
-        who: &Who,
+        who: &Requester,
         message: v1::WhatCanRequest,
     ) -> Result<v1::WhatCanReply, Status> {
         let v1::WhatCanRequest { principal, context, consistency_token } = message;
@@ -84,7 +85,7 @@ impl AccessQuestions {
             // Who is in other accounts is told as what does not exist.
             let own = identity::principal_account(identity, accounts, &principal) == Some(account);
             if !own {
-                let (noun, name) = (identity::Noun::Principal, principal.clone());
+                let (noun, name) = (identity::EntityType::Principal, principal.clone());
                 return Err(identity::Error::NoSuchEntity { noun, name });
             }
             identity::what_can(identity, accounts, clock::wall(), &principal, &context)
@@ -107,7 +108,7 @@ impl AccessQuestions {
 
     async fn differences(
         &self,
-        who: &Who,
+        who: &Requester,
         message: v1::CompareAccessRequest,
     ) -> Result<v1::CompareAccessReply, Status> {
         let v1::CompareAccessRequest { change, context, max_items, marker, consistency_token } =

@@ -15,12 +15,12 @@ use tonic::{Request, Response, Status};
 use wire::v1;
 
 use super::{
-    Concern, Who, authorize_read, counted, explanation, no_answer, not_reached, refused, stopping,
-    too_long, who,
+    Concern, Requester, authorize_read, counted, explanation, no_answer, not_reached, refused,
+    stopping, too_long, who,
 };
 use crate::{
     authn::sigv4::is_region,
-    authz::policy_cache::PreparedPolicies,
+    authz::policy_cache::PolicyCache,
     engine::handle::Seen,
     observability::metrics,
     runtime::clock,
@@ -57,7 +57,7 @@ impl Authorizations {
     /// Decides checks, each on a state that covers its token. They wait for the disk once.
     async fn checks(
         &self,
-        who: &Who,
+        who: &Requester,
         checks: Vec<v1::CheckRequest>,
     ) -> Result<Vec<v1::CheckReply>, Status> {
         let core = &self.app.core;
@@ -103,7 +103,7 @@ impl Authorizations {
     /// Decides one check; the answer may leave once what was seen is durable.
     fn decide(
         &self,
-        who: &Who,
+        who: &Requester,
         check: v1::CheckRequest,
     ) -> Result<(Result<v1::CheckReply, Status>, Seen), Status> {
         let core = &self.app.core;
@@ -130,19 +130,19 @@ impl Authorizations {
     fn decide_on(
         &self,
         node: &Node,
-        who: &Who,
+        who: &Requester,
         request: &CheckRequest,
         told: Told,
     ) -> Result<v1::CheckReply, Status> {
         let (identity, accounts) = (node.identity(), node.accounts());
-        if let Who::Caller(caller, _) = who {
+        if let Requester::Caller(caller, _) = who {
             let account = identity::principal_account(identity, accounts, &request.principal);
             if account.is_some_and(|account| account != caller.account) {
                 // Told as what does not exist: else a caller could find out who is in other
                 // accounts.
                 let name = request.principal.clone();
                 let missing =
-                    identity::Error::NoSuchEntity { noun: identity::Noun::Principal, name };
+                    identity::Error::NoSuchEntity { noun: identity::EntityType::Principal, name };
                 return Err(refused(&missing));
             }
         }
@@ -241,7 +241,7 @@ fn decide(
     accounts: &Accounts,
     request: &CheckRequest,
     told: Told,
-    prepared: &PreparedPolicies,
+    prepared: &PolicyCache,
 ) -> Result<v1::CheckReply, identity::Error> {
     let now = clock::wall();
     let (decision, explanation) = match told {

@@ -14,7 +14,7 @@ use serde_json::Value;
 use tonic::Status;
 use tracing::Instrument as _;
 
-use super::{Who, code_name, stopping};
+use super::{Requester, code_name, stopping};
 use crate::{
     audit::Recording,
     engine::handle::Stopping,
@@ -25,10 +25,10 @@ use crate::{
 /// Records a change and carries it out; it is given the id of the call.
 pub(super) async fn recorded<T, F>(
     app: &Arc<App>,
-    who: Who,
+    who: Requester,
     action: &str,
     parameters: Value,
-    change: impl FnOnce(Arc<App>, Who, String) -> F,
+    change: impl FnOnce(Arc<App>, Requester, String) -> F,
 ) -> Result<T, Status>
 where
     T: Send + 'static,
@@ -57,7 +57,7 @@ where
 /// first.
 async fn begin(
     app: &App,
-    who: &Who,
+    who: &Requester,
     action: &str,
     parameters: Value,
     request_id: &str,
@@ -65,11 +65,11 @@ async fn begin(
     let Some(audit) = &app.audit else { return Ok(None) };
     let known = app.core.peek(|node| {
         let (account, told) = match who {
-            Who::Caller(caller, _) => {
+            Requester::Caller(caller, _) => {
                 let identity = UserIdentity::of(node.identity(), caller);
                 (caller.account, event::Who::Caller(Box::new(identity)))
             }
-            Who::Own => (node.control().first_account()?, event::Who::Operator),
+            Requester::Own => (node.control().first_account()?, event::Who::Operator),
         };
         Some((account, told, node.applied_lsn()))
     });
@@ -77,8 +77,8 @@ async fn begin(
     let Some((account, told, lsn)) = known.map_err(stopping)? else { return Ok(None) };
     let unknown = RequestContext::default();
     let request = match who {
-        Who::Caller(_, request) => request,
-        Who::Own => &unknown,
+        Requester::Caller(_, request) => request,
+        Requester::Own => &unknown,
     };
     let (event_id, region, at) = (random::uuid(), audit.names.region.as_str(), clock::wall());
     let (event_id, who) = (event_id.as_str(), &told);

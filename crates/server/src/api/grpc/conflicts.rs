@@ -13,7 +13,7 @@ use std::{
 
 use identity::{
     Command, ConflictEvent, ConflictId, Page,
-    merge::conflict::{Change, Choice, Conflict, ConflictEntity, Resolve, Side, WayOut},
+    merge::conflict::{Change, Choice, Conflict, ConflictEntity, ResolutionOption, Resolve, Side},
 };
 use node::{Node, Refusal};
 use rpc::v1::conflicts_server::Conflicts;
@@ -30,8 +30,8 @@ use wire::v1::{
 };
 
 use super::{
-    Concern, Who, authorized, changes::recorded, counted, no_answer, read_own, refused, signed,
-    stopping, who,
+    Concern, Requester, authorized, changes::recorded, counted, no_answer, read_own, refused,
+    signed, stopping, who,
 };
 use crate::{
     engine::handle::{Execute, Executed, NoAnswer},
@@ -62,7 +62,7 @@ impl ConflictInbox {
 
     async fn list(
         &self,
-        who: &Who,
+        who: &Requester,
         message: v1::ListConflictsRequest,
     ) -> Result<v1::ListConflictsReply, Status> {
         let v1::ListConflictsRequest { max_items, marker, consistency_token } = message;
@@ -78,7 +78,7 @@ impl ConflictInbox {
 
     async fn show(
         &self,
-        who: &Who,
+        who: &Requester,
         message: v1::ShowConflictRequest,
     ) -> Result<v1::ShowConflictReply, Status> {
         let v1::ShowConflictRequest { id, consistency_token } = message;
@@ -92,7 +92,7 @@ impl ConflictInbox {
 
     async fn resolve(
         &self,
-        who: Who,
+        who: Requester,
         message: v1::ResolveConflictRequest,
     ) -> Result<v1::ResolveConflictReply, Status> {
         let v1::ResolveConflictRequest { id, choice, consistency_token } = message;
@@ -117,7 +117,7 @@ impl ConflictInbox {
         recorded(&self.app, who, "ResolveConflict", parameters, change).await
     }
 
-    async fn watch(&self, who: Who) -> Result<Events, Status> {
+    async fn watch(&self, who: Requester) -> Result<Events, Status> {
         // What happens while the caller is authorized is told, too.
         let news = self.app.core.conflicts();
         let ((), _token) = read_own(&self.app, &who, LIST, "", |_, _| ()).await?;
@@ -191,7 +191,7 @@ type EventSender = mpsc::Sender<Result<v1::ConflictEvent, Status>>;
 
 async fn report(
     app: Arc<App>,
-    who: Who,
+    who: Requester,
     mut news: broadcast::Receiver<ConflictEvent>,
     events: EventSender,
 ) {
@@ -223,7 +223,7 @@ async fn report(
 }
 
 /// A watch can outlast the right to it. The refusal ends the stream.
-fn may_still(app: &App, who: &Who) -> Result<(), Status> {
+fn may_still(app: &App, who: &Requester) -> Result<(), Status> {
     let resource = app.cluster_arn();
     let look = app.core.peek(|node| authorized(node, who, LIST, &resource, Concern::Account));
     look.map_err(stopping)?
@@ -273,7 +273,7 @@ fn wire_side(side: Side) -> v1::ConflictSide {
     }
 }
 
-fn wire_way(WayOut { choice, actions }: WayOut) -> v1::WayOut {
+fn wire_way(ResolutionOption { choice, actions }: ResolutionOption) -> v1::WayOut {
     v1::WayOut { choice: choice.map(|choice| choice.to_string()).unwrap_or_default(), actions }
 }
 

@@ -28,7 +28,7 @@ use wire::v1::{
     wait_outcome::Result as WireResult,
 };
 
-use super::{Concern, Who, authorize, counted, not_reached, stopping, who};
+use super::{Concern, Requester, authorize, counted, not_reached, stopping, who};
 use crate::{
     cluster::name_claims,
     engine::handle::{Stopping, Wait, WaitRequest},
@@ -63,7 +63,7 @@ impl Propagations {
 
     /// Refuses who may not wait. The right to may be part of what the tokens stand for; who has it
     /// already hears of progress at once, however far behind this node is.
-    async fn authorize_wait(&self, who: &Who, tokens: &str) -> Result<(), Status> {
+    async fn authorize_wait(&self, who: &Requester, tokens: &str) -> Result<(), Status> {
         let authorized = authorize(&self.app, who, WAIT, Concern::Account).await;
         if authorized.is_ok() || tokens.is_empty() {
             return authorized;
@@ -72,7 +72,7 @@ impl Propagations {
         authorize(&self.app, who, WAIT, Concern::Account).await
     }
 
-    async fn begin(&self, request: &v1::WaitRequest, who: &Who) -> Result<Begun, Status> {
+    async fn begin(&self, request: &v1::WaitRequest, who: &Requester) -> Result<Begun, Status> {
         let scope = node::parse_scope(&request.scope)
             .map_err(|error| Status::invalid_argument(error.to_string()))?;
         let stage = stage(request.stage());
@@ -82,8 +82,8 @@ impl Propagations {
         };
         let token = self.token(&request.consistency_token).await?;
         let account = match who {
-            Who::Caller(caller, _) => Some(caller.account),
-            Who::Own => None,
+            Requester::Caller(caller, _) => Some(caller.account),
+            Requester::Own => None,
         };
         let names = (request.stage() == v1::Stage::Confirmed)
             .then(|| NamesOf::Account { account, upto: token.clone() });

@@ -12,7 +12,7 @@ use rpc::v1::reads_server::Reads;
 use tonic::{Request, Response, Status};
 use wire::v1;
 
-use super::{Who, counted, who};
+use super::{Requester, counted, who};
 use crate::{
     runtime::random,
     service::{
@@ -34,8 +34,12 @@ impl ReadCalls {
         Self { app }
     }
 
-    async fn answer(&self, who: Who, message: v1::QueryRequest) -> Result<v1::QueryReply, Status> {
-        let Who::Caller(caller, context) = who else {
+    async fn answer(
+        &self,
+        who: Requester,
+        message: v1::QueryRequest,
+    ) -> Result<v1::QueryReply, Status> {
+        let Requester::Caller(caller, context) = who else {
             return Err(Status::unauthenticated("queries are signed with an access key"));
         };
         let v1::QueryRequest { form, consistency_token } = message;

@@ -20,7 +20,7 @@ use crate::{
     cluster::{bootstrap::BootstrapError, control},
     commands::serve::ServerError,
     engine::{
-        data_dir::{self, Home},
+        data_dir::{self, LocalNode},
         handle::Stopping,
     },
     runtime::shutdown::Stop,
@@ -170,7 +170,7 @@ pub async fn announce(
 }
 
 /// Writes down what the cluster may believe that this node knows.
-async fn remember(home: &mut Home, data_dir: &Path, level: u32) -> Result<(), ServerError> {
+async fn remember(home: &mut LocalNode, data_dir: &Path, level: u32) -> Result<(), ServerError> {
     if home.feature_level == level {
         return Ok(());
     }

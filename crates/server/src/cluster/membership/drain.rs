@@ -22,7 +22,7 @@ use wire::{
 use crate::{
     cluster::control,
     engine::{
-        data_dir::{self, HomeError},
+        data_dir::{self, DataDirError},
         handle::Stopping,
     },
     runtime::shutdown::Stop,
@@ -50,7 +50,7 @@ impl Leaving {
         Self { data_dir, under: Mutex::new(under) }
     }
 
-    async fn remember(&self, epoch: u64) -> Result<Result<(), HomeError>, Stopping> {
+    async fn remember(&self, epoch: u64) -> Result<Result<(), DataDirError>, Stopping> {
         let mut under = self.under.lock().await;
         if *under < Some(epoch) {
             let data_dir = self.data_dir.clone();

@@ -21,7 +21,7 @@ use crate::{
     cluster::{
         bootstrap::BootstrapError,
         membership::peer_reported,
-        writer_client::{Writer, Writers},
+        writer_client::{Writer, WriterClient},
     },
     commands::serve::ServerError,
     engine::data_dir,
@@ -46,7 +46,7 @@ pub async fn ask(app: Arc<App>, mut stop: Stop) -> Result<(), ServerError> {
     let mut ticks = interval(ASK_EVERY);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     // Kept while there is no stream: a handshake a second would show in the others' latency.
-    let connections = Writers::default();
+    let connections = WriterClient::default();
     let mut asked_at = Instant::now();
     loop {
         tokio::select! {
@@ -93,7 +93,7 @@ fn strangers(node: &Node, app: &App) -> Vec<Writer> {
     strangers.map(|status| (status.entry.node, status.entry.grpc_address)).collect()
 }
 
-async fn says_removed(app: &App, connections: &Writers, member: &Writer) -> bool {
+async fn says_removed(app: &App, connections: &WriterClient, member: &Writer) -> bool {
     let question = |mut member: PeerClient<Channel>| async move {
         let answer = timeout(ANSWER_WITHIN, member.standing(StandingRequest {})).await;
         answer.map_err(|_| Status::deadline_exceeded("no answer in time"))?

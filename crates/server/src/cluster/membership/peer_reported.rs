@@ -25,9 +25,9 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 
 /// Those who are vouched for.
 #[derive(Default)]
-pub struct Vouched(Mutex<Vec<RosterEntry>>);
+pub struct PeerReported(Mutex<Vec<RosterEntry>>);
 
-impl Vouched {
+impl PeerReported {
     /// The node that a certificate is of.
     pub fn find(&self, fingerprint: &Fingerprint) -> Option<RosterEntry> {
         let known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
@@ -62,3 +62,7 @@ pub async fn ask(app: &App) -> Result<(), Stopping> {
     app.vouched.set(vouched);
     Ok(())
 }
+
+// Names of release 0.1.0.
+#[doc(hidden)]
+pub use self::PeerReported as Vouched;

@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use openraft::ChangeMembers;
 
-use super::types::{Member, Part, RaftId, RaftNode};
+use super::types::{Member, RaftId, RaftNode, RaftRole};
 
 /// The most voters.
 pub const VOTERS_MAX: usize = 5;
@@ -77,7 +77,7 @@ pub(crate) fn next_step(
 
 /// Who votes already goes on, then those who have the log, by id.
 fn choose_voters(wanted: &BTreeMap<RaftId, &Member>, now: &Configuration) -> BTreeSet<RaftId> {
-    let may = |id: &RaftId| wanted.get(id).is_some_and(|member| member.part == Part::Voter);
+    let may = |id: &RaftId| wanted.get(id).is_some_and(|member| member.part == RaftRole::Voter);
     let ready = |id: &RaftId| {
         let matched = now.matched.get(id).copied();
         matched.is_some_and(|matched| matched.saturating_add(LAG_MAX) >= now.last_index)
@@ -100,7 +100,7 @@ mod tests {
         let member = |word: &str| Member {
             node: number(word),
             address: format!("host-{}:1", number(word)),
-            part: if word.ends_with('v') { Part::Voter } else { Part::Learner },
+            part: if word.ends_with('v') { RaftRole::Voter } else { RaftRole::Learner },
         };
         let roster: Vec<Member> = roster.split_whitespace().map(member).collect();
         let mut configuration = Configuration { last_index: 1000, ..Configuration::default() };
@@ -142,7 +142,7 @@ mod tests {
 
     #[test]
     fn a_change_that_stopped_half_way_is_taken_up() {
-        let members = [Member { node: 1, address: "a".into(), part: Part::Voter }];
+        let members = [Member { node: 1, address: "a".into(), part: RaftRole::Voter }];
         let node = RaftNode { address: "a".into() };
         let now = Configuration {
             nodes: [(1, node.clone()), (2, node)].into(),

@@ -21,6 +21,10 @@ mod network;
 mod service;
 mod types;
 
+// Names of release 0.1.0.
+#[doc(hidden)]
+pub use self::RaftRole as Part;
+
 #[cfg(test)]
 mod tests;
 
@@ -51,7 +55,7 @@ use self::{
 pub use self::{
     members::VOTERS_MAX,
     service::{Caller, Peers, RaftService},
-    types::{ControlMachine, Malformed, Member, Part},
+    types::{ControlMachine, Malformed, Member, RaftRole},
 };
 
 /// The longest encoded command, in bytes.

@@ -31,7 +31,7 @@ use super::{
     COMMAND_BYTES_MAX, Local, NOT_LEADER, ProposeError, codec,
     machine::SNAPSHOT_BYTES_MAX,
     network::SnapshotAnswer,
-    types::{LogId, Part, Raft, RaftId, TypeConfig},
+    types::{LogId, Raft, RaftId, RaftRole, TypeConfig},
     votes,
 };
 
@@ -41,7 +41,7 @@ pub struct Caller {
     /// Its id.
     pub node: u32,
     /// How it takes part in Raft.
-    pub part: Part,
+    pub part: RaftRole,
     /// Whether it was removed.
     pub removed: bool,
 }
@@ -92,8 +92,10 @@ impl RaftService {
         };
         let Caller { node, part, removed: _ } = self.identify(request, is_heard)?;
         match part {
-            Part::Voter => Ok(RaftId::from(node)),
-            Part::Learner => Err(Status::permission_denied("a node that never votes never leads")),
+            RaftRole::Voter => Ok(RaftId::from(node)),
+            RaftRole::Learner => {
+                Err(Status::permission_denied("a node that never votes never leads"))
+            }
         }
     }
 }

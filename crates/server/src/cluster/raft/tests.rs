@@ -27,7 +27,7 @@ use wire::{
 use self::cluster::{
     CLUSTER, Cluster, LIMIT, TIMING, command, create_account, done, store_identity,
 };
-use super::{ControlPlane, Part, ProposeError, Start, types::RaftId};
+use super::{ControlPlane, ProposeError, RaftRole, Start, types::RaftId};
 use crate::{cluster::control::Rules, crypto::pki::to_pem};
 
 /// A control plane of one node, with the rules.
@@ -291,7 +291,7 @@ async fn only_nodes_of_the_roster_are_heard() {
         let mut peers = cluster.peers.lock().unwrap();
         peers.values_mut().filter(|caller| caller.node == 2).for_each(|caller| caller.part = part);
     };
-    part(Part::Learner);
+    part(RaftRole::Learner);
     assert_eq!(ask(Some(second.clone())).await, Code::PermissionDenied, "a replica never leads");
     cluster.peers.lock().unwrap().retain(|_, caller| caller.node != 2);
     assert_eq!(ask(Some(second)).await, Code::Unauthenticated, "removed from the roster");

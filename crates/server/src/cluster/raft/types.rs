@@ -71,12 +71,12 @@ pub struct Member {
     /// `host:port` of its gRPC listener.
     pub address: String,
     /// How it takes part.
-    pub part: Part,
+    pub part: RaftRole,
 }
 
 /// How a node takes part in Raft.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Part {
+pub enum RaftRole {
     /// Votes, if there is room among the voters.
     Voter,
     /// Receives the log only.

@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 use super::{Account, DevArguments, DevError, Place};
 use crate::{
     config::Role,
-    engine::data_dir::{self, Home},
+    engine::data_dir::{self, LocalNode},
     runtime::random,
 };
 
@@ -122,9 +122,9 @@ impl Layout {
     }
 
     /// Who a node became.
-    pub(super) fn home(&self, place: &Place) -> Result<Home, DevError> {
+    pub(super) fn home(&self, place: &Place) -> Result<LocalNode, DevError> {
         let directory = self.node_dir(place);
-        let home = Home::load(&directory)?;
+        let home = LocalNode::load(&directory)?;
         home.ok_or_else(|| self.damaged("node.toml", "it is missing".to_owned()))
     }
 

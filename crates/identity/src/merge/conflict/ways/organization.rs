@@ -11,7 +11,7 @@ use crate::{
     merge::conflict::ConflictKind,
     organizations::{
         root_access::{RootFeature, RootFeatures},
-        scp::{self, OneGuardRail, UpdateGuardRail},
+        scp::{self, OneScp, UpdateScp},
     },
 };
 
@@ -25,17 +25,17 @@ pub(super) fn call(identity: &Identity, slot: &Slot<'_>, value: Option<&[u8]>) -
     if slot.kind == ConflictKind::GuardRail {
         let id = slot.qualifier().to_owned();
         if !is_there {
-            return Some(Command::DeleteGuardRail(OneGuardRail { id }));
+            return Some(Command::DeleteGuardRail(OneScp { id }));
         }
         let v1::Document { text, name, .. } = decode(value)?;
         let (name, document) = (Some(name), Some(text));
-        let update = UpdateGuardRail { id, name, description: None, document };
+        let update = UpdateScp { id, name, description: None, document };
         return Some(Command::UpdateGuardRail(update));
     }
     if slot.kind == ConflictKind::Description {
         let (id, description) = (slot.qualifier().to_owned(), decode::<v1::Text>(value)?.text);
         let (name, document, description) = (None, None, Some(description));
-        return Some(Command::UpdateGuardRail(UpdateGuardRail { id, name, description, document }));
+        return Some(Command::UpdateGuardRail(UpdateScp { id, name, description, document }));
     }
     if slot.kind == ConflictKind::GuardRailTag {
         return scp::tag_call(slot.qualifier(), decode(value).as_ref());

@@ -28,8 +28,8 @@ use wire::{
 };
 
 use super::super::{
-    Caller, ControlMachine, ControlPlane, Malformed, Member, Metrics, Part, Peers, ProposeError,
-    RaftService, Start, Timing,
+    Caller, ControlMachine, ControlPlane, Malformed, Member, Metrics, Peers, ProposeError,
+    RaftRole, RaftService, Start, Timing,
 };
 use crate::crypto::pki::{Authority, NodeKey, to_pem};
 
@@ -96,7 +96,11 @@ impl ControlMachine for Toy {
         let member = |entry: &RosterEntry| Member {
             node: entry.node,
             address: entry.grpc_address.clone(),
-            part: if entry.role() == v1::Role::Writer { Part::Voter } else { Part::Learner },
+            part: if entry.role() == v1::Role::Writer {
+                RaftRole::Voter
+            } else {
+                RaftRole::Learner
+            },
         };
         self.0.roster.iter().map(member).collect()
     }
@@ -188,7 +192,7 @@ impl Cluster {
             let key = NodeKey::create().unwrap();
             let request = key.request().unwrap();
             let certificate = authority.sign(&request, node, CLUSTER, now).unwrap();
-            let caller = Caller { node, part: Part::Voter, removed: false };
+            let caller = Caller { node, part: RaftRole::Voter, removed: false };
             peers.insert(Fingerprint::of_certificate(&certificate).unwrap(), caller);
             identities.insert(node, key.identity(&certificate, authority.certificate()));
         }
