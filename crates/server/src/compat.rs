@@ -18,7 +18,12 @@ pub use crate::{
     crypto::{pki, rsa_key},
     engine::{data_dir as home, handle as core, scrub, snapshots},
     observability::{metrics, telemetry},
-    runtime::{clock, panics, random, shutdown as stop, supervisor as parts},
+    runtime::{clock, panics, random, shutdown as stop},
     service::app,
     usage::{credential_reports as reports, key_uses, queue as notes, service_uses},
 };
+
+#[doc(hidden)]
+pub mod parts {
+    pub type Parts = crate::runtime::supervisor::Supervisor<crate::commands::serve::ServerError>;
+}

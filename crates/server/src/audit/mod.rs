@@ -12,7 +12,6 @@
 pub mod call;
 pub mod files;
 pub mod journal;
-mod settings;
 pub mod trail;
 mod writer;
 
@@ -36,18 +35,22 @@ use tokio::{
 };
 use wire::transaction;
 
-pub use self::settings::{AuditFlags, AuditSettings};
 use self::{
     journal::{Entry, Journal},
     trail::{Names, Trail},
     writer::{Message, Writer},
 };
+#[doc(hidden)]
+pub use crate::config::{AuditFlags, AuditSettings};
 use crate::{
-    commands::serve::ServerError,
     config::Config,
     engine::data_dir::{DataDirError, LocalNode, io_error},
     observability::metrics::Metrics,
-    runtime::{clock, shutdown::Stop, supervisor::Supervisor},
+    runtime::{
+        clock,
+        shutdown::Stop,
+        supervisor::{Supervisor, TaskError},
+    },
 };
 
 /// Records that wait for the journal; who brings more waits.
@@ -65,7 +68,24 @@ const RETRY_AFTER: Duration = Duration::from_secs(5);
 #[error("this node cannot record calls: its disk takes nothing")]
 pub struct CannotRecord;
 
-/// Takes records.
+/// The audit trail failed, so the node must stop.
+#[derive(Debug, Error)]
+pub enum AuditError {
+    /// The trail cannot be opened.
+    #[error(transparent)]
+    Open(DataDirError),
+    /// Records may be lost.
+    #[error(transparent)]
+    Write(std::io::Error),
+    /// A task of the trail panicked.
+    #[error(transparent)]
+    Task(tokio::task::JoinError),
+    /// The journal's writer returned before shutdown.
+    #[error("the audit trail's writer ended early")]
+    Ended,
+}
+
+/// Accepts audit records.
 pub struct Audit {
     messages: mpsc::Sender<Message>,
     calls: AtomicU64,
@@ -100,7 +120,7 @@ impl Recording {
 /// What runs for the trail.
 #[derive(Default)]
 pub struct Running {
-    writer: Option<JoinHandle<Result<(), ServerError>>>,
+    writer: Option<JoinHandle<Result<(), AuditError>>>,
     keeper: Option<Keeper>,
 }
 
@@ -113,7 +133,7 @@ pub async fn start(
     home: &LocalNode,
     store: StoreHandle,
     metrics: &Arc<Metrics>,
-) -> Result<(Option<Audit>, Running), ServerError> {
+) -> Result<(Option<Audit>, Running), AuditError> {
     if !config.audit.enabled {
         return Ok((None, Running::default()));
     }
@@ -121,18 +141,21 @@ pub async fn start(
     let (names, metrics) = (Names::new(home.node, &home.region), Arc::clone(metrics));
     let opened =
         tokio::task::spawn_blocking(move || open(directory, names, settings, &store, metrics));
-    let opened = opened.await.map_err(ServerError::Task)?;
-    let (audit, writer, keeper) = opened.map_err(ServerError::Trail)?;
+    let opened = opened.await.map_err(AuditError::Task)?;
+    let (audit, writer, keeper) = opened.map_err(AuditError::Open)?;
     let writer = Some(tokio::spawn(writer.run()));
     Ok((Some(audit), Running { writer, keeper: Some(keeper) }))
 }
 
 impl Running {
-    /// Starts the part that makes files.
-    pub fn keep(&mut self, parts: &mut Supervisor, stop: &Stop) {
+    /// Starts the task that writes the trail's files.
+    pub fn keep<E>(&mut self, tasks: &mut Supervisor<E>, stop: &Stop)
+    where
+        E: From<TaskError> + std::error::Error + Send + 'static,
+    {
         if let Some(keeper) = self.keeper.take() {
             let kept = keeper.run(stop.clone());
-            parts.spawn("audit files", async {
+            tasks.spawn("audit files", async {
                 kept.await;
                 Ok(())
             });
@@ -140,23 +163,23 @@ impl Running {
     }
 
     /// Waits until records are not written any more, which should not be: why.
-    pub async fn first_end(&mut self) -> ServerError {
+    pub async fn first_end(&mut self) -> AuditError {
         let Some(writer) = &mut self.writer else { return std::future::pending().await };
         let ended = writer.await;
         self.writer = None;
-        let ended = ended.map_err(ServerError::Task).and_then(|ended| ended);
-        ended.err().unwrap_or(ServerError::Ended("the audit trail"))
+        let ended = ended.map_err(AuditError::Task).and_then(|ended| ended);
+        ended.err().unwrap_or(AuditError::Ended)
     }
 
     /// Lets the writer end once it has written what waits. Nobody records after that.
     ///
     /// # Errors
     /// When what was written may never be on the disk.
-    pub async fn stopped(self, audit: Option<&Audit>) -> Result<(), ServerError> {
+    pub async fn stopped(self, audit: Option<&Audit>) -> Result<(), AuditError> {
         let (Some(writer), Some(audit)) = (self.writer, audit) else { return Ok(()) };
         // It may have ended by itself.
         let _ended = audit.messages.send(Message::Stop).await;
-        writer.await.map_err(ServerError::Task)?
+        writer.await.map_err(AuditError::Task)?
     }
 }
 

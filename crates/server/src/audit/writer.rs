@@ -22,8 +22,11 @@ use tokio::{
     time::{Instant, sleep_until},
 };
 
-use super::journal::{Entry, Journal};
-use crate::{commands::serve::ServerError, observability::metrics::Metrics};
+use super::{
+    AuditError,
+    journal::{Entry, Journal},
+};
+use crate::observability::metrics::Metrics;
 
 /// Messages that are taken together, at most.
 const BATCH_MAX: usize = 256;
@@ -102,10 +105,10 @@ impl Writer {
     ///
     /// # Errors
     /// When what was written may never be on the disk.
-    pub(super) async fn run(mut self) -> Result<(), ServerError> {
+    pub(super) async fn run(mut self) -> Result<(), AuditError> {
         loop {
             let goes_on = self.gather().await;
-            self.write(goes_on).await.map_err(ServerError::Audit)?;
+            self.write(goes_on).await.map_err(AuditError::Write)?;
             if !goes_on {
                 return Ok(());
             }

@@ -8,57 +8,15 @@
 use aws_api::Federated;
 use identity::{
     Error, Identity, Reply, RequestContext,
-    sts::{
-        federation::Unsigned,
-        saml_assertion::{self, AssertionRefusal},
-        web_identity::{self, TokenRefusal},
-    },
+    sts::{federation::Unsigned, saml_assertion, web_identity},
 };
 
+pub use super::refusal::NoSession;
 use crate::{
-    engine::handle::{NoAnswer, Stopping},
+    engine::handle::NoAnswer,
     runtime::{clock, random},
     service::app::App,
 };
-
-/// Why there is no session.
-#[derive(Debug)]
-pub enum NoSession {
-    /// What the client is told.
-    Refused(Error),
-    /// The node does not know who is trusted, or is stopping.
-    NoAnswer(NoAnswer),
-}
-
-impl From<NoAnswer> for NoSession {
-    fn from(error: NoAnswer) -> Self {
-        Self::NoAnswer(error)
-    }
-}
-
-impl From<Stopping> for NoSession {
-    fn from(error: Stopping) -> Self {
-        Self::NoAnswer(error.into())
-    }
-}
-
-impl From<Error> for NoSession {
-    fn from(refusal: Error) -> Self {
-        Self::Refused(refusal)
-    }
-}
-
-impl From<AssertionRefusal> for NoSession {
-    fn from(refusal: AssertionRefusal) -> Self {
-        Self::Refused(refusal.into())
-    }
-}
-
-impl From<TokenRefusal> for NoSession {
-    fn from(refusal: TokenRefusal) -> Self {
-        Self::Refused(refusal.into())
-    }
-}
 
 /// Gives a session, and the token of the state that it is from.
 ///

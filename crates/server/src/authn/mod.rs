@@ -4,6 +4,7 @@
 pub mod federation;
 pub mod oidc;
 pub mod outbound_federation;
+mod refusal;
 pub mod saml;
 pub mod sigv4;
 pub mod throttle;

@@ -37,7 +37,7 @@ use self::{
     fetch::{Addresses, Fetcher, HttpsUrl},
     jwt::{Jwt, Key, parse_keys},
 };
-use crate::{authn::federation::NoSession, config::WebIdentity, engine::handle::Core};
+use crate::{authn::refusal::NoSession, config::WebIdentity, engine::handle::Core};
 
 /// How long keys are good before they are asked for again.
 const KEYS_GOOD_FOR: Duration = Duration::from_secs(900);

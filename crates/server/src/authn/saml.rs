@@ -22,7 +22,7 @@ use tokio::sync::Semaphore;
 
 use self::xml_signature::{Brought, Sealed, Signed, verified};
 use crate::{
-    authn::federation::NoSession,
+    authn::refusal::NoSession,
     engine::handle::{Core, Stopping},
 };
 

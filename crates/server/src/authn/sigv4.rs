@@ -33,6 +33,8 @@ use tokio::sync::Semaphore;
 use tonic::{Request, Status};
 use wire::{Message as _, transaction::encode_vector, v1};
 
+#[doc(hidden)]
+pub use crate::usage::region::{REGION_BYTES_MAX, is_region};
 use crate::{
     engine::handle::{NoAnswer, Stopping},
     runtime::clock,
@@ -41,16 +43,6 @@ use crate::{
 
 /// Signing keys that a replica keeps, at most.
 pub const SIGNING_KEYS_MAX: usize = 10_000;
-/// The longest region in a signature's scope, in bytes: it is cached, and conditions see it.
-pub const REGION_BYTES_MAX: usize = 64;
-/// What a region is: letters, digits, `-`, `_` and `.`, a letter or digit first. It is written in
-/// reports, where a spreadsheet would carry out what begins with a sign. None is one, too.
-pub fn is_region(text: &str) -> bool {
-    let inside = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
-    let begins = text.bytes().next().is_none_or(|byte| byte.is_ascii_alphanumeric());
-    text.len() <= REGION_BYTES_MAX && begins && text.bytes().all(inside)
-}
-
 /// Questions to writers at a time; further ones wait for their turn, then fail.
 const ASKS_MAX: usize = 64;
 /// How long a writer may take to derive a key.

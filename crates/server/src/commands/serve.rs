@@ -1,11 +1,13 @@
-//! A node's process: starts its parts in order, waits, stops them in the reverse order.
+//! A node's process: starts its tasks in order, waits, stops them in the reverse order.
 //!
 //! **Invariants.** Ports are bound before anything is made, so that a port in use leaves no
 //! trace. Nothing is listened to before the node has its log. When the store or Raft fails, any
 //! part ends early or anything panics, the process ends with an error: it has nothing more to
 //! promise.
 //!
-//! **Must not know:** what the parts do.
+//! **Must not know:** what the tasks do.
+
+mod error;
 
 use std::{sync::Arc, time::Duration};
 
@@ -21,7 +23,6 @@ use rpc::{
     },
 };
 use store::{Store, StoreHandle};
-use thiserror::Error;
 use tokio::{
     net::TcpListener,
     signal::unix::{SignalKind, signal},
@@ -29,6 +30,7 @@ use tokio::{
 use tonic::{Request, Status, service::interceptor::InterceptedService};
 use wire::v1::{self, control_command::Command};
 
+pub use self::error::ServerError;
 use crate::{
     api::{
         aws::AwsHttp,
@@ -40,15 +42,11 @@ use crate::{
         ops::{Condition, Ops},
     },
     audit,
-    authn::{
-        oidc::{TrustError, Verifier},
-        sigv4::Authenticator,
-        throttle::Throttle,
-    },
+    authn::{oidc::Verifier, sigv4::Authenticator, throttle::Throttle},
     authz::policy_cache::PolicyCache,
     cluster::{
         bootstrap::{self, BootstrapError, Ready},
-        control::{self, CommandError, Rules},
+        control::{self, Rules},
         gc_barrier,
         membership::{
             activation,
@@ -58,7 +56,7 @@ use crate::{
             removal,
         },
         name_claims,
-        raft::{ControlPlane, Start, StartError, Timing},
+        raft::{ControlPlane, Start, Timing},
         read_barrier::ReadBarrier,
         streams::{self, Streams},
         writer_client::WriterClient,
@@ -85,62 +83,6 @@ use crate::{
 
 /// How long calls may take to finish once the process stops.
 const DRAIN_WITHIN: Duration = Duration::from_secs(2);
-
-/// Why the process ends.
-#[derive(Debug, Error)]
-pub enum ServerError {
-    /// A port.
-    #[error("cannot listen on {0}: {1}")]
-    Listen(std::net::SocketAddr, std::io::Error),
-    /// Signals.
-    #[error("cannot listen for signals: {0}")]
-    Signal(std::io::Error),
-    /// Who this node is.
-    #[error(transparent)]
-    Bootstrap(#[from] BootstrapError),
-    /// The authorities that vouch for issuers' hosts.
-    #[error(transparent)]
-    Trust(#[from] TrustError),
-    /// The log.
-    #[error("the node's log cannot be replayed: {0}")]
-    Replay(String),
-    /// The store failed while running.
-    #[error("the store failed, nothing is acknowledged any more: {}", .0.with_causes())]
-    Store(store::Error),
-    /// Raft does not start.
-    #[error(transparent)]
-    Raft(#[from] StartError),
-    /// Raft stopped by itself.
-    #[error("the control plane stopped: {0}")]
-    RaftStopped(String),
-    /// The new cluster's first command.
-    #[error("the cluster cannot be initialized: {0}")]
-    Init(CommandError),
-    /// The key ring does not open.
-    #[error("the cluster's keys do not open: {0}")]
-    Keys(crate::crypto::pki::Error),
-    /// gRPC.
-    #[error("gRPC: {0}")]
-    Grpc(tonic::transport::Error),
-    /// The state in memory is not the one that was applied.
-    #[error("the state in memory is damaged: what the disk holds is whole, start again from it")]
-    Memory,
-    /// The audit trail cannot be opened.
-    #[error("the audit trail: {0}")]
-    Trail(crate::engine::data_dir::DataDirError),
-    /// Records may be lost.
-    #[error("calls cannot be recorded any more: {0}")]
-    Audit(std::io::Error),
-    /// A bug.
-    #[error("a part of the server failed: {0}")]
-    Task(tokio::task::JoinError),
-    /// A part of the server ended that runs until it is told to stop.
-    #[error("a part of the server ended early: {0}")]
-    Ended(&'static str),
-    /// A bug.
-    #[error("a task of the server panicked")]
-    Panicked,
-}
 
 struct Listeners {
     aws: TcpListener,
@@ -203,8 +145,8 @@ pub async fn run(config: Config) -> Result<(), ServerError> {
         audit,
     });
     let (stopper, stop) = shutdown::pair();
-    let mut parts = spawn_parts(&app, &metrics, &config, listeners, store.handle(), &stop)?;
-    trail.keep(&mut parts, &stop);
+    let mut tasks = spawn_tasks(&app, &metrics, &config, listeners, store.handle(), &stop)?;
+    trail.keep(&mut tasks, &stop);
     let mut core_ended = None;
     let ended = tokio::select! {
         _ = interrupt.recv() => Ok(()),
@@ -214,14 +156,14 @@ pub async fn run(config: Config) -> Result<(), ServerError> {
             Err(ServerError::Ended("the node's task"))
         }
         why = control.stopped() => Err(ServerError::RaftStopped(why)),
-        error = parts.first_end() => Err(error),
-        error = trail.first_end() => Err(error),
+        error = tasks.first_end() => Err(error),
+        error = trail.first_end() => Err(error.into()),
         () = panics.any() => Err(ServerError::Panicked),
     };
     tracing::info!("the node stops");
     stopper.stop();
-    let parts = parts.stopped(2 * DRAIN_WITHIN + http_drain()).await;
-    let parts = parts.and(trail.stopped(app.audit.as_ref()).await);
+    let tasks = tasks.stopped(2 * DRAIN_WITHIN + http_drain()).await;
+    let tasks = tasks.and(trail.stopped(app.audit.as_ref()).await.map_err(Into::into));
     control.shutdown().await;
     let core = match core_ended {
         Some(result) => result,
@@ -232,7 +174,7 @@ pub async fn run(config: Config) -> Result<(), ServerError> {
         }
     };
     let closed = close(store).await;
-    outcome([core, ended, parts, closed], panics.happened())
+    outcome([core, ended, tasks, closed], panics.happened())
 }
 
 /// Of all that went wrong the first counts: what fails first makes others end.
@@ -307,63 +249,74 @@ async fn initialize(
     Ok(())
 }
 
-fn spawn_parts(
+fn spawn_tasks(
     app: &Arc<App>,
     metrics: &Arc<Metrics>,
     config: &Config,
     listeners: Listeners,
     store: StoreHandle,
     stop: &Stop,
-) -> Result<Supervisor, ServerError> {
-    let mut parts = Supervisor::default();
+) -> Result<Supervisor<ServerError>, ServerError> {
+    let mut tasks = Supervisor::default();
     let authenticator = Arc::new(Authenticator::new(Arc::clone(app)));
-    parts.spawn("key uses", done(key_uses::note(Arc::clone(app), stop.clone())));
-    parts.spawn("service uses", done(service_uses::note(Arc::clone(app), stop.clone())));
-    parts.spawn("control feed", feed_control(Arc::clone(app), stop.clone()));
-    parts.spawn("dialers", done(streams::dial_all(Arc::clone(app), stop.clone())));
-    parts.spawn("activation", done(activation::activate(Arc::clone(app), stop.clone())));
-    parts.spawn("stability", done(gc_barrier::agree(Arc::clone(app), stop.clone())));
-    parts.spawn("staying", done(drain::stay(Arc::clone(app), stop.clone())));
-    parts.spawn("names", done(name_claims::claim(Arc::clone(app), stop.clone())));
+    tasks.spawn("key uses", done(key_uses::note(Arc::clone(app), stop.clone())));
+    tasks.spawn("service uses", done(service_uses::note(Arc::clone(app), stop.clone())));
+    tasks.spawn("control feed", feed_control(Arc::clone(app), stop.clone()));
+    tasks.spawn("dialers", done(streams::dial_all(Arc::clone(app), stop.clone())));
+    tasks.spawn("activation", done(activation::activate(Arc::clone(app), stop.clone())));
+    tasks.spawn("stability", done(gc_barrier::agree(Arc::clone(app), stop.clone())));
+    tasks.spawn("staying", done(drain::stay(Arc::clone(app), stop.clone())));
+    tasks.spawn("names", done(name_claims::claim(Arc::clone(app), stop.clone())));
     let addresses = (config.grpc_address(), config.aws_address());
-    parts.spawn(
+    tasks.spawn(
         "announcement",
-        activation::announce(Arc::clone(app), config.data_dir.clone(), addresses, stop.clone()),
+        fallible(activation::announce(
+            Arc::clone(app),
+            config.data_dir.clone(),
+            addresses,
+            stop.clone(),
+        )),
     );
     let settled = activation::settle(Arc::clone(app), config.data_dir.clone(), stop.clone());
-    parts.spawn("settling in", settled);
+    tasks.spawn("first catch-up", fallible(settled));
     if config.cluster.evict_after_s > 0 {
         let after = Duration::from_secs(config.cluster.evict_after_s);
-        parts.spawn("eviction", done(removal::evict(Arc::clone(app), after, stop.clone())));
+        tasks.spawn("eviction", done(removal::evict(Arc::clone(app), after, stop.clone())));
     }
-    parts.spawn("membership", fence::ask(Arc::clone(app), stop.clone()));
+    tasks.spawn("membership", fallible(fence::ask(Arc::clone(app), stop.clone())));
     let taken = snapshots::take(app.core.clone(), store.clone(), config.snapshots, stop.clone());
-    parts.spawn("snapshots", taken);
-    parts.spawn("pages", done(huge_pages::choose(app.core.clone(), stop.clone())));
+    tasks.spawn("snapshots", async { taken.await.map_err(|_damaged| ServerError::Memory) });
+    tasks.spawn("pages", done(huge_pages::choose(app.core.clone(), stop.clone())));
     let every = Duration::from_secs(config.snapshots.check_every_s);
     let scrubbed = scrub::scrub(app.core.clone(), store.clone(), every, stop.clone());
-    parts.spawn("scrub", done(scrubbed));
+    tasks.spawn("scrub", done(scrubbed));
     let data_dir = config.data_dir.clone();
-    parts.spawn("fence", fence::remember(Arc::clone(app), data_dir, stop.clone()));
+    tasks.spawn("fence", fallible(fence::remember(Arc::clone(app), data_dir, stop.clone())));
     let Listeners { aws, grpc, ops } = listeners;
-    parts.spawn("gRPC listener", serve_grpc(grpc, app, Arc::clone(&authenticator), stop.clone())?);
+    tasks.spawn("gRPC listener", serve_grpc(grpc, app, Arc::clone(&authenticator), stop.clone())?);
     let limits = listener::Limits::default();
     let open = |listener| metrics.connections.get_or_create_owned(&Listener { listener });
     let handler = Arc::new(AwsHttp::new(Arc::clone(app), authenticator, limits));
-    parts.spawn(
+    tasks.spawn(
         "AWS listener",
         done(listener::serve(aws, handler, limits, open("aws"), stop.clone())),
     );
     let ops_handler = Arc::new(ops_handler(app, metrics, store));
-    parts.spawn(
+    tasks.spawn(
         "operations listener",
         done(listener::serve(ops, ops_handler, limits, open("ops"), stop.clone())),
     );
-    Ok(parts)
+    Ok(tasks)
 }
 
-async fn done(part: impl Future<Output = ()>) -> Result<(), ServerError> {
-    part.await;
+async fn fallible<E: Into<ServerError>>(
+    task: impl Future<Output = Result<(), E>>,
+) -> Result<(), ServerError> {
+    task.await.map_err(Into::into)
+}
+
+async fn done(task: impl Future<Output = ()>) -> Result<(), ServerError> {
+    task.await;
     Ok(())
 }
 

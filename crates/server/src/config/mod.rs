@@ -6,6 +6,7 @@
 //!
 //! **Must not know:** what the parts of the server do with it.
 
+mod audit;
 mod page;
 mod telemetry;
 
@@ -17,9 +18,9 @@ use model::Secret;
 use serde::Deserialize;
 use thiserror::Error;
 
+pub use self::audit::{AuditFlags, AuditSettings};
 use self::page::{Page, path};
 pub use self::telemetry::{Log, LogFormat, Otlp};
-use crate::audit::{AuditFlags, AuditSettings};
 
 /// The most addresses a joining node tries.
 pub const JOIN_ADDRESSES_MAX: usize = 32;

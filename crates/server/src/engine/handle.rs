@@ -33,6 +33,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, broadcast, mpsc, oneshot, wat
 use wire::v1;
 
 pub use self::{journal::Journal, task::Task};
+pub use super::error::Stopping;
 use crate::{
     observability::metrics::{ConflictKind, Metrics},
     runtime::{clock::Clock, random},
@@ -136,11 +137,6 @@ impl Drop for Cancel {
         let _full = self.sender.try_send(cancel);
     }
 }
-
-/// The node does not answer any more.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-#[error("this node is stopping")]
-pub struct Stopping;
 
 /// Why a client is told nothing from this node's state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]

@@ -4,6 +4,7 @@
 //! [`handle::Core`].
 
 pub mod data_dir;
+mod error;
 pub mod handle;
 pub(crate) mod huge_pages;
 pub mod scrub;

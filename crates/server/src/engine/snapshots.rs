@@ -21,12 +21,11 @@ use store::{
     Error, Incoming, SNAPSHOTS_KEPT, SnapshotHash, SnapshotInfo, SnapshotReader, SnapshotWriter,
     Store, StoreHandle, StoreIdentity,
 };
-use thiserror::Error as ThisError;
 use tokio::time::{MissedTickBehavior, interval};
-use wire::snapshot::{DecodeError, Decoder, Encoder, decode_join};
+use wire::snapshot::{Decoder, Encoder, decode_join};
 
+pub use super::error::SnapshotError;
 use crate::{
-    commands::serve::ServerError,
     config,
     engine::handle::{Core, Stopping},
     runtime::shutdown::Stop,
@@ -44,32 +43,6 @@ const PIECES_PER_NOTE: usize = 64;
 /// that it lacks is stable before it has, so that each snapshot would hold all that came meanwhile
 /// once more, and be outdated at once.
 const CATCHING_UP_TIMES: u64 = 16;
-
-/// Why no snapshot was taken, or none can be started from.
-#[derive(Debug, ThisError)]
-pub enum SnapshotError {
-    /// The store says so.
-    #[error(transparent)]
-    Store(#[from] Error),
-    /// A whole snapshot that is of no use.
-    #[error(transparent)]
-    Decode(#[from] DecodeError),
-    /// The log does not go on from it.
-    #[error(transparent)]
-    Replay(#[from] node::ReplayError),
-    /// The state changed faster than it was copied.
-    #[error("too much changed while the state was copied")]
-    Overrun,
-    /// The state that was copied is not the one that its digest tells of.
-    #[error("the state in memory is damaged")]
-    Memory,
-    /// A bug.
-    #[error("the copy failed: {0}")]
-    Task(#[from] tokio::task::JoinError),
-    /// The node is stopping.
-    #[error(transparent)]
-    Stopping(#[from] Stopping),
-}
 
 /// A store's newest snapshot, by its name, or why it is of no use.
 pub type Preloaded = Option<(SnapshotHash, Result<Loaded, SnapshotError>)>;
@@ -169,7 +142,7 @@ pub async fn take(
     store: StoreHandle,
     config: config::Snapshots,
     mut stop: Stop,
-) -> Result<(), ServerError> {
+) -> Result<(), SnapshotError> {
     let mut ticks = interval(LOOK_EVERY);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
@@ -208,7 +181,7 @@ pub async fn take(
             Err(SnapshotError::Stopping(_)) => break,
             Err(SnapshotError::Memory) => {
                 core.metrics().alarms.inc();
-                return Err(ServerError::Memory);
+                return Err(SnapshotError::Memory);
             }
             Err(error) => {
                 tracing::warn!(%error, "no snapshot was taken");

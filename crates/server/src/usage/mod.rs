@@ -5,4 +5,5 @@
 pub mod credential_reports;
 pub mod key_uses;
 pub mod queue;
+pub mod region;
 pub mod service_uses;

@@ -24,11 +24,13 @@ use model::{AccountId, Timestamp, UniqueId};
 use wire::v1;
 
 use crate::{
-    authn::sigv4::is_region,
     engine::handle::Stopping,
     runtime::{clock, shutdown::Stop},
     service::app::App,
-    usage::queue::{UsageQueue, record},
+    usage::{
+        queue::{UsageQueue, record},
+        region::is_region,
+    },
 };
 
 /// How many uses wait to be written down.

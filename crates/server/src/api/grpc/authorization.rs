@@ -19,12 +19,12 @@ use super::{
     stopping, too_long, who,
 };
 use crate::{
-    authn::sigv4::is_region,
     authz::policy_cache::PolicyCache,
     engine::handle::Seen,
     observability::metrics,
     runtime::clock,
     service::{app::App, dispatch::REACH_WITHIN},
+    usage::region::is_region,
 };
 
 /// Checks in one batch, at most.

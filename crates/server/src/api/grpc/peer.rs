@@ -18,12 +18,12 @@ use wire::{Message as _, transaction, v1};
 
 use super::{counted, no_answer, not_reached, stopping};
 use crate::{
-    authn::sigv4::{is_near, is_region},
+    authn::sigv4::is_near,
     cluster::membership::drain,
     engine::handle::Core,
     runtime::clock,
     service::app::App,
-    usage::service_uses,
+    usage::{region::is_region, service_uses},
 };
 
 /// How long this node waits for what a replica has that asks for a signing key; less than that one

@@ -16,9 +16,9 @@ use identity::FEATURE_LEVEL;
 use node::{Input, Joining, NodeState};
 use wire::v1::{self, control_command::Command};
 
+use super::MembershipError;
 use crate::{
-    cluster::{bootstrap::BootstrapError, control},
-    commands::serve::ServerError,
+    cluster::control,
     engine::{
         data_dir::{self, LocalNode},
         handle::Stopping,
@@ -85,7 +85,11 @@ async fn look(app: &Arc<App>, joining: &mut Joining) -> Result<(), Stopping> {
 ///
 /// # Errors
 /// When the disk does not take it.
-pub async fn settle(app: Arc<App>, data_dir: PathBuf, mut stop: Stop) -> Result<(), ServerError> {
+pub async fn settle(
+    app: Arc<App>,
+    data_dir: PathBuf,
+    mut stop: Stop,
+) -> Result<(), MembershipError> {
     if app.home.is_newcomer {
         let settled = tokio::select! {
             () = stop.stopped() => return Ok(()),
@@ -94,8 +98,8 @@ pub async fn settle(app: Arc<App>, data_dir: PathBuf, mut stop: Stop) -> Result<
         if settled.is_ok() {
             let forgotten =
                 tokio::task::spawn_blocking(move || data_dir::forget_newcomer(&data_dir));
-            let forgotten = forgotten.await.map_err(ServerError::Task)?;
-            forgotten.map_err(|error| ServerError::Bootstrap(BootstrapError::Home(error)))?;
+            let forgotten = forgotten.await.map_err(MembershipError::Task)?;
+            forgotten.map_err(MembershipError::DataDir)?;
         }
     }
     stop.stopped().await;
@@ -112,7 +116,7 @@ pub async fn announce(
     data_dir: PathBuf,
     (grpc_address, aws_address): (String, String),
     mut stop: Stop,
-) -> Result<(), ServerError> {
+) -> Result<(), MembershipError> {
     let mut home = app.home.clone();
     let mut state = app.control.watch();
     loop {
@@ -170,13 +174,17 @@ pub async fn announce(
 }
 
 /// Writes down what the cluster may believe that this node knows.
-async fn remember(home: &mut LocalNode, data_dir: &Path, level: u32) -> Result<(), ServerError> {
+async fn remember(
+    home: &mut LocalNode,
+    data_dir: &Path,
+    level: u32,
+) -> Result<(), MembershipError> {
     if home.feature_level == level {
         return Ok(());
     }
     home.feature_level = level;
     let (home, data_dir) = (home.clone(), data_dir.to_owned());
     let written = tokio::task::spawn_blocking(move || home.save_node(&data_dir));
-    let written = written.await.map_err(ServerError::Task)?;
-    written.map_err(|error| ServerError::Bootstrap(BootstrapError::Home(error)))
+    let written = written.await.map_err(MembershipError::Task)?;
+    written.map_err(MembershipError::DataDir)
 }

@@ -17,13 +17,12 @@ use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 use tonic::{Status, transport::Channel};
 use wire::v1::StandingRequest;
 
+use super::MembershipError;
 use crate::{
     cluster::{
-        bootstrap::BootstrapError,
         membership::peer_reported,
         writer_client::{Writer, WriterClient},
     },
-    commands::serve::ServerError,
     engine::data_dir,
     runtime::shutdown::Stop,
     service::app::App,
@@ -42,7 +41,7 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 ///
 /// # Errors
 /// None: who cannot be asked is asked again.
-pub async fn ask(app: Arc<App>, mut stop: Stop) -> Result<(), ServerError> {
+pub async fn ask(app: Arc<App>, mut stop: Stop) -> Result<(), MembershipError> {
     let mut ticks = interval(ASK_EVERY);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     // Kept while there is no stream: a handshake a second would show in the others' latency.
@@ -105,7 +104,11 @@ async fn says_removed(app: &App, connections: &WriterClient, member: &Writer) ->
 ///
 /// # Errors
 /// When it cannot be written: the node must not go on as if it could forget.
-pub async fn remember(app: Arc<App>, data_dir: PathBuf, mut stop: Stop) -> Result<(), ServerError> {
+pub async fn remember(
+    app: Arc<App>,
+    data_dir: PathBuf,
+    mut stop: Stop,
+) -> Result<(), MembershipError> {
     let mut fences = app.core.fences();
     let fence = tokio::select! {
         () = stop.stopped() => return Ok(()),
@@ -116,8 +119,8 @@ pub async fn remember(app: Arc<App>, data_dir: PathBuf, mut stop: Stop) -> Resul
         let written = tokio::task::spawn_blocking(move || {
             data_dir::write(&data_dir, data_dir::FENCE_FILE, fence.to_string().as_bytes())
         });
-        let written = written.await.map_err(ServerError::Task)?;
-        written.map_err(|error| ServerError::Bootstrap(BootstrapError::Home(error)))?;
+        let written = written.await.map_err(MembershipError::Task)?;
+        written.map_err(MembershipError::DataDir)?;
     }
     stop.stopped().await;
     Ok(())

@@ -19,7 +19,7 @@ use store::{Op, SnapshotReader, StoreHandle};
 use tokio::task::JoinSet;
 use wire::snapshot::{Decoder, Restored};
 
-use crate::engine::snapshots::SnapshotError;
+use crate::engine::error::SnapshotError;
 
 /// What is done one after the other.
 pub(super) enum Job {

@@ -1,0 +1,35 @@
+//! The errors that the engine's modules share.
+
+use thiserror::Error;
+use wire::snapshot::DecodeError;
+
+/// The node does not answer any more.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
+#[error("this node is stopping")]
+pub struct Stopping;
+
+/// Why no snapshot was taken, or none can be started from.
+#[derive(Debug, Error)]
+pub enum SnapshotError {
+    /// The store says so.
+    #[error(transparent)]
+    Store(#[from] store::Error),
+    /// A whole snapshot that is of no use.
+    #[error(transparent)]
+    Decode(#[from] DecodeError),
+    /// The log does not go on from it.
+    #[error(transparent)]
+    Replay(#[from] node::ReplayError),
+    /// The state changed faster than it was copied.
+    #[error("too much changed while the state was copied")]
+    Overrun,
+    /// The state that was copied is not the one that its digest tells of.
+    #[error("the state in memory is damaged")]
+    Memory,
+    /// A bug.
+    #[error("the copy failed: {0}")]
+    Task(#[from] tokio::task::JoinError),
+    /// The node is stopping.
+    #[error(transparent)]
+    Stopping(#[from] Stopping),
+}
