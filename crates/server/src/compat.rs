@@ -19,11 +19,18 @@ pub use crate::{
     engine::{data_dir as home, handle as core, scrub, snapshots},
     observability::{metrics, telemetry},
     runtime::{clock, panics, random, shutdown as stop},
-    service::app,
     usage::{credential_reports as reports, key_uses, queue as notes, service_uses},
 };
 
 #[doc(hidden)]
 pub mod parts {
     pub type Parts = crate::runtime::supervisor::Supervisor<crate::commands::serve::ServerError>;
+}
+
+#[doc(hidden)]
+pub mod app {
+    pub use crate::{
+        authz::authorize,
+        cluster::{Cluster as App, member, raft_peers},
+    };
 }

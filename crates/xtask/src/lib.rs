@@ -12,6 +12,7 @@
 
 pub mod edges;
 pub mod files;
+pub mod folders;
 pub mod lints;
 pub mod mutate;
 mod mutations;
@@ -30,6 +31,7 @@ pub fn tidy(workspace: &Workspace) -> Result<Vec<String>, Error> {
     let mut findings = edges::check(workspace)?;
     findings.extend(purity::check(workspace)?);
     findings.extend(files::check(workspace)?);
+    findings.extend(folders::check(workspace)?);
     findings.extend(lints::check(workspace)?);
     findings.extend(words::check(workspace)?);
     findings.extend(nouns::check(workspace)?);

@@ -34,17 +34,15 @@ use tracing::{Instrument as _, field::Empty};
 
 use crate::{
     api::listener::{Client, Handler, Limits},
-    audit::call::unproven,
+    audit::{Audit, call::unproven},
     authn::{
         outbound_federation::{self, Page},
         sigv4::{Authenticator, Unauthenticated},
     },
+    engine::handle::Core,
     observability::metrics,
     runtime::random,
-    service::{
-        app::App,
-        dispatch::{self, Answer, Until},
-    },
+    service::dispatch::{self, Answer, Dispatcher, Until},
 };
 
 /// The longest user agent that conditions see, in bytes.
@@ -79,7 +77,9 @@ enum Signer {
 
 /// The listener's handler.
 pub struct AwsHttp {
-    app: Arc<App>,
+    core: Core,
+    dispatcher: Arc<Dispatcher>,
+    audit: Option<Arc<Audit>>,
     authenticator: Arc<Authenticator>,
     bodies: Bodies,
     /// Of requests that nobody signed: they take no room from the others.
@@ -89,15 +89,21 @@ pub struct AwsHttp {
 }
 
 impl AwsHttp {
-    /// Of this node.
-    pub fn new(app: Arc<App>, authenticator: Arc<Authenticator>, limits: Limits) -> Self {
+    /// Returns the handler. `audit` is `None` if the audit trail is turned off.
+    pub fn new(
+        core: Core,
+        dispatcher: Arc<Dispatcher>,
+        audit: Option<Arc<Audit>>,
+        authenticator: Arc<Authenticator>,
+        limits: Limits,
+    ) -> Self {
         let unsigned_bodies = Bodies::new(BodyLimits {
             within: UNSIGNED_WITHIN,
             all_bytes_max: UNSIGNED_BODIES_BYTES_MAX,
             ..limits.bodies
         });
         let (bodies, unsigned) = (Bodies::new(limits.bodies), Shares::new(UNSIGNED_UNDER_WAY_MAX));
-        Self { app, authenticator, bodies, unsigned_bodies, unsigned }
+        Self { core, dispatcher, audit, authenticator, bodies, unsigned_bodies, unsigned }
     }
 
     /// What services outside are shown of an account's tokens; nobody signs these.
@@ -107,13 +113,14 @@ impl AwsHttp {
         page: Page,
         started: Instant,
     ) -> Response<Full<Bytes>> {
-        let (status, code, text) = match outbound_federation::page(&self.app, account, page).await {
+        let (status, code, text) = match outbound_federation::page(&self.core, account, page).await
+        {
             Ok(Some(text)) => (StatusCode::OK, "ok", text),
             Ok(None) => (StatusCode::NOT_FOUND, "NotFound", "{}".to_owned()),
             Err(_) => (StatusCode::SERVICE_UNAVAILABLE, "ServiceUnavailable", "{}".to_owned()),
         };
         let labels = metrics::Request { api: "aws", op: "WellKnown", code };
-        self.app.core.metrics().answered(labels, started.elapsed());
+        self.core.metrics().answered(labels, started.elapsed());
         let mut response = Response::new(Full::from(text));
         *response.status_mut() = status;
         let json = HeaderValue::from_static("application/json");
@@ -136,12 +143,14 @@ impl AwsHttp {
         let (until, signer, (body, share)) = match body {
             Ok(read) => read,
             Err(error) => {
-                return dispatch::refuse(&self.app, Service::Iam, &error, request_id).await;
+                return dispatch::refuse(&self.dispatcher, Service::Iam, &error, request_id).await;
             }
         };
         match self.authenticated(peer, &parts, (until, signer), &body.bytes, request_id).await {
-            Ok(request) => dispatch::call(&self.app, request, (body, share, client)).await,
-            Err((service, error)) => dispatch::refuse(&self.app, service, &error, request_id).await,
+            Ok(request) => dispatch::call(&self.dispatcher, request, (body, share, client)).await,
+            Err((service, error)) => {
+                dispatch::refuse(&self.dispatcher, service, &error, request_id).await
+            }
         }
     }
 
@@ -199,7 +208,9 @@ impl AwsHttp {
                     Ok(caller) => Some(caller),
                     Err(error) => {
                         let key = signed.access_key_id();
-                        let noted = unproven(&self.app, key, &context, request_id, &form, &error);
+                        let audit = self.audit.as_deref();
+                        let noted =
+                            unproven(audit, &self.core, key, &context, request_id, &form, &error);
                         Box::pin(noted).await;
                         return Err(wrong(error));
                     }
@@ -219,14 +230,14 @@ impl AwsHttp {
         token: Option<&str>,
     ) -> Result<Caller, ApiError> {
         let is_here = match token {
-            Some(token) => self.app.core.reached(token, Duration::ZERO).await.is_ok(),
+            Some(token) => self.core.reached(token, Duration::ZERO).await.is_ok(),
             None => true,
         };
         match (self.authenticator.authenticate(signed).await, token) {
             (Err(Unauthenticated::InvalidKey), Some(token)) if !is_here => {
                 let share = self.unsigned.take(peer.ip());
                 let _share = share.ok_or_else(|| body_error(BodyError::NoRoom))?;
-                dispatch::reached(&self.app, token).await?;
+                dispatch::reached(&self.core, token).await?;
                 Ok(self.authenticator.authenticate(signed).await?)
             }
             (result, _) => Ok(result?),
@@ -252,7 +263,7 @@ impl Handler for AwsHttp {
         let Answer { body, content_type, status, token, action, code, contested } = answer;
         span.record("action", action).record("code", code);
         let labels = metrics::Request { api: "aws", op: action, code };
-        self.app.core.metrics().answered(labels, started.elapsed());
+        self.core.metrics().answered(labels, started.elapsed());
         tracing::debug!(request_id, action, code, "answered");
         let mut response = Response::new(Full::from(body));
         // Codes come from the table of errors; each is a status.

@@ -20,6 +20,7 @@ mod listener;
 mod peer;
 mod propagation;
 mod reads;
+pub(crate) mod router;
 
 use std::{sync::Arc, time::Instant};
 
@@ -42,16 +43,35 @@ pub use self::{
     reads::ReadCalls,
 };
 use crate::{
+    audit::Audit,
+    authz,
+    cluster::Cluster,
     engine::handle::{NoAnswer, NotReached, Stopping},
     observability::metrics,
     runtime::clock,
-    service::{
-        app::{self, App},
-        dispatch::REACH_WITHIN,
-    },
+    service::dispatch::REACH_WITHIN,
+    usage::service_uses::ServiceUses,
 };
 
-/// Who makes a call.
+/// Identifies, authorizes and records the callers of every gRPC service.
+pub struct Guard {
+    cluster: Arc<Cluster>,
+    audit: Option<Arc<Audit>>,
+    service_uses: Arc<ServiceUses>,
+}
+
+impl Guard {
+    /// Returns a guard. `audit` is `None` if the audit trail is turned off.
+    pub fn new(
+        cluster: Arc<Cluster>,
+        audit: Option<Arc<Audit>>,
+        service_uses: Arc<ServiceUses>,
+    ) -> Self {
+        Self { cluster, audit, service_uses }
+    }
+}
+
+/// The authenticated sender of a call.
 enum Requester {
     /// Somebody with an access key.
     Caller(Box<Caller>, RequestContext),
@@ -60,7 +80,7 @@ enum Requester {
 }
 
 /// Who makes a call; other nodes have no business here.
-fn who<T>(app: &App, request: &Request<T>) -> Result<Requester, Status> {
+fn who<T>(guard: &Guard, request: &Request<T>) -> Result<Requester, Status> {
     if let Some(AuthenticatedBy((caller, region))) =
         request.extensions().get::<AuthenticatedBy<(Caller, String)>>()
     {
@@ -74,11 +94,11 @@ fn who<T>(app: &App, request: &Request<T>) -> Result<Requester, Status> {
     }
     let fingerprint =
         fingerprint(request).ok_or_else(|| Status::unauthenticated("sign the call with SigV4"))?;
-    let member = app.member(&fingerprint).map_err(stopping)?;
+    let member = guard.cluster.member(&fingerprint).map_err(stopping)?;
     // A stolen replica must not be worth a cluster: only a writer's certificate stands for an
     // operator.
     let own = member.filter(|entry| {
-        entry.node.0 == app.home.node
+        entry.node.0 == guard.cluster.local.node
             && entry.role == node::Role::Writer
             && entry.state != NodeState::Removed
     });
@@ -98,31 +118,31 @@ enum Concern {
 
 /// Refuses who may not do an action. What allows it is durable.
 async fn authorize(
-    app: &App,
+    guard: &Guard,
     who: &Requester,
     action: &str,
     concern: Concern,
 ) -> Result<(), Status> {
-    note(app, who, action);
-    let resource = app.cluster_arn();
-    let read = app.core.read(|node| authorized(node, who, action, &resource, concern));
+    note(guard, who, action);
+    let resource = guard.cluster.cluster_arn();
+    let read = guard.cluster.core.read(|node| authorized(node, who, action, &resource, concern));
     read.await.map_err(stopping)?.0
 }
 
 /// As [`authorize`], for whoever answers by a later read: what allows the action is durable only
 /// once this lsn is.
 async fn authorize_read(
-    app: &App,
+    guard: &Guard,
     who: &Requester,
     action: &str,
     concern: Concern,
 ) -> Result<u64, Status> {
-    note(app, who, action);
-    let resource = app.cluster_arn();
-    let look = app.core.look(|node| authorized(node, who, action, &resource, concern));
+    note(guard, who, action);
+    let resource = guard.cluster.cluster_arn();
+    let look = guard.cluster.core.look(|node| authorized(node, who, action, &resource, concern));
     let (authorized, seen) = look.map_err(stopping)?;
     if authorized.is_err() {
-        app.core.durable(seen.lsn).await.map_err(stopping)?;
+        guard.cluster.core.durable(seen.lsn).await.map_err(stopping)?;
     }
     authorized.map(|()| seen.lsn)
 }
@@ -137,7 +157,7 @@ fn signed(who: &Requester) -> Result<(&Caller, &RequestContext), Status> {
 
 /// Reads of its account for a caller that may do the action, from a state that covers its token.
 async fn read_own<T>(
-    app: &App,
+    guard: &Guard,
     who: &Requester,
     action: &str,
     token: &str,
@@ -146,16 +166,16 @@ async fn read_own<T>(
     let (caller, _) = signed(who)?;
     // The caller's right may be part of what it stands for.
     if !token.is_empty() {
-        app.core.reached(token, REACH_WITHIN).await.map_err(not_reached)?;
+        guard.cluster.core.reached(token, REACH_WITHIN).await.map_err(not_reached)?;
     }
-    authorize_read(app, who, action, Concern::Account).await?;
-    app.core.answer(|node| read(node, caller.account)).await.map_err(no_answer)
+    authorize_read(guard, who, action, Concern::Account).await?;
+    guard.cluster.core.answer(|node| read(node, caller.account)).await.map_err(no_answer)
 }
 
 /// Notes that a caller uses this service.
-fn note(app: &App, who: &Requester, action: &str) {
+fn note(guard: &Guard, who: &Requester, action: &str) {
     if let Requester::Caller(caller, context) = who {
-        app.service_uses.called(caller, action, &context.region);
+        guard.service_uses.called(caller, action, &context.region);
     }
 }
 
@@ -171,7 +191,7 @@ fn authorized(
         let message = "only callers of the cluster's first account may be given this action";
         return Err(Status::permission_denied(message));
     }
-    app::authorize(node, caller, context, action, resource, clock::wall())
+    authz::authorize(node, caller, context, action, resource, clock::wall())
         .map_err(|error| refused(&error))
 }
 
@@ -212,7 +232,7 @@ fn not_reached(error: NotReached) -> Status {
 
 /// Counts a call under its method.
 async fn counted<T>(
-    app: &Arc<App>,
+    guard: &Arc<Guard>,
     op: &'static str,
     call: impl Future<Output = Result<T, Status>>,
 ) -> Result<Response<T>, Status> {
@@ -221,7 +241,11 @@ async fn counted<T>(
     let result = call.instrument(span.clone()).await;
     let code = result.as_ref().map_or_else(|status| code_name(status.code()), |_| "ok");
     span.record("code", code);
-    app.core.metrics().answered(metrics::Request { api: "grpc", op, code }, started.elapsed());
+    guard
+        .cluster
+        .core
+        .metrics()
+        .answered(metrics::Request { api: "grpc", op, code }, started.elapsed());
     result.map(Response::new)
 }
 

@@ -5,6 +5,8 @@
 //!
 //! **Must not know:** how readiness is found out.
 
+pub(crate) mod health;
+
 use std::sync::Arc;
 
 use bytes::Bytes;

@@ -11,19 +11,30 @@ use aws_api::{
     protocol::form::Form,
 };
 use identity::{
-    RequestContext,
+    Caller, RequestContext,
     reports::user_identity::{UserIdentity, account_of_key},
 };
 use model::AccountId;
 
 use super::{Audit, CannotRecord, Recording};
 use crate::{
-    engine::handle::Stopping,
+    engine::handle::{Core, Stopping},
     runtime::{clock, random},
-    service::{app::App, dispatch::Request},
 };
 
-/// What a call came to.
+/// The parts of a request that its audit record needs.
+pub struct Request<'a> {
+    /// The signer; `None` for an unsigned call.
+    pub caller: Option<&'a Caller>,
+    /// The source address, transport and user agent.
+    pub context: &'a RequestContext,
+    /// The request id.
+    pub request_id: &'a str,
+    /// The action and its parameters.
+    pub form: &'a Form,
+}
+
+/// The result of a call.
 #[derive(Clone, Copy)]
 pub enum Outcome<'a> {
     /// It was carried out; the answer.
@@ -37,12 +48,13 @@ pub enum Outcome<'a> {
 /// # Errors
 /// When it cannot be recorded: it must be refused.
 pub async fn begin(
-    app: &App,
-    request: &Request,
+    audit: Option<&Audit>,
+    core: &Core,
+    request: &Request<'_>,
     call: Option<&Call>,
 ) -> Result<Option<Recording>, CannotRecord> {
-    let Some(audit) = &app.audit else { return Ok(None) };
-    let known = app.core.peek(|node| match (&request.caller, call) {
+    let Some(audit) = audit else { return Ok(None) };
+    let known = core.peek(|node| match (&request.caller, call) {
         (Some(caller), _) => {
             let identity = UserIdentity::of(node.identity(), caller);
             Some((caller.account, Who::Caller(Box::new(identity)), node.applied_lsn()))
@@ -58,8 +70,8 @@ pub async fn begin(
         return Ok(None);
     };
     let service = request.form.service().unwrap_or(Service::Iam);
-    let asked = (account, &who, &request.context, request.request_id.as_str());
-    let event = event(audit, asked, service, &request.form);
+    let asked = (account, &who, request.context, request.request_id);
+    let event = event(audit, asked, service, request.form);
     let writes_after = matches!(call, Some(Call::Command(_))).then_some(lsn);
     audit.begin(event, account, writes_after).await.map(Some)
 }
@@ -79,8 +91,13 @@ fn event(
 }
 
 /// Records a call with what it came to, and the token of the state that it was answered from.
-pub async fn end(app: &App, mut recording: Recording, outcome: Outcome<'_>, token: &str) {
-    let Some(audit) = &app.audit else { return };
+pub async fn end(
+    audit: Option<&Audit>,
+    mut recording: Recording,
+    outcome: Outcome<'_>,
+    token: &str,
+) {
+    let Some(audit) = audit else { return };
     let (at, event) = (clock::wall(), &mut recording.event);
     event.add("consistencyToken", token);
     let owners = match outcome {
@@ -101,15 +118,16 @@ pub async fn end(app: &App, mut recording: Recording, outcome: Outcome<'_>, toke
 
 /// Records a call whose signature is not good, in the trail of the account whose key it names.
 pub async fn unproven(
-    app: &App,
+    audit: Option<&Audit>,
+    core: &Core,
     key_id: &str,
     request: &RequestContext,
     request_id: &str,
     form: &Form,
     error: &ApiError,
 ) {
-    let Some(audit) = &app.audit else { return };
-    let account = app.core.peek(|node| {
+    let Some(audit) = audit else { return };
+    let account = core.peek(|node| {
         let account = account_of_key(node.identity(), key_id)?;
         node.accounts().0.contains_key(&account).then_some(account)
     });

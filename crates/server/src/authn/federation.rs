@@ -10,55 +10,81 @@ use identity::{
     Error, Identity, Reply, RequestContext,
     sts::{federation::Unsigned, saml_assertion, web_identity},
 };
+use node::Node;
 
 pub use super::refusal::NoSession;
 use crate::{
-    engine::handle::NoAnswer,
+    authn::oidc::{TrustError, Verifier},
+    config::WebIdentity,
+    engine::handle::{Core, NoAnswer},
     runtime::{clock, random},
-    service::app::App,
 };
 
-/// Gives a session, and the token of the state that it is from.
+/// This node's federation settings and its cache of providers' keys.
+pub struct Federation {
+    verifier: Verifier,
+    /// An accepted recipient of SAML assertions, besides AWS's sign-in URLs.
+    saml_endpoint: Option<String>,
+    /// The base URL of the tokens that this cluster issues.
+    pub(crate) issuer_url: Option<String>,
+}
+
+impl Federation {
+    /// Loads the certificates that the settings name.
+    ///
+    /// # Errors
+    /// When the CA certificates cannot be read.
+    pub fn new(settings: &WebIdentity) -> Result<Self, TrustError> {
+        Ok(Self {
+            verifier: Verifier::new(settings)?,
+            saml_endpoint: settings.saml_endpoint.clone(),
+            issuer_url: settings.issuer_url.clone(),
+        })
+    }
+}
+
+/// Returns a session and the consistency token of the state that allowed it.
 ///
 /// # Errors
-/// When what vouches is not verified, or the role does not trust it.
+/// When the token or assertion is invalid, or the role does not trust it.
 pub async fn answer(
-    app: &App,
+    core: &Core,
+    federation: &Federation,
     request: &RequestContext,
     call: &Federated,
 ) -> Result<(Reply, String), NoSession> {
-    if !app.serves()? {
+    if !core.peek(Node::serves)? {
         return Err(NoAnswer::NotServing.into());
     }
     match call {
         Federated::WebIdentity(call) => {
-            let token = app.verifier.verify(&app.core, call).await?;
+            let token = federation.verifier.verify(core, call).await?;
             let assume = |identity: &Identity, unsigned: &Unsigned<'_>| {
                 let session = web_identity::assume(identity, unsigned, call, &token)?;
                 Ok(Reply::AssumeRoleWithWebIdentity(Box::new(session)))
             };
-            decide(app, request, assume).await
+            decide(core, request, assume).await
         }
         Federated::Saml(call) => {
-            let assertion = crate::authn::saml::verify(&app.core, call).await?;
-            let endpoint = app.saml_endpoint.as_deref();
+            let assertion = crate::authn::saml::verify(core, call).await?;
+            let endpoint = federation.saml_endpoint.as_deref();
             let assume = |identity: &Identity, unsigned: &Unsigned<'_>| {
                 let session =
                     saml_assertion::assume(identity, unsigned, call, &assertion, endpoint)?;
                 Ok(Reply::AssumeRoleWithSAML(Box::new(session)))
             };
-            decide(app, request, assume).await
+            decide(core, request, assume).await
         }
     }
 }
 
 async fn decide(
-    app: &App,
+    core: &Core,
     request: &RequestContext,
     assume: impl FnOnce(&Identity, &Unsigned<'_>) -> Result<Reply, Error>,
 ) -> Result<(Reply, String), NoSession> {
     let entropy = random::entropy();
-    let read = app.core.answer(|node| {
+    let read = core.answer(|node| {
         let (keys, accounts) = (node.keys(), node.accounts());
         let unsigned = Unsigned { now: clock::wall(), entropy: &entropy, request, keys, accounts };
         assume(node.identity(), &unsigned)

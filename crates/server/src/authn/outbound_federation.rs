@@ -6,8 +6,6 @@
 //!
 //! **Must not know:** what a token says, which key signs.
 
-use std::sync::Arc;
-
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use identity::{
     Caller, Command, Ctx, RequestContext,
@@ -29,9 +27,8 @@ use tokio::sync::Semaphore;
 use crate::{
     authn::sigv4::Unauthenticated,
     crypto::rsa_key::RsaKey,
-    engine::handle::Stopping,
+    engine::handle::{Core, Stopping},
     runtime::{clock, random},
-    service::app::App,
 };
 
 /// What an account shows of itself as an issuer. OpenID Connect Discovery 1.0, section 4.
@@ -80,13 +77,12 @@ impl Page {
 /// # Errors
 /// When the node is stopping, or no serving member: it may not know that a key was replaced.
 pub async fn page(
-    app: &App,
+    core: &Core,
     account: AccountId,
     page: Page,
 ) -> Result<Option<String>, Unauthenticated> {
-    let read = app
-        .core
-        .answer(|node| identity::sts::outbound_federation::issuer(node.identity(), account));
+    let read =
+        core.answer(|node| identity::sts::outbound_federation::issuer(node.identity(), account));
     let (issuer, _token) = read.await?;
     Ok(issuer.map(|issuer| page.text(&issuer)))
 }
@@ -97,14 +93,15 @@ pub async fn page(
 /// # Errors
 /// When the node is stopping.
 pub async fn prepare(
-    app: &Arc<App>,
+    core: &Core,
+    issuer_url: Option<&str>,
     caller: &Caller,
     request: &RequestContext,
     command: Command,
 ) -> Result<Command, Stopping> {
     static MAKING: Semaphore = Semaphore::const_new(1);
     let Command::EnableOutboundWebIdentityFederation(_) = command else { return Ok(command) };
-    let issuers = app.issuer_url.clone();
+    let issuers = issuer_url.map(str::to_owned);
     let enable = |keys| {
         let enable = EnableOutboundFederation { issuers: issuers.clone(), keys };
         Command::EnableOutboundWebIdentityFederation(enable)
@@ -112,7 +109,7 @@ pub async fn prepare(
     let bare = enable(Vec::new());
     let entropy = random::entropy();
     let would_do = || {
-        app.core.peek(|node| {
+        core.peek(|node| {
             let (now, keys, accounts) = (clock::wall(), node.keys(), node.accounts());
             let ctx = Ctx { now, entropy: &entropy, caller, request, keys, accounts };
             identity::execute(node.identity(), &ctx, &bare).is_ok()

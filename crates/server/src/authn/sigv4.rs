@@ -36,9 +36,10 @@ use wire::{Message as _, transaction::encode_vector, v1};
 #[doc(hidden)]
 pub use crate::usage::region::{REGION_BYTES_MAX, is_region};
 use crate::{
+    cluster::Cluster,
     engine::handle::{NoAnswer, Stopping},
     runtime::clock,
-    service::app::App,
+    usage::key_uses::KeyUses,
 };
 
 /// Signing keys that a replica keeps, at most.
@@ -111,15 +112,16 @@ struct Derived {
 
 /// Finds out who signed requests.
 pub struct Authenticator {
-    app: Arc<App>,
+    cluster: Arc<Cluster>,
+    key_uses: Arc<KeyUses>,
     derived: Mutex<BTreeMap<CacheKey, Derived>>,
     asks: Semaphore,
 }
 
 impl Authenticator {
-    /// Of this node.
-    pub fn new(app: Arc<App>) -> Self {
-        Self { app, derived: Mutex::default(), asks: Semaphore::new(ASKS_MAX) }
+    /// Returns an authenticator that reports each use of an access key to `key_uses`.
+    pub fn new(cluster: Arc<Cluster>, key_uses: Arc<KeyUses>) -> Self {
+        Self { cluster, key_uses, derived: Mutex::default(), asks: Semaphore::new(ASKS_MAX) }
     }
 
     /// Who signed the request.
@@ -127,25 +129,25 @@ impl Authenticator {
     /// # Errors
     /// When nobody did who may.
     pub async fn authenticate(&self, signed: &SignedRequest) -> Result<Caller, Unauthenticated> {
-        if !self.app.serves()? {
+        if !self.cluster.serves()? {
             return Err(NoAnswer::NotServing.into());
         }
         if !is_region(signed.scope().region) {
             return Err(Unauthenticated::Region);
         }
-        let caller = match self.app.home.role {
+        let caller = match self.cluster.local.role {
             crate::config::Role::Writer => self.by_secret(signed),
             crate::config::Role::Replica => Box::pin(self.by_signing_key(signed)).await,
         };
         if caller.is_err() {
-            self.app.core.read(|_| ()).await?;
+            self.cluster.core.read(|_| ()).await?;
         }
         caller
     }
 
     fn by_secret(&self, signed: &SignedRequest) -> Result<Caller, Unauthenticated> {
         let (now, key_id) = (clock::wall(), signed.access_key_id());
-        let found = self.app.core.peek(|node| {
+        let found = self.cluster.core.peek(|node| {
             let (identity, keys) = (node.identity(), node.keys());
             let (caller, secret) = match signed.session_token() {
                 None => identity::authenticate_key(identity, keys, key_id)
@@ -168,7 +170,7 @@ impl Authenticator {
         if let Some(key) = due {
             let Scope { service, region } = signed.scope();
             let used = NoteKeyUse { key, service: service.to_owned(), region: region.to_owned() };
-            self.app.key_uses.saw((caller.account, used));
+            self.key_uses.saw((caller.account, used));
         }
         Ok(caller)
     }
@@ -182,7 +184,7 @@ impl Authenticator {
                     identity::find_key(node.identity(), signed.access_key_id())
                         .and_then(|found| found.caller())
                 };
-                Some(self.app.core.peek(find)?.ok_or(Unauthenticated::InvalidKey)?)
+                Some(self.cluster.core.peek(find)?.ok_or(Unauthenticated::InvalidKey)?)
             }
         };
         let cache_key = cache_key(signed);
@@ -196,7 +198,7 @@ impl Authenticator {
         let caller = match (long_term, &derived.session) {
             (Some(caller), _) => caller,
             (None, Some(claims)) => self
-                .app
+                .cluster
                 .core
                 .peek(|node| identity::session_caller(node.identity(), claims, now))?
                 .map_err(refused_session)?,
@@ -229,8 +231,8 @@ impl Authenticator {
         // Whoever comes with a session token that this node cannot open makes it ask.
         let turn = tokio::time::timeout(DERIVE_WITHIN, self.asks.acquire()).await;
         let _turn = turn.map_err(|_| Unauthenticated::NoWriter("too many ask".to_owned()))?;
-        let question = &self.app.core.peek(|node| question(signed, node.vector()))?;
-        let asked = self.app.writers.ask(&self.app, |mut writer| async move {
+        let question = &self.cluster.core.peek(|node| question(signed, node.vector()))?;
+        let asked = self.cluster.writers.ask(&self.cluster, |mut writer| async move {
             let mut request = Request::new(question.clone());
             request.set_timeout(DERIVE_WITHIN);
             writer.derive_signing_key(request).await

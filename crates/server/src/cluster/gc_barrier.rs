@@ -12,9 +12,11 @@ use tokio::time::{MissedTickBehavior, interval};
 use wire::v1::{ControlRefusal, control_command::Command};
 
 use crate::{
-    cluster::control::{self, CommandError},
+    cluster::{
+        Cluster,
+        control::{self, CommandError},
+    },
     runtime::shutdown::Stop,
-    service::app::App,
 };
 
 /// How often the members' progress is looked at. Each barrier is an entry of Raft's log; what
@@ -22,7 +24,7 @@ use crate::{
 const LOOK_EVERY: Duration = Duration::from_secs(2);
 
 /// Has barriers agreed on while this node leads, until told to stop.
-pub async fn agree(app: Arc<App>, mut stop: Stop) {
+pub async fn agree(cluster: Arc<Cluster>, mut stop: Stop) {
     let mut ticks = interval(LOOK_EVERY);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut waiting = VersionVector::new();
@@ -31,14 +33,14 @@ pub async fn agree(app: Arc<App>, mut stop: Stop) {
             () = stop.stopped() => return,
             _ = ticks.tick() => {}
         }
-        if app.control.leader() != Some(app.home.node) {
+        if cluster.control.leader() != Some(cluster.local.node) {
             continue;
         }
-        let Ok(advance) = app.core.peek(|node| node.barrier_to_propose(&mut waiting)) else {
+        let Ok(advance) = cluster.core.peek(|node| node.barrier_to_propose(&mut waiting)) else {
             return stop.stopped().await;
         };
         let Some(advance) = advance else { continue };
-        let agreed = control::propose(&app.control, Command::AdvanceBarrier(advance));
+        let agreed = control::propose(&cluster.control, Command::AdvanceBarrier(advance));
         let agreed = tokio::select! {
             () = stop.stopped() => return,
             agreed = agreed => agreed,

@@ -3,9 +3,12 @@
 pub mod bootstrap;
 pub mod control;
 pub mod gc_barrier;
+mod handle;
 pub mod membership;
 pub mod name_claims;
 pub mod raft;
 pub mod read_barrier;
 pub mod streams;
 pub mod writer_client;
+
+pub use self::handle::{Cluster, member, raft_peers};

@@ -16,10 +16,12 @@ use tokio::time::{Instant, sleep, sleep_until};
 use wire::v1::{ControlRefusal, control_command::Command};
 
 use crate::{
-    cluster::control::{self, CommandError},
+    cluster::{
+        Cluster,
+        control::{self, CommandError},
+    },
     engine::handle::Stopping,
     runtime::shutdown::Stop,
-    service::app::App,
 };
 
 /// The pause after a command: meanwhile its outcome arrives, and more to claim with the next.
@@ -30,25 +32,25 @@ const PAUSE_AFTER_ERROR: Duration = Duration::from_secs(1);
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
 /// Claims names until told to stop.
-pub async fn claim(app: Arc<App>, mut stop: Stop) {
+pub async fn claim(cluster: Arc<Cluster>, mut stop: Stop) {
     tokio::select! {
         () = stop.stopped() => {}
-        Err(Stopping) = claim_all(&app) => stop.stopped().await,
+        Err(Stopping) = claim_all(&cluster) => stop.stopped().await,
     }
 }
 
-async fn claim_all(app: &App) -> Result<(), Stopping> {
-    let mut changes = app.core.changes();
+async fn claim_all(cluster: &Cluster) -> Result<(), Stopping> {
+    let mut changes = cluster.core.changes();
     let mut look_at = Instant::now() + LOOK_EVERY;
     loop {
-        let mut whose = ClaimScope::Of(NodeId(app.home.node));
+        let mut whose = ClaimScope::Of(NodeId(cluster.local.node));
         if Instant::now() >= look_at {
             look_at = Instant::now() + LOOK_EVERY;
-            if app.control.leader() == Some(app.home.node) {
+            if cluster.control.leader() == Some(cluster.local.node) {
                 whose = ClaimScope::Anybodys;
             }
         }
-        match tell(app, whose).await? {
+        match tell(cluster, whose).await? {
             Some(pause) => sleep(pause).await,
             None => tokio::select! {
                 changed = changes.changed() => changed?,
@@ -59,12 +61,12 @@ async fn claim_all(app: &App) -> Result<(), Stopping> {
 }
 
 /// Proposes what there is to tell. `None` if there is nothing, else for how long to pause.
-async fn tell(app: &App, whose: ClaimScope) -> Result<Option<Duration>, Stopping> {
+async fn tell(cluster: &Cluster, whose: ClaimScope) -> Result<Option<Duration>, Stopping> {
     let read = |node: &Node| (node.name_proposal(whose), node.applied_lsn());
-    let (Some(proposal), lsn) = app.core.peek(read)? else { return Ok(None) };
-    app.core.durable(lsn).await?;
+    let (Some(proposal), lsn) = cluster.core.peek(read)? else { return Ok(None) };
+    cluster.core.durable(lsn).await?;
     let count = proposal.claims.len();
-    match control::propose_again(&app.control, Command::ClaimNames(proposal)).await {
+    match control::propose_again(&cluster.control, Command::ClaimNames(proposal)).await {
         Ok(_) => {
             tracing::debug!(count, "names are claimed");
             Ok(Some(PAUSE))
@@ -83,14 +85,14 @@ async fn tell(app: &App, whose: ClaimScope) -> Result<Option<Duration>, Stopping
 /// # Errors
 /// When the node is stopping.
 pub async fn decided(
-    app: &App,
+    cluster: &Cluster,
     asked: &NamesOf,
     within: Duration,
 ) -> Result<NameVerdict, Stopping> {
     let deadline = Instant::now() + within;
-    let mut changes = app.core.changes();
+    let mut changes = cluster.core.changes();
     loop {
-        let verdict = app.core.peek(|node| node.identity().name_verdict(asked))?;
+        let verdict = cluster.core.peek(|node| node.identity().name_verdict(asked))?;
         if verdict != NameVerdict::Provisional {
             return Ok(verdict);
         }

@@ -23,8 +23,8 @@ use tonic::Status;
 use wire::{transaction::decode_vector, v1};
 
 use crate::{
+    cluster::Cluster,
     engine::handle::{Core, NotReached, Stopping},
-    service::app::App,
 };
 
 /// How long a writer may take to answer.
@@ -75,14 +75,14 @@ impl ReadBarrier {
 ///
 /// # Errors
 /// When a writer cannot be asked, or this node does not get there within `limit`.
-pub async fn reached(app: &App, limit: Duration) -> Result<(), NotLatest> {
+pub async fn reached(cluster: &Cluster, limit: Duration) -> Result<(), NotLatest> {
     let ask = || {
-        app.writers.ask_all(app, |mut writer| async move {
+        cluster.writers.ask_all(cluster, |mut writer| async move {
             let answer = timeout(ANSWER_WITHIN, writer.latest(v1::LatestRequest {})).await;
             answer.unwrap_or_else(|_| Err(Status::deadline_exceeded("it does not answer")))
         })
     };
-    covers_all(&app.core, limit, || app.latest.or_ask(&ask)).await
+    covers_all(&cluster.core, limit, || cluster.read_barrier.or_ask(&ask)).await
 }
 
 async fn covers_all<F>(core: &Core, limit: Duration, ask: impl Fn() -> F) -> Result<(), NotLatest>

@@ -30,9 +30,9 @@ use tonic::{Request, Response, Status, Streaming};
 use wire::v1::Frame;
 
 use crate::{
+    cluster::Cluster,
     engine::handle::Stopping,
     runtime::{random, shutdown::Stop},
-    service::app::App,
 };
 
 const PAUSE_FIRST: Duration = Duration::from_millis(50);
@@ -43,14 +43,14 @@ const GOOD_AFTER: Duration = Duration::from_secs(10);
 const WARN_AFTER: Duration = Duration::from_secs(5);
 
 /// Keeps one dialer for each node that this one has to dial, until told to stop.
-pub async fn dial_all(app: Arc<App>, mut stop: Stop) {
-    let mut state = app.control.watch();
+pub async fn dial_all(cluster: Arc<Cluster>, mut stop: Stop) {
+    let mut state = cluster.control.watch();
     let mut dialers: BTreeMap<(NodeId, String), tokio::task::AbortHandle> = BTreeMap::new();
     let mut tasks = JoinSet::new();
     loop {
         let wanted = {
             let rules = state.borrow_and_update();
-            to_dial(&rules.0, NodeId(app.home.node))
+            to_dial(&rules.0, NodeId(cluster.local.node))
         };
         dialers.retain(|target, dialer| {
             let keep = wanted.contains(target);
@@ -62,7 +62,7 @@ pub async fn dial_all(app: Arc<App>, mut stop: Stop) {
         for target in wanted {
             dialers.entry(target.clone()).or_insert_with(|| {
                 let (peer, address) = target;
-                tasks.spawn(dial(Arc::clone(&app), peer, address))
+                tasks.spawn(dial(Arc::clone(&cluster), peer, address))
             });
         }
         tokio::select! {
@@ -96,8 +96,8 @@ fn to_dial(control: &node::ControlState, me: NodeId) -> Vec<(NodeId, String)> {
 }
 
 /// Keeps a stream to one node. Ends when the node is stopping, or if no try could ever succeed.
-async fn dial(app: Arc<App>, peer: NodeId, address: String) {
-    let dialer = match Dialer::new(&app.target(peer, address.clone())) {
+async fn dial(cluster: Arc<Cluster>, peer: NodeId, address: String) {
+    let dialer = match Dialer::new(&cluster.target(peer, address.clone())) {
         Ok(dialer) => dialer,
         Err(error) => return tracing::error!(peer = peer.0, %error, "a peer cannot be dialed"),
     };
@@ -105,7 +105,7 @@ async fn dial(app: Arc<App>, peer: NodeId, address: String) {
     let mut outage = Outage::since(Instant::now());
     loop {
         let started = Instant::now();
-        match stream_to(&app, peer, &dialer).await {
+        match stream_to(&cluster, peer, &dialer).await {
             Ok(()) => {
                 tracing::info!(peer = peer.0, "the stream ended");
                 outage = Outage::since(Instant::now());
@@ -167,7 +167,11 @@ impl From<Stopping> for StreamError {
     }
 }
 
-async fn stream_to(app: &Arc<App>, peer: NodeId, dialer: &Dialer) -> Result<(), StreamError> {
+async fn stream_to(
+    cluster: &Arc<Cluster>,
+    peer: NodeId,
+    dialer: &Dialer,
+) -> Result<(), StreamError> {
     let unreached = |error: String| StreamError::Unreached(error);
     let channel = dialer.connect().await.map_err(|error| unreached(error.to_string()))?;
     let mut client = ReplicationClient::new(channel)
@@ -179,9 +183,9 @@ async fn stream_to(app: &Arc<App>, peer: NodeId, dialer: &Dialer) -> Result<(), 
     let (sender, receiver) = mpsc::channel(2);
     let request = Request::new(ReceiverStream::new(receiver));
     let inbound = client.stream(request).await.map_err(|status| unreached(text(&status)))?;
-    let (session, mut frames) = app.core.peer_up(peer).await?;
+    let (session, mut frames) = cluster.core.peer_up(peer).await?;
     tracing::info!(peer = peer.0, "a stream was opened");
-    let _down = Down { app: Arc::clone(app), peer, session };
+    let _down = Down { cluster: Arc::clone(cluster), peer, session };
     let outbound = async {
         while let Some(frame) = frames.recv().await {
             if sender.send(frame).await.is_err() {
@@ -191,7 +195,7 @@ async fn stream_to(app: &Arc<App>, peer: NodeId, dialer: &Dialer) -> Result<(), 
     };
     tokio::select! {
         () = outbound => Ok(()),
-        result = pump(app, peer, session, inbound.into_inner()) => result,
+        result = pump(cluster, peer, session, inbound.into_inner()) => result,
     }
 }
 
@@ -201,29 +205,29 @@ fn text(status: &Status) -> String {
 
 /// Hands a peer's frames to the node, as fast as it takes them.
 async fn pump(
-    app: &Arc<App>,
+    cluster: &Arc<Cluster>,
     peer: NodeId,
     session: u64,
     mut inbound: Streaming<Frame>,
 ) -> Result<(), StreamError> {
     while let Some(frame) = inbound.next().await {
         let frame = frame.map_err(|status| StreamError::Broken(text(&status)))?.into();
-        app.core.input(Input::PeerFrame { peer, session, frame }).await?;
+        cluster.core.input(Input::PeerFrame { peer, session, frame }).await?;
     }
     Ok(())
 }
 
 /// Tells the node that a stream is gone, whichever way it went.
 struct Down {
-    app: Arc<App>,
+    cluster: Arc<Cluster>,
     peer: NodeId,
     session: u64,
 }
 
 impl Drop for Down {
     fn drop(&mut self) {
-        let Self { app, peer, session } = self;
-        let (core, peer, session) = (app.core.clone(), *peer, *session);
+        let Self { cluster, peer, session } = self;
+        let (core, peer, session) = (cluster.core.clone(), *peer, *session);
         // The queue may be full: waiting for room needs a task, which ends with the node.
         if let Ok(runtime) = tokio::runtime::Handle::try_current() {
             runtime.spawn(async move {
@@ -235,15 +239,15 @@ impl Drop for Down {
 
 /// The service that other nodes dial.
 pub struct Streams {
-    app: Arc<App>,
+    cluster: Arc<Cluster>,
     stop: Stop,
     pumps: Mutex<JoinSet<()>>,
 }
 
 impl Streams {
     /// Of this node.
-    pub fn new(app: Arc<App>, stop: Stop) -> Self {
-        Self { app, stop, pumps: Mutex::default() }
+    pub fn new(cluster: Arc<Cluster>, stop: Stop) -> Self {
+        Self { cluster, stop, pumps: Mutex::default() }
     }
 
     fn spawn(&self, pump: impl Future<Output = ()> + Send + 'static) {
@@ -279,20 +283,20 @@ impl Replication for Streams {
         let fingerprint = fingerprint(&request)
             .ok_or_else(|| Status::unauthenticated("streams need a node's certificate"))?;
         let stopping = |error: Stopping| Status::unavailable(error.to_string());
-        let member = self.app.member(&fingerprint).map_err(stopping)?;
+        let member = self.cluster.member(&fingerprint).map_err(stopping)?;
         let member = member.filter(|entry| entry.state != NodeState::Removed);
         let refused = || Status::permission_denied("the certificate is of no node in the roster");
         let peer = member.ok_or_else(refused)?.node;
-        if peer.0 == self.app.home.node {
+        if peer.0 == self.cluster.local.node {
             return Err(Status::permission_denied("the certificate is this node's own"));
         }
-        let (session, frames) = self.app.core.peer_up(peer).await.map_err(stopping)?;
+        let (session, frames) = self.cluster.core.peer_up(peer).await.map_err(stopping)?;
         tracing::info!(peer = peer.0, "a stream was opened");
-        let (app, mut stop) = (Arc::clone(&self.app), self.stop.clone());
+        let (cluster, mut stop) = (Arc::clone(&self.cluster), self.stop.clone());
         self.spawn(async move {
             let result = tokio::select! {
                 () = stop.stopped() => Ok(()),
-                result = pump(&app, peer, session, request.into_inner()) => result,
+                result = pump(&cluster, peer, session, request.into_inner()) => result,
             };
             match result {
                 Ok(()) => tracing::info!(peer = peer.0, "the stream ended"),
@@ -302,9 +306,9 @@ impl Replication for Streams {
                 }
             }
             // Ends the other direction as well, and with it the call.
-            let _stopping = app.core.input(Input::PeerDown { peer, session }).await;
+            let _stopping = cluster.core.input(Input::PeerDown { peer, session }).await;
         });
-        let down = Down { app: Arc::clone(&self.app), peer, session };
+        let down = Down { cluster: Arc::clone(&self.cluster), peer, session };
         Ok(Response::new(Outbound { frames, _down: down }))
     }
 }

@@ -16,7 +16,7 @@ use rpc::{client, v1::peer_client::PeerClient};
 use tokio::task::JoinSet;
 use tonic::{Response, Status, transport::Channel};
 
-use crate::{engine::handle::Stopping, service::app::App};
+use crate::{cluster::Cluster, engine::handle::Stopping};
 
 /// A node and its address.
 pub type Writer = (NodeId, String);
@@ -33,16 +33,16 @@ impl WriterClient {
     /// When the node is stopping.
     pub async fn ask<T, F>(
         &self,
-        app: &App,
+        cluster: &Cluster,
         question: impl Fn(PeerClient<Channel>) -> F,
     ) -> Result<Result<T, String>, Stopping>
     where
         F: Future<Output = Result<Response<T>, Status>>,
     {
-        let (_epoch, writers) = self.others(app)?;
+        let (_epoch, writers) = self.others(cluster)?;
         let mut failures = Vec::new();
         for (writer, _) in writers.into_iter().filter(|(_, state)| *state == NodeState::Active) {
-            match self.ask_one(app, &writer, &question).await {
+            match self.ask_one(cluster, &writer, &question).await {
                 Ok(answer) => return Ok(Ok(answer)),
                 Err(failure) => failures.push(format!("node {}: {failure}", writer.0)),
             }
@@ -56,14 +56,14 @@ impl WriterClient {
     /// Why it gives none.
     pub async fn ask_one<T, F>(
         &self,
-        app: &App,
+        cluster: &Cluster,
         writer: &Writer,
         question: impl FnOnce(PeerClient<Channel>) -> F,
     ) -> Result<T, String>
     where
         F: Future<Output = Result<Response<T>, Status>>,
     {
-        let channel = self.channel(app, writer).map_err(|error| error.to_string())?;
+        let channel = self.channel(cluster, writer).map_err(|error| error.to_string())?;
         let answer = question(PeerClient::new(channel)).await;
         answer.map(Response::into_inner).map_err(|status| {
             self.channels().remove(writer);
@@ -83,14 +83,14 @@ impl WriterClient {
     /// When the node is stopping.
     pub async fn ask_all<T, F>(
         &self,
-        app: &App,
+        cluster: &Cluster,
         question: impl Fn(PeerClient<Channel>) -> F,
     ) -> Result<Result<(u64, Vec<T>), String>, Stopping>
     where
         T: Send + 'static,
         F: Future<Output = Result<Response<T>, Status>> + Send + 'static,
     {
-        let (epoch, answers, failures) = self.ask_each(app, question).await?;
+        let (epoch, answers, failures) = self.ask_each(cluster, question).await?;
         Ok(if failures.is_empty() { Ok((epoch, answers)) } else { Err(failures.join("; ")) })
     }
 
@@ -100,18 +100,18 @@ impl WriterClient {
     /// When the node is stopping.
     pub async fn ask_each<T, F>(
         &self,
-        app: &App,
+        cluster: &Cluster,
         question: impl Fn(PeerClient<Channel>) -> F,
     ) -> Result<(u64, Vec<T>, Vec<String>), Stopping>
     where
         T: Send + 'static,
         F: Future<Output = Result<Response<T>, Status>> + Send + 'static,
     {
-        let (epoch, writers) = self.others(app)?;
+        let (epoch, writers) = self.others(cluster)?;
         let mut asked = JoinSet::new();
         for (writer, _) in writers {
             let answer =
-                self.channel(app, &writer).map(|channel| question(PeerClient::new(channel)));
+                self.channel(cluster, &writer).map(|channel| question(PeerClient::new(channel)));
             asked.spawn(async move {
                 let answer = match answer {
                     Ok(answer) => answer.await.map_err(|status| reason(&status)),
@@ -134,8 +134,8 @@ impl WriterClient {
     }
 
     /// The other writers, connected ones first, and the epoch of the roster that names them.
-    fn others(&self, app: &App) -> Result<(u64, Vec<(Writer, NodeState)>), Stopping> {
-        let (epoch, writers) = app.core.peek(|node| {
+    fn others(&self, cluster: &Cluster) -> Result<(u64, Vec<(Writer, NodeState)>), Stopping> {
+        let (epoch, writers) = cluster.core.peek(|node| {
             let others = node.other_writers().into_iter();
             let others =
                 others.map(|entry| ((entry.node, entry.grpc_address.clone()), entry.state));
@@ -145,11 +145,11 @@ impl WriterClient {
         Ok((epoch, writers))
     }
 
-    fn channel(&self, app: &App, writer: &Writer) -> Result<Channel, client::ConnectError> {
+    fn channel(&self, cluster: &Cluster, writer: &Writer) -> Result<Channel, client::ConnectError> {
         if let Some(channel) = self.channels().get(writer) {
             return Ok(channel.clone());
         }
-        let channel = client::connect_lazy(&app.target(writer.0, writer.1.clone()))?;
+        let channel = client::connect_lazy(&cluster.target(writer.0, writer.1.clone()))?;
         self.channels().insert(writer.clone(), channel.clone());
         Ok(channel)
     }

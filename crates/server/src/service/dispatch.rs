@@ -25,25 +25,51 @@ use tracing::Instrument as _;
 use wire::v1::ControlRefusal;
 
 use crate::{
-    audit::{self, call::Outcome},
+    audit::{self, Audit, call::Outcome},
     authn::{
-        federation::{self, NoSession},
+        federation::{self, Federation, NoSession},
         outbound_federation,
-        throttle::Guess,
+        throttle::{Guess, Throttle},
     },
     cluster::{
+        Cluster,
         control::{self, CommandError},
         raft::ProposeError,
         read_barrier,
     },
-    engine::handle::{Execute, Executed, NoAnswer, NotReached, Stopping},
+    engine::handle::{Core, Execute, Executed, NoAnswer, NotReached, Stopping},
     runtime::{clock, random},
-    service::app::App,
-    usage::credential_reports::NoReport,
+    usage::{
+        credential_reports::{NoReport, ReportCache},
+        service_uses::ServiceUses,
+    },
 };
 
 /// How long a request waits for the state that its token asks for.
 pub const REACH_WITHIN: Duration = Duration::from_secs(5);
+
+/// The state that the execution of calls needs. Listeners hold it, and cannot look inside.
+pub struct Dispatcher {
+    cluster: Arc<Cluster>,
+    audit: Option<Arc<Audit>>,
+    service_uses: Arc<ServiceUses>,
+    federation: Federation,
+    throttle: Throttle,
+    reports: ReportCache,
+}
+
+impl Dispatcher {
+    /// Returns a dispatcher. `audit` is `None` if the audit trail is turned off.
+    pub fn new(
+        cluster: Arc<Cluster>,
+        audit: Option<Arc<Audit>>,
+        service_uses: Arc<ServiceUses>,
+        federation: Federation,
+    ) -> Self {
+        let (throttle, reports) = (Throttle::default(), ReportCache::default());
+        Self { cluster, audit, service_uses, federation, throttle, reports }
+    }
+}
 
 /// One call.
 pub struct Request {
@@ -132,18 +158,23 @@ impl From<Stopping> for Refused {
 
 /// Carries a call out, also if who asked goes away meanwhile: its record tells how it ended. What
 /// the request takes up of what all share is held until then.
-pub async fn call(app: &Arc<App>, request: Request, held: impl Send + 'static) -> Answer {
+pub async fn call(
+    dispatcher: &Arc<Dispatcher>,
+    request: Request,
+    held: impl Send + 'static,
+) -> Answer {
     let service = request.form.service().unwrap_or(Service::Iam);
     let request_id = request.request_id.clone();
-    let carried_out = tokio::spawn(recorded(Arc::clone(app), request, held).in_current_span());
+    let carried_out =
+        tokio::spawn(recorded(Arc::clone(dispatcher), request, held).in_current_span());
     match carried_out.await {
         Ok(answer) => answer,
-        Err(_) => refuse(app, service, &Refused::from(Stopping).error, &request_id).await,
+        Err(_) => refuse(dispatcher, service, &Refused::from(Stopping).error, &request_id).await,
     }
 }
 
-async fn recorded(app: Arc<App>, request: Request, _held: impl Send) -> Answer {
-    let app = &app;
+async fn recorded(dispatcher: Arc<Dispatcher>, request: Request, _held: impl Send) -> Answer {
+    let dispatcher = &dispatcher;
     let service = request.form.service().unwrap_or(Service::Iam);
     let request_id = request.request_id.clone();
     let parsed = aws_api::parse(service, &request.form);
@@ -151,17 +182,21 @@ async fn recorded(app: Arc<App>, request: Request, _held: impl Send) -> Answer {
     let action = action.unwrap_or("Unknown");
     if let (Ok(_), Some(caller)) = (&parsed, &request.caller) {
         let used = format!("{}:{action}", service.name());
-        app.service_uses.called(caller, &used, &request.context.region);
+        dispatcher.service_uses.called(caller, &used, &request.context.region);
     }
-    let recording = match audit::call::begin(app, &request, parsed.as_ref().ok()).await {
+    let (audit, caller) = (dispatcher.audit.as_deref(), request.caller.as_ref());
+    let Request { context, form, .. } = &request;
+    let audited = audit::call::Request { caller, context, request_id: &request_id, form };
+    let core = &dispatcher.cluster.core;
+    let recording = match audit::call::begin(audit, core, &audited, parsed.as_ref().ok()).await {
         Ok(recording) => recording,
         Err(error) => {
             let error = ApiError::service_unavailable(error.to_string());
-            return refused(app, service, action, &error, None, &request_id).await;
+            return refused(dispatcher, service, action, &error, None, &request_id).await;
         }
     };
     let result = match parsed {
-        Ok(parsed) => carry_out(app, request, parsed).await,
+        Ok(parsed) => carry_out(dispatcher, request, parsed).await,
         Err(error) => Err(error.into()),
     };
     let (answer, error) = match result {
@@ -171,28 +206,28 @@ async fn recorded(app: Arc<App>, request: Request, _held: impl Send) -> Answer {
             (Answer { body, content_type, status, token, action, code: "ok", contested }, None)
         }
         Err(Refused { error, token }) => {
-            (refused(app, service, action, &error, token, &request_id).await, Some(error))
+            (refused(dispatcher, service, action, &error, token, &request_id).await, Some(error))
         }
     };
     if let Some(recording) = recording {
         let outcome = error.as_ref().map_or(Outcome::Done(&answer.body), Outcome::Refused);
-        audit::call::end(app, recording, outcome, &answer.token).await;
+        audit::call::end(audit, recording, outcome, &answer.token).await;
     }
     answer
 }
 
 /// The answer to what is refused before anybody is known to ask.
 pub async fn refuse(
-    app: &Arc<App>,
+    dispatcher: &Dispatcher,
     service: Service,
     error: &ApiError,
     request_id: &str,
 ) -> Answer {
-    refused(app, service, "Unknown", error, None, request_id).await
+    refused(dispatcher, service, "Unknown", error, None, request_id).await
 }
 
 async fn refused(
-    app: &Arc<App>,
+    dispatcher: &Dispatcher,
     service: Service,
     action: &'static str,
     error: &ApiError,
@@ -201,7 +236,9 @@ async fn refused(
 ) -> Answer {
     let token = match token {
         Some(token) => token,
-        None => app.core.read(|_| ()).await.map(|((), token)| token).unwrap_or_default(),
+        None => {
+            dispatcher.cluster.core.read(|_| ()).await.map(|((), token)| token).unwrap_or_default()
+        }
     };
     let body = aws_api::protocol::xml::error_response(service, error, request_id);
     let content_type = service.content_type();
@@ -209,13 +246,13 @@ async fn refused(
     Answer { body, content_type, status, token, action, code, contested: Vec::new() }
 }
 
-async fn carry_out(app: &Arc<App>, request: Request, call: Call) -> Result<Done, Refused> {
+async fn carry_out(dispatcher: &Dispatcher, request: Request, call: Call) -> Result<Done, Refused> {
     if let Some(token) = &request.token {
-        reached(app, token).await?;
+        reached(&dispatcher.cluster.core, token).await?;
     }
     // INVARIANT: who is nobody yet does not make this node ask others.
     if request.until.latest && request.caller.is_some() {
-        let reached = Box::pin(read_barrier::reached(app, REACH_WITHIN)).await;
+        let reached = Box::pin(read_barrier::reached(&dispatcher.cluster, REACH_WITHIN)).await;
         reached.map_err(|why| ApiError::service_unavailable(why.to_string()))?;
     }
     let caller = || {
@@ -226,17 +263,22 @@ async fn carry_out(app: &Arc<App>, request: Request, call: Call) -> Result<Done,
     // calls read: what others need is put elsewhere.
     match call {
         Call::Federated(call) => {
-            let answer = federation::answer(app, &request.context, &call);
+            let answer = federation::answer(
+                &dispatcher.cluster.core,
+                &dispatcher.federation,
+                &request.context,
+                &call,
+            );
             Box::pin(answer).await.map(Done::from).map_err(no_session)
         }
         Call::Query(mut query) => {
             let caller = caller()?;
             if let Query::GenerateCredentialReport(generate) = &mut query {
-                generate.kept = app.reports.has(caller.account, clock::wall());
+                generate.kept = dispatcher.reports.has(caller.account, clock::wall());
             }
-            let answered = answer(app, &request, &caller, &query).await;
+            let answered = answer(dispatcher, &request, &caller, &query).await;
             if request.until.propagated {
-                Box::pin(until::everywhere(app, &caller, answered)).await
+                Box::pin(until::everywhere(&dispatcher.cluster, &caller, answered)).await
             } else {
                 answered
             }
@@ -245,13 +287,15 @@ async fn carry_out(app: &Arc<App>, request: Request, call: Call) -> Result<Done,
             let caller = caller()?;
             let change = async {
                 let Until { latest: _, visible, confirmed, propagated: _ } = request.until.clone();
-                visible.iter().try_for_each(|scope| until::can_propagate(app, scope))?;
-                let (reply, token) = write(app, request, caller, command).await?;
+                visible
+                    .iter()
+                    .try_for_each(|scope| until::can_propagate(&dispatcher.cluster, scope))?;
+                let (reply, token) = write(dispatcher, request, caller, command).await?;
                 if let Some(scope) = visible {
-                    until::propagated(app, scope, &token).await?;
+                    until::propagated(&dispatcher.cluster, scope, &token).await?;
                 }
                 if confirmed {
-                    until::confirmed(app, &token).await?;
+                    until::confirmed(&dispatcher.cluster, &token).await?;
                 }
                 Ok((reply, token).into())
             };
@@ -264,8 +308,8 @@ async fn carry_out(app: &Arc<App>, request: Request, call: Call) -> Result<Done,
 ///
 /// # Errors
 /// When the token is none, or that takes too long.
-pub async fn reached(app: &App, token: &str) -> Result<(), ApiError> {
-    app.core.reached(token, REACH_WITHIN).await.map_err(not_reached)
+pub async fn reached(core: &Core, token: &str) -> Result<(), ApiError> {
+    core.reached(token, REACH_WITHIN).await.map_err(not_reached)
 }
 
 fn not_reached(error: NotReached) -> ApiError {
@@ -284,13 +328,13 @@ fn no_session(why: NoSession) -> Refused {
 }
 
 async fn answer(
-    app: &Arc<App>,
+    dispatcher: &Dispatcher,
     request: &Request,
     caller: &Caller,
     query: &Query,
 ) -> Result<Done, Refused> {
     let entropy = random::entropy();
-    let read = app.core.answer(|node| {
+    let read = dispatcher.cluster.core.answer(|node| {
         let ctx = Ctx {
             now: clock::wall(),
             entropy: &entropy,
@@ -306,7 +350,8 @@ async fn answer(
     });
     let ((result, contested), token) = read.await?;
     let reply = result.map_err(|error| aws_api::error_of(&error));
-    let reply = reply.and_then(|reply| with_report(app, caller.account, reply)).and_then(signed);
+    let reply =
+        reply.and_then(|reply| with_report(dispatcher, caller.account, reply)).and_then(signed);
     match reply {
         Ok(reply) => Ok(Done { reply, token, contested }),
         Err(error) => Err(Refused { error, token: Some(token) }),
@@ -315,14 +360,18 @@ async fn answer(
 
 /// Keeps a credential report that was made, and puts that which is kept into the answer that is to
 /// have it.
-fn with_report(app: &App, account: AccountId, reply: Reply) -> Result<Reply, ApiError> {
+fn with_report(
+    dispatcher: &Dispatcher,
+    account: AccountId,
+    reply: Reply,
+) -> Result<Reply, ApiError> {
     if let Reply::GenerateCredentialReport(Generated::New(report)) = &reply
-        && !app.reports.keep(account, report.clone())
+        && !dispatcher.reports.keep(account, report.clone())
     {
         return Ok(Reply::GenerateCredentialReport(Generated::Kept));
     }
     if let Reply::GetCredentialReport(Report::Allowed) = &reply {
-        let report = app.reports.get(account, clock::wall()).map_err(no_report)?;
+        let report = dispatcher.reports.get(account, clock::wall()).map_err(no_report)?;
         return Ok(Reply::GetCredentialReport(Report::Kept(report)));
     }
     Ok(reply)
@@ -348,7 +397,7 @@ fn no_report(why: NoReport) -> ApiError {
 }
 
 async fn write(
-    app: &Arc<App>,
+    dispatcher: &Dispatcher,
     request: Request,
     caller: Caller,
     command: Command,
@@ -356,28 +405,33 @@ async fn write(
     let Request { context, request_id, .. } = request;
     let tries = guess(&command).map(|guess| (caller.account, caller.unique_id(), guess));
     if let Some(who @ (_, _, guess)) = tries {
-        app.attempts.begin(who, Instant::now()).map_err(|wait| too_many(guess, wait))?;
+        dispatcher.throttle.begin(who, Instant::now()).map_err(|wait| too_many(guess, wait))?;
     }
-    let command = hash_passwords(app, &caller, &context, command).await?;
-    let command = outbound_federation::prepare(app, &caller, &context, command).await?;
+    let command = hash_passwords(dispatcher, &caller, &context, command).await?;
+    let (core, issuer_url) =
+        (&dispatcher.cluster.core, dispatcher.federation.issuer_url.as_deref());
+    let command =
+        outbound_federation::prepare(core, issuer_url, &caller, &context, command).await?;
     let execute = Execute { caller, request: context, request_id, command };
-    let executed = app.core.execute(execute).await?.map_err(|refusal| {
+    let executed = dispatcher.cluster.core.execute(execute).await?.map_err(|refusal| {
         use identity::Error as E;
         let wrong = [E::Mfa(MfaRefusal::Code), E::WrongPassword].map(Refusal::Identity);
         if !wrong.contains(&refusal) {
-            tries.into_iter().for_each(|who| app.attempts.was_none(who));
+            tries.into_iter().for_each(|who| dispatcher.throttle.was_none(who));
         }
         refusal_error(&refusal)
     })?;
     match executed {
         Executed::Done(node::Answer { reply, token, lsn: _ }) => {
-            tries.into_iter().for_each(|who| app.attempts.succeeded(who));
+            tries.into_iter().for_each(|who| dispatcher.throttle.succeeded(who));
             Ok((reply, token))
         }
         Executed::Propose { change, reply } => {
             let command = control::change_command(&change);
-            control::propose(&app.control, command).await.map_err(|error| command_error(&error))?;
-            let ((), token) = app.core.read(|_| ()).await?;
+            control::propose(&dispatcher.cluster.control, command)
+                .await
+                .map_err(|error| command_error(&error))?;
+            let ((), token) = dispatcher.cluster.core.read(|_| ()).await?;
             Ok((reply, token))
         }
     }
@@ -403,14 +457,14 @@ fn too_many(guess: Guess, wait: Duration) -> ApiError {
 /// Hashes the passwords that a command brings, away from the task that carries it out, one at a
 /// time: each takes tens of milliseconds and mebibytes.
 async fn hash_passwords(
-    app: &Arc<App>,
+    dispatcher: &Dispatcher,
     caller: &Caller,
     request: &RequestContext,
     mut command: Command,
 ) -> Result<Command, Refused> {
     static HASHING: Semaphore = Semaphore::const_new(1);
     let entropy = random::entropy();
-    let owner = app.core.peek(|node| {
+    let owner = dispatcher.cluster.core.peek(|node| {
         let (keys, accounts) = (node.keys(), node.accounts());
         let ctx = Ctx { now: clock::wall(), entropy: &entropy, caller, request, keys, accounts };
         command.password_owner(node.identity(), &ctx)
@@ -487,10 +541,10 @@ mod tests {
 
     #[test]
     fn the_task_of_a_call_is_small() {
-        fn size<F>(_: impl FnOnce(Arc<App>, Request) -> F) -> usize {
+        fn size<F>(_: impl FnOnce(Arc<Dispatcher>, Request) -> F) -> usize {
             size_of::<F>()
         }
-        let size = size(|app, request| recorded(app, request, ()));
+        let size = size(|dispatcher, request| recorded(dispatcher, request, ()));
         assert!(size <= 6 << 10, "{size}");
     }
 }

@@ -1,5 +1,4 @@
 //! Executes IAM and STS calls for every protocol, so that no listener can skip authorization or the
 //! audit trail.
 
-pub mod app;
 pub mod dispatch;

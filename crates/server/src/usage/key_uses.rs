@@ -14,9 +14,9 @@ use identity::{
 use model::AccountId;
 
 use crate::{
+    cluster::Cluster,
     engine::handle::Stopping,
     runtime::{clock, shutdown::Stop},
-    service::app::App,
     usage::queue::{UsageQueue, record},
 };
 
@@ -31,16 +31,16 @@ pub fn uses() -> KeyUses {
     UsageQueue::new(WAITING_MAX)
 }
 
-/// Writes uses down until told to stop.
-pub async fn note(app: Arc<App>, stop: Stop) {
-    app.key_uses.keep(stop, |uses| note_all(&app, uses)).await;
+/// Records queued uses until shutdown.
+pub async fn note(cluster: Arc<Cluster>, queue: Arc<KeyUses>, stop: Stop) {
+    queue.keep(stop, |uses| note_all(&cluster, uses)).await;
 }
 
-async fn note_all(app: &App, uses: Vec<(AccountId, NoteKeyUse)>) -> Result<(), Stopping> {
+async fn note_all(cluster: &Cluster, uses: Vec<(AccountId, NoteKeyUse)>) -> Result<(), Stopping> {
     for (account, used) in uses {
         let (key, now) = (used.key, clock::wall());
-        if app.core.peek(|node| is_due(node.identity(), account, key, now))? {
-            record(app, account, Command::NoteKeyUse(used)).await?;
+        if cluster.core.peek(|node| is_due(node.identity(), account, key, now))? {
+            record(cluster, account, Command::NoteKeyUse(used)).await?;
         }
     }
     Ok(())

@@ -12,9 +12,9 @@ use model::{AccountId, Credential};
 use tokio::sync::mpsc;
 
 use crate::{
+    cluster::Cluster,
     engine::handle::{Execute, Stopping},
     runtime::{random, shutdown::Stop},
-    service::app::App,
 };
 
 /// Takes what was noticed.
@@ -64,20 +64,24 @@ impl<T> UsageQueue<T> {
 ///
 /// # Errors
 /// When the node is stopping.
-pub async fn record(app: &App, account: AccountId, command: Command) -> Result<(), Stopping> {
+pub async fn record(
+    cluster: &Cluster,
+    account: AccountId,
+    command: Command,
+) -> Result<(), Stopping> {
     let action = command.action();
     let execute = Execute {
         caller: Caller {
             account,
             principal: Principal::Root,
-            credential: Credential::Node(app.home.node),
+            credential: Credential::Node(cluster.local.node),
             session: None,
         },
         request: RequestContext::default(),
         request_id: random::uuid(),
         command,
     };
-    if let Err(refusal) = app.core.execute(execute).await? {
+    if let Err(refusal) = cluster.core.execute(execute).await? {
         tracing::debug!(action, %refusal, "what was noticed is not written down");
     }
     Ok(())

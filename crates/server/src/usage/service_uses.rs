@@ -24,9 +24,9 @@ use model::{AccountId, Timestamp, UniqueId};
 use wire::v1;
 
 use crate::{
+    cluster::Cluster,
     engine::handle::Stopping,
     runtime::{clock, shutdown::Stop},
-    service::app::App,
     usage::{
         queue::{UsageQueue, record},
         region::is_region,
@@ -48,7 +48,7 @@ pub type UseIn = (AccountId, ServiceUse);
 /// Takes uses.
 #[derive(Debug)]
 pub struct ServiceUses {
-    notes: UsageQueue<UseIn>,
+    queue: UsageQueue<UseIn>,
     /// The upper bits of a use's hash, and in the lower 16 when it was noticed.
     noticed: Box<[AtomicU64]>,
     hasher: RandomState,
@@ -57,7 +57,7 @@ pub struct ServiceUses {
 impl Default for ServiceUses {
     fn default() -> Self {
         Self {
-            notes: UsageQueue::new(WAITING_MAX),
+            queue: UsageQueue::new(WAITING_MAX),
             noticed: (0..PLACES).map(|_| AtomicU64::new(0)).collect(),
             hasher: RandomState::new(),
         }
@@ -77,7 +77,7 @@ impl ServiceUses {
 
     /// Somebody used a service, which should be written down.
     pub fn saw(&self, used: UseIn) {
-        self.notes.saw(used);
+        self.queue.saw(used);
     }
 
     /// A caller used a service of Writ's own.
@@ -90,20 +90,20 @@ impl ServiceUses {
     }
 }
 
-/// Writes uses down until told to stop.
-pub async fn note(app: Arc<App>, stop: Stop) {
-    app.service_uses.notes.keep(stop, |uses| note_all(&app, uses)).await;
+/// Records queued uses until shutdown.
+pub async fn note(cluster: Arc<Cluster>, uses: Arc<ServiceUses>, stop: Stop) {
+    uses.queue.keep(stop, |uses| note_all(&cluster, uses)).await;
 }
 
-async fn note_all(app: &App, uses: Vec<UseIn>) -> Result<(), Stopping> {
-    for (account, uses) in app.core.peek(|node| due(node.identity(), uses))? {
+async fn note_all(cluster: &Cluster, uses: Vec<UseIn>) -> Result<(), Stopping> {
+    for (account, uses) in cluster.core.peek(|node| due(node.identity(), uses))? {
         for uses in uses.chunks(USES_MAX) {
-            match app.home.role {
+            match cluster.local.role {
                 crate::config::Role::Writer => {
                     let command = NoteServiceUses { uses: uses.to_vec() };
-                    record(app, account, Command::NoteServiceUses(command)).await?;
+                    record(cluster, account, Command::NoteServiceUses(command)).await?;
                 }
-                crate::config::Role::Replica => pass_on(app, &message(account, uses)).await?,
+                crate::config::Role::Replica => pass_on(cluster, &message(account, uses)).await?,
             }
         }
     }
@@ -121,8 +121,8 @@ fn due(identity: &Identity, uses: Vec<UseIn>) -> BTreeMap<AccountId, Vec<Service
 }
 
 /// Gives uses to the first writer that takes them.
-async fn pass_on(app: &App, uses: &v1::NoteServiceUsesRequest) -> Result<(), Stopping> {
-    let asked = app.writers.ask(app, |mut writer| async move {
+async fn pass_on(cluster: &Cluster, uses: &v1::NoteServiceUsesRequest) -> Result<(), Stopping> {
+    let asked = cluster.writers.ask(cluster, |mut writer| async move {
         let mut request = tonic::Request::new(uses.clone());
         request.set_timeout(PASS_ON_WITHIN);
         writer.note_service_uses(request).await

@@ -39,8 +39,8 @@ use crate::{
         files::{Files, Listed, look, unpack},
         trail::{ALGORITHM, fingerprint},
     },
+    authz,
     runtime::{clock, random},
-    service::app,
 };
 
 /// Files that one answer of `LookupEvents` reads, at most, and after how many bytes of records it
@@ -188,7 +188,7 @@ impl AwsHttp {
             region: signed.scope().region.to_owned(),
             user_agent: super::user_agent(&parts),
         };
-        let audit = self.app.audit.as_ref();
+        let audit = self.audit.as_deref();
         let audit = audit.ok_or_else(|| ApiError::unknown_operation("Calls are not recorded"))?;
         let call = asked(&parts, &body.bytes)?;
         let found = self.answer_trail(audit, &caller, &context, &call).await;
@@ -204,10 +204,9 @@ impl AwsHttp {
         call: &Call,
     ) -> Result<Found, ApiError> {
         let (action, resource) = call.permission();
-        let may = self
-            .app
-            .core
-            .read(|node| app::authorize(node, caller, context, &action, &resource, clock::wall()));
+        let may = self.core.read(|node| {
+            authz::authorize(node, caller, context, &action, &resource, clock::wall())
+        });
         let (may, _) =
             may.await.map_err(|error| ApiError::service_unavailable(error.to_string()))?;
         may.map_err(|error| aws_api::error_of(&error))?;
@@ -255,7 +254,7 @@ impl AwsHttp {
         request_id: &str,
         error: Option<&ApiError>,
     ) {
-        let identity = self.app.core.peek(|node| UserIdentity::of(node.identity(), caller));
+        let identity = self.core.peek(|node| UserIdentity::of(node.identity(), caller));
         let Ok(identity) = identity else { return };
         let (who, event_id, at) = (Who::Caller(Box::new(identity)), random::uuid(), clock::wall());
         let (account, region) = (caller.account, audit.names.region.as_str());

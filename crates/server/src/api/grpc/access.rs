@@ -18,10 +18,11 @@ use tonic::{Request, Response, Status};
 use wire::v1::{self, compare_access_request::Change, version_change::To};
 
 use super::{
-    Requester, authorization, authorization::question_limits, counted, read_own, refused, too_long,
-    who,
+    Guard, Requester,
+    authorization::{self, question_limits},
+    counted, read_own, refused, too_long, who,
 };
-use crate::{runtime::clock, service::app::App};
+use crate::runtime::clock;
 
 /// Who may ask who can do something.
 const WHO: &str = "writ:ListPrincipalsWithAccess";
@@ -36,13 +37,13 @@ const MARKER_BYTES_MAX: usize = 128;
 
 /// The service.
 pub struct AccessQuestions {
-    app: Arc<App>,
+    guard: Arc<Guard>,
 }
 
 impl AccessQuestions {
-    /// Of this node.
-    pub fn new(app: Arc<App>) -> Self {
-        Self { app }
+    /// Returns the service.
+    pub fn new(guard: Arc<Guard>) -> Self {
+        Self { guard }
     }
 
     async fn holders(
@@ -59,7 +60,7 @@ impl AccessQuestions {
             identity::who_can(node.identity(), clock::wall(), account, &question)
         };
         let (listing, consistency_token) =
-            read_own(&self.app, who, WHO, &consistency_token, read).await?;
+            read_own(&self.guard, who, WHO, &consistency_token, read).await?;
         let holder = |Holder { arn, unique_id, statements }| v1::AccessHolder {
             principal: arn.to_string(),
             unique_id: unique_id.to_string(),
@@ -91,7 +92,7 @@ impl AccessQuestions {
             identity::what_can(identity, accounts, clock::wall(), &principal, &context)
         };
         let (access, consistency_token) =
-            read_own(&self.app, who, WHAT, &consistency_token, read).await?;
+            read_own(&self.guard, who, WHAT, &consistency_token, read).await?;
         let access = access.map_err(|error| refused(&error))?;
         let PrincipalAccess { arn, root, services } = access;
         let service = |(service, grants): (String, Vec<policy::Grant>)| v1::ServiceAccess {
@@ -121,7 +122,7 @@ impl AccessQuestions {
             identity::compare_access(node.identity(), clock::wall(), account, &question)
         };
         let (listing, consistency_token) =
-            read_own(&self.app, who, COMPARE, &consistency_token, read).await?;
+            read_own(&self.guard, who, COMPARE, &consistency_token, read).await?;
         let listing = listing.map_err(|error| refused(&error))?;
         let difference = |one: identity::AccessChange| v1::AccessDifference {
             principal: one.principal.to_string(),
@@ -216,8 +217,8 @@ impl Access for AccessQuestions {
         &self,
         request: Request<v1::WhoCanRequest>,
     ) -> Result<Response<v1::WhoCanReply>, Status> {
-        counted(&self.app, "WhoCan", async {
-            let who = who(&self.app, &request)?;
+        counted(&self.guard, "WhoCan", async {
+            let who = who(&self.guard, &request)?;
             self.holders(&who, request.into_inner()).await
         })
         .await
@@ -227,8 +228,8 @@ impl Access for AccessQuestions {
         &self,
         request: Request<v1::WhatCanRequest>,
     ) -> Result<Response<v1::WhatCanReply>, Status> {
-        counted(&self.app, "WhatCan", async {
-            let who = who(&self.app, &request)?;
+        counted(&self.guard, "WhatCan", async {
+            let who = who(&self.guard, &request)?;
             self.access(&who, request.into_inner()).await
         })
         .await
@@ -238,8 +239,8 @@ impl Access for AccessQuestions {
         &self,
         request: Request<v1::CompareAccessRequest>,
     ) -> Result<Response<v1::CompareAccessReply>, Status> {
-        counted(&self.app, "CompareAccess", async {
-            let who = who(&self.app, &request)?;
+        counted(&self.guard, "CompareAccess", async {
+            let who = who(&self.guard, &request)?;
             self.differences(&who, request.into_inner()).await
         })
         .await

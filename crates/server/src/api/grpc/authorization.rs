@@ -7,7 +7,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use identity::{Accounts, Caller, CheckRequest, Identity, reports::service_access::ServiceUse};
+use identity::CheckRequest;
 use node::Node;
 use policy::{Decision, Effect, MatchedStatement, SourceLabel, Verdict};
 use rpc::v1::authorization_server::Authorization;
@@ -15,16 +15,14 @@ use tonic::{Request, Response, Status};
 use wire::v1;
 
 use super::{
-    Concern, Requester, authorize_read, counted, explanation, no_answer, not_reached, refused,
-    stopping, too_long, who,
+    Concern, Guard, Requester, authorize_read, counted, explanation, no_answer, not_reached,
+    refused, stopping, too_long, who,
 };
 use crate::{
-    authz::policy_cache::PolicyCache,
+    authz::checker::{Checker, Decided, Detail},
     engine::handle::Seen,
     observability::metrics,
-    runtime::clock,
-    service::{app::App, dispatch::REACH_WITHIN},
-    usage::region::is_region,
+    service::dispatch::REACH_WITHIN,
 };
 
 /// Checks in one batch, at most.
@@ -45,13 +43,14 @@ const REACH_WITHIN_MAX: Duration = Duration::from_secs(60);
 
 /// The service.
 pub struct Authorizations {
-    app: Arc<App>,
+    guard: Arc<Guard>,
+    checker: Arc<Checker>,
 }
 
 impl Authorizations {
-    /// Of this node.
-    pub fn new(app: Arc<App>) -> Self {
-        Self { app }
+    /// Returns the service.
+    pub fn new(guard: Arc<Guard>, checker: Arc<Checker>) -> Self {
+        Self { guard, checker }
     }
 
     /// Decides checks, each on a state that covers its token. They wait for the disk once.
@@ -60,7 +59,7 @@ impl Authorizations {
         who: &Requester,
         checks: Vec<v1::CheckRequest>,
     ) -> Result<Vec<v1::CheckReply>, Status> {
-        let core = &self.app.core;
+        let core = &self.guard.cluster.core;
         // The caller's right may be part of what a token stands for.
         for v1::CheckRequest { consistency_token, wait_ms, .. } in &checks {
             if !consistency_token.is_empty() {
@@ -71,10 +70,10 @@ impl Authorizations {
                 core.reached(consistency_token, limit).await.map_err(not_reached)?;
             }
         }
-        let mut lsn = authorize_read(&self.app, who, "writ:Check", Concern::Account).await?;
+        let mut lsn = authorize_read(&self.guard, who, "writ:Check", Concern::Account).await?;
         if checks.iter().any(|check| check.explain) {
             // An explanation quotes policies and tags, which a verdict does not.
-            lsn = authorize_read(&self.app, who, "writ:GetExplanation", Concern::Account).await?;
+            lsn = authorize_read(&self.guard, who, "writ:GetExplanation", Concern::Account).await?;
         }
         let mut replies = Vec::with_capacity(checks.len());
         for check in checks {
@@ -106,7 +105,7 @@ impl Authorizations {
         who: &Requester,
         check: v1::CheckRequest,
     ) -> Result<(Result<v1::CheckReply, Status>, Seen), Status> {
-        let core = &self.app.core;
+        let core = &self.guard.cluster.core;
         let v1::CheckRequest {
             principal,
             action,
@@ -119,68 +118,22 @@ impl Authorizations {
         } = check;
         let context = context.into_iter().map(|entry| (entry.key, entry.values)).collect();
         let request = CheckRequest { principal, action, resource, context };
-        let told = match (explain, verdict_only) {
-            (true, _) => Told::Explanation,
-            (false, true) => Told::Verdict,
-            (false, false) => Told::Statements,
+        let detail = match (explain, verdict_only) {
+            (true, _) => Detail::Explanation,
+            (false, true) => Detail::Verdict,
+            (false, false) => Detail::Statements,
         };
-        core.look_to_answer(|node| self.decide_on(node, who, &request, told)).map_err(no_answer)
-    }
-
-    fn decide_on(
-        &self,
-        node: &Node,
-        who: &Requester,
-        request: &CheckRequest,
-        told: Told,
-    ) -> Result<v1::CheckReply, Status> {
-        let (identity, accounts) = (node.identity(), node.accounts());
-        if let Requester::Caller(caller, _) = who {
-            let account = identity::principal_account(identity, accounts, &request.principal);
-            if account.is_some_and(|account| account != caller.account) {
-                // Told as what does not exist: else a caller could find out who is in other
-                // accounts.
-                let name = request.principal.clone();
-                let missing =
-                    identity::Error::NoSuchEntity { noun: identity::EntityType::Principal, name };
-                return Err(refused(&missing));
-            }
-        }
-        match told {
-            Told::Verdict | Told::Statements => self.note(identity, accounts, request),
-            // Who wants to know why wants to know, not to use it.
-            Told::Explanation => {}
-        }
-        let decided = decide(identity, accounts, request, told, &self.app.prepared);
-        let reply = decided.map_err(|error| refused(&error))?;
-        // The staleness is by the clock of the node's inputs.
-        Ok(v1::CheckReply { staleness_ms: node.staleness_ms(self.app.core.now()), ..reply })
-    }
-
-    /// Notes that somebody tries to use a service, whatever is decided.
-    fn note(&self, identity: &Identity, accounts: &Accounts, request: &CheckRequest) {
-        let CheckRequest { principal, action, resource: _, context } = request;
-        let (uses, at) = (&self.app.service_uses, clock::wall());
-        if !uses.is_news(principal, action, at) {
-            return;
-        }
-        let Some((account, principal)) = identity::principal_id(identity, accounts, principal)
-        else {
-            return;
+        let account = match who {
+            Requester::Caller(caller, _) => Some(caller.account),
+            Requester::Own => None,
         };
-        let said = context.iter().find(|(key, _)| key.eq_ignore_ascii_case("aws:RequestedRegion"));
-        let region = said.and_then(|(_, values)| values.first()).filter(|text| is_region(text));
-        let (action, region) = (action.clone(), region.cloned().unwrap_or_default());
-        uses.saw((account, ServiceUse { principal, action, region, at }));
+        let decide = |node: &Node| {
+            let decided = self.checker.decide(node, account, &request, detail);
+            let reply = reply(&request, decided.map_err(|error| refused(&error))?);
+            Ok(v1::CheckReply { staleness_ms: node.staleness_ms(core.now()), ..reply })
+        };
+        core.look_to_answer(decide).map_err(no_answer)
     }
-}
-
-/// What a check's answer tells.
-#[derive(Clone, Copy)]
-enum Told {
-    Verdict,
-    Statements,
-    Explanation,
 }
 
 /// Refuses a check with a field that is over its limit; `of` names the check.
@@ -235,35 +188,24 @@ fn batch_limits(checks: &[v1::CheckRequest]) -> Result<(), Status> {
     numbered.try_for_each(|(number, check)| check_limits(&format!("checks[{number}]."), check))
 }
 
-/// Decides by the wall clock.
-fn decide(
-    identity: &Identity,
-    accounts: &Accounts,
-    request: &CheckRequest,
-    told: Told,
-    prepared: &PolicyCache,
-) -> Result<v1::CheckReply, identity::Error> {
-    let now = clock::wall();
-    let (decision, explanation) = match told {
-        Told::Verdict => {
-            let of = |caller: &Caller| prepared.of(identity, caller);
-            let decided = identity::verdict(identity, accounts, now, request, of)?;
-            return Ok(v1::CheckReply { verdict: verdict(decided).into(), ..Default::default() });
+fn reply(request: &CheckRequest, decided: Decided) -> v1::CheckReply {
+    let (decision, explanation) = match decided {
+        Decided::Verdict(decided) => {
+            return v1::CheckReply { verdict: verdict(decided).into(), ..Default::default() };
         }
-        Told::Statements => (identity::check(identity, accounts, now, request)?, None),
-        Told::Explanation => {
-            let explained = identity::explain(identity, accounts, now, request)?;
+        Decided::Statements(decision) => (decision, None),
+        Decided::Explanation(explained) => {
             let message = explanation::message(request, &explained);
             (explained.decision, Some(message))
         }
     };
     let Decision { verdict: decided, statements, grant: _ } = decision;
-    Ok(v1::CheckReply {
+    v1::CheckReply {
         verdict: verdict(decided).into(),
         statements: statements.into_iter().map(statement).collect(),
         explanation,
         ..Default::default()
-    })
+    }
 }
 
 fn result(verdict: v1::Verdict) -> &'static str {
@@ -309,8 +251,8 @@ impl Authorization for Authorizations {
         &self,
         request: Request<v1::CheckRequest>,
     ) -> Result<Response<v1::CheckReply>, Status> {
-        counted(&self.app, "Check", async {
-            let who = who(&self.app, &request)?;
+        counted(&self.guard, "Check", async {
+            let who = who(&self.guard, &request)?;
             let check = request.into_inner();
             check_limits("", &check)?;
             let replies = self.checks(&who, vec![check]).await?;
@@ -323,8 +265,8 @@ impl Authorization for Authorizations {
         &self,
         request: Request<v1::BatchCheckRequest>,
     ) -> Result<Response<v1::BatchCheckReply>, Status> {
-        counted(&self.app, "BatchCheck", async {
-            let who = who(&self.app, &request)?;
+        counted(&self.guard, "BatchCheck", async {
+            let who = who(&self.guard, &request)?;
             let checks = request.into_inner().checks;
             batch_limits(&checks)?;
             Ok(v1::BatchCheckReply { replies: self.checks(&who, checks).await? })

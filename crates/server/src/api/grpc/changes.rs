@@ -14,32 +14,31 @@ use serde_json::Value;
 use tonic::Status;
 use tracing::Instrument as _;
 
-use super::{Requester, code_name, stopping};
+use super::{Guard, Requester, code_name, stopping};
 use crate::{
     audit::Recording,
     engine::handle::Stopping,
     runtime::{clock, random},
-    service::app::App,
 };
 
 /// Records a change and carries it out; it is given the id of the call.
 pub(super) async fn recorded<T, F>(
-    app: &Arc<App>,
+    guard: &Arc<Guard>,
     who: Requester,
     action: &str,
     parameters: Value,
-    change: impl FnOnce(Arc<App>, Requester, String) -> F,
+    change: impl FnOnce(Arc<Guard>, Requester, String) -> F,
 ) -> Result<T, Status>
 where
     T: Send + 'static,
     F: Future<Output = Result<T, Status>> + Send + 'static,
 {
     let request_id = random::uuid();
-    let recording = begin(app, &who, action, parameters, &request_id).await?;
-    let (app, change) = (Arc::clone(app), change(Arc::clone(app), who, request_id));
+    let recording = begin(guard, &who, action, parameters, &request_id).await?;
+    let (guard, change) = (Arc::clone(guard), change(Arc::clone(guard), who, request_id));
     let carried_out = async move {
         let result = change.await;
-        if let (Some(audit), Some(mut recording)) = (&app.audit, recording) {
+        if let (Some(audit), Some(mut recording)) = (&guard.audit, recording) {
             let at = clock::wall();
             match &result {
                 Ok(_) => recording.event().done(at),
@@ -56,14 +55,14 @@ where
 /// The record is in the trail of the caller's account; an operator's in that of the cluster's
 /// first.
 async fn begin(
-    app: &App,
+    guard: &Guard,
     who: &Requester,
     action: &str,
     parameters: Value,
     request_id: &str,
 ) -> Result<Option<Recording>, Status> {
-    let Some(audit) = &app.audit else { return Ok(None) };
-    let known = app.core.peek(|node| {
+    let Some(audit) = &guard.audit else { return Ok(None) };
+    let known = guard.cluster.core.peek(|node| {
         let (account, told) = match who {
             Requester::Caller(caller, _) => {
                 let identity = UserIdentity::of(node.identity(), caller);

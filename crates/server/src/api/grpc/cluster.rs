@@ -23,14 +23,13 @@ use wire::{
     v1::{self, ControlRefusal, control_command::Command},
 };
 
-use super::{Concern, authorize, changes::recorded, counted, stopping, who};
+use super::{Concern, Guard, authorize, changes::recorded, counted, stopping, who};
 use crate::{
     cluster::{
         control::{self, CommandError},
         membership::{drain, removal},
     },
     runtime::{clock, random},
-    service::app::App,
 };
 
 /// How long a join token is good for unless its maker says.
@@ -46,13 +45,13 @@ pub(super) const TOKEN_PREFIX: &str = "writ-join-";
 
 /// The service.
 pub struct Clusters {
-    app: Arc<App>,
+    guard: Arc<Guard>,
 }
 
 impl Clusters {
-    /// Of this node.
-    pub fn new(app: Arc<App>) -> Self {
-        Self { app }
+    /// Returns the service.
+    pub fn new(guard: Arc<Guard>) -> Self {
+        Self { guard }
     }
 
     /// Records a change, then refuses who may not make it, or makes it.
@@ -68,22 +67,22 @@ impl Clusters {
         T: Send + 'static,
         F: Future<Output = Result<T, Status>> + Send + 'static,
     {
-        let who = who(&self.app, &request)?;
+        let who = who(&self.guard, &request)?;
         let message = request.into_inner();
-        let change = move |app: Arc<App>, who, request_id| async move {
-            authorize(&app, &who, &format!("writ:{name}"), Concern::Cluster).await?;
-            change(Self { app }, message, request_id).await
+        let change = move |guard: Arc<Guard>, who, request_id| async move {
+            authorize(&guard, &who, &format!("writ:{name}"), Concern::Cluster).await?;
+            change(Self { guard }, message, request_id).await
         };
-        recorded(&self.app, who, name, parameters, change).await
+        recorded(&self.guard, who, name, parameters, change).await
     }
 
     fn status(&self) -> Result<v1::GetStatusReply, Status> {
-        let core = &self.app.core;
+        let core = &self.guard.cluster.core;
         let nodes = core.peek(|node| node.status(core.now())).map_err(stopping)?;
-        let raft = self.app.control.metrics();
+        let raft = self.guard.cluster.control.metrics();
         Ok(v1::GetStatusReply {
-            cluster_id: self.app.home.cluster_id.clone(),
-            node: self.app.home.node,
+            cluster_id: self.guard.cluster.local.cluster_id.clone(),
+            node: self.guard.cluster.local.node,
             leader: raft.leader.unwrap_or_default(),
             term: raft.term,
             nodes: nodes.into_iter().map(node_status).collect(),
@@ -109,7 +108,7 @@ impl Clusters {
             expires_ms: clock::wall().plus_ms(valid_ms).ms(),
         };
         self.propose(Command::CreateJoinToken(create)).await?;
-        let ca = self.app.core.peek(|node| node.control().ca_certificate().to_vec());
+        let ca = self.guard.cluster.core.peek(|node| node.control().ca_certificate().to_vec());
         let fingerprint = rpc::tls::certificate_hash(&ca.map_err(stopping)?);
         Ok(v1::CreateJoinTokenReply { token: format!("{TOKEN_PREFIX}{secret}.{fingerprint}") })
     }
@@ -127,15 +126,20 @@ impl Clusters {
             v1::CreateAccount { account: account.number(), created_ms: clock::wall().ms() };
         self.check_writer()?;
         let proposed =
-            control::propose(&self.app.control, Command::CreateAccount(create)).await.map(drop);
+            control::propose(&self.guard.cluster.control, Command::CreateAccount(create))
+                .await
+                .map(drop);
         let made = made(proposed)?;
         self.known(account).await?;
-        if made == Made::Before && !self.app.core.peek(Node::is_level).map_err(stopping)? {
+        if made == Made::Before
+            && !self.guard.cluster.core.peek(Node::is_level).map_err(stopping)?
+        {
             let message = "the account exists, and whether it has a key is known only when all \
                            writers are connected and this node has what they have";
             return Err(Status::unavailable(message));
         }
-        let written = self.app.core.root_key(account, request_id).await.map_err(stopping)?;
+        let written =
+            self.guard.cluster.core.root_key(account, request_id).await.map_err(stopping)?;
         let Answer { reply: NewAccessKey { id, secret, .. }, token, lsn: _ } =
             written.map_err(|refusal| root_key_status(&refusal))?;
         Ok(v1::CreateAccountReply {
@@ -147,9 +151,10 @@ impl Clusters {
 
     /// Waits until the node knows an account that Raft has agreed on.
     async fn known(&self, account: AccountId) -> Result<(), Status> {
-        let mut changes = self.app.core.changes();
+        let mut changes = self.guard.cluster.core.changes();
         let known = async {
-            let knows = || self.app.core.peek(|node| node.accounts().0.contains_key(&account));
+            let knows =
+                || self.guard.cluster.core.peek(|node| node.accounts().0.contains_key(&account));
             while !knows()? {
                 changes.changed().await?;
             }
@@ -169,8 +174,8 @@ impl Clusters {
             let mut writers = own.control().writers();
             (writers.any(|entry| entry.node.0 != node), is_removed)
         };
-        let (has_others, is_removed) = self.app.core.peek(look).map_err(stopping)?;
-        if self.app.home.node == node && has_others {
+        let (has_others, is_removed) = self.guard.cluster.core.peek(look).map_err(stopping)?;
+        if self.guard.cluster.local.node == node && has_others {
             // It would not be told when the others can do without it.
             let message = format!("node {node} does not remove itself: ask another writer");
             return Err(Status::failed_precondition(message));
@@ -180,13 +185,14 @@ impl Clusters {
             return Ok(v1::RemoveNodeReply::default());
         }
         for _ in 0..DRAINS_MAX {
-            let voters = removal::agree_without(&self.app, node).map_err(stopping)?;
+            let voters = removal::agree_without(&self.guard.cluster, node).map_err(stopping)?;
             voters.map_err(Status::failed_precondition)?;
-            let drained = drain::drain(&self.app, NodeId(node)).await.map_err(stopping)?;
+            let drained =
+                drain::drain(&self.guard.cluster, NodeId(node)).await.map_err(stopping)?;
             // Who cannot be drained is removed whatever the others have.
             let epoch = *drained.as_ref().unwrap_or(&0);
             let command = Command::RemoveNode(v1::RemoveNode { node, epoch });
-            match control::propose(&self.app.control, command).await {
+            match control::propose(&self.guard.cluster.control, command).await {
                 Ok(_) => {
                     self.voters_without(node).await?;
                     let not_drained = drained.err().unwrap_or_default();
@@ -208,7 +214,8 @@ impl Clusters {
     /// Waits until the voters can agree without a node that was removed: before, it must not be
     /// stopped.
     async fn voters_without(&self, node: u32) -> Result<(), Status> {
-        let without = tokio::time::timeout(GO_ON_WITHIN, self.app.control.until_without(node));
+        let without =
+            tokio::time::timeout(GO_ON_WITHIN, self.guard.cluster.control.until_without(node));
         without.await.map_err(|_| {
             Status::unavailable(format!(
                 "node {node} is removed, but the voters have not gone on without it yet: leave it \
@@ -219,7 +226,7 @@ impl Clusters {
 
     /// Waits until this node knows a newer roster than this one.
     async fn roster_after(&self, epoch: u64) -> Result<(), Status> {
-        let newer = self.app.core.until(|own| own.control().epoch() > epoch);
+        let newer = self.guard.cluster.core.until(|own| own.control().epoch() > epoch);
         match tokio::time::timeout(control::PROPOSE_WITHIN, newer).await {
             Ok(result) => result.map_err(stopping),
             Err(_) => Err(Status::unavailable("the newest roster did not arrive at this node")),
@@ -228,7 +235,7 @@ impl Clusters {
 
     /// A replica's proposal would be refused by the leader: better told at once, and by whom.
     fn check_writer(&self) -> Result<(), Status> {
-        if self.app.kek.is_some() {
+        if self.guard.cluster.local.role == crate::config::Role::Writer {
             return Ok(());
         }
         Err(Status::failed_precondition("replicas change nothing in the cluster: ask a writer"))
@@ -236,7 +243,7 @@ impl Clusters {
 
     async fn propose(&self, command: Command) -> Result<(), Status> {
         self.check_writer()?;
-        let proposed = control::propose(&self.app.control, command).await;
+        let proposed = control::propose(&self.guard.cluster.control, command).await;
         proposed.map(drop).map_err(|error| command_status(&error))
     }
 }
@@ -324,9 +331,9 @@ impl Cluster for Clusters {
         &self,
         request: Request<v1::GetStatusRequest>,
     ) -> Result<Response<v1::GetStatusReply>, Status> {
-        counted(&self.app, "GetStatus", async {
-            let who = who(&self.app, &request)?;
-            authorize(&self.app, &who, "writ:GetClusterStatus", Concern::Cluster).await?;
+        counted(&self.guard, "GetStatus", async {
+            let who = who(&self.guard, &request)?;
+            authorize(&self.guard, &who, "writ:GetClusterStatus", Concern::Cluster).await?;
             self.status()
         })
         .await
@@ -336,7 +343,7 @@ impl Cluster for Clusters {
         &self,
         request: Request<v1::CreateJoinTokenRequest>,
     ) -> Result<Response<v1::CreateJoinTokenReply>, Status> {
-        counted(&self.app, "CreateJoinToken", async {
+        counted(&self.guard, "CreateJoinToken", async {
             let v1::CreateJoinTokenRequest { role: _, valid_ms } = *request.get_ref();
             let role = request.get_ref().role().as_str_name();
             let parameters = json!({ "role": role, "validMs": valid_ms });
@@ -350,7 +357,7 @@ impl Cluster for Clusters {
         &self,
         request: Request<v1::CreateAccountRequest>,
     ) -> Result<Response<v1::CreateAccountReply>, Status> {
-        counted(&self.app, "CreateAccount", async {
+        counted(&self.guard, "CreateAccount", async {
             let parameters = json!({ "accountId": request.get_ref().account_id });
             let change = |this: Self, message, id| async move { this.account(message, id).await };
             self.change(request, "CreateAccount", parameters, change).await
@@ -362,7 +369,7 @@ impl Cluster for Clusters {
         &self,
         request: Request<v1::RemoveNodeRequest>,
     ) -> Result<Response<v1::RemoveNodeReply>, Status> {
-        counted(&self.app, "RemoveNode", async {
+        counted(&self.guard, "RemoveNode", async {
             let v1::RemoveNodeRequest { node } = *request.get_ref();
             let change = move |this: Self, _, _| async move { this.remove(node).await };
             self.change(request, "RemoveNode", json!({ "node": node }), change).await

@@ -30,13 +30,10 @@ use wire::v1::{
 };
 
 use super::{
-    Concern, Requester, authorized, changes::recorded, counted, no_answer, read_own, refused,
-    signed, stopping, who,
+    Concern, Guard, Requester, authorized, changes::recorded, counted, no_answer, read_own,
+    refused, signed, stopping, who,
 };
-use crate::{
-    engine::handle::{Execute, Executed, NoAnswer},
-    service::app::App,
-};
+use crate::engine::handle::{Execute, Executed, NoAnswer};
 
 /// Who may list, show and watch.
 const LIST: &str = "writ:ListConflicts";
@@ -51,13 +48,13 @@ const EVENTS_MAX: usize = 16;
 
 /// The service.
 pub struct ConflictInbox {
-    app: Arc<App>,
+    guard: Arc<Guard>,
 }
 
 impl ConflictInbox {
-    /// Of this node.
-    pub fn new(app: Arc<App>) -> Self {
-        Self { app }
+    /// Returns the service.
+    pub fn new(guard: Arc<Guard>) -> Self {
+        Self { guard }
     }
 
     async fn list(
@@ -68,7 +65,7 @@ impl ConflictInbox {
         let v1::ListConflictsRequest { max_items, marker, consistency_token } = message;
         let page = page(max_items, &marker)?;
         let read = |node: &Node, account| node.identity().conflicts(account, &page);
-        let (listing, token) = read_own(&self.app, who, LIST, &consistency_token, read).await?;
+        let (listing, token) = read_own(&self.guard, who, LIST, &consistency_token, read).await?;
         Ok(v1::ListConflictsReply {
             conflicts: listing.items.into_iter().map(wire_conflict).collect(),
             marker: listing.next.unwrap_or_default(),
@@ -85,7 +82,7 @@ impl ConflictInbox {
         let id = conflict_id(&id)?;
         let read = |node: &Node, account| node.identity().conflict(account, id);
         let (found, consistency_token) =
-            read_own(&self.app, who, LIST, &consistency_token, read).await?;
+            read_own(&self.guard, who, LIST, &consistency_token, read).await?;
         let conflict = Some(wire_conflict(found.map_err(|error| refused(&error))?));
         Ok(v1::ShowConflictReply { conflict, consistency_token })
     }
@@ -98,13 +95,13 @@ impl ConflictInbox {
         let v1::ResolveConflictRequest { id, choice, consistency_token } = message;
         let resolve = Resolve { id: conflict_id(&id)?, choice: parse_choice(&choice)? };
         let parameters = json!({ "conflictId": id, "choice": resolve.choice.to_string() });
-        let change = move |app: Arc<App>, who, request_id| async move {
-            read_own(&app, &who, RESOLVE, &consistency_token, |_, _| ()).await?;
+        let change = move |guard: Arc<Guard>, who, request_id| async move {
+            read_own(&guard, &who, RESOLVE, &consistency_token, |_, _| ()).await?;
             let (caller, request) = signed(&who)?;
             let (caller, request) = (caller.clone(), request.clone());
             let command = Command::ResolveConflict(resolve);
             let execute = Execute { caller, request, request_id, command };
-            let executed = app.core.execute(execute).await.map_err(stopping)?;
+            let executed = guard.cluster.core.execute(execute).await.map_err(stopping)?;
             match executed.map_err(|refusal| refusal_status(&refusal))? {
                 Executed::Done(node::Answer { reply: _, token, lsn: _ }) => {
                     Ok(v1::ResolveConflictReply { consistency_token: token })
@@ -114,16 +111,16 @@ impl ConflictInbox {
                 }
             }
         };
-        recorded(&self.app, who, "ResolveConflict", parameters, change).await
+        recorded(&self.guard, who, "ResolveConflict", parameters, change).await
     }
 
     async fn watch(&self, who: Requester) -> Result<Events, Status> {
         // What happens while the caller is authorized is told, too.
-        let news = self.app.core.conflicts();
-        let ((), _token) = read_own(&self.app, &who, LIST, "", |_, _| ()).await?;
+        let news = self.guard.cluster.core.conflicts();
+        let ((), _token) = read_own(&self.guard, &who, LIST, "", |_, _| ()).await?;
         let (events, receiver) = mpsc::channel(EVENTS_MAX);
         let mut reporter = JoinSet::new();
-        reporter.spawn(report(Arc::clone(&self.app), who, news, events));
+        reporter.spawn(report(Arc::clone(&self.guard), who, news, events));
         Ok(Events { events: receiver, _reporter: reporter })
     }
 }
@@ -190,7 +187,7 @@ impl Stream for Events {
 type EventSender = mpsc::Sender<Result<v1::ConflictEvent, Status>>;
 
 async fn report(
-    app: Arc<App>,
+    guard: Arc<Guard>,
     who: Requester,
     mut news: broadcast::Receiver<ConflictEvent>,
     events: EventSender,
@@ -199,7 +196,7 @@ async fn report(
     let mut next = Some(Event::Listening(Listening {}));
     loop {
         if let Some(event) = next {
-            let told = events.send(may_still(&app, &who).map(|()| wire_event(event))).await;
+            let told = events.send(may_still(&guard, &who).map(|()| wire_event(event))).await;
             if told.is_err() {
                 return;
             }
@@ -207,7 +204,7 @@ async fn report(
         let heard = tokio::select! {
             heard = news.recv() => heard,
             // Silence would pass for there being no conflicts.
-            Ok(()) = app.core.until(|node| !node.serves()) => {
+            Ok(()) = guard.cluster.core.until(|node| !node.serves()) => {
                 let _gone = events.send(Err(no_answer(NoAnswer::NotServing))).await;
                 return;
             }
@@ -223,9 +220,10 @@ async fn report(
 }
 
 /// A watch can outlast the right to it. The refusal ends the stream.
-fn may_still(app: &App, who: &Requester) -> Result<(), Status> {
-    let resource = app.cluster_arn();
-    let look = app.core.peek(|node| authorized(node, who, LIST, &resource, Concern::Account));
+fn may_still(guard: &Guard, who: &Requester) -> Result<(), Status> {
+    let resource = guard.cluster.cluster_arn();
+    let look =
+        guard.cluster.core.peek(|node| authorized(node, who, LIST, &resource, Concern::Account));
     look.map_err(stopping)?
 }
 
@@ -285,8 +283,8 @@ impl Conflicts for ConflictInbox {
         &self,
         request: Request<v1::ListConflictsRequest>,
     ) -> Result<Response<v1::ListConflictsReply>, Status> {
-        counted(&self.app, "ListConflicts", async {
-            let who = who(&self.app, &request)?;
+        counted(&self.guard, "ListConflicts", async {
+            let who = who(&self.guard, &request)?;
             self.list(&who, request.into_inner()).await
         })
         .await
@@ -296,8 +294,8 @@ impl Conflicts for ConflictInbox {
         &self,
         request: Request<v1::ShowConflictRequest>,
     ) -> Result<Response<v1::ShowConflictReply>, Status> {
-        counted(&self.app, "ShowConflict", async {
-            let who = who(&self.app, &request)?;
+        counted(&self.guard, "ShowConflict", async {
+            let who = who(&self.guard, &request)?;
             self.show(&who, request.into_inner()).await
         })
         .await
@@ -307,8 +305,8 @@ impl Conflicts for ConflictInbox {
         &self,
         request: Request<v1::ResolveConflictRequest>,
     ) -> Result<Response<v1::ResolveConflictReply>, Status> {
-        counted(&self.app, "ResolveConflict", async {
-            let who = who(&self.app, &request)?;
+        counted(&self.guard, "ResolveConflict", async {
+            let who = who(&self.guard, &request)?;
             self.resolve(who, request.into_inner()).await
         })
         .await
@@ -318,8 +316,8 @@ impl Conflicts for ConflictInbox {
         &self,
         request: Request<v1::WatchConflictsRequest>,
     ) -> Result<Response<Events>, Status> {
-        counted(&self.app, "WatchConflicts", async {
-            let who = who(&self.app, &request)?;
+        counted(&self.guard, "WatchConflicts", async {
+            let who = who(&self.guard, &request)?;
             self.watch(who).await
         })
         .await

@@ -18,6 +18,7 @@ use tonic::{Request, Response, Status};
 use wire::v1::{self, ControlRefusal, control_command::Command};
 
 use super::{
+    Guard,
     cluster::{TOKEN_PREFIX, command_status, token_hash},
     counted,
     in_time::InTime,
@@ -25,9 +26,8 @@ use super::{
 };
 use crate::{
     cluster::control::{self, CommandError, Rules},
-    crypto::pki::{self, Authority, CERTIFICATE_REQUEST_BYTES_MAX},
+    crypto::pki::{self, Authority, CERTIFICATE_REQUEST_BYTES_MAX, KeyEncryptionKey},
     runtime::clock,
-    service::app::App,
 };
 
 /// The longest join token, in bytes: prefix, secret and fingerprint are 139.
@@ -47,19 +47,23 @@ const ADMITTING_MAX: usize = 4;
 
 /// The service.
 pub struct Joins {
-    app: Arc<App>,
+    guard: Arc<Guard>,
+    kek: Option<Arc<KeyEncryptionKey>>,
     gate: Gate,
 }
 
 impl Joins {
-    /// Of this node.
-    pub fn server(app: Arc<App>) -> InTime<JoinServer<Self>> {
-        server(Self { app, gate: Gate::new(LAG_MAX) }, MESSAGE_WITHIN)
+    /// Returns the service.
+    pub fn server(
+        guard: Arc<Guard>,
+        kek: Option<Arc<KeyEncryptionKey>>,
+    ) -> InTime<JoinServer<Self>> {
+        server(Self { guard, kek, gate: Gate::new(LAG_MAX) }, MESSAGE_WITHIN)
     }
 
     async fn admit(&self, request: v1::JoinRequest) -> Result<v1::JoinReply, Status> {
         let role = check_bounds(&request)?;
-        if self.app.kek.is_none() {
+        if self.kek.is_none() {
             return Err(admits_nobody());
         }
         let v1::JoinRequest {
@@ -74,10 +78,10 @@ impl Joins {
         let secret = token.strip_prefix(TOKEN_PREFIX).unwrap_or(&token);
         let secret = secret.split('.').next().unwrap_or_default();
         let ticket = Ticket { hash: token_hash(secret), role };
-        let _permit = self.gate.pass(self.app.control.watch(), &ticket).await?;
+        let _permit = self.gate.pass(self.guard.cluster.control.watch(), &ticket).await?;
         let now = clock::wall();
         let authority = self.authority()?;
-        let cluster_id = &self.app.home.cluster_id;
+        let cluster_id = &self.guard.cluster.local.cluster_id;
         // Signed for no node yet: it tells whether the request is good, and the key's fingerprint.
         let trial = authority.sign(&certificate_request, 0, cluster_id, now);
         let fingerprint = trial.and_then(|certificate| pki::fingerprint(&certificate));
@@ -94,13 +98,13 @@ impl Joins {
         };
         let add =
             v1::AddNode { token_hash: ticket.hash.to_vec(), entry: Some(entry), now_ms: now.ms() };
-        let added = control::propose(&self.app.control, Command::AddNode(add)).await;
+        let added = control::propose(&self.guard.cluster.control, Command::AddNode(add)).await;
         let added = added.map_err(|error| add_status(&error))?;
         let added = added.ok_or_else(|| Status::internal("the cluster gave the node no number"))?;
         let certificate = authority.sign(&certificate_request, added.node, cluster_id, now);
         let certificate = certificate.map_err(|error| Status::internal(error.to_string()))?;
         tracing::info!(node = added.node, region = added.region, "a node joins");
-        let roster = self.app.core.peek(|node| {
+        let roster = self.guard.cluster.core.peek(|node| {
             let present = node.control().present();
             present.map(node::RosterEntry::to_message).collect()
         });
@@ -114,10 +118,11 @@ impl Joins {
     }
 
     fn authority(&self) -> Result<Authority, Status> {
-        let kek = self.app.kek.as_ref();
+        let kek = self.kek.as_ref();
         let kek = kek.ok_or_else(admits_nobody)?;
         let (certificate, key) = self
-            .app
+            .guard
+            .cluster
             .core
             .peek(|node| {
                 let control = node.control();
@@ -125,7 +130,7 @@ impl Joins {
             })
             .map_err(stopping)?;
         let key = key.ok_or_else(|| Status::unavailable("this node has no cluster state yet"))?;
-        let opened = kek.open_authority(&self.app.home.cluster_id, &certificate, &key);
+        let opened = kek.open_authority(&self.guard.cluster.local.cluster_id, &certificate, &key);
         opened.map_err(|error| {
             tracing::error!(%error, "cannot open the certificate authority");
             Status::internal("this node cannot open the cluster's certificate authority")
@@ -246,7 +251,7 @@ impl Join for Joins {
         &self,
         request: Request<v1::JoinRequest>,
     ) -> Result<Response<v1::JoinReply>, Status> {
-        counted(&self.app, "Join", self.admit(request.into_inner())).await
+        counted(&self.guard, "Join", self.admit(request.into_inner())).await
     }
 }
 

@@ -16,13 +16,12 @@ use rpc::{peer, v1::peer_server::Peer};
 use tonic::{Request, Response, Status};
 use wire::{Message as _, transaction, v1};
 
-use super::{counted, no_answer, not_reached, stopping};
+use super::{Guard, counted, no_answer, not_reached, stopping};
 use crate::{
     authn::sigv4::is_near,
     cluster::membership::drain,
     engine::handle::Core,
     runtime::clock,
-    service::app::App,
     usage::{region::is_region, service_uses},
 };
 
@@ -32,13 +31,13 @@ const CATCH_UP_WITHIN: Duration = Duration::from_secs(1);
 
 /// The service.
 pub struct Peers {
-    app: Arc<App>,
+    guard: Arc<Guard>,
 }
 
 impl Peers {
-    /// Of this node.
-    pub fn new(app: Arc<App>) -> Self {
-        Self { app }
+    /// Returns the service.
+    pub fn new(guard: Arc<Guard>) -> Self {
+        Self { guard }
     }
 
     /// Whoever has a certificate of this cluster's CA may ask: it learns only of itself.
@@ -49,7 +48,7 @@ impl Peers {
         let fingerprint = peer::fingerprint(request);
         let fingerprint = fingerprint
             .ok_or_else(|| Status::unauthenticated("this call needs a node's certificate"))?;
-        let removed = self.app.core.peek(|node| {
+        let removed = self.guard.cluster.core.peek(|node| {
             // A node that is itself cut off from the others is not to be believed.
             node.serves() && node.control().removed(fingerprint.as_str()).is_some()
         });
@@ -73,7 +72,7 @@ impl Peers {
         if !known.any(|known| *known == service) {
             return Err(Status::invalid_argument("no such service"));
         }
-        derive_as_seen(&self.app.core, request, CATCH_UP_WITHIN).await
+        derive_as_seen(&self.guard.cluster.core, request, CATCH_UP_WITHIN).await
     }
 
     /// Takes what a read replica noticed. It is written down as what this node noticed itself.
@@ -84,18 +83,18 @@ impl Peers {
         self.check_member(request)?;
         let uses = service_uses::from_message(request.get_ref());
         let uses = uses.ok_or_else(|| Status::invalid_argument("these are no uses of services"))?;
-        uses.into_iter().for_each(|used| self.app.service_uses.saw(used));
+        uses.into_iter().for_each(|used| self.guard.service_uses.saw(used));
         Ok(v1::NoteServiceUsesReply {})
     }
 
     fn latest(&self, request: &Request<v1::LatestRequest>) -> Result<v1::LatestReply, Status> {
         self.check_member(request)?;
-        self.app.core.peek(latest).map_err(stopping)?.map_err(Status::unavailable)
+        self.guard.cluster.core.peek(latest).map_err(stopping)?.map_err(Status::unavailable)
     }
 
     fn members(&self, request: &Request<v1::MembersRequest>) -> Result<v1::MembersReply, Status> {
         self.check_member(request)?;
-        let members = self.app.core.peek(|node| {
+        let members = self.guard.cluster.core.peek(|node| {
             // As in `standing`.
             node.serves().then(|| node.control().present().map(RosterEntry::to_message).collect())
         });
@@ -111,7 +110,7 @@ impl Peers {
             Role::Replica => return Err(Status::permission_denied("only writers may ask this")),
         }
         let v1::LeaveRequest { epoch } = *request.get_ref();
-        let durable = drain::leave(&self.app, epoch).await.map_err(stopping)?;
+        let durable = drain::leave(&self.guard.cluster, epoch).await.map_err(stopping)?;
         let durable = durable.map_err(Status::unavailable)?;
         Ok(v1::LeaveReply { durable: Some(transaction::encode_vector(&durable)) })
     }
@@ -120,7 +119,7 @@ impl Peers {
     fn check_member<T>(&self, request: &Request<T>) -> Result<RosterEntry, Status> {
         let no_member = || Status::unauthenticated("this call needs a node's certificate");
         let fingerprint = peer::fingerprint(request).ok_or_else(no_member)?;
-        let member = self.app.member(&fingerprint).map_err(stopping)?;
+        let member = self.guard.cluster.member(&fingerprint).map_err(stopping)?;
         member.filter(|entry| entry.state != NodeState::Removed).ok_or_else(no_member)
     }
 }
@@ -204,42 +203,42 @@ impl Peer for Peers {
         &self,
         request: Request<v1::DeriveSigningKeyRequest>,
     ) -> Result<Response<v1::DeriveSigningKeyReply>, Status> {
-        counted(&self.app, "DeriveSigningKey", self.derive(&request)).await
+        counted(&self.guard, "DeriveSigningKey", self.derive(&request)).await
     }
 
     async fn standing(
         &self,
         request: Request<v1::StandingRequest>,
     ) -> Result<Response<v1::StandingReply>, Status> {
-        counted(&self.app, "Standing", async { self.standing(&request) }).await
+        counted(&self.guard, "Standing", async { self.standing(&request) }).await
     }
 
     async fn members(
         &self,
         request: Request<v1::MembersRequest>,
     ) -> Result<Response<v1::MembersReply>, Status> {
-        counted(&self.app, "Members", async { self.members(&request) }).await
+        counted(&self.guard, "Members", async { self.members(&request) }).await
     }
 
     async fn note_service_uses(
         &self,
         request: Request<v1::NoteServiceUsesRequest>,
     ) -> Result<Response<v1::NoteServiceUsesReply>, Status> {
-        counted(&self.app, "NoteServiceUses", async { self.note(&request) }).await
+        counted(&self.guard, "NoteServiceUses", async { self.note(&request) }).await
     }
 
     async fn latest(
         &self,
         request: Request<v1::LatestRequest>,
     ) -> Result<Response<v1::LatestReply>, Status> {
-        counted(&self.app, "Latest", async { self.latest(&request) }).await
+        counted(&self.guard, "Latest", async { self.latest(&request) }).await
     }
 
     async fn leave(
         &self,
         request: Request<v1::LeaveRequest>,
     ) -> Result<Response<v1::LeaveReply>, Status> {
-        counted(&self.app, "Leave", self.leave(&request)).await
+        counted(&self.guard, "Leave", self.leave(&request)).await
     }
 }
 

@@ -28,15 +28,12 @@ use wire::v1::{
     wait_outcome::Result as WireResult,
 };
 
-use super::{Concern, Requester, authorize, counted, not_reached, stopping, who};
+use super::{Concern, Guard, Requester, authorize, counted, not_reached, stopping, who};
 use crate::{
     cluster::name_claims,
     engine::handle::{Stopping, Wait, WaitRequest},
     observability::metrics,
-    service::{
-        app::App,
-        dispatch::{REACH_WITHIN, outcome_name},
-    },
+    service::dispatch::{REACH_WITHIN, outcome_name},
 };
 
 /// Who may wait, and compare tokens.
@@ -52,24 +49,24 @@ const EVENTS_MAX: usize = 4;
 
 /// The service.
 pub struct Propagations {
-    app: Arc<App>,
+    guard: Arc<Guard>,
 }
 
 impl Propagations {
-    /// Of this node.
-    pub fn new(app: Arc<App>) -> Self {
-        Self { app }
+    /// Returns the service.
+    pub fn new(guard: Arc<Guard>) -> Self {
+        Self { guard }
     }
 
     /// Refuses who may not wait. The right to may be part of what the tokens stand for; who has it
     /// already hears of progress at once, however far behind this node is.
     async fn authorize_wait(&self, who: &Requester, tokens: &str) -> Result<(), Status> {
-        let authorized = authorize(&self.app, who, WAIT, Concern::Account).await;
+        let authorized = authorize(&self.guard, who, WAIT, Concern::Account).await;
         if authorized.is_ok() || tokens.is_empty() {
             return authorized;
         }
-        self.app.core.reached(tokens, REACH_WITHIN).await.map_err(not_reached)?;
-        authorize(&self.app, who, WAIT, Concern::Account).await
+        self.guard.cluster.core.reached(tokens, REACH_WITHIN).await.map_err(not_reached)?;
+        authorize(&self.guard, who, WAIT, Concern::Account).await
     }
 
     async fn begin(&self, request: &v1::WaitRequest, who: &Requester) -> Result<Begun, Status> {
@@ -87,15 +84,15 @@ impl Propagations {
         };
         let names = (request.stage() == v1::Stage::Confirmed)
             .then(|| NamesOf::Account { account, upto: token.clone() });
-        let writes = Write::of(&self.app, &request.consistency_token, account)?;
+        let writes = Write::of(&self.guard, &request.consistency_token, account)?;
         let request = WaitRequest { token, scope, stage, timeout };
-        let wait = self.app.core.wait(request).await.map_err(stopping)?;
+        let wait = self.guard.cluster.core.wait(request).await.map_err(stopping)?;
         Ok(Begun { wait, names, writes, deadline: Instant::now() + timeout })
     }
 
     /// What tokens cover; without any, what this node has.
     async fn token(&self, text: &str) -> Result<VersionVector, Status> {
-        let opened = self.app.core.read(|node| {
+        let opened = self.guard.cluster.core.read(|node| {
             if text.is_empty() { Ok(node.vector().clone()) } else { node.open_token(text) }
         });
         let (opened, _token) = opened.await.map_err(stopping)?;
@@ -133,11 +130,11 @@ struct Write {
 }
 
 impl Write {
-    fn of(app: &App, tokens: &str, account: Option<AccountId>) -> Result<Vec<Self>, Status> {
+    fn of(guard: &Guard, tokens: &str, account: Option<AccountId>) -> Result<Vec<Self>, Status> {
         if tokens.is_empty() {
             return Ok(Vec::new());
         }
-        let writes = app.core.peek(|node| {
+        let writes = guard.cluster.core.peek(|node| {
             // That they open is known.
             let dots = node.writes_of(tokens).unwrap_or_default().into_iter();
             dots.map(|dot| Self { dot, written: node.identity().written(&dot), account }).collect()
@@ -146,11 +143,11 @@ impl Write {
     }
 
     /// Takes down each of them when it arrives; ends when all are here.
-    async fn arrive(app: &App, writes: &mut [Self]) -> Result<(), Stopping> {
+    async fn arrive(guard: &Guard, writes: &mut [Self]) -> Result<(), Stopping> {
         let mut awaited: Vec<_> = writes.iter_mut().filter(|one| one.written.is_none()).collect();
-        let mut changes = app.core.changes();
+        let mut changes = guard.cluster.core.changes();
         while !awaited.is_empty() {
-            app.core.peek(|node| {
+            guard.cluster.core.peek(|node| {
                 for write in awaited.extract_if(.., |write| covers(node.vector(), &write.dot)) {
                     write.written = node.identity().written(&write.dot);
                 }
@@ -161,9 +158,9 @@ impl Write {
     }
 
     /// What became of it, by the time the wait ends.
-    async fn fates(self, app: &App) -> Option<Vec<v1::survival::Fate>> {
+    async fn fates(self, guard: &Guard) -> Option<Vec<v1::survival::Fate>> {
         let Self { dot, written, account } = self;
-        let fates = app.core.read(|node| {
+        let fates = guard.cluster.core.read(|node| {
             let written = written.or_else(|| node.identity().written(&dot))?;
             node.identity().fates(&written, account)
         });
@@ -209,13 +206,13 @@ impl Propagation for Propagations {
         &self,
         request: Request<v1::WaitRequest>,
     ) -> Result<Response<Events>, Status> {
-        counted(&self.app, "WaitForPropagation", async {
-            let who = who(&self.app, &request)?;
+        counted(&self.guard, "WaitForPropagation", async {
+            let who = who(&self.guard, &request)?;
             self.authorize_wait(&who, &request.get_ref().consistency_token).await?;
             let wait = self.begin(request.get_ref(), &who).await?;
             let (events, receiver) = mpsc::channel(EVENTS_MAX);
             let mut reporter = JoinSet::new();
-            reporter.spawn(report(Arc::clone(&self.app), wait, events));
+            reporter.spawn(report(Arc::clone(&self.guard), wait, events));
             Ok(Events { events: receiver, _reporter: reporter })
         })
         .await
@@ -225,11 +222,11 @@ impl Propagation for Propagations {
         &self,
         request: Request<v1::CompareTokensRequest>,
     ) -> Result<Response<v1::CompareTokensReply>, Status> {
-        counted(&self.app, "CompareTokens", async {
-            let who = who(&self.app, &request)?;
-            authorize(&self.app, &who, WAIT, Concern::Account).await?;
+        counted(&self.guard, "CompareTokens", async {
+            let who = who(&self.guard, &request)?;
+            authorize(&self.guard, &who, WAIT, Concern::Account).await?;
             let v1::CompareTokensRequest { one, other } = request.get_ref();
-            let order = self.app.core.peek(|node| node.tokens().compare(one, other));
+            let order = self.guard.cluster.core.peek(|node| node.tokens().compare(one, other));
             let order = order.map_err(stopping)?;
             let order = order.map_err(|error| Status::invalid_argument(error.to_string()))?;
             Ok(v1::CompareTokensReply { order: wire_order(order).into() })
@@ -249,9 +246,9 @@ fn wire_order(order: Option<Ordering>) -> WireOrder {
 
 type EventSender = mpsc::Sender<Result<v1::WaitEvent, Status>>;
 
-async fn report(app: Arc<App>, begun: Begun, events: EventSender) {
+async fn report(guard: Arc<Guard>, begun: Begun, events: EventSender) {
     let last = tokio::select! {
-        outcome = outcome(&app, begun, &events) => outcome.map_err(stopping),
+        outcome = outcome(&guard, begun, &events) => outcome.map_err(stopping),
         () = events.closed() => return,
     };
     let _gone = events.send(last.map(|outcome| event(Event::Outcome(outcome)))).await;
@@ -259,31 +256,31 @@ async fn report(app: Arc<App>, begun: Begun, events: EventSender) {
 
 /// All that is told at a wait's end.
 async fn outcome(
-    app: &App,
+    guard: &Guard,
     begun: Begun,
     events: &EventSender,
 ) -> Result<v1::WaitOutcome, Stopping> {
     let Begun { wait, names, mut writes, deadline } = begun;
     let started = Instant::now();
     let (outcome, reason) = tokio::select! {
-        ended = end(app, wait, names, deadline, events) => ended?,
-        Err(stopping) = Write::arrive(app, &mut writes) => return Err(stopping),
+        ended = end(guard, wait, names, deadline, events) => ended?,
+        Err(stopping) = Write::arrive(guard, &mut writes) => return Err(stopping),
     };
-    let metrics = app.core.metrics();
+    let metrics = guard.cluster.core.metrics();
     let result = outcome_name(&outcome);
     metrics.waits.get_or_create(&metrics::Outcome { result }).inc();
     if outcome == WaitOutcome::Propagated {
         metrics.propagation.observe(started.elapsed().as_secs_f64());
     }
     let mut outcome = wire_outcome(outcome);
-    outcome.node = app.home.node;
-    outcome.writers = app.core.peek(writers)?;
+    outcome.node = guard.cluster.local.node;
+    outcome.writers = guard.cluster.core.peek(writers)?;
     if !reason.is_empty() {
         outcome.reason = reason;
     }
     let (mut fates, mut all_known) = (Vec::new(), !writes.is_empty());
     for write in writes {
-        let known = write.fates(app).await;
+        let known = write.fates(guard).await;
         all_known &= known.is_some();
         fates.extend(known.into_iter().flatten());
     }
@@ -294,7 +291,7 @@ async fn outcome(
 
 /// Tells of progress until the scope is there and the names are decided, or that cannot be had.
 async fn end(
-    app: &App,
+    guard: &Guard,
     mut wait: Wait,
     names: Option<NamesOf>,
     deadline: Instant,
@@ -314,7 +311,7 @@ async fn end(
     match (outcome, names) {
         (WaitOutcome::Propagated, Some(names)) => {
             let left = deadline.saturating_duration_since(Instant::now());
-            name_claims::decided(app, &names, left).await.map(names_outcome)
+            name_claims::decided(&guard.cluster, &names, left).await.map(names_outcome)
         }
         (outcome, _) => Ok((outcome, String::new())),
     }

@@ -12,26 +12,24 @@ use rpc::v1::reads_server::Reads;
 use tonic::{Request, Response, Status};
 use wire::v1;
 
-use super::{Requester, counted, who};
+use super::{Guard, Requester, counted, who};
 use crate::{
     runtime::random,
-    service::{
-        app::App,
-        dispatch::{self, Answer},
-    },
+    service::dispatch::{self, Answer, Dispatcher},
 };
 
 const FORM: &str = "application/x-www-form-urlencoded";
 
 /// The service.
 pub struct ReadCalls {
-    app: Arc<App>,
+    guard: Arc<Guard>,
+    dispatcher: Arc<Dispatcher>,
 }
 
 impl ReadCalls {
-    /// Of this node.
-    pub fn new(app: Arc<App>) -> Self {
-        Self { app }
+    /// Returns the service.
+    pub fn new(guard: Arc<Guard>, dispatcher: Arc<Dispatcher>) -> Self {
+        Self { guard, dispatcher }
     }
 
     async fn answer(
@@ -57,10 +55,10 @@ impl ReadCalls {
                     token,
                     until,
                 };
-                dispatch::call(&self.app, request, ()).await
+                dispatch::call(&self.dispatcher, request, ()).await
             }
             Err((service, error)) => {
-                dispatch::refuse(&self.app, service, &error, &request_id).await
+                dispatch::refuse(&self.dispatcher, service, &error, &request_id).await
             }
         };
         Ok(reply(answer))
@@ -95,8 +93,8 @@ impl Reads for ReadCalls {
         &self,
         request: Request<v1::QueryRequest>,
     ) -> Result<Response<v1::QueryReply>, Status> {
-        counted(&self.app, "Query", async {
-            let who = who(&self.app, &request)?;
+        counted(&self.guard, "Query", async {
+            let who = who(&self.guard, &request)?;
             self.answer(who, request.into_inner()).await
         })
         .await

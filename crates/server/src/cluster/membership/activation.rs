@@ -18,13 +18,12 @@ use wire::v1::{self, control_command::Command};
 
 use super::MembershipError;
 use crate::{
-    cluster::control,
+    cluster::{Cluster, control},
     engine::{
         data_dir::{self, LocalNode},
         handle::Stopping,
     },
     runtime::shutdown::Stop,
-    service::app::App,
 };
 
 /// How often joining nodes are looked at.
@@ -33,14 +32,14 @@ const LOOK_EVERY: Duration = Duration::from_millis(50);
 const TELL_EVERY: Duration = Duration::from_secs(1);
 
 /// Activates joining nodes while this node leads, until told to stop.
-pub async fn activate(app: Arc<App>, mut stop: Stop) {
+pub async fn activate(cluster: Arc<Cluster>, mut stop: Stop) {
     let mut targets = Joining::default();
-    let mut state = app.control.watch();
+    let mut state = cluster.control.watch();
     loop {
         let joining = state.borrow_and_update().0.present().any(is_joining);
-        let leads = app.control.leader() == Some(app.home.node);
+        let leads = cluster.control.leader() == Some(cluster.local.node);
         if joining && leads {
-            if look(&app, &mut targets).await.is_err() {
+            if look(&cluster, &mut targets).await.is_err() {
                 return stop.stopped().await;
             }
         } else {
@@ -69,11 +68,11 @@ fn is_joining(entry: &node::RosterEntry) -> bool {
     entry.state == NodeState::Joining
 }
 
-async fn look(app: &Arc<App>, joining: &mut Joining) -> Result<(), Stopping> {
-    let ready = app.core.peek(|node| joining.caught_up(app.core.now(), node))?;
+async fn look(cluster: &Arc<Cluster>, joining: &mut Joining) -> Result<(), Stopping> {
+    let ready = cluster.core.peek(|node| joining.caught_up(cluster.core.now(), node))?;
     for node in ready {
         let command = Command::ActivateNode(v1::ActivateNode { node: node.0 });
-        match control::propose(&app.control, command).await {
+        match control::propose(&cluster.control, command).await {
             Ok(_) => tracing::info!(node = node.0, "a node has joined"),
             Err(error) => tracing::warn!(%error, node = node.0, "cannot activate a node"),
         }
@@ -86,14 +85,14 @@ async fn look(app: &Arc<App>, joining: &mut Joining) -> Result<(), Stopping> {
 /// # Errors
 /// When the disk does not take it.
 pub async fn settle(
-    app: Arc<App>,
+    cluster: Arc<Cluster>,
     data_dir: PathBuf,
     mut stop: Stop,
 ) -> Result<(), MembershipError> {
-    if app.home.is_newcomer {
+    if cluster.local.is_newcomer {
         let settled = tokio::select! {
             () = stop.stopped() => return Ok(()),
-            settled = app.core.until(|node| !node.is_newcomer()) => settled,
+            settled = cluster.core.until(|node| !node.is_newcomer()) => settled,
         };
         if settled.is_ok() {
             let forgotten =
@@ -112,17 +111,17 @@ pub async fn settle(
 /// # Errors
 /// When the disk does not take what the cluster is told.
 pub async fn announce(
-    app: Arc<App>,
+    cluster: Arc<Cluster>,
     data_dir: PathBuf,
     (grpc_address, aws_address): (String, String),
     mut stop: Stop,
 ) -> Result<(), MembershipError> {
-    let mut home = app.home.clone();
-    let mut state = app.control.watch();
+    let mut home = cluster.local.clone();
+    let mut state = cluster.control.watch();
     loop {
         let moved = {
             let rules = state.borrow_and_update();
-            let own = rules.0.node(NodeId(app.home.node));
+            let own = rules.0.node(NodeId(cluster.local.node));
             own.filter(|own| own.state != NodeState::Removed).is_some_and(|own| {
                 own.grpc_address != grpc_address
                     || own.aws_address != aws_address
@@ -135,19 +134,19 @@ pub async fn announce(
             let level = home.feature_level.max(FEATURE_LEVEL);
             remember(&mut home, &data_dir, level).await?;
             let update = Command::UpdateNode(v1::UpdateNode {
-                node: app.home.node,
+                node: cluster.local.node,
                 grpc_address: grpc_address.clone(),
                 aws_address: aws_address.clone(),
                 feature_level: FEATURE_LEVEL,
             });
             let told = tokio::select! {
                 () = stop.stopped() => return Ok(()),
-                told = control::propose(&app.control, update) => told,
+                told = control::propose(&cluster.control, update) => told,
             };
             match told {
                 Ok(_) => {
                     remember(&mut home, &data_dir, FEATURE_LEVEL).await?;
-                    let _stopping = app.core.input(Input::LevelTold).await;
+                    let _stopping = cluster.core.input(Input::LevelTold).await;
                     tracing::info!(grpc_address, FEATURE_LEVEL, "the cluster knows of the change");
                 }
                 Err(error) => {

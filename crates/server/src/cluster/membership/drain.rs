@@ -20,13 +20,12 @@ use wire::{
 };
 
 use crate::{
-    cluster::control,
+    cluster::{Cluster, control},
     engine::{
         data_dir::{self, DataDirError},
         handle::Stopping,
     },
     runtime::shutdown::Stop,
-    service::app::App,
 };
 
 /// How long a writer may take to answer, and another one to have what it has.
@@ -70,16 +69,16 @@ impl Leaving {
 ///
 /// # Errors
 /// When this node is stopping.
-pub async fn drain(app: &App, node: NodeId) -> Result<Result<u64, String>, Stopping> {
+pub async fn drain(cluster: &Cluster, node: NodeId) -> Result<Result<u64, String>, Stopping> {
     let look = |own: &Node| (own.control().epoch(), address(own, node));
-    let (epoch, address) = app.core.peek(look)?;
+    let (epoch, address) = cluster.core.peek(look)?;
     let Some(address) = address else { return Ok(Ok(epoch)) };
     let drained = async {
-        let acknowledged = match ask(app, node, address, epoch).await? {
+        let acknowledged = match ask(cluster, node, address, epoch).await? {
             Ok(acknowledged) => acknowledged,
             Err(why) => return Ok(Err(why)),
         };
-        app.core.until(|own| own.is_handed_over(node, &acknowledged)).await.map(|()| Ok(epoch))
+        cluster.core.until(|own| own.is_handed_over(node, &acknowledged)).await.map(|()| Ok(epoch))
     };
     let late = || Ok(Err(format!("it was not done within {} s", DRAIN_WITHIN.as_secs())));
     timeout(DRAIN_WITHIN, drained).await.unwrap_or_else(|_| late())
@@ -94,12 +93,12 @@ fn address(own: &Node, node: NodeId) -> Option<String> {
 }
 
 async fn ask(
-    app: &App,
+    cluster: &Cluster,
     node: NodeId,
     address: String,
     epoch: u64,
 ) -> Result<Result<VersionVector, String>, Stopping> {
-    let channel = match connect(&app.target(node, address)).await {
+    let channel = match connect(&cluster.target(node, address)).await {
         Ok(channel) => channel,
         Err(error) => return Ok(Err(error.to_string())),
     };
@@ -113,37 +112,40 @@ async fn ask(
 ///
 /// # Errors
 /// When this node is stopping.
-pub async fn leave(app: &App, epoch: u64) -> Result<Result<VersionVector, String>, Stopping> {
+pub async fn leave(
+    cluster: &Cluster,
+    epoch: u64,
+) -> Result<Result<VersionVector, String>, Stopping> {
     // What it promises for a roster that never comes, nothing would free it of.
-    if app.core.peek(|node| node.control().epoch())?.saturating_add(AHEAD_MAX) < epoch {
+    if cluster.core.peek(|node| node.control().epoch())?.saturating_add(AHEAD_MAX) < epoch {
         return Ok(Err(format!("a roster {epoch} cannot be")));
     }
-    if let Err(error) = app.leaving.remember(epoch).await? {
+    if let Err(error) = cluster.leaving.remember(epoch).await? {
         return Ok(Err(error.to_string()));
     }
-    app.core.input(Input::Leave { epoch }).await?;
+    cluster.core.input(Input::Leave { epoch }).await?;
     let heard = |node: &Node| node.is_leaving_under(epoch) || node.control().epoch() > epoch;
-    app.core.until(heard).await?;
-    Ok(Ok(app.core.read(|node| node.vector().clone()).await?.0))
+    cluster.core.until(heard).await?;
+    Ok(Ok(cluster.core.read(|node| node.vector().clone()).await?.0))
 }
 
 /// Has this node stay when it was asked to leave and is not removed, until told to stop.
-pub async fn stay(app: Arc<App>, mut stop: Stop) {
+pub async fn stay(cluster: Arc<Cluster>, mut stop: Stop) {
     tokio::select! {
         () = stop.stopped() => {}
-        Err(Stopping) = stay_each_time(&app) => stop.stopped().await,
+        Err(Stopping) = stay_each_time(&cluster) => stop.stopped().await,
     }
 }
 
-async fn stay_each_time(app: &App) -> Result<Infallible, Stopping> {
+async fn stay_each_time(cluster: &Cluster) -> Result<Infallible, Stopping> {
     let waits = |node: &Node| node.is_leaving() && node.fenced().is_none();
     loop {
-        app.core.until(waits).await?;
-        let goes_on = || app.core.until(|node| !waits(node));
+        cluster.core.until(waits).await?;
+        let goes_on = || cluster.core.until(|node| !waits(node));
         let mut late = timeout(LEAVE_WITHIN, goes_on()).await;
         while late.is_err() {
-            let keep = Command::KeepNode(v1::KeepNode { node: app.home.node });
-            if let Err(error) = control::propose(&app.control, keep).await {
+            let keep = Command::KeepNode(v1::KeepNode { node: cluster.local.node });
+            if let Err(error) = control::propose(&cluster.control, keep).await {
                 tracing::warn!(%error, "this node was to be removed, and takes no writes until it \
                                         is agreed that it stays");
             }

@@ -20,12 +20,12 @@ use wire::v1::StandingRequest;
 use super::MembershipError;
 use crate::{
     cluster::{
+        Cluster,
         membership::peer_reported,
         writer_client::{Writer, WriterClient},
     },
     engine::data_dir,
     runtime::shutdown::Stop,
-    service::app::App,
 };
 
 /// How often members without a stream are asked.
@@ -41,7 +41,7 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 ///
 /// # Errors
 /// None: who cannot be asked is asked again.
-pub async fn ask(app: Arc<App>, mut stop: Stop) -> Result<(), MembershipError> {
+pub async fn ask(cluster: Arc<Cluster>, mut stop: Stop) -> Result<(), MembershipError> {
     let mut ticks = interval(ASK_EVERY);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     // Kept while there is no stream: a handshake a second would show in the others' latency.
@@ -53,18 +53,18 @@ pub async fn ask(app: Arc<App>, mut stop: Stop) -> Result<(), MembershipError> {
             _ = ticks.tick() => {}
         }
         let asked = async {
-            let look = |node: &Node| (strangers(node, &app), node.control().writers().count());
-            let (strangers, writers) = app.core.peek(look).ok()?;
+            let look = |node: &Node| (strangers(node, &cluster), node.control().writers().count());
+            let (strangers, writers) = cluster.core.peek(look).ok()?;
             connections.keep(|member| strangers.contains(member));
             if is_due(strangers.len(), writers, asked_at.elapsed()) {
                 asked_at = Instant::now();
                 for member in &strangers {
-                    if says_removed(&app, &connections, member).await {
-                        app.core.input(Input::Removed { by: member.0 }).await.ok()?;
+                    if says_removed(&cluster, &connections, member).await {
+                        cluster.core.input(Input::Removed { by: member.0 }).await.ok()?;
                     }
                 }
             }
-            peer_reported::ask(&app).await.ok()?;
+            peer_reported::ask(&cluster).await.ok()?;
             Some(())
         };
         tokio::select! {
@@ -80,24 +80,24 @@ fn is_due(strangers: usize, writers: usize, since: Duration) -> bool {
 }
 
 /// The writers that there is no stream with; nobody if this node is fenced.
-fn strangers(node: &Node, app: &App) -> Vec<Writer> {
+fn strangers(node: &Node, cluster: &Cluster) -> Vec<Writer> {
     if node.fenced().is_some() {
         return Vec::new();
     }
     let present = node.control().writers().map(|entry| entry.node).collect::<Vec<_>>();
-    let strangers = node.status(app.core.now()).into_iter().filter(|status| {
+    let strangers = node.status(cluster.core.now()).into_iter().filter(|status| {
         let other = status.entry.node != node.id() && !status.connected;
         other && present.contains(&status.entry.node)
     });
     strangers.map(|status| (status.entry.node, status.entry.grpc_address)).collect()
 }
 
-async fn says_removed(app: &App, connections: &WriterClient, member: &Writer) -> bool {
+async fn says_removed(cluster: &Cluster, connections: &WriterClient, member: &Writer) -> bool {
     let question = |mut member: PeerClient<Channel>| async move {
         let answer = timeout(ANSWER_WITHIN, member.standing(StandingRequest {})).await;
         answer.map_err(|_| Status::deadline_exceeded("no answer in time"))?
     };
-    connections.ask_one(app, member, question).await.is_ok_and(|reply| reply.removed)
+    connections.ask_one(cluster, member, question).await.is_ok_and(|reply| reply.removed)
 }
 
 /// Writes a fence to the data directory when there is one.
@@ -105,11 +105,11 @@ async fn says_removed(app: &App, connections: &WriterClient, member: &Writer) ->
 /// # Errors
 /// When it cannot be written: the node must not go on as if it could forget.
 pub async fn remember(
-    app: Arc<App>,
+    cluster: Arc<Cluster>,
     data_dir: PathBuf,
     mut stop: Stop,
 ) -> Result<(), MembershipError> {
-    let mut fences = app.core.fences();
+    let mut fences = cluster.core.fences();
     let fence = tokio::select! {
         () = stop.stopped() => return Ok(()),
         fence = fences.wait_for(Option::is_some) => fence.ok().and_then(|fence| *fence),

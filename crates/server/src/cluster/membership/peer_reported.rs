@@ -18,7 +18,7 @@ use rpc::{peer::Fingerprint, v1::peer_client::PeerClient};
 use tonic::{Request, transport::Channel};
 use wire::v1::MembersRequest;
 
-use crate::{engine::handle::Stopping, service::app::App};
+use crate::{cluster::Cluster, engine::handle::Stopping};
 
 /// How long a member may take to answer.
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
@@ -44,10 +44,10 @@ impl PeerReported {
 ///
 /// # Errors
 /// When the node is stopping.
-pub async fn ask(app: &App) -> Result<(), Stopping> {
+pub async fn ask(cluster: &Cluster) -> Result<(), Stopping> {
     let is_behind = |node: &Node| node.fenced().is_none() && node.has_heard_of_newer_roster();
-    if !app.core.peek(is_behind)? {
-        app.vouched.set(Vec::new());
+    if !cluster.core.peek(is_behind)? {
+        cluster.peer_reported.set(Vec::new());
         return Ok(());
     }
     let question = |mut writer: PeerClient<Channel>| async move {
@@ -55,11 +55,11 @@ pub async fn ask(app: &App) -> Result<(), Stopping> {
         request.set_timeout(ANSWER_WITHIN);
         writer.members(request).await
     };
-    let (_epoch, replies, _without) = app.writers.ask_each(app, question).await?;
+    let (_epoch, replies, _without) = cluster.writers.ask_each(cluster, question).await?;
     let members = replies.iter().flat_map(|reply| &reply.members);
     let mut vouched: Vec<RosterEntry> = members.filter_map(RosterEntry::from_message).collect();
-    app.core.peek(|node| vouched.retain(|entry| node.control().node(entry.node).is_none()))?;
-    app.vouched.set(vouched);
+    cluster.core.peek(|node| vouched.retain(|entry| node.control().node(entry.node).is_none()))?;
+    cluster.peer_reported.set(vouched);
     Ok(())
 }
 

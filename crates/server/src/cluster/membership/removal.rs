@@ -19,10 +19,9 @@ use tokio::time::{Instant, MissedTickBehavior, interval};
 use wire::v1::{self, control_command::Command};
 
 use crate::{
-    cluster::control,
+    cluster::{Cluster, control},
     engine::handle::Stopping,
     runtime::{clock, shutdown::Stop},
-    service::app::App,
 };
 
 /// How often the members are looked at.
@@ -32,7 +31,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(5);
 
 /// Removes members that nothing was heard of for longer than `after`, while this node leads, until
 /// told to stop.
-pub async fn evict(app: Arc<App>, after: Duration, mut stop: Stop) {
+pub async fn evict(cluster: Arc<Cluster>, after: Duration, mut stop: Stop) {
     let mut watch = Watch::default();
     let mut ticks = interval(LOOK_EVERY);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -41,27 +40,27 @@ pub async fn evict(app: Arc<App>, after: Duration, mut stop: Stop) {
             () = stop.stopped() => return,
             _ = ticks.tick() => {}
         }
-        let Ok(gone) = gone(&app, &mut watch, after) else { return stop.stopped().await };
+        let Ok(gone) = gone(&cluster, &mut watch, after) else { return stop.stopped().await };
         if let Some(node) = gone {
             tokio::select! {
                 () = stop.stopped() => return,
-                () = remove(&app, node, after) => {}
+                () = remove(&cluster, node, after) => {}
             }
         }
     }
 }
 
 /// The member that was silent for longest, if that is longer than `after` and this node leads.
-fn gone(app: &App, watch: &mut Watch, after: Duration) -> Result<Option<NodeId>, Stopping> {
-    let now = app.core.now();
-    let heard = app.core.peek(|node| {
+fn gone(cluster: &Cluster, watch: &mut Watch, after: Duration) -> Result<Option<NodeId>, Stopping> {
+    let now = cluster.core.now();
+    let heard = cluster.core.peek(|node| {
         let others = node.status(now).into_iter().filter(|status| {
             status.entry.node != node.id() && status.entry.state != NodeState::Removed
         });
         others.map(|s| (s.entry.node, at(now, s.heard_ms))).collect::<Vec<_>>()
     })?;
     let silent = watch.look(Instant::now(), &heard);
-    let leads = app.control.leader() == Some(app.home.node);
+    let leads = cluster.control.leader() == Some(cluster.local.node);
     let longest = silent.into_iter().max_by_key(|(_, silence)| *silence);
     Ok(longest.filter(|(_, silence)| leads && *silence > after).map(|(node, _)| node))
 }
@@ -70,8 +69,8 @@ fn at(now: Timestamp, ago_ms: u64) -> Timestamp {
     Timestamp::from_ms(now.ms().saturating_sub(ago_ms))
 }
 
-async fn remove(app: &Arc<App>, node: NodeId, after: Duration) {
-    match agree_without(app, node.0) {
+async fn remove(cluster: &Arc<Cluster>, node: NodeId, after: Duration) {
+    match agree_without(cluster, node.0) {
         Ok(Ok(())) => {}
         Ok(Err(why)) => {
             return tracing::warn!(%node, %why, "a node is gone and cannot be removed");
@@ -79,7 +78,7 @@ async fn remove(app: &Arc<App>, node: NodeId, after: Duration) {
         Err(Stopping) => return,
     }
     let command = Command::RemoveNode(v1::RemoveNode { node: node.0, epoch: 0 });
-    match control::propose(&app.control, command).await {
+    match control::propose(&cluster.control, command).await {
         Ok(_) => tracing::warn!(%node, ?after, "a node was gone for too long and is removed"),
         Err(error) => tracing::warn!(%node, %error, "cannot remove a node that is gone"),
     }
@@ -116,9 +115,9 @@ impl Watch {
 ///
 /// # Errors
 /// When the node is stopping.
-pub fn agree_without(app: &App, removed: u32) -> Result<Result<(), String>, Stopping> {
-    let (me, voters) = (app.home.node, app.control.metrics().voters);
-    let nodes = app.core.peek(|node| node.status(clock::wall()))?;
+pub fn agree_without(cluster: &Cluster, removed: u32) -> Result<Result<(), String>, Stopping> {
+    let (me, voters) = (cluster.local.node, cluster.control.metrics().voters);
+    let nodes = cluster.core.peek(|node| node.status(clock::wall()))?;
     let connected: BTreeSet<u32> = nodes
         .iter()
         .filter(|status| status.connected || status.entry.node.0 == me)

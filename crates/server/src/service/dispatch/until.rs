@@ -5,10 +5,7 @@
 //!
 //! **Must not know:** what the call was.
 
-use std::{
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::time::{Duration, Instant};
 
 use aws_api::{ApiError, Fault};
 use crdt::NodeId;
@@ -17,10 +14,9 @@ use node::{Scope, Stage, WaitOutcome};
 
 use super::{Done, Refused, outcome_name};
 use crate::{
-    cluster::name_claims,
+    cluster::{Cluster, name_claims},
     engine::handle::{Stopping, WaitRequest},
     observability::metrics,
-    service::app::App,
 };
 
 /// How long an answer waits until all that it was read from has propagated, where the endpoint's
@@ -36,19 +32,19 @@ const PROPAGATE_WITHIN: Duration = Duration::from_secs(10);
 /// exception: an entity whose name some of them are not known to have heard of is not there yet.
 /// Clients' waiters ask again on that answer alone.
 pub(super) async fn everywhere(
-    app: &Arc<App>,
+    cluster: &Cluster,
     caller: &Caller,
     answered: Result<Done, Refused>,
 ) -> Result<Done, Refused> {
     let (Ok(Done { token, .. }) | Err(Refused { token: Some(token), .. })) = &answered else {
         return answered;
     };
-    let (why, nodes) = match wait(app, Scope::Serving, token, READ_PROPAGATES_WITHIN).await? {
+    let (why, nodes) = match wait(cluster, Scope::Serving, token, READ_PROPAGATES_WITHIN).await? {
         Ok(()) => return answered,
         Err(Missing { why, nodes }) => (why, nodes),
     };
     let entity = answered.as_ref().ok().and_then(|done| done.reply.entity());
-    let is_new = app.core.peek(|node| {
+    let is_new = cluster.core.peek(|node| {
         entity.is_some_and(|id| nodes.iter().any(|at| node.is_new_at(*at, caller.account, id)))
     })?;
     let message = format!("not every serving node has what this answer was read from: {why}");
@@ -61,15 +57,20 @@ pub(super) async fn everywhere(
 }
 
 /// Refuses a write, before it is made, that could never be where it should be.
-pub(super) fn can_propagate(app: &App, scope: &Scope) -> Result<(), Refused> {
-    let Some(why) = app.core.peek(|node| node.nobody_in(scope))? else { return Ok(()) };
+pub(super) fn can_propagate(cluster: &Cluster, scope: &Scope) -> Result<(), Refused> {
+    let Some(why) = cluster.core.peek(|node| node.nobody_in(scope))? else { return Ok(()) };
     let message = format!("The change was not made: of the scope in the endpoint's path, {why}");
     Err(ApiError::invalid_input(message).into())
 }
 
 /// Waits until a write is where it should be.
-pub(super) async fn propagated(app: &Arc<App>, scope: Scope, token: &str) -> Result<(), Refused> {
-    let Err(Missing { why, nodes: _ }) = wait(app, scope, token, PROPAGATE_WITHIN).await? else {
+pub(super) async fn propagated(
+    cluster: &Cluster,
+    scope: Scope,
+    token: &str,
+) -> Result<(), Refused> {
+    let Err(Missing { why, nodes: _ }) = wait(cluster, scope, token, PROPAGATE_WITHIN).await?
+    else {
         return Ok(());
     };
     let message = format!(
@@ -90,18 +91,18 @@ struct Missing {
 
 /// Waits until a state is visible in a scope.
 async fn wait(
-    app: &Arc<App>,
+    cluster: &Cluster,
     scope: Scope,
     token: &str,
     timeout: Duration,
 ) -> Result<Result<(), Missing>, Refused> {
     let started = Instant::now();
-    let vector = app.core.peek(|node| node.open_token(token))?;
+    let vector = cluster.core.peek(|node| node.open_token(token))?;
     let vector = vector.map_err(|error| ApiError::service_unavailable(error.to_string()))?;
     let stage = Stage::Visible;
-    let wait = app.core.wait(WaitRequest { token: vector, scope, stage, timeout }).await?;
+    let wait = cluster.core.wait(WaitRequest { token: vector, scope, stage, timeout }).await?;
     let outcome = wait.outcome.await.map_err(|_| Stopping)?;
-    let metrics = app.core.metrics();
+    let metrics = cluster.core.metrics();
     let result = outcome_name(&outcome);
     metrics.waits.get_or_create(&metrics::Outcome { result }).inc();
     Ok(match outcome {
@@ -119,11 +120,11 @@ async fn wait(
 }
 
 /// Waits until the name that a call gave is confirmed; one that wrote nothing gave none.
-pub(super) async fn confirmed(app: &Arc<App>, token: &str) -> Result<(), Refused> {
-    let writes = app.core.peek(|node| node.writes_of(token))?;
+pub(super) async fn confirmed(cluster: &Cluster, token: &str) -> Result<(), Refused> {
+    let writes = cluster.core.peek(|node| node.writes_of(token))?;
     let writes = writes.map_err(|error| ApiError::service_unavailable(error.to_string()))?;
     let Some(&write) = writes.first() else { return Ok(()) };
-    let verdict = name_claims::decided(app, &NamesOf::Write(write), PROPAGATE_WITHIN).await?;
+    let verdict = name_claims::decided(cluster, &NamesOf::Write(write), PROPAGATE_WITHIN).await?;
     let Some(error) = unconfirmed(verdict) else { return Ok(()) };
     Err(Refused { error, token: Some(token.to_owned()) })
 }

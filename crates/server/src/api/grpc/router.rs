@@ -1,0 +1,97 @@
+//! Serves all gRPC services on one TLS listener.
+
+use std::{sync::Arc, time::Duration};
+
+use rpc::{
+    MESSAGE_BYTES_MAX,
+    sigv4::VerifyLayer,
+    v1::{
+        access_server::AccessServer, authorization_server::AuthorizationServer,
+        cluster_server::ClusterServer, conflicts_server::ConflictsServer, peer_server::PeerServer,
+        propagation_server::PropagationServer, reads_server::ReadsServer,
+        replication_server::ReplicationServer,
+    },
+};
+use tokio::net::TcpListener;
+use tonic::{Request, Status, service::interceptor::InterceptedService, transport::Error};
+
+use super::{
+    AccessQuestions, Authorizations, Clusters, ConflictInbox, Guard, Joins, Peers, Propagations,
+    ReadCalls, listener,
+};
+use crate::{
+    authn::sigv4::Authenticator,
+    authz::checker::Checker,
+    cluster::{raft_peers, streams::Streams},
+    crypto::pki::KeyEncryptionKey,
+    observability::metrics::Listener,
+    runtime::shutdown::Stop,
+    service::dispatch::Dispatcher,
+};
+
+/// The time that calls get to finish at shutdown.
+const DRAIN_WITHIN: Duration = Duration::from_secs(2);
+
+/// The dependencies of the gRPC services. Each service receives only its own.
+pub(crate) struct Router {
+    pub(crate) guard: Arc<Guard>,
+    pub(crate) authenticator: Arc<Authenticator>,
+    pub(crate) dispatcher: Arc<Dispatcher>,
+    pub(crate) checker: Arc<Checker>,
+    pub(crate) kek: Option<Arc<KeyEncryptionKey>>,
+}
+
+/// Serves until shutdown.
+pub(crate) async fn serve(
+    listener: TcpListener,
+    router: Router,
+    mut stop: Stop,
+) -> Result<(), Error> {
+    let Router { guard, authenticator, dispatcher, checker, kek } = router;
+    let cluster = &guard.cluster;
+    let peers = raft_peers(cluster);
+    let own = || Arc::clone(&guard);
+    let replication = ReplicationServer::new(Streams::new(Arc::clone(cluster), stop.clone()))
+        .max_decoding_message_size(MESSAGE_BYTES_MAX)
+        .max_encoding_message_size(MESSAGE_BYTES_MAX);
+    let router = rpc::tls::server(&cluster.local.identity, &cluster.local.ca_pem)?
+        .layer(VerifyLayer::new(authenticator))
+        .add_service(known(cluster.control.service(peers)))
+        .add_service(known(replication))
+        .add_service(known(PeerServer::new(Peers::new(own()))))
+        .add_service(Joins::server(own(), kek))
+        .add_service(known(AuthorizationServer::new(Authorizations::new(own(), checker))))
+        .add_service(known(AccessServer::new(AccessQuestions::new(own()))))
+        .add_service(known(PropagationServer::new(Propagations::new(own()))))
+        .add_service(known(ClusterServer::new(Clusters::new(own()))))
+        .add_service(known(ConflictsServer::new(ConflictInbox::new(own()))))
+        .add_service(known(ReadsServer::new(ReadCalls::new(own(), dispatcher))));
+    let open =
+        cluster.core.metrics().connections.get_or_create_owned(&Listener { listener: "grpc" });
+    let incoming = listener::incoming(
+        listener,
+        listener::CONNECTIONS_MAX,
+        listener::ADDRESS_CONNECTIONS_MAX,
+        open,
+    );
+
+    let mut until = stop.clone();
+    let served = router.serve_with_incoming_shutdown(incoming, async move {
+        until.stopped().await;
+    });
+    // Streams between nodes never end by themselves: after a while they are cut.
+    let cut = async {
+        stop.stopped().await;
+        tokio::time::sleep(DRAIN_WITHIN).await;
+    };
+    tokio::select! {
+    served = served => served,
+    () = cut => Ok(()), }
+}
+
+type Admission = fn(Request<()>) -> Result<Request<()>, Status>;
+
+/// A service that only callers with a signature or a certificate reach.
+fn known<S>(service: S) -> InterceptedService<S, Admission> {
+    InterceptedService::new(service, listener::of_somebody)
+}

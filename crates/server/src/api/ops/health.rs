@@ -1,0 +1,88 @@
+//! Reads the node's readiness conditions and gauges for the operations listener.
+
+use std::time::Duration;
+
+use store::StoreHandle;
+
+use super::Condition;
+use crate::{audit::Audit, cluster::Cluster, observability::metrics::Metrics};
+
+pub(crate) fn conditions(
+    cluster: &Cluster,
+    audit: Option<&Audit>,
+    store: &StoreHandle,
+) -> Vec<Condition> {
+    let missing = |missing: bool, why: &str| missing.then(|| why.to_owned());
+    let poisoned = missing(store.poisoned(), "the store failed");
+    let failing = audit.is_some_and(Audit::is_failing);
+    let (control, member, state) = match cluster.core.peek(|node| {
+        let own = node.control().node(node.id());
+        let unknown = node.control().cluster_id().is_empty();
+        let (mending, outdated) = (node.is_mending(), node.is_outdated());
+        let state = own.map(|entry| (entry.state, node.is_newcomer()));
+        (unknown, state, node.fenced(), mending, outdated)
+    }) {
+        Err(stopping) => {
+            let why = Some(stopping.to_string());
+            (why.clone(), why.clone(), why)
+        }
+        Ok((unknown, state, fence, mending, outdated)) => {
+            let member = match state {
+                _ if fence.is_some() => fence.map(|fence| fence.to_string()),
+                _ if outdated => Some("older than what the cluster uses: upgrade it".to_owned()),
+                Some((node::NodeState::Active, false)) => None,
+                Some((node::NodeState::Joining | node::NodeState::Active, _)) => {
+                    Some("joining, not caught up".to_owned())
+                }
+                Some((node::NodeState::Removed, _)) => Some("removed from the cluster".to_owned()),
+                None => Some("not in the roster".to_owned()),
+            };
+            let control = missing(unknown, "the control plane's state has not arrived");
+            (control, member, missing(mending, "other than most members', being mended"))
+        }
+    };
+    vec![
+        Condition { name: "store", missing: poisoned },
+        Condition { name: "control", missing: control },
+        Condition { name: "member", missing: member },
+        Condition { name: "state", missing: state },
+        Condition { name: "audit", missing: missing(failing, "the disk takes no records") },
+    ]
+}
+
+pub(crate) fn refresh_gauges(cluster: &Cluster, store: &StoreHandle) {
+    let metrics = cluster.core.metrics();
+    cluster.core.refresh_gauges();
+    metrics.log_first.set(store.first_lsn());
+    if let Some(newest) = store.snapshots().first() {
+        metrics.snapshot_lsn.set(newest.lsn);
+        metrics.snapshot_bytes.set(newest.bytes);
+        metrics.snapshot_age.set(store.snapshot_age().unwrap_or_default().as_secs_f64());
+    }
+    let raft = cluster.control.metrics();
+    metrics.raft_term.set(raft.term);
+    metrics.raft_leader.set(raft.leader.map_or(0, u64::from));
+    metrics.raft_last.set(raft.last_index);
+    metrics.raft_applied.set(raft.applied_index);
+    metrics.raft_voters.set(u64::try_from(raft.voters.len()).unwrap_or(u64::MAX));
+    let status = cluster.core.peek(|node| node.status(cluster.core.now())).unwrap_or_default();
+    let others = status.into_iter().filter(|status| status.entry.node.0 != cluster.local.node);
+    others.for_each(|status| refresh_peer(metrics, &status));
+}
+
+fn refresh_peer(metrics: &Metrics, status: &node::NodeStatus) {
+    let peer = crate::observability::metrics::Peer { peer: status.entry.node.0 };
+    if status.entry.state == node::NodeState::Removed {
+        metrics.lag.remove(&peer);
+        metrics.connected.remove(&peer);
+        metrics.silence.remove(&peer);
+        metrics.diverged.remove(&peer);
+        return;
+    }
+    let silence = Duration::from_millis(status.heard_ms).as_secs_f64();
+    let diverged = status.digest == node::DigestState::Different;
+    metrics.lag.get_or_create(&peer).set(status.lag);
+    metrics.connected.get_or_create(&peer).set(u64::from(status.connected));
+    metrics.silence.get_or_create(&peer).set(silence);
+    metrics.diverged.get_or_create(&peer).set(u64::from(diverged));
+}

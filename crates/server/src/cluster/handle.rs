@@ -1,0 +1,145 @@
+//! This node's handle on its cluster.
+//!
+//! **Invariants.** A certificate identifies a node only while the membership lists it. Raft also
+//! hears removed and peer-reported members. Until the control plane's state arrives, the
+//! membership that this node received when it joined applies.
+
+use std::{path::Path, sync::Arc};
+
+use crdt::NodeId;
+use node::{Node, NodeState, RosterEntry};
+use rpc::{
+    client::{ServerName, Target, Trust},
+    peer::Fingerprint,
+};
+use wire::v1::ControlCommand;
+
+use super::{
+    control::{self, Rules},
+    membership::{drain::Leaving, peer_reported::PeerReported},
+    raft::{self, ControlPlane, Peers},
+    read_barrier::ReadBarrier,
+    writer_client::WriterClient,
+};
+use crate::engine::{
+    data_dir::LocalNode,
+    handle::{Core, Stopping},
+};
+
+/// The local node, the control plane and the connections to other members.
+pub struct Cluster {
+    /// The replicated state.
+    pub core: Core,
+    /// The Raft control plane.
+    pub control: Arc<ControlPlane<Rules>>,
+    /// This node's id, role and certificate.
+    pub local: LocalNode,
+    /// Sends requests to writers.
+    pub writers: WriterClient,
+    pub(super) leaving: Leaving,
+    pub(super) peer_reported: PeerReported,
+    pub(super) read_barrier: ReadBarrier,
+}
+
+impl Cluster {
+    /// Returns the handle of the node that runs in `data_dir`.
+    pub fn new(
+        core: Core,
+        control: Arc<ControlPlane<Rules>>,
+        local: LocalNode,
+        data_dir: &Path,
+    ) -> Self {
+        Self {
+            core,
+            control,
+            leaving: Leaving::new(data_dir.to_owned(), local.leaving),
+            local,
+            writers: WriterClient::default(),
+            peer_reported: PeerReported::default(),
+            read_barrier: ReadBarrier::default(),
+        }
+    }
+
+    /// The member that a certificate is of.
+    ///
+    /// # Errors
+    /// When the node is stopping.
+    pub fn member(&self, fingerprint: &Fingerprint) -> Result<Option<RosterEntry>, Stopping> {
+        member(&self.core, &self.local, fingerprint)
+    }
+
+    /// Whether this node is a serving member: joined, caught up and not removed.
+    ///
+    /// # Errors
+    /// When the node is stopping.
+    pub fn serves(&self) -> Result<bool, Stopping> {
+        self.core.peek(Node::serves)
+    }
+
+    /// How to reach another node.
+    pub fn target(&self, node: NodeId, address: String) -> Target {
+        let cluster_id = self.local.cluster_id.clone();
+        Target {
+            address,
+            trust: Trust::Ca(self.local.ca_pem.clone()),
+            name: ServerName::Node { node: node.0, cluster_id },
+            identity: Some(self.local.identity.clone()),
+        }
+    }
+
+    /// The resource that actions on the cluster are authorized for.
+    pub fn cluster_arn(&self) -> String {
+        format!("arn:aws:writ:::cluster/{}", self.local.cluster_id)
+    }
+}
+
+/// As [`Cluster::member`], before there is a [`Cluster`].
+///
+/// # Errors
+/// When the node is stopping.
+pub fn member(
+    core: &Core,
+    local: &LocalNode,
+    fingerprint: &Fingerprint,
+) -> Result<Option<RosterEntry>, Stopping> {
+    core.peek(|node| {
+        let control = node.control();
+        if !control.cluster_id().is_empty() {
+            return control.by_certificate(fingerprint.as_str()).cloned();
+        }
+        let entries = local.first_roster.iter().filter_map(RosterEntry::from_message);
+        entries
+            .filter(|entry| entry.state != NodeState::Removed)
+            .find(|entry| entry.certificate == fingerprint.as_str())
+    })
+}
+
+/// What Raft is told of callers.
+pub fn raft_peers(cluster: &Arc<Cluster>) -> Peers {
+    let find = {
+        let cluster = Arc::clone(cluster);
+        Arc::new(move |fingerprint: &Fingerprint| {
+            let removed = |node: &Node| node.control().removed(fingerprint.as_str()).cloned();
+            let member = cluster.member(fingerprint).ok()?;
+            let known = member.or_else(|| cluster.core.peek(removed).ok()?);
+            let entry = known.or_else(|| cluster.peer_reported.find(fingerprint))?;
+            Some(raft::Caller {
+                node: entry.node.0,
+                part: control::part(entry.role),
+                removed: entry.state == NodeState::Removed,
+            })
+        })
+    };
+    let core = cluster.core.clone();
+    let may_propose = Arc::new(move |caller, command: &ControlCommand| {
+        let verdict = core.peek(|node| {
+            let caller = node.control().node(NodeId(caller));
+            caller.map(|caller| node::control::may_propose(caller, command))
+        });
+        match verdict.map_err(|error| error.to_string())? {
+            Some(verdict) => verdict.map_err(|refusal| refusal.to_string()),
+            None => Err("this node does not know the caller".to_owned()),
+        }
+    });
+    Peers { find, may_propose }
+}

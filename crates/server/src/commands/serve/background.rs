@@ -1,0 +1,118 @@
+//! Starts the tasks that keep a node in its cluster and maintain its data directory.
+
+use std::{sync::Arc, time::Duration};
+
+use node::Input;
+use store::StoreHandle;
+use wire::v1;
+
+use super::ServerError;
+use crate::{
+    cluster::{
+        Cluster, gc_barrier,
+        membership::{activation, drain, fence, removal},
+        name_claims, streams,
+    },
+    config::Config,
+    crypto::pki::KeyEncryptionKey,
+    engine::{huge_pages, scrub, snapshots},
+    runtime::{shutdown::Stop, supervisor::Supervisor},
+};
+
+pub(super) fn spawn(
+    cluster: &Arc<Cluster>,
+    kek: Option<Arc<KeyEncryptionKey>>,
+    config: &Config,
+    store: &StoreHandle,
+    stop: &Stop,
+) -> Supervisor<ServerError> {
+    let mut tasks = Supervisor::default();
+    tasks.spawn("control feed", feed_control(Arc::clone(cluster), kek, stop.clone()));
+    tasks.spawn("dialers", done(streams::dial_all(Arc::clone(cluster), stop.clone())));
+    tasks.spawn("activation", done(activation::activate(Arc::clone(cluster), stop.clone())));
+    tasks.spawn("stability", done(gc_barrier::agree(Arc::clone(cluster), stop.clone())));
+    tasks.spawn("staying", done(drain::stay(Arc::clone(cluster), stop.clone())));
+    tasks.spawn("names", done(name_claims::claim(Arc::clone(cluster), stop.clone())));
+    let addresses = (config.grpc_address(), config.aws_address());
+    tasks.spawn(
+        "announcement",
+        fallible(activation::announce(
+            Arc::clone(cluster),
+            config.data_dir.clone(),
+            addresses,
+            stop.clone(),
+        )),
+    );
+    let settled = activation::settle(Arc::clone(cluster), config.data_dir.clone(), stop.clone());
+    tasks.spawn("first catch-up", fallible(settled));
+    if config.cluster.evict_after_s > 0 {
+        let after = Duration::from_secs(config.cluster.evict_after_s);
+        tasks.spawn("eviction", done(removal::evict(Arc::clone(cluster), after, stop.clone())));
+    }
+    tasks.spawn("membership", fallible(fence::ask(Arc::clone(cluster), stop.clone())));
+    let taken =
+        snapshots::take(cluster.core.clone(), store.clone(), config.snapshots, stop.clone());
+    tasks.spawn("snapshots", async { taken.await.map_err(|_damaged| ServerError::Memory) });
+    tasks.spawn("pages", done(huge_pages::choose(cluster.core.clone(), stop.clone())));
+    let every = Duration::from_secs(config.snapshots.check_every_s);
+    let scrubbed = scrub::scrub(cluster.core.clone(), store.clone(), every, stop.clone());
+    tasks.spawn("scrub", done(scrubbed));
+    let data_dir = config.data_dir.clone();
+    tasks.spawn("fence", fallible(fence::remember(Arc::clone(cluster), data_dir, stop.clone())));
+    tasks
+}
+
+async fn fallible<E: Into<ServerError>>(
+    task: impl Future<Output = Result<(), E>>,
+) -> Result<(), ServerError> {
+    task.await.map_err(Into::into)
+}
+
+pub(super) async fn done(task: impl Future<Output = ()>) -> Result<(), ServerError> {
+    task.await;
+    Ok(())
+}
+
+/// Tells the node each state that Raft agrees on, with its keys opened.
+async fn feed_control(
+    cluster: Arc<Cluster>,
+    kek: Option<Arc<KeyEncryptionKey>>,
+    mut stop: Stop,
+) -> Result<(), ServerError> {
+    let mut state = cluster.control.watch();
+    loop {
+        let message = {
+            let rules = state.borrow_and_update();
+            rules.0.to_message()
+        };
+        if !message.cluster_id.is_empty() {
+            let data_keys = open_keys(kek.as_deref(), &message).map_err(ServerError::Keys)?;
+            let input = Input::Control { state: Box::new(message), data_keys };
+            if cluster.core.input(input).await.is_err() {
+                // The node's task has ended: `run` reports the reason.
+                stop.stopped().await;
+                return Ok(());
+            }
+        }
+        tokio::select! {
+            () = stop.stopped() => return Ok(()),
+            changed = state.changed() => if changed.is_err() {
+                // Raft has stopped: `run` reports the reason.
+                stop.stopped().await;
+                return Ok(());
+            },
+        }
+    }
+}
+
+fn open_keys(
+    kek: Option<&KeyEncryptionKey>,
+    state: &v1::ControlState,
+) -> Result<Vec<(u32, [u8; 32])>, crate::crypto::pki::Error> {
+    let (Some(kek), Some(ring)) = (kek, &state.key_ring) else { return Ok(Vec::new()) };
+    let open = |key: &v1::DataKey| {
+        let opened = kek.open_data_key(&state.cluster_id, key)?;
+        Ok((key.id, *opened.expose()))
+    };
+    ring.data_keys.iter().map(open).collect()
+}
