@@ -36,6 +36,7 @@ const TABLE: &[(&str, May)] = &[
         May::Use(&["crdt", "identity", "model", "node", "policy", "replication", "store", "wire"]),
     ),
     ("server", May::UseAnything),
+    ("writ", May::Use(&["cli", "server"])),
     ("bench", May::UseAnything),
     ("xtask", May::Use(&[])),
 ];

@@ -26,7 +26,7 @@ const ORDER: &[&str] = &[
 ];
 
 /// The files beside the folders.
-const ROOT_FILES: &[&str] = &["lib.rs", "compat.rs", "main.rs"];
+const ROOT_FILES: &[&str] = &["lib.rs", "compat.rs"];
 
 /// Examines every source file of `server`.
 ///
