@@ -1,11 +1,15 @@
 //! The binary `writ`: a node, a development cluster, and the operator's commands.
 
+#[cfg(test)]
+mod tests;
+
 use std::{
     io::{Write as _, stderr, stdout},
     process::ExitCode,
 };
 
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory as _, Parser, Subcommand};
+use clap_complete::Shell;
 use mimalloc::MiMalloc;
 use server::{
     commands::dev::DevArguments,
@@ -38,20 +42,27 @@ enum Command {
         #[command(subcommand)]
         command: Option<ServerCommand>,
     },
-    /// Write down what only a removed node had, for review.
+    /// Export the transactions that only a removed node had, for review.
     ///
-    /// Each transaction that no member has, with its author, its time and what it wrote, as JSON.
-    /// Nothing comes back by itself: who reviews it does again, with calls, what shall be.
+    /// Prints each transaction that no member has as JSON, with its author, time and writes.
+    /// The command restores nothing: repeat the changes that you want with ordinary API calls.
     Recover(server::commands::recover::Arguments),
     #[command(flatten)]
     Operator(cli::Command),
+    /// Print a shell completion script.
+    ///
+    /// For example, add `source <(writ completion bash)` to `~/.bashrc`.
+    Completion {
+        /// The shell.
+        shell: Shell,
+    },
     /// Print the version.
     Version,
 }
 
 #[derive(Subcommand)]
 enum ServerCommand {
-    /// Print the effective configuration, every setting with its meaning.
+    /// Print the effective configuration, with a comment on every setting.
     Config {
         #[command(flatten)]
         flags: Box<Flags>,
@@ -73,10 +84,17 @@ fn main() -> ExitCode {
             }
         }
         Command::Server { flags, command: None } => runtime.block_on(serve(*flags)),
+        Command::Completion { shell } => show(&completion(shell)),
         Command::Dev(arguments) => runtime.block_on(dev(arguments)),
         Command::Recover(arguments) => runtime.block_on(recover(&arguments)),
         Command::Operator(command) => runtime.block_on(operate(command)),
     }
+}
+
+fn completion(shell: Shell) -> String {
+    let mut script = Vec::new();
+    clap_complete::generate(shell, &mut Arguments::command(), "writ", &mut script);
+    String::from_utf8_lossy(&script).into_owned()
 }
 
 fn show(text: &str) -> ExitCode {

@@ -29,23 +29,24 @@ const NODES_MAX: u32 = 16;
 /// What can be set.
 #[derive(Clone, Debug, Args)]
 pub struct DevArguments {
-    /// Writers. Of a new cluster 3; a resumed one has what it has.
+    /// The number of writers. A new cluster has 3; an existing cluster keeps its number.
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=i64::from(NODES_MAX)))]
     nodes: Option<u32>,
-    /// Read replicas. Of a new cluster 1.
+    /// The number of read replicas. A new cluster has 1.
     #[arg(long, value_parser = clap::value_parser!(u32).range(0..=i64::from(NODES_MAX)))]
     replicas: Option<u32>,
-    /// Where everything is kept.
+    /// The directory for all nodes' data and for the credentials.
     #[arg(long, default_value = "writ-dev")]
     data_dir: PathBuf,
-    /// Node i listens on this + 10 (i - 1): AWS API, gRPC and operations on the next two.
+    /// The first port. Node N serves the AWS APIs on this port + 10 (N - 1), and gRPC and health
+    /// checks on the next two ports.
     #[arg(long, default_value_t = 7400, value_parser = clap::value_parser!(u16).range(1..=65000))]
     base_port: u16,
-    /// Nodes reach each other's gRPC one port above their operations, where something that is not
-    /// started here has to pass it on: for a network with faults in it.
+    /// For fault injection: nodes reach each other through a TCP relay that you run, one port above
+    /// each node's health port.
     #[arg(long)]
     relayed: bool,
-    /// The account that is made.
+    /// The id of the first account.
     #[arg(long, default_value = "123456789012", value_parser = parse_account)]
     account_id: AccountId,
 }

@@ -42,7 +42,7 @@ pub struct Arguments {
     /// Write to this file, readable by its owner only, instead of to the standard output.
     #[arg(long, value_name = "FILE")]
     output: Option<PathBuf>,
-    /// Whom to ask what the cluster has.
+    /// The cluster to compare the directory with.
     #[command(flatten)]
     common: cli::Common,
 }

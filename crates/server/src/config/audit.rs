@@ -3,13 +3,13 @@
 //! **Must not know:** how records are kept.
 
 use clap::Args;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 
 /// The shortest time between two digests, in seconds: their names tell seconds.
 const EVERY_S_MIN: u64 = 1;
 
 /// How calls to IAM and STS are recorded.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct AuditSettings {
     /// Whether they are.
@@ -39,19 +39,20 @@ impl Default for AuditSettings {
 /// The same as flags and environment variables.
 #[derive(Clone, Debug, Default, Args)]
 pub struct AuditFlags {
-    /// Whether calls are recorded.
+    /// Record every call in the audit trail.
     #[arg(long, env = "WRIT_AUDIT_ENABLED")]
     pub audit_enabled: Option<bool>,
-    /// Put records into a file after so many seconds.
+    /// The longest time, in seconds, until an audit record appears in a log file.
     #[arg(long, env = "WRIT_AUDIT_FILE_EVERY_S")]
     pub audit_file_every_s: Option<u64>,
-    /// Sign a digest of the files every so many seconds.
+    /// The interval, in seconds, at which the node signs a digest of its audit files.
     #[arg(long, env = "WRIT_AUDIT_DIGEST_EVERY_S")]
     pub audit_digest_every_s: Option<u64>,
-    /// Keep records for so many days.
+    /// Keep this many days of audit files. Days without files do not count.
     #[arg(long, env = "WRIT_AUDIT_KEEP_DAYS")]
     pub audit_keep_days: Option<u64>,
-    /// Keep so many bytes of records.
+    /// The size limit of all audit files, in bytes. Above it, the node deletes the oldest files of
+    /// the largest account.
     #[arg(long, env = "WRIT_AUDIT_BYTES_MAX")]
     pub audit_bytes_max: Option<u64>,
 }
@@ -79,7 +80,8 @@ impl AuditSettings {
         every.iter().all(|every| *every >= EVERY_S_MIN)
     }
 
-    /// Each setting that is a number: what it means, its name, its value.
+    /// Returns the numeric settings as release 0.1.0 described them.
+    #[doc(hidden)]
     pub fn documented(&self) -> [(&'static str, &'static str, u64); 4] {
         let Self { enabled: _, file_every_s, digest_every_s, keep_days, bytes_max } = *self;
         [

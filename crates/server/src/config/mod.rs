@@ -7,26 +7,26 @@
 //! **Must not know:** what the parts of the server do with it.
 
 mod audit;
-mod page;
+mod flags;
+mod reference;
 mod telemetry;
 
 use std::{net::SocketAddr, path::PathBuf};
 
-use clap::Args;
 use identity::quotas::Quotas;
 use model::Secret;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 pub use self::audit::{AuditFlags, AuditSettings};
-use self::page::{Page, path};
 pub use self::telemetry::{Log, LogFormat, Otlp};
+pub use self::{flags::Flags, reference::Setting};
 
 /// The most addresses a joining node tries.
 pub const JOIN_ADDRESSES_MAX: usize = 32;
 
-/// What a node is for.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, clap::ValueEnum)]
+/// A node's role.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
 #[serde(rename_all = "lowercase")]
 pub enum Role {
     /// Accepts writes, votes in the control plane, holds the key-encryption key.
@@ -55,7 +55,7 @@ impl Role {
 }
 
 /// What this node is. Fixed at its first start.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct NodeConfig {
     /// Writer or replica.
@@ -70,8 +70,8 @@ impl Default for NodeConfig {
     }
 }
 
-/// Where it listens.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+/// Listen addresses.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Listen {
     /// The AWS Query API, HTTP.
@@ -91,7 +91,7 @@ impl Default for Listen {
 
 /// Where others reach it; what it listens on, unless given. Who listens on all of its addresses
 /// (`0.0.0.0`, `[::]`) gives both.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Advertise {
     /// `host:port` of the AWS Query API.
@@ -101,13 +101,13 @@ pub struct Advertise {
 }
 
 /// How to join a cluster at the first start.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Join {
     /// `host:port` of gRPC of members; the first that answers is asked.
     pub addresses: Vec<String>,
     /// The one-time token. Better given as `WRIT_JOIN_TOKEN` than in a file.
-    #[serde(deserialize_with = "secret")]
+    #[serde(skip_serializing, deserialize_with = "secret")]
     pub token: Option<Secret<String>>,
     /// Hex SHA-256 of the cluster's CA certificate, where the token does not carry it.
     pub ca_fingerprint: Option<String>,
@@ -118,7 +118,7 @@ fn secret<'de, D: serde::Deserializer<'de>>(from: D) -> Result<Option<Secret<Str
 }
 
 /// What this node does about the others. Of the members, the leader's settings count.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Cluster {
     /// A member that nothing was heard of for so many seconds is removed, for good, if the others
@@ -131,7 +131,7 @@ pub struct Cluster {
 pub const EVICT_AFTER_S_MIN: u64 = 10;
 
 /// When snapshots are taken, and how much of the log is kept.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Snapshots {
     /// A snapshot is taken once the log has grown by so many records since the last,
@@ -157,7 +157,7 @@ impl Default for Snapshots {
 }
 
 /// How checks are answered.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Checks {
     /// Policies of principals that were asked about are kept prepared, up to so many bytes.
@@ -171,7 +171,7 @@ impl Default for Checks {
 }
 
 /// How tokens of identity providers are verified, and what this cluster's own say.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct WebIdentity {
     /// `https://ISSUER=FILE`: the keys of this issuer are in this file, as a JSON web key set, and
@@ -220,7 +220,7 @@ fn is_everywhere(address: &str) -> bool {
 }
 
 /// Everything that can be set.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Config {
     /// The node's own directory; one node, one directory.
@@ -234,7 +234,7 @@ pub struct Config {
     pub quotas: Vec<String>,
     /// What this node is.
     pub node: NodeConfig,
-    /// Where it listens.
+    /// Listen addresses.
     pub listen: Listen,
     /// Where others reach it.
     pub advertise: Advertise,
@@ -278,108 +278,6 @@ impl Default for Config {
     }
 }
 
-/// The same as flags and environment variables.
-#[derive(Clone, Debug, Default, Args)]
-pub struct Flags {
-    /// The configuration file (TOML).
-    #[arg(long, env = "WRIT_CONFIG")]
-    pub config: Option<PathBuf>,
-    /// The node's own directory.
-    #[arg(long, env = "WRIT_DATA_DIR")]
-    pub data_dir: Option<PathBuf>,
-    /// A file with the key-encryption key, 64 hex digits.
-    #[arg(long, env = "WRIT_KEK_FILE")]
-    pub kek_file: Option<PathBuf>,
-    /// Start a new cluster if the data directory is empty.
-    #[arg(long, env = "WRIT_INIT")]
-    pub init: bool,
-    /// `NAME=NUMBER`: a quota of accounts, such as UsersPerAccount; may be repeated or
-    /// comma-separated.
-    #[arg(long, env = "WRIT_QUOTAS", value_delimiter = ',')]
-    pub quotas: Vec<String>,
-    /// Writer or replica.
-    #[arg(long, env = "WRIT_NODE_ROLE")]
-    pub role: Option<Role>,
-    /// The node's region.
-    #[arg(long, env = "WRIT_NODE_REGION")]
-    pub region: Option<String>,
-    /// Where the AWS Query API listens.
-    #[arg(long, env = "WRIT_LISTEN_AWS")]
-    pub listen_aws: Option<SocketAddr>,
-    /// Where gRPC listens.
-    #[arg(long, env = "WRIT_LISTEN_GRPC")]
-    pub listen_grpc: Option<SocketAddr>,
-    /// Where health and metrics listen.
-    #[arg(long, env = "WRIT_LISTEN_OPS")]
-    pub listen_ops: Option<SocketAddr>,
-    /// Where clients reach the AWS Query API.
-    #[arg(long, env = "WRIT_ADVERTISE_AWS")]
-    pub advertise_aws: Option<String>,
-    /// Where nodes and clients reach gRPC.
-    #[arg(long, env = "WRIT_ADVERTISE_GRPC")]
-    pub advertise_grpc: Option<String>,
-    /// gRPC addresses of members to join; may be repeated or comma-separated.
-    #[arg(long, env = "WRIT_JOIN_ADDRESSES", value_delimiter = ',')]
-    pub join: Vec<String>,
-    /// The one-time join token. Visible to other users of the machine as a flag: prefer the
-    /// variable.
-    #[arg(long, env = "WRIT_JOIN_TOKEN", hide_env_values = true, value_parser = parse_secret)]
-    pub join_token: Option<Secret<String>>,
-    /// Hex SHA-256 of the cluster's CA certificate.
-    #[arg(long, env = "WRIT_JOIN_CA_FINGERPRINT")]
-    pub join_ca_fingerprint: Option<String>,
-    /// Remove a member that nothing was heard of for so many seconds; 0: never.
-    #[arg(long, env = "WRIT_EVICT_AFTER_S")]
-    pub evict_after_s: Option<u64>,
-    /// Take a snapshot after so many records.
-    #[arg(long, env = "WRIT_SNAPSHOT_EVERY_RECORDS")]
-    pub snapshot_every_records: Option<u64>,
-    /// Take a snapshot after so many bytes of records.
-    #[arg(long, env = "WRIT_SNAPSHOT_EVERY_BYTES")]
-    pub snapshot_every_bytes: Option<u64>,
-    /// Keep so many bytes of records for members that lack them.
-    #[arg(long, env = "WRIT_SNAPSHOT_LOG_BYTES_MAX")]
-    pub snapshot_log_bytes_max: Option<u64>,
-    /// Read all snapshots again, and check them, every so many seconds.
-    #[arg(long, env = "WRIT_SNAPSHOT_CHECK_EVERY_S")]
-    pub snapshot_check_every_s: Option<u64>,
-    /// Keep up to so many bytes of principals' policies prepared for checks.
-    #[arg(long, env = "WRIT_CHECKS_PREPARED_BYTES_MAX")]
-    pub checks_prepared_bytes_max: Option<u64>,
-    /// `https://ISSUER=FILE`: an issuer's keys, as a JSON web key set; may be repeated or
-    /// comma-separated.
-    #[arg(long, env = "WRIT_WEB_IDENTITY_KEY_FILES", value_delimiter = ',')]
-    pub web_identity_key_files: Vec<String>,
-    /// The authorities' certificates that vouch for issuers' hosts.
-    #[arg(long, env = "WRIT_WEB_IDENTITY_CA_FILE")]
-    pub web_identity_ca_file: Option<PathBuf>,
-    /// Let issuers' hosts have private addresses.
-    #[arg(long, env = "WRIT_WEB_IDENTITY_PRIVATE_ADDRESSES")]
-    pub web_identity_private_addresses: bool,
-    /// Where SAML providers may send assertions, besides AWS's sign-in.
-    #[arg(long, env = "WRIT_WEB_IDENTITY_SAML_ENDPOINT")]
-    pub web_identity_saml_endpoint: Option<String>,
-    /// How calls are recorded.
-    #[command(flatten)]
-    pub audit: AuditFlags,
-    /// The URL below which this cluster's accounts are issuers of tokens.
-    #[arg(long, env = "WRIT_WEB_IDENTITY_ISSUER_URL")]
-    pub web_identity_issuer_url: Option<String>,
-    /// Human or JSON log lines.
-    #[arg(long, env = "WRIT_LOG_FORMAT")]
-    pub log_format: Option<LogFormat>,
-    /// What is logged, as `EnvFilter` directives.
-    #[arg(long, env = "WRIT_LOG")]
-    pub log: Option<String>,
-    /// URL of an OTLP/gRPC collector.
-    #[arg(long, env = "WRIT_OTLP_ENDPOINT")]
-    pub otlp_endpoint: Option<String>,
-}
-
-fn parse_secret(text: &str) -> Result<Secret<String>, std::convert::Infallible> {
-    Ok(Secret::new(text.to_owned()))
-}
-
 /// Why there is no configuration.
 #[derive(Debug, Error)]
 pub enum ConfigError {
@@ -410,52 +308,6 @@ impl Config {
         let mut config: Self = toml::from_str(file).map_err(ConfigError::Parse)?;
         config.overlay(flags);
         Ok(config)
-    }
-
-    fn overlay(&mut self, flags: Flags) {
-        fn set<T>(to: &mut T, from: Option<T>) {
-            if let Some(value) = from {
-                *to = value;
-            }
-        }
-        let Flags { config: _, data_dir, kek_file, init, role, region, .. } = flags;
-        set(&mut self.data_dir, data_dir);
-        self.kek_file = kek_file.or(self.kek_file.take());
-        self.init |= init;
-        if !flags.quotas.is_empty() {
-            self.quotas = flags.quotas;
-        }
-        set(&mut self.node.role, role);
-        set(&mut self.node.region, region);
-        set(&mut self.listen.aws, flags.listen_aws);
-        set(&mut self.listen.grpc, flags.listen_grpc);
-        set(&mut self.listen.ops, flags.listen_ops);
-        self.advertise.aws = flags.advertise_aws.or(self.advertise.aws.take());
-        self.advertise.grpc = flags.advertise_grpc.or(self.advertise.grpc.take());
-        if !flags.join.is_empty() {
-            self.join.addresses = flags.join;
-        }
-        self.join.token = flags.join_token.or(self.join.token.take());
-        self.join.ca_fingerprint = flags.join_ca_fingerprint.or(self.join.ca_fingerprint.take());
-        set(&mut self.cluster.evict_after_s, flags.evict_after_s);
-        set(&mut self.snapshots.every_records, flags.snapshot_every_records);
-        set(&mut self.snapshots.every_bytes, flags.snapshot_every_bytes);
-        set(&mut self.snapshots.log_bytes_max, flags.snapshot_log_bytes_max);
-        set(&mut self.snapshots.check_every_s, flags.snapshot_check_every_s);
-        set(&mut self.checks.prepared_bytes_max, flags.checks_prepared_bytes_max);
-        let web_identity = &mut self.web_identity;
-        if !flags.web_identity_key_files.is_empty() {
-            web_identity.key_files = flags.web_identity_key_files;
-        }
-        web_identity.ca_file = flags.web_identity_ca_file.or(web_identity.ca_file.take());
-        web_identity.private_addresses |= flags.web_identity_private_addresses;
-        let saml_endpoint = flags.web_identity_saml_endpoint;
-        web_identity.saml_endpoint = saml_endpoint.or(web_identity.saml_endpoint.take());
-        self.audit.overlay(&flags.audit);
-        web_identity.issuer_url = flags.web_identity_issuer_url.or(web_identity.issuer_url.take());
-        set(&mut self.log.format, flags.log_format);
-        set(&mut self.log.filter, flags.log);
-        self.otlp.endpoint = flags.otlp_endpoint.or(self.otlp.endpoint.take());
     }
 
     /// The configuration, if a node can run with it.
@@ -512,64 +364,6 @@ impl Config {
     /// Where others reach gRPC.
     pub fn grpc_address(&self) -> String {
         self.advertise.grpc.clone().unwrap_or_else(|| self.listen.grpc.to_string())
-    }
-
-    /// The configuration as a file, every setting with its meaning.
-    pub fn documented(&self) -> String {
-        let Self { data_dir, kek_file, init, node, listen, advertise, join, .. } = self;
-        let Self { cluster, snapshots, checks, web_identity, audit, log, otlp, .. } = self;
-        let mut page = Page::default();
-        page.set("The node's own directory. WRIT_DATA_DIR", "data_dir", path(data_dir));
-        let kek = kek_file.as_deref().map(path);
-        page.may("The key-encryption key, 64 hex digits: writers. WRIT_KEK_FILE", "kek_file", kek);
-        page.set("Start a new cluster in an empty directory. WRIT_INIT", "init", *init);
-        let quotas = toml::Value::from(self.quotas.clone());
-        page.set("NAME=NUMBER: quotas that are not AWS's. WRIT_QUOTAS", "quotas", quotas);
-        page.table("node");
-        page.set("writer or replica. WRIT_NODE_ROLE", "role", node.role.as_str());
-        page.set("Where it stands. WRIT_NODE_REGION", "region", node.region.as_str());
-        page.table("listen");
-        page.set("The AWS Query API, HTTP. WRIT_LISTEN_AWS", "aws", listen.aws.to_string());
-        page.set("gRPC with TLS. WRIT_LISTEN_GRPC", "grpc", listen.grpc.to_string());
-        page.set("Health and metrics, HTTP. WRIT_LISTEN_OPS", "ops", listen.ops.to_string());
-        page.table("advertise");
-        page.may("Where clients reach it. WRIT_ADVERTISE_AWS", "aws", advertise.aws.clone());
-        page.may("Where nodes reach it. WRIT_ADVERTISE_GRPC", "grpc", advertise.grpc.clone());
-        page.table("join");
-        let addresses = toml::Value::from(join.addresses.clone());
-        page.set("Members' gRPC addresses. WRIT_JOIN_ADDRESSES", "addresses", addresses);
-        page.may("One-time token, never shown. WRIT_JOIN_TOKEN", "token", None);
-        let fingerprint = join.ca_fingerprint.clone();
-        page.may("Hex SHA-256 of the CA. WRIT_JOIN_CA_FINGERPRINT", "ca_fingerprint", fingerprint);
-        page.table("cluster");
-        let number = |number: u64| toml::Value::from(i64::try_from(number).unwrap_or(i64::MAX));
-        let evict = number(cluster.evict_after_s);
-        let doc = "Remove who is silent so long; 0: never. WRIT_EVICT_AFTER_S";
-        page.set(doc, "evict_after_s", evict);
-        page.table("snapshots");
-        let Snapshots { every_records, every_bytes, log_bytes_max, check_every_s } = snapshots;
-        let doc = "Take one after so many records, WRIT_SNAPSHOT_EVERY_RECORDS";
-        page.set(doc, "every_records", number(*every_records));
-        let doc = "or so many bytes of them. WRIT_SNAPSHOT_EVERY_BYTES";
-        page.set(doc, "every_bytes", number(*every_bytes));
-        let doc = "Keep so many bytes for who is behind. WRIT_SNAPSHOT_LOG_BYTES_MAX";
-        page.set(doc, "log_bytes_max", number(*log_bytes_max));
-        let doc = "Read them again every so many seconds. WRIT_SNAPSHOT_CHECK_EVERY_S";
-        page.set(doc, "check_every_s", number(*check_every_s));
-        page.table("checks");
-        let doc = "Keep so many bytes of policies prepared. WRIT_CHECKS_PREPARED_BYTES_MAX";
-        page.set(doc, "prepared_bytes_max", number(checks.prepared_bytes_max));
-        page.web_identity(web_identity);
-        page.table("audit");
-        page.set("Record calls. WRIT_AUDIT_ENABLED", "enabled", audit.enabled);
-        let settings = audit.documented().into_iter();
-        settings.for_each(|(doc, key, value)| page.set(doc, key, number(value)));
-        page.table("log");
-        page.set("human or json. WRIT_LOG_FORMAT", "format", log.format.as_str());
-        page.set("EnvFilter directives. WRIT_LOG", "filter", log.filter.as_str());
-        page.table("otlp");
-        page.may("OTLP/gRPC collector. WRIT_OTLP_ENDPOINT", "endpoint", otlp.endpoint.clone());
-        page.text
     }
 }
 

@@ -1,0 +1,169 @@
+//! The settings as flags and environment variables.
+//!
+//! A flag's doc comment is the one description of its setting: `--help`, `writ server config` and
+//! `docs/configuration.md` all show it.
+
+use std::{net::SocketAddr, path::PathBuf};
+
+use clap::Args;
+use model::Secret;
+
+use super::{AuditFlags, Config, LogFormat, Role};
+
+/// The same as flags and environment variables.
+#[derive(Clone, Debug, Default, Args)]
+pub struct Flags {
+    /// The configuration file (TOML).
+    #[arg(long, env = "WRIT_CONFIG")]
+    pub config: Option<PathBuf>,
+    /// The data directory. Each node needs its own.
+    #[arg(long, env = "WRIT_DATA_DIR")]
+    pub data_dir: Option<PathBuf>,
+    /// A file with the key-encryption key (KEK): 32 bytes as hex or base64. Every writer needs the
+    /// same key. A read replica must not have it.
+    #[arg(long, env = "WRIT_KEK_FILE")]
+    pub kek_file: Option<PathBuf>,
+    /// Start a new cluster if the data directory is empty.
+    #[arg(long, env = "WRIT_INIT")]
+    pub init: bool,
+    /// Account quotas that differ from AWS's, each as `NAME=NUMBER`, such as
+    /// `UsersPerAccount=100000`. Give every node the same list.
+    #[arg(long, env = "WRIT_QUOTAS", value_delimiter = ',')]
+    pub quotas: Vec<String>,
+    /// The node's role, `writer` or `replica`. It is fixed at the first start.
+    #[arg(long, env = "WRIT_NODE_ROLE")]
+    pub role: Option<Role>,
+    /// The node's region, a name that a wait can select. It is fixed at the first start.
+    #[arg(long, env = "WRIT_NODE_REGION")]
+    pub region: Option<String>,
+    /// The listen address of the IAM and STS APIs.
+    #[arg(long, env = "WRIT_LISTEN_AWS")]
+    pub listen_aws: Option<SocketAddr>,
+    /// The listen address of gRPC (TLS), for other nodes and for the `writ` command.
+    #[arg(long, env = "WRIT_LISTEN_GRPC")]
+    pub listen_grpc: Option<SocketAddr>,
+    /// The listen address of `/livez`, `/readyz` and `/metrics`. It has no authentication.
+    #[arg(long, env = "WRIT_LISTEN_OPS")]
+    pub listen_ops: Option<SocketAddr>,
+    /// The `HOST:PORT` at which clients reach the IAM and STS APIs. Defaults to the listen address,
+    /// unless that is a wildcard address.
+    #[arg(long, env = "WRIT_ADVERTISE_AWS")]
+    pub advertise_aws: Option<String>,
+    /// The `HOST:PORT` at which nodes and clients reach gRPC. Defaults to the listen address,
+    /// unless that is a wildcard address.
+    #[arg(long, env = "WRIT_ADVERTISE_GRPC")]
+    pub advertise_grpc: Option<String>,
+    /// The gRPC addresses of up to 32 members through which the node joins at its first start.
+    #[arg(long, env = "WRIT_JOIN_ADDRESSES", value_delimiter = ',')]
+    pub join: Vec<String>,
+    /// The single-use token from `writ token create`. Prefer the environment variable: other users
+    /// of the machine can read flags.
+    #[arg(long, env = "WRIT_JOIN_TOKEN", hide_env_values = true, value_parser = parse_secret)]
+    pub join_token: Option<Secret<String>>,
+    /// The SHA-256 of the cluster's CA certificate, in hex. Needed only if the join token lacks it.
+    #[arg(long, env = "WRIT_JOIN_CA_FINGERPRINT")]
+    pub join_ca_fingerprint: Option<String>,
+    /// Permanently remove a member after this many seconds without contact: at least 10, or 0 for
+    /// never. The Raft leader's value applies.
+    #[arg(long, env = "WRIT_EVICT_AFTER_S")]
+    pub evict_after_s: Option<u64>,
+    /// Take a snapshot after the log has grown by this many records.
+    #[arg(long, env = "WRIT_SNAPSHOT_EVERY_RECORDS")]
+    pub snapshot_every_records: Option<u64>,
+    /// Take a snapshot after the log has grown by this many bytes.
+    #[arg(long, env = "WRIT_SNAPSHOT_EVERY_BYTES")]
+    pub snapshot_every_bytes: Option<u64>,
+    /// Keep up to this many bytes of log for lagging members. A member that is further behind
+    /// receives a snapshot.
+    #[arg(long, env = "WRIT_SNAPSHOT_LOG_BYTES_MAX")]
+    pub snapshot_log_bytes_max: Option<u64>,
+    /// The interval, in seconds, at which the node verifies its snapshot files.
+    #[arg(long, env = "WRIT_SNAPSHOT_CHECK_EVERY_S")]
+    pub snapshot_check_every_s: Option<u64>,
+    /// The size of the cache of compiled policies, in bytes.
+    #[arg(long, env = "WRIT_CHECKS_PREPARED_BYTES_MAX")]
+    pub checks_prepared_bytes_max: Option<u64>,
+    /// OpenID Connect issuers whose JSON Web Key Set the node reads from a file instead of fetching
+    /// it, each as `https://ISSUER=FILE`.
+    #[arg(long, env = "WRIT_WEB_IDENTITY_KEY_FILES", value_delimiter = ',')]
+    pub web_identity_key_files: Vec<String>,
+    /// A PEM file of CA certificates for connections to OpenID Connect issuers. Defaults to the
+    /// system's trust store.
+    #[arg(long, env = "WRIT_WEB_IDENTITY_CA_FILE")]
+    pub web_identity_ca_file: Option<PathBuf>,
+    /// Allow issuers at private and loopback addresses. A principal that may create an OpenID
+    /// Connect provider can then make nodes send requests to those addresses.
+    #[arg(long, env = "WRIT_WEB_IDENTITY_PRIVATE_ADDRESSES")]
+    pub web_identity_private_addresses: bool,
+    /// A URL that the node accepts as the recipient of SAML assertions, besides AWS's sign-in URLs.
+    #[arg(long, env = "WRIT_WEB_IDENTITY_SAML_ENDPOINT")]
+    pub web_identity_saml_endpoint: Option<String>,
+    /// The base URL of the tokens that this cluster issues. Outside services fetch the public keys
+    /// from it.
+    #[arg(long, env = "WRIT_WEB_IDENTITY_ISSUER_URL")]
+    pub web_identity_issuer_url: Option<String>,
+    /// The audit trail.
+    #[command(flatten)]
+    pub audit: AuditFlags,
+    /// The format of log lines, `human` or `json`.
+    #[arg(long, env = "WRIT_LOG_FORMAT")]
+    pub log_format: Option<LogFormat>,
+    /// The log filter: a level such as `warn`, or directives such as `info,server=debug`.
+    #[arg(long, env = "WRIT_LOG")]
+    pub log: Option<String>,
+    /// The URL of an OTLP/gRPC collector for traces.
+    #[arg(long, env = "WRIT_OTLP_ENDPOINT")]
+    pub otlp_endpoint: Option<String>,
+}
+
+fn parse_secret(text: &str) -> Result<Secret<String>, std::convert::Infallible> {
+    Ok(Secret::new(text.to_owned()))
+}
+
+impl Config {
+    pub(super) fn overlay(&mut self, flags: Flags) {
+        fn set<T>(to: &mut T, from: Option<T>) {
+            if let Some(value) = from {
+                *to = value;
+            }
+        }
+        let Flags { config: _, data_dir, kek_file, init, role, region, .. } = flags;
+        set(&mut self.data_dir, data_dir);
+        self.kek_file = kek_file.or(self.kek_file.take());
+        self.init |= init;
+        if !flags.quotas.is_empty() {
+            self.quotas = flags.quotas;
+        }
+        set(&mut self.node.role, role);
+        set(&mut self.node.region, region);
+        set(&mut self.listen.aws, flags.listen_aws);
+        set(&mut self.listen.grpc, flags.listen_grpc);
+        set(&mut self.listen.ops, flags.listen_ops);
+        self.advertise.aws = flags.advertise_aws.or(self.advertise.aws.take());
+        self.advertise.grpc = flags.advertise_grpc.or(self.advertise.grpc.take());
+        if !flags.join.is_empty() {
+            self.join.addresses = flags.join;
+        }
+        self.join.token = flags.join_token.or(self.join.token.take());
+        self.join.ca_fingerprint = flags.join_ca_fingerprint.or(self.join.ca_fingerprint.take());
+        set(&mut self.cluster.evict_after_s, flags.evict_after_s);
+        set(&mut self.snapshots.every_records, flags.snapshot_every_records);
+        set(&mut self.snapshots.every_bytes, flags.snapshot_every_bytes);
+        set(&mut self.snapshots.log_bytes_max, flags.snapshot_log_bytes_max);
+        set(&mut self.snapshots.check_every_s, flags.snapshot_check_every_s);
+        set(&mut self.checks.prepared_bytes_max, flags.checks_prepared_bytes_max);
+        let web_identity = &mut self.web_identity;
+        if !flags.web_identity_key_files.is_empty() {
+            web_identity.key_files = flags.web_identity_key_files;
+        }
+        web_identity.ca_file = flags.web_identity_ca_file.or(web_identity.ca_file.take());
+        web_identity.private_addresses |= flags.web_identity_private_addresses;
+        let saml_endpoint = flags.web_identity_saml_endpoint;
+        web_identity.saml_endpoint = saml_endpoint.or(web_identity.saml_endpoint.take());
+        self.audit.overlay(&flags.audit);
+        web_identity.issuer_url = flags.web_identity_issuer_url.or(web_identity.issuer_url.take());
+        set(&mut self.log.format, flags.log_format);
+        set(&mut self.log.filter, flags.log);
+        self.otlp.endpoint = flags.otlp_endpoint.or(self.otlp.endpoint.take());
+    }
+}
