@@ -209,7 +209,7 @@ def test_a_directory_of_another_kind_of_node_is_refused(cluster):
     replica = cluster.node(len(cluster.nodes))
     refused = run_server(elsewhere(cluster.node_command(1), replica.data_dir))
     assert refused.returncode != 0
-    assert "is of a replica" in refused.stdout + refused.stderr
+    assert "belongs to a replica" in refused.stdout + refused.stderr
 
 
 def test_a_damaged_directory_is_refused_with_the_files_name(cluster, tmp_path):

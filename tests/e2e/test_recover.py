@@ -128,4 +128,4 @@ def test_what_a_writer_acknowledged_while_it_was_removed_stays_in_service(own_cl
 def test_what_is_no_data_directory_is_refused(cluster, tmp_path):
     refused = cluster.writ("recover", tmp_path)
     assert refused.returncode == 1
-    assert "is no node's data directory" in refused.stderr
+    assert "is not a node's data directory" in refused.stderr

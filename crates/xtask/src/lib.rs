@@ -1,14 +1,12 @@
-//! The workspace's own rules, as checks: what may depend on what, what the pure crates may reach,
-//! how a file looks. Each check is a `#[test]` here, so `cargo test` is the whole truth;
-//! `cargo xtask tidy` runs the same checks without building any other crate.
+//! Checks of the workspace's own rules: dependencies between crates and folders, the purity of the
+//! core, and the shape of source files. Each check is a `#[test]`. `cargo xtask tidy` runs the same
+//! checks without building any other crate.
 //!
-//! `cargo xtask mutate` is no check of the sources but of the tests: do they notice a broken
-//! product?
+//! `cargo xtask mutate` breaks a copy of the product in known ways, and fails unless the tests
+//! notice each one.
 //!
-//! **Invariants.** A check only reads. It is a pure function over names and texts, with tests that
-//! show it can fail, and a thin part that gathers them from Cargo, git and the disk.
-//!
-//! **Must not know:** any other crate of the workspace, so that no broken crate can hide a finding.
+//! **Invariants.** A check only reads, and has tests that show it can fail. This crate depends on
+//! no other crate of the workspace, so a broken crate cannot hide a finding.
 
 pub mod edges;
 pub mod files;

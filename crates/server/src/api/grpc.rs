@@ -151,7 +151,9 @@ async fn authorize_read(
 fn signed(who: &Requester) -> Result<(&Caller, &RequestContext), Status> {
     match who {
         Requester::Caller(caller, context) => Ok((caller, context)),
-        Requester::Own => Err(Status::unauthenticated("this is asked for with an access key")),
+        Requester::Own => {
+            Err(Status::unauthenticated("this call must be signed with an access key"))
+        }
     }
 }
 

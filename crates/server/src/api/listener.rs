@@ -111,7 +111,7 @@ pub async fn serve(
                 let handler = Arc::clone(&handler);
                 connections.spawn(serve_one(stream, client, handler, limits, stop.clone()));
             }
-            Ok(None) => tracing::debug!("an address has all the connections that it may have"),
+            Ok(None) => tracing::debug!("a client address reached its connection limit"),
             Err(error) => {
                 // Out of descriptors, most likely: accepting again at once would spin.
                 tracing::warn!(%error, "cannot accept a connection");

@@ -65,7 +65,7 @@ const RETRY_AFTER: Duration = Duration::from_secs(5);
 
 /// The disk does not take records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-#[error("this node cannot record calls: its disk takes nothing")]
+#[error("this node cannot record calls: writes to the audit journal fail")]
 pub struct CannotRecord;
 
 /// The audit trail failed, so the node must stop.
@@ -352,7 +352,7 @@ impl Keeper {
             let next = match kept {
                 Ok(()) => trail.next_digest(self.settings.digest_every_s, clock::wall()),
                 Err(error) => {
-                    tracing::warn!(%error, "files of the audit trail wait");
+                    tracing::warn!(%error, "cannot write the audit files; retrying");
                     RETRY_AFTER
                 }
             };

@@ -219,7 +219,7 @@ impl Writer {
             match closed {
                 Ok(()) => (self.close_at, self.sync_at) = (None, None),
                 Err(error) => {
-                    tracing::warn!(%error, "a segment of records stays open");
+                    tracing::warn!(%error, "cannot close an audit journal segment");
                     self.close_at = Some(now + RETRY_AFTER);
                 }
             }

@@ -66,7 +66,7 @@ pub enum Unauthenticated {
     #[error(transparent)]
     Signature(#[from] AuthError),
     /// The region that it is scoped to.
-    #[error("`region` is none: at most {REGION_BYTES_MAX} letters, digits, `-`, `_` and `.`")]
+    #[error("invalid `region`: at most {REGION_BYTES_MAX} letters, digits, `-`, `_` and `.`")]
     Region,
     /// No writer could be asked.
     #[error("no writer can be asked for the signing key: {0}")]
@@ -230,7 +230,7 @@ impl Authenticator {
     async fn derive(&self, signed: &SignedRequest) -> Result<Option<Derived>, Unauthenticated> {
         // Whoever comes with a session token that this node cannot open makes it ask.
         let turn = tokio::time::timeout(DERIVE_WITHIN, self.asks.acquire()).await;
-        let _turn = turn.map_err(|_| Unauthenticated::NoWriter("too many ask".to_owned()))?;
+        let _turn = turn.map_err(|_| Unauthenticated::NoWriter("too many requests".to_owned()))?;
         let question = &self.cluster.core.peek(|node| question(signed, node.vector()))?;
         let asked = self.cluster.writers.ask(&self.cluster, |mut writer| async move {
             let mut request = Request::new(question.clone());

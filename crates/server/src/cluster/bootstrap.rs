@@ -237,7 +237,7 @@ fn admitted(
 ) -> Result<LocalNode, BootstrapError> {
     let v1::JoinReply { cluster_id, node, certificate, ca_certificate, roster } = reply;
     if rpc::tls::certificate_hash(&ca_certificate) != ca_hash {
-        return Err(BootstrapError::Answer("the CA certificate is another one".to_owned()));
+        return Err(BootstrapError::Answer("the CA certificate does not match".to_owned()));
     }
     pki::fingerprint(&certificate)?;
     Ok(LocalNode {

@@ -87,13 +87,13 @@ fn refusal_text(refusal: ControlRefusal) -> &'static str {
         ControlRefusal::LastWriter => {
             "no serving writer would remain: activate another one before this one is removed"
         }
-        ControlRefusal::NamesFull => "as many names wait to be settled as can",
-        ControlRefusal::RosterChanged => "the roster has changed meanwhile",
+        ControlRefusal::NamesFull => "the limit of unsettled name claims is reached",
+        ControlRefusal::RosterChanged => "the membership has changed meanwhile",
         ControlRefusal::FeatureLevel => {
-            "the cluster uses features that the node's version does not know: it takes a newer one"
+            "the cluster uses features that the node's version does not know: upgrade the node"
         }
-        ControlRefusal::NamesBehind => "this node has not seen all whose names are settled",
-        ControlRefusal::Malformed => "the cluster refuses what it was told",
+        ControlRefusal::NamesBehind => "this node lacks entities whose names are settled",
+        ControlRefusal::Malformed => "the cluster refuses an invalid command",
         ControlRefusal::Unspecified => "the cluster refuses, for a reason that this version lacks",
     }
 }

@@ -48,7 +48,7 @@ pub async fn agree(cluster: Arc<Cluster>, mut stop: Stop) {
         match agreed {
             // Of another roster: the next look is at that one.
             Ok(_) | Err(CommandError::Refused(ControlRefusal::RosterChanged)) => {}
-            Err(error) => tracing::warn!(%error, "cannot agree on what is stable"),
+            Err(error) => tracing::warn!(%error, "cannot advance the garbage-collection barrier"),
         }
     }
 }

@@ -104,7 +104,7 @@ where
         let roster = core.until(|node| node.control().epoch() >= newest);
         match timeout_at(deadline, roster).await {
             Ok(known) => known?,
-            Err(_) => return Err(NotLatest::Writers("there may be one more".to_owned())),
+            Err(_) => return Err(NotLatest::Writers("a writer may be unknown here".to_owned())),
         }
     }
 }

@@ -285,7 +285,7 @@ impl Replication for Streams {
         let stopping = |error: Stopping| Status::unavailable(error.to_string());
         let member = self.cluster.member(&fingerprint).map_err(stopping)?;
         let member = member.filter(|entry| entry.state != NodeState::Removed);
-        let refused = || Status::permission_denied("the certificate is of no node in the roster");
+        let refused = || Status::permission_denied("the certificate belongs to no cluster member");
         let peer = member.ok_or_else(refused)?.node;
         if peer.0 == self.cluster.local.node {
             return Err(Status::permission_denied("the certificate is this node's own"));

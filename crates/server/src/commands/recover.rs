@@ -54,7 +54,7 @@ pub enum RecoverError {
     #[error(transparent)]
     Home(#[from] DataDirError),
     /// The directory is none of a node.
-    #[error("`{0}` is no node's data directory")]
+    #[error("`{0}` is not a node's data directory")]
     Nothing(PathBuf),
     /// The cluster did not say what it has.
     #[error(transparent)]
@@ -68,7 +68,7 @@ pub enum RecoverError {
         asked: String,
     },
     /// The node was not removed.
-    #[error("node {0} is a member: start it, and what it has goes to the others")]
+    #[error("node {0} is a member: start it, and it replicates its transactions")]
     Member(u32),
     /// The store.
     #[error(transparent)]

@@ -324,9 +324,9 @@ impl Config {
         } else if self.init && !self.join.addresses.is_empty() {
             "`init` starts a new cluster and `join` joins one: choose"
         } else if is_everywhere(&self.grpc_address()) {
-            "nobody reaches `0.0.0.0` or `[::]`: set `advertise.grpc` to this node's HOST:PORT"
+            "`0.0.0.0` and `[::]` are unreachable: set `advertise.grpc` to this node's HOST:PORT"
         } else if is_everywhere(&self.aws_address()) {
-            "nobody reaches `0.0.0.0` or `[::]`: set `advertise.aws` to this node's HOST:PORT"
+            "`0.0.0.0` and `[::]` are unreachable: set `advertise.aws` to this node's HOST:PORT"
         } else if self.join.addresses.len() > JOIN_ADDRESSES_MAX {
             "at most 32 addresses to join"
         } else if self.node.region.is_empty() || self.node.region.len() > 64 {

@@ -90,7 +90,7 @@ pub enum DataDirError {
         why: String,
     },
     /// The configuration says something else than the directory.
-    #[error("`{}` is of a {found} in region `{region}`, not of what is configured", path.display())]
+    #[error("`{}` belongs to a {found} in region `{region}`; the settings differ", path.display())]
     Different {
         /// The directory.
         path: PathBuf,
@@ -193,7 +193,7 @@ impl LocalNode {
         let role = match role.as_str() {
             "writer" => Role::Writer,
             "replica" => Role::Replica,
-            _ => return Err(damaged(&path, format!("`{role}` is no role"))),
+            _ => return Err(damaged(&path, format!("`{role}` is not a role"))),
         };
         let identity = Identity {
             chain_pem: read(data_dir, CHAIN_FILE)?,

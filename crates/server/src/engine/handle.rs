@@ -142,7 +142,7 @@ impl Drop for Cancel {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum NoAnswer {
     /// Its state may lack what waits have vouched for, or be wrong ([`Node::serves`]).
-    #[error("this node is not serving: it joins, is being mended, is outdated or was removed")]
+    #[error("this node is not serving: it is joining, under repair, outdated or removed")]
     NotServing,
     /// The node does not answer any more.
     #[error(transparent)]
@@ -156,7 +156,7 @@ pub enum NotReached {
     #[error(transparent)]
     Token(#[from] TokenError),
     /// The node has not got there in time.
-    #[error("this node is {lag} transactions behind what is asked for after {waited_ms} ms")]
+    #[error("this node is {lag} transactions behind the requested state after {waited_ms} ms")]
     Behind {
         /// Transactions missing.
         lag: u64,

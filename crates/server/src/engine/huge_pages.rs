@@ -31,6 +31,6 @@ fn allow_huge(allowed: bool) {
     tracing::trace!(allowed, "huge pages");
     #[cfg(target_os = "linux")]
     if let Err(error) = rustix::thread::disable_transparent_huge_pages(!allowed) {
-        tracing::debug!(%error, "the size of pages stays");
+        tracing::debug!(%error, "cannot configure huge pages");
     }
 }

@@ -36,8 +36,8 @@ pub async fn scrub(core: Core, store: StoreHandle, every: Duration, mut stop: St
                     core.metrics().snapshots_damaged.inc();
                     tracing::error!(%error, lsn = info.lsn, "alarm: a snapshot is put aside");
                 }
-                Ok(Err(error)) => tracing::warn!(%error, "a snapshot was not read"),
-                Err(error) => tracing::error!(%error, "a snapshot was not read"),
+                Ok(Err(error)) => tracing::warn!(%error, "cannot verify a snapshot"),
+                Err(error) => tracing::error!(%error, "cannot verify a snapshot"),
             }
         }
     }

@@ -88,7 +88,7 @@ pub fn restore(node: &mut Node, store: &Store, mut ahead: Preloaded) -> Result<(
         match loaded {
             Ok(loaded) => return Ok(node.restore(loaded, info.lsn, store.first_lsn())?),
             Err(SnapshotError::Store(error @ Error::Damaged { .. })) => {
-                tracing::error!(%error, lsn = info.lsn, "trying the snapshot before");
+                tracing::error!(%error, lsn = info.lsn, "trying the previous snapshot");
                 store.put_snapshot_aside(info.lsn)?;
             }
             Err(error) => return Err(error),

@@ -381,7 +381,7 @@ fn with_report(
 fn signed(reply: Reply) -> Result<Reply, ApiError> {
     let Reply::GetWebIdentityToken(token) = reply else { return Ok(reply) };
     let signed = outbound_federation::signed(token);
-    let failed = |_| ApiError::service_failure(Service::Sts, "The key of the token is none");
+    let failed = |_| ApiError::service_failure(Service::Sts, "The token's signing key is invalid");
     signed.map(Reply::GetWebIdentityToken).map_err(failed)
 }
 

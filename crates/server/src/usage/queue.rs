@@ -82,7 +82,7 @@ pub async fn record(
         command,
     };
     if let Err(refusal) = cluster.core.execute(execute).await? {
-        tracing::debug!(action, %refusal, "what was noticed is not written down");
+        tracing::debug!(action, %refusal, "cannot record a usage event");
     }
     Ok(())
 }

@@ -128,7 +128,7 @@ async fn pass_on(cluster: &Cluster, uses: &v1::NoteServiceUsesRequest) -> Result
         writer.note_service_uses(request).await
     });
     if let Err(failures) = asked.await? {
-        tracing::debug!(failures, "no writer takes uses of services");
+        tracing::debug!(failures, "no writer accepted the usage events");
     }
     Ok(())
 }

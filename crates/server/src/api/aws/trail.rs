@@ -74,7 +74,8 @@ impl AsRef<[u8]> for Held {
 fn held(body: Vec<u8>) -> Result<Bytes, ApiError> {
     let bytes = u32::try_from(body.len().min(ANSWERS_BYTES_MAX)).unwrap_or(u32::MAX);
     let room = ANSWERS.try_acquire_many(bytes);
-    let too_much = |_| ApiError::service_unavailable("too much of the trail is being read");
+    let too_much =
+        |_| ApiError::service_unavailable("too many reads of the audit trail are in progress");
     Ok(Bytes::from_owner(Held { _room: room.map_err(too_much)?, body }))
 }
 

@@ -156,7 +156,9 @@ fn page(max_items: u32, marker: String) -> Result<Page, Status> {
 
 fn policy_change(change: Option<Change>) -> Result<PolicyChange, Status> {
     fn read<T: std::str::FromStr>(field: &str, text: &str) -> Result<T, Status> {
-        text.parse().map_err(|_| Status::invalid_argument(format!("`{field}` is no such ARN")))
+        text.parse().map_err(|_| {
+            Status::invalid_argument(format!("`{field}` is not a valid ARN of that type"))
+        })
     }
     match change {
         Some(Change::Version(v1::VersionChange { policy, from, to })) => {

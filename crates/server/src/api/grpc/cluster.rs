@@ -135,7 +135,7 @@ impl Clusters {
             && !self.guard.cluster.core.peek(Node::is_level).map_err(stopping)?
         {
             let message = "the account exists, and whether it has a key is known only when all \
-                           writers are connected and this node has what they have";
+                           writers are connected and this node has caught up with them";
             return Err(Status::unavailable(message));
         }
         let written =
@@ -229,7 +229,7 @@ impl Clusters {
         let newer = self.guard.cluster.core.until(|own| own.control().epoch() > epoch);
         match tokio::time::timeout(control::PROPOSE_WITHIN, newer).await {
             Ok(result) => result.map_err(stopping),
-            Err(_) => Err(Status::unavailable("the newest roster did not arrive at this node")),
+            Err(_) => Err(Status::unavailable("this node has not received the latest membership")),
         }
     }
 
@@ -238,7 +238,7 @@ impl Clusters {
         if self.guard.cluster.local.role == crate::config::Role::Writer {
             return Ok(());
         }
-        Err(Status::failed_precondition("replicas change nothing in the cluster: ask a writer"))
+        Err(Status::failed_precondition("a read replica cannot change the cluster: ask a writer"))
     }
 
     async fn propose(&self, command: Command) -> Result<(), Status> {

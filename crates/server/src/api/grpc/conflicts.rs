@@ -107,7 +107,7 @@ impl ConflictInbox {
                     Ok(v1::ResolveConflictReply { consistency_token: token })
                 }
                 Executed::Propose { .. } => {
-                    Err(Status::internal("no conflict is of the control plane"))
+                    Err(Status::internal("the control plane cannot resolve a conflict"))
                 }
             }
         };

@@ -74,7 +74,7 @@ impl HttpBody for Due {
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
         if self.share.is_none() {
-            let many = Status::unavailable("too many messages of this address are awaited");
+            let many = Status::unavailable("too many incomplete requests from this address");
             return Poll::Ready(Some(Err(many)));
         }
         if self.until.as_mut().poll(context).is_ready() {

@@ -144,13 +144,13 @@ fn server<J: Join>(join: J, message_within: Duration) -> InTime<JoinServer<J>> {
 }
 
 fn admits_nobody() -> Status {
-    Status::failed_precondition("replicas admit nobody: ask a writer")
+    Status::failed_precondition("a read replica cannot add nodes: ask a writer")
 }
 
 /// The refusal of every bad token.
 fn bad_token() -> Status {
     Status::permission_denied(
-        "the join token is no good: it is unknown, was used, has expired or is for another role",
+        "the join token is invalid: it is unknown, was used, has expired or is for another role",
     )
 }
 

@@ -65,7 +65,7 @@ impl Peers {
             return Err(Status::invalid_argument("signing keys are derived for the current day"));
         }
         if !is_region(&request.region) {
-            return Err(Status::invalid_argument("`region` is no region"));
+            return Err(Status::invalid_argument("`region` is not a valid region"));
         }
         let service = request.service.as_str();
         let mut known = [API_SERVICES, TRAIL_SERVICES, RPC_SERVICES].into_iter().flatten();
@@ -82,7 +82,7 @@ impl Peers {
     ) -> Result<v1::NoteServiceUsesReply, Status> {
         self.check_member(request)?;
         let uses = service_uses::from_message(request.get_ref());
-        let uses = uses.ok_or_else(|| Status::invalid_argument("these are no uses of services"))?;
+        let uses = uses.ok_or_else(|| Status::invalid_argument("the usage events are invalid"))?;
         uses.into_iter().for_each(|used| self.guard.service_uses.saw(used));
         Ok(v1::NoteServiceUsesReply {})
     }
@@ -128,11 +128,11 @@ impl Peers {
 fn latest(node: &Node) -> Result<v1::LatestReply, &'static str> {
     // Its log may have lost its end.
     if node.fenced().is_some() {
-        return Err("it has lost what it wrote, and must be removed");
+        return Err("it lost its own writes and must be removed");
     }
     // It may have known of a writer that the caller does not know.
     if node.control().cluster_id().is_empty() {
-        return Err("it has just started, and does not know the roster yet");
+        return Err("it has just started, and does not know the members yet");
     }
     // No answer has left before this covered it.
     let durable = Some(transaction::encode_vector(node.durable()));
@@ -273,7 +273,7 @@ mod tests {
     #[tokio::test]
     async fn a_writer_tells_the_latest_once_it_knows_the_roster() {
         let started = Node::new(NodeId(1), "c".to_owned(), Role::Writer);
-        let why = "it has just started, and does not know the roster yet";
+        let why = "it has just started, and does not know the members yet";
         assert_eq!(latest(&started), Err(why));
         let running = start().await;
         running.core.until(|node| node.control().epoch() > 0).await.unwrap();

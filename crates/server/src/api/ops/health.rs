@@ -29,16 +29,16 @@ pub(crate) fn conditions(
         Ok((unknown, state, fence, mending, outdated)) => {
             let member = match state {
                 _ if fence.is_some() => fence.map(|fence| fence.to_string()),
-                _ if outdated => Some("older than what the cluster uses: upgrade it".to_owned()),
+                _ if outdated => Some("below the cluster's feature level: upgrade".to_owned()),
                 Some((node::NodeState::Active, false)) => None,
                 Some((node::NodeState::Joining | node::NodeState::Active, _)) => {
                     Some("joining, not caught up".to_owned())
                 }
                 Some((node::NodeState::Removed, _)) => Some("removed from the cluster".to_owned()),
-                None => Some("not in the roster".to_owned()),
+                None => Some("not a cluster member".to_owned()),
             };
             let control = missing(unknown, "the control plane's state has not arrived");
-            (control, member, missing(mending, "other than most members', being mended"))
+            (control, member, missing(mending, "differs from the majority, under repair"))
         }
     };
     vec![
@@ -46,7 +46,7 @@ pub(crate) fn conditions(
         Condition { name: "control", missing: control },
         Condition { name: "member", missing: member },
         Condition { name: "state", missing: state },
-        Condition { name: "audit", missing: missing(failing, "the disk takes no records") },
+        Condition { name: "audit", missing: missing(failing, "audit journal writes fail") },
     ]
 }
 

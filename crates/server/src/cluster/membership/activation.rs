@@ -147,10 +147,14 @@ pub async fn announce(
                 Ok(_) => {
                     remember(&mut home, &data_dir, FEATURE_LEVEL).await?;
                     let _stopping = cluster.core.input(Input::LevelTold).await;
-                    tracing::info!(grpc_address, FEATURE_LEVEL, "the cluster knows of the change");
+                    tracing::info!(
+                        grpc_address,
+                        FEATURE_LEVEL,
+                        "announced this node's addresses and version"
+                    );
                 }
                 Err(error) => {
-                    tracing::warn!(%error, "cannot tell the cluster of a change, trying again");
+                    tracing::warn!(%error, "cannot announce this node's addresses; retrying");
                 }
             }
         }

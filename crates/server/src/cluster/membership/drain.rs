@@ -118,7 +118,7 @@ pub async fn leave(
 ) -> Result<Result<VersionVector, String>, Stopping> {
     // What it promises for a roster that never comes, nothing would free it of.
     if cluster.core.peek(|node| node.control().epoch())?.saturating_add(AHEAD_MAX) < epoch {
-        return Ok(Err(format!("a roster {epoch} cannot be")));
+        return Ok(Err(format!("invalid membership epoch {epoch}")));
     }
     if let Err(error) = cluster.leaving.remember(epoch).await? {
         return Ok(Err(error.to_string()));

@@ -115,7 +115,7 @@ pub async fn remember(
         fence = fences.wait_for(Option::is_some) => fence.ok().and_then(|fence| *fence),
     };
     if let Some(fence) = fence {
-        tracing::error!(%fence, "this node writes and answers no more: it must join as a new one");
+        tracing::error!(%fence, "this node is fenced: it must join again as a new node");
         let written = tokio::task::spawn_blocking(move || {
             data_dir::write(&data_dir, data_dir::FENCE_FILE, fence.to_string().as_bytes())
         });

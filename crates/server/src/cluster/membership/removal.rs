@@ -73,14 +73,14 @@ async fn remove(cluster: &Arc<Cluster>, node: NodeId, after: Duration) {
     match agree_without(cluster, node.0) {
         Ok(Ok(())) => {}
         Ok(Err(why)) => {
-            return tracing::warn!(%node, %why, "a node is gone and cannot be removed");
+            return tracing::warn!(%node, %why, "an offline node cannot be evicted");
         }
         Err(Stopping) => return,
     }
     let command = Command::RemoveNode(v1::RemoveNode { node: node.0, epoch: 0 });
     match control::propose(&cluster.control, command).await {
-        Ok(_) => tracing::warn!(%node, ?after, "a node was gone for too long and is removed"),
-        Err(error) => tracing::warn!(%node, %error, "cannot remove a node that is gone"),
+        Ok(_) => tracing::warn!(%node, ?after, "evicted a node that was offline for too long"),
+        Err(error) => tracing::warn!(%node, %error, "cannot evict an offline node"),
     }
 }
 

@@ -513,8 +513,8 @@ async fn keep_members<M: ControlMachine>(
                 _ = stopped.changed() => return,
                 taken = taken => match taken {
                     Ok(Ok(_)) => {}
-                    Ok(Err(error)) => tracing::debug!(%error, "the change is tried again"),
-                    Err(_) => tracing::debug!("the change takes long, it is looked at again"),
+                    Ok(Err(error)) => tracing::debug!(%error, "retrying the membership change"),
+                    Err(_) => tracing::debug!("the membership change is slow; checking again"),
                 },
             }
         }

@@ -49,7 +49,7 @@ pub enum ServerError {
     #[error("gRPC: {0}")]
     Grpc(tonic::transport::Error),
     /// The state in memory is not the one that was applied.
-    #[error("the state in memory is damaged: what the disk holds is whole, start again from it")]
+    #[error("the state in memory is damaged: the data on disk is intact, so restart the node")]
     Memory,
     /// The audit trail cannot be opened.
     #[error("the audit trail: {0}")]

@@ -172,7 +172,10 @@ fn run(store: &StoreHandle, job: Job) -> Option<Input> {
         }
         Job::Keep { hashes } => {
             if let Err(error) = store.keep_incoming(&hashes) {
-                tracing::warn!(error = error.with_causes(), "old snapshots of peers are left");
+                tracing::warn!(
+                    error = error.with_causes(),
+                    "cannot delete old snapshots from peers"
+                );
             }
             None
         }
@@ -189,7 +192,7 @@ fn run(store: &StoreHandle, job: Job) -> Option<Input> {
 }
 
 fn failed(hash: [u8; 32], error: &dyn std::error::Error) -> Input {
-    tracing::warn!(%error, "a peer's snapshot is of no use");
+    tracing::warn!(%error, "a peer's snapshot is unusable");
     Input::SnapshotFailed { hash, why: error.to_string() }
 }
 

@@ -471,7 +471,7 @@ impl Task {
     fn send(&mut self, peer: NodeId, session: u64, frame: v1::Frame) {
         let Some(outlet) = self.streams.get_mut(&(peer, session)) else { return };
         if !outlet.send(frame) {
-            tracing::info!(peer = peer.0, "a stream does not take its frames: closing it");
+            tracing::info!(peer = peer.0, "closing a stream: its send queue is full");
             self.end_stream(peer, session);
             self.next.push(Input::PeerDown { peer, session });
         }

@@ -47,7 +47,7 @@ pub(super) async fn everywhere(
     let is_new = cluster.core.peek(|node| {
         entity.is_some_and(|id| nodes.iter().any(|at| node.is_new_at(*at, caller.account, id)))
     })?;
-    let message = format!("not every serving node has what this answer was read from: {why}");
+    let message = format!("not every serving node has the state of this answer: {why}");
     let error = if is_new {
         ApiError::no_such_entity(format!("It exists at this node, but {message}"))
     } else {
