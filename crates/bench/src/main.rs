@@ -54,64 +54,63 @@ use crate::{
 #[global_allocator]
 static ALLOCATOR: MiMalloc = MiMalloc;
 
-/// What is measured.
+/// The benchmark to run.
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum Benchmark {
     /// Acknowledged writes at one node.
     Writes,
-    /// Reading and writing calls of IAM at a cluster of one node.
+    /// IAM read and write calls on a single-node cluster.
     Calls,
-    /// From the acknowledgement at one node to visible at all others.
+    /// Time from a write's acknowledgement at one node until it is visible on all others.
     Propagation,
     /// Authorization checks at a read replica.
     Checks,
-    /// Bytes between nodes, and CPU, of a cluster in which nothing happens.
+    /// Network traffic and CPU use of an idle cluster.
     Idle,
-    /// Writes beside a member that is down, slow, or comes and goes.
+    /// Writes while one member is down, slow or intermittently available.
     Faults,
-    /// A node that comes back and takes in what it missed from the others' logs.
+    /// A node catching up from its peers' logs after being offline.
     CatchUp,
-    /// A node that joins a cluster whose logs are cut short, by a snapshot.
+    /// A node joining from a snapshot, because its peers' logs are truncated.
     Bootstrap,
-    /// What one decision costs, compiled and interpreted; without a cluster.
+    /// Cost of one policy decision, compiled and interpreted (no cluster).
     Policy,
-    /// The same decisions with nothing else, for a program that counts instructions.
+    /// The same decisions alone, for use under an instruction counter.
     PolicyInstructions,
-    /// What the policies of many principals take, and what a change of one costs that all have;
-    /// without a cluster.
+    /// Cost of many principals' policy sets, and of changing a policy they share (no cluster).
     PolicySets,
-    /// What a transaction costs a node in CPU, and a user in memory; without a cluster.
+    /// CPU per transaction and memory per user (no cluster).
     Replay,
 }
 
 /// Measures a Writ cluster on this machine.
 #[derive(Debug, Parser)]
 struct Arguments {
-    /// What to measure.
+    /// The benchmark to run.
     benchmark: Benchmark,
     /// Print JSON.
     #[arg(long)]
     json: bool,
-    /// How often the rows of `propagation` and `faults` are measured, in turn; medians are printed.
-    /// `faults` changes their order, which is even over a multiple of four.
+    /// Rounds of `propagation` and `faults`; medians are printed. `faults` varies the order of its
+    /// rows, and a multiple of four rounds balances that order.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=100))]
     rounds: u32,
     /// How long each row is measured, in seconds.
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..=600))]
     seconds: u64,
-    /// Where the cluster's and the floor's files go; beside this program unless given. Its disk is
-    /// what is measured, so a directory in memory would flatter.
+    /// Directory for the cluster's and the baseline's files (default: beside this program). Its
+    /// disk is measured, so an in-memory file system inflates the results.
     #[arg(long)]
     directory: Option<PathBuf>,
-    /// Users of the history that `replay` takes, and principals of `policy-sets`.
+    /// Number of users for `replay`, and of principals for `policy-sets`.
     #[arg(long, default_value_t = 100_000)]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=5_000_000))]
     users: u64,
-    /// Transactions that the node of `catch-up` missed.
+    /// Number of transactions that the node misses in `catch-up`.
     #[arg(long, default_value_t = 100_000)]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=5_000_000))]
     transactions: u64,
-    /// Users and keys that the node of `bootstrap` is sent.
+    /// Number of users and keys that the joining node receives in `bootstrap`.
     #[arg(long, default_value_t = 100_000)]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=5_000_000))]
     entities: u64,

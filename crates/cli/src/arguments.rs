@@ -14,104 +14,105 @@ use crate::duration;
 /// A command of an operator.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Command {
-    /// The cluster's nodes: roles, feature levels, lag, leader, whether replicas agree.
+    /// Show the cluster's nodes: roles, feature levels, lag, leader and digest agreement.
     Status(Status),
-    /// Wait until a change is where it should be. Exit 0: it is; 3: it is not.
+    /// Wait for writes to propagate. Exits with 0 if they did, 3 if they did not.
     Wait(Wait),
-    /// May this principal do this? Exit 0: allowed; 4: denied.
+    /// Check whether a principal may perform an action. Exits with 0 if allowed, 4 if denied.
     Check(Check),
-    /// Policy documents in files.
+    /// Check policy documents in local files.
     #[command(subcommand)]
     Policy(Policy),
-    /// Who may do what, and whose access a change of policies would change.
+    /// Analyze principals' access and preview the effect of policy changes.
     #[command(subcommand)]
     Access(Access),
-    /// What concurrent changes disagree on, and how it is settled.
+    /// Inspect and resolve conflicts between concurrent changes.
     #[command(subcommand)]
     Conflicts(Conflicts),
-    /// One-time tokens with which nodes join, and the consistency tokens of answers.
+    /// Create join tokens and compare consistency tokens.
     #[command(subcommand)]
     Token(Token),
-    /// Accounts.
+    /// Create accounts.
     #[command(subcommand)]
     Account(Account),
-    /// Nodes.
+    /// Remove nodes from the cluster.
     #[command(subcommand)]
     Node(Node),
 }
 
-/// What all commands take.
+/// Options of every command that calls a node.
 #[derive(Clone, Debug, Default, Args)]
 pub struct Common {
-    /// Ask this node (`host:port` of its gRPC) instead of those in the context.
+    /// Call the node at this gRPC address (`host:port`) instead of those in the context file.
     #[arg(long)]
     pub endpoint: Option<String>,
 }
 
-/// What commands take that change the cluster.
+/// Options of the commands that change the cluster.
 #[derive(Clone, Debug, Default, Args)]
 pub struct Admin {
-    /// Whom to ask.
+    /// Connection options.
     #[command(flatten)]
     pub common: Common,
-    /// Call as the node whose data directory this is, with its certificate: for the machine of the
-    /// first node, before there is an account with a key.
+    /// Authenticate with the node certificate in this data directory. Use it on the first node's
+    /// machine, before any account has an access key.
     #[arg(long, value_name = "DATA_DIR", requires = "endpoint")]
     pub as_node: Option<PathBuf>,
 }
 
-/// How a result looks.
+/// The output format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Format {
-    /// For people.
+    /// Human-readable text.
     Table,
-    /// For programs.
+    /// Machine-readable JSON.
     Json,
 }
 
 /// `writ status`.
 #[derive(Clone, Debug, Args)]
 pub struct Status {
-    /// How the result looks.
+    /// The output format.
     #[arg(short, long, default_value = "table")]
     pub output: Format,
-    /// Whom to ask.
+    /// Connection options.
     #[command(flatten)]
     pub common: Common,
 }
 
-/// What a node must have done with a change.
+/// How far a write has progressed on a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Stage {
-    /// It has it in memory.
+    /// The node has the write in memory.
     Received,
-    /// It is on its disk.
+    /// The node has the write on disk.
     Durable,
-    /// Every answer takes it into account.
+    /// Every reply from the node reflects the write.
     Visible,
-    /// That, and the names of the account are confirmed.
+    /// The write is visible, and the account's names are confirmed as unique.
     Confirmed,
-    /// All members agree that every one of them has it, and nothing concurrent with it can come.
+    /// All members agree that each has the write, and no concurrent write can still arrive.
     Stable,
 }
 
 /// `writ wait`.
 #[derive(Clone, Debug, Args)]
 pub struct Wait {
-    /// A reply's x-writ-consistency-token; repeat it to wait for several. Without one: everything
-    /// that any writer has.
+    /// The x-writ-consistency-token of a reply (repeatable). If omitted, wait for every write that
+    /// any writer has.
     #[arg(long, value_parser = NonEmptyStringValueParser::new())]
     pub token: Vec<String>,
-    /// all, serving, quorum, regions (one node in each), region:NAME or node:ID[,ID...].
+    /// Nodes to wait for: all, serving, quorum, regions (one node in each), region:NAME or
+    /// node:ID[,ID...].
     #[arg(long, default_value = "all", value_parser = parse_scope)]
     pub scope: String,
-    /// received, durable, visible, confirmed or stable.
+    /// The stage that the writes must reach.
     #[arg(long, default_value = "visible")]
     pub stage: Stage,
-    /// How long to wait: 500ms, 10s, 5m.
+    /// How long to wait, such as 500ms, 10s or 5m.
     #[arg(long, default_value = "10s", value_parser = duration::parse)]
     pub timeout: Duration,
-    /// Whom to ask.
+    /// Connection options.
     #[command(flatten)]
     pub common: Common,
 }
@@ -119,28 +120,29 @@ pub struct Wait {
 /// `writ check`.
 #[derive(Clone, Debug, Args)]
 pub struct Check {
-    /// ARN or unique id.
+    /// The principal's ARN or unique id.
     #[arg(long)]
     pub principal: String,
-    /// Such as s3:GetObject.
+    /// The action, such as s3:GetObject.
     #[arg(long)]
     pub action: String,
-    /// ARN.
+    /// The resource's ARN.
     #[arg(long)]
     pub resource: String,
-    /// A condition key and a value; repeat it for more.
+    /// A condition key and its value (repeatable).
     #[arg(long = "context", value_name = "KEY=VALUE", value_parser = parse_pair)]
     pub context: Vec<(String, String)>,
-    /// Decide on a state that has seen this token's changes; repeat it for more.
+    /// Evaluate a state that includes this consistency token's writes (repeatable).
     #[arg(long, value_parser = NonEmptyStringValueParser::new())]
     pub token: Vec<String>,
-    /// Say why, and what would have to be otherwise; needs writ:GetExplanation.
+    /// Explain the verdict, and show condition values that would allow a denied request. Requires
+    /// writ:GetExplanation.
     #[arg(long)]
     pub explain: bool,
-    /// Leave the statements out, which is the fastest answer.
+    /// Print the verdict without the matching statements, which is fastest.
     #[arg(long, conflicts_with = "explain")]
     pub verdict_only: bool,
-    /// Whom to ask.
+    /// Connection options.
     #[command(flatten)]
     pub common: Common,
 }
@@ -148,13 +150,14 @@ pub struct Check {
 /// `writ access`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Access {
-    /// The account's root, users and roles that may do an action on a resource, with the
-    /// statements that let them; needs writ:ListPrincipalsWithAccess.
+    /// List the account's principals that may perform an action on a resource, with the statements
+    /// that allow it. Requires writ:ListPrincipalsWithAccess.
     WhoCan(WhoCan),
-    /// What a principal's policies give access to, by service; needs writ:GetPrincipalAccess.
+    /// List the access that a principal's policies grant, by service. Requires
+    /// writ:GetPrincipalAccess.
     WhatCan(WhatCan),
-    /// Whose access would change with a policy's version or a group's policies; nothing is
-    /// written. Needs writ:ComparePrincipalAccess.
+    /// Preview how another policy version, or other policies on a group, would change access.
+    /// Writes nothing. Requires writ:ComparePrincipalAccess.
     #[command(group(clap::ArgGroup::new("change").required(true).args(["policy", "group"])))]
     Compare(Compare),
 }
@@ -162,16 +165,16 @@ pub enum Access {
 /// `writ access who-can`.
 #[derive(Clone, Debug, Args)]
 pub struct WhoCan {
-    /// Such as s3:GetObject.
+    /// The action, such as s3:GetObject.
     #[arg(long)]
     pub action: String,
-    /// ARN.
+    /// The resource's ARN.
     #[arg(long)]
     pub resource: String,
-    /// A condition key and a value; repeat it for more.
+    /// A condition key and its value (repeatable).
     #[arg(long = "context", value_name = "KEY=VALUE", value_parser = parse_pair)]
     pub context: Vec<(String, String)>,
-    /// Whom to ask.
+    /// Connection options.
     #[command(flatten)]
     pub common: Common,
 }
@@ -179,13 +182,13 @@ pub struct WhoCan {
 /// `writ access what-can`.
 #[derive(Clone, Debug, Args)]
 pub struct WhatCan {
-    /// ARN or unique id of a user, a role or root.
+    /// The ARN or unique id of a user, a role or the root user.
     #[arg(long)]
     pub principal: String,
-    /// A condition key and a value; repeat it for more.
+    /// A condition key and its value (repeatable).
     #[arg(long = "context", value_name = "KEY=VALUE", value_parser = parse_pair)]
     pub context: Vec<(String, String)>,
-    /// Whom to ask.
+    /// Connection options.
     #[command(flatten)]
     pub common: Common,
 }
@@ -193,31 +196,31 @@ pub struct WhatCan {
 /// `writ access compare`.
 #[derive(Clone, Debug, Args)]
 pub struct Compare {
-    /// The managed policy of which another version is thought of, by ARN.
+    /// The ARN of the managed policy whose versions to compare.
     #[arg(long, requires = "after")]
     pub policy: Option<String>,
-    /// The version before; the default version unless given.
+    /// The version to compare from. If omitted, the policy's default version.
     #[arg(long, requires = "policy")]
     pub from: Option<String>,
-    /// The version after, such as v2.
+    /// The version to compare to, such as v2.
     #[arg(long, group = "after", requires = "policy")]
     pub to: Option<String>,
-    /// A file with the document after.
+    /// A file with the proposed policy document.
     #[arg(long, group = "after", requires = "policy")]
     pub document: Option<PathBuf>,
-    /// The group that would have other policies, by ARN.
+    /// The ARN of the group whose policies would change.
     #[arg(long)]
     pub group: Option<String>,
-    /// A policy that it would get, by ARN; repeat it for more.
+    /// The ARN of a policy that would be attached to the group (repeatable).
     #[arg(long, requires = "group")]
     pub attach: Vec<String>,
-    /// A policy that it would lose, by ARN; repeat it for more.
+    /// The ARN of a policy that would be detached from the group (repeatable).
     #[arg(long, requires = "group")]
     pub detach: Vec<String>,
-    /// A condition key and a value; repeat it for more.
+    /// A condition key and its value (repeatable).
     #[arg(long = "context", value_name = "KEY=VALUE", value_parser = parse_pair)]
     pub context: Vec<(String, String)>,
-    /// Whom to ask.
+    /// Connection options.
     #[command(flatten)]
     pub common: Common,
 }
@@ -225,16 +228,16 @@ pub struct Compare {
 /// `writ policy`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Policy {
-    /// What is wrong with a document, or likely to be. Exit 1: an error or a security warning.
+    /// Find errors and likely mistakes in a policy. Exits with 1 on an error or security warning.
     Lint(Lint),
 }
 
 /// `writ policy lint`.
 #[derive(Clone, Debug, Args)]
 pub struct Lint {
-    /// The document.
+    /// The file that holds the policy document.
     pub file: PathBuf,
-    /// It is a role's trust policy.
+    /// Treat the document as a role's trust policy.
     #[arg(long)]
     pub trust: bool,
 }
@@ -242,52 +245,52 @@ pub struct Lint {
 /// `writ conflicts`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Conflicts {
-    /// The account's open conflicts.
+    /// List the account's open conflicts.
     List {
-        /// How the result looks.
+        /// The output format.
         #[arg(short, long, default_value = "table")]
         output: Format,
-        /// Whom to ask.
+        /// Connection options.
         #[command(flatten)]
         common: Common,
     },
-    /// Both sides of a conflict, what is withheld meanwhile, and the ways out.
+    /// Show a conflict's concurrent values (sides), the access withheld, and how to resolve it.
     Show {
-        /// Its id.
+        /// The conflict's id, from `writ conflicts list`.
         #[arg(value_parser = parse_conflict)]
         id: String,
-        /// How the result looks.
+        /// The output format.
         #[arg(short, long, default_value = "table")]
         output: Format,
-        /// Whom to ask.
+        /// Connection options.
         #[command(flatten)]
         common: Common,
     },
-    /// Settle a conflict.
+    /// Resolve a conflict.
     #[command(group(clap::ArgGroup::new("choice").required(true).args(["keep", "remove"])))]
     Resolve {
-        /// Its id.
+        /// The conflict's id, from `writ conflicts list`.
         #[arg(value_parser = parse_conflict)]
         id: String,
-        /// Keep the side with this number.
+        /// Keep the side with this number, from `writ conflicts show`.
         #[arg(long, value_name = "SIDE")]
         keep: Option<u32>,
-        /// Remove what is contested.
+        /// Remove the conflicting item.
         #[arg(long)]
         remove: bool,
-        /// Whom to ask.
+        /// Connection options.
         #[command(flatten)]
         common: Common,
     },
-    /// A line for each conflict that appears or is gone, until stopped.
+    /// Print a line whenever a conflict opens or closes, until interrupted.
     Watch {
-        /// Whom to ask.
+        /// Connection options.
         #[command(flatten)]
         common: Common,
     },
 }
 
-/// What a joining node becomes.
+/// The role of the joining node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Role {
     /// Accepts writes.
@@ -299,26 +302,26 @@ pub enum Role {
 /// `writ token`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Token {
-    /// A token for one node.
+    /// Create a one-time token that lets one node join the cluster.
     Create {
-        /// What the node becomes.
+        /// The role of the joining node.
         #[arg(long, default_value = "writer")]
         role: Role,
-        /// How long it can be used: 10m, 1h.
+        /// How long the token is valid, such as 10m or 1h.
         #[arg(long, default_value = "1h", value_parser = duration::parse)]
         valid: Duration,
-        /// Whom to ask, and as whom.
+        /// Connection and authentication options.
         #[command(flatten)]
         admin: Admin,
     },
-    /// Which of two consistency tokens stands for more: equal, before (the second does), after, or
-    /// concurrent (each has something that the other has not).
+    /// Compare two consistency tokens. Prints equal, before (the second covers more writes), after
+    /// (the first covers more) or concurrent (each covers a write that the other lacks).
     Compare {
-        /// A reply's x-writ-consistency-token, or several with commas between them.
+        /// The x-writ-consistency-token of a reply, or several separated by commas.
         one: String,
-        /// Another.
+        /// The token to compare it with.
         other: String,
-        /// Whom to ask.
+        /// Connection options.
         #[command(flatten)]
         common: Common,
     },
@@ -327,12 +330,12 @@ pub enum Token {
 /// `writ account`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Account {
-    /// A new account, and its root user's first access key, shown once.
+    /// Create an account and print its root user's first access key. The secret is shown only once.
     Create {
-        /// Twelve digits.
+        /// The 12-digit account id.
         #[arg(value_parser = parse_account)]
         account_id: AccountId,
-        /// Whom to ask, and as whom.
+        /// Connection and authentication options.
         #[command(flatten)]
         admin: Admin,
     },
@@ -341,11 +344,11 @@ pub enum Account {
 /// `writ node`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Node {
-    /// Take a node out of the cluster, for good.
+    /// Remove a node from the cluster permanently.
     Remove {
-        /// Its number.
+        /// The node's id, from `writ status`.
         node: u32,
-        /// Whom to ask, and as whom.
+        /// Connection and authentication options.
         #[command(flatten)]
         admin: Admin,
     },

@@ -26,25 +26,25 @@ use sim::{Counts, History, Plan, Violation, run, run_told, shrink};
 #[global_allocator]
 static ALLOCATOR: MiMalloc = MiMalloc;
 
-/// Simulates clusters, each told by a seed or by a plan.
+/// Runs deterministic cluster simulations, each defined by a seed or a plan.
 #[derive(Debug, Parser)]
 struct Arguments {
-    /// Runs this seed alone.
+    /// Run only this seed.
     #[arg(long, conflicts_with_all = ["seeds", "from"])]
     seed: Option<u64>,
-    /// Runs so many seeds.
+    /// Number of seeds to run.
     #[arg(long, default_value_t = 1_000)]
     seeds: u64,
-    /// The first of them.
+    /// The first seed to run.
     #[arg(long, default_value_t = 1)]
     from: u64,
-    /// Runs the plans of a file instead, one a line.
+    /// Run the plans in this file, one per line, instead of seeds.
     #[arg(long, conflicts_with_all = ["seed", "seeds", "from"])]
     plan: Option<PathBuf>,
-    /// How many run at a time.
+    /// Number of simulations to run in parallel.
     #[arg(long, default_value_t = 1)]
     jobs: u64,
-    /// Reports as JSON.
+    /// Print the report as JSON.
     #[arg(long)]
     json: bool,
 }
