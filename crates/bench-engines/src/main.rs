@@ -1,18 +1,17 @@
-//! One logical workload decided by Writ's policy engine and by others, in one process and one run.
+//! Compares Writ's policy engine with other engines on the same workload, in one process.
 //!
 //! `cargo run --release --manifest-path crates/bench-engines/Cargo.toml`
 //!
-//! Principals share policies of service wildcards, single actions and resource patterns, half of
-//! whose statements have a condition in the rows that have any. Each engine holds one principal's
-//! policies in the form it decides fastest from; a request comes in as text, and what an engine
-//! makes of that before it decides is part of its time. casbin has no conditions and takes part
-//! only where there are none.
+//! Principals share policies made of service wildcards, single actions and resource patterns. In
+//! rows with conditions, half of the statements have one; casbin has no conditions and skips those
+//! rows. Each engine holds a principal's policies in its fastest form. Requests arrive as text, and
+//! converting them counts towards the engine's time.
 //!
-//! **Invariants.** Each engine decides each request as Writ's interpreter does, else the run ends;
-//! only iam-rs, which reads policies of AWS by rules of its own, is told with the number of its
-//! differences. Each request is decided once before it is timed, so that none waits for memory.
+//! **Invariants.** The run fails if an engine disagrees with Writ's interpreter. The exception is
+//! iam-rs, which interprets AWS policies differently; the report counts its disagreements. Each
+//! request is evaluated once before timing, to warm the caches.
 //!
-//! **Must not know:** how any engine decides.
+//! **Must not know:** the internals of any engine.
 #![expect(clippy::print_stdout, reason = "what is measured is printed")]
 
 #[path = "../../bench/src/workload.rs"]

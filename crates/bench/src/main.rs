@@ -1,16 +1,15 @@
-//! Measures a cluster of real processes on this machine, beside the floor the machine sets.
+//! Benchmarks a cluster of real processes on this machine, beside the machine's own baseline.
 //!
-//! `cargo run --release -p bench -- WHAT [--json]` starts a cluster of its own with `writ dev`,
-//! measures, and stops it. The program is `WRIT_BIN`, else the `writ` beside this one.
+//! `cargo run --release -p bench -- BENCHMARK [--json]` starts a cluster with `writ dev`, measures
+//! it and stops it. It runs `WRIT_BIN` if set, or else the `writ` binary beside this one.
 //!
-//! `replay` measures in this process what needs no cluster: what a transaction and a user cost a
-//! node. `policy` does for a decision of the policy engine, and for each of its operators;
-//! `policy-sets` for the policies of many principals.
+//! Some benchmarks need no cluster. `replay` measures the cost of a transaction and of a user,
+//! `policy` of a decision and of each operator, and `policy-sets` of many principals' policies.
 //!
-//! **Invariants.** Only what the server acknowledged counts; a refusal ends the run. Every number
-//! is printed with its setting and, in the same run, with what the bare machine can do.
+//! **Invariants.** Only acknowledged requests count, and a refused request ends the run. Every
+//! figure is printed with its settings and with a baseline from the same run.
 //!
-//! **Must not know:** how a node works.
+//! **Must not know:** node internals.
 
 mod aws;
 mod calls;

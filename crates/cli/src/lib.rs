@@ -5,7 +5,7 @@
 //! command's exit code is one of [`Exit`]. Secrets are shown only by the command that creates
 //! them.
 //!
-//! **Must not know:** how a node works: it asks over gRPC, as any program can.
+//! **Must not know:** node internals. The commands use the public gRPC API.
 
 mod access;
 mod admin;

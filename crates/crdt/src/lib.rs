@@ -1,16 +1,17 @@
-//! The one replicated data type: a map from keys to siblings, changed by transactions.
+//! Writ's only replicated data type: a map from keys to concurrent values (siblings), changed by
+//! transactions.
 //!
-//! Dots, version vectors and the traits `CmRDT`/`CvRDT` are those of the crate `crdts`; its
-//! container types do not fit (add-wins, removals without dots, encodings in no order).
+//! Dots, version vectors and the `CmRDT`/`CvRDT` traits come from the `crdts` crate. Its containers
+//! do not fit: they are add-wins, their removals have no dots, and their encodings are unordered.
 //!
 //! **Invariants.**
-//! - A transaction is applied whole, once, and only after everything in its `deps`.
-//! - What overwrites is the causal context `deps`, never a list of observed dots.
-//! - Applying two logs and joining the two states give the same bytes.
-//! - What is forgotten, nothing that can still come is concurrent with.
-//! - The digest equals the sum over all slots, whatever the order in which they came to be.
+//! - A transaction is applied atomically, once, and only after everything in its `deps`.
+//! - A write overwrites the siblings that its causal context `deps` covers; it lists no dots.
+//! - Applying two logs gives the same bytes as joining the two states.
+//! - A tombstone is collected only when no concurrent transaction can still arrive.
+//! - The digest is the sum over all slots and does not depend on the order of writes.
 //!
-//! **Must not know:** what keys and values mean, who sends them, where they are kept.
+//! **Must not know:** the meaning of keys and values, the network, storage.
 //!
 //! Start reading at [`State::apply`].
 

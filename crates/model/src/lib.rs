@@ -1,10 +1,10 @@
-//! The words of the domain, as types that cannot be wrong: account ids, unique ids, names, paths,
-//! ARNs, timestamps, entropy and secrets, and AWS's limits on them.
+//! Validated domain types: account ids, unique ids, names, paths, ARNs, timestamps, entropy and
+//! secrets, and AWS's limits on them.
 //!
-//! **Invariants.** A value of a type here satisfies AWS's constraint for it; the only way to get
-//! one is to parse it. Nothing here reads a clock or draws a random byte: both come in as values.
+//! **Invariants.** Values are built by parsing, so each satisfies AWS's constraint for its type.
+//! This crate reads no clock and generates no randomness: the caller passes both in.
 //!
-//! **Must not know:** replication, policies' meaning, any wire or disk format.
+//! **Must not know:** replication, policy semantics, any wire or disk format.
 
 mod account;
 mod arn;

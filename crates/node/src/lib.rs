@@ -1,8 +1,8 @@
-//! One node: inputs in, effects out; and the rules of the control plane.
+//! A node as a pure state machine that turns inputs into effects, and the control plane's rules.
 //!
-//! **Invariants.** No clock, no IO, no randomness: all of it comes in with an [`Input`]. The
-//! effects of one input keep their order. Only what is durable leaves: the shell holds replies back
-//! until their lsn is, and frames carry nothing else.
+//! **Invariants.** This crate uses no clock, IO or randomness: they arrive in an [`Input`]. The
+//! effects of one input keep their order. Only durable data leaves the node: the server holds a
+//! reply until its log sequence number (lsn) is on disk, and frames carry only durable data.
 //!
 //! **Must not know:** sockets, disks, Raft, AWS's wire format.
 //!

@@ -1,4 +1,4 @@
-//! AWS policy documents: read, evaluated, and the decision explained.
+//! Parses and evaluates AWS policy documents, and explains the decisions.
 //!
 //! ```
 //! use std::sync::Arc;
@@ -28,12 +28,12 @@
 //! # Ok::<(), policy::ParseError>(())
 //! ```
 //!
-//! **Invariants.** What is not supported is refused when it is read. What is contested or
-//! unreadable at evaluation never allows and always denies (DESIGN §4). No input panics, and the
-//! work for one is bounded: see [`DEPTH_MAX`], [`PATTERN_CHARS_MAX`], [`DECISION_STEPS_MAX`] and
-//! [`model::limits::POLICY_DOCUMENT_CHARS_MAX`].
+//! **Invariants.** The parser rejects unsupported features. During evaluation, conflicting or
+//! unreadable data never satisfies an `Allow` and always satisfies a `Deny`. No input panics, and
+//! the work per input is bounded: see [`DEPTH_MAX`], [`PATTERN_CHARS_MAX`], [`DECISION_STEPS_MAX`]
+//! and [`model::limits::POLICY_DOCUMENT_CHARS_MAX`].
 //!
-//! **Must not know:** replication, storage, who is signed in.
+//! **Must not know:** replication, storage, authentication.
 #![deny(clippy::indexing_slicing, clippy::string_slice)]
 
 mod access;

@@ -1,18 +1,19 @@
-//! The streams between nodes as a state machine: who is sent what, who has what, and whether all
-//! that agree on what they have also hold the same state.
+//! The replication protocol as a pure state machine. It chooses the transactions to send to each
+//! peer, tracks each node's progress, and checks that nodes with equal version vectors have equal
+//! states.
 //!
-//! A receiver subscribes at each peer to all origins but those it is connected to itself; so in a
-//! full mesh a transaction travels once to each node, and when a link fails, its origin is had by
-//! relay from the others.
+//! A node subscribes at each peer to every origin except those it reaches directly by another link.
+//! In a full mesh, a transaction therefore travels to each node once. When a link fails, the other
+//! peers relay that origin's transactions.
 //!
 //! **Invariants.**
-//! - A transaction is handed over ([`Effect::Apply`]) once, after everything it depends on.
-//! - Only durable transactions leave, and only durable ones are claimed as durable or visible.
-//! - Whatever peers fill is bounded: early transactions, the window of each stream, the waits.
-//! - A wait says `propagated` only if every node of its scope has said so itself.
+//! - A transaction is delivered ([`Effect::Apply`]) once, after all of its dependencies.
+//! - Only durable transactions are sent, or reported as durable or visible.
+//! - Every buffer that peers can fill is bounded: early transactions, stream windows and waits.
+//! - A wait returns `propagated` only if every node in its scope has reported that progress itself.
 //!
-//! **Must not know:** what a transaction means, how frames are encoded, sockets, clocks: time comes
-//! in as `now_ms`.
+//! **Must not know:** the meaning of transactions, frame encoding, sockets, clocks. The caller
+//! passes the time as `now_ms`.
 //!
 //! Start reading at [`Replication`].
 

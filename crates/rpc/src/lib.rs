@@ -1,14 +1,14 @@
-//! gRPC: the services and clients of `/proto`, TLS between nodes, and who a caller is.
+//! The gRPC services and clients of `/proto`, TLS between nodes, and caller authentication.
 //!
-//! Messages are wire's; only services are generated here. [`tls`] holds how connections are set up,
-//! [`client`] opens them, [`peer`] reads a node's identity from its certificate, [`sigv4`] signs
-//! and verifies calls of operators and programs. [`shares`] and [`bodies`] bound what clients take
-//! up of a node, here and at its other listeners.
+//! This crate generates only the services; the messages are in `wire`. [`tls`] configures
+//! connections and [`client`] opens them. [`peer`] reads a node's identity from its certificate.
+//! [`sigv4`] signs and verifies client calls. [`shares`] and [`bodies`] limit the resources that
+//! clients can use, on this and the node's other listeners.
 //!
 //! **Invariants.** There is no plaintext port. A server is verified against the cluster's CA before
 //! a byte is sent to it. Every message and every buffered body is bounded.
 //!
-//! **Must not know:** what a call means, who may make it, the roster.
+//! **Must not know:** the meaning of calls, authorization, cluster membership.
 
 pub mod bodies;
 pub mod client;

@@ -1,10 +1,10 @@
-//! Many nodes, one seed: a cluster of real [`node::Node`]s in a simulated world.
+//! Deterministic simulation of a cluster of real [`node::Node`]s.
 //!
-//! A seed gives a [`Plan`]: calls of clients, crashes that tear what is being written, cuts,
-//! broken, doubled and delayed streams, clocks that are set, slow disks, upgrades, nodes that join
-//! and are removed. The plan is carried out event by event; then every fault is over, and
-//! everything must come right; and again, after damage to one host's state. The [`invariants`] are
-//! told what happens. A plan that violates one is shrunk to a line that can be kept.
+//! A seed generates a [`Plan`] of client calls and faults: crashes with torn writes, partitions,
+//! broken, duplicated and delayed streams, clock jumps, slow disks, upgrades and membership
+//! changes. The simulator runs the plan, ends all faults and requires the cluster to converge. It
+//! then corrupts one host's state and requires convergence again. The [`invariants`] observe the
+//! run. A plan that violates one is shrunk to a one-line regression test.
 //!
 //! **Invariants.** Equal plans give equal runs, on every machine.
 //!

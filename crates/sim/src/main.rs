@@ -1,10 +1,10 @@
-//! Runs seeds, or plans, and shrinks the first that fails.
+//! Runs simulations from seeds or plans, and shrinks the first one that fails.
 //!
-//! `cargo run --release -p sim -- --seeds 10000 --json` runs many seeds; `-- --seed N` runs one and
-//! shows what was violated, with the shortest plan that was found to violate it. That plan is a
-//! line for `crates/sim/plans`, which the tests run; `-- --plan FILE` runs such a file.
+//! `cargo run --release -p sim -- --seeds 10000 --json` runs many seeds. `-- --seed N` runs one and
+//! prints any violation with the shortest plan found to reproduce it. Add that line to
+//! `crates/sim/plans`, which the tests run. `-- --plan FILE` runs a file of such plans.
 //!
-//! **Must not know:** what is simulated.
+//! **Must not know:** the simulation's internals.
 
 use std::{
     io::Write as _,

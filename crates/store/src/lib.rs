@@ -1,14 +1,14 @@
-//! A node's disk: the log of replicated transactions, and Raft's log and values, in one sled.
+//! A node's storage: the transaction log, and Raft's log and values, in one sled database.
 //!
-//! `Store` opens and verifies a data directory and owns the committer thread; `StoreHandle` submits
-//! to it and reads. A directory holds sled's files, JOURNAL before them, LOCK (held while open),
-//! MANIFEST, MARK and the snapshots.
+//! `Store` opens and verifies a data directory and owns the committer thread. `StoreHandle` submits
+//! writes and serves reads. A data directory holds sled's files, JOURNAL (the write-ahead log),
+//! LOCK (held while open), MANIFEST, MARK and the snapshots.
 //!
-//! **Invariants.** What was acknowledged is on the disk, in the log or in a snapshot, and a store
-//! that lacks any of it, as far as its high-water marks tell, does not open. A number is never
-//! bound to two transactions. After a failure nothing is acknowledged any more.
+//! **Invariants.** Every acknowledged write is on disk, in the log or in a snapshot. The store
+//! refuses to open if its high-water marks show that one is missing. A sequence number never refers
+//! to two transactions. After a failure, the store acknowledges no further writes.
 //!
-//! **Must not know:** what a transaction or a Raft entry means, any other node, any runtime.
+//! **Must not know:** the meaning of transactions or Raft entries, other nodes, any async runtime.
 
 mod ahead;
 mod batch;

@@ -1,14 +1,14 @@
-//! Formats: every byte on the network and on disk that is not a library's own.
+//! Writ's own network and disk formats.
 //!
-//! `v1` holds the messages of `/proto/writ/v1` as prost generates them; [`transaction`] converts
-//! the replicated unit, [`snapshot`] the replicated state, [`repair`] parts of it, `secret` blanks
+//! `v1` holds the messages that prost generates from `/proto/writ/v1`. [`transaction`] converts
+//! transactions, [`snapshot`] the replicated state, and [`repair`] repair chunks. `secret` redacts
 //! the messages that carry secrets.
 //!
-//! **Invariants.** A transaction's bytes are made once, at its origin, and never re-encoded: prost
-//! drops fields it does not know, and a re-encoding would erase a newer node's restrictions. A
-//! reader takes every version ever released. Malformed input is an error, never a panic.
+//! **Invariants.** A transaction is encoded once, at its origin. prost drops unknown fields, so
+//! re-encoding would erase a newer node's restrictions. Decoders accept every released version.
+//! Malformed input returns an error and never panics.
 //!
-//! **Must not know:** what a value means, who asks, where bytes are kept.
+//! **Must not know:** the meaning of values, callers, storage.
 
 #![cfg_attr(not(test), deny(clippy::indexing_slicing, clippy::string_slice))]
 
