@@ -27,10 +27,10 @@ use crate::{
 
 pub(crate) const ACTIONS: &[Action] = &[
     Action::new("CreateLoginProfile", create)
-        .but("nobody signs in with a password yet: `PasswordResetRequired` is kept and shown"),
+        .but("no password sign-in yet: `PasswordResetRequired` is only stored and returned"),
     Action::new("GetLoginProfile", |p| one(p).map(Query::GetLoginProfile).map(Call::Query)),
     Action::new("UpdateLoginProfile", update)
-        .but("nobody signs in with a password yet: `PasswordResetRequired` is kept and shown"),
+        .but("no password sign-in yet: `PasswordResetRequired` is only stored and returned"),
     Action::new("DeleteLoginProfile", |p| {
         one(p).map(Command::DeleteLoginProfile).map(Call::Command)
     }),

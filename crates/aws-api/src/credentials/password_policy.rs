@@ -24,7 +24,7 @@ const MINIMUM_LENGTH_DEFAULT: u32 = 6;
 
 pub(crate) const ACTIONS: &[Action] = &[
     Action::new("UpdateAccountPasswordPolicy", update)
-        .but("`MaxPasswordAge` and `HardExpiry` are kept, and nothing asks for them yet"),
+        .but("`MaxPasswordAge` and `HardExpiry` are stored but not enforced yet"),
     Action::new("GetAccountPasswordPolicy", |params| {
         params.finish()?;
         Ok(Call::Query(Query::GetAccountPasswordPolicy(GetPasswordPolicy)))

@@ -31,7 +31,8 @@ use crate::{
 const SERVICE_CHARS_MAX: usize = 256;
 
 pub(crate) const ACTIONS: &[Action] = &[
-    Action::new("CreateServiceSpecificCredential", create).but("nothing signs in with one yet"),
+    Action::new("CreateServiceSpecificCredential", create)
+        .but("Writ does not authenticate with these credentials yet"),
     Action::new("ListServiceSpecificCredentials", list),
     Action::new("UpdateServiceSpecificCredential", update),
     Action::new("ResetServiceSpecificCredential", |p| {

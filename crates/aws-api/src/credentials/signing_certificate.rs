@@ -24,7 +24,7 @@ use crate::{
 };
 
 pub(crate) const ACTIONS: &[Action] = &[
-    Action::new("UploadSigningCertificate", upload).but("a refusal does not repeat what was given"),
+    Action::new("UploadSigningCertificate", upload).but("errors do not echo the certificate"),
     Action::new("ListSigningCertificates", list),
     Action::new("UpdateSigningCertificate", update),
     Action::new("DeleteSigningCertificate", delete),

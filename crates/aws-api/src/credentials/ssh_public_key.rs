@@ -27,7 +27,7 @@ use crate::{
 
 pub(crate) const ACTIONS: &[Action] = &[
     Action::new("UploadSSHPublicKey", upload)
-        .but("nothing signs in with one: whoever asks is given it"),
+        .but("stored and returned only: Writ does not authenticate with SSH keys"),
     Action::new("GetSSHPublicKey", get),
     Action::new("ListSSHPublicKeys", list),
     Action::new("UpdateSSHPublicKey", update),

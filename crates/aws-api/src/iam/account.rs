@@ -42,7 +42,7 @@ pub(crate) const ACTIONS: &[Action] = &[
         let set = SetTokenVersion { version: version? };
         Ok(Call::Command(Command::SetSecurityTokenServicePreferences(set)))
     })
-    .but("kept and shown: all tokens are good everywhere"),
+    .but("stored and returned only: every token is valid in every region"),
 ];
 
 /// Names each kind of entity at most once.

@@ -26,7 +26,7 @@ pub(crate) const ACTIONS: &[Action] = &[
         Ok(Call::Query(Query::GetAccountProperties(GetProperties)))
     }),
     Action::new("PutAccountProperties", put)
-        .but("`RoleManager/Enabled` makes no service-linked role"),
+        .but("`RoleManager/Enabled` does not create a service-linked role"),
 ];
 
 /// AWS: `accountPropertyKeyType`.

@@ -22,7 +22,7 @@ use crate::{
 
 pub(crate) const ACTIONS: &[Action] = &[
     Action::new("CreateInstanceProfile", create)
-        .but("kept and shown: nothing hands credentials to machines"),
+        .but("stored and returned only: Writ does not deliver credentials to instances"),
     Action::new("GetInstanceProfile", |p| {
         let query = OneInstanceProfile { name: only_owner(p)? };
         Ok(Call::Query(Query::GetInstanceProfile(query)))

@@ -28,7 +28,7 @@ use crate::{
 
 pub(crate) const ACTIONS: &[Action] = &[
     Action::new("CreateOpenIDConnectProvider", create)
-        .but("the URL may have a port and has no query; no thumbprint is looked up"),
+        .but("the URL may have a port but no query; Writ does not fetch thumbprints"),
     Action::new("GetOpenIDConnectProvider", |p| {
         one(p).map(Query::GetOpenIDConnectProvider).map(Call::Query)
     }),

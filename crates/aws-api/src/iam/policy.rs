@@ -35,7 +35,7 @@ pub(crate) const ACTIONS: &[Action] = &[
         Ok(Call::Query(Query::GetPolicy(GetPolicy { arn: only_arn(p)? })))
     }),
     Action::new("ListPolicies", list)
-        .but("AWS's own are the six that are named above, with documents of Writ's own"),
+        .but("only some AWS managed policies are built in, with Writ's own documents"),
     Action::new("DeletePolicy", |p| {
         Ok(Call::Command(Command::DeletePolicy(DeletePolicy { arn: only_arn(p)? })))
     }),

@@ -48,9 +48,7 @@ pub(crate) const ACTIONS: &[Action] = &[
         let values = values?.into_iter().map(plain).collect();
         Ok(Call::Command(Command::AcquireRole(AcquireRole { template: template?, values })))
     })
-    .but(
-        "the templates are one of AWS's and Writ's own; values have no wildcards and no variables",
-    ),
+    .but("one template is AWS's, the others Writ's; values allow no wildcards or variables"),
 ];
 
 /// AWS: `stringType`.

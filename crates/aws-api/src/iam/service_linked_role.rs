@@ -23,12 +23,12 @@ const TASK_CHARS_MAX: usize = 1000;
 
 pub(crate) const ACTIONS: &[Action] = &[
     Action::new("CreateServiceLinkedRole", create)
-        .but("of services that software one runs oneself stands for; such a role has no policies"),
+        .but("only for services with self-hosted equivalents; the role has no policies"),
     Action::new("DeleteServiceLinkedRole", |p| {
         let command = DeleteServiceLinkedRole { name: only_owner(p)? };
         Ok(Call::Command(Command::DeleteServiceLinkedRole(command)))
     })
-    .but("done when it is answered"),
+    .but("the role is deleted before the call returns"),
     Action::new("GetServiceLinkedRoleDeletionStatus", |mut params| {
         let task = params.required_text("DeletionTaskId", 1, TASK_CHARS_MAX);
         params.finish()?;

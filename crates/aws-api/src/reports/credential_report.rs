@@ -21,12 +21,12 @@ pub(crate) const ACTIONS: &[Action] = &[
         params.finish()?;
         Ok(Call::Query(Query::GenerateCredentialReport(Generate::default())))
     })
-    .but("one node makes the report, and keeps it for four hours in memory"),
+    .but("one node generates the report and caches it in memory for four hours"),
     Action::new("GetCredentialReport", |params| {
         params.finish()?;
         Ok(Call::Query(Query::GetCredentialReport(Get)))
     })
-    .but("only the node that made the report has it"),
+    .but("only the node that generated the report can return it"),
 ];
 
 /// The answer to `GenerateCredentialReport`.

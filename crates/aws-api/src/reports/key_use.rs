@@ -23,7 +23,7 @@ pub(crate) const ACTIONS: &[Action] = &[Action::new("GetAccessKeyLastUsed", |mut
     params.finish()?;
     Ok(Call::Query(Query::GetAccessKeyLastUsed(GetKeyLastUsed { key_id: key_id? })))
 })
-.but("up to four hours late; uses at read replicas and of sessions are not known")];
+.but("up to four hours late; use at read replicas or through sessions is not recorded")];
 
 /// The answer to `GetAccessKeyLastUsed`.
 pub(crate) fn write(xml: &mut Xml, LastUsed { user, used }: &LastUsed) {

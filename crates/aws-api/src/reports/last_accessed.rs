@@ -33,7 +33,7 @@ const NAMESPACES_MAX: usize = 200;
 pub(crate) const ACTIONS: &[Action] = &[
     Action::new("GenerateServiceLastAccessedDetails", generate),
     Action::new("GetServiceLastAccessedDetails", details)
-        .but("the report is made when it is read, so that every job is complete"),
+        .but("the report is computed when it is read, so every job is already complete"),
     Action::new("GetServiceLastAccessedDetailsWithEntities", entities),
     Action::new("ListPoliciesGrantingServiceAccess", granting),
 ];

@@ -24,7 +24,7 @@ use crate::{
 pub(crate) const ACTIONS: &[Action] = &[
     Action::new("GenerateOrganizationsAccessReport", generate),
     Action::new("GetOrganizationsAccessReport", get)
-        .but("the report is made when it is read, so that every job is complete"),
+        .but("the report is computed when it is read, so every job is already complete"),
 ];
 
 struct Order(SortKey);

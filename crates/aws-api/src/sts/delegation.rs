@@ -38,7 +38,7 @@ use crate::{
 
 pub(crate) const ACTIONS: &[Action] = &[
     Action::new("CreateDelegationRequest", create)
-        .but("every account may ask; the template is a managed policy"),
+        .but("any account may create a request; the template is a managed policy"),
     Action::new("AssociateDelegationRequest", |p| {
         one(p).map(Command::AssociateDelegationRequest).map(Call::Command)
     }),
@@ -53,7 +53,7 @@ pub(crate) const ACTIONS: &[Action] = &[
     Action::new("RejectDelegationRequest", |p| {
         answer(p).map(Command::RejectDelegationRequest).map(Call::Command)
     })
-    .but("ends sessions that were delegated before"),
+    .but("also ends the sessions already issued for the request"),
     Action::new("SendDelegationToken", |p| {
         one(p).map(Command::SendDelegationToken).map(Call::Command)
     })

@@ -31,7 +31,7 @@ pub(crate) const ACTIONS: &[Action] = &[
         let enable = EnableOutboundFederation::default();
         Ok(Call::Command(Command::EnableOutboundWebIdentityFederation(enable)))
     })
-    .but("tokens have an issuer of the cluster's own"),
+    .but("tokens use the cluster's own issuer URL"),
     Action::new("DisableOutboundWebIdentityFederation", |params| {
         params.finish()?;
         let disable = DisableOutboundFederation;

@@ -16,7 +16,7 @@ use crate::{
 };
 
 pub(crate) const ACTIONS: &[Action] = &[Action::new("AssumeRoot", assume)
-    .but("the session ends with its feature, and with who asked for it")];
+    .but("the session ends if root sessions are disabled or its requester is deleted")];
 
 /// AWS: `RootDurationSecondsType`.
 const SECS_MAX: i64 = 900;

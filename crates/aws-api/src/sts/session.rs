@@ -47,23 +47,23 @@ pub(crate) const ACTIONS: &[Action] = &[
         params.finish()?;
         Ok(Call::Query(Query::GetCallerIdentity(GetCallerIdentity)))
     }),
-    Action::new("AssumeRole", assume_role).but("provided contexts are refused"),
+    Action::new("AssumeRole", assume_role).but("`ProvidedContexts` is refused"),
     Action::new("GetSessionToken", session_token)
-        .but("ends with its access key; without MFA it can call nothing of IAM"),
-    Action::new("GetFederationToken", federation_token).but("ends with its access key"),
+        .but("the session ends with its access key; without MFA it cannot call IAM"),
+    Action::new("GetFederationToken", federation_token).but("the session ends with its access key"),
     Action::new("GetAccessKeyInfo", |mut params| {
         let key_id = params.required_shape("AccessKeyId", &STS_ACCESS_KEY_ID);
         params.finish()?;
         Ok(Call::Query(Query::GetAccessKeyInfo(GetAccessKeyInfo { key_id: key_id? })))
     })
-    .but("knows the keys of this cluster only"),
+    .but("covers only this cluster's access keys"),
     Action::new("DecodeAuthorizationMessage", |mut params| {
         let message = params.required_shape("EncodedMessage", &ENCODED_MESSAGE);
         params.finish()?;
         let decode = DecodeAuthorizationMessage { message: message? };
         Ok(Call::Query(Query::DecodeAuthorizationMessage(decode)))
     })
-    .but("names policies and places in them, not their texts; at writers only"),
+    .but("returns policy names and statement positions, not policy text; writers only"),
 ];
 
 /// Reads `DurationSeconds`.
