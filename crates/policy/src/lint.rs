@@ -143,7 +143,7 @@ const LENDING: [Lending; 2] = [
             "pass-role-with-not-action-and-not-resource",
             "pass-role-with-star-in-action-and-not-resource",
         ],
-        message: "iam:PassRole on every role hands out whatever any role may do; name the roles, \
+        message: "iam:PassRole on every role can pass any role's permissions; name the roles, \
                   or the service with iam:PassedToService",
     },
     Lending {
@@ -213,9 +213,7 @@ impl Linter {
 
     fn statement(&mut self, statement: &Statement<'_>, kind: DocumentKind) {
         if let Some(at) = statement.empty_sid {
-            self.add(Severity::Suggestion, "empty-sid-value", at, || {
-                "an empty Sid names nothing".to_owned()
-            });
+            self.add(Severity::Suggestion, "empty-sid-value", at, || "the Sid is empty".to_owned());
         }
         if statement.effect == Effect::Allow {
             self.wide(statement, kind);
@@ -237,7 +235,7 @@ impl Linter {
         }
         if let Some(at) = statement.empty_condition {
             self.add(Severity::Suggestion, "empty-object-condition", at, || {
-                "an empty object is no condition".to_owned()
+                "an empty condition has no effect".to_owned()
             });
         }
         for (number, condition) in statement.conditions.iter().enumerate() {
@@ -247,7 +245,7 @@ impl Linter {
                 let Condition { key, key_at, .. } = condition;
                 let code = "duplicate-keys-with-different-case";
                 self.add(Severity::Error, code, *key_at, || {
-                    format!("`{key}` is here twice, since keys compare without case")
+                    format!("`{key}` appears twice; keys are case-insensitive")
                 });
             }
         }
@@ -259,14 +257,14 @@ impl Linter {
         if kind == DocumentKind::Trust {
             if let Some(at) = statement.anyone.filter(|_| conditions.is_empty()) {
                 self.add(Severity::SecurityWarning, "allow-with-any-principal", at, || {
-                    "everybody whose own policies allow it can assume the role".to_owned()
+                    "any principal whose own policies allow it can assume the role".to_owned()
                 });
             }
             return;
         }
         if let Some(at) = statement.anyone.filter(|_| conditions.is_empty()) {
             self.add(Severity::SecurityWarning, "allow-with-any-principal", at, || {
-                "everybody, those of other accounts too, can do these actions".to_owned()
+                "any principal, in any account, can perform these actions".to_owned()
             });
         }
         let all = resources.is_everything();
@@ -315,7 +313,10 @@ impl Linter {
             if !conditions.iter().any(|one| fold(one.key).starts_with(&prefix)) {
                 let code = "missing-condition-key-for-oidc-principal";
                 self.add(Severity::SecurityWarning, code, principal.at, || {
-                    format!("whoever `{provider}` knows can assume the role; ask for {prefix}sub")
+                    format!(
+                        "any user of `{provider}` can assume the role; add a condition on \
+                         {prefix}sub"
+                    )
                 });
             }
         }
@@ -325,7 +326,9 @@ impl Linter {
     fn action(&mut self, (text, at): (&str, usize)) {
         let name = |byte: u8| byte.is_ascii_alphanumeric() || b"*?-_:.".contains(&byte);
         if !text.bytes().all(name) {
-            self.add(Severity::Error, "invalid-action", at, || format!("`{text}` is no action"));
+            self.add(Severity::Error, "invalid-action", at, || {
+                format!("`{text}` is not an action")
+            });
         }
     }
 
@@ -350,7 +353,7 @@ impl Linter {
             || account.parse::<model::AccountId>().is_ok();
         if !known {
             self.add(Severity::Error, "invalid-arn-account", at, || {
-                format!("`{account}` is no account, which has twelve digits")
+                format!("`{account}` is not a 12-digit account id")
             });
         }
     }
@@ -361,18 +364,18 @@ impl Linter {
         let known = key::find(&folded);
         if !key.contains(':') {
             self.add(Severity::Error, "invalid-condition-key-format", *key_at, || {
-                format!("`{key}` is no condition key without its service, as in `aws:username`")
+                format!("`{key}` needs a service prefix, as in `aws:username`")
             });
         }
         if ["aws:principaltag", "aws:requesttag", "aws:resourcetag"]
             .contains(&folded.trim_end_matches('/'))
         {
             self.add(Severity::Error, "missing-tag-key-in-condition", *key_at, || {
-                format!("`{key}` is no condition key without a tag's key after a slash")
+                format!("`{key}` needs a slash and a tag key")
             });
         } else if folded.starts_with("aws:") && known.is_none() {
             self.add(Severity::Error, "invalid-global-condition-key", *key_at, || {
-                format!("`{key}` is no global condition key, so that it is always absent")
+                format!("`{key}` is not a global condition key, so it is always absent")
             });
         }
         if let Some(KeyType { kind, many }) = known {
@@ -385,7 +388,7 @@ impl Linter {
             }
             if !condition.is_quantified() && many && condition.base() != "Null" {
                 self.add(Severity::Error, "missing-qualifier", *key_at, || {
-                    format!("`{key}` has several values: say ForAnyValue: or ForAllValues:")
+                    format!("`{key}` has several values: use ForAnyValue: or ForAllValues:")
                 });
             }
         }
@@ -401,9 +404,7 @@ impl Linter {
                 && let Some(base) = network.other_base()
             {
                 self.add(Severity::Suggestion, "improve-ip-range", at, || {
-                    format!(
-                        "`{value}` begins at {base}: what comes after the prefix is passed over"
-                    )
+                    format!("`{value}` begins at {base}: the bits after the prefix are ignored")
                 });
             }
             let digits = !value.is_empty() && value.bytes().all(|byte| byte.is_ascii_digit());
@@ -415,9 +416,7 @@ impl Linter {
             let plain = value.replace("${*}", "").replace("${?}", "");
             if condition.compares_whole() && plain.contains(['*', '?']) {
                 self.add(Severity::Warning, "wildcard-without-like-operator", at, || {
-                    format!(
-                        "`{operator}` takes `*` and `?` as characters; StringLike has wildcards"
-                    )
+                    format!("`{operator}` matches `*` and `?` literally; StringLike has wildcards")
                 });
             }
         }
@@ -457,11 +456,11 @@ impl Linter {
                 });
             } else if folded.starts_with("aws:") && key::find(&folded).is_none() {
                 self.add(Severity::Error, "invalid-variable", at, || {
-                    format!("`{name}` is no global condition key, so that nothing matches")
+                    format!("`{name}` is not a global condition key, so nothing matches")
                 });
             } else if key::find(&folded).is_some_and(|key| key.many) {
                 self.add(Severity::Error, "unsupported-variable", at, || {
-                    format!("`{name}` has several values and cannot stand for one")
+                    format!("`{name}` is multivalued and cannot be a variable")
                 });
             }
         }
@@ -508,7 +507,7 @@ impl Linter {
             });
             if repeated {
                 self.add(Severity::Suggestion, "redundant-statement", *at, || {
-                    "another statement says all that this one does".to_owned()
+                    "another statement makes this one redundant".to_owned()
                 });
             }
         }

@@ -65,29 +65,29 @@ fn what_allows_much() {
         ],
         expect![[r#"
             {"Effect":"Allow","Action":"*","Resource":"*"}
-              1:69 security warning pass-role-with-star-in-action-and-resource: iam:PassRole on every role hands out whatever any role may do; name the roles, or the service with iam:PassedToService
+              1:69 security warning pass-role-with-star-in-action-and-resource: iam:PassRole on every role can pass any role's permissions; name the roles, or the service with iam:PassedToService
               1:69 warning create-slr-with-star-in-action-and-resource: iam:CreateServiceLinkedRole on every role is for every service; name the roles, or the service with iam:AWSServiceName
             {"Effect":"Allow","Action":["s3:Get Object","s3:Get-*_?"],"Resource":"*"}
-              1:66 error invalid-action: `s3:Get Object` is no action
+              1:66 error invalid-action: `s3:Get Object` is not an action
             {"Effect":"Allow","Action":"iam:Pass*","Resource":["arn:aws:iam::123456789012:role/a","*"]}
-              1:77 security warning pass-role-with-star-in-resource: iam:PassRole on every role hands out whatever any role may do; name the roles, or the service with iam:PassedToService
+              1:77 security warning pass-role-with-star-in-resource: iam:PassRole on every role can pass any role's permissions; name the roles, or the service with iam:PassedToService
               1:89 suggestion redundant-resource: `arn:aws:iam::123456789012:role/a` is part of `*`
             {"Effect":"Allow","Action":"iam:PassRole","Resource":"arn:aws:iam::123456789012:role/a"}
             {"Effect":"Allow","Action":"iam:PassRole","Resource":"*","Condition":{"StringEquals":{"iam:PassedToService":"ec2.amazonaws.com"}}}
             {"Effect":"Allow","Action":"iam:PassRole","NotResource":"arn:aws:iam::123456789012:role/a"}
-              1:80 security warning pass-role-with-not-resource: iam:PassRole on every role hands out whatever any role may do; name the roles, or the service with iam:PassedToService
+              1:80 security warning pass-role-with-not-resource: iam:PassRole on every role can pass any role's permissions; name the roles, or the service with iam:PassedToService
             {"Effect":"Allow","NotAction":"iam:*","Resource":"*"}
               1:56 warning allow-with-not-action: NotAction allows all actions of all services but these, future ones too
             {"Effect":"Allow","NotAction":"s3:*","Resource":"*"}
               1:56 warning allow-with-not-action: NotAction allows all actions of all services but these, future ones too
-              1:75 security warning pass-role-with-star-in-resource-and-not-action: iam:PassRole on every role hands out whatever any role may do; name the roles, or the service with iam:PassedToService
+              1:75 security warning pass-role-with-star-in-resource-and-not-action: iam:PassRole on every role can pass any role's permissions; name the roles, or the service with iam:PassedToService
               1:75 warning create-slr-with-star-in-resource-and-not-action: iam:CreateServiceLinkedRole on every role is for every service; name the roles, or the service with iam:AWSServiceName
             {"Effect":"Deny","NotAction":"s3:*","Resource":"*"}
             {"Effect":"Allow","Action":"*","NotResource":"arn:aws:s3:::b"}
-              1:69 security warning pass-role-with-star-in-action-and-not-resource: iam:PassRole on every role hands out whatever any role may do; name the roles, or the service with iam:PassedToService
+              1:69 security warning pass-role-with-star-in-action-and-not-resource: iam:PassRole on every role can pass any role's permissions; name the roles, or the service with iam:PassedToService
               1:69 warning create-slr-with-star-in-action-and-not-resource: iam:CreateServiceLinkedRole on every role is for every service; name the roles, or the service with iam:AWSServiceName
             {"Effect":"Allow","NotAction":"s3:*","NotResource":"arn:aws:s3:::b"}
-              1:75 security warning pass-role-with-not-action-and-not-resource: iam:PassRole on every role hands out whatever any role may do; name the roles, or the service with iam:PassedToService
+              1:75 security warning pass-role-with-not-action-and-not-resource: iam:PassRole on every role can pass any role's permissions; name the roles, or the service with iam:PassedToService
               1:75 warning create-slr-with-not-action-and-not-resource: iam:CreateServiceLinkedRole on every role is for every service; name the roles, or the service with iam:AWSServiceName
             {"Effect":"Allow","Action":"iam:CreateServiceLinkedRole","Resource":"*"}
               1:95 warning create-slr-with-star-in-resource: iam:CreateServiceLinkedRole on every role is for every service; name the roles, or the service with iam:AWSServiceName
@@ -96,7 +96,7 @@ fn what_allows_much() {
     );
     let trust = r#"{"Version":"2012-10-17","Statement":{"Effect":"Allow","Principal":
 {"AWS":["123456789012","*"]},"Action":"sts:AssumeRole"}}"#;
-    let anyone = "  2:24 security warning allow-with-any-principal: everybody whose own policies allow it can assume the role\n";
+    let anyone = "  2:24 security warning allow-with-any-principal: any principal whose own policies allow it can assume the role\n";
     assert_eq!(show(trust, DocumentKind::Trust), anyone);
     let narrowed = trust
         .replace(r#""Action""#, r#""Condition":{"StringEquals":{"sts:ExternalId":"x"}},"Action""#);
@@ -140,16 +140,16 @@ fn conditions() {
         &statements.iter().map(String::as_str).collect::<Vec<_>>(),
         expect![[r#"
             {"Effect":"Deny","Action":"s3:*","Resource":"*","Condition":{}}
-              1:98 suggestion empty-object-condition: an empty object is no condition
+              1:98 suggestion empty-object-condition: an empty condition has no effect
             {"Effect":"Deny","Action":"s3:*","Resource":"*","Condition":{"StringEquals":{"aws:username":[]}}}
               1:115 suggestion empty-array-condition: `aws:username` is compared with no values
             {"Effect":"Deny","Action":"s3:*","Resource":"*","Condition":{"StringEquals":{"aws:UserNames":"bob","username":"bob"}}}
-              1:115 error invalid-global-condition-key: `aws:UserNames` is no global condition key, so that it is always absent
-              1:137 error invalid-condition-key-format: `username` is no condition key without its service, as in `aws:username`
+              1:115 error invalid-global-condition-key: `aws:UserNames` is not a global condition key, so it is always absent
+              1:137 error invalid-condition-key-format: `username` needs a service prefix, as in `aws:username`
             {"Effect":"Deny","Action":"s3:*","Resource":"*","Condition":{"StringEquals":{"aws:SourceIp":"192.0.2.1"}}}
               1:99 warning type-mismatch: `StringEquals` does not compare addresses, which `aws:SourceIp` holds
             {"Effect":"Deny","Action":"s3:*","Resource":"*","Condition":{"StringEqualsIfExists":{"aws:PrincipalArn":"arn:aws:iam::123456789012:user/*"}}}
-              1:142 warning wildcard-without-like-operator: `StringEqualsIfExists` takes `*` and `?` as characters; StringLike has wildcards
+              1:142 warning wildcard-without-like-operator: `StringEqualsIfExists` matches `*` and `?` literally; StringLike has wildcards
             {"Effect":"Deny","Action":"s3:*","Resource":"*","Condition":{"Bool":{"aws:username":"true"}}}
               1:99 warning type-mismatch: `Bool` does not compare strings, which `aws:username` holds
             {"Effect":"Deny","Action":"s3:*","Resource":"*","Condition":{"DateLessThan":{"aws:EpochTime":"1"},"NumericLessThan":{"aws:EpochTime":"1","aws:CurrentTime":"1"}}}
@@ -166,24 +166,24 @@ fn conditions() {
               1:99 warning type-mismatch: `BinaryEquals` does not compare strings, which `aws:userid` holds
             {"Effect":"Deny","Action":"s3:*","Resource":"*","Condition":{"IpAddress":{"aws:VpcSourceIp":"10.0.0.0/8"},"Null":{"aws:TagKeys":"true"}}}
             {"Effect":"Deny","Action":"s3:*","Resource":"*","Condition":{"IpAddress":{"aws:SourceIp":["10.1.2.3/8","10.0.0.0/8","10.1.2.3","2001:db8::1/32","0.0.0.0/0"]}}}
-              1:128 suggestion improve-ip-range: `10.1.2.3/8` begins at 10.0.0.0: what comes after the prefix is passed over
-              1:165 suggestion improve-ip-range: `2001:db8::1/32` begins at 2001:db8::: what comes after the prefix is passed over
+              1:128 suggestion improve-ip-range: `10.1.2.3/8` begins at 10.0.0.0: the bits after the prefix are ignored
+              1:165 suggestion improve-ip-range: `2001:db8::1/32` begins at 2001:db8::: the bits after the prefix are ignored
             {"Effect":"Deny","Action":"s3:*","Resource":"*","Condition":{"StringEquals":{"aws:RequestTag":"x","aws:ResourceTag/":"x","aws:RequestTag/team":"x"}}}
-              1:115 error missing-tag-key-in-condition: `aws:RequestTag` is no condition key without a tag's key after a slash
-              1:136 error missing-tag-key-in-condition: `aws:ResourceTag/` is no condition key without a tag's key after a slash
+              1:115 error missing-tag-key-in-condition: `aws:RequestTag` needs a slash and a tag key
+              1:136 error missing-tag-key-in-condition: `aws:ResourceTag/` needs a slash and a tag key
             {"Effect":"Deny","Action":"s3:*","Resource":"*","Condition":{"StringEquals":{"s3:prefix":"a","S3:Prefix":"b"},"StringLike":{"s3:prefix":"c"}}}
-              1:131 error duplicate-keys-with-different-case: `S3:Prefix` is here twice, since keys compare without case
+              1:131 error duplicate-keys-with-different-case: `S3:Prefix` appears twice; keys are case-insensitive
             {"Effect":"Deny","Action":"s3:*","Resource":"*","Condition":{"ForAllValues:StringEquals":{"aws:PrincipalTag/team":"red"}}}
             {"Effect":"Deny","Action":"s3:*","Resource":"*","Condition":{"ForAllValues:StringEquals":{"aws:TagKeys":["a","b"]}}}
             {"Effect":"Deny","Action":"s3:*","Resource":"*","Condition":{"StringEquals":{"aws:TagKeys":"a"}}}
-              1:115 error missing-qualifier: `aws:TagKeys` has several values: say ForAnyValue: or ForAllValues:
+              1:115 error missing-qualifier: `aws:TagKeys` has several values: use ForAnyValue: or ForAllValues:
             {"Effect":"Deny","Action":"s3:*","Resource":"*","Condition":{"StringEquals":{"s3:prefix":["a/*","${*}","b?"]}}}
-              1:128 warning wildcard-without-like-operator: `StringEquals` takes `*` and `?` as characters; StringLike has wildcards
-              1:141 warning wildcard-without-like-operator: `StringEquals` takes `*` and `?` as characters; StringLike has wildcards
+              1:128 warning wildcard-without-like-operator: `StringEquals` matches `*` and `?` literally; StringLike has wildcards
+              1:141 warning wildcard-without-like-operator: `StringEquals` matches `*` and `?` literally; StringLike has wildcards
             {"Effect":"Deny","Action":"s3:*","Resource":"*","Condition":{"StringLike":{"s3:prefix":["a/*"]}}}
             {"Effect":"Deny","Action":"s3:*","Resource":"*","Condition":{"StringLike":{"s3:prefix":["${aws:usernme}","${aws:TagKeys}","${aws:username, 'x'}"]}}}
-              1:126 error invalid-variable: `aws:usernme` is no global condition key, so that nothing matches
-              1:143 error unsupported-variable: `aws:TagKeys` has several values and cannot stand for one
+              1:126 error invalid-variable: `aws:usernme` is not a global condition key, so nothing matches
+              1:143 error unsupported-variable: `aws:TagKeys` is multivalued and cannot be a variable
             {"Effect":"Allow","Action":"s3:*","Resource":"*","Condition":{"ForAllValues:StringEquals":{"aws:PrincipalTag/team":"red"}}}
               1:129 security warning forallvalues-with-single-valued-key: `ForAllValues:StringEquals` also holds for a request without `aws:PrincipalTag/team`
             {"Effect":"Allow","Action":"s3:*","Resource":"*","Condition":{"ForAnyValue:StringEquals":{"aws:PrincipalTag/team":"red"}}}
@@ -230,12 +230,12 @@ fn trust_policies() {
           1:137 error mismatched-action-for-principal: none of these principals can call `sts:AssumeRoleWithWebIdentity`
         {"Federated":"arn:aws:iam::123456789012:saml-provider/corp"} TagSession
         {"Federated":"arn:aws:iam::123456789012:oidc-provider/id.example.com/a"} AssumeRoleWithWebIdentity
-          1:80 security warning missing-condition-key-for-oidc-principal: whoever `id.example.com/a` knows can assume the role; ask for id.example.com/a:sub
+          1:80 security warning missing-condition-key-for-oidc-principal: any user of `id.example.com/a` can assume the role; add a condition on id.example.com/a:sub
         {"Federated":"arn:aws:iam::123456789012:oidc-provider/id.example.com/a"} AssumeRoleWithWebIdentity,"Condition":{"StringEquals":{"ID.example.com/a:aud":"x"}}
         {"Federated":"arn:aws:iam::123456789012:oidc-provider/id.example.com/a"} AssumeRoleWithSAML,"Condition":{"StringEquals":{"ID.example.com/a:aud":"x"}}
           1:149 error mismatched-action-for-principal: none of these principals can call `sts:AssumeRoleWithSAML`
         {"Federated":"accounts.google.com"} AssumeRoleWithWebIdentity,"Condition":{"StringEquals":{"ID.example.com/a:aud":"x"}}
-          1:80 security warning missing-condition-key-for-oidc-principal: whoever `accounts.google.com` knows can assume the role; ask for accounts.google.com:sub
+          1:80 security warning missing-condition-key-for-oidc-principal: any user of `accounts.google.com` can assume the role; add a condition on accounts.google.com:sub
         {"Service":"ec2.amazonaws.com"} AssumeRole
         "*" *,"Condition":{"StringEquals":{"ID.example.com/a:aud":"x"}}
         {"AWS":["AIDAQGZDR6CFBQ3PHMALW","AROAQGZDR6CFBQ3PHMALW"]} AssumeRole
@@ -262,9 +262,9 @@ fn accounts_have_twelve_digits() {
         123456789012
         ${aws:PrincipalAccount}
         1
-          1:89 error invalid-arn-account: `1` is no account, which has twelve digits
+          1:89 error invalid-arn-account: `1` is not a 12-digit account id
         me
-          1:89 error invalid-arn-account: `me` is no account, which has twelve digits
+          1:89 error invalid-arn-account: `me` is not a 12-digit account id
     "#]]
     .assert_eq(&found);
 }
@@ -296,7 +296,7 @@ fn what_is_said_twice_or_in_vain() {
         &statements.iter().map(String::as_str).collect::<Vec<_>>(),
         expect![[r#"
             {"Sid":"","Effect":"Allow","Action":["s3:Get*","S3:GetObject","s3:get*","s3:List?"],"Resource":["arn:aws:s3:::b/*","arn:aws:s3:::b/c/*","arn:aws:s3:::${aws:username}"]}
-              1:45 suggestion empty-sid-value: an empty Sid names nothing
+              1:45 suggestion empty-sid-value: the Sid is empty
               1:85 suggestion redundant-action: `S3:GetObject` is part of `s3:Get*`
               1:100 suggestion redundant-action: `s3:get*` is part of `s3:Get*`
               1:153 suggestion redundant-resource: `arn:aws:s3:::b/c/*` is part of `arn:aws:s3:::b/*`
@@ -304,13 +304,13 @@ fn what_is_said_twice_or_in_vain() {
             {"Effect":"Deny","Action":"s3:*","Resource":["*","arn:aws:s3:::${aws:username}"]}
               1:87 suggestion redundant-resource: `arn:aws:s3:::${aws:username}` is part of `*`
             {"Effect":"Allow","Action":"s3:GetObject","Resource":"arn:aws:s3:::b/*"},{"Effect":"Allow","Action":"s3:*","Resource":"*"}
-              1:38 suggestion redundant-statement: another statement says all that this one does
+              1:38 suggestion redundant-statement: another statement makes this one redundant
             {"Effect":"Allow","Action":"s3:GetObject","Resource":"arn:aws:s3:::b/*"},{"Effect":"Allow","Action":"s3:GetObject","Resource":"arn:aws:s3:::b/*"}
-              1:111 suggestion redundant-statement: another statement says all that this one does
+              1:111 suggestion redundant-statement: another statement makes this one redundant
             {"Effect":"Allow","Action":"s3:GetObject","Resource":"arn:aws:s3:::b/*","Condition":{"Bool":{"aws:SecureTransport":"true"}}},{"Effect":"Allow","Action":"s3:GetObject","Resource":"arn:aws:s3:::b/*"}
-              1:38 suggestion redundant-statement: another statement says all that this one does
+              1:38 suggestion redundant-statement: another statement makes this one redundant
             {"Effect":"Allow","Action":"s3:GetObject","Resource":"arn:aws:s3:::b/*"},{"Effect":"Allow","Action":"s3:GetObject","Resource":"arn:aws:s3:::b/*","Condition":{"Bool":{"aws:SecureTransport":"true"}}}
-              1:111 suggestion redundant-statement: another statement says all that this one does
+              1:111 suggestion redundant-statement: another statement makes this one redundant
             {"Effect":"Allow","Action":"s3:GetObject","Resource":"arn:aws:s3:::b/*"},{"Effect":"Deny","Action":"s3:Get*","Resource":"*"}
               1:38 warning unreachable-statement: another statement denies all that this one allows
             {"Effect":"Allow","Action":"s3:GetObject","Resource":"arn:aws:s3:::b/*"},{"Effect":"Deny","Action":"s3:Get*","Resource":"arn:aws:s3:::b/c"}
@@ -382,7 +382,7 @@ fn resource_policies() {
     };
     expect![[r#"
         {"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"*"}
-          1:68 security warning allow-with-any-principal: everybody, those of other accounts too, can do these actions
+          1:68 security warning allow-with-any-principal: any principal, in any account, can perform these actions
         {"Effect":"Allow","Principal":{"AWS":"123456789012"},"Action":"s3:GetObject","Resource":"*"},
                    {"Effect":"Deny","NotPrincipal":{"AWS":"123456789012"},"Action":"s3:*","Resource":"*"}
         {"Effect":"Allow","Principal":{"AWS":"123456789012"},"Action":"s3:GetObject","Resource":"*"},
