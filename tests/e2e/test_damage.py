@@ -70,8 +70,8 @@ def test_one_value_that_is_other_at_one_node_is_found_and_mended(cluster, monkey
         DIGEST_SECONDS,
         "node 3 serves again",
     )
-    assert re.search(r"divergence: nodes \[[124, ]+\] agree on another state", cluster.output())
-    assert "divergence: 1 slots now hold what node" in cluster.output()
+    assert re.search(r"divergence: nodes \[[124, ]+\] agree on a different state", cluster.output())
+    assert "divergence: 1 slots were repaired from node" in cluster.output()
     assert cluster.metric(3, "writ_alarms_total") >= 1
     for _ in range(ROUNDS):
         user = cluster.iam(3).get_user(UserName="somebody")["User"]

@@ -99,7 +99,7 @@ def test_tokens_compare(cluster, apart):
 def test_a_token_that_is_none_is_told_why(cluster, apart):
     one, other, _ = apart
     for tokens, why in [
-        ((one, other[:-1]), "it was changed or cut off"),
+        ((one, other[:-1]), "it was modified or truncated"),
         ([other] * 300, "more than 8192 characters"),
     ]:
         flags = [word for token in tokens for word in ("--token", token)]

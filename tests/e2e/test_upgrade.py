@@ -55,7 +55,7 @@ def test_a_new_field_is_written_once_every_node_knows_it(cluster):
     cluster.start_again(2)
     command = cluster.node_command(2)
     ready = f"http://{command[command.index('--listen-ops') + 1]}/readyz"
-    eventually(lambda: "older than what the cluster uses" in text_of(ready), START_SECONDS)
+    eventually(lambda: "below the cluster's feature level" in text_of(ready), START_SECONDS)
     assert not answers_200(ready)
     with pytest.raises(ClientError):
         cluster.iam(2).get_user(UserName="bob")

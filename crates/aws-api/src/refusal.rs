@@ -100,7 +100,7 @@ pub fn error_of(error: &Error) -> ApiError {
             "The conflict has the sides 1 to {sides}, and no side {number}."
         )),
         Error::NotSettledByChoice { actions } => ApiError::validation(format!(
-            "No choice of that kind settles the conflict. What does: {}.",
+            "That choice cannot resolve the conflict. Call one of: {}.",
             actions.join(", ")
         )),
         Error::InvalidClientTokenId => ApiError::invalid_client_token_id(
@@ -108,7 +108,7 @@ pub fn error_of(error: &Error) -> ApiError {
         ),
         Error::NoDataKey => ApiError::service_failure(
             Service::Iam,
-            "This node holds no data key to seal a secret under.",
+            "This node has no data key to encrypt a secret with.",
         ),
     }
 }
@@ -219,8 +219,8 @@ fn outbound_refusal(refusal: OutboundRefusal) -> ApiError {
             "Outbound identity federation is disabled for account {account}"
         )),
         OutboundRefusal::NoIssuer => ApiError::invalid_input(
-            "This node's configuration says no web_identity.issuer_url, below which services \
-             outside find the keys of tokens.",
+            "This node's configuration does not set web_identity.issuer_url, where external \
+             services find the keys that verify tokens.",
         ),
         OutboundRefusal::NoTokens => {
             ApiError::outbound_federation_disabled("OutboundWebIdentityFederation is disabled.")

@@ -121,8 +121,8 @@ pub(crate) async fn node(
     output.result(&format!("node {node} is removed\n"))?;
     if !not_drained.is_empty() {
         output.progress(&format!(
-            "the others may lack what it acknowledged last, which `writ recover` finds in its \
-             directory: {not_drained}\n"
+            "other nodes may lack its last acknowledged writes; run `writ recover` on its data \
+             directory to find them: {not_drained}\n"
         ))?;
     }
     Ok(Exit::Ok)

@@ -49,7 +49,7 @@ pub(crate) async fn run(
             let consistency_token = String::new();
             let message = v1::ResolveConflictRequest { id, choice, consistency_token };
             let reply = client.resolve_conflict(request(message)).await.map_err(Error::Refused)?;
-            output.progress("settled; the change's consistency token:\n")?;
+            output.progress("resolved; the change's consistency token:\n")?;
             output.result(&format!("{}\n", reply.into_inner().consistency_token))?;
         }
         Conflicts::Watch { common } => {

@@ -72,7 +72,7 @@ impl Context {
         let text = std::fs::read_to_string(&path)
             .map_err(|error| Error::Usage(format!("cannot read `{}`: {error}", path.display())))?;
         Self::parse(&text)
-            .map_err(|error| Error::Usage(format!("`{}` is wrong: {error}", path.display())))
+            .map_err(|error| Error::Usage(format!("`{}` is invalid: {error}", path.display())))
     }
 
     fn path(environment: &Environment) -> Option<PathBuf> {

@@ -78,13 +78,13 @@ pub struct Differences<M> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum PartError {
     /// Not everything that the part has was applied here.
-    #[error("it is ahead")]
+    #[error("the repair chunk is ahead of this state")]
     Ahead,
     /// They were collected by different barriers.
-    #[error("it was collected by another barrier")]
+    #[error("the repair chunk was garbage-collected at a different barrier")]
     Collected,
     /// It is no part of a state.
-    #[error("its slots are not those of a state")]
+    #[error("the repair chunk has malformed slots")]
     Malformed,
 }
 

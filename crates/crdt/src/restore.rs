@@ -16,10 +16,10 @@ pub enum RestoreError {
     #[error("the slots of a state are out of order")]
     Order,
     /// Siblings are missing, out of order, or not covered by the version vector.
-    #[error("a slot has siblings that it cannot have")]
+    #[error("a slot has invalid siblings")]
     Siblings,
     /// The whole has another digest.
-    #[error("a state has another digest than it was named by")]
+    #[error("a state does not match its recorded digest")]
     Digest,
 }
 

@@ -45,7 +45,7 @@ pub enum ApplyError {
     #[error("transaction {0:?} was applied before")]
     Duplicate(Dot),
     /// Something that it depends on is missing.
-    #[error("transaction {0:?} came before what it depends on")]
+    #[error("transaction {0:?} arrived before its dependencies")]
     Early(Dot),
 }
 

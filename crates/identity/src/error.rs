@@ -312,7 +312,7 @@ impl Quota {
 #[derive(Clone, Debug, PartialEq, Eq, ThisError)]
 pub enum SimulationFault {
     /// What is to be done is no `service:Action`.
-    #[error("`{action}` is no action")]
+    #[error("`{action}` is not an action")]
     ActionName {
         /// It.
         action: String,
@@ -533,7 +533,7 @@ pub enum Error {
     #[error("the SAML assertion: {0}")]
     Assertion(AssertionRefusal),
     /// AWS: `AccessDenied`: of whom an identity provider vouches for.
-    #[error("the role does not let whom the provider vouches for do {action}")]
+    #[error("the role does not let the federated caller perform {action}")]
     NotTrusted {
         /// What the trust policy does not allow.
         action: &'static str,
@@ -571,7 +571,7 @@ pub enum Error {
         sides: usize,
     },
     /// The choice cannot be made for the caller: only calls of its own settle the conflict.
-    #[error("no choice of that kind settles the conflict, but {actions:?}")]
+    #[error("that choice cannot resolve the conflict; use {actions:?}")]
     NotSettledByChoice {
         /// The actions that do.
         actions: Vec<String>,

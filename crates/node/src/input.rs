@@ -354,10 +354,10 @@ pub enum Refusal {
     #[error("this node's log was cut off")]
     CutOff,
     /// Some member's version does not know yet what the change says.
-    #[error("not every node knows this yet: finish the cluster's upgrade first")]
+    #[error("not every node supports this yet: finish the cluster's upgrade first")]
     FeatureLevel,
     /// The change is longer than a transaction may be.
-    #[error("the change is longer than a transaction may be")]
+    #[error("the change exceeds the size limit of a transaction")]
     TooLarge,
     /// There is no such account.
     #[error("there is no account {0}")]

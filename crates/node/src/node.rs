@@ -346,7 +346,7 @@ impl Node {
             Err(error) => return vec![Effect::Alarm { what: error.to_string() }],
         };
         if control.cluster_id() != self.cluster_id {
-            let what = "the control plane's state is of another cluster".to_owned();
+            let what = "the control plane's state is from another cluster".to_owned();
             return vec![Effect::Alarm { what }];
         }
         let newest = (control.epoch(), control.barrier().number);

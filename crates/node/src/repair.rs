@@ -186,7 +186,7 @@ impl Node {
 
 /// What an alarm says of slots that were found to differ: which they are, and not what they hold.
 fn located(peer: NodeId, keys: &[Box<[u8]>]) -> String {
-    let mut what = format!("divergence: {} slots now hold what node {peer} has:", keys.len());
+    let mut what = format!("divergence: {} slots were repaired from node {peer}:", keys.len());
     for key in keys.iter().take(NAMED_MAX) {
         what.push(' ');
         match Key::from_bytes(key) {

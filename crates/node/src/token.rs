@@ -32,19 +32,19 @@ pub const TOKENS_CHARS_MAX: usize = 8_192;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum TokenError {
     /// Not a token, or changed, or of another cluster's key.
-    #[error("a consistency token is not valid: it was changed or cut off")]
+    #[error("a consistency token is not valid: it was modified or truncated")]
     Invalid,
     /// Of a later version of tokens.
     #[error("a consistency token is of version {0}, which this node does not know")]
     Version(u8),
     /// Of another cluster.
-    #[error("a consistency token is of another cluster")]
+    #[error("a consistency token is from another cluster")]
     Cluster,
     /// Too many, or too long.
     #[error("the consistency tokens have more than {TOKENS_CHARS_MAX} characters in all")]
     TooLong,
     /// This node has not got the cluster's keys yet.
-    #[error("this node has not got the cluster's token key yet")]
+    #[error("this node has not received the cluster's token key yet")]
     NoKey,
 }
 

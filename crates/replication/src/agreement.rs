@@ -55,7 +55,7 @@ impl Digests {
     /// The state was found to be that of one who had outvoted this node.
     pub(crate) fn acquit(&mut self) {
         self.outvoted_by.clear();
-        info!("this node's state is that of most members again");
+        info!("this node's state matches the majority's again");
     }
 
     /// A peer is believed, though nobody voted.
@@ -174,8 +174,8 @@ impl<P> Replication<P> {
             } else {
                 let nodes: Vec<u32> = same.iter().map(|node| node.0).collect();
                 let what = format!(
-                    "divergence: nodes {nodes:?} agree on another state than this node's, which \
-                     answers nobody until it is mended"
+                    "divergence: nodes {nodes:?} agree on a different state; this node refuses \
+                     requests until it is repaired"
                 );
                 self.digests.outvoted_by = same;
                 self.distrust_kept();

@@ -153,7 +153,7 @@ impl<P> Replication<P> {
         let Some(stream) = self.streams.get_mut(&peer) else { return };
         let Fetch { hash, offset, length } = fetch;
         if stream.fetches >= FETCHES_MAX || length > FETCH_BYTES {
-            return self.refuse_peer(peer, "it asks for more of a snapshot than is its due");
+            return self.refuse_peer(peer, "its snapshot requests exceed the limit");
         }
         stream.fetches += 1;
         let session = stream.session;
@@ -191,8 +191,7 @@ impl<P> Replication<P> {
         }
         let due = self.bootstrap.fetch_bytes.min(snapshot.bytes.saturating_sub(offset));
         if bytes.len() as u64 != due {
-            return self
-                .refuse_peer(peer, "it sends less or more of a snapshot than was asked for");
+            return self.refuse_peer(peer, "it sent a snapshot chunk of the wrong length");
         }
         *received += due;
         let snapshot = *snapshot;
@@ -256,7 +255,7 @@ impl<P> Replication<P> {
         }
         if !vector.iter().all(|dot| self.roster.is_origin(*dot.actor)) {
             // Of a roster that this node has not seen yet, or forged.
-            self.close(peer, "its snapshot tells of nodes that are no writers of this cluster");
+            self.close(peer, "its snapshot refers to nodes that are not writers of this cluster");
             return None;
         }
         if dominates(self.log.applied(), vector) {

@@ -25,8 +25,8 @@ impl<P> Replication<P> {
         self.cut_off |= self.roster.is_origin(peer);
         self.refuse_peer(
             peer,
-            "it tells of transactions of this node that this node does not have: either its log \
-             was cut off, and it must join as a new node, or the peer lies",
+            "it reports transactions from this node that this node does not have: either this \
+             node's log was cut off and it must join as a new node, or the peer is faulty",
         );
     }
 }

@@ -99,7 +99,7 @@ impl<P> Replication<P> {
         };
         let lost = lag(&before, &progress.durable);
         self.alarm(format!(
-            "node {peer} has lost {lost} transactions that it had said were on its disk"
+            "node {peer} has lost {lost} transactions that it had reported as durable"
         ));
     }
 

@@ -156,8 +156,7 @@ impl<P> Replication<P> {
         let goes_on = !piece.is_empty() || copy.is_whole();
         if !is_more || !goes_on || !dominates(&copy.of.at, &asked.upto) {
             self.stop_asking();
-            return self
-                .refuse_peer(peer, "what it keeps of transactions is not what was asked for");
+            return self.refuse_peer(peer, "its transaction metadata does not match the request");
         }
         asked.upto.clone_from(&copy.of.at);
         asked.until_ms = self.now_ms.saturating_add(ANSWER_MS_MAX);
@@ -190,7 +189,7 @@ impl<P> Replication<P> {
             }
             (Taken::Malformed, Some(peer)) => {
                 self.stop_asking();
-                self.refuse_peer(peer, "what it keeps of transactions is malformed");
+                self.refuse_peer(peer, "its transaction metadata is malformed");
             }
         }
         self.take()

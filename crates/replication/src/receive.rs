@@ -72,7 +72,7 @@ impl<P> Replication<P> {
             return if behind {
                 Judgement::Ahead
             } else {
-                Judgement::Forged("tells of a node that is no writer of this cluster")
+                Judgement::Forged("names a node that is not a writer of this cluster")
             };
         }
         if self.early.get(dot).is_some_and(|known| known.bytes != *bytes) {

@@ -195,7 +195,7 @@ impl<P> Replication<P> {
             Mended::Malformed => {
                 if let Some(peer) = self.repair.round.as_ref().map(|round| round.peer) {
                     self.end_round();
-                    self.refuse_peer(peer, "it sends a part of a state that is none");
+                    self.refuse_peer(peer, "it sent a malformed repair chunk");
                 }
             }
         }

@@ -210,7 +210,7 @@ pub enum ReplayError {
     #[error("record {0:?} of the log is out of order")]
     Order(Dot),
     /// The log has more or fewer records than its lsns say.
-    #[error("the log does not hold the records that its lsn {0} tells of")]
+    #[error("the log's records do not match its lsn {0}")]
     LastLsn(u64),
 }
 

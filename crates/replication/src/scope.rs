@@ -78,7 +78,7 @@ impl Scope {
     /// is named, is a member.
     pub(crate) fn nobody(&self, roster: &Roster) -> Option<String> {
         if roster.present().next().is_none() {
-            return Some("this node knows no roster yet".to_owned());
+            return Some("this node has no membership list yet".to_owned());
         }
         match self {
             Self::All | Self::Quorum | Self::Regions => None,

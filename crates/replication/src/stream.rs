@@ -217,7 +217,7 @@ impl<P> Replication<P> {
     fn hello(&mut self, peer: NodeId, hello: Hello) {
         let Hello { cluster_id, node, epoch } = hello;
         if cluster_id != self.cluster_id {
-            return self.close(peer, "the peer is of another cluster");
+            return self.close(peer, "the peer is from another cluster");
         }
         if node != peer {
             return self.refuse_peer(peer, "its hello names another node");
@@ -226,7 +226,7 @@ impl<P> Replication<P> {
         // roster.
         let removed = self.roster.members.contains_key(&peer);
         if !self.roster.has(peer) && (removed || epoch <= self.roster.epoch) {
-            return self.close(peer, "the peer is no member");
+            return self.close(peer, "the peer is not a member");
         }
         if let Some(stream) = self.streams.get_mut(&peer) {
             stream.epoch = Some(stream.epoch.map_or(epoch, |known| known.max(epoch)));
@@ -276,7 +276,7 @@ impl<P> Replication<P> {
             .iter()
             .filter(|(_, stream)| self.now_ms.saturating_sub(stream.heard_ms) >= SILENCE_MS_MAX);
         for peer in silent.map(|(peer, _)| *peer).collect::<Vec<_>>() {
-            self.close(peer, "nothing was heard for too long");
+            self.close(peer, "the peer was silent for too long");
         }
     }
 
@@ -328,7 +328,7 @@ impl<P> Replication<P> {
             !self.roster.has(**peer) && (removed || !ahead)
         });
         for peer in gone.map(|(peer, _)| *peer).collect::<Vec<_>>() {
-            self.close(peer, "the peer is no member");
+            self.close(peer, "the peer is not a member");
         }
         // Of a removed node nothing comes any more but what a member has applied.
         let roster = &self.roster;

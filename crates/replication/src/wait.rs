@@ -368,7 +368,7 @@ impl<P> Replication<P> {
         let next = is_agreed.then(|| self.settled.next_cut(node)).flatten();
         let lag = lag(next.unwrap_or(&request.token), progress.at(request.stage));
         let mut why = match lag {
-            0 => "not agreed to be at every member".to_owned(),
+            0 => "not yet agreed to be stable".to_owned(),
             _ => self.why_behind(node, lag),
         };
         if request.scope == Scope::Regions

@@ -110,8 +110,8 @@ mod tests {
         assert!(!machine.is_outvoted(), "all differ");
         let effects = tells(&mut machine, 0, NodeId(4), digest(2, 2));
         assert!(machine.is_outvoted());
-        let text = "divergence: nodes [2, 3, 4] agree on another state \
-                    than this node's, which answers nobody until it is mended";
+        let text = "divergence: nodes [2, 3, 4] agree on a different state; \
+                    this node refuses requests until it is repaired";
         assert_eq!(alarms(&effects), [text]);
         // They go on, and it is not seen at the same moment as they.
         assert!(alarms(&tells(&mut machine, 0, NodeId(4), digest(3, 4))).is_empty());

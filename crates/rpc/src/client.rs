@@ -14,7 +14,7 @@ pub use crate::tls::{Identity, ServerName, Trust};
 #[derive(Debug, Error)]
 pub enum ConnectError {
     /// Not `host:port`.
-    #[error("`{address}` is no address: host:port is expected")]
+    #[error("`{address}` is not an address: host:port is expected")]
     Address {
         /// What was given.
         address: String,

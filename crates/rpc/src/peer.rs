@@ -52,8 +52,9 @@ pub fn identify<T, N>(
     let Some(fingerprint) = fingerprint(request) else {
         return Err(Status::unauthenticated("this call needs a node's certificate"));
     };
-    lookup(&fingerprint)
-        .ok_or_else(|| Status::unauthenticated("the certificate is of no node in the roster"))
+    lookup(&fingerprint).ok_or_else(|| {
+        Status::unauthenticated("the certificate does not belong to a cluster member")
+    })
 }
 
 /// Where a call comes from. Those whose connection was gone before it was asked count as one.

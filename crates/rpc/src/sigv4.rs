@@ -274,7 +274,7 @@ impl<C: Credentials> VerifyLayer<C> {
     async fn verify(&self, request: Request<Body>) -> Result<Request<Body>, Status> {
         let path = request.uri().path();
         if !is_signed_service(path) {
-            return Err(Status::unauthenticated("this method is for nodes, with certificates"));
+            return Err(Status::unauthenticated("this method requires a node certificate"));
         }
         let address = address(&request);
         let (mut parts, body) = request.into_parts();
@@ -291,7 +291,7 @@ impl<C: Credentials> VerifyLayer<C> {
         );
         let head = head.map_err(refused)?;
         let awaited = self.awaited.take(address).ok_or_else(|| {
-            Status::unavailable("too many messages of this address are awaited, try again")
+            Status::unavailable("too many pending messages from this address, try again")
         })?;
         let body = self.bodies.read(address, body).await.map_err(unread)?;
         drop(awaited);

@@ -60,7 +60,7 @@ impl Committer {
         guarded("committing", || self.run_unguarded()).inspect_err(|error| {
             tracing::error!(
                 error = error.with_causes(),
-                "the store failed and acknowledges nothing any more"
+                "the store failed and accepts no more writes"
             );
             poison(&shared, error, Vec::new());
         })

@@ -133,7 +133,7 @@ pub(crate) fn restrict(dir: &Path) -> Result<(), Error> {
 /// Waits, for a limited time, until a sled that was closed in this process lets go of the file: its
 /// threads may hold it a little longer than its `Db` lives. Nobody else has it: LOCK is ours.
 fn settle(dir: &Path) -> Result<(), Error> {
-    const DOING: &str = "waiting for the storage engine to let go of its file";
+    const DOING: &str = "waiting for the storage engine to release its file";
     let file = match File::open(dir.join(DB_FILE)) {
         Ok(file) => file,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),

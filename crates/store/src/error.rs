@@ -104,10 +104,10 @@ pub enum Error {
     #[error("the store is closed")]
     Closed,
     /// An earlier write failed. Nothing is acknowledged any more; the process has to exit.
-    #[error("the store failed earlier and acknowledges nothing any more")]
+    #[error("the store failed earlier and accepts no more writes")]
     Poisoned(#[source] Arc<Error>),
     /// A record does not continue its log.
-    #[error("{log} record {found} does not follow: {expected} is next")]
+    #[error("{log} record {found} is out of sequence: expected {expected}")]
     NotNext {
         /// Which log.
         log: &'static str,
@@ -205,7 +205,7 @@ mod tests {
         let full = Error::io("writing JOURNAL")(io::ErrorKind::StorageFull.into());
         assert_eq!(
             Error::Poisoned(Arc::new(full)).with_causes(),
-            "the store failed earlier and acknowledges nothing any more: writing JOURNAL: \
+            "the store failed earlier and accepts no more writes: writing JOURNAL: \
              no storage space"
         );
     }

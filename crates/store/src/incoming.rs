@@ -88,7 +88,7 @@ pub(crate) fn write(
         let file = options.open(path_of(dir, hash, bytes))?;
         let upto = offset + piece.len() as u64;
         if offset > file.metadata()?.len() || upto > bytes {
-            return Err(io::Error::new(io::ErrorKind::InvalidInput, "a piece behind a hole"));
+            return Err(io::Error::new(io::ErrorKind::InvalidInput, "chunk is out of range"));
         }
         file.write_all_at(piece, offset)?;
         if offset / SYNC_BYTES != upto / SYNC_BYTES {
@@ -130,7 +130,7 @@ pub(crate) fn read_all<E: From<Error>>(
     };
     read_ahead(read, each)?;
     let whole = hashed.finish() == *hash && left == 0;
-    let changed = || Error::damaged("a peer's snapshot is not what its name says");
+    let changed = || Error::damaged("a peer's snapshot does not match its hash");
     if whole { Ok(()) } else { Err(changed().into()) }
 }
 

@@ -107,7 +107,7 @@ impl Manifest {
     }
 
     fn from_text(text: &str) -> Result<Self, Error> {
-        let damaged = || Error::damaged("MANIFEST is not what was written");
+        let damaged = || Error::damaged("MANIFEST is corrupt");
         // The format comes first: another format may differ in everything behind it.
         let mut lines = text.lines();
         if lines.next() != Some("writ data directory") {
@@ -140,7 +140,7 @@ impl Manifest {
             Err(error) => return Err(Error::io("reading MANIFEST")(error)),
         };
         if length > MANIFEST_BYTES_MAX {
-            return Err(Error::damaged("MANIFEST is not what was written"));
+            return Err(Error::damaged("MANIFEST is corrupt"));
         }
         let bytes = fs::read(&path).map_err(Error::io("reading MANIFEST"))?;
         Self::from_text(&String::from_utf8_lossy(&bytes)).map(Some)
@@ -294,12 +294,9 @@ mod tests {
         let text = manifest().to_text();
         assert_eq!(Manifest::from_text(&text).unwrap(), manifest());
         check(&text, expect!["node 7 of cluster `writ-test`, ab"]);
-        check("", expect!["damaged: MANIFEST is not what was written"]);
-        check(
-            &text.replace("node 7", "node 8"),
-            expect!["damaged: MANIFEST is not what was written"],
-        );
-        check(&format!("{text}more\n"), expect!["damaged: MANIFEST is not what was written"]);
+        check("", expect!["damaged: MANIFEST is corrupt"]);
+        check(&text.replace("node 7", "node 8"), expect!["damaged: MANIFEST is corrupt"]);
+        check(&format!("{text}more\n"), expect!["damaged: MANIFEST is corrupt"]);
         check(
             "writ data directory\nformat 9\nall else differs",
             expect!["the data directory has format `9`, this release reads format `5`"],

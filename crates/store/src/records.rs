@@ -230,7 +230,7 @@ impl Assembler {
     /// Takes the next part; gives the record that it completes.
     pub(crate) fn push(&mut self, key: &[u8], value: &[u8]) -> Result<Option<Record>, Error> {
         let (stem, part) =
-            Stem::split(key).ok_or_else(|| Error::damaged("a key of no known form"))?;
+            Stem::split(key).ok_or_else(|| Error::damaged("a key has an unknown format"))?;
         let pending = match self.pending.take() {
             None if part == 0 => {
                 let parts = frame::part_count(value).map_err(|error| broken(&stem, &error))?;

@@ -97,7 +97,7 @@ impl Header {
 }
 
 fn damaged(lsn: u64) -> Error {
-    Error::damaged(format!("the snapshot at transaction {lsn} is not what was written"))
+    Error::damaged(format!("the snapshot at transaction {lsn} is corrupt"))
 }
 
 fn path_of(dir: &Path, lsn: u64) -> PathBuf {
@@ -132,7 +132,7 @@ impl Snapshots {
             let path = entry.map_err(Error::io(DOING))?.path();
             let named = |extension| path.extension().is_some_and(|found| found == extension);
             if named("new") {
-                tracing::warn!(path = %path.display(), "removing what was not finished");
+                tracing::warn!(path = %path.display(), "removing unfinished snapshots");
                 fs::remove_file(&path).map_err(Error::io(DOING))?;
             } else if named("snap") {
                 match Self::look(&path).map_err(Error::io(DOING))? {
@@ -223,12 +223,12 @@ impl Snapshots {
                 )));
             }
             if lsn.saturating_add(1) < state.first_lsn {
-                tracing::warn!(lsn, "removing a snapshot that the log does not reach back to");
+                tracing::warn!(lsn, "removing a snapshot older than the start of the log");
                 fs::remove_file(path_of(&dir, lsn)).map_err(Error::io("removing a snapshot"))?;
             } else if chain.get(&lsn) == Some(&hash) {
                 kept.push((info, file));
             } else {
-                let what = format!("the snapshot at transaction {lsn} is of another log");
+                let what = format!("the snapshot at transaction {lsn} belongs to another log");
                 return Err(Error::damaged(what));
             }
         }

@@ -324,7 +324,7 @@ mod tests {
 
     #[test]
     fn what_is_of_no_known_form_is_damage() {
-        check(|batch, _| batch.insert(b"odd", b""), expect!["a key of no known form"]);
+        check(|batch, _| batch.insert(b"odd", b""), expect!["a key has an unknown format"]);
         check(
             |batch, _| batch.insert(transaction(2).part(1), b""),
             expect!["transaction 2: a part is missing or has the wrong length"],

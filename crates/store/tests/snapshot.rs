@@ -167,7 +167,7 @@ fn a_log_must_go_on_from_its_snapshot() {
     other.submit_and_wait(Op::Append(vec![(3, Arc::from(*b"other"))])).unwrap();
     write(&other, 3, b"three");
     fs::copy(files(other_dir.path()).remove(0), &path).unwrap();
-    assert_eq!(open(dir.path()), "the snapshot at transaction 3 is of another log");
+    assert_eq!(open(dir.path()), "the snapshot at transaction 3 belongs to another log");
     // One that has more than the log.
     let (longer_dir, longer) = filled(9);
     write(&longer, 7, b"seven");

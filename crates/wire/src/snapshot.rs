@@ -59,10 +59,10 @@ pub enum DecodeError {
     #[error("a snapshot of format {0}, which this release does not know")]
     Format(u8),
     /// It ends too early.
-    #[error("a snapshot that is cut off")]
+    #[error("a truncated snapshot")]
     CutOff,
     /// Something behind its end.
-    #[error("a snapshot with something behind its end")]
+    #[error("a snapshot with trailing bytes")]
     Surplus,
     /// A field is malformed.
     #[error("a snapshot whose `{0}` is malformed")]

@@ -124,7 +124,7 @@ impl Form {
     /// When the action is of another service, or the body too long or something else.
     pub fn parse_json(target: &str, body: &[u8]) -> Result<Self, ApiError> {
         let action = target.strip_prefix(TARGET_PREFIX);
-        let action = action.ok_or_else(|| malformed("The target is of no service that is here"))?;
+        let action = action.ok_or_else(|| malformed("The target names an unsupported service"))?;
         if body.len() > BODY_BYTES_MAX {
             return Err(malformed("The body is too long"));
         }

@@ -446,7 +446,7 @@ fn everything_else_has_awss_code() {
             ValidationError (400): The requested DurationSeconds exceeds the 1 hour session limit for roles assumed by role chaining
             ConcurrentModification (409): Concurrent changes to the user X disagree. Write it again, or delete it, to settle them.
             InvalidClientTokenId (403): The security token included in the request is invalid.
-            ServiceFailure (500): This node holds no data key to seal a secret under."#]],
+            ServiceFailure (500): This node has no data key to encrypt a secret with."#]],
     );
 }
 

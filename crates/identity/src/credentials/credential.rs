@@ -198,7 +198,7 @@ pub enum SessionError {
     #[error("the session's principal is gone or contested")]
     PrincipalGone,
     /// What was delegated was taken back, or is contested. AWS: `InvalidClientTokenId`.
-    #[error("the approval that the session came of does not stand")]
+    #[error("the approval that created the session is not valid")]
     ApprovalGone,
 }
 

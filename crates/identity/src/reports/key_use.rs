@@ -83,7 +83,7 @@ pub(crate) fn note(
     NoteKeyUse { key, service, region }: &NoteKeyUse,
 ) -> Result<Outcome, Error> {
     let Credential::Node(_) = ctx.caller.credential else {
-        let message = "Only nodes note uses of access keys".to_owned();
+        let message = "Only nodes record access key usage".to_owned();
         return Err(Error::AccessDenied { message: message.into() });
     };
     let account = ctx.caller.account;

@@ -153,7 +153,7 @@ pub(crate) fn note(
     NoteServiceUses { uses }: &NoteServiceUses,
 ) -> Result<Outcome, Error> {
     let Credential::Node(_) = ctx.caller.credential else {
-        let message = "Only nodes note uses of services".to_owned();
+        let message = "Only nodes record service usage".to_owned();
         return Err(Error::AccessDenied { message: message.into() });
     };
     let account = ctx.caller.account;

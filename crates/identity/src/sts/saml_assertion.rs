@@ -63,7 +63,7 @@ pub enum AssertionRefusal {
     #[error("it is not encrypted")]
     NotEncrypted,
     /// Another than the provider's entity issued it.
-    #[error("another than the provider issued it")]
+    #[error("its issuer is not the provider")]
     Issuer,
     /// Its audience is somebody else.
     #[error("it is for another audience")]

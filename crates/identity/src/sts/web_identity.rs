@@ -34,7 +34,7 @@ use crate::{
 #[derive(Clone, Debug, PartialEq, Eq, ThisError)]
 pub enum TokenRefusal {
     /// AWS: `InvalidIdentityToken`.
-    #[error("it is no JSON web token")]
+    #[error("it is not a JSON web token")]
     NotAToken,
     /// AWS: `InvalidIdentityToken`.
     #[error("it lacks the claim `{name}`")]
@@ -64,10 +64,10 @@ pub enum TokenRefusal {
     #[error("no key of its issuer verifies it")]
     NoKey,
     /// AWS: `InvalidIdentityToken`: neither an authority nor a thumbprint vouches for a host.
-    #[error("nobody vouches for its issuer's host")]
+    #[error("its issuer's host is not trusted")]
     Thumbprint,
     /// AWS: `InvalidIdentityToken`.
-    #[error("it is for somebody else")]
+    #[error("it is for another audience")]
     Audience,
     /// AWS: `InvalidIdentityToken`.
     #[error("it is not valid yet")]

@@ -84,7 +84,7 @@ fn a_property_that_was_set_two_ways_at_once_is_not_set() {
                 account_property: account 123456789012, property RoleManager/Enabled
                   node 1, 123456789012:root, PutAccountProperties: true
                   node 2, 123456789012:root, PutAccountProperties: false
-                  withheld: what the property lets others do
+                  withheld: access that the property grants
                   1: iam:PutAccountProperties
                   2: iam:PutAccountProperties
             b: root Resolve account_property 1

@@ -97,7 +97,7 @@ fn a_contest_outlives_every_barrier() {
                 inline_policy: user bob, inline policy `i`
                   node 1, 123456789012:root, DeleteUserPolicy: removed
                   node 2, 123456789012:root, PutUserPolicy: a document of 98 characters
-                  withheld: what not every side allows; what any side denies counts
+                  withheld: access unless all sides allow it and none denies it
                   2: iam:PutUserPolicy
                   remove: iam:DeleteUserPolicy
             b: root PutUserPolicy bob i allow:s3:*

@@ -38,7 +38,7 @@ fn a_group_or_policy_that_was_deleted_while_it_was_used_is_kept_or_deleted() {
                 existence: group g, whether it exists
                   node 1, 123456789012:root, AddUserToGroup: made at T
                   node 2, 123456789012:root, DeleteGroup: removed
-                  withheld: what it allows; what it denies counts
+                  withheld: its allows; its denies still apply
                   1: iam:CreateGroup iam:AddUserToGroup
                   remove: iam:DeleteGroup
             b: root Resolve existence 1
@@ -58,7 +58,7 @@ fn a_group_or_policy_that_was_deleted_while_it_was_used_is_kept_or_deleted() {
                 existence: policy P, whether it exists
                   node 1, 123456789012:root, CreatePolicyVersion: made at T
                   node 2, 123456789012:root, DeletePolicy: removed
-                  withheld: what it allows; what it denies counts
+                  withheld: its allows; its denies still apply
                   1: iam:CreatePolicy iam:CreatePolicyVersion
                   remove: iam:DeletePolicy
             b: root Resolve existence remove
@@ -127,7 +127,7 @@ fn rivals_and_what_is_over_a_limit_are_settled_by_calls_of_ones_own() {
                 rivals: user bob, the name `bob`
                   node 1, 123456789012:root, CreateUser: arn:aws:iam::123456789012:user/bob ID
                   node 2, 123456789012:root, CreateUser: arn:aws:iam::123456789012:user/Bob ID
-                  withheld: the credentials of all of them, and giving them anything
+                  withheld: the credentials of all of them, and new grants to them
                   by a call: iam:UpdateUser iam:DeleteUser
             root Resolve rivals 1
                 NotSettledByChoice { actions: ["iam:UpdateUser", "iam:DeleteUser"] }
@@ -175,7 +175,7 @@ fn versions_that_a_merge_brought_over_the_limit_are_deleted_by_a_call_of_ones_ow
                   node 1, 123456789012:root, CreatePolicyVersion: a document of 99 characters
                   node 2, 123456789012:root, CreatePolicyVersion: a document of 99 characters
                   node 2, 123456789012:root, DeletePolicyVersion: removed; doubted: its author's right was changed by CreatePolicyVersion, node 1
-                  withheld: what not every side allows; what any side denies counts
+                  withheld: access unless all sides allow it and none denies it
                   1: iam:CreatePolicyVersion
                   2: iam:CreatePolicyVersion
                   remove: iam:DeletePolicyVersion

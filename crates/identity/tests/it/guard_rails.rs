@@ -367,7 +367,7 @@ fn a_guard_rail_stands_that_somebody_detached_who_might_not() {
                 guard_rail_attachment: account 123456789012, guard rail p-oposj7nxjcbk at 222222222222
                   node 1, 123456789012:root, AttachGuardRail: attached
                   node 2, 123456789012:user/mgr, DetachGuardRail: removed; doubted: its author's right was changed by DeleteUserPolicy, node 1
-                  withheld: what it allows; what it denies counts
+                  withheld: its allows; its denies still apply
                   1: organizations:AttachPolicy
                   remove: organizations:DetachPolicy
             root Resolve guard_rail_attachment remove
@@ -440,14 +440,14 @@ fn a_contested_guard_rail_is_attached_nowhere_before_it_is_settled() {
                 ConcurrentModification { noun: Policy, name: "p-oposj7nxjcbk" }
             conflicts
                 description: account 123456789012, description
-                  node 1, 123456789012:root, CreateScp: 
-                  node 2, 123456789012:root, DeleteGuardRail: removed; doubted: its author's right was changed by UpdateScp, node 1
+                  node 1, 123456789012:root, CreateGuardRail: 
+                  node 2, 123456789012:root, DeleteGuardRail: removed; doubted: its author's right was changed by UpdateGuardRail, node 1
                   withheld: nothing
                   1: organizations:UpdatePolicy
                 guard_rail: account 123456789012, guard rail p-oposj7nxjcbk
-                  node 1, 123456789012:root, UpdateScp: a document of 99 characters
-                  node 2, 123456789012:root, DeleteGuardRail: removed; doubted: its author's right was changed by UpdateScp, node 1
-                  withheld: what not every side allows; what any side denies counts
+                  node 1, 123456789012:root, UpdateGuardRail: a document of 99 characters
+                  node 2, 123456789012:root, DeleteGuardRail: removed; doubted: its author's right was changed by UpdateGuardRail, node 1
+                  withheld: access unless all sides allow it and none denies it
                   1: organizations:CreatePolicy
                   remove: organizations:DeletePolicy
             root Resolve guard_rail 1
@@ -494,14 +494,14 @@ fn policies_of_who_manages_may_ask_for_tags_of_guard_rails() {
                 guard_rail_tag: account 123456789012, tag of guard rail p-oposj7nxjcbk team
                   node 1, 123456789012:root, TagGuardRail: team=b
                   node 2, 123456789012:root, TagGuardRail: team=a
-                  withheld: what conditions on the tag allow
+                  withheld: access conditional on the tag
                   1: organizations:TagResource
                   2: organizations:TagResource
                   remove: organizations:UntagResource
                 guard_rail: account 123456789012, guard rail p-oposj7nxjcbk
-                  node 1, 123456789012:root, CreateScp: a document of 101 characters
-                  node 1, 123456789012:user/mgr, UpdateScp: a document of 99 characters; doubted: its author's right was changed by TagGuardRail, node 2
-                  withheld: what not every side allows; what any side denies counts
+                  node 1, 123456789012:root, CreateGuardRail: a document of 101 characters
+                  node 1, 123456789012:user/mgr, UpdateGuardRail: a document of 99 characters; doubted: its author's right was changed by TagGuardRail, node 2
+                  withheld: access unless all sides allow it and none denies it
                   1: organizations:UpdatePolicy
                   2: organizations:UpdatePolicy
                   remove: organizations:DeletePolicy

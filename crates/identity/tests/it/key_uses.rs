@@ -24,7 +24,7 @@ fn a_use_is_noted_by_nodes_alone_and_shown_to_who_may_ask() {
             root GetAccessKeyLastUsed key1
                 GetAccessKeyLastUsed(LastUsed { user: Some(UserName("bob")), used: None })
             bob NoteKeyUse key1 iam us-east-1
-                AccessDenied { message: "Only nodes note uses of access keys" }
+                AccessDenied { message: "Only nodes record access key usage" }
             root NoteKeyUse key1 iam us-east-1
                 done
             root GetAccessKeyLastUsed key1

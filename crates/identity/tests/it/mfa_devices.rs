@@ -541,7 +541,7 @@ fn a_change_by_a_session_whose_factor_is_taken_away_at_once_is_doubted() {
                 inline_policy: user ann, inline policy `in`
                   node 1, 123456789012:root, DeactivateMFADevice: removed
                   node 2, 123456789012:user/bob, PutUserPolicy: a document of 99 characters; doubted: its author's right was changed by DeactivateMFADevice, node 1
-                  withheld: what not every side allows; what any side denies counts
+                  withheld: access unless all sides allow it and none denies it
                   2: iam:PutUserPolicy
                   remove: iam:DeleteUserPolicy
         "#]],

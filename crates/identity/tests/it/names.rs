@@ -60,7 +60,7 @@ fn the_first_that_is_decided_works_again_and_the_other_is_quarantined() {
                 quarantined: user Bob, the name `bob`
                   node 1, 123456789012:root, CreateUser: arn:aws:iam::123456789012:user/bob (AIDA7QWOEIAJRJPNQHOPE, has the name)
                   node 2, 123456789012:root, CreateUser: arn:aws:iam::123456789012:user/Bob (AIDAZS3SNJANOQUSL2UKZ, has lost the name)
-                  withheld: the credentials of whoever lost the name, and giving it anything
+                  withheld: the credentials of the name's loser, and new grants to it
                   by a call: iam:UpdateUser iam:DeleteUser
             decide
                 nothing
@@ -111,7 +111,7 @@ fn who_lost_before_anybody_knew_of_both_is_quarantined_from_then_on() {
             a: conflicts
                 quarantined: user bob, the name `bob`
                   node 1, 123456789012:root, CreateUser: arn:aws:iam::123456789012:user/bob (AIDA7QWOEIAJRJPNQHOPE, has lost the name)
-                  withheld: the credentials of whoever lost the name, and giving it anything
+                  withheld: the credentials of the name's loser, and new grants to it
                   by a call: iam:UpdateUser iam:DeleteUser
             b: auth key2
                 yes, arn:aws:iam::123456789012:user/Bob
@@ -127,7 +127,7 @@ fn who_lost_before_anybody_knew_of_both_is_quarantined_from_then_on() {
                 quarantined: user bob, the name `bob`
                   node 2, 123456789012:root, CreateUser: arn:aws:iam::123456789012:user/Bob (AIDAZS3SNJANOQUSL2UKZ, has the name)
                   node 1, 123456789012:root, CreateUser: arn:aws:iam::123456789012:user/bob (AIDA7QWOEIAJRJPNQHOPE, has lost the name)
-                  withheld: the credentials of whoever lost the name, and giving it anything
+                  withheld: the credentials of the name's loser, and new grants to it
                   by a call: iam:UpdateUser iam:DeleteUser
         "#]],
     );
@@ -255,7 +255,7 @@ fn who_lost_a_name_stays_lost_when_the_holder_is_gone() {
             conflicts
                 quarantined: user Bob, the name `bob`
                   node 2, 123456789012:root, CreateUser: arn:aws:iam::123456789012:user/Bob (AIDAZS3SNJANOQUSL2UKZ, has lost the name)
-                  withheld: the credentials of whoever lost the name, and giving it anything
+                  withheld: the credentials of the name's loser, and new grants to it
                   by a call: iam:UpdateUser iam:DeleteUser
             decide
                 0 claimed, 1 released
@@ -264,7 +264,7 @@ fn who_lost_a_name_stays_lost_when_the_holder_is_gone() {
             conflicts
                 quarantined: user Bob, the name `bob`
                   node 2, 123456789012:root, CreateUser: arn:aws:iam::123456789012:user/Bob (AIDAZS3SNJANOQUSL2UKZ, has lost the name)
-                  withheld: the credentials of whoever lost the name, and giving it anything
+                  withheld: the credentials of the name's loser, and new grants to it
                   by a call: iam:UpdateUser iam:DeleteUser
             root CreateUser bob
                 EntityAlreadyExists { noun: User, name: "bob" }
@@ -376,12 +376,12 @@ fn what_a_quarantined_policy_or_group_allows_does_not_count_and_it_can_be_delete
                 quarantined: group g, the name `g`
                   node 1, 123456789012:root, CreateGroup: arn:aws:iam::123456789012:group/g (AGPAEKLIS3IE3CDNNJSPQ, has the name)
                   node 2, 123456789012:root, CreateGroup: arn:aws:iam::123456789012:group/g (AGPASCFVAJSEZEWYSQBKN, has lost the name)
-                  withheld: what it allows, and giving it anything; what it denies counts
+                  withheld: its allows, and additions to it; its denies still apply
                   by a call: iam:UpdateGroup iam:DeleteGroup
                 quarantined: policy P, the name `p`
                   node 1, 123456789012:root, CreatePolicy: arn:aws:iam::123456789012:policy/P (ANPADFJMYN7OI4KL2BPT6, has the name)
                   node 2, 123456789012:root, CreatePolicy: arn:aws:iam::123456789012:policy/P (ANPAATOQYLAARXUWIASCL, has lost the name)
-                  withheld: what it allows, and giving it anything; what it denies counts
+                  withheld: its allows, and additions to it; its denies still apply
                   by a call: iam:DeletePolicy
         "#]],
     );
@@ -419,7 +419,7 @@ fn a_holder_whose_deletion_is_contested_keeps_the_name_from_others() {
                 quarantined: user bob, the name `bob`
                   node 1, 123456789012:root, CreateUser: arn:aws:iam::123456789012:user/bob (AIDAMT6X246Q5WOMSTJRR, has the name)
                   node 1, 123456789012:root, CreateUser: arn:aws:iam::123456789012:user/bob (AIDA7QWOEIAJRJPNQHOPE, has lost the name)
-                  withheld: the credentials of whoever lost the name, and giving it anything
+                  withheld: the credentials of the name's loser, and new grants to it
                   by a call: iam:UpdateUser iam:DeleteUser
                 existence: user bob, whether it exists
                   node 1, 123456789012:root, DeleteUser: removed
@@ -434,7 +434,7 @@ fn a_holder_whose_deletion_is_contested_keeps_the_name_from_others() {
                 quarantined: user bob, the name `bob`
                   node 1, 123456789012:root, CreateUser: arn:aws:iam::123456789012:user/bob (AIDAMT6X246Q5WOMSTJRR, has the name)
                   node 1, 123456789012:root, CreateUser: arn:aws:iam::123456789012:user/bob (AIDA7QWOEIAJRJPNQHOPE, has lost the name)
-                  withheld: the credentials of whoever lost the name, and giving it anything
+                  withheld: the credentials of the name's loser, and new grants to it
                   by a call: iam:UpdateUser iam:DeleteUser
                 existence: user bob, whether it exists
                   node 1, 123456789012:root, DeleteUser: removed

@@ -160,7 +160,7 @@ fn lists_of_thumbprints_that_were_set_at_once_are_a_conflict() {
                 oidc_thumbprints: OpenID Connect provider idp.example.com, thumbprints
                   node 1, 123456789012:root, UpdateOpenIDConnectProviderThumbprint: none
                   node 2, 123456789012:root, UpdateOpenIDConnectProviderThumbprint: 990f4193972f2becf12ddeda5237f9c952f20d9e
-                  withheld: keys from hosts that not every side vouches for
+                  withheld: keys from hosts that not every side trusts
                   1: iam:UpdateOpenIDConnectProviderThumbprint
                   2: iam:UpdateOpenIDConnectProviderThumbprint
             root Resolve oidc_thumbprints 2
@@ -195,7 +195,7 @@ fn one_that_was_used_and_deleted_at_once_can_only_be_deleted() {
                 existence: OpenID Connect provider idp.example.com, whether it exists
                   node 1, 123456789012:root, AddClientIDToOpenIDConnectProvider: made at T
                   node 2, 123456789012:root, DeleteOpenIDConnectProvider: removed
-                  withheld: what it allows; what it denies counts
+                  withheld: its allows; its denies still apply
                   remove: iam:DeleteOpenIDConnectProvider
             root AddClientIDToOpenIDConnectProvider idp.example.com c
                 ConcurrentModification { noun: OidcProvider, name: "arn:aws:iam::123456789012:oidc-provider/idp.example.com" }
@@ -231,7 +231,7 @@ fn two_of_one_url_are_rivals_until_one_is_deleted() {
                 rivals: OpenID Connect provider idp.example.com, the name `idp.example.com`
                   node 1, 123456789012:root, CreateOpenIDConnectProvider: arn:aws:iam::123456789012:oidc-provider/idp.example.com ID
                   node 2, 123456789012:root, CreateOpenIDConnectProvider: arn:aws:iam::123456789012:oidc-provider/idp.example.com ID
-                  withheld: what they allow, and giving them anything; what they deny counts
+                  withheld: their allows, and additions to them; their denies apply
                   by a call: iam:DeleteOpenIDConnectProvider
             root AddClientIDToOpenIDConnectProvider idp.example.com c
                 ConcurrentModification { noun: OidcProvider, name: "arn:aws:iam::123456789012:oidc-provider/idp.example.com" }

@@ -55,13 +55,13 @@ fn what_a_revoked_key_did_meanwhile_is_doubted_until_somebody_settles_it() {
                 attachment: user bob, attachment of arn:aws:iam::123456789012:policy/P
                   node 1, 123456789012:root, UpdateAccessKey: removed
                   node 2, 123456789012:user/adm, AttachUserPolicy: attached; doubted: its author's right was changed by UpdateAccessKey, node 1
-                  withheld: what it allows; what it denies counts
+                  withheld: its allows; its denies still apply
                   2: iam:AttachUserPolicy
                   remove: iam:DetachUserPolicy
                 inline_policy: user bob, inline policy `i`
                   node 1, 123456789012:root, PutUserPolicy: a document of 101 characters
                   node 2, 123456789012:user/adm, DeleteUserPolicy: removed; doubted: its author's right was changed by UpdateAccessKey, node 1
-                  withheld: what not every side allows; what any side denies counts
+                  withheld: access unless all sides allow it and none denies it
                   1: iam:PutUserPolicy
                   remove: iam:DeleteUserPolicy
             collect

@@ -82,7 +82,7 @@ fn a_feature_that_was_switched_off_and_on_at_once_is_off() {
                 root_access_feature: account 123456789012, feature RootCredentialsManagement
                   node 1, 123456789012:root, DisableOrganizationsRootCredentialsManagement: removed
                   node 2, 123456789012:root, EnableOrganizationsRootCredentialsManagement: on
-                  withheld: the feature, and sessions that rest on it
+                  withheld: the feature, and sessions that depend on it
                   2: iam:EnableOrganizationsRootCredentialsManagement
                   remove: iam:DisableOrganizationsRootCredentialsManagement
             root Resolve root_access_feature 2

@@ -137,7 +137,7 @@ fn an_assertion_is_of_the_provider_for_this_service_and_in_time() {
              -> 
                 arn:aws:sts::123456789012:assumed-role/ops/sess for bob
             b=2< -> b=3<
-                the SAML assertion: another than the provider issued it
+                the SAML assertion: its issuer is not the provider
             saml"/> -> saml" NotBefore="2023-11-14T22:30:00Z"/>
                 the SAML assertion: it is not valid yet
             https://signin.aws -> https://eu-west-1.signin.aws
@@ -285,8 +285,8 @@ fn tags_and_a_source_identity_need_leave_of_their_own() {
         "",
         &more,
         expect![[r#"
-        the role does not let whom the provider vouches for do sts:TagSession
-        the role does not let whom the provider vouches for do sts:SetSourceIdentity
+        the role does not let the federated caller perform sts:TagSession
+        the role does not let the federated caller perform sts:SetSourceIdentity
     "#]],
     );
     let all = r#""sts:AssumeRoleWithSAML","sts:TagSession","sts:SetSourceIdentity""#;
@@ -297,7 +297,7 @@ fn tags_and_a_source_identity_need_leave_of_their_own() {
         &more,
         expect![[r#"
         arn:aws:sts::123456789012:assumed-role/ops/sess for bob
-        the role does not let whom the provider vouches for do sts:AssumeRoleWithSAML
+        the role does not let the federated caller perform sts:AssumeRoleWithSAML
     "#]],
     );
 }
@@ -333,13 +333,13 @@ fn a_trust_policy_asks_for_what_the_assertion_says() {
         expect![[r#"
             arn:aws:sts::123456789012:assumed-role/ops/sess for bob
             arn:aws:sts::123456789012:assumed-role/ops/sess for bob
-            the role does not let whom the provider vouches for do sts:AssumeRoleWithSAML
-            the role does not let whom the provider vouches for do sts:AssumeRoleWithSAML
-            the role does not let whom the provider vouches for do sts:AssumeRoleWithSAML
-            the role does not let whom the provider vouches for do sts:AssumeRoleWithSAML
+            the role does not let the federated caller perform sts:AssumeRoleWithSAML
+            the role does not let the federated caller perform sts:AssumeRoleWithSAML
+            the role does not let the federated caller perform sts:AssumeRoleWithSAML
+            the role does not let the federated caller perform sts:AssumeRoleWithSAML
             arn:aws:sts::123456789012:assumed-role/ops/sess for bob
             arn:aws:sts::123456789012:assumed-role/ops/sess for bob
-            the role does not let whom the provider vouches for do sts:AssumeRoleWithSAML
+            the role does not let the federated caller perform sts:AssumeRoleWithSAML
         "#]],
     );
 }
@@ -381,12 +381,12 @@ fn a_provider_that_may_be_gone_or_another_vouches_for_nobody() {
         sync
             arn:aws:sts::123456789012:assumed-role/ops/sess for bob
         root UpdateSAMLProvider idp metadata-2.xml
-            the SAML assertion: another than the provider issued it
+            the SAML assertion: its issuer is not the provider
         root UpdateAssumeRolePolicy ops trust:123456789012
-            the role does not let whom the provider vouches for do sts:AssumeRoleWithSAML
+            the role does not let the federated caller perform sts:AssumeRoleWithSAML
         root DeleteRolePolicy ops in
         root DeleteRole ops
-            the role does not let whom the provider vouches for do sts:AssumeRoleWithSAML
+            the role does not let the federated caller perform sts:AssumeRoleWithSAML
     "#]]
     .assert_eq(&said);
 }

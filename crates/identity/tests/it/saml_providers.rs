@@ -198,7 +198,7 @@ fn documents_that_were_set_at_once_are_a_conflict() {
                 existence: SAML provider idp, whether it exists
                   node 1, 123456789012:root, UpdateSAMLProvider: made at T
                   node 2, 123456789012:root, DeleteSAMLProvider: removed
-                  withheld: what it allows; what it denies counts
+                  withheld: its allows; its denies still apply
                   remove: iam:DeleteSAMLProvider
                 saml_metadata: SAML provider idp, metadata
                   node 1, 123456789012:root, UpdateSAMLProvider: valid until 2090-01-01T00:00:00Z
@@ -215,7 +215,7 @@ fn documents_that_were_set_at_once_are_a_conflict() {
                 rivals: SAML provider idp, the name `idp`
                   node 1, 123456789012:root, CreateSAMLProvider: arn:aws:iam::123456789012:saml-provider/idp ID
                   node 2, 123456789012:root, CreateSAMLProvider: arn:aws:iam::123456789012:saml-provider/idp ID
-                  withheld: what they allow, and giving them anything; what they deny counts
+                  withheld: their allows, and additions to them; their denies apply
                   by a call: iam:DeleteSAMLProvider
         "#]],
     );

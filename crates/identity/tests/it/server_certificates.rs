@@ -124,7 +124,7 @@ fn one_that_was_used_and_deleted_at_once_can_only_be_deleted() {
                 existence: server certificate web, whether it exists
                   node 1, 123456789012:root, TagServerCertificate: made at T
                   node 2, 123456789012:root, DeleteServerCertificate: removed
-                  withheld: what it allows; what it denies counts
+                  withheld: its allows; its denies still apply
                   remove: iam:DeleteServerCertificate
             root GetServerCertificate web
                 ConcurrentModification { noun: ServerCertificate, name: "web" }
@@ -155,7 +155,7 @@ fn two_of_one_name_are_rivals_until_one_is_renamed() {
                 rivals: server certificate web, the name `web`
                   node 1, 123456789012:root, UploadServerCertificate: arn:aws:iam::123456789012:server-certificate/web ID
                   node 2, 123456789012:root, UploadServerCertificate: arn:aws:iam::123456789012:server-certificate/web ID
-                  withheld: what they allow, and giving them anything; what they deny counts
+                  withheld: their allows, and additions to them; their denies apply
                   by a call: iam:UpdateServerCertificate iam:DeleteServerCertificate
             root TagServerCertificate web a=b
                 ConcurrentModification { noun: ServerCertificate, name: "web" }

@@ -127,15 +127,15 @@ fn a_token_must_be_of_a_provider_for_a_client_and_in_time() {
             "aud":"cli"
                 arn:aws:sts::123456789012:assumed-role/ops/sess for repo:bob
             "aud":"other"
-                the web identity token: it is for somebody else
+                the web identity token: it is for another audience
             "aud":["web","other"]
-                the web identity token: it is for somebody else
+                the web identity token: it is for another audience
             "aud":"other","azp":"web"
-                the web identity token: it is for somebody else
+                the web identity token: it is for another audience
             "aud":["other","cli"],"azp":"web"
                 arn:aws:sts::123456789012:assumed-role/ops/sess for repo:bob
             "aud":"web","azp":"other"
-                the web identity token: it is for somebody else
+                the web identity token: it is for another audience
             "iss":"https://idp.example.com/b"
                 the web identity token: `https://idp.example.com/b` is no provider of the role's account
             "iss":"https://IDP.example.com/a"
@@ -170,21 +170,21 @@ fn a_trust_policy_asks_for_what_the_token_says() {
             "amr":["pwd","mfa"]
                 arn:aws:sts::123456789012:assumed-role/ops/sess for repo:bob
             "amr":["pwd"]
-                the role does not let whom the provider vouches for do sts:AssumeRoleWithWebIdentity
+                the role does not let the federated caller perform sts:AssumeRoleWithWebIdentity
             "amr":["mfa"],"sub":"repo:eve"
-                the role does not let whom the provider vouches for do sts:AssumeRoleWithWebIdentity
+                the role does not let the federated caller perform sts:AssumeRoleWithWebIdentity
             "amr":["mfa"],"aud":"cli"
-                the role does not let whom the provider vouches for do sts:AssumeRoleWithWebIdentity
+                the role does not let the federated caller perform sts:AssumeRoleWithWebIdentity
             "amr":["mfa"],"email":"eve@example.com","email_verified":true
-                the role does not let whom the provider vouches for do sts:AssumeRoleWithWebIdentity
+                the role does not let the federated caller perform sts:AssumeRoleWithWebIdentity
             "amr":["mfa"],"email":"ann@example.com","email_verified":true
                 arn:aws:sts::123456789012:assumed-role/ops/sess for repo:bob
             "amr":["mfa"],"email":"ann@example.com","email_verified":"true"
                 arn:aws:sts::123456789012:assumed-role/ops/sess for repo:bob
             "amr":["mfa"],"email":"ann@example.com","email_verified":false
-                the role does not let whom the provider vouches for do sts:AssumeRoleWithWebIdentity
+                the role does not let the federated caller perform sts:AssumeRoleWithWebIdentity
             "amr":["mfa"],"email":"ann@example.com"
-                the role does not let whom the provider vouches for do sts:AssumeRoleWithWebIdentity
+                the role does not let the federated caller perform sts:AssumeRoleWithWebIdentity
         "#]],
     );
 }
@@ -208,17 +208,17 @@ fn a_trust_policy_asks_for_whatever_else_the_token_claims() {
             "repository_id":"74","google":{"organization_number":5}
                 arn:aws:sts::123456789012:assumed-role/ops/sess for repo:bob
             "repository_id":"75","google":{"organization_number":5}
-                the role does not let whom the provider vouches for do sts:AssumeRoleWithWebIdentity
+                the role does not let the federated caller perform sts:AssumeRoleWithWebIdentity
             "repository_id":"74","google/organization_number":"5"
                 arn:aws:sts::123456789012:assumed-role/ops/sess for repo:bob
             "repository_id":"74","google/organization_number":"5","google":{"organization_number":5}
-                the role does not let whom the provider vouches for do sts:AssumeRoleWithWebIdentity
+                the role does not let the federated caller perform sts:AssumeRoleWithWebIdentity
             "repository_id":"74","Repository_Id":"74","google":{"organization_number":5}
-                the role does not let whom the provider vouches for do sts:AssumeRoleWithWebIdentity
+                the role does not let the federated caller perform sts:AssumeRoleWithWebIdentity
             "repository_id":["74",{}],"google":{"organization_number":5}
-                the role does not let whom the provider vouches for do sts:AssumeRoleWithWebIdentity
+                the role does not let the federated caller perform sts:AssumeRoleWithWebIdentity
             "repository_id":"74","google":{"organization_number":5},"sub":"eve","SUB":"repo:bob"
-                the role does not let whom the provider vouches for do sts:AssumeRoleWithWebIdentity
+                the role does not let the federated caller perform sts:AssumeRoleWithWebIdentity
         "#]],
     );
     // One that is empty is as one that is not there.
@@ -235,7 +235,7 @@ fn a_trust_policy_asks_for_whatever_else_the_token_claims() {
             "groups":{}
                 arn:aws:sts::123456789012:assumed-role/ops/sess for repo:bob
             "groups":["guests"]
-                the role does not let whom the provider vouches for do sts:AssumeRoleWithWebIdentity
+                the role does not let the federated caller perform sts:AssumeRoleWithWebIdentity
         "#]],
     );
     // None passes for one of another issuer.
@@ -244,9 +244,9 @@ fn a_trust_policy_asks_for_whatever_else_the_token_claims() {
         &[r#""8443/b:sub":"bob""#, r#""8443/b":{":sub":"bob"}"#],
         expect![[r#"
             "8443/b:sub":"bob"
-                the role does not let whom the provider vouches for do sts:AssumeRoleWithWebIdentity
+                the role does not let the federated caller perform sts:AssumeRoleWithWebIdentity
             "8443/b":{":sub":"bob"}
-                the role does not let whom the provider vouches for do sts:AssumeRoleWithWebIdentity
+                the role does not let the federated caller perform sts:AssumeRoleWithWebIdentity
         "#]],
     );
     // None passes for one that has rules of its own.
@@ -257,7 +257,7 @@ fn a_trust_policy_asks_for_whatever_else_the_token_claims() {
             "email":"bob@example.com","email_verified":true
                 arn:aws:sts::123456789012:assumed-role/ops/sess for repo:bob
             "Email":"bob@example.com"
-                the role does not let whom the provider vouches for do sts:AssumeRoleWithWebIdentity
+                the role does not let the federated caller perform sts:AssumeRoleWithWebIdentity
         "#]],
     );
 }
@@ -271,9 +271,9 @@ fn tags_and_a_source_identity_need_leave_of_their_own() {
         &[tags, source],
         expect![[r#"
         "https://aws.amazon.com/tags":{"principal_tags":{"team":["a"]}}
-            the role does not let whom the provider vouches for do sts:TagSession
+            the role does not let the federated caller perform sts:TagSession
         "https://aws.amazon.com/source_identity":"bob"
-            the role does not let whom the provider vouches for do sts:SetSourceIdentity
+            the role does not let the federated caller perform sts:SetSourceIdentity
     "#]],
     );
     let all = r#""sts:AssumeRoleWithWebIdentity","sts:TagSession","sts:SetSourceIdentity""#;
@@ -298,9 +298,9 @@ fn tags_and_a_source_identity_need_leave_of_their_own() {
         "https://aws.amazon.com/tags":{"principal_tags":{"team":["a"]}}
             arn:aws:sts::123456789012:assumed-role/ops/sess for repo:bob
         "https://aws.amazon.com/tags":{"principal_tags":{"team":["b"]}}
-            the role does not let whom the provider vouches for do sts:AssumeRoleWithWebIdentity
+            the role does not let the federated caller perform sts:AssumeRoleWithWebIdentity
 
-            the role does not let whom the provider vouches for do sts:AssumeRoleWithWebIdentity
+            the role does not let the federated caller perform sts:AssumeRoleWithWebIdentity
     "#]],
     );
     // Those that go on to other sessions are told apart.
@@ -318,9 +318,9 @@ fn tags_and_a_source_identity_need_leave_of_their_own() {
             "https://aws.amazon.com/tags":{"principal_tags":{"team":["a"],"cost":["b"]},"transitive_tag_keys":["team"]}
                 arn:aws:sts::123456789012:assumed-role/ops/sess for repo:bob
             "https://aws.amazon.com/tags":{"principal_tags":{"team":["a"],"cost":["b"]},"transitive_tag_keys":["cost"]}
-                the role does not let whom the provider vouches for do sts:AssumeRoleWithWebIdentity
+                the role does not let the federated caller perform sts:AssumeRoleWithWebIdentity
             "https://aws.amazon.com/tags":{"principal_tags":{"team":["a"],"cost":["b"]},"transitive_tag_keys":["other"]}
-                the role does not let whom the provider vouches for do sts:AssumeRoleWithWebIdentity
+                the role does not let the federated caller perform sts:AssumeRoleWithWebIdentity
         "#]],
     );
 }
@@ -340,9 +340,8 @@ fn check_race(steps: &str, expected: &str) {
 fn what_may_be_gone_vouches_for_nobody() {
     let none = "the web identity token: `https://idp.example.com/a` is no provider of the role's \
                 account";
-    let other = "the web identity token: it is for somebody else";
-    let denied =
-        "the role does not let whom the provider vouches for do sts:AssumeRoleWithWebIdentity";
+    let other = "the web identity token: it is for another audience";
+    let denied = "the role does not let the federated caller perform sts:AssumeRoleWithWebIdentity";
     let idp = "OpenIDConnectProvider idp.example.com/a";
     check_race("", "");
     check_race(&format!("root Delete{idp}"), none);
@@ -394,7 +393,7 @@ fn for_a_host_that_no_authority_vouches_for_each_side_of_the_thumbprints_must() 
             ([Voucher::Authority, Voucher::Authority], true),
         ] {
             let result = show(ask(&history, &call("ops"), claims(""), KeySource::Hosts(hosts)));
-            let refused = "the web identity token: nobody vouches for its issuer's host";
+            let refused = "the web identity token: its issuer's host is not trusted";
             assert_eq!(result != refused, good, "{steps}: {result}");
         }
     }

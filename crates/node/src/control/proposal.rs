@@ -17,16 +17,16 @@ use super::{NodeState, Role, RosterEntry};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum ProposalRefusal {
     /// The caller was removed.
-    #[error("a removed node proposes nothing")]
+    #[error("a removed node cannot propose commands")]
     Removed,
     /// There is no command, or one that this version does not know.
-    #[error("there is no command that this version knows")]
+    #[error("the command is missing or unknown to this version")]
     Unknown,
     /// A cluster begins at its first node itself.
-    #[error("no node may begin a cluster at another")]
+    #[error("a node cannot initialize a cluster through another node")]
     Begin,
     /// It is about another node than the caller.
-    #[error("a node may say this of itself only")]
+    #[error("a node may propose this only for itself")]
     AnotherNode,
     /// Only writers may.
     #[error("only writers may propose this")]

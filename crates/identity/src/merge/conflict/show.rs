@@ -376,7 +376,7 @@ fn value(identity: &Identity, slot: &Slot<'_>, bytes: Option<&[u8]>) -> (String,
 }
 
 fn unreadable() -> String {
-    "what this version cannot read".to_owned()
+    "unreadable by this version".to_owned()
 }
 
 #[expect(clippy::too_many_lines, reason = "a table: one arm for each kind")]
@@ -499,22 +499,22 @@ fn withheld(kind: ConflictKind, of: Option<UniqueIdKind>) -> &'static str {
         | ConflictKind::Membership
         | ConflictKind::Attachment
         | ConflictKind::GuardRailEdge
-        | ConflictKind::FullAccess => "what it allows; what it denies counts",
-        ConflictKind::Name => "what conditions on the name allow; each name is taken",
-        ConflictKind::Path => "what is not allowed for each ARN that it may have",
+        | ConflictKind::FullAccess => "its allows; its denies still apply",
+        ConflictKind::Name => "access conditional on the name; each name is taken",
+        ConflictKind::Path => "access unless allowed for each of its possible ARNs",
         ConflictKind::Description => "nothing",
         ConflictKind::MaxSessionDuration => "sessions longer than the shortest",
         ConflictKind::TrustPolicy
         | ConflictKind::InlinePolicy
         | ConflictKind::PolicyVersion
         | ConflictKind::GuardRail
-        | ConflictKind::DefaultVersion => "what not every side allows; what any side denies counts",
-        ConflictKind::Tag | ConflictKind::GuardRailTag => "what conditions on the tag allow",
+        | ConflictKind::DefaultVersion => "access unless all sides allow it and none denies it",
+        ConflictKind::Tag | ConflictKind::GuardRailTag => "access conditional on the tag",
         ConflictKind::AccessKey | ConflictKind::AccessKeyStatus => "the key does not authenticate",
-        ConflictKind::Boundary => "what not every boundary allows",
+        ConflictKind::Boundary => "access unless every boundary allows it",
         ConflictKind::LoginProfile => "the password does not authenticate",
         ConflictKind::PasswordPolicy => "passwords that not every side accepts",
-        ConflictKind::InstanceProfileRole => "room for another role",
+        ConflictKind::InstanceProfileRole => "adding another role",
         ConflictKind::SshPublicKey
         | ConflictKind::SigningCertificate
         | ConflictKind::ServiceCredential
@@ -522,31 +522,29 @@ fn withheld(kind: ConflictKind, of: Option<UniqueIdKind>) -> &'static str {
         ConflictKind::MfaSeed | ConflictKind::MfaOwner => {
             "its codes are not accepted; sessions that were made with them may lack their factor"
         }
-        ConflictKind::Rivals if acts => "the credentials of all of them, and giving them anything",
-        ConflictKind::Rivals => "what they allow, and giving them anything; what they deny counts",
+        ConflictKind::Rivals if acts => "the credentials of all of them, and new grants to them",
+        ConflictKind::Rivals => "their allows, and additions to them; their denies apply",
         ConflictKind::Quarantined if acts => {
-            "the credentials of whoever lost the name, and giving it anything"
+            "the credentials of the name's loser, and new grants to it"
         }
-        ConflictKind::Quarantined => {
-            "what it allows, and giving it anything; what it denies counts"
-        }
+        ConflictKind::Quarantined => "its allows, and additions to it; its denies still apply",
         ConflictKind::ServerCertificate | ConflictKind::DelegationNotes => "nothing",
         ConflictKind::DelegationRequest
         | ConflictKind::DelegatedPolicy
         | ConflictKind::DelegationOwner
-        | ConflictKind::DelegationDecision => "what it would delegate",
+        | ConflictKind::DelegationDecision => "the delegated access",
         ConflictKind::OidcClientId => "sessions for tokens of this client",
         ConflictKind::SamlMetadata => "sessions for its assertions",
         ConflictKind::SamlEncryption => "sessions for assertions that are not encrypted",
         ConflictKind::SamlPrivateKey => "sessions for assertions that only it decrypts",
-        ConflictKind::OidcThumbprints => "keys from hosts that not every side vouches for",
+        ConflictKind::OidcThumbprints => "keys from hosts that not every side trusts",
         ConflictKind::OutboundFederation => "tokens for services outside",
         ConflictKind::TokenKey => "tokens that it signed",
-        ConflictKind::RootFeature => "the feature, and sessions that rest on it",
+        ConflictKind::RootFeature => "the feature, and sessions that depend on it",
         ConflictKind::TokenVersion => "the newer version",
-        ConflictKind::AccountProperty => "what the property lets others do",
+        ConflictKind::AccountProperty => "access that the property grants",
         ConflictKind::OverLimit => "making more of them",
-        ConflictKind::Unknown => "whatever a newer version says",
+        ConflictKind::Unknown => "unknown to this version",
     }
 }
 

@@ -27,7 +27,7 @@ use super::{Change, Doubts, Keys, Unsettled, name, note_owners};
 
 /// A message that cannot be what a node kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-#[error("what is kept of transactions that are not stable: `{0}` is malformed")]
+#[error("metadata of unstable transactions: `{0}` is malformed")]
 pub struct UnstableSnapshotError(&'static str);
 
 /// Entries of one message of [`UnstableSnapshot::messages`].

@@ -19,7 +19,7 @@ fn an_attachment() {
                 attachment: user bob, attachment of arn:aws:iam::123456789012:policy/P
                   node 1, 123456789012:root, AttachUserPolicy: attached
                   node 2, 123456789012:root, DetachUserPolicy: removed
-                  withheld: what it allows; what it denies counts
+                  withheld: its allows; its denies still apply
                   1: iam:AttachUserPolicy
                   remove: iam:DetachUserPolicy
             b: root Resolve attachment 1
@@ -43,7 +43,7 @@ fn a_membership() {
                 membership: user bob, membership in arn:aws:iam::123456789012:group/g
                   node 1, 123456789012:root, AddUserToGroup: added
                   node 2, 123456789012:root, RemoveUserFromGroup: removed
-                  withheld: what it allows; what it denies counts
+                  withheld: its allows; its denies still apply
                   1: iam:AddUserToGroup
                   remove: iam:RemoveUserFromGroup
             b: root Resolve membership remove
@@ -65,7 +65,7 @@ fn a_name_and_a_path() {
                 name: user ada, name
                   node 1, 123456789012:root, UpdateUser: ada
                   node 2, 123456789012:root, UpdateUser: eve
-                  withheld: what conditions on the name allow; each name is taken
+                  withheld: access conditional on the name; each name is taken
                   1: iam:UpdateUser
                   2: iam:UpdateUser
             b: root Resolve name 2
@@ -83,7 +83,7 @@ fn a_name_and_a_path() {
                 path: group g, path
                   node 1, 123456789012:root, UpdateGroup: /x/
                   node 2, 123456789012:root, UpdateGroup: /y/
-                  withheld: what is not allowed for each ARN that it may have
+                  withheld: access unless allowed for each of its possible ARNs
                   1: iam:UpdateGroup
                   2: iam:UpdateGroup
             b: root Resolve path 1
@@ -112,7 +112,7 @@ fn fields_of_a_role() {
                 trust_policy: role r, trust policy
                   node 1, 123456789012:root, UpdateAssumeRolePolicy: a document of 183 characters
                   node 2, 123456789012:root, UpdateAssumeRolePolicy: a document of 183 characters
-                  withheld: what not every side allows; what any side denies counts
+                  withheld: access unless all sides allow it and none denies it
                   1: iam:UpdateAssumeRolePolicy
                   2: iam:UpdateAssumeRolePolicy
             b: root Resolve trust_policy 2
@@ -172,7 +172,7 @@ fn tags() {
                 tag: user bob, tag `team`
                   node 1, 123456789012:root, TagUser: Team=red
                   node 2, 123456789012:root, TagUser: team=blue
-                  withheld: what conditions on the tag allow
+                  withheld: access conditional on the tag
                   1: iam:TagUser
                   2: iam:TagUser
                   remove: iam:UntagUser
@@ -192,7 +192,7 @@ fn tags() {
                 tag: policy P, tag `k`
                   node 1, 123456789012:root, TagPolicy: k=w
                   node 2, 123456789012:root, UntagPolicy: removed
-                  withheld: what conditions on the tag allow
+                  withheld: access conditional on the tag
                   1: iam:TagPolicy
                   remove: iam:UntagPolicy
             b: root Resolve tag remove
@@ -214,7 +214,7 @@ fn documents() {
                 inline_policy: user bob, inline policy `in`
                   node 1, 123456789012:root, PutUserPolicy: a document of 99 characters
                   node 2, 123456789012:root, PutUserPolicy: a document of 100 characters
-                  withheld: what not every side allows; what any side denies counts
+                  withheld: access unless all sides allow it and none denies it
                   1: iam:PutUserPolicy
                   2: iam:PutUserPolicy
                   remove: iam:DeleteUserPolicy
@@ -233,7 +233,7 @@ fn documents() {
                 policy_version: policy P, version `v2`
                   node 1, 123456789012:root, CreatePolicyVersion: a document of 102 characters
                   node 2, 123456789012:root, CreatePolicyVersion: a document of 102 characters
-                  withheld: what not every side allows; what any side denies counts
+                  withheld: access unless all sides allow it and none denies it
                   1: iam:CreatePolicyVersion
                   2: iam:CreatePolicyVersion
                   remove: iam:DeletePolicyVersion
@@ -254,7 +254,7 @@ fn documents() {
                 default_version: policy P, default version
                   node 1, 123456789012:root, SetDefaultPolicyVersion: v2
                   node 2, 123456789012:root, SetDefaultPolicyVersion: v3
-                  withheld: what not every side allows; what any side denies counts
+                  withheld: access unless all sides allow it and none denies it
                   1: iam:SetDefaultPolicyVersion
                   2: iam:SetDefaultPolicyVersion
             b: root Resolve default_version 2
@@ -278,7 +278,7 @@ fn boundaries() {
                 permissions_boundary: user bob, permissions boundary
                   node 1, 123456789012:root, PutUserPermissionsBoundary: arn:aws:iam::123456789012:policy/P
                   node 2, 123456789012:root, PutUserPermissionsBoundary: arn:aws:iam::123456789012:policy/Q
-                  withheld: what not every boundary allows
+                  withheld: access unless every boundary allows it
                   1: iam:PutUserPermissionsBoundary
                   2: iam:PutUserPermissionsBoundary
                   remove: iam:DeleteUserPermissionsBoundary
@@ -294,7 +294,7 @@ fn boundaries() {
                 permissions_boundary: user bob, permissions boundary
                   node 1, 123456789012:root, PutUserPermissionsBoundary: arn:aws:iam::123456789012:policy/P
                   node 2, 123456789012:root, DeleteUserPermissionsBoundary: removed
-                  withheld: what not every boundary allows
+                  withheld: access unless every boundary allows it
                   1: iam:PutUserPermissionsBoundary
                   remove: iam:DeleteUserPermissionsBoundary
             b: root Resolve permissions_boundary remove
@@ -404,7 +404,7 @@ fn the_role_of_an_instance_profile() {
                 instance_profile_role: instance profile web, role arn:aws:iam::123456789012:role/r
                   node 1, 123456789012:root, AddRoleToInstanceProfile: added
                   node 2, 123456789012:root, RemoveRoleFromInstanceProfile: removed
-                  withheld: room for another role
+                  withheld: adding another role
                   1: iam:AddRoleToInstanceProfile
                   remove: iam:RemoveRoleFromInstanceProfile
             b: root Resolve instance_profile_role remove

@@ -169,7 +169,7 @@ fn who_trusts_several_relies_on_each_of_them() {
                 trust_policy: role ops, trust policy
                   node 1, 123456789012:root, CreateRole: a document of 183 characters
                   node 2, 123456789012:root, UpdateAssumeRolePolicy: a document of 177 characters; doubted: its author's right was changed by DeleteUser, node 1
-                  withheld: what not every side allows; what any side denies counts
+                  withheld: access unless all sides allow it and none denies it
                   1: iam:UpdateAssumeRolePolicy
                   2: iam:UpdateAssumeRolePolicy
         "#]],
