@@ -23,8 +23,8 @@ from conftest import COMMAND_SECONDS, answers_200
 VERSION = "Version=2010-05-08"
 FORM = "application/x-www-form-urlencoded"
 TWO_MIB = 2 * 1024 * 1024
-# AWS: requests are good for five minutes; here both ways.
-SKEW_MINUTES = 5
+# AWS: requests are good for 15 minutes; here both ways.
+SKEW_MINUTES = 15
 
 
 @pytest.fixture(autouse=True)
@@ -126,7 +126,7 @@ def test_a_request_without_authentication_is_refused(cluster):
 
 def test_a_request_without_authentication_is_refused_before_its_body_is_sent(cluster):
     # Longer than any call that nobody signs.
-    assert status_of_announced_body(cluster, 160 * 1024 + 1) == 403
+    assert status_of_announced_body(cluster, 160 * 1024 + 1) == 413
 
 
 def test_a_short_body_without_authentication_is_not_waited_for_long(cluster):
@@ -152,7 +152,7 @@ def test_a_body_other_than_the_signed_one_is_refused(cluster):
         (SKEW_MINUTES + 1, False),
     ],
 )
-def test_a_clock_may_be_off_by_less_than_five_minutes(cluster, monkeypatch, minutes, accepted):
+def test_a_clock_may_be_off_by_less_than_fifteen_minutes(cluster, monkeypatch, minutes, accepted):
     shift = datetime.timedelta(minutes=minutes)
     real = botocore.auth.get_current_datetime
     shifted = lambda *arguments, **named: real(*arguments, **named) + shift  # noqa: E731

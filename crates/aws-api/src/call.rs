@@ -165,14 +165,20 @@ pub fn render(service: Service, action: &'static str, reply: &Reply, request_id:
         return organization::render(reply);
     }
     let body = xml::Reply::new(service, action);
-    // AWS: operations whose result has no members; the others have no result at all.
-    let empty_result = ["UpdateRole", "PutAccountProperties"].contains(&action);
-    let body = if *reply == Reply::Done && !empty_result {
-        body
-    } else {
-        body.with_result(|xml| write(xml, reply))
-    };
+    let body =
+        if has_result(action, reply) { body.with_result(|xml| write(xml, reply)) } else { body };
     body.finish(request_id)
+}
+
+/// Renders a reply of IAM or STS as JSON.
+pub fn render_json(action: &str, reply: &Reply, request_id: &str) -> String {
+    let result = has_result(action, reply).then(|| Xml::json(|members| write(members, reply)));
+    crate::protocol::json::response(action, result, request_id)
+}
+
+/// AWS: two operations have a result without members; others without output have no result.
+fn has_result(action: &str, reply: &Reply) -> bool {
+    *reply != Reply::Done || ["UpdateRole", "PutAccountProperties"].contains(&action)
 }
 
 /// The members of a reply's result.

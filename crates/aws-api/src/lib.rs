@@ -25,7 +25,7 @@ mod service;
 pub mod sigv4;
 mod sts;
 
-pub use call::{Call, Federated, action, parse, render};
+pub use call::{Call, Federated, action, parse, render, render_json};
 pub use error::{ApiError, Fault};
 pub use refusal::error_of;
 pub use service::Service;

@@ -27,7 +27,7 @@ pub use self::error::AuthError;
 use self::presigned::Presigned;
 
 /// How far a request's time may be from the verifier's, in seconds, both ways.
-pub const SKEW_SECS_MAX: u64 = 5 * 60;
+pub const SKEW_SECS_MAX: u64 = 15 * 60;
 /// How long a signature in the query string is good for, in seconds, whatever `X-Amz-Expires` says:
 /// STS passes over it, and those who use such URLs as proof of who they are count on that.
 pub const PRESIGNED_SECS: u64 = 15 * 60;

@@ -67,6 +67,11 @@ impl Bodies {
         Self { limits, all, addresses: Shares::new(limits.address_bytes_max) }
     }
 
+    /// Returns the limits, so that an error can name them.
+    pub fn limits(&self) -> BodyLimits {
+        self.limits
+    }
+
     /// Refuses a body that says itself that it is too large, before any of it is read.
     ///
     /// # Errors

@@ -1,7 +1,7 @@
 //! SigV4 in gRPC metadata: calls of operators and programs prove an access key.
 //!
 //! A signature covers the method's path, the server's authority and the SHA-256 of the framed
-//! message, and is good for five minutes: it proves nothing for another method, another message or
+//! message, and is good for 15 minutes: it proves nothing for another method, another message or
 //! another server. [`Signed`] signs on the client's side; [`VerifyLayer`] takes signatures apart on
 //! the server's and puts an [`AuthenticatedBy`] into the extensions of calls that prove their key.
 //!

@@ -13,11 +13,12 @@ use serde_json::{Value, json};
 
 use crate::{
     ApiError,
-    protocol::{percent, xml::Xml},
+    protocol::{json::parse_body, percent, xml::Xml},
 };
 
-/// What stands before the operation in `X-Amz-Target`.
-const TARGET: &str = "com.amazonaws.cloudtrail.v20131101.CloudTrail_20131101.";
+/// The prefix of the operation in `X-Amz-Target`. Some SDKs put the namespace before it.
+const TARGET: &str = "CloudTrail_20131101.";
+const NAMESPACE: &str = "com.amazonaws.cloudtrail.v20131101.";
 /// Events of one page, and objects of one. AWS's as well.
 const EVENTS_MAX: usize = 50;
 const OBJECTS_MAX: usize = 1000;
@@ -44,6 +45,8 @@ pub enum Call {
         prefix: String,
         /// The name that they come after.
         marker: String,
+        /// Groups the keys that contain it after the prefix, like folders; may be empty.
+        delimiter: String,
         /// How many, at most.
         max: usize,
     },
@@ -143,10 +146,9 @@ impl Call {
     /// # Errors
     /// When there is no such operation here, or its parameters are wrong.
     pub fn of_cloudtrail(target: &str, body: &[u8]) -> Result<Self, ApiError> {
-        match target.strip_prefix(TARGET) {
+        match target.strip_prefix(NAMESPACE).unwrap_or(target).strip_prefix(TARGET) {
             Some("LookupEvents") => {
-                let body = serde_json::from_slice(body);
-                let body = body.map_err(|_| ApiError::invalid_input("The body is not JSON"))?;
+                let body = parse_body(body).map_err(ApiError::invalid_input)?;
                 Lookup::read(&body).map(Self::LookupEvents)
             }
             Some("DescribeTrails") => Ok(Self::DescribeTrails),
@@ -181,11 +183,13 @@ impl Call {
             _ => return Err(ApiError::unknown_operation("This bucket is only read")),
         }
         let (mut prefix, mut marker, mut max) = (String::new(), String::new(), OBJECTS_MAX);
+        let mut delimiter = String::new();
         for pair in query.split('&').filter(|pair| !pair.is_empty()) {
             let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
             match name {
                 "location" => return Ok(Self::GetBucketLocation { bucket }),
                 "prefix" => prefix = decode(value)?,
+                "delimiter" => delimiter = decode(value)?,
                 // The second version has two: a page's end comes after where the first began.
                 "marker" | "start-after" | "continuation-token" => {
                     marker = marker.max(decode(value)?);
@@ -197,11 +201,11 @@ impl Call {
                 }
                 // What a trail's names consist of is never escaped; the answer serves both
                 // versions.
-                "encoding-type" | "fetch-owner" | "list-type" => {}
+                "encoding-type" | "fetch-owner" | "list-type" | "x-id" => {}
                 _ => return Err(ApiError::unknown_operation("This bucket is only read")),
             }
         }
-        Ok(Self::ListObjects { bucket, prefix, marker, max })
+        Ok(Self::ListObjects { bucket, prefix, marker, delimiter, max })
     }
 }
 
@@ -389,12 +393,27 @@ impl Object {
 
 /// The answer to `ListObjects`. Names of a trail need no escapes.
 pub fn objects(bucket: &str, found: &[Object], is_truncated: bool) -> String {
+    listing(bucket, found, &[], is_truncated)
+}
+
+/// Returns the start of `key` up to the first `delimiter` after `prefix`. AWS: `CommonPrefixes`.
+pub fn common_prefix<'a>(key: &'a str, prefix: &str, delimiter: &str) -> Option<&'a str> {
+    let at = key.strip_prefix(prefix)?.find(delimiter).filter(|_| !delimiter.is_empty())?;
+    key.get(..prefix.len() + at + delimiter.len())
+}
+
+/// The answer to `ListObjects`, with the common prefixes that a delimiter gave.
+pub fn listing(bucket: &str, found: &[Object], prefixes: &[String], is_truncated: bool) -> String {
     let mut xml = Xml::default();
     xml.text("Name", bucket);
-    xml.text("KeyCount", found.len());
+    xml.text("KeyCount", found.len() + prefixes.len());
     xml.text("IsTruncated", is_truncated);
-    let next = found.last().filter(|_| is_truncated);
-    xml.optional("NextContinuationToken", next.map(|last| &last.key));
+    let next = found.last().map(|last| &last.key).max(prefixes.last()).filter(|_| is_truncated);
+    xml.optional("NextContinuationToken", next);
+    xml.optional("NextMarker", next);
+    for prefix in prefixes {
+        xml.element("CommonPrefixes", |xml| xml.text("Prefix", prefix));
+    }
     for object in found {
         xml.element("Contents", |xml| {
             xml.text("Key", &object.key);
@@ -469,6 +488,7 @@ mod tests {
             bucket: bucket(),
             prefix: "a/b".to_owned(),
             marker: "c".to_owned(),
+            delimiter: String::new(),
             max: 7,
         };
         let query = "prefix=a%2Fb&marker=c&max-keys=7&encoding-type=url";

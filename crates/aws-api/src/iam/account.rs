@@ -96,14 +96,7 @@ pub(crate) fn write_aliases(xml: &mut Xml, Listing { items, next }: &Listing<Acc
 
 /// The answer to `GetAccountSummary`.
 pub(crate) fn write_summary(xml: &mut Xml, summary: &Summary) {
-    xml.element("SummaryMap", |xml| {
-        for (key, value) in summary {
-            xml.element("entry", |xml| {
-                xml.text("key", key);
-                xml.text("value", value);
-            });
-        }
-    });
+    xml.map("SummaryMap", summary.iter().map(|(key, value)| (key, value)));
 }
 
 /// The answer to `GetAccountAuthorizationDetails`.

@@ -126,11 +126,13 @@ impl Form {
         let action = target.strip_prefix(TARGET_PREFIX);
         let action = action.ok_or_else(|| malformed("The target names an unsupported service"))?;
         if body.len() > BODY_BYTES_MAX {
-            return Err(malformed("The body is too long"));
+            return Err(malformed(&format!(
+                "The body is over the limit of {BODY_BYTES_MAX} bytes"
+            )));
         }
-        let object = match serde_json::from_slice(body) {
-            Ok(Value::Object(object)) => object,
-            Ok(_) | Err(_) => return Err(malformed("The body is no JSON object")),
+        let body = crate::protocol::json::parse_body(body).map_err(|cause| malformed(&cause))?;
+        let Value::Object(object) = body else {
+            return Err(malformed("The body is no JSON object"));
         };
         let mut parameters = BTreeMap::from([
             ("Action".to_owned(), action.to_owned()),
@@ -154,7 +156,9 @@ fn insert(
     value: Value,
 ) -> Result<(), ApiError> {
     if name.len() > NAME_BYTES_MAX || parameters.len() >= PARAMETERS_MAX {
-        return Err(malformed("There are too many parameters, or one with too long a name"));
+        return Err(malformed(&format!(
+            "The limits are {PARAMETERS_MAX} parameters and {NAME_BYTES_MAX} bytes per nested name"
+        )));
     }
     let text = match value {
         Value::Null => return Ok(()),

@@ -2,6 +2,7 @@
 //! service models.
 
 pub mod form;
+pub mod json;
 pub mod pagination;
 pub(crate) mod percent;
 pub(crate) mod shape;

@@ -7,10 +7,13 @@
 
 use std::fmt::{self, Display, Write};
 
+use serde_json::Value;
+
 use crate::{
     ApiError, Service,
     organizations::organization,
     protocol::{
+        json::scalar,
         pagination::Marker,
         percent::{encode, is_unreserved},
     },
@@ -20,11 +23,23 @@ use crate::{
 #[derive(Debug, Default)]
 pub struct Xml {
     out: String,
+    /// If set, the same calls build this JSON value instead of XML.
+    json: Option<Value>,
 }
 
 impl Xml {
+    /// Returns the members that `inside` writes, as JSON.
+    pub(crate) fn json(inside: impl FnOnce(&mut Self)) -> Value {
+        let mut xml = Self { out: String::new(), json: Some(serde_json::json!({})) };
+        inside(&mut xml);
+        xml.json.unwrap_or_default()
+    }
+
     /// `<name>text</name>`. `bool`, numbers and timestamps have AWS's form as their `Display`.
     pub fn text(&mut self, name: &'static str, text: impl Display) {
+        if self.json.is_some() {
+            return self.member(name, scalar(name, text.to_string()));
+        }
         self.element(name, |xml| xml.raw_text(text));
     }
 
@@ -37,6 +52,9 @@ impl Xml {
 
     /// `<name>…</name>` around what `inside` writes.
     pub fn element(&mut self, name: &'static str, inside: impl FnOnce(&mut Self)) {
+        if self.json.is_some() {
+            return self.member(name, Self::json(inside));
+        }
         self.tag("<", name, ">");
         inside(self);
         self.tag("</", name, ">");
@@ -49,6 +67,10 @@ impl Xml {
         items: impl IntoIterator<Item = T>,
         mut item: impl FnMut(&mut Self, T),
     ) {
+        if self.json.is_some() {
+            let items = items.into_iter().map(|one| Self::json(|xml| item(xml, one)));
+            return self.member(name, items.collect());
+        }
         self.element(name, |xml| {
             for one in items {
                 xml.element("member", |xml| item(xml, one));
@@ -58,6 +80,9 @@ impl Xml {
 
     /// A list of plain texts.
     pub fn texts(&mut self, name: &'static str, texts: impl IntoIterator<Item = impl Display>) {
+        if self.json.is_some() {
+            return self.member(name, texts.into_iter().map(|text| text.to_string()).collect());
+        }
         self.list(name, texts, |xml, text| xml.raw_text(text));
     }
 
@@ -67,6 +92,12 @@ impl Xml {
         name: &'static str,
         entries: impl IntoIterator<Item = (impl Display, impl Display)>,
     ) {
+        if self.json.is_some() {
+            let entries = entries
+                .into_iter()
+                .map(|(key, value)| (key.to_string(), scalar(name, value.to_string())));
+            return self.member(name, entries.collect());
+        }
         self.element(name, |xml| {
             for (key, value) in entries {
                 xml.element("entry", |xml| {
@@ -91,6 +122,12 @@ impl Xml {
     /// What was written.
     pub(crate) fn into_text(self) -> String {
         self.out
+    }
+
+    fn member(&mut self, name: &str, value: Value) {
+        if let Some(Value::Object(members)) = &mut self.json {
+            members.insert(name.to_owned(), value);
+        }
     }
 
     fn tag(&mut self, open: &str, name: &str, close: &str) {
@@ -171,10 +208,16 @@ pub fn error_response(service: Service, error: &ApiError, request_id: &str) -> S
     if service == Service::Organizations {
         return organization::error(error);
     }
-    let ApiError { code, status: _, fault, message, encoded_message } = error;
-    let message = message.get(..message.floor_char_boundary(MESSAGE_BYTES_MAX)).unwrap_or_default();
     let mut xml = Xml::default();
     open_root(&mut xml, "Error", "Response", service);
+    write_error(&mut xml, error, request_id);
+    xml.tag("</", "Error", "Response>");
+    xml.out
+}
+
+pub(super) fn write_error(xml: &mut Xml, error: &ApiError, request_id: &str) {
+    let ApiError { code, status: _, fault, message, encoded_message } = error;
+    let message = message.get(..message.floor_char_boundary(MESSAGE_BYTES_MAX)).unwrap_or_default();
     xml.element("Error", |xml| {
         xml.text("Type", fault);
         xml.text("Code", code);
@@ -182,8 +225,6 @@ pub fn error_response(service: Service, error: &ApiError, request_id: &str) -> S
         xml.optional("EncodedMessage", encoded_message.as_ref());
     });
     xml.text("RequestId", request_id);
-    xml.tag("</", "Error", "Response>");
-    xml.out
 }
 
 fn open_root(xml: &mut Xml, name: &str, suffix: &str, service: Service) {

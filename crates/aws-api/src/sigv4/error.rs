@@ -111,7 +111,7 @@ pub enum AuthError {
     },
     /// The request is from the future.
     #[error(
-        "Signature not yet current: {} is still later than {} ({} + 5 min.)",
+        "Signature not yet current: {} is still later than {} ({} + 15 min.)",
         .date.to_basic(), plus_skew(*.now).to_basic(), .now.to_basic()
     )]
     NotYetCurrent {

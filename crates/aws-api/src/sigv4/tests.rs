@@ -93,25 +93,25 @@ fn check_time(now: &str, expected: Expect) {
 }
 
 #[test]
-fn a_signature_holds_for_five_minutes_both_ways() {
-    check_time("20260101T001009Z", expect!["ok"]);
+fn a_signature_holds_for_fifteen_minutes_both_ways() {
+    check_time("20260101T002009Z", expect!["ok"]);
     check_time(
-        "20260101T001010Z",
+        "20260101T002010Z",
         expect![
-            "SignatureDoesNotMatch (403): Signature expired: 20260101T000509Z is now earlier than 20260101T000510Z (20260101T001010Z - 5 min.)"
+            "SignatureDoesNotMatch (403): Signature expired: 20260101T000509Z is now earlier than 20260101T000510Z (20260101T002010Z - 15 min.)"
         ],
     );
-    check_time("20260101T000009Z", expect!["ok"]);
+    check_time("20251231T235009Z", expect!["ok"]);
     check_time(
-        "20260101T000008Z",
+        "20251231T235008Z",
         expect![
-            "SignatureDoesNotMatch (403): Signature not yet current: 20260101T000509Z is still later than 20260101T000508Z (20260101T000008Z + 5 min.)"
+            "SignatureDoesNotMatch (403): Signature not yet current: 20260101T000509Z is still later than 20260101T000508Z (20251231T235008Z + 15 min.)"
         ],
     );
     check_time(
         "19700101T000000Z",
         expect![
-            "SignatureDoesNotMatch (403): Signature not yet current: 20260101T000509Z is still later than 19700101T000500Z (19700101T000000Z + 5 min.)"
+            "SignatureDoesNotMatch (403): Signature not yet current: 20260101T000509Z is still later than 19700101T001500Z (19700101T000000Z + 15 min.)"
         ],
     );
 }
@@ -578,8 +578,8 @@ fn a_presigned_request_is_good_for_a_quarter_of_an_hour() {
     let late = "SignatureDoesNotMatch (403): Signature expired: 20260101T000509Z is now earlier than \
                 20260101T000510Z (20260101T002010Z - 15 min.)";
     assert_eq!(at("20260101T002010Z"), late);
-    assert_eq!(at("20260101T000009Z"), "ok");
-    assert!(at("20260101T000008Z").contains("not yet current"));
+    assert_eq!(at("20251231T235009Z"), "ok");
+    assert!(at("20251231T235008Z").contains("not yet current"));
 }
 
 #[test]

@@ -16,7 +16,7 @@ use std::{
 
 use aws_api::{
     ApiError, Fault, Service,
-    protocol::form::Form,
+    protocol::{form::Form, json::Format},
     sigv4::{API_SERVICES, AuthError, HttpRequest, SignedHead, SignedRequest},
 };
 use bytes::Bytes;
@@ -48,16 +48,18 @@ use crate::{
 /// The longest user agent that conditions see, in bytes.
 const USER_AGENT_BYTES_MAX: usize = 1024;
 
-/// The longest body of a request that nobody signed, in bytes: an assertion of 100 000 characters
-/// in base64, a policy of 2048 and ten ARNs, all of them escaped, have room.
-const UNSIGNED_BYTES_MAX: u64 = 160 << 10;
-/// Requests that an address may have under way and that nobody signed.
-const UNSIGNED_UNDER_WAY_MAX: usize = 16;
+/// The longest body of an unsigned request, in bytes. A SAML assertion of 100,000 characters, a
+/// policy of 2,048 and ten ARNs fit, all escaped.
+const UNSIGNED_BYTES_MAX: usize = 160 << 10;
+/// Unsigned requests in progress per client address. Many clients can share an address behind NAT.
+const UNSIGNED_UNDER_WAY_MAX: usize = 256;
 /// How long who signs nothing may take to send a body.
 const UNSIGNED_WITHIN: Duration = Duration::from_secs(5);
 /// Bytes of all bodies that nobody signed and that are held at a time.
 const UNSIGNED_BODIES_BYTES_MAX: usize = 8 << 20;
 
+const UNSIGNED_LIMITS: &str = " for an unsigned request. A WebIdentityToken has at most 20000 \
+    characters, and a SAMLAssertion at most 100000";
 const REQUEST_ID: &str = "x-amzn-requestid";
 /// Carries the token of the state that an answer is from, or those of the states that a request is
 /// to be answered from.
@@ -98,6 +100,7 @@ impl AwsHttp {
         limits: Limits,
     ) -> Self {
         let unsigned_bodies = Bodies::new(BodyLimits {
+            bytes_max: UNSIGNED_BYTES_MAX,
             within: UNSIGNED_WITHIN,
             all_bytes_max: UNSIGNED_BODIES_BYTES_MAX,
             ..limits.bodies
@@ -131,43 +134,63 @@ impl AwsHttp {
     async fn answer(&self, client: Client, request: Request<Incoming>, request_id: &str) -> Answer {
         let peer = client.address;
         let (parts, body) = request.into_parts();
-        let head = self.bodies.check_length(&body).map_err(body_error);
+        let format = reply_format(&parts);
         let length = body.size_hint().exact();
-        let body = match head.and_then(|()| check_head(&parts, length)) {
+        let body = match check_head(&parts, length) {
             Ok((until, signer)) => {
                 let body = self.read(peer, &signer, body).await;
-                body.map(|body| (until, signer, body)).map_err(body_error)
+                body.map(|body| (until, signer, body))
             }
             Err(error) => Err(error),
         };
         let (until, signer, (body, share)) = match body {
             Ok(read) => read,
             Err(error) => {
-                return dispatch::refuse(&self.dispatcher, Service::Iam, &error, request_id).await;
+                return dispatch::refuse(
+                    &self.dispatcher,
+                    Service::Iam,
+                    format,
+                    &error,
+                    request_id,
+                )
+                .await;
             }
         };
         match self.authenticated(peer, &parts, (until, signer), &body.bytes, request_id).await {
             Ok(request) => dispatch::call(&self.dispatcher, request, (body, share, client)).await,
             Err((service, error)) => {
-                dispatch::refuse(&self.dispatcher, service, &error, request_id).await
+                dispatch::refuse(&self.dispatcher, service, format, &error, request_id).await
             }
         }
     }
 
-    /// Reads a body; with it comes the share that who signs nothing has.
+    /// Reads a body. An unsigned request also takes one of its address's slots.
     async fn read(
         &self,
         peer: SocketAddr,
         signer: &Signer,
         body: Incoming,
-    ) -> Result<(Held, Option<Share>), BodyError> {
-        match signer {
-            Signer::Somebody(_) => Ok((self.bodies.read(peer.ip(), body).await?, None)),
-            Signer::Nobody => {
-                let share = self.unsigned.take(peer.ip()).ok_or(BodyError::NoRoom)?;
-                Ok((self.unsigned_bodies.read(peer.ip(), body).await?, Some(share)))
+    ) -> Result<(Held, Option<Share>), ApiError> {
+        let (bodies, share) = match signer {
+            Signer::Somebody(_) => (&self.bodies, None),
+            Signer::Nobody => (&self.unsigned_bodies, Some(self.unsigned_slot(peer)?)),
+        };
+        let body = bodies.read(peer.ip(), body).await.map_err(|cause| {
+            let mut error = body_error(cause, bodies.limits());
+            if cause == BodyError::TooLarge && share.is_some() {
+                error.message += UNSIGNED_LIMITS;
             }
-        }
+            error
+        })?;
+        Ok((body, share))
+    }
+
+    fn unsigned_slot(&self, peer: SocketAddr) -> Result<Share, ApiError> {
+        self.unsigned.take(peer.ip()).ok_or_else(|| {
+            ApiError::service_unavailable(format!(
+                "this address is at its limit of {UNSIGNED_UNDER_WAY_MAX} unauthenticated requests"
+            ))
+        })
     }
 
     async fn authenticated(
@@ -218,7 +241,15 @@ impl AwsHttp {
             }
         };
         let request_id = request_id.to_owned();
-        Ok(dispatch::Request { caller, context, request_id, form, token, until })
+        Ok(dispatch::Request {
+            caller,
+            context,
+            request_id,
+            form,
+            token,
+            until,
+            format: reply_format(parts),
+        })
     }
 
     /// Who signed. A key that is not known may be part of what the request's token stands for, and
@@ -235,8 +266,7 @@ impl AwsHttp {
         };
         match (self.authenticator.authenticate(signed).await, token) {
             (Err(Unauthenticated::InvalidKey), Some(token)) if !is_here => {
-                let share = self.unsigned.take(peer.ip());
-                let _share = share.ok_or_else(|| body_error(BodyError::NoRoom))?;
+                let _share = self.unsigned_slot(peer)?;
                 dispatch::reached(&self.core, token).await?;
                 Ok(self.authenticator.authenticate(signed).await?)
             }
@@ -293,10 +323,9 @@ fn check_head(parts: &Parts, length: Option<u64>) -> Result<(Until, Signer), Api
     let until = path_until(parts.uri.path())?;
     match SignedHead::parse_either(&as_signed(parts, &signable_headers(parts)), API_SERVICES) {
         Ok(head) => Ok((until, Signer::Somebody(Box::new(head)))),
-        // It may be a call that nobody signs: those are short.
+        // A federated sign-in is unsigned. A chunked body has no length yet.
         Err(AuthError::MissingAuthenticationToken)
-            if length.is_some_and(|length| length <= UNSIGNED_BYTES_MAX)
-                && (length != Some(0) || parts.uri.query().is_some()) =>
+            if length != Some(0) || parts.uri.query().is_some() =>
         {
             Ok((until, Signer::Nobody))
         }
@@ -324,16 +353,23 @@ fn as_signed<'a>(parts: &'a Parts, headers: &'a [(String, Vec<u8>)]) -> HttpRequ
     }
 }
 
-fn body_error(error: BodyError) -> ApiError {
+fn reply_format(parts: &Parts) -> Format {
+    Format::of_accept(text(parts, header::ACCEPT.as_str()).unwrap_or_default())
+}
+
+fn body_error(error: BodyError, limits: BodyLimits) -> ApiError {
+    let (bytes_max, seconds) = (limits.bytes_max, limits.within.as_secs());
     let (code, status, message) = match error {
-        BodyError::TooLarge => {
-            ("RequestEntityTooLarge", 413, "The body is over the limit".to_owned())
-        }
+        BodyError::TooLarge => (
+            "RequestEntityTooLarge",
+            413,
+            format!("The body is over the limit of {bytes_max} bytes"),
+        ),
         BodyError::NoRoom => {
             return ApiError::service_unavailable("too many requests are under way");
         }
         BodyError::Incomplete => {
-            ("RequestTimeout", 408, "The body was not received in time".to_owned())
+            ("RequestTimeout", 408, format!("The body was not received within {seconds} seconds"))
         }
     };
     ApiError { code, status, fault: Fault::Sender, message, encoded_message: None }
@@ -480,9 +516,9 @@ mod tests {
 
     #[test]
     fn a_body_that_is_too_large_is_a_413() {
-        assert_eq!(body_error(BodyError::TooLarge).status, 413);
-        assert_eq!(body_error(BodyError::Incomplete).status, 408);
-        assert_eq!(body_error(BodyError::NoRoom).status, 503);
+        assert_eq!(body_error(BodyError::TooLarge, Limits::default().bodies).status, 413);
+        assert_eq!(body_error(BodyError::Incomplete, Limits::default().bodies).status, 408);
+        assert_eq!(body_error(BodyError::NoRoom, Limits::default().bodies).status, 503);
     }
 
     const CREDENTIAL: &str = "AWS4-HMAC-SHA256 \
@@ -490,14 +526,8 @@ mod tests {
         SignedHeaders=host;x-amz-content-sha256;x-amz-date, Signature=00";
 
     #[test]
-    fn what_nobody_signed_is_read_if_it_is_short() {
-        for (length, read) in [
-            (None, false),
-            (Some(0), false),
-            (Some(1), true),
-            (Some(UNSIGNED_BYTES_MAX), true),
-            (Some(UNSIGNED_BYTES_MAX + 1), false),
-        ] {
+    fn unsigned_body_is_read_unless_it_is_empty() {
+        for (length, read) in [(None, true), (Some(0), false), (Some(1), true)] {
             let (parts, ()) = Request::post("/").body(()).unwrap().into_parts();
             assert_eq!(check_head(&parts, length).is_ok(), read, "{length:?}");
             let (parts, ()) = Request::post("/?X-Amz-Signature=0").body(()).unwrap().into_parts();
@@ -517,7 +547,7 @@ mod tests {
             request = request.header("authorization", authorization);
         }
         let (parts, ()) = request.body(()).unwrap().into_parts();
-        let code = check_head(&parts, None).map_or_else(|error| error.code, |_| "ok");
+        let code = check_head(&parts, Some(0)).map_or_else(|error| error.code, |_| "ok");
         assert_eq!(code, expected, "{method} {path} {authorization:?}");
     }
 
@@ -530,7 +560,7 @@ mod tests {
         check("POST", "/x", Some(CREDENTIAL), "MalformedQueryString");
         check("POST", "/", None, "MissingAuthenticationToken");
         check("POST", "/?X-Amz-Signature=0", None, "IncompleteSignature");
-        check("GET", "/?Action=GetCallerIdentity", None, "MissingAuthenticationToken");
+        check("GET", "/?Action=GetCallerIdentity", None, "ok");
         check("POST", "/", Some("Bearer x"), "IncompleteSignature");
         check("POST", "/", Some("AWS4-HMAC-SHA256 Credential=x"), "IncompleteSignature");
         let other = CREDENTIAL.replace("/iam/", "/s3/");

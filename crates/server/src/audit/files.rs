@@ -87,6 +87,11 @@ impl<'a> Files<'a> {
         files.filter(|file| !matches!(file, Err(error) if error.kind() == io::ErrorKind::NotFound))
     }
 
+    /// Skips the remaining names that start with `prefix`, without reading their folders.
+    pub fn skip_prefix(&mut self, prefix: &str) {
+        self.left.retain(|name| !name.starts_with(prefix));
+    }
+
     /// Puts what is in a folder before all else that is left.
     fn open(&mut self, folder: &str) -> io::Result<()> {
         let mut inside = Vec::new();

@@ -13,7 +13,11 @@ use std::{
     time::{Duration, Instant},
 };
 
-use aws_api::{ApiError, Call, Fault, Service, protocol::form::Form, sigv4::AuthError};
+use aws_api::{
+    ApiError, Call, Fault, Service,
+    protocol::{form::Form, json::Format},
+    sigv4::AuthError,
+};
 use identity::{
     Caller, Command, ConflictId, Ctx, MfaRefusal, Query, Reply, RequestContext,
     reports::credential_report::{Generated, Report},
@@ -85,6 +89,8 @@ pub struct Request {
     pub token: Option<String>,
     /// What must be so before anybody is told anything.
     pub until: Until,
+    /// The encoding of the reply.
+    pub format: Format,
 }
 
 /// What must be so before a call is answered, besides that what it tells is durable.
@@ -164,19 +170,21 @@ pub async fn call(
     held: impl Send + 'static,
 ) -> Answer {
     let service = request.form.service().unwrap_or(Service::Iam);
-    let request_id = request.request_id.clone();
+    let (request_id, format) = (request.request_id.clone(), request.format);
     let carried_out =
         tokio::spawn(recorded(Arc::clone(dispatcher), request, held).in_current_span());
     match carried_out.await {
         Ok(answer) => answer,
-        Err(_) => refuse(dispatcher, service, &Refused::from(Stopping).error, &request_id).await,
+        Err(_) => {
+            refuse(dispatcher, service, format, &Refused::from(Stopping).error, &request_id).await
+        }
     }
 }
 
 async fn recorded(dispatcher: Arc<Dispatcher>, request: Request, _held: impl Send) -> Answer {
     let dispatcher = &dispatcher;
     let service = request.form.service().unwrap_or(Service::Iam);
-    let request_id = request.request_id.clone();
+    let (request_id, format) = (request.request_id.clone(), request.format);
     let parsed = aws_api::parse(service, &request.form);
     let action = parsed.as_ref().ok().and_then(|_| aws_api::action(service, &request.form));
     let action = action.unwrap_or("Unknown");
@@ -192,43 +200,49 @@ async fn recorded(dispatcher: Arc<Dispatcher>, request: Request, _held: impl Sen
         Ok(recording) => recording,
         Err(error) => {
             let error = ApiError::service_unavailable(error.to_string());
-            return refused(dispatcher, service, action, &error, None, &request_id).await;
+            return refused(dispatcher, service, format, action, &error, None, &request_id).await;
         }
     };
     let result = match parsed {
         Ok(parsed) => carry_out(dispatcher, request, parsed).await,
         Err(error) => Err(error.into()),
     };
+    // The audit record is always read from the service's own encoding.
+    let converted = result.as_ref().ok().filter(|_| format.converts(service));
+    let converted = converted.map(|done| aws_api::render_json(action, &done.reply, &request_id));
     let (answer, error) = match result {
         Ok(Done { reply, token, contested }) => {
             let body = aws_api::render(service, action, &reply, &request_id);
-            let (content_type, status) = (service.content_type(), 200);
+            let (content_type, status) = (format.content_type(service), 200);
             (Answer { body, content_type, status, token, action, code: "ok", contested }, None)
         }
-        Err(Refused { error, token }) => {
-            (refused(dispatcher, service, action, &error, token, &request_id).await, Some(error))
-        }
+        Err(Refused { error, token }) => (
+            refused(dispatcher, service, format, action, &error, token, &request_id).await,
+            Some(error),
+        ),
     };
     if let Some(recording) = recording {
         let outcome = error.as_ref().map_or(Outcome::Done(&answer.body), Outcome::Refused);
         audit::call::end(audit, recording, outcome, &answer.token).await;
     }
-    answer
+    Answer { body: converted.unwrap_or(answer.body), ..answer }
 }
 
 /// The answer to what is refused before anybody is known to ask.
 pub async fn refuse(
     dispatcher: &Dispatcher,
     service: Service,
+    format: Format,
     error: &ApiError,
     request_id: &str,
 ) -> Answer {
-    refused(dispatcher, service, "Unknown", error, None, request_id).await
+    refused(dispatcher, service, format, "Unknown", error, None, request_id).await
 }
 
 async fn refused(
     dispatcher: &Dispatcher,
     service: Service,
+    format: Format,
     action: &'static str,
     error: &ApiError,
     token: Option<String>,
@@ -240,8 +254,8 @@ async fn refused(
             dispatcher.cluster.core.read(|_| ()).await.map(|((), token)| token).unwrap_or_default()
         }
     };
-    let body = aws_api::protocol::xml::error_response(service, error, request_id);
-    let content_type = service.content_type();
+    let body = format.error_response(service, error, request_id);
+    let content_type = format.content_type(service);
     let (status, code) = (error.status, error.code);
     Answer { body, content_type, status, token, action, code, contested: Vec::new() }
 }

@@ -180,7 +180,11 @@ impl AwsHttp {
         let headers = signable_headers(&parts);
         let scopes = if parts.method == Method::POST { &["cloudtrail"] } else { &["s3"] };
         let head = SignedHead::parse(&as_signed(&parts, &headers), scopes)?;
-        let body = self.bodies.read(peer.ip(), body).await.map_err(body_error)?;
+        let body = self
+            .bodies
+            .read(peer.ip(), body)
+            .await
+            .map_err(|error| body_error(error, self.bodies.limits()))?;
         let signed = head.with_body(&body.bytes)?;
         let caller = self.authenticator.authenticate(&signed).await?;
         let context = RequestContext {
@@ -302,16 +306,27 @@ fn read(directory: &Path, account: &str, call: &Call) -> Result<Found, ApiError>
             })?;
             Ok(Found::file(&object(file), body))
         }
-        Call::ListObjects { bucket, prefix, marker, max } => {
+        Call::ListObjects { bucket, prefix, marker, delimiter, max } => {
             let folder = format!("AWSLogs/{account}");
-            let found = Files::of(directory, &folder, prefix, marker)
-                .looked_at()
-                .take(max + 1)
-                .map(|file| file.map(object));
-            let mut found = found.collect::<io::Result<Vec<_>>>().map_err(unreadable)?;
-            let is_truncated = found.len() > *max;
-            found.truncate(*max);
-            Ok(Found::xml(trail::objects(bucket, &found, is_truncated)))
+            let mut files = Files::of(directory, &folder, prefix, marker);
+            let (mut found, mut prefixes) = (Vec::new(), Vec::new());
+            let is_truncated = loop {
+                let Some(key) = files.next().transpose().map_err(unreadable)? else { break false };
+                match trail::common_prefix(&key, prefix, delimiter) {
+                    // An earlier page listed this prefix.
+                    Some(common) if common <= marker.as_str() => files.skip_prefix(common),
+                    _ if found.len() + prefixes.len() == *max => break true,
+                    Some(common) => {
+                        files.skip_prefix(common);
+                        prefixes.push(common.to_owned());
+                    }
+                    None => match look(directory, &key) {
+                        Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+                        file => found.push(object(file.map_err(unreadable)?)),
+                    },
+                }
+            };
+            Ok(Found::xml(trail::listing(bucket, &found, &prefixes, is_truncated)))
         }
         Call::LookupEvents(lookup) => {
             lookup_events(directory, account, lookup).map_err(unreadable)?

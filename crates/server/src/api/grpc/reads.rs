@@ -7,7 +7,10 @@
 
 use std::sync::Arc;
 
-use aws_api::{ApiError, Call, Service, protocol::form::Form};
+use aws_api::{
+    ApiError, Call, Service,
+    protocol::{form::Form, json::Format},
+};
 use rpc::v1::reads_server::Reads;
 use tonic::{Request, Response, Status};
 use wire::v1;
@@ -54,11 +57,13 @@ impl ReadCalls {
                     form,
                     token,
                     until,
+                    format: Format::Native,
                 };
                 dispatch::call(&self.dispatcher, request, ()).await
             }
             Err((service, error)) => {
-                dispatch::refuse(&self.dispatcher, service, &error, &request_id).await
+                dispatch::refuse(&self.dispatcher, service, Format::Native, &error, &request_id)
+                    .await
             }
         };
         Ok(reply(answer))
