@@ -71,11 +71,15 @@ fn known_of(reply: GetStatusReply) -> Known {
     Known { cluster_id, removed, durable }
 }
 
+const STALLED: &str = "warning: the control plane is stalled, so names stay unconfirmed and the \
+    membership cannot change. Check that most writers are up, and that their round trip is below \
+    `cluster.round_trip_ms_max`.\n";
+
 const HEADINGS: [&str; 10] =
     ["NODE", "ROLE", "STATE", "REGION", "LEVEL", "LINK", "HEARD", "LAG", "DIGEST", "VISIBLE"];
 
 fn table(reply: &GetStatusReply) -> String {
-    let GetStatusReply { cluster_id, node, leader, term, nodes } = reply;
+    let GetStatusReply { cluster_id, node, leader, term, nodes, control_plane_stalled } = reply;
     let leader_text = if *leader == 0 { "none".to_owned() } else { format!("node {leader}") };
     let mut text = format!(
         "cluster {cluster_id}, as node {node} sees it; leader: {leader_text}, term {term}\n"
@@ -90,6 +94,9 @@ fn table(reply: &GetStatusReply) -> String {
         let cells = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:width$}"));
         let line = cells.collect::<Vec<_>>().join("  ");
         writeln!(text, "{}", line.trim_end()).expect("a String takes any text");
+    }
+    if *control_plane_stalled {
+        text += STALLED;
     }
     text
 }
@@ -158,12 +165,13 @@ fn vector(vector: Option<&VersionVector>) -> String {
 }
 
 fn json(reply: &GetStatusReply) -> Value {
-    let GetStatusReply { cluster_id, node, leader, term, nodes } = reply;
+    let GetStatusReply { cluster_id, node, leader, term, nodes, control_plane_stalled } = reply;
     json!({
         "cluster_id": cluster_id,
         "node": node,
         "leader": (*leader != 0).then_some(leader),
         "term": term,
+        "control_plane_stalled": control_plane_stalled,
         "nodes": nodes.iter().map(node_json).collect::<Vec<_>>(),
     })
 }
@@ -222,6 +230,7 @@ mod tests {
             cluster_id: "c".to_owned(),
             node: 1,
             leader: 2,
+            control_plane_stalled: false,
             term: 5,
             nodes: vec![
                 node(1, Role::Writer, DigestState::Equal),

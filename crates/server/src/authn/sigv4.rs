@@ -234,7 +234,7 @@ impl Authenticator {
         let question = &self.cluster.core.peek(|node| question(signed, node.vector()))?;
         let asked = self.cluster.writers.ask(&self.cluster, |mut writer| async move {
             let mut request = Request::new(question.clone());
-            request.set_timeout(DERIVE_WITHIN);
+            request.set_timeout(DERIVE_WITHIN.max(self.cluster.control.call_timeout()));
             writer.derive_signing_key(request).await
         });
         asked.await?.map(read_derived).map_err(Unauthenticated::NoWriter)

@@ -27,9 +27,6 @@ use crate::{
     engine::handle::{Core, NotReached, Stopping},
 };
 
-/// How long a writer may take to answer.
-const ANSWER_WITHIN: Duration = Duration::from_secs(1);
-
 /// Why this node's state may not be the latest.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum NotLatest {
@@ -76,9 +73,10 @@ impl ReadBarrier {
 /// # Errors
 /// When a writer cannot be asked, or this node does not get there within `limit`.
 pub async fn reached(cluster: &Cluster, limit: Duration) -> Result<(), NotLatest> {
+    let within = cluster.control.call_timeout();
     let ask = || {
-        cluster.writers.ask_all(cluster, |mut writer| async move {
-            let answer = timeout(ANSWER_WITHIN, writer.latest(v1::LatestRequest {})).await;
+        cluster.writers.ask_all(cluster, move |mut writer| async move {
+            let answer = timeout(within, writer.latest(v1::LatestRequest {})).await;
             answer.unwrap_or_else(|_| Err(Status::deadline_exceeded("it does not answer")))
         })
     };

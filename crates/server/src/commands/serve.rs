@@ -59,7 +59,7 @@ pub async fn run(config: Config) -> Result<(), ServerError> {
     let (core, task) = handle::new(node, store.handle(), Arc::clone(&metrics));
     let mut panics = panics::watch();
     let mut core_task = tokio::spawn(task.run());
-    let control = Arc::new(start_raft(&home, store.handle()).await?);
+    let control = Arc::new(start_raft(&config, &home, store.handle()).await?);
     if let Some(init) = init {
         initialize(&control, &config, init).await?;
         home.save(&config.data_dir).map_err(BootstrapError::Home)?;
@@ -145,6 +145,7 @@ pub(crate) fn replay(
 }
 
 async fn start_raft(
+    config: &Config,
     home: &LocalNode,
     store: StoreHandle,
 ) -> Result<ControlPlane<Rules>, ServerError> {
@@ -155,7 +156,7 @@ async fn start_raft(
         identity: home.identity.clone(),
         store,
         machine: Rules::default(),
-        timing: Timing::default(),
+        timing: Timing::for_round_trip(config.cluster.round_trip_ms_max),
     };
     Ok(ControlPlane::start(start).await?)
 }

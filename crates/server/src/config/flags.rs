@@ -67,6 +67,10 @@ pub struct Flags {
     /// never. The Raft leader's value applies.
     #[arg(long, env = "WRIT_EVICT_AFTER_S")]
     pub evict_after_s: Option<u64>,
+    /// The longest expected round trip between two nodes, from 200 to 1500 milliseconds. Raft's
+    /// timeouts scale with it. Give every node the same value.
+    #[arg(long, env = "WRIT_CLUSTER_ROUND_TRIP_MS_MAX")]
+    pub cluster_round_trip_ms_max: Option<u64>,
     /// Take a snapshot after the log has grown by this many records.
     #[arg(long, env = "WRIT_SNAPSHOT_EVERY_RECORDS")]
     pub snapshot_every_records: Option<u64>,
@@ -147,6 +151,7 @@ impl Config {
         self.join.token = flags.join_token.or(self.join.token.take());
         self.join.ca_fingerprint = flags.join_ca_fingerprint.or(self.join.ca_fingerprint.take());
         set(&mut self.cluster.evict_after_s, flags.evict_after_s);
+        set(&mut self.cluster.round_trip_ms_max, flags.cluster_round_trip_ms_max);
         set(&mut self.snapshots.every_records, flags.snapshot_every_records);
         set(&mut self.snapshots.every_bytes, flags.snapshot_every_bytes);
         set(&mut self.snapshots.log_bytes_max, flags.snapshot_log_bytes_max);

@@ -7,6 +7,7 @@
 //! **Must not know:** what the parts of the server do with it.
 
 mod audit;
+mod cluster;
 mod flags;
 mod reference;
 mod telemetry;
@@ -20,7 +21,11 @@ use thiserror::Error;
 
 pub use self::audit::{AuditFlags, AuditSettings};
 pub use self::telemetry::{Log, LogFormat, Otlp};
-pub use self::{flags::Flags, reference::Setting};
+pub use self::{
+    cluster::{Cluster, EVICT_AFTER_S_MIN},
+    flags::Flags,
+    reference::Setting,
+};
 
 /// The most addresses a joining node tries.
 pub const JOIN_ADDRESSES_MAX: usize = 32;
@@ -116,19 +121,6 @@ pub struct Join {
 fn secret<'de, D: serde::Deserializer<'de>>(from: D) -> Result<Option<Secret<String>>, D::Error> {
     Ok(Option::<String>::deserialize(from)?.map(Secret::new))
 }
-
-/// What this node does about the others. Of the members, the leader's settings count.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct Cluster {
-    /// A member that nothing was heard of for so many seconds is removed, for good, if the others
-    /// can agree without it; 0: never.
-    pub evict_after_s: u64,
-}
-
-/// The shortest time after which a member may be removed: a restart must not cost a node its
-/// place.
-pub const EVICT_AFTER_S_MIN: u64 = 10;
 
 /// When snapshots are taken, and how much of the log is kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -333,6 +325,8 @@ impl Config {
             "`node.region` has 1 to 64 characters"
         } else if (1..EVICT_AFTER_S_MIN).contains(&self.cluster.evict_after_s) {
             "`cluster.evict_after_s` is 0 (never) or at least 10"
+        } else if !(200..=1500).contains(&self.cluster.round_trip_ms_max) {
+            "`cluster.round_trip_ms_max` is from 200 to 1500"
         } else if self.snapshots.every_records == 0 || self.snapshots.every_bytes == 0 {
             "`snapshots.every_records` and `snapshots.every_bytes` are at least 1"
         } else if self.snapshots.check_every_s == 0 {

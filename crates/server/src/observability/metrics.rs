@@ -150,6 +150,8 @@ pub struct Metrics {
     pub raft_applied: Count,
     /// Nodes that vote.
     pub raft_voters: Count,
+    /// 1 while this node sees no leader that can commit.
+    pub raft_stalled: Count,
     /// Seconds of one group commit: from handing it to the store until it is synced.
     pub commit_seconds: Histogram,
     /// Transactions in one group commit.
@@ -214,6 +216,7 @@ impl Default for Metrics {
             raft_last: Gauge::default(),
             raft_applied: Gauge::default(),
             raft_voters: Gauge::default(),
+            raft_stalled: Gauge::default(),
             commit_seconds: seconds(),
             commit_transactions: Histogram::new(exponential_buckets(1.0, 2.0, 12)),
             commit_bytes: Histogram::new(exponential_buckets(256.0, 4.0, 8)),
@@ -269,6 +272,7 @@ impl Metrics {
         add(r, "raft_last_index", "Raft's last entry", &self.raft_last);
         add(r, "raft_applied_index", "Raft's last applied entry", &self.raft_applied);
         add(r, "raft_voters", "Nodes that vote", &self.raft_voters);
+        add(r, "raft_stalled", "1: no leader can commit", &self.raft_stalled);
         add(r, "commit_seconds", "Time until a commit is synced", &self.commit_seconds);
         add(r, "commit_transactions", "Size of a group commit", &self.commit_transactions);
         add(r, "commit_bytes", "Bytes of a group commit", &self.commit_bytes);

@@ -85,6 +85,7 @@ impl Clusters {
             node: self.guard.cluster.local.node,
             leader: raft.leader.unwrap_or_default(),
             term: raft.term,
+            control_plane_stalled: self.guard.cluster.control.is_stalled(),
             nodes: nodes.into_iter().map(node_status).collect(),
         })
     }

@@ -60,6 +60,7 @@ pub(crate) fn refresh_gauges(cluster: &Cluster, store: &StoreHandle) {
         metrics.snapshot_age.set(store.snapshot_age().unwrap_or_default().as_secs_f64());
     }
     let raft = cluster.control.metrics();
+    metrics.raft_stalled.set(cluster.control.is_stalled().into());
     metrics.raft_term.set(raft.term);
     metrics.raft_leader.set(raft.leader.map_or(0, u64::from));
     metrics.raft_last.set(raft.last_index);

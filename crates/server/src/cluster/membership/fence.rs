@@ -34,8 +34,6 @@ const ASK_EVERY: Duration = Duration::from_secs(1);
 /// removal, so it is the others that are unwell, and each question to those takes a new connection.
 /// They are asked all the same: those who keep their streams may have been removed together.
 const ASK_BESIDE_MOST_EVERY: Duration = Duration::from_secs(10);
-/// How long one may take to answer.
-const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 
 /// Asks members without a stream whether this node still belongs to them, until told to stop.
 ///
@@ -93,8 +91,9 @@ fn strangers(node: &Node, cluster: &Cluster) -> Vec<Writer> {
 }
 
 async fn says_removed(cluster: &Cluster, connections: &WriterClient, member: &Writer) -> bool {
+    let within = cluster.control.call_timeout();
     let question = |mut member: PeerClient<Channel>| async move {
-        let answer = timeout(ANSWER_WITHIN, member.standing(StandingRequest {})).await;
+        let answer = timeout(within, member.standing(StandingRequest {})).await;
         answer.map_err(|_| Status::deadline_exceeded("no answer in time"))?
     };
     connections.ask_one(cluster, member, question).await.is_ok_and(|reply| reply.removed)

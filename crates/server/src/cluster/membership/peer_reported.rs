@@ -8,10 +8,7 @@
 //!
 //! **Must not know:** what Raft's messages say.
 
-use std::{
-    sync::{Mutex, PoisonError},
-    time::Duration,
-};
+use std::sync::{Mutex, PoisonError};
 
 use node::{Node, RosterEntry};
 use rpc::{peer::Fingerprint, v1::peer_client::PeerClient};
@@ -19,9 +16,6 @@ use tonic::{Request, transport::Channel};
 use wire::v1::MembersRequest;
 
 use crate::{cluster::Cluster, engine::handle::Stopping};
-
-/// How long a member may take to answer.
-const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 
 /// Those who are vouched for.
 #[derive(Default)]
@@ -50,9 +44,10 @@ pub async fn ask(cluster: &Cluster) -> Result<(), Stopping> {
         cluster.peer_reported.set(Vec::new());
         return Ok(());
     }
+    let within = cluster.control.call_timeout();
     let question = |mut writer: PeerClient<Channel>| async move {
         let mut request = Request::new(MembersRequest {});
-        request.set_timeout(ANSWER_WITHIN);
+        request.set_timeout(within);
         writer.members(request).await
     };
     let (_epoch, replies, _without) = cluster.writers.ask_each(cluster, question).await?;

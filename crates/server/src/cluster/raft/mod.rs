@@ -14,11 +14,14 @@
 
 mod codec;
 mod disk;
+mod in_flight;
 mod log;
 mod machine;
 mod members;
 mod network;
+mod progress;
 mod service;
+mod timing;
 mod types;
 
 // Names of release 0.1.0.
@@ -55,6 +58,7 @@ use self::{
 pub use self::{
     members::VOTERS_MAX,
     service::{Caller, Peers, RaftService},
+    timing::Timing,
     types::{ControlMachine, Malformed, Member, RaftRole},
 };
 
@@ -68,8 +72,6 @@ const SNAPSHOT_AFTER_ENTRIES: u64 = 5000;
 const INSTALL_SNAPSHOT_TIMEOUT_MS: u64 = 5000;
 /// How long one step of a change of Raft's configuration may take before it is looked at again.
 const STEP_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long a follower may look for the leader before it tries again.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a leader that fell waits for the next one to settle what it wrote.
 const FALLEN_LEADER_GRACE: Duration = Duration::from_secs(1);
 /// For how many election timeouts a leader is shown as one while no majority answers it.
@@ -78,24 +80,6 @@ const ELECTIONS_UNHEARD_MAX: u64 = 3;
 const ASK_AGAIN_AFTER: Duration = Duration::from_millis(200);
 /// What a node answers that is asked to write and does not lead.
 const NOT_LEADER: &str = "this node does not lead the control plane";
-
-/// Raft's clocks.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Timing {
-    /// Between a leader's heartbeats, and the longest answer to one.
-    pub heartbeat_ms: u64,
-    /// How long a follower waits for its leader at least.
-    pub election_ms: u64,
-    /// How much longer each next voter waits. openraft 0.9 draws one election timeout per process:
-    /// two that drew alike would split votes for ever, so voters' ranges are kept apart.
-    pub election_step_ms: u64,
-}
-
-impl Default for Timing {
-    fn default() -> Self {
-        Self { heartbeat_ms: 300, election_ms: 1200, election_step_ms: 400 }
-    }
-}
 
 /// What Raft needs to run on a node.
 pub struct Start<M> {
@@ -172,9 +156,18 @@ pub struct Metrics {
 #[derive(Clone)]
 pub(crate) struct Local {
     raft: Raft,
+    progress: Arc<progress::Progress>,
 }
 
 impl Local {
+    /// Records a message from the leader.
+    fn heard_leader(&self) {
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow();
+        let applied = metrics.last_applied.map(|log_id| log_id.index);
+        self.progress.heard(Instant::now().into(), metrics.last_log_index, applied);
+    }
+
     /// Whether this node leads, as far as it knows.
     fn leads(&self) -> bool {
         self.raft.metrics().borrow().state == ServerState::Leader
@@ -231,14 +224,16 @@ impl<M: ControlMachine> ControlPlane<M> {
             let member = members.into_iter().find(|member| RaftId::from(member.node) == id);
             member.map(|member| member.address)
         });
-        let network = Network { me, cluster_id, ca_pem, identity, addresses };
+        let (timeout, clients) = (timing.call_timeout(), Arc::default());
+        let network = Network { me, cluster_id, ca_pem, identity, addresses, timeout, clients };
         let raft = Raft::new(me, Arc::new(config), network.clone(), log, machine).await;
         let raft = raft.map_err(|error| StartError::Raft(error.to_string()))?;
         let (stop, stopped) = watch::channel(false);
         let keeper = keep_members(raft.clone(), state.clone(), stopped);
         let keeper = Mutex::new(Some(tokio::spawn(keeper)));
         let unheard_ms_max = ELECTIONS_UNHEARD_MAX * timing.election_ms;
-        Ok(Self { me, local: Local { raft }, network, state, unheard_ms_max, stop, keeper })
+        let local = Local { raft, progress: Arc::default() };
+        Ok(Self { me, local, network, state, unheard_ms_max, stop, keeper })
     }
 
     /// Makes this node the only voter of a new cluster; on a node that is in one, nothing.
@@ -365,7 +360,7 @@ impl<M: ControlMachine> ControlPlane<M> {
         });
         let target = self.network.target(leader, address.ok_or(ProposeError::NoLeader)?);
         // Connected first: as long as nothing was sent, nothing can take effect.
-        let connect_by = deadline.min(Instant::now() + CONNECT_TIMEOUT);
+        let connect_by = deadline.min(Instant::now() + self.call_timeout());
         let channel = tokio::time::timeout_at(connect_by, client::connect(&target)).await;
         let Ok(Ok(channel)) = channel else { return Err(ProposeError::NoLeader) };
         let request = Request::new(v1::ProposeRequest { command: Some(command.clone()) });
@@ -420,6 +415,18 @@ impl<M: ControlMachine> ControlPlane<M> {
             applied_index: metrics.last_applied.map_or(0, |log_id| log_id.index),
             running: metrics.running_state.is_ok(),
         }
+    }
+
+    /// Returns true if this node sees no leader that can commit.
+    pub fn is_stalled(&self) -> bool {
+        let (now, limit) = (Instant::now().into(), Duration::from_millis(self.unheard_ms_max));
+        self.metrics().leader.is_none()
+            || !self.local.leads() && self.local.progress.is_stalled(now, limit)
+    }
+
+    /// Returns the time limit of a call to another node, including a new connection.
+    pub fn call_timeout(&self) -> Duration {
+        self.network.timeout
     }
 
     /// Waits until a node's vote is not needed any more, as far as this node knows.

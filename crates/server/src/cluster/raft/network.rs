@@ -5,7 +5,11 @@
 //!
 //! **Must not know:** what messages mean.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
 
 use openraft::{
     RPCTypes, RaftNetwork, RaftNetworkFactory,
@@ -32,6 +36,7 @@ use wire::v1::RaftMessage;
 
 use super::{
     codec::{self, CodecError},
+    in_flight::{InFlight, Span},
     types::{RaftId, RaftNode, TypeConfig},
 };
 
@@ -40,6 +45,7 @@ const BACKOFF_FIRST: Duration = Duration::from_millis(20);
 const BACKOFF_MAX: Duration = Duration::from_millis(500);
 
 type Client = RaftClient<Channel>;
+type Clients = BTreeMap<RaftId, (String, Client)>;
 type Failed<E> = RPCError<RaftId, RaftNode, RaftError<RaftId, E>>;
 
 /// Finds a node's address in the newest roster.
@@ -53,9 +59,31 @@ pub(crate) struct Network {
     pub(crate) ca_pem: String,
     pub(crate) identity: Identity,
     pub(crate) addresses: Addresses,
+    /// The time limit of a call, including a new connection.
+    pub(crate) timeout: Duration,
+    /// The connection to each node, with its address. openraft makes a new [`Peer`] for each
+    /// election, whose time limit may be too short for a handshake.
+    pub(crate) clients: Arc<Mutex<Clients>>,
 }
 
 impl Network {
+    fn clients(&self) -> MutexGuard<'_, Clients> {
+        self.clients.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn client(&self, node: RaftId, address: String) -> Result<Client, ConnectError> {
+        if let Some((at, client)) = self.clients().get(&node)
+            && *at == address
+        {
+            return Ok(client.clone());
+        }
+        let client = limited(client::connect_lazy(&self.target(node, address.clone()))?);
+        let mut clients = self.clients();
+        clients.retain(|node, _| (self.addresses)(*node).is_some());
+        clients.insert(node, (address, client.clone()));
+        Ok(client)
+    }
+
     pub(crate) fn target(&self, node: RaftId, address: String) -> Target {
         // Ids are given out as 32 bits; another one is no node's name.
         let node = u32::try_from(node).unwrap_or_default();
@@ -78,7 +106,8 @@ impl RaftNetworkFactory<TypeConfig> for Network {
 
     async fn new_client(&mut self, target: RaftId, node: &RaftNode) -> Peer {
         let fallback = node.address.clone();
-        Peer { network: self.clone(), target, fallback, connection: None }
+        let appends = InFlight::new(2 * self.timeout);
+        Peer { network: self.clone(), target, fallback, appends }
     }
 }
 
@@ -88,7 +117,7 @@ pub(crate) struct Peer {
     target: RaftId,
     /// Where it was when it was added to Raft's configuration.
     fallback: String,
-    connection: Option<(String, Client)>,
+    appends: InFlight<CallError>,
 }
 
 /// What the receiver of a snapshot's piece answers.
@@ -108,42 +137,37 @@ enum CallError {
     Status(#[from] Status),
     #[error(transparent)]
     Codec(#[from] CodecError),
+    #[error(transparent)]
+    Task(#[from] tokio::task::JoinError),
 }
 
 impl Peer {
-    fn client(&mut self) -> Result<Client, ConnectError> {
-        let address = (self.network.addresses)(self.target);
-        let address = address.unwrap_or_else(|| self.fallback.clone());
-        if let Some((at, client)) = &self.connection
-            && *at == address
-        {
-            return Ok(client.clone());
-        }
-        let channel = client::connect_lazy(&self.network.target(self.target, address.clone()))?;
-        let client = limited(channel);
-        self.connection = Some((address, client.clone()));
-        Ok(client)
-    }
-
-    async fn call<Q: Serialize, A: DeserializeOwned>(
-        &mut self,
+    /// Returns a call that can outlive this peer.
+    fn call<Q: Serialize, A: DeserializeOwned>(
+        &self,
         method: RPCTypes,
-        question: &Q,
+        question: Q,
         limit: Duration,
-    ) -> Result<A, CallError> {
-        let mut request = Request::new(RaftMessage { payload: codec::encode(question)? });
-        request.set_timeout(limit);
-        let mut client = self.client()?;
-        let answer = async {
-            match method {
-                RPCTypes::Vote => client.vote(request).await,
-                RPCTypes::AppendEntries => client.append_entries(request).await,
-                RPCTypes::InstallSnapshot => client.install_snapshot(request).await,
-            }
-        };
-        let answer =
-            tokio::time::timeout(limit, answer).await.map_err(|_| CallError::Timeout)??;
-        Ok(codec::decode(&answer.into_inner().payload)?)
+    ) -> impl Future<Output = Result<A, CallError>> + use<Q, A> {
+        let (network, target) = (self.network.clone(), self.target);
+        let address = (network.addresses)(target).unwrap_or_else(|| self.fallback.clone());
+        async move {
+            let request = Request::new(RaftMessage { payload: codec::encode(&question)? });
+            let mut client = network.client(target, address)?;
+            let answer = async {
+                match method {
+                    RPCTypes::Vote => client.vote(request).await,
+                    RPCTypes::AppendEntries => client.append_entries(request).await,
+                    RPCTypes::InstallSnapshot => client.install_snapshot(request).await,
+                }
+            };
+            let Ok(answer) = tokio::time::timeout(limit.max(network.timeout), answer).await else {
+                // After a partition, a new connection recovers sooner than TCP's retransmissions.
+                network.clients().remove(&target);
+                return Err(CallError::Timeout);
+            };
+            Ok(codec::decode(&answer?.into_inner().payload)?)
+        }
     }
 
     fn failed<E: std::error::Error>(
@@ -159,9 +183,10 @@ impl Peer {
                 target: self.target,
                 timeout: limit,
             }),
-            CallError::Connect(_) | CallError::Status(_) | CallError::Codec(_) => {
-                RPCError::Unreachable(Unreachable::new(error))
-            }
+            CallError::Connect(_)
+            | CallError::Status(_)
+            | CallError::Codec(_)
+            | CallError::Task(_) => RPCError::Unreachable(Unreachable::new(error)),
         }
     }
 }
@@ -173,7 +198,8 @@ impl RaftNetwork<TypeConfig> for Peer {
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<RaftId>, RPCError<RaftId, RaftNode, RaftError<RaftId>>> {
         let (action, limit) = (RPCTypes::AppendEntries, option.hard_ttl());
-        let answer = self.call(action, &rpc, limit).await;
+        let (span, call) = (Span::of(&rpc), self.call(action, rpc, limit));
+        let answer = self.appends.reply(span, call).await;
         answer.map_err(|error| self.failed(&error, action, limit))
     }
 
@@ -183,7 +209,7 @@ impl RaftNetwork<TypeConfig> for Peer {
         option: RPCOption,
     ) -> Result<InstallSnapshotResponse<RaftId>, Failed<InstallSnapshotError>> {
         let (action, limit) = (RPCTypes::InstallSnapshot, option.hard_ttl());
-        let answer = self.call(action, &rpc, limit).await;
+        let answer = self.call(action, rpc, limit).await;
         match answer.map_err(|error| self.failed(&error, action, limit))? {
             SnapshotAnswer::Taken(response) => Ok(response),
             SnapshotAnswer::Mismatch(mismatch) => {
@@ -199,7 +225,9 @@ impl RaftNetwork<TypeConfig> for Peer {
         option: RPCOption,
     ) -> Result<VoteResponse<RaftId>, RPCError<RaftId, RaftNode, RaftError<RaftId>>> {
         let (action, limit) = (RPCTypes::Vote, option.hard_ttl());
-        let answer = self.call(action, &rpc, limit).await;
+        // If openraft gives up, the task still completes the handshake for the next election.
+        let answer = tokio::spawn(self.call(action, rpc, limit)).await;
+        let answer = answer.unwrap_or_else(|error| Err(error.into()));
         answer.map_err(|error| self.failed(&error, action, limit))
     }
 

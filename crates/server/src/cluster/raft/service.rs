@@ -158,6 +158,7 @@ impl raft_server::Raft for RaftService {
         let rpc: AppendEntriesRequest<TypeConfig> = decode(request.get_ref())?;
         check_sender(sender, &rpc.vote)?;
         check_entries(&rpc)?;
+        self.local.heard_leader();
         encode(&self.raft().append_entries(rpc).await.map_err(|error| stopped(&error))?)
     }
 
