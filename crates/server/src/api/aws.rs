@@ -156,7 +156,7 @@ impl AwsHttp {
                 .await;
             }
         };
-        match self.authenticated(peer, &parts, (until, signer), &body.bytes, request_id).await {
+        match self.authenticated(&client, &parts, (until, signer), &body.bytes, request_id).await {
             Ok(request) => dispatch::call(&self.dispatcher, request, (body, share, client)).await,
             Err((service, error)) => {
                 dispatch::refuse(&self.dispatcher, service, format, &error, request_id).await
@@ -195,7 +195,7 @@ impl AwsHttp {
 
     async fn authenticated(
         &self,
-        peer: SocketAddr,
+        client: &Client,
         parts: &Parts,
         (until, signer): (Until, Signer),
         body: &Bytes,
@@ -214,12 +214,7 @@ impl AwsHttp {
         let service = form.service().unwrap_or(Service::Iam);
         let wrong = |error| (service, error);
         let token = tokens(parts);
-        let mut context = RequestContext {
-            source_ip: Some(peer.ip()),
-            secure_transport: false,
-            region: String::new(),
-            user_agent: user_agent(parts),
-        };
+        let mut context = request_context(client, parts, "");
         let caller = match signer {
             Signer::Nobody if aws_api::is_unsigned(&form) => None,
             Signer::Nobody => return Err(wrong(AuthError::MissingAuthenticationToken.into())),
@@ -227,7 +222,7 @@ impl AwsHttp {
                 let signed = head.with_body(body).map_err(|error| wrong(error.into()))?;
                 check_scope(signed.scope().service, &form).map_err(|error| wrong(error.into()))?;
                 signed.scope().region.clone_into(&mut context.region);
-                match self.authenticate(peer, &signed, token.as_deref()).await {
+                match self.authenticate(client.address, &signed, token.as_deref()).await {
                     Ok(caller) => Some(caller),
                     Err(error) => {
                         let key = signed.access_key_id();
@@ -279,7 +274,7 @@ impl Handler for AwsHttp {
     async fn handle(&self, client: Client, request: Request<Incoming>) -> Response<Full<Bytes>> {
         if trail::is_for_trail(&request) {
             // As with a call's task: what few requests need takes no room in all.
-            return Box::pin(self.read_trail(client.address, request)).await;
+            return Box::pin(self.read_trail(&client, request)).await;
         }
         let started = Instant::now();
         if request.method() == Method::GET
@@ -350,6 +345,15 @@ fn as_signed<'a>(parts: &'a Parts, headers: &'a [(String, Vec<u8>)]) -> HttpRequ
         query: parts.uri.query().unwrap_or_default(),
         headers,
         body: &[],
+    }
+}
+
+fn request_context(client: &Client, parts: &Parts, region: &str) -> RequestContext {
+    RequestContext {
+        source_ip: Some(client.address.ip()),
+        secure_transport: client.secure,
+        region: region.to_owned(),
+        user_agent: user_agent(parts),
     }
 }
 

@@ -85,7 +85,7 @@ fn who<T>(guard: &Guard, request: &Request<T>) -> Result<Requester, Status> {
         request.extensions().get::<AuthenticatedBy<(Caller, String)>>()
     {
         let context = RequestContext {
-            source_ip: request.remote_addr().map(|address| address.ip()),
+            source_ip: request.remote_addr().map(|address| address.ip().to_canonical()),
             secure_transport: true,
             region: region.clone(),
             user_agent: String::new(),

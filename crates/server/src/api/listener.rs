@@ -1,4 +1,4 @@
-//! A plain HTTP/1.1 listener with limits, for the AWS Query API and for operations.
+//! An HTTP/1.1 listener with limits and optional TLS, for the AWS Query API and for operations.
 //!
 //! **Invariants.** A client can hold neither memory nor a task for long without sending a request:
 //! connections are counted, all and each address's, headers and bodies have a deadline and a size,
@@ -7,13 +7,15 @@
 //!
 //! **Must not know:** what is asked.
 
-use std::{convert::Infallible, net::SocketAddr, sync::Arc, time::Duration};
+mod connection;
+mod proxies;
+
+use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use http::{Request, Response};
 use http_body_util::Full;
-use hyper::{body::Incoming, server::conn::http1, service::service_fn};
-use hyper_util::rt::{TokioIo, TokioTimer};
+use hyper::body::Incoming;
 use rpc::{
     bodies::BodyLimits,
     shares::{Share, Shares},
@@ -21,11 +23,15 @@ use rpc::{
 use socket2::SockRef;
 use tokio::{
     net::{TcpListener, TcpStream},
-    sync::{OwnedSemaphorePermit, Semaphore},
+    sync::{Notify, OwnedSemaphorePermit, Semaphore},
     task::JoinSet,
 };
 
-use crate::{observability::metrics::Count, runtime::shutdown::Stop};
+pub use self::proxies::Proxies;
+use crate::{
+    crypto::server_certificate::ServerCertificate, observability::metrics::Count,
+    runtime::shutdown::Stop,
+};
 
 /// What clients may take up.
 #[derive(Clone, Copy, Debug)]
@@ -36,8 +42,11 @@ pub struct Limits {
     pub address_connections_max: usize,
     /// Bytes of a request's line and headers; 8192 at least. Over it is a 431.
     pub head_bytes_max: usize,
-    /// How long a client may take to send its headers, or the next ones.
+    /// The time in which a new connection must send its first headers. A full listener also closes
+    /// connections that have been idle for this long.
     pub head_within: Duration,
+    /// The time in which a connection must send its next headers.
+    pub idle_within: Duration,
     /// How long a client may take nothing of an answer.
     pub answer_within: Duration,
     /// Bodies, from when they arrive until they are answered.
@@ -51,6 +60,7 @@ impl Default for Limits {
             address_connections_max: 1024,
             head_bytes_max: 32 << 10,
             head_within: Duration::from_secs(10),
+            idle_within: Duration::from_secs(crate::config::Http::default().idle_timeout_s),
             answer_within: Duration::from_secs(30),
             bodies: BodyLimits {
                 bytes_max: 1 << 20,
@@ -63,15 +73,39 @@ impl Default for Limits {
     }
 }
 
-/// How long running requests may take to finish once the listener stops.
-const DRAIN_WITHIN: Duration = Duration::from_secs(5);
+/// The time that requests get to finish at shutdown. It covers a Raft proposal that starts at the
+/// end of the grace period.
+pub(crate) const DRAIN_WITHIN: Duration = Duration::from_secs(14);
+
+/// The interval at which a full listener looks for idle connections.
+const EVICT_EVERY: Duration = Duration::from_secs(1);
+
+/// The way in which clients reach a listener.
+#[derive(Default)]
+pub struct Transport {
+    /// The certificate for TLS; `None` for plain HTTP.
+    pub certificate: Option<Arc<ServerCertificate>>,
+    /// The proxies whose forwarding headers count. They have no per-address connection cap.
+    pub proxies: Proxies,
+}
+
+/// The state that a listener's connections share.
+struct Shared<H> {
+    handler: Arc<H>,
+    limits: Limits,
+    transport: Transport,
+    /// Asks idle connections to close, because a connection cap was reached.
+    crowded: Notify,
+}
 
 /// Who sends requests, and its place among those that are served. Whoever works on for a client
 /// that may have hung up keeps this: else hanging up would make room for more of the same.
 #[derive(Clone, Debug)]
 pub struct Client {
-    /// From where.
+    /// The client's address; behind a trusted proxy, the forwarded one.
     pub address: SocketAddr,
+    /// True if the client used TLS.
+    pub secure: bool,
     _place: Arc<(OwnedSemaphorePermit, Share)>,
 }
 
@@ -85,14 +119,28 @@ pub trait Handler: Send + Sync + 'static {
     ) -> impl Future<Output = Response<Full<Bytes>>> + Send;
 }
 
-/// Serves until told to stop.
+/// Serves plain HTTP to direct clients until shutdown.
 pub async fn serve(
+    listener: TcpListener,
+    handler: Arc<impl Handler>,
+    limits: Limits,
+    open: Count,
+    stop: Stop,
+) {
+    serve_over(Transport::default(), listener, handler, limits, open, stop).await;
+}
+
+/// Serves until shutdown, then closes the port and finishes the requests in progress.
+pub async fn serve_over(
+    transport: Transport,
     listener: TcpListener,
     handler: Arc<impl Handler>,
     limits: Limits,
     open: Count,
     mut stop: Stop,
 ) {
+    let shared = Arc::new(Shared { handler, limits, transport, crowded: Notify::new() });
+    let mut evicted = std::time::Instant::now();
     let permits = Arc::new(Semaphore::new(limits.connections_max));
     let shares = Shares::new(limits.address_connections_max);
     let mut connections = JoinSet::new();
@@ -104,14 +152,18 @@ pub async fn serve(
                 log_panic(ended);
                 continue;
             }
-            accepted = accept(&listener, &permits, &shares, limits.answer_within) => accepted,
+            accepted = accept(&listener, &permits, &shares, &shared) => accepted,
         };
         match accepted {
             Ok(Some((stream, client))) => {
-                let handler = Arc::clone(&handler);
-                connections.spawn(serve_one(stream, client, handler, limits, stop.clone()));
+                connections.spawn(connection::serve(stream, client, shared.clone(), stop.clone()));
             }
-            Ok(None) => tracing::debug!("a client address reached its connection limit"),
+            Ok(None) if evicted.elapsed() < EVICT_EVERY => {}
+            Ok(None) => {
+                tracing::debug!("a connection cap is reached: closing idle connections");
+                evicted = std::time::Instant::now();
+                shared.crowded.notify_waiters();
+            }
             Err(error) => {
                 // Out of descriptors, most likely: accepting again at once would spin.
                 tracing::warn!(%error, "cannot accept a connection");
@@ -119,68 +171,50 @@ pub async fn serve(
             }
         }
     }
+    drop(listener);
     let drained = tokio::time::timeout(DRAIN_WITHIN, async {
         while let Some(ended) = connections.join_next().await {
             log_panic(ended);
         }
+        // A call whose client has hung up keeps its permit until it is done.
+        let all = u32::try_from(limits.connections_max).unwrap_or(u32::MAX);
+        drop(permits.acquire_many(all).await);
     });
     if drained.await.is_err() {
         tracing::warn!(open = connections.len(), "closing connections that did not finish");
     }
 }
 
+/// Returns the next connection, or `None` if a cap is reached.
 async fn accept(
     listener: &TcpListener,
     permits: &Arc<Semaphore>,
     shares: &Arc<Shares>,
-    answer_within: Duration,
+    shared: &Shared<impl Handler>,
 ) -> std::io::Result<Option<(TcpStream, Client)>> {
-    let permit = Arc::clone(permits).acquire_owned().await.expect("it is never closed");
-    let (stream, address) = listener.accept().await?;
-    let Some(share) = shares.take(address.ip()) else { return Ok(None) };
+    let permit = tokio::time::timeout(EVICT_EVERY, Arc::clone(permits).acquire_owned()).await;
+    let Ok(Ok(permit)) = permit else { return Ok(None) };
+    let (stream, mut address) = listener.accept().await?;
+    // A listener on `[::]` sees IPv4 clients as mapped addresses, which no IPv4 network contains.
+    address.set_ip(address.ip().to_canonical());
+    let mut share = shares.none(address.ip());
+    if !shared.transport.proxies.trusts(address.ip()) && !share.grow(1) {
+        return Ok(None);
+    }
     let set_up = stream.set_nodelay(true).and_then(|()| {
         // Else whoever reads nothing keeps a connection for as long as the kernel asks for room.
-        SockRef::from(&stream).set_tcp_user_timeout(Some(answer_within))
+        SockRef::from(&stream).set_tcp_user_timeout(Some(shared.limits.answer_within))
     });
     if let Err(error) = set_up {
         // The client has gone already: serving it will find out.
         tracing::debug!(%error, "a connection is gone before it is served");
     }
-    Ok(Some((stream, Client { address, _place: Arc::new((permit, share)) })))
+    Ok(Some((stream, Client { address, secure: false, _place: Arc::new((permit, share)) })))
 }
 
 fn log_panic(ended: Result<(), tokio::task::JoinError>) {
     if let Err(error) = ended {
         tracing::error!(%error, "a connection's task failed");
-    }
-}
-
-async fn serve_one(
-    stream: TcpStream,
-    client: Client,
-    handler: Arc<impl Handler>,
-    limits: Limits,
-    mut stop: Stop,
-) {
-    let service = service_fn(move |request| {
-        let (handler, client) = (Arc::clone(&handler), client.clone());
-        async move { Ok::<_, Infallible>(handler.handle(client, request).await) }
-    });
-    let connection = http1::Builder::new()
-        .timer(TokioTimer::new())
-        .header_read_timeout(limits.head_within)
-        .max_buf_size(limits.head_bytes_max)
-        .serve_connection(TokioIo::new(stream), service);
-    let mut connection = std::pin::pin!(connection);
-    let result = tokio::select! {
-        result = connection.as_mut() => result,
-        () = stop.stopped() => {
-            connection.as_mut().graceful_shutdown();
-            connection.await
-        }
-    };
-    if let Err(error) = result {
-        tracing::debug!(%error, "a connection ended early");
     }
 }
 

@@ -8,7 +8,7 @@ use std::{net::SocketAddr, path::PathBuf};
 use clap::Args;
 use model::Secret;
 
-use super::{AuditFlags, Config, LogFormat, Role};
+use super::{AuditFlags, Cidr, Config, LogFormat, Role};
 
 /// The same as flags and environment variables.
 #[derive(Clone, Debug, Default, Args)]
@@ -30,6 +30,10 @@ pub struct Flags {
     /// `UsersPerAccount=100000`. Give every node the same list.
     #[arg(long, env = "WRIT_QUOTAS", value_delimiter = ',')]
     pub quotas: Vec<String>,
+    /// The addresses or CIDR networks of the proxies whose `X-Forwarded-For` and
+    /// `X-Forwarded-Proto` headers count for policies and the audit trail.
+    #[arg(long, env = "WRIT_TRUSTED_PROXIES", value_delimiter = ',')]
+    pub trusted_proxies: Vec<Cidr>,
     /// The node's role, `writer` or `replica`. It is fixed at the first start.
     #[arg(long, env = "WRIT_NODE_ROLE")]
     pub role: Option<Role>,
@@ -45,6 +49,17 @@ pub struct Flags {
     /// The listen address of `/livez`, `/readyz` and `/metrics`. It has no authentication.
     #[arg(long, env = "WRIT_LISTEN_OPS")]
     pub listen_ops: Option<SocketAddr>,
+    /// A PEM file with the certificate chain. With it, the node serves the IAM and STS APIs over
+    /// TLS only. The node reloads the certificate and key when they change.
+    #[arg(long, env = "WRIT_TLS_CERT")]
+    pub tls_cert: Option<PathBuf>,
+    /// A PEM file with the certificate's private key, unencrypted.
+    #[arg(long, env = "WRIT_TLS_KEY")]
+    pub tls_key: Option<PathBuf>,
+    /// Close an HTTP connection after this many idle seconds. Keep it above the idle timeout of
+    /// your load balancer.
+    #[arg(long, env = "WRIT_HTTP_IDLE_TIMEOUT_S")]
+    pub http_idle_timeout_s: Option<u64>,
     /// The `HOST:PORT` at which clients reach the IAM and STS APIs. Defaults to the listen address,
     /// unless that is a wildcard address.
     #[arg(long, env = "WRIT_ADVERTISE_AWS")]
@@ -143,6 +158,12 @@ impl Config {
         set(&mut self.listen.aws, flags.listen_aws);
         set(&mut self.listen.grpc, flags.listen_grpc);
         set(&mut self.listen.ops, flags.listen_ops);
+        if !flags.trusted_proxies.is_empty() {
+            self.trusted_proxies = flags.trusted_proxies;
+        }
+        self.tls.cert = flags.tls_cert.or(self.tls.cert.take());
+        self.tls.key = flags.tls_key.or(self.tls.key.take());
+        set(&mut self.http.idle_timeout_s, flags.http_idle_timeout_s);
         self.advertise.aws = flags.advertise_aws.or(self.advertise.aws.take());
         self.advertise.grpc = flags.advertise_grpc.or(self.advertise.grpc.take());
         if !flags.join.is_empty() {

@@ -9,6 +9,7 @@
 mod audit;
 mod cluster;
 mod flags;
+mod network;
 mod reference;
 mod telemetry;
 
@@ -24,6 +25,7 @@ pub use self::telemetry::{Log, LogFormat, Otlp};
 pub use self::{
     cluster::{Cluster, EVICT_AFTER_S_MIN},
     flags::Flags,
+    network::{Cidr, Http, Tls},
     reference::Setting,
 };
 
@@ -224,10 +226,16 @@ pub struct Config {
     pub init: bool,
     /// `NAME=NUMBER`: quotas of accounts that are not AWS's. The same at every node.
     pub quotas: Vec<String>,
+    /// The proxies whose forwarding headers count.
+    pub trusted_proxies: Vec<Cidr>,
     /// What this node is.
     pub node: NodeConfig,
     /// Listen addresses.
     pub listen: Listen,
+    /// TLS for the AWS listener.
+    pub tls: Tls,
+    /// HTTP connections.
+    pub http: Http,
     /// Where others reach it.
     pub advertise: Advertise,
     /// How it joins.
@@ -255,8 +263,11 @@ impl Default for Config {
             kek_file: None,
             init: false,
             quotas: Vec::new(),
+            trusted_proxies: Vec::new(),
             node: NodeConfig::default(),
             listen: Listen::default(),
+            tls: Tls::default(),
+            http: Http::default(),
             advertise: Advertise::default(),
             join: Join::default(),
             cluster: Cluster::default(),
@@ -319,6 +330,10 @@ impl Config {
             "`0.0.0.0` and `[::]` are unreachable: set `advertise.grpc` to this node's HOST:PORT"
         } else if is_everywhere(&self.aws_address()) {
             "`0.0.0.0` and `[::]` are unreachable: set `advertise.aws` to this node's HOST:PORT"
+        } else if self.tls.cert.is_some() != self.tls.key.is_some() {
+            "TLS needs both `tls.cert` and `tls.key`"
+        } else if !(1..=86_400).contains(&self.http.idle_timeout_s) {
+            "`http.idle_timeout_s` is from 1 to 86400"
         } else if self.join.addresses.len() > JOIN_ADDRESSES_MAX {
             "at most 32 addresses to join"
         } else if self.node.region.is_empty() || self.node.region.len() > 64 {

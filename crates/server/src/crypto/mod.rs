@@ -2,3 +2,4 @@
 
 pub mod pki;
 pub mod rsa_key;
+pub mod server_certificate;

@@ -1,6 +1,7 @@
 //! Process basics: clocks, randomness, panic detection, shutdown and task supervision.
 
 pub mod clock;
+pub mod descriptors;
 pub mod panics;
 pub mod random;
 pub mod shutdown;

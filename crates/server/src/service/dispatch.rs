@@ -417,6 +417,7 @@ async fn write(
     command: Command,
 ) -> Result<(Reply, String), Refused> {
     let Request { context, request_id, .. } = request;
+    let scheme = if context.secure_transport { "https" } else { "http" };
     let tries = guess(&command).map(|guess| (caller.account, caller.unique_id(), guess));
     if let Some(who @ (_, _, guess)) = tries {
         dispatcher.throttle.begin(who, Instant::now()).map_err(|wait| too_many(guess, wait))?;
@@ -433,7 +434,7 @@ async fn write(
         if !wrong.contains(&refusal) {
             tries.into_iter().for_each(|who| dispatcher.throttle.was_none(who));
         }
-        refusal_error(&refusal)
+        refusal_error(&refusal, scheme)
     })?;
     match executed {
         Executed::Done(node::Answer { reply, token, lsn: _ }) => {
@@ -494,12 +495,12 @@ async fn hash_passwords(
     hashed.await.map_err(|_| Stopping.into())
 }
 
-fn refusal_error(refusal: &Refusal) -> ApiError {
+fn refusal_error(refusal: &Refusal, scheme: &str) -> ApiError {
     match refusal {
         Refusal::Identity(error) => aws_api::error_of(error),
         Refusal::NotAWriter { writer } => {
             let writer =
-                writer.as_ref().map(|writer| format!(": ask http://{}", writer.aws_address));
+                writer.as_ref().map(|writer| format!(": ask {scheme}://{}", writer.aws_address));
             let message = format!("{refusal}{}", writer.unwrap_or_default());
             // Of the sender: a client that tried again here would be refused again.
             ApiError {

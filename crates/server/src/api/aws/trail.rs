@@ -8,7 +8,6 @@
 
 use std::{
     fs, io,
-    net::SocketAddr,
     path::Path,
     time::{Duration, SystemTime},
 };
@@ -32,7 +31,7 @@ use serde::Deserialize;
 use serde_json::{json, value::RawValue};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
-use super::{AwsHttp, REQUEST_ID, as_signed, body_error, signable_headers, text};
+use super::{AwsHttp, Client, REQUEST_ID, as_signed, body_error, signable_headers, text};
 use crate::{
     audit::{
         Audit,
@@ -133,13 +132,13 @@ impl AwsHttp {
     /// Answers who reads the trail.
     pub(super) async fn read_trail(
         &self,
-        peer: SocketAddr,
+        client: &Client,
         request: Request<Incoming>,
     ) -> Response<Full<Bytes>> {
         let request_id = random::uuid();
         let is_s3 = request.method() != Method::POST;
         let range = request.headers().get(header::RANGE).cloned();
-        let found = self.find(peer, request, &request_id).await;
+        let found = self.find(client, request, &request_id).await;
         let found = found.and_then(|found| Ok((held(found.body)?, found.kind, found.headers)));
         let (mut status, (mut body, kind, mut headers)) = match found {
             Ok(found) => (StatusCode::OK, found),
@@ -172,7 +171,7 @@ impl AwsHttp {
 
     async fn find(
         &self,
-        peer: SocketAddr,
+        client: &Client,
         request: Request<Incoming>,
         request_id: &str,
     ) -> Result<Found, ApiError> {
@@ -182,17 +181,12 @@ impl AwsHttp {
         let head = SignedHead::parse(&as_signed(&parts, &headers), scopes)?;
         let body = self
             .bodies
-            .read(peer.ip(), body)
+            .read(client.address.ip(), body)
             .await
             .map_err(|error| body_error(error, self.bodies.limits()))?;
         let signed = head.with_body(&body.bytes)?;
         let caller = self.authenticator.authenticate(&signed).await?;
-        let context = RequestContext {
-            source_ip: Some(peer.ip()),
-            secure_transport: false,
-            region: signed.scope().region.to_owned(),
-            user_agent: super::user_agent(&parts),
-        };
+        let context = super::request_context(client, &parts, signed.scope().region);
         let audit = self.audit.as_deref();
         let audit = audit.ok_or_else(|| ApiError::unknown_operation("Calls are not recorded"))?;
         let call = asked(&parts, &body.bytes)?;

@@ -25,7 +25,7 @@ use crate::{
     cluster::{raft_peers, streams::Streams},
     crypto::pki::KeyEncryptionKey,
     observability::metrics::Listener,
-    runtime::shutdown::Stop,
+    runtime::{descriptors::per_address, shutdown::Stop},
     service::dispatch::Dispatcher,
 };
 
@@ -45,6 +45,7 @@ pub(crate) struct Router {
 pub(crate) async fn serve(
     listener: TcpListener,
     router: Router,
+    connections_max: usize,
     mut stop: Stop,
 ) -> Result<(), Error> {
     let Router { guard, authenticator, dispatcher, checker, kek } = router;
@@ -68,12 +69,8 @@ pub(crate) async fn serve(
         .add_service(known(ReadsServer::new(ReadCalls::new(own(), dispatcher))));
     let open =
         cluster.core.metrics().connections.get_or_create_owned(&Listener { listener: "grpc" });
-    let incoming = listener::incoming(
-        listener,
-        listener::CONNECTIONS_MAX,
-        listener::ADDRESS_CONNECTIONS_MAX,
-        open,
-    );
+    let incoming =
+        listener::incoming(listener, connections_max, per_address(connections_max), open);
 
     let mut until = stop.clone();
     let served = router.serve_with_incoming_shutdown(incoming, async move {

@@ -289,3 +289,15 @@ async fn hanging_up_makes_no_room_while_the_request_is_worked_on() {
     stopper.stop();
     served.await.unwrap();
 }
+
+#[tokio::test]
+async fn full_listener_closes_an_idle_connection_for_a_new_client() {
+    let head_within = Duration::from_secs(1);
+    let mut running = start(Limits { connections_max: 1, head_within, ..limits() }).await;
+    running.release(2);
+    let _idle = running.send(&post(0, "")).await;
+    running.arrived.recv().await.unwrap();
+    let next = tokio::time::timeout(NEVER / 10, running.ask(&post(0, ""))).await;
+    assert_eq!(next, Ok(200));
+    running.stop().await;
+}

@@ -9,7 +9,8 @@ use crate::{
         bootstrap::BootstrapError, control::CommandError, membership::MembershipError,
         raft::StartError,
     },
-    runtime::supervisor::TaskError,
+    crypto::server_certificate::CertificateError,
+    runtime::{descriptors::LIMIT_MIN, supervisor::TaskError},
 };
 
 /// Why the process ends.
@@ -18,6 +19,12 @@ pub enum ServerError {
     /// A port.
     #[error("cannot listen on {0}: {1}")]
     Listen(std::net::SocketAddr, std::io::Error),
+    /// The limit on open files is too low.
+    #[error("the limit on open files is {0}; a node needs at least {LIMIT_MIN} (see `ulimit -n`)")]
+    Descriptors(u64),
+    /// The TLS certificate or its key is unusable.
+    #[error(transparent)]
+    Certificate(#[from] CertificateError),
     /// Signals.
     #[error("cannot listen for signals: {0}")]
     Signal(std::io::Error),

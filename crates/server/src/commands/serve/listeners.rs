@@ -1,6 +1,6 @@
 //! Binds a node's ports and connects each listener to the services behind it.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use store::StoreHandle;
 use tokio::net::TcpListener;
@@ -13,7 +13,7 @@ use crate::{
             Guard,
             router::{self, Router},
         },
-        listener,
+        listener::{self, Limits, Proxies, Transport},
         ops::{Ops, health},
     },
     audit::Audit,
@@ -21,9 +21,13 @@ use crate::{
     authz::{checker::Checker, policy_cache::PolicyCache},
     cluster::Cluster,
     config::Config,
-    crypto::pki::KeyEncryptionKey,
+    crypto::{pki::KeyEncryptionKey, server_certificate::ServerCertificate},
     observability::metrics::{Listener, Metrics},
-    runtime::{shutdown::Stop, supervisor::Supervisor},
+    runtime::{
+        descriptors::{self, Budget},
+        shutdown::Stop,
+        supervisor::Supervisor,
+    },
     service::dispatch::Dispatcher,
     usage::{
         key_uses,
@@ -45,16 +49,25 @@ pub(super) struct Listeners {
     aws: TcpListener,
     grpc: TcpListener,
     ops: TcpListener,
+    budget: Budget,
+    transport: Transport,
 }
 
 impl Listeners {
     pub(super) async fn bind(config: &Config) -> Result<Self, ServerError> {
+        let limit = descriptors::raise_limit();
+        let budget = Budget::of(limit).ok_or(ServerError::Descriptors(limit))?;
+        tracing::info!(open_files = limit, caps = ?budget, "set the connection caps");
+        let files = config.tls.cert.as_ref().zip(config.tls.key.as_ref());
+        let certificate = files.map(|(cert, key)| ServerCertificate::open(cert, key).map(Arc::new));
+        let proxies = Proxies(config.trusted_proxies.iter().map(|network| network.0).collect());
+        let transport = Transport { certificate: certificate.transpose()?, proxies };
         let bind = async |address| {
             TcpListener::bind(address).await.map_err(|error| ServerError::Listen(address, error))
         };
         let listen = &config.listen;
         let (aws, grpc) = (bind(listen.aws).await?, bind(listen.grpc).await?);
-        Ok(Self { aws, grpc, ops: bind(listen.ops).await? })
+        Ok(Self { aws, grpc, ops: bind(listen.ops).await?, budget, transport })
     }
 
     pub(super) fn spawn(
@@ -80,14 +93,24 @@ impl Listeners {
             checker: Arc::new(Checker::new(cache, services)),
             kek,
         };
-        let grpc = router::serve(self.grpc, router, stop.clone());
+        let grpc = router::serve(self.grpc, router, self.budget.grpc, stop.clone());
         tasks.spawn("gRPC listener", async { grpc.await.map_err(ServerError::Grpc) });
 
-        let limits = listener::Limits::default();
+        if let Some(certificate) = self.transport.certificate.clone() {
+            tasks.spawn("TLS certificate", done(certificate.watch(stop.clone())));
+        }
+        let limits = http_limits(config, self.budget.aws);
         let open = |listener| metrics.connections.get_or_create_owned(&Listener { listener });
         let aws =
             AwsHttp::new(cluster.core.clone(), dispatcher, audit.clone(), authenticator, limits);
-        let aws = listener::serve(self.aws, Arc::new(aws), limits, open("aws"), stop.clone());
+        let aws = listener::serve_over(
+            self.transport,
+            self.aws,
+            Arc::new(aws),
+            limits,
+            open("aws"),
+            stop.clone(),
+        );
         tasks.spawn("AWS listener", done(aws));
 
         let readiness = {
@@ -96,7 +119,22 @@ impl Listeners {
         };
         let refresh = Box::new(move || health::refresh_gauges(&cluster, &store));
         let ops = Arc::new(Ops::new(metrics.clone(), readiness, refresh));
-        let ops = listener::serve(self.ops, ops, limits, open("ops"), stop.clone());
+        let ops = listener::serve(
+            self.ops,
+            ops,
+            http_limits(config, self.budget.ops),
+            open("ops"),
+            stop.clone(),
+        );
         tasks.spawn("operations listener", done(ops));
+    }
+}
+
+fn http_limits(config: &Config, connections_max: usize) -> Limits {
+    Limits {
+        connections_max,
+        address_connections_max: descriptors::per_address(connections_max),
+        idle_within: Duration::from_secs(config.http.idle_timeout_s),
+        ..Limits::default()
     }
 }
