@@ -83,7 +83,12 @@ fn main() -> ExitCode {
                 Err(error) => fail(&error.to_string()),
             }
         }
-        Command::Server { flags, command: None } => runtime.block_on(serve(*flags)),
+        Command::Server { flags, command: None } => {
+            let exit = runtime.block_on(serve(*flags));
+            // After a signal during start-up, a thread may still be replaying the log.
+            runtime.shutdown_background();
+            exit
+        }
         Command::Completion { shell } => show(&completion(shell)),
         Command::Dev(arguments) => runtime.block_on(dev(arguments)),
         Command::Recover(arguments) => runtime.block_on(recover(&arguments)),

@@ -96,7 +96,7 @@ pub(crate) fn write_aliases(xml: &mut Xml, Listing { items, next }: &Listing<Acc
 
 /// The answer to `GetAccountSummary`.
 pub(crate) fn write_summary(xml: &mut Xml, summary: &Summary) {
-    xml.map("SummaryMap", summary.iter().map(|(key, value)| (key, value)));
+    xml.map("SummaryMap", summary);
 }
 
 /// The answer to `GetAccountAuthorizationDetails`.

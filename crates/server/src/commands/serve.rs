@@ -1,17 +1,15 @@
-//! A node's process: starts its tasks in order, waits, stops them in the reverse order.
+//! `writ server`: starts a node's tasks in order, waits, and stops them in the reverse order.
 //!
-//! **Invariants.** Ports are bound before anything is made, so that a port in use leaves no
-//! trace. Nothing is listened to before the node has its log. When the store or Raft fails, any
-//! part ends early or anything panics, the process ends with an error: it has nothing more to
-//! promise.
-//!
-//! **Must not know:** what the tasks do.
+//! **Invariants.** The node binds its ports before it creates any file. Clients and peers get no
+//! answer before the log is replayed. If the store or Raft fails, or a task ends early or panics,
+//! the process exits with an error.
 
 mod background;
 mod error;
 mod listeners;
+mod probes;
 
-use std::{sync::Arc, time::Duration};
+use std::{pin::pin, sync::Arc, time::Duration};
 
 use node::Node;
 use store::{Store, StoreHandle};
@@ -19,7 +17,10 @@ use tokio::signal::unix::{SignalKind, signal};
 use wire::v1::{self, control_command::Command};
 
 pub use self::error::ServerError;
-use self::listeners::{Listeners, Started};
+use self::{
+    listeners::{Listeners, Started},
+    probes::{Phase, Probes},
+};
 use crate::{
     audit,
     authn::federation::Federation,
@@ -31,15 +32,14 @@ use crate::{
     },
     config::{Config, Role},
     engine::{
-        data_dir::LocalNode,
+        data_dir::{self, LocalNode},
         handle,
         snapshots::{self, Preloaded},
     },
-    observability::metrics::Metrics,
     runtime::{panics, shutdown},
 };
 
-/// The time that tasks get to end at shutdown: the listeners' own limit, with a margin.
+/// The time that tasks get to end at shutdown, after the AWS listener has drained.
 const STOP_WITHIN: Duration = Duration::from_secs(10);
 
 /// Runs a node until it is told to stop by SIGINT or SIGTERM.
@@ -51,33 +51,78 @@ pub async fn run(config: Config) -> Result<(), ServerError> {
     let mut terminate = signal(SignalKind::terminate()).map_err(ServerError::Signal)?;
     bootstrap::check(&config)?;
     let federation = Federation::new(&config.web_identity)?;
-    let listeners = Listeners::bind(&config).await?;
-    let Ready { home, store, ahead, kek, init } = bootstrap::prepare(&config).await?;
-    let metrics = Arc::new(Metrics::default());
-    let mut node = replay(&home, &store, ahead)?;
+    let (listeners, probes) = Listeners::bind(&config).await?;
+    let mut signal = pin!(async {
+        tokio::select! {
+            _ = interrupt.recv() => {}
+            _ = terminate.recv() => {}
+        }
+    });
+    let opened = tokio::select! {
+        opened = open(&config) => Some(opened?),
+        () = &mut signal => None,
+    };
+    let result = match opened {
+        Some(opened) => serve(&config, opened, (listeners, federation), &probes, signal).await,
+        None => {
+            tracing::info!("the node stops during start-up");
+            Ok(())
+        }
+    };
+    result.and(probes.stop().await.map_err(ServerError::Task))
+}
+
+/// Opens or creates the data directory, and replays its log. The caller may drop this future and
+/// exit: that is as safe as a crash for an existing directory, and a new one is made in one poll.
+async fn open(config: &Config) -> Result<(Ready, Node), ServerError> {
+    let exists = data_dir::store_dir(&config.data_dir).exists();
+    let config = config.clone();
+    let opened = async move {
+        let mut ready = bootstrap::prepare(&config).await?;
+        let node = replay(&ready.home, &ready.store, ready.ahead.take())?;
+        Ok((ready, node))
+    };
+    if !exists {
+        return opened.await;
+    }
+    let runtime = tokio::runtime::Handle::current();
+    let opened = tokio::task::spawn_blocking(move || runtime.block_on(opened));
+    opened.await.map_err(ServerError::Task)?
+}
+
+async fn serve(
+    config: &Config,
+    (ready, mut node): (Ready, Node),
+    (listeners, federation): (Listeners, Federation),
+    probes: &Probes,
+    signal: impl Future<Output = ()>,
+) -> Result<(), ServerError> {
+    let Ready { home, store, ahead: _, kek, init } = ready;
+    let metrics = probes.metrics.clone();
     node.set_quotas(config.quotas().unwrap_or_default());
     let (core, task) = handle::new(node, store.handle(), Arc::clone(&metrics));
     let mut panics = panics::watch();
     let mut core_task = tokio::spawn(task.run());
-    let control = Arc::new(start_raft(&config, &home, store.handle()).await?);
+    let control = Arc::new(start_raft(config, &home, store.handle()).await?);
     if let Some(init) = init {
-        initialize(&control, &config, init).await?;
+        initialize(&control, config, init).await?;
         home.save(&config.data_dir).map_err(BootstrapError::Home)?;
     }
     tracing::info!(node = home.node, cluster = home.cluster_id, "the node starts");
-    let (audit, mut trail) = audit::start(&config, &home, store.handle(), &metrics).await?;
+    let (audit, mut trail) = audit::start(config, &home, store.handle(), &metrics).await?;
     let (audit, kek) = (audit.map(Arc::new), kek.map(Arc::new));
     let cluster = Arc::new(Cluster::new(core.clone(), control.clone(), home, &config.data_dir));
     let (stopper, stop) = shutdown::pair();
-    let mut tasks = background::spawn(&cluster, kek.clone(), &config, &store.handle(), &stop);
-    let started =
-        Started { cluster, audit: audit.clone(), kek, federation, metrics, store: store.handle() };
-    listeners.spawn(&mut tasks, started, &config, &stop);
+    let mut tasks = background::spawn(&cluster, kek.clone(), config, &store.handle(), &stop);
+    let running =
+        Phase::Running { cluster: cluster.clone(), audit: audit.clone(), store: store.handle() };
+    let started = Started { cluster, audit: audit.clone(), kek, federation, metrics };
+    let clients = listeners.spawn(&mut tasks, started, config, &stop);
+    probes.enter(running);
     trail.keep(&mut tasks, &stop);
     let mut core_ended = None;
     let ended = tokio::select! {
-        _ = interrupt.recv() => Ok(()),
-        _ = terminate.recv() => Ok(()),
+        () = signal => Ok(()),
         result = &mut core_task => {
             core_ended = Some(flatten(result));
             Err(ServerError::Ended("the node's task"))
@@ -88,6 +133,8 @@ pub async fn run(config: Config) -> Result<(), ServerError> {
         () = panics.any() => Err(ServerError::Panicked),
     };
     tracing::info!("the node stops");
+    probes.enter(Phase::Stopping);
+    let ended = ended.and(clients.drain(&core).await.map_err(ServerError::Task));
     stopper.stop();
     let tasks = tasks.stopped(STOP_WITHIN).await;
     let tasks = tasks.and(trail.stopped(audit.as_deref()).await.map_err(Into::into));

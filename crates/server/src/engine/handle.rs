@@ -194,6 +194,8 @@ struct Shared {
     progress: watch::Sender<Progress>,
     /// The greatest lsn that a reader has waited for to be durable.
     read_lsn: watch::Sender<u64>,
+    /// True once client calls must stop waiting, because the node shuts down.
+    closing: watch::Sender<bool>,
     tickets: AtomicU64,
     clock: Clock,
     metrics: Arc<Metrics>,
@@ -226,6 +228,7 @@ fn with_clock(
         node: RwLock::new(node),
         progress: watch::channel(progress).0,
         read_lsn: watch::channel(0).0,
+        closing: watch::channel(false).0,
         tickets: AtomicU64::new(1),
         clock,
         metrics,
@@ -328,14 +331,37 @@ impl Core {
     /// # Errors
     /// When it does not get there within `limit`.
     pub async fn covers(&self, target: &VersionVector, limit: Duration) -> Result<(), NotReached> {
-        let covered = self.until(|node| dominates(node.vector(), target));
+        let covered = self.unless_closing(self.until(|node| dominates(node.vector(), target)));
         match tokio::time::timeout(limit, covered).await {
-            Ok(result) => result.map_err(NotReached::Stopping),
+            Ok(result) => Ok(result??),
             Err(_) => {
                 let lag = self.peek(|node| lag(target, node.vector()))?;
                 let waited_ms = u64::try_from(limit.as_millis()).unwrap_or(u64::MAX);
                 Err(NotReached::Behind { lag, waited_ms })
             }
+        }
+    }
+
+    /// Ends the waits of client calls, so that each gets its reply before the process exits.
+    pub fn close(&self) {
+        self.shared.closing.send_replace(true);
+    }
+
+    /// Returns true after [`Self::close`].
+    pub fn is_closing(&self) -> bool {
+        *self.shared.closing.borrow()
+    }
+
+    /// Runs a client's wait until it ends or [`Self::close`] is called.
+    ///
+    /// # Errors
+    /// When the node shuts down first.
+    pub async fn unless_closing<T>(&self, wait: impl Future<Output = T>) -> Result<T, Stopping> {
+        let mut closing = self.shared.closing.subscribe();
+        tokio::select! {
+            biased;
+            result = wait => Ok(result),
+            _ = closing.wait_for(|closing| *closing) => Err(Stopping),
         }
     }
 

@@ -7,6 +7,7 @@
 //! **Must not know:** HTTP, signatures, what a command means.
 
 mod until;
+mod withdraw;
 
 use std::{
     sync::Arc,
@@ -299,23 +300,34 @@ async fn carry_out(dispatcher: &Dispatcher, request: Request, call: Call) -> Res
         }
         Call::Command(command) => {
             let caller = caller()?;
-            let change = async {
-                let Until { latest: _, visible, confirmed, propagated: _ } = request.until.clone();
-                visible
-                    .iter()
-                    .try_for_each(|scope| until::can_propagate(&dispatcher.cluster, scope))?;
-                let (reply, token) = write(dispatcher, request, caller, command).await?;
-                if let Some(scope) = visible {
-                    until::propagated(&dispatcher.cluster, scope, &token).await?;
-                }
-                if confirmed {
-                    until::confirmed(&dispatcher.cluster, &token).await?;
-                }
-                Ok((reply, token).into())
-            };
-            Box::pin(change).await
+            Box::pin(write_and_wait(dispatcher, request, caller, command)).await
         }
     }
+}
+
+/// Makes a write, then waits as the path prefix asks.
+async fn write_and_wait(
+    dispatcher: &Dispatcher,
+    request: Request,
+    caller: Caller,
+    command: Command,
+) -> Result<Done, Refused> {
+    let cluster = &dispatcher.cluster;
+    let Until { latest: _, visible, confirmed, propagated: _ } = request.until.clone();
+    visible.iter().try_for_each(|scope| until::can_propagate(cluster, scope))?;
+    let call = (caller.clone(), request.context.clone(), request.request_id.clone());
+    let (reply, token) = write(dispatcher, request, caller, command).await?;
+    let waited = async {
+        if let Some(scope) = visible {
+            until::propagated(cluster, scope, &token).await?;
+        }
+        if confirmed { until::confirmed(cluster, &token).await } else { Ok(()) }
+    };
+    if let Err(mut refused) = waited.await {
+        withdraw::withdraw(cluster, call, &reply, &mut refused).await;
+        return Err(refused);
+    }
+    Ok((reply, token).into())
 }
 
 /// Waits until this node has what a token stands for.
@@ -427,6 +439,10 @@ async fn write(
         (&dispatcher.cluster.core, dispatcher.federation.issuer_url.as_deref());
     let command =
         outbound_federation::prepare(core, issuer_url, &caller, &context, command).await?;
+    if core.is_closing() {
+        // The reply might not leave in time, and the client would repeat the write.
+        return Err(Stopping.into());
+    }
     let execute = Execute { caller, request: context, request_id, command };
     let executed = dispatcher.cluster.core.execute(execute).await?.map_err(|refusal| {
         use identity::Error as E;

@@ -247,8 +247,9 @@ fn wire_order(order: Option<Ordering>) -> WireOrder {
 type EventSender = mpsc::Sender<Result<v1::WaitEvent, Status>>;
 
 async fn report(guard: Arc<Guard>, begun: Begun, events: EventSender) {
+    let outcome = guard.cluster.core.unless_closing(outcome(&guard, begun, &events));
     let last = tokio::select! {
-        outcome = outcome(&guard, begun, &events) => outcome.map_err(stopping),
+        outcome = outcome => outcome.flatten().map_err(stopping),
         () = events.closed() => return,
     };
     let _gone = events.send(last.map(|outcome| event(Event::Outcome(outcome)))).await;

@@ -28,7 +28,7 @@ use crate::config::Role;
 
 const POLL: Duration = Duration::from_millis(20);
 /// How long nodes may take to stop before they are killed.
-const STOP_WITHIN: Duration = Duration::from_secs(15);
+const STOP_WITHIN: Duration = Duration::from_secs(20);
 /// The most that an answer to `/readyz` is read.
 const ANSWER_BYTES_MAX: u64 = 4096;
 

@@ -2,10 +2,12 @@
 
 use std::{sync::Arc, time::Duration};
 
-use store::StoreHandle;
-use tokio::net::TcpListener;
+use tokio::{
+    net::TcpListener,
+    task::{JoinError, JoinHandle},
+};
 
-use super::{ServerError, background::done};
+use super::{ServerError, background::done, probes::Probes};
 use crate::{
     api::{
         aws::AwsHttp,
@@ -14,7 +16,6 @@ use crate::{
             router::{self, Router},
         },
         listener::{self, Limits, Proxies, Transport},
-        ops::{Ops, health},
     },
     audit::Audit,
     authn::{federation::Federation, sigv4::Authenticator},
@@ -22,10 +23,11 @@ use crate::{
     cluster::Cluster,
     config::Config,
     crypto::{pki::KeyEncryptionKey, server_certificate::ServerCertificate},
+    engine::handle::Core,
     observability::metrics::{Listener, Metrics},
     runtime::{
         descriptors::{self, Budget},
-        shutdown::Stop,
+        shutdown::{self, Stop, Stopper},
         supervisor::Supervisor,
     },
     service::dispatch::Dispatcher,
@@ -35,6 +37,9 @@ use crate::{
     },
 };
 
+/// The time that waiting calls get to succeed at shutdown, before the node ends their waits.
+const GRACE: Duration = Duration::from_secs(3);
+
 /// The results of start-up from which the services are built.
 pub(super) struct Started {
     pub(super) cluster: Arc<Cluster>,
@@ -42,19 +47,17 @@ pub(super) struct Started {
     pub(super) kek: Option<Arc<KeyEncryptionKey>>,
     pub(super) federation: Federation,
     pub(super) metrics: Arc<Metrics>,
-    pub(super) store: StoreHandle,
 }
 
 pub(super) struct Listeners {
     aws: TcpListener,
     grpc: TcpListener,
-    ops: TcpListener,
     budget: Budget,
     transport: Transport,
 }
 
 impl Listeners {
-    pub(super) async fn bind(config: &Config) -> Result<Self, ServerError> {
+    pub(super) async fn bind(config: &Config) -> Result<(Self, Probes), ServerError> {
         let limit = descriptors::raise_limit();
         let budget = Budget::of(limit).ok_or(ServerError::Descriptors(limit))?;
         tracing::info!(open_files = limit, caps = ?budget, "set the connection caps");
@@ -67,7 +70,8 @@ impl Listeners {
         };
         let listen = &config.listen;
         let (aws, grpc) = (bind(listen.aws).await?, bind(listen.grpc).await?);
-        Ok(Self { aws, grpc, ops: bind(listen.ops).await?, budget, transport })
+        let probes = Probes::start(bind(listen.ops).await?, http_limits(config, budget.ops));
+        Ok((Self { aws, grpc, budget, transport }, probes))
     }
 
     pub(super) fn spawn(
@@ -76,8 +80,8 @@ impl Listeners {
         started: Started,
         config: &Config,
         stop: &Stop,
-    ) {
-        let Started { cluster, audit, kek, federation, metrics, store } = started;
+    ) -> Clients {
+        let Started { cluster, audit, kek, federation, metrics } = started;
         let (keys, services) = (Arc::new(key_uses::uses()), Arc::new(ServiceUses::default()));
         tasks.spawn("key uses", done(key_uses::note(cluster.clone(), keys.clone(), stop.clone())));
         let recorded = service_uses::note(cluster.clone(), services.clone(), stop.clone());
@@ -103,30 +107,35 @@ impl Listeners {
         let open = |listener| metrics.connections.get_or_create_owned(&Listener { listener });
         let aws =
             AwsHttp::new(cluster.core.clone(), dispatcher, audit.clone(), authenticator, limits);
+        let (stopper, stop) = shutdown::pair();
         let aws = listener::serve_over(
             self.transport,
             self.aws,
             Arc::new(aws),
             limits,
             open("aws"),
-            stop.clone(),
+            stop,
         );
-        tasks.spawn("AWS listener", done(aws));
+        Clients { stopper, task: tokio::spawn(aws) }
+    }
+}
 
-        let readiness = {
-            let (cluster, store) = (cluster.clone(), store.clone());
-            Box::new(move || health::conditions(&cluster, audit.as_deref(), &store))
-        };
-        let refresh = Box::new(move || health::refresh_gauges(&cluster, &store));
-        let ops = Arc::new(Ops::new(metrics.clone(), readiness, refresh));
-        let ops = listener::serve(
-            self.ops,
-            ops,
-            http_limits(config, self.budget.ops),
-            open("ops"),
-            stop.clone(),
-        );
-        tasks.spawn("operations listener", done(ops));
+/// The running AWS listener. It stops first, because its calls need replication and Raft.
+pub(super) struct Clients {
+    stopper: Stopper,
+    task: JoinHandle<()>,
+}
+
+impl Clients {
+    /// Closes the port and returns when every call in progress has its reply.
+    pub(super) async fn drain(mut self, core: &Core) -> Result<(), JoinError> {
+        self.stopper.stop();
+        let drained = tokio::time::timeout(GRACE, &mut self.task).await;
+        core.close();
+        match drained {
+            Ok(result) => result,
+            Err(_) => self.task.await,
+        }
     }
 }
 

@@ -69,9 +69,11 @@ pub(super) async fn propagated(
     scope: Scope,
     token: &str,
 ) -> Result<(), Refused> {
-    let Err(Missing { why, nodes: _ }) = wait(cluster, scope, token, PROPAGATE_WITHIN).await?
-    else {
-        return Ok(());
+    let why = match wait(cluster, scope, token, PROPAGATE_WITHIN).await {
+        Ok(Ok(())) => return Ok(()),
+        Ok(Err(missing)) => missing.why,
+        // INVARIANT: a write that was made never gets a 5xx, because SDKs would repeat it.
+        Err(refused) => refused.error.message,
     };
     let message = format!(
         "The change was made and is durable at this node, but has not reached every node that was \
@@ -101,7 +103,7 @@ async fn wait(
     let vector = vector.map_err(|error| ApiError::service_unavailable(error.to_string()))?;
     let stage = Stage::Visible;
     let wait = cluster.core.wait(WaitRequest { token: vector, scope, stage, timeout }).await?;
-    let outcome = wait.outcome.await.map_err(|_| Stopping)?;
+    let outcome = cluster.core.unless_closing(wait.outcome).await?.map_err(|_| Stopping)?;
     let metrics = cluster.core.metrics();
     let result = outcome_name(&outcome);
     metrics.waits.get_or_create(&metrics::Outcome { result }).inc();
@@ -121,10 +123,13 @@ async fn wait(
 
 /// Waits until the name that a call gave is confirmed; one that wrote nothing gave none.
 pub(super) async fn confirmed(cluster: &Cluster, token: &str) -> Result<(), Refused> {
-    let writes = cluster.core.peek(|node| node.writes_of(token))?;
-    let writes = writes.map_err(|error| ApiError::service_unavailable(error.to_string()))?;
-    let Some(&write) = writes.first() else { return Ok(()) };
-    let verdict = name_claims::decided(cluster, &NamesOf::Write(write), PROPAGATE_WITHIN).await?;
+    let verdict = async {
+        let writes = cluster.core.peek(|node| node.writes_of(token)).ok()?.ok()?;
+        let Some(&write) = writes.first() else { return Some(NameVerdict::Confirmed) };
+        name_claims::decided(cluster, &NamesOf::Write(write), PROPAGATE_WITHIN).await.ok()
+    };
+    let verdict = cluster.core.unless_closing(verdict).await.ok().flatten();
+    let verdict = verdict.unwrap_or(NameVerdict::Provisional);
     let Some(error) = unconfirmed(verdict) else { return Ok(()) };
     Err(Refused { error, token: Some(token.to_owned()) })
 }

@@ -1,0 +1,75 @@
+//! The operations listener, which runs from before start-up until after shutdown.
+
+use std::sync::Arc;
+
+use store::StoreHandle;
+use tokio::{
+    net::TcpListener,
+    sync::watch,
+    task::{JoinError, JoinHandle},
+};
+
+use crate::{
+    api::{
+        listener::{self, Limits},
+        ops::{Condition, Ops, health},
+    },
+    audit::Audit,
+    cluster::Cluster,
+    observability::metrics::{Listener, Metrics},
+    runtime::shutdown::{self, Stopper},
+};
+
+/// The phase of the process, as `/readyz` reports it.
+#[derive(Clone)]
+pub(super) enum Phase {
+    Starting,
+    Running { cluster: Arc<Cluster>, audit: Option<Arc<Audit>>, store: StoreHandle },
+    Stopping,
+}
+
+pub(super) struct Probes {
+    pub(super) metrics: Arc<Metrics>,
+    phase: watch::Sender<Phase>,
+    stopper: Stopper,
+    task: JoinHandle<()>,
+}
+
+impl Probes {
+    pub(super) fn start(listener: TcpListener, limits: Limits) -> Self {
+        let metrics = Arc::new(Metrics::default());
+        let (phase, probed) = watch::channel(Phase::Starting);
+        let scraped = probed.clone();
+        let readiness = Box::new(move || conditions(&probed.borrow()));
+        let refresh = Box::new(move || {
+            if let Phase::Running { cluster, store, .. } = &*scraped.borrow() {
+                health::refresh_gauges(cluster, store);
+            }
+        });
+        let ops = Arc::new(Ops::new(metrics.clone(), readiness, refresh));
+        let open = metrics.connections.get_or_create_owned(&Listener { listener: "ops" });
+        let (stopper, stop) = shutdown::pair();
+        let task = tokio::spawn(listener::serve(listener, ops, limits, open, stop));
+        Self { metrics, phase, stopper, task }
+    }
+
+    pub(super) fn enter(&self, phase: Phase) {
+        self.phase.send_replace(phase);
+    }
+
+    pub(super) async fn stop(self) -> Result<(), JoinError> {
+        self.stopper.stop();
+        self.task.await
+    }
+}
+
+fn conditions(phase: &Phase) -> Vec<Condition> {
+    let not_ready = |why: &str| vec![Condition { name: "process", missing: Some(why.to_owned()) }];
+    match phase {
+        Phase::Starting => not_ready("starting"),
+        Phase::Running { cluster, audit, store } => {
+            health::conditions(cluster, audit.as_deref(), store)
+        }
+        Phase::Stopping => not_ready("stopping"),
+    }
+}
