@@ -106,6 +106,9 @@ pub enum Trust {
     /// Its [`certificate_hash`], lower case: what a joining node is told. The server shows the
     /// certificate itself.
     CaHash(String),
+    /// Any CA that the server shows. The caller must send no secret, and must authenticate the
+    /// reply itself.
+    Unverified,
 }
 
 /// Whom a client expects at an address.
@@ -158,7 +161,11 @@ pub(crate) fn endpoint(
     match trust {
         Trust::Ca(pem) => endpoint.tls_config(tls.ca_certificate(Certificate::from_pem(pem))),
         Trust::CaHash(hash) => {
-            let verifier = HashVerifier { ca_hash: hash.clone(), provider: provider() };
+            let verifier = HashVerifier { ca_hash: Some(hash.clone()), provider: provider() };
+            endpoint.tls_config_with_verifier(tls, Arc::new(verifier))
+        }
+        Trust::Unverified => {
+            let verifier = HashVerifier { ca_hash: None, provider: provider() };
             endpoint.tls_config_with_verifier(tls, Arc::new(verifier))
         }
     }
@@ -171,7 +178,8 @@ fn provider() -> Arc<CryptoProvider> {
 /// Verifies a server against the CA in its own chain, if that CA has the hash the client was told.
 #[derive(Debug)]
 struct HashVerifier {
-    ca_hash: String,
+    /// `None` accepts any CA.
+    ca_hash: Option<String>,
     provider: Arc<CryptoProvider>,
 }
 
@@ -182,7 +190,7 @@ impl HashVerifier {
     ) -> Result<Arc<WebPkiServerVerifier>, TlsError> {
         let ca = chain
             .iter()
-            .find(|certificate| certificate_hash(certificate) == self.ca_hash)
+            .find(|ca| self.ca_hash.as_ref().is_none_or(|hash| *hash == certificate_hash(ca)))
             .ok_or(TlsError::InvalidCertificate(CertificateError::UnknownIssuer))?;
         let mut roots = RootCertStore::empty();
         roots.add(ca.clone().into_owned())?;

@@ -55,13 +55,14 @@ pub fn may_propose(
         Command::InitCluster(_) => Err(ProposalRefusal::Begin),
         // A leader that has just fallen may have seen that another node has caught up.
         Command::ActivateNode(activate) => writer.or_else(|_| own(activate.node)),
+        // A read replica may leave by itself.
+        Command::RemoveNode(remove) => own(remove.node).or(writer),
         Command::UpdateNode(update) => own(update.node),
         Command::KeepNode(keep) => writer.and_then(|()| own(keep.node)),
         Command::ClaimNames(claim) => writer.and_then(|()| own(claim.node)),
         Command::AdvanceBarrier(_)
         | Command::CreateJoinToken(_)
         | Command::AddNode(_)
-        | Command::RemoveNode(_)
         | Command::CreateAccount(_)
         | Command::SetAlias(_)
         | Command::RemoveAlias(_) => writer,
@@ -143,7 +144,7 @@ mod tests {
             activate other yes     yes     removed another another removed
             update self    yes     yes     removed yes     yes     removed
             update other   another another removed another another removed
-            remove self    yes     yes     removed writers writers removed
+            remove self    yes     yes     removed yes     yes     removed
             remove other   yes     yes     removed writers writers removed
             keep self      yes     yes     removed writers writers removed
             keep other     another another removed writers writers removed

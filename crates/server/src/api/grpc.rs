@@ -1,7 +1,8 @@
 //! The gRPC services that clients and joining nodes call.
 //!
 //! **Invariants.** Every call is of somebody: a signature verified before the service is reached,
-//! or a certificate of the roster; only `Join` takes a token instead. What a caller may do is
+//! or a certificate of the roster; `Join` and `Discover` take a token or a proof instead.
+//! What a caller may do is
 //! told by policies on `writ:` actions; what concerns the whole cluster only callers of the first
 //! account, or whoever holds this writer's own certificate, may do. No answer, be it a refusal,
 //! leaves before the state that it was derived from is durable.
@@ -13,6 +14,7 @@ mod authorization;
 mod changes;
 mod cluster;
 mod conflicts;
+pub(crate) mod discovery;
 mod explanation;
 mod in_time;
 mod join;

@@ -6,6 +6,8 @@
 //!
 //! **Must not know:** how a running node works.
 
+pub mod seeded;
+
 use std::{path::Path, time::Duration};
 
 use identity::FEATURE_LEVEL;
@@ -50,8 +52,14 @@ pub enum BootstrapError {
     #[error("cannot read the key-encryption key from `{0}`: {1}")]
     KekFile(String, std::io::Error),
     /// An empty directory, and nothing said of what it shall be.
-    #[error("`{0}` is empty: start a new cluster with `init`, or join one with `join` and a token")]
+    #[error(
+        "`{0}` is empty: start a new cluster with `init`, join one with `join` and a token, \
+         or set `bootstrap.seeds`"
+    )]
     Nothing(String),
+    /// The bootstrap secret is unreadable or too short.
+    #[error("cannot use the bootstrap secret in `{0}`: {1}")]
+    SecretFile(String, String),
     /// To join, a token is needed.
     #[error("a join token is needed: `writ token create` makes one; set WRIT_JOIN_TOKEN")]
     NoToken,
@@ -107,19 +115,29 @@ pub async fn prepare(config: &Config) -> Result<Ready, BootstrapError> {
         return Ok(Ready { home, store, ahead, kek, init: None });
     }
     if !config.join.addresses.is_empty() {
-        let home = join(config).await?;
-        let store = Store::create(&data_dir::store_dir(directory), store_identity(&home))?;
-        home.save(directory)?;
-        return Ok(Ready { home, store, ahead: None, kek, init: None });
+        return create(config, join(config).await?, kek, None);
     }
     match (config.init, kek) {
         (true, Some(kek)) => {
             let (home, init) = init(config, &kek)?;
-            let store = Store::create(&data_dir::store_dir(directory), store_identity(&home))?;
-            Ok(Ready { home, store, ahead: None, kek: Some(kek), init: Some(init) })
+            create(config, home, Some(kek), Some(init))
         }
         (true, None) | (false, _) => Err(BootstrapError::Nothing(directory.display().to_string())),
     }
+}
+
+/// Creates the store. A founder saves its identity later, once Raft has committed `init`.
+fn create(
+    config: &Config,
+    home: LocalNode,
+    kek: Option<KeyEncryptionKey>,
+    init: Option<v1::InitCluster>,
+) -> Result<Ready, BootstrapError> {
+    let store = Store::create(&data_dir::store_dir(&config.data_dir), store_identity(&home))?;
+    if init.is_none() {
+        home.save(&config.data_dir)?;
+    }
+    Ok(Ready { home, store, ahead: None, kek, init })
 }
 
 pub(crate) fn store_identity(home: &LocalNode) -> StoreIdentity {
@@ -180,24 +198,36 @@ fn init(
     Ok((home, init))
 }
 
-/// Asks members, one after the other, to be admitted.
+/// Joins with the configured token.
 async fn join(config: &Config) -> Result<LocalNode, BootstrapError> {
     let token = config.join.token.as_ref().ok_or(BootstrapError::NoToken)?;
     let ca_hash = ca_hash(token.expose(), config.join.ca_fingerprint.as_deref())?;
+    let add_token = |request: &mut v1::JoinRequest| request.token = token.expose().trim().into();
+    join_through(config, &config.join.addresses, &ca_hash, add_token).await
+}
+
+/// Asks each member in turn to admit this node. `authenticate` adds a token or a proof.
+async fn join_through(
+    config: &Config,
+    members: &[String],
+    ca_hash: &str,
+    authenticate: impl FnOnce(&mut v1::JoinRequest),
+) -> Result<LocalNode, BootstrapError> {
     let key = NodeKey::create()?;
-    let request = v1::JoinRequest {
-        token: token.expose().trim().to_owned(),
+    let mut request = v1::JoinRequest {
         role: config.node.role.to_wire().into(),
         region: config.node.region.clone(),
         grpc_address: config.grpc_address(),
         aws_address: config.aws_address(),
         certificate_request: key.request()?,
         feature_level: FEATURE_LEVEL,
+        ..Default::default()
     };
+    authenticate(&mut request);
     let mut failures = Vec::new();
-    for address in &config.join.addresses {
-        match ask(address, &ca_hash, &request).await {
-            Ok(reply) => return admitted(config, &key, &ca_hash, reply),
+    for address in members {
+        match ask(address, ca_hash, &request).await {
+            Ok(reply) => return admitted(config, &key, ca_hash, reply),
             Err(why) => failures.push(format!("{address}: {why}")),
         }
     }

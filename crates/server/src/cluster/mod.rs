@@ -2,6 +2,7 @@
 
 pub mod bootstrap;
 pub mod control;
+pub mod discovery;
 pub mod gc_barrier;
 mod handle;
 pub mod membership;

@@ -161,7 +161,7 @@ impl WriterClient {
 }
 
 /// Why there is no answer. A node of an older version says nothing of a question that it lacks.
-fn reason(status: &Status) -> String {
+pub(super) fn reason(status: &Status) -> String {
     let message = status.message();
     if message.is_empty() { status.code().to_string() } else { message.to_owned() }
 }

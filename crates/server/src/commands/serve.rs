@@ -22,17 +22,20 @@ use self::{
     probes::{Phase, Probes},
 };
 use crate::{
+    api::grpc::discovery::serve_empty,
     audit,
     authn::federation::Federation,
     cluster::{
         Cluster,
-        bootstrap::{self, BootstrapError, Ready},
+        bootstrap::{self, BootstrapError, Ready, seeded},
         control::{self, Rules},
+        discovery::Discovery,
+        membership::replacement,
         raft::{ControlPlane, Start, Timing},
     },
     config::{Config, Role},
     engine::{
-        data_dir::{self, LocalNode},
+        data_dir::{self, LocalNode, reset},
         handle,
         snapshots::{self, Preloaded},
     },
@@ -49,7 +52,10 @@ const STOP_WITHIN: Duration = Duration::from_secs(10);
 pub async fn run(config: Config) -> Result<(), ServerError> {
     let mut interrupt = signal(SignalKind::interrupt()).map_err(ServerError::Signal)?;
     let mut terminate = signal(SignalKind::terminate()).map_err(ServerError::Signal)?;
-    bootstrap::check(&config)?;
+    let discovery = seeded::discovery(&config)?;
+    if discovery.is_none() {
+        bootstrap::check(&config)?;
+    }
     let federation = Federation::new(&config.web_identity)?;
     let (listeners, probes) = Listeners::bind(&config).await?;
     let mut signal = pin!(async {
@@ -59,11 +65,13 @@ pub async fn run(config: Config) -> Result<(), ServerError> {
         }
     });
     let opened = tokio::select! {
-        opened = open(&config) => Some(opened?),
+        opened = open(&config, discovery.as_ref(), &listeners) => Some(opened?),
         () = &mut signal => None,
     };
     let result = match opened {
-        Some(opened) => serve(&config, opened, (listeners, federation), &probes, signal).await,
+        Some(opened) => {
+            serve(&config, opened, (listeners, federation, discovery), &probes, signal).await
+        }
         None => {
             tracing::info!("the node stops during start-up");
             Ok(())
@@ -74,7 +82,25 @@ pub async fn run(config: Config) -> Result<(), ServerError> {
 
 /// Opens or creates the data directory, and replays its log. The caller may drop this future and
 /// exit: that is as safe as a crash for an existing directory, and a new one is made in one poll.
-async fn open(config: &Config) -> Result<(Ready, Node), ServerError> {
+async fn open(
+    config: &Config,
+    discovery: Option<&Arc<Discovery>>,
+    listeners: &Listeners,
+) -> Result<(Ready, Node), ServerError> {
+    if let Some(discovery) = discovery
+        && reset::discard_unusable(&config.data_dir).map_err(BootstrapError::Home)?
+    {
+        let port = listeners
+            .share_grpc()
+            .map_err(|error| ServerError::Listen(config.listen.grpc, error))?;
+        let answering = serve_empty(port, discovery.clone()).map_err(BootstrapError::Pki)?;
+        let ready = tokio::select! {
+            ready = seeded::prepare(config, discovery) => ready?,
+            Err(error) = answering => return Err(ServerError::Grpc(error)),
+        };
+        let node = replay(&ready.home, &ready.store, None)?;
+        return Ok((ready, node));
+    }
     let exists = data_dir::store_dir(&config.data_dir).exists();
     let config = config.clone();
     let opened = async move {
@@ -93,7 +119,7 @@ async fn open(config: &Config) -> Result<(Ready, Node), ServerError> {
 async fn serve(
     config: &Config,
     (ready, mut node): (Ready, Node),
-    (listeners, federation): (Listeners, Federation),
+    (listeners, federation, discovery): (Listeners, Federation, Option<Arc<Discovery>>),
     probes: &Probes,
     signal: impl Future<Output = ()>,
 ) -> Result<(), ServerError> {
@@ -104,11 +130,7 @@ async fn serve(
     let mut panics = panics::watch();
     let mut core_task = tokio::spawn(task.run());
     let control = Arc::new(start_raft(config, &home, store.handle()).await?);
-    if let Some(init) = init {
-        initialize(&control, config, init).await?;
-        home.save(&config.data_dir).map_err(BootstrapError::Home)?;
-    }
-    tracing::info!(node = home.node, cluster = home.cluster_id, "the node starts");
+    become_member(config, &home, &control, init, discovery.as_deref()).await?;
     let (audit, mut trail) = audit::start(config, &home, store.handle(), &metrics).await?;
     let (audit, kek) = (audit.map(Arc::new), kek.map(Arc::new));
     let cluster = Arc::new(Cluster::new(core.clone(), control.clone(), home, &config.data_dir));
@@ -116,7 +138,14 @@ async fn serve(
     let mut tasks = background::spawn(&cluster, kek.clone(), config, &store.handle(), &stop);
     let running =
         Phase::Running { cluster: cluster.clone(), audit: audit.clone(), store: store.handle() };
-    let started = Started { cluster, audit: audit.clone(), kek, federation, metrics };
+    let started = Started {
+        cluster: cluster.clone(),
+        audit: audit.clone(),
+        kek,
+        federation,
+        discovery,
+        metrics,
+    };
     let clients = listeners.spawn(&mut tasks, started, config, &stop);
     probes.enter(running);
     trail.keep(&mut tasks, &stop);
@@ -134,11 +163,10 @@ async fn serve(
     };
     tracing::info!("the node stops");
     probes.enter(Phase::Stopping);
-    let ended = ended.and(clients.drain(&core).await.map_err(ServerError::Task));
+    let mut ended = ended.and(clients.drain(&core).await.map_err(ServerError::Task));
     stopper.stop();
     let tasks = tasks.stopped(STOP_WITHIN).await;
     let tasks = tasks.and(trail.stopped(audit.as_deref()).await.map_err(Into::into));
-    control.shutdown().await;
     let core = match core_ended {
         Some(result) => result,
         None => {
@@ -147,8 +175,33 @@ async fn serve(
             flatten(core_task.await)
         }
     };
+    // The node task has ended, so no open connection can get an answer after the replica leaves.
+    if config.cluster.leave_on_stop && ended.is_ok() {
+        ended = replacement::leave(&cluster, &config.data_dir).await.map_err(Into::into);
+    }
+    control.shutdown().await;
     let closed = close(store).await;
     outcome([core, ended, tasks, closed], panics.happened())
+}
+
+/// Completes a first start: a founder initializes its cluster and saves its identity.
+async fn become_member(
+    config: &Config,
+    home: &LocalNode,
+    control: &ControlPlane<Rules>,
+    init: Option<v1::InitCluster>,
+    discovery: Option<&Discovery>,
+) -> Result<(), ServerError> {
+    if let Some(init) = init {
+        initialize(control, config, init).await?;
+        home.save(&config.data_dir).map_err(BootstrapError::Home)?;
+    }
+    reset::mark_complete(&config.data_dir).map_err(BootstrapError::Home)?;
+    if let Some(discovery) = discovery {
+        discovery.set_member(&home.ca_der().map_err(BootstrapError::Home)?);
+    }
+    tracing::info!(node = home.node, cluster = home.cluster_id, "the node starts");
+    Ok(())
 }
 
 /// Of all that went wrong the first counts: what fails first makes others end.

@@ -1,6 +1,10 @@
 //! The settings for a node's membership in its cluster.
 
+use std::path::PathBuf;
+
 use serde::{Deserialize, Serialize};
+
+use super::{Config, JOIN_ADDRESSES_MAX, Role};
 
 /// The shortest time before an eviction: a restart must not cost a node its membership.
 pub const EVICT_AFTER_S_MIN: u64 = 10;
@@ -13,10 +17,52 @@ pub struct Cluster {
     pub evict_after_s: u64,
     /// The longest expected round trip between two nodes.
     pub round_trip_ms_max: u64,
+    /// As `evict_after_s`, for read replicas only.
+    pub evict_replicas_after_s: u64,
+    /// True if this read replica removes itself when it stops.
+    pub leave_on_stop: bool,
 }
 
 impl Default for Cluster {
     fn default() -> Self {
-        Self { evict_after_s: 0, round_trip_ms_max: 600 }
+        Self {
+            evict_after_s: 0,
+            round_trip_ms_max: 600,
+            evict_replicas_after_s: 0,
+            leave_on_stop: false,
+        }
     }
+}
+
+/// The settings with which nodes form a cluster by themselves.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Bootstrap {
+    /// The gRPC addresses of the writers.
+    pub seeds: Vec<String>,
+    /// The file with the secret that all nodes share.
+    pub secret_file: Option<PathBuf>,
+}
+
+/// Returns the first rule that the `[cluster]` and `[bootstrap]` tables break.
+pub(super) fn broken_rule(config: &Config) -> Option<&'static str> {
+    let (cluster, Bootstrap { seeds, secret_file }) = (&config.cluster, &config.bootstrap);
+    let is_address = |seed: &String| {
+        seed.trim().parse::<http::uri::Authority>().is_ok_and(|seed| seed.port_u16().is_some())
+    };
+    Some(if !(200..=1500).contains(&cluster.round_trip_ms_max) {
+        "`cluster.round_trip_ms_max` is from 200 to 1500"
+    } else if (1..EVICT_AFTER_S_MIN).contains(&cluster.evict_replicas_after_s) {
+        "`cluster.evict_replicas_after_s` is 0 (never) or at least 10"
+    } else if cluster.leave_on_stop && (config.node.role == Role::Writer || seeds.is_empty()) {
+        "`cluster.leave_on_stop` is for read replicas with `bootstrap.seeds`"
+    } else if seeds.is_empty() != secret_file.is_none() {
+        "`bootstrap.seeds` and `bootstrap.secret_file` need each other"
+    } else if !seeds.is_empty() && (config.init || !config.join.addresses.is_empty()) {
+        "`bootstrap.seeds` replaces `init` and `join`: remove them"
+    } else if seeds.len() > JOIN_ADDRESSES_MAX || !seeds.iter().all(is_address) {
+        "`bootstrap.seeds` has at most 32 addresses, each as HOST:PORT"
+    } else {
+        return None;
+    })
 }

@@ -78,6 +78,13 @@ pub struct Flags {
     /// The SHA-256 of the cluster's CA certificate, in hex. Needed only if the join token lacks it.
     #[arg(long, env = "WRIT_JOIN_CA_FINGERPRINT")]
     pub join_ca_fingerprint: Option<String>,
+    /// The gRPC addresses of all writers, the same on every node. An empty node joins their
+    /// cluster. They found one when all of them are up and empty.
+    #[arg(long, visible_alias = "seeds", env = "WRIT_BOOTSTRAP_SEEDS", value_delimiter = ',')]
+    pub bootstrap_seeds: Vec<String>,
+    /// A file with a secret of at least 32 random characters, the same on every node.
+    #[arg(long, env = "WRIT_BOOTSTRAP_SECRET_FILE")]
+    pub bootstrap_secret_file: Option<PathBuf>,
     /// Permanently remove a member after this many seconds without contact: at least 10, or 0 for
     /// never. The Raft leader's value applies.
     #[arg(long, env = "WRIT_EVICT_AFTER_S")]
@@ -86,6 +93,14 @@ pub struct Flags {
     /// timeouts scale with it. Give every node the same value.
     #[arg(long, env = "WRIT_CLUSTER_ROUND_TRIP_MS_MAX")]
     pub cluster_round_trip_ms_max: Option<u64>,
+    /// Remove a read replica after this many seconds without contact: at least 10, or 0 for never.
+    /// Set it on the writers.
+    #[arg(long, env = "WRIT_CLUSTER_EVICT_REPLICAS_AFTER_S")]
+    pub cluster_evict_replicas_after_s: Option<u64>,
+    /// Make this read replica leave the cluster when it stops, and join as a new node when it
+    /// starts. It needs seeds.
+    #[arg(long, env = "WRIT_CLUSTER_LEAVE_ON_STOP")]
+    pub cluster_leave_on_stop: bool,
     /// Take a snapshot after the log has grown by this many records.
     #[arg(long, env = "WRIT_SNAPSHOT_EVERY_RECORDS")]
     pub snapshot_every_records: Option<u64>,
@@ -173,6 +188,12 @@ impl Config {
         self.join.ca_fingerprint = flags.join_ca_fingerprint.or(self.join.ca_fingerprint.take());
         set(&mut self.cluster.evict_after_s, flags.evict_after_s);
         set(&mut self.cluster.round_trip_ms_max, flags.cluster_round_trip_ms_max);
+        set(&mut self.cluster.evict_replicas_after_s, flags.cluster_evict_replicas_after_s);
+        self.cluster.leave_on_stop |= flags.cluster_leave_on_stop;
+        if !flags.bootstrap_seeds.is_empty() {
+            self.bootstrap.seeds = flags.bootstrap_seeds;
+        }
+        set(&mut self.bootstrap.secret_file, flags.bootstrap_secret_file.map(Some));
         set(&mut self.snapshots.every_records, flags.snapshot_every_records);
         set(&mut self.snapshots.every_bytes, flags.snapshot_every_bytes);
         set(&mut self.snapshots.log_bytes_max, flags.snapshot_log_bytes_max);

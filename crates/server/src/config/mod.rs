@@ -23,7 +23,7 @@ use thiserror::Error;
 pub use self::audit::{AuditFlags, AuditSettings};
 pub use self::telemetry::{Log, LogFormat, Otlp};
 pub use self::{
-    cluster::{Cluster, EVICT_AFTER_S_MIN},
+    cluster::{Bootstrap, Cluster, EVICT_AFTER_S_MIN},
     flags::Flags,
     network::{Cidr, Http, Tls},
     reference::Setting,
@@ -240,6 +240,8 @@ pub struct Config {
     pub advertise: Advertise,
     /// How it joins.
     pub join: Join,
+    /// Forming a cluster without `init` and `join`.
+    pub bootstrap: Bootstrap,
     /// What it does about the others.
     pub cluster: Cluster,
     /// When the log is cut short.
@@ -270,6 +272,7 @@ impl Default for Config {
             http: Http::default(),
             advertise: Advertise::default(),
             join: Join::default(),
+            bootstrap: Bootstrap::default(),
             cluster: Cluster::default(),
             snapshots: Snapshots::default(),
             checks: Checks::default(),
@@ -340,8 +343,8 @@ impl Config {
             "`node.region` has 1 to 64 characters"
         } else if (1..EVICT_AFTER_S_MIN).contains(&self.cluster.evict_after_s) {
             "`cluster.evict_after_s` is 0 (never) or at least 10"
-        } else if !(200..=1500).contains(&self.cluster.round_trip_ms_max) {
-            "`cluster.round_trip_ms_max` is from 200 to 1500"
+        } else if let Some(rule) = cluster::broken_rule(&self) {
+            rule
         } else if self.snapshots.every_records == 0 || self.snapshots.every_bytes == 0 {
             "`snapshots.every_records` and `snapshots.every_bytes` are at least 1"
         } else if self.snapshots.check_every_s == 0 {

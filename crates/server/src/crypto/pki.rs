@@ -81,6 +81,13 @@ impl KeyEncryptionKey {
         Self(Secret::new(key))
     }
 
+    /// Derives the key with which a joining writer proves that it has this key and `secret`.
+    pub(crate) fn bootstrap_key(&self, secret: &[u8]) -> ring::hmac::Key {
+        use ring::{hkdf, hmac};
+        let root = hkdf::Salt::new(hkdf::HKDF_SHA256, secret).extract(self.0.expose());
+        root.expand(&[b"writ bootstrap"], hmac::HMAC_SHA256).expect("one block is in range").into()
+    }
+
     /// From a file's text: 64 hex digits or base64, with white space around it.
     ///
     /// # Errors

@@ -7,6 +7,8 @@
 //!
 //! **Must not know:** how a node comes by its id and its certificate.
 
+pub(crate) mod reset;
+
 use std::{
     fs::{self, DirBuilder, File, OpenOptions},
     io::{self, Write as _},

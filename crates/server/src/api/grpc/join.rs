@@ -1,4 +1,4 @@
-//! `Join`: a node that has a one-time token becomes a member.
+//! `Join`: a node that has a one-time token or the bootstrap secret becomes a member.
 //!
 //! **Invariants.** Anybody may call, so a message has a deadline, and nothing is signed, opened or
 //! proposed before the token is found good in the state at hand; a bad one costs a bounded wait and
@@ -21,17 +21,24 @@ use super::{
     Guard,
     cluster::{TOKEN_PREFIX, command_status, token_hash},
     counted,
+    discovery::not_configured,
     in_time::InTime,
     stopping, too_long,
 };
 use crate::{
-    cluster::control::{self, CommandError, Rules},
+    cluster::{
+        control::{self, CommandError, Rules},
+        discovery::Discovery,
+        membership::replacement,
+    },
     crypto::pki::{self, Authority, CERTIFICATE_REQUEST_BYTES_MAX, KeyEncryptionKey},
-    runtime::clock,
+    runtime::{clock, random},
 };
 
 /// The longest join token, in bytes: prefix, secret and fingerprint are 139.
 const TOKEN_BYTES_MAX: usize = 256;
+/// The lifetime of the token that the node creates for a bootstrap proof.
+const OWN_TOKEN_VALID_MS: u64 = 60_000;
 /// The longest message: every field at its limit, and some for their tags.
 const MESSAGE_BYTES_MAX: usize = 8 << 10;
 /// How long a message may take to arrive.
@@ -39,7 +46,7 @@ const MESSAGE_WITHIN: Duration = Duration::from_secs(5);
 /// Messages of one address that are awaited at a time.
 const AWAITED_MAX: usize = 16;
 /// How long this node may lag behind whoever made a token.
-const LAG_MAX: Duration = Duration::from_secs(2);
+const LAG_MAX: Duration = Duration::from_secs(4);
 /// Calls that wait for their token to become known, at most.
 const WAITING_MAX: usize = 64;
 /// Nodes that are admitted at a time, at most; others with a good token wait.
@@ -49,6 +56,7 @@ const ADMITTING_MAX: usize = 4;
 pub struct Joins {
     guard: Arc<Guard>,
     kek: Option<Arc<KeyEncryptionKey>>,
+    discovery: Option<Arc<Discovery>>,
     gate: Gate,
 }
 
@@ -57,8 +65,9 @@ impl Joins {
     pub fn server(
         guard: Arc<Guard>,
         kek: Option<Arc<KeyEncryptionKey>>,
+        discovery: Option<Arc<Discovery>>,
     ) -> InTime<JoinServer<Self>> {
-        server(Self { guard, kek, gate: Gate::new(LAG_MAX) }, MESSAGE_WITHIN)
+        server(Self { guard, kek, discovery, gate: Gate::new(LAG_MAX) }, MESSAGE_WITHIN)
     }
 
     async fn admit(&self, request: v1::JoinRequest) -> Result<v1::JoinReply, Status> {
@@ -66,18 +75,15 @@ impl Joins {
         if self.kek.is_none() {
             return Err(admits_nobody());
         }
+        let ticket = self.ticket(&request, role).await?;
         let v1::JoinRequest {
-            token,
             region,
             grpc_address,
             aws_address,
             certificate_request,
             feature_level,
-            role: _,
+            ..
         } = request;
-        let secret = token.strip_prefix(TOKEN_PREFIX).unwrap_or(&token);
-        let secret = secret.split('.').next().unwrap_or_default();
-        let ticket = Ticket { hash: token_hash(secret), role };
         let _permit = self.gate.pass(self.guard.cluster.control.watch(), &ticket).await?;
         let now = clock::wall();
         let authority = self.authority()?;
@@ -115,6 +121,27 @@ impl Joins {
             ca_certificate: authority.certificate().to_vec(),
             roster: roster.map_err(stopping)?,
         })
+    }
+
+    /// Returns the caller's token. For a valid bootstrap proof, the node creates a token itself.
+    async fn ticket(&self, request: &v1::JoinRequest, role: node::Role) -> Result<Ticket, Status> {
+        if request.bootstrap_proof.is_empty() {
+            let secret = request.token.strip_prefix(TOKEN_PREFIX).unwrap_or(&request.token);
+            let secret = secret.split('.').next().unwrap_or_default();
+            return Ok(Ticket { hash: token_hash(secret), role });
+        }
+        self.discovery.as_ref().ok_or_else(not_configured)?.verify_join(request)?;
+        let cluster = &self.guard.cluster;
+        if !cluster.serves().map_err(stopping)? {
+            return Err(Status::unavailable("this seed is not serving yet"));
+        }
+        let retired = replacement::retire_predecessor(cluster, &request.grpc_address, role).await;
+        retired.map_err(Status::failed_precondition)?;
+        let hash: TokenHash = random::bytes();
+        let expires_ms = clock::wall().plus_ms(OWN_TOKEN_VALID_MS).ms();
+        let create = v1::CreateJoinToken { hash: hash.to_vec(), role: request.role, expires_ms };
+        let created = control::propose(&cluster.control, Command::CreateJoinToken(create)).await;
+        created.map(|_| Ticket { hash, role }).map_err(|error| command_status(&error))
     }
 
     fn authority(&self) -> Result<Authority, Status> {
@@ -173,6 +200,7 @@ fn check_bounds(request: &v1::JoinRequest) -> Result<node::Role, Status> {
         aws_address,
         certificate_request,
         feature_level: _,
+        bootstrap_proof: _,
     } = request;
     let bounds = [
         ("token", token.len(), TOKEN_BYTES_MAX),
@@ -269,6 +297,7 @@ mod tests {
 
     fn request() -> v1::JoinRequest {
         v1::JoinRequest {
+            bootstrap_proof: Vec::new(),
             token: "t".repeat(TOKEN_BYTES_MAX),
             role: v1::Role::Replica.into(),
             region: "r".repeat(REGION_BYTES_MAX),

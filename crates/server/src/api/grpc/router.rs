@@ -22,7 +22,7 @@ use super::{
 use crate::{
     authn::sigv4::Authenticator,
     authz::checker::Checker,
-    cluster::{raft_peers, streams::Streams},
+    cluster::{discovery::Discovery, raft_peers, streams::Streams},
     crypto::pki::KeyEncryptionKey,
     observability::metrics::Listener,
     runtime::{descriptors::per_address, shutdown::Stop},
@@ -38,6 +38,7 @@ pub(crate) struct Router {
     pub(crate) authenticator: Arc<Authenticator>,
     pub(crate) dispatcher: Arc<Dispatcher>,
     pub(crate) checker: Arc<Checker>,
+    pub(crate) discovery: Option<Arc<Discovery>>,
     pub(crate) kek: Option<Arc<KeyEncryptionKey>>,
 }
 
@@ -48,7 +49,7 @@ pub(crate) async fn serve(
     connections_max: usize,
     mut stop: Stop,
 ) -> Result<(), Error> {
-    let Router { guard, authenticator, dispatcher, checker, kek } = router;
+    let Router { guard, authenticator, dispatcher, checker, discovery, kek } = router;
     let cluster = &guard.cluster;
     let peers = raft_peers(cluster);
     let own = || Arc::clone(&guard);
@@ -60,7 +61,8 @@ pub(crate) async fn serve(
         .add_service(known(cluster.control.service(peers)))
         .add_service(known(replication))
         .add_service(known(PeerServer::new(Peers::new(own()))))
-        .add_service(Joins::server(own(), kek))
+        .add_service(Joins::server(own(), kek, discovery.clone()))
+        .add_service(super::discovery::server(discovery))
         .add_service(known(AuthorizationServer::new(Authorizations::new(own(), checker))))
         .add_service(known(AccessServer::new(AccessQuestions::new(own()))))
         .add_service(known(PropagationServer::new(Propagations::new(own()))))

@@ -24,7 +24,7 @@ use crate::{
         membership::peer_reported,
         writer_client::{Writer, WriterClient},
     },
-    engine::data_dir,
+    engine::{data_dir, handle::Core},
     runtime::shutdown::Stop,
 };
 
@@ -108,21 +108,31 @@ pub async fn remember(
     data_dir: PathBuf,
     mut stop: Stop,
 ) -> Result<(), MembershipError> {
-    let mut fences = cluster.core.fences();
-    let fence = tokio::select! {
-        () = stop.stopped() => return Ok(()),
-        fence = fences.wait_for(Option::is_some) => fence.ok().and_then(|fence| *fence),
-    };
-    if let Some(fence) = fence {
-        tracing::error!(%fence, "this node is fenced: it must join again as a new node");
-        let written = tokio::task::spawn_blocking(move || {
-            data_dir::write(&data_dir, data_dir::FENCE_FILE, fence.to_string().as_bytes())
-        });
-        let written = written.await.map_err(MembershipError::Task)?;
-        written.map_err(MembershipError::DataDir)?;
-    }
+    save_next(&cluster.core, data_dir, stop.clone()).await?;
     stop.stopped().await;
     Ok(())
+}
+
+/// Waits for a fence and saves it. Returns false if the node stops first.
+pub(super) async fn save_next(
+    core: &Core,
+    data_dir: PathBuf,
+    mut stop: Stop,
+) -> Result<bool, MembershipError> {
+    let mut fences = core.fences();
+    let fence = tokio::select! {
+        () = stop.stopped() => None,
+        fence = fences.wait_for(Option::is_some) => fence.ok().and_then(|fence| *fence),
+    };
+    let Some(fence) = fence else { return Ok(false) };
+    tracing::error!(%fence, "this node is fenced: it must join again as a new node");
+    save(data_dir, fence.to_string()).await.map(|()| true)
+}
+
+/// Marks the data directory so that it never starts as this node again.
+pub(super) async fn save(data_dir: PathBuf, reason: String) -> Result<(), MembershipError> {
+    let write = move || data_dir::write(&data_dir, data_dir::FENCE_FILE, reason.as_bytes());
+    Ok(tokio::task::spawn_blocking(write).await??)
 }
 
 #[cfg(test)]

@@ -5,13 +5,17 @@ pub mod drain;
 pub mod fence;
 pub mod peer_reported;
 pub mod removal;
+pub mod replacement;
 
 use crate::engine::data_dir::DataDirError;
 
-/// The node could not save a change of its membership in its data directory.
+/// The reason that a membership task ends the process.
 #[derive(Debug, thiserror::Error)]
 pub enum MembershipError {
-    /// The write failed.
+    /// This read replica was removed.
+    #[error("this read replica was removed")]
+    Removed,
+    /// A write to the data directory failed.
     #[error(transparent)]
     DataDir(#[from] DataDirError),
     /// The writing thread panicked.

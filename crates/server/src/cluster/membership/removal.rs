@@ -14,7 +14,7 @@ use std::{
 
 use crdt::NodeId;
 use model::Timestamp;
-use node::NodeState;
+use node::{NodeState, Role};
 use tokio::time::{Instant, MissedTickBehavior, interval};
 use wire::v1::{self, control_command::Command};
 
@@ -31,7 +31,12 @@ const PAUSE_MAX: Duration = Duration::from_secs(5);
 
 /// Removes members that nothing was heard of for longer than `after`, while this node leads, until
 /// told to stop.
-pub async fn evict(cluster: Arc<Cluster>, after: Duration, mut stop: Stop) {
+pub async fn evict(cluster: Arc<Cluster>, after: Duration, stop: Stop) {
+    evict_roles(cluster, &[Role::Writer, Role::Replica], after, stop).await;
+}
+
+/// As [`evict`], for members with one of these roles.
+pub async fn evict_roles(cluster: Arc<Cluster>, roles: &[Role], after: Duration, mut stop: Stop) {
     let mut watch = Watch::default();
     let mut ticks = interval(LOOK_EVERY);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -40,7 +45,9 @@ pub async fn evict(cluster: Arc<Cluster>, after: Duration, mut stop: Stop) {
             () = stop.stopped() => return,
             _ = ticks.tick() => {}
         }
-        let Ok(gone) = gone(&cluster, &mut watch, after) else { return stop.stopped().await };
+        let Ok(gone) = gone(&cluster, roles, &mut watch, after) else {
+            return stop.stopped().await;
+        };
         if let Some(node) = gone {
             tokio::select! {
                 () = stop.stopped() => return,
@@ -51,11 +58,18 @@ pub async fn evict(cluster: Arc<Cluster>, after: Duration, mut stop: Stop) {
 }
 
 /// The member that was silent for longest, if that is longer than `after` and this node leads.
-fn gone(cluster: &Cluster, watch: &mut Watch, after: Duration) -> Result<Option<NodeId>, Stopping> {
+fn gone(
+    cluster: &Cluster,
+    roles: &[Role],
+    watch: &mut Watch,
+    after: Duration,
+) -> Result<Option<NodeId>, Stopping> {
     let now = cluster.core.now();
     let heard = cluster.core.peek(|node| {
         let others = node.status(now).into_iter().filter(|status| {
-            status.entry.node != node.id() && status.entry.state != NodeState::Removed
+            roles.contains(&status.entry.role)
+                && status.entry.node != node.id()
+                && status.entry.state != NodeState::Removed
         });
         others.map(|s| (s.entry.node, at(now, s.heard_ms))).collect::<Vec<_>>()
     })?;

@@ -10,10 +10,10 @@ use super::ServerError;
 use crate::{
     cluster::{
         Cluster, gc_barrier,
-        membership::{activation, drain, fence, removal},
+        membership::{activation, drain, fence, removal, replacement},
         name_claims, streams,
     },
-    config::Config,
+    config::{Config, Role},
     crypto::pki::KeyEncryptionKey,
     engine::{huge_pages, scrub, snapshots},
     runtime::{shutdown::Stop, supervisor::Supervisor},
@@ -49,6 +49,12 @@ pub(super) fn spawn(
         let after = Duration::from_secs(config.cluster.evict_after_s);
         tasks.spawn("eviction", done(removal::evict(Arc::clone(cluster), after, stop.clone())));
     }
+    if config.cluster.evict_replicas_after_s > 0 {
+        let after = Duration::from_secs(config.cluster.evict_replicas_after_s);
+        let evict =
+            removal::evict_roles(cluster.clone(), &[node::Role::Replica], after, stop.clone());
+        tasks.spawn("replica eviction", done(evict));
+    }
     tasks.spawn("membership", fallible(fence::ask(Arc::clone(cluster), stop.clone())));
     let taken =
         snapshots::take(cluster.core.clone(), store.clone(), config.snapshots, stop.clone());
@@ -58,7 +64,13 @@ pub(super) fn spawn(
     let scrubbed = scrub::scrub(cluster.core.clone(), store.clone(), every, stop.clone());
     tasks.spawn("scrub", done(scrubbed));
     let data_dir = config.data_dir.clone();
-    tasks.spawn("fence", fallible(fence::remember(Arc::clone(cluster), data_dir, stop.clone())));
+    if config.node.role == Role::Replica && !config.bootstrap.seeds.is_empty() {
+        let exit = replacement::exit_when_removed(cluster.core.clone(), data_dir, stop.clone());
+        tasks.spawn("fence", fallible(exit));
+    } else {
+        tasks
+            .spawn("fence", fallible(fence::remember(Arc::clone(cluster), data_dir, stop.clone())));
+    }
     tasks
 }
 

@@ -25,6 +25,9 @@ pub enum ServerError {
     /// The TLS certificate or its key is unusable.
     #[error(transparent)]
     Certificate(#[from] CertificateError),
+    /// The cluster removed this read replica, which has seeds.
+    #[error("this read replica was removed; start it again, and it joins as a new node")]
+    Removed,
     /// Signals.
     #[error("cannot listen for signals: {0}")]
     Signal(std::io::Error),
@@ -99,6 +102,7 @@ impl From<MembershipError> for ServerError {
     fn from(error: MembershipError) -> Self {
         match error {
             MembershipError::DataDir(error) => BootstrapError::Home(error).into(),
+            MembershipError::Removed => Self::Removed,
             MembershipError::Task(error) => Self::Task(error),
         }
     }

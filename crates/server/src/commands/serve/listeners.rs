@@ -20,7 +20,7 @@ use crate::{
     audit::Audit,
     authn::{federation::Federation, sigv4::Authenticator},
     authz::{checker::Checker, policy_cache::PolicyCache},
-    cluster::Cluster,
+    cluster::{Cluster, discovery::Discovery},
     config::Config,
     crypto::{pki::KeyEncryptionKey, server_certificate::ServerCertificate},
     engine::handle::Core,
@@ -46,6 +46,7 @@ pub(super) struct Started {
     pub(super) audit: Option<Arc<Audit>>,
     pub(super) kek: Option<Arc<KeyEncryptionKey>>,
     pub(super) federation: Federation,
+    pub(super) discovery: Option<Arc<Discovery>>,
     pub(super) metrics: Arc<Metrics>,
 }
 
@@ -74,6 +75,11 @@ impl Listeners {
         Ok((Self { aws, grpc, budget, transport }, probes))
     }
 
+    /// Returns a second handle on the gRPC port, for use before the node runs.
+    pub(super) fn share_grpc(&self) -> std::io::Result<TcpListener> {
+        TcpListener::from_std(socket2::SockRef::from(&self.grpc).try_clone()?.into())
+    }
+
     pub(super) fn spawn(
         self,
         tasks: &mut Supervisor<ServerError>,
@@ -81,7 +87,7 @@ impl Listeners {
         config: &Config,
         stop: &Stop,
     ) -> Clients {
-        let Started { cluster, audit, kek, federation, metrics } = started;
+        let Started { cluster, audit, kek, federation, discovery, metrics } = started;
         let (keys, services) = (Arc::new(key_uses::uses()), Arc::new(ServiceUses::default()));
         tasks.spawn("key uses", done(key_uses::note(cluster.clone(), keys.clone(), stop.clone())));
         let recorded = service_uses::note(cluster.clone(), services.clone(), stop.clone());
@@ -95,6 +101,7 @@ impl Listeners {
             authenticator: authenticator.clone(),
             dispatcher: dispatcher.clone(),
             checker: Arc::new(Checker::new(cache, services)),
+            discovery,
             kek,
         };
         let grpc = router::serve(self.grpc, router, self.budget.grpc, stop.clone());

@@ -1,0 +1,72 @@
+//! The first start of a node that has seeds: it founds or joins the cluster with no manual step.
+
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use model::Secret;
+
+use super::{BootstrapError, Ready, create, init, join_through, read_kek};
+use crate::{
+    cluster::discovery::{Discovery, Step},
+    config::Config,
+    engine::data_dir::{self, reset},
+};
+
+/// Proofs cross unverified connections, so the secret must resist offline guessing.
+const SECRET_BYTES_MIN: usize = 32;
+const RETRY_AFTER: Duration = Duration::from_millis(500);
+const WARN_EVERY: Duration = Duration::from_secs(30);
+
+/// Reads the secrets for discovery. Returns `None` if the node has no seeds.
+///
+/// # Errors
+/// When a secret is unreadable or invalid.
+pub fn discovery(config: &Config) -> Result<Option<Arc<Discovery>>, BootstrapError> {
+    let Some(path) = &config.bootstrap.secret_file else { return Ok(None) };
+    let unusable = |why| BootstrapError::SecretFile(path.display().to_string(), why);
+    let text = std::fs::read_to_string(path).map_err(|error| unusable(error.to_string()))?;
+    let text = Secret::new(text);
+    let secret = text.expose().trim().as_bytes();
+    if secret.len() < SECRET_BYTES_MIN {
+        let why = format!("it needs {SECRET_BYTES_MIN} characters; `writ secret FILE` makes one");
+        return Err(unusable(why));
+    }
+    let kek = config.kek_file.as_deref().map(read_kek).transpose()?;
+    Ok(Some(Arc::new(Discovery::new(&config.bootstrap.seeds, secret, kek.as_ref()))))
+}
+
+/// Asks the seeds until this node has founded or joined the cluster.
+///
+/// # Errors
+/// When the data directory cannot be written.
+pub async fn prepare(config: &Config, discovery: &Arc<Discovery>) -> Result<Ready, BootstrapError> {
+    let kek = config.kek_file.as_deref().map(read_kek).transpose()?;
+    data_dir::create_dir(&config.data_dir)?;
+    reset::mark_incomplete(&config.data_dir)?;
+    let mut warned = (String::new(), Instant::now());
+    loop {
+        let reason = match discovery.next_step().await {
+            Step::Found => {
+                let kek = kek.expect("only a writer answers as a seed");
+                tracing::info!("every seed is empty: founding the cluster");
+                let (local, init) = init(config, &kek)?;
+                return create(config, local, Some(kek), Some(init));
+            }
+            Step::Join { members, ca_fingerprint } => {
+                let sign = |request: &mut _| discovery.sign_join(request);
+                match join_through(config, &members, &ca_fingerprint, sign).await {
+                    Ok(local) => return create(config, local, kek, None),
+                    Err(error) => error.to_string(),
+                }
+            }
+            Step::Wait(reason) => reason,
+        };
+        if reason != warned.0 || warned.1.elapsed() > WARN_EVERY {
+            tracing::warn!(reason, "waiting for the seeds");
+            warned = (reason, Instant::now());
+        }
+        tokio::time::sleep(RETRY_AFTER).await;
+    }
+}
