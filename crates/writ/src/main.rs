@@ -5,6 +5,7 @@ mod tests;
 
 use std::{
     io::{Write as _, stderr, stdout},
+    path::PathBuf,
     process::ExitCode,
 };
 
@@ -12,7 +13,7 @@ use clap::{CommandFactory as _, Parser, Subcommand};
 use clap_complete::Shell;
 use mimalloc::MiMalloc;
 use server::{
-    commands::dev::DevArguments,
+    commands::{dev::DevArguments, health, secret},
     config::{Config, Flags, Log, LogFormat, Otlp},
     observability::telemetry,
 };
@@ -44,11 +45,27 @@ enum Command {
     },
     /// Export the transactions that only a removed node had, for review.
     ///
-    /// Prints each transaction that no member has as JSON, with its author, time and writes.
+    /// Prints JSON with the author, time and writes of each transaction that the members lack.
     /// The command restores nothing: repeat the changes that you want with ordinary API calls.
     Recover(server::commands::recover::Arguments),
     #[command(flatten)]
     Operator(cli::Command),
+    /// Exit with 0 if a node is ready, else print the reason.
+    Health {
+        /// The node's `--listen-ops` address.
+        #[arg(long, default_value = "127.0.0.1:7402")]
+        address: String,
+    },
+    /// Create a random key-encryption key or bootstrap secret, unless the file exists.
+    Secret {
+        /// The file to create. Only its owner can read it.
+        file: PathBuf,
+    },
+    /// Write the man pages.
+    Man {
+        /// The directory for the pages.
+        directory: PathBuf,
+    },
     /// Print a shell completion script.
     ///
     /// For example, add `source <(writ completion bash)` to `~/.bashrc`.
@@ -90,6 +107,21 @@ fn main() -> ExitCode {
             exit
         }
         Command::Completion { shell } => show(&completion(shell)),
+        Command::Health { address } => match runtime.block_on(health::run(&address)) {
+            Ok(()) => show("ok\n"),
+            Err(reason) => fail(&reason),
+        },
+        Command::Secret { file } => match secret::create(&file) {
+            Ok(true) => show(&format!("created {}\n", file.display())),
+            Ok(false) => show(&format!("kept the existing {}\n", file.display())),
+            Err(error) => fail(&format!("cannot create `{}`: {error}", file.display())),
+        },
+        Command::Man { directory } => match std::fs::create_dir_all(&directory)
+            .and_then(|()| clap_mangen::generate_to(Arguments::command(), &directory))
+        {
+            Ok(()) => ExitCode::SUCCESS,
+            Err(error) => fail(&format!("cannot write to `{}`: {error}", directory.display())),
+        },
         Command::Dev(arguments) => runtime.block_on(dev(arguments)),
         Command::Recover(arguments) => runtime.block_on(recover(&arguments)),
         Command::Operator(command) => runtime.block_on(operate(command)),

@@ -2,5 +2,7 @@
 //! recover`. Only this folder wires the others together.
 
 pub mod dev;
+pub mod health;
 pub mod recover;
+pub mod secret;
 pub mod serve;

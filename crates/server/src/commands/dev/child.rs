@@ -14,8 +14,6 @@ use std::{
 use model::Secret;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::{
-    io::{AsyncReadExt as _, AsyncWriteExt as _},
-    net::TcpStream,
     process::{Child as Process, Command},
     time::{Instant, sleep, timeout},
 };
@@ -24,13 +22,11 @@ use super::{
     DevError, Place,
     layout::{Layout, REGION},
 };
-use crate::config::Role;
+use crate::{commands::health::ask, config::Role};
 
 const POLL: Duration = Duration::from_millis(20);
 /// How long nodes may take to stop before they are killed.
 const STOP_WITHIN: Duration = Duration::from_secs(20);
-/// The most that an answer to `/readyz` is read.
-const ANSWER_BYTES_MAX: u64 = 4096;
 
 /// A node's process.
 pub(super) struct Child {
@@ -200,13 +196,4 @@ pub(super) async fn watch(children: &mut Vec<Child>) {
             }
         });
     }
-}
-
-async fn ask(address: &str) -> std::io::Result<String> {
-    let mut stream = TcpStream::connect(address).await?;
-    let request = format!("GET /readyz HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n");
-    stream.write_all(request.as_bytes()).await?;
-    let mut answer = Vec::new();
-    stream.take(ANSWER_BYTES_MAX).read_to_end(&mut answer).await?;
-    Ok(String::from_utf8_lossy(&answer).into_owned())
 }

@@ -1,7 +1,9 @@
-//! The operations listener, which runs from before start-up until after shutdown.
+//! The operations listener, which runs from before start-up until after shutdown, and the
+//! notifications for systemd.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
+use sd_notify::NotifyState;
 use store::StoreHandle;
 use tokio::{
     net::TcpListener,
@@ -19,6 +21,9 @@ use crate::{
     observability::metrics::{Listener, Metrics},
     runtime::shutdown::{self, Stopper},
 };
+
+const EXTEND_EVERY: Duration = Duration::from_secs(10);
+const EXTEND_BY_US: u32 = 60_000_000;
 
 /// The phase of the process, as `/readyz` reports it.
 #[derive(Clone)]
@@ -39,7 +44,7 @@ impl Probes {
     pub(super) fn start(listener: TcpListener, limits: Limits) -> Self {
         let metrics = Arc::new(Metrics::default());
         let (phase, probed) = watch::channel(Phase::Starting);
-        let scraped = probed.clone();
+        let (scraped, mut starting) = (probed.clone(), probed.clone());
         let readiness = Box::new(move || conditions(&probed.borrow()));
         let refresh = Box::new(move || {
             if let Phase::Running { cluster, store, .. } = &*scraped.borrow() {
@@ -49,17 +54,40 @@ impl Probes {
         let ops = Arc::new(Ops::new(metrics.clone(), readiness, refresh));
         let open = metrics.connections.get_or_create_owned(&Listener { listener: "ops" });
         let (stopper, stop) = shutdown::pair();
-        let task = tokio::spawn(listener::serve(listener, ops, limits, open, stop));
+        let task = tokio::spawn(async move {
+            let mut served = std::pin::pin!(listener::serve(listener, ops, limits, open, stop));
+            // A long replay, or a wait for the seeds, must not run into systemd's start timeout.
+            while matches!(*starting.borrow_and_update(), Phase::Starting) {
+                notify(NotifyState::ExtendTimeoutUsec(EXTEND_BY_US));
+                if tokio::time::timeout(EXTEND_EVERY, &mut served).await.is_ok() {
+                    return;
+                }
+            }
+            served.await;
+        });
         Self { metrics, phase, stopper, task }
     }
 
     pub(super) fn enter(&self, phase: Phase) {
+        let state = match phase {
+            Phase::Starting => NotifyState::Status("starting"),
+            Phase::Running { .. } => NotifyState::Ready,
+            Phase::Stopping => NotifyState::Stopping,
+        };
         self.phase.send_replace(phase);
+        notify(state);
     }
 
     pub(super) async fn stop(self) -> Result<(), JoinError> {
         self.stopper.stop();
         self.task.await
+    }
+}
+
+/// Does nothing unless systemd started the process.
+fn notify(state: NotifyState<'_>) {
+    if let Err(error) = sd_notify::notify(&[state]) {
+        tracing::warn!(%error, "cannot notify systemd");
     }
 }
 
