@@ -51,6 +51,9 @@ TOKEN_HEADER = "x-writ-consistency-token"
 # The slowest files, longest first, as `./test --durations=0` measures them.
 SLOWEST_FILES = [
     "test_partition.py",
+    "test_long_links.py",
+    "test_seeds.py",
+    "test_lifecycle.py",
     "test_first_day.py",
     "test_organization.py",
     "test_power.py",
@@ -541,3 +544,12 @@ def wait_for_start(process: subprocess.Popen, directory: Path) -> dict:
     output = (directory / "output.log").read_text(errors="replace")
     # Every test of the module reports this: the text is enough, a traceback would bury it.
     pytest.fail(f"the cluster did not start; writ dev {state}:\n{output}", pytrace=False)
+
+
+@pytest.fixture
+def servers(tmp_path):
+    """Nodes that the test starts one by one."""
+    from servers import Servers
+
+    with Servers(tmp_path) as group:
+        yield group

@@ -305,10 +305,10 @@ def test_who_hangs_up_has_its_share_under_way_all_the_same(cluster):
             except TimeoutError:
                 return False
 
-        clients = [ask()]
+        clients = [ask() for _ in range(256)]
         while not is_refused(clients[-1], 0.1):
             clients.append(ask())
-        assert len(clients) > 16
+        assert len(clients) > 256
         for client in clients:
             client.close()
         # The issuer is waited for longer than all this takes.
