@@ -14,6 +14,7 @@ mod entropy;
 mod key;
 pub mod limits;
 mod name;
+pub mod pem;
 mod secret;
 mod timestamp;
 mod unique_id;

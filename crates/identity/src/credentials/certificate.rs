@@ -4,7 +4,7 @@
 //!
 //! **Must not know:** whose a certificate is, who trusts it.
 
-use model::Timestamp;
+use model::{Timestamp, pem};
 use sha2::{Digest, Sha256};
 use x509_cert::der::{Decode, DecodePem, Encode};
 
@@ -15,7 +15,7 @@ pub(crate) struct Certificate(x509_cert::Certificate);
 impl Certificate {
     /// Reads a PEM block `CERTIFICATE`.
     pub(crate) fn parse(text: &str) -> Option<Self> {
-        x509_cert::Certificate::from_pem(text.trim()).ok().map(Self)
+        x509_cert::Certificate::from_pem(pem::normalize(text).trim()).ok().map(Self)
     }
 
     /// Reads DER.
@@ -25,7 +25,8 @@ impl Certificate {
 
     /// Reads PEM blocks `CERTIFICATE`, one at least.
     pub(crate) fn parse_chain(text: &str) -> Option<Vec<Self>> {
-        // The library does not expect nothing.
+        let text = pem::normalize(text);
+        // The library cannot handle empty input.
         let text = Some(text.trim()).filter(|text| !text.is_empty())?;
         let chain = x509_cert::Certificate::load_pem_chain(text.as_bytes()).ok()?;
         (!chain.is_empty()).then(|| chain.into_iter().map(Self).collect())

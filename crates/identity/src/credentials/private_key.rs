@@ -4,7 +4,7 @@
 //!
 //! **Must not know:** whose a key is, how it is sealed.
 
-use model::Secret;
+use model::{Secret, pem};
 use pkcs1::RsaPrivateKey;
 use rsa::pkcs1::DecodeRsaPrivateKey as _;
 use sec1::EcPrivateKey;
@@ -19,6 +19,7 @@ enum Kind {
 /// Hands over the DER of an unencrypted RSA or elliptic-curve key in PEM: `RSA PRIVATE KEY`,
 /// `EC PRIVATE KEY` or `PRIVATE KEY`.
 fn read<T>(text: &Secret<String>, of: impl FnOnce(Kind, &[u8]) -> Option<T>) -> Option<T> {
+    let text = Secret::new(pem::normalize(text.expose()));
     let (label, document) = SecretDocument::from_pem(text.expose().trim()).ok()?;
     match label {
         "RSA PRIVATE KEY" => of(Kind::Rsa, document.as_bytes()),

@@ -43,9 +43,10 @@ impl RsaPublicKey {
     /// Reads a key that OpenSSH wrote (`ssh-rsa …`), or a PEM block (`PUBLIC KEY` or
     /// `RSA PUBLIC KEY`).
     pub(crate) fn parse(text: &str) -> Result<Self, KeyError> {
+        let text = model::pem::normalize(text);
         let text = text.trim();
         let key = if text.split_whitespace().next() == Some(SSH_RSA) {
-            PublicKey::from_openssh(text).map_err(|_| KeyError::Invalid)?
+            PublicKey::from_openssh(&single_spaced(text)).map_err(|_| KeyError::Invalid)?
         } else if text.starts_with("-----BEGIN ") {
             of_pem(text).ok_or(KeyError::Invalid)?
         } else {
@@ -97,6 +98,13 @@ impl RsaPublicKey {
         let pairs: Vec<String> = digest.iter().map(|byte| format!("{byte:02x}")).collect();
         Some(pairs.join(":"))
     }
+}
+
+/// OpenSSH allows tabs and runs of spaces between a key's fields. The library takes one space.
+fn single_spaced(text: &str) -> String {
+    let rest = text.trim_start_matches(SSH_RSA).trim_start();
+    let (key, comment) = rest.split_once([' ', '\t']).unwrap_or((rest, ""));
+    format!("{SSH_RSA} {key} {}", comment.trim_start()).trim_end().to_owned()
 }
 
 fn of_pem(text: &str) -> Option<PublicKey> {
