@@ -33,8 +33,8 @@ pub fn error_of(error: &Error) -> ApiError {
         Error::NoSuchEntity { noun, name } => ApiError::no_such_entity(no_such(*noun, name)),
         Error::DeleteConflict { obstacle } => ApiError::delete_conflict(in_the_way(*obstacle)),
         Error::LimitExceeded { quota, max } => over_quota(*quota, *max),
-        Error::MalformedPolicyDocument { problem, position: _ } => {
-            ApiError::malformed_policy_document(problem.to_string())
+        Error::MalformedPolicyDocument { problem, position: _, detail } => {
+            ApiError::malformed_policy_document(format!("{problem} ({detail})"))
         }
         Error::AccessDenied { message } => denied(message),
         Error::InvalidAuthorizationMessage => invalid_message(),
@@ -162,7 +162,9 @@ fn simulation(fault: &SimulationFault) -> String {
             "CallerArn is required with ResourcePolicy, unless PolicySourceArn is a user's"
                 .to_owned()
         }
-        SimulationFault::Policy { name, problem } => format!("Invalid policy {name}: {problem}"),
+        SimulationFault::Policy { name, problem, detail } => {
+            format!("Invalid policy {name}: {problem} ({detail})")
+        }
     }
 }
 

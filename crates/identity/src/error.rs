@@ -327,6 +327,8 @@ pub enum SimulationFault {
         name: String,
         /// What is wrong.
         problem: policy::Problem,
+        /// The position and cause, which follow AWS's text.
+        detail: String,
     },
 }
 
@@ -437,6 +439,8 @@ pub enum Error {
         problem: policy::Problem,
         /// Where, if in one place.
         position: Option<policy::Position>,
+        /// The position and cause, which follow AWS's text.
+        detail: String,
     },
     /// AWS: `AccessDenied`.
     #[error("{message}")]
@@ -590,6 +594,6 @@ pub enum Error {
 impl From<policy::ParseError> for Error {
     fn from(error: policy::ParseError) -> Self {
         let position = error.position();
-        Self::MalformedPolicyDocument { problem: error.problem, position }
+        Self::MalformedPolicyDocument { detail: error.detail(), problem: error.problem, position }
     }
 }

@@ -18,6 +18,7 @@ use model::{Timestamp, fold};
 use crate::{
     ContextValue, Flaw, ParseError, Problem,
     budget::Scope,
+    cause,
     json::{Json, Value},
     matcher::Matcher,
     name::hash,
@@ -391,17 +392,23 @@ pub(crate) fn parse(
         let operator = Operator::parse(&member.key)
             .ok_or_else(|| syntax(Flaw::Operator, &member.key, member.at))?;
         let Value::Object(keys) = &member.value.value else {
-            return Err(syntax(Flaw::Type, &member.key, member.value.at));
+            let cause = cause::wrong_type(&member.key, "an object of condition keys and values");
+            return Err(syntax(Flaw::Type, &member.key, member.value.at).because(cause));
         };
         for key in keys {
-            check_key(&key.key).map_err(|problem| ParseError::at(problem, text, key.at))?;
+            check_key(&key.key).map_err(|problem| {
+                ParseError::at(problem, text, key.at)
+                    .expecting("condition key", "a name without `*`, `?` or `$`")
+            })?;
             let mut values = Vec::new();
             for item in items(&key.value) {
                 let value = scalar(item).ok_or_else(|| syntax(Flaw::Type, &key.key, item.at))?;
                 values.push((value, item.at));
             }
-            let test = operands(operator, &values, variables)
-                .map_err(|(problem, at)| ParseError::at(problem, text, at))?;
+            let test = operands(operator, &values, variables).map_err(|(problem, at)| {
+                ParseError::at(problem, text, at)
+                    .expecting("condition value", expected_value(operator.family))
+            })?;
             conditions.push(Condition {
                 number: hash(fold(&key.key).as_bytes()),
                 key: fold(&key.key),
@@ -430,6 +437,17 @@ fn scalar(json: &Json) -> Option<String> {
         Value::String(text) | Value::Number(text) => Some(text.clone()),
         Value::Bool(value) => Some(value.to_string()),
         Value::Null | Value::Array(_) | Value::Object(_) => None,
+    }
+}
+
+fn expected_value(family: Family) -> &'static str {
+    match family {
+        Family::Text { .. } | Family::Arn => "a string",
+        Family::Binary => "base64",
+        Family::Bool | Family::Null => "`true` or `false`",
+        Family::Ip => "an IP address or a CIDR range, such as `203.0.113.0/24`",
+        Family::Number(_) => "a decimal number, such as `10` or `2.5`",
+        Family::Date(_) => "an ISO 8601 date such as `2030-01-31T00:00:00Z`, or seconds since 1970",
     }
 }
 

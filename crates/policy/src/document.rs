@@ -15,7 +15,7 @@ use model::{UniqueId, limits::POLICY_DOCUMENT_CHARS_MAX};
 use crate::{
     Flaw, ParseError, Principal, Problem,
     block::Block,
-    condition,
+    cause, condition,
     json::{self, Json, Member, Value},
     pattern::{Pattern, Reading},
     principal,
@@ -220,7 +220,11 @@ impl Parser<'_> {
             Some(json) => match self.string(json, "Version")? {
                 "2012-10-17" => true,
                 "2008-10-17" => false,
-                other => return self.syntax(Flaw::Value, other, json.at),
+                other => {
+                    return self.syntax(Flaw::Value, other, json.at).map_err(|error| {
+                        error.expecting("Version", "`2012-10-17` or `2008-10-17`")
+                    });
+                }
             },
         };
         let Some(statement) = statement else {
@@ -272,8 +276,12 @@ impl Parser<'_> {
     fn statement(&self, json: &Json) -> Result<Statement, ParseError> {
         let elements = self.elements(json)?;
         let sid = elements.sid.map_or(Ok(None), |sid| self.sid(sid));
-        let effect = self.effect(&elements, json.at);
-        let actions = self.actions(&elements, json.at);
+        let effect = self
+            .effect(&elements, json.at)
+            .map_err(|error| error.expecting("Effect", "`Allow` or `Deny` (case-sensitive)"));
+        let actions = self
+            .actions(&elements, json.at)
+            .map_err(|error| error.expecting("action", cause::ACTION));
         let about = self.about(&elements, json.at);
         let conditions = elements
             .condition
@@ -416,7 +424,8 @@ impl Parser<'_> {
                 .and_then(|pattern| {
                     statement::check_resource(text, &pattern.skeleton()).map(|()| pattern)
                 })
-                .or_else(|problem| self.fail(problem, at))?;
+                .or_else(|problem| self.fail(problem, at))
+                .map_err(|error| error.expecting("resource", cause::RESOURCE))?;
             patterns.push(pattern);
         }
         if patterns.is_empty() {
@@ -443,7 +452,12 @@ impl Parser<'_> {
             | Value::Null
             | Value::Bool(_)
             | Value::Number(_)
-            | Value::Array(_) => return self.syntax(Flaw::Value, "Principal", principal.value.at),
+            | Value::Array(_) => {
+                let expected = r#"`"*"` or an object such as `{"AWS": "ARN"}`"#;
+                return self
+                    .syntax(Flaw::Value, "Principal", principal.value.at)
+                    .map_err(|error| error.because(cause::wrong_type("Principal", expected)));
+            }
         };
         let mut principals = Vec::new();
         for member in kinds {

@@ -1,13 +1,15 @@
 //! Why a policy document is refused, in AWS's words, and where.
 //!
 //! **Invariants.** `Display` is the message of AWS's `MalformedPolicyDocument` error and nothing
-//! else; what AWS leaves unsaid is in the variant's data.
+//! else. [`ParseError::detail`] gives the cause that AWS omits.
 //!
 //! **Must not know:** how documents are read or evaluated.
 
 use std::fmt;
 
 use thiserror::Error;
+
+use crate::cause;
 
 /// A place in a document, both counted from 1; columns are characters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -35,15 +37,45 @@ pub struct ParseError {
     /// What is wrong.
     pub problem: Problem,
     position: Option<Position>,
+    /// Replaces the general description of the problem.
+    cause: Option<String>,
 }
 
 impl ParseError {
     pub(crate) fn at(problem: Problem, text: &str, offset: usize) -> Self {
-        Self { problem, position: Some(Position::of(text, offset)) }
+        Self { problem, position: Some(Position::of(text, offset)), cause: None }
     }
 
     pub(crate) fn whole(problem: Problem) -> Self {
-        Self { problem, position: None }
+        Self { problem, position: None, cause: None }
+    }
+
+    pub(crate) fn because(self, cause: String) -> Self {
+        Self { cause: Some(cause), ..self }
+    }
+
+    /// Records the expected form of an invalid value. Other problems describe themselves.
+    pub(crate) fn expecting(self, noun: &str, expected: &str) -> Self {
+        let (Problem::Legacy(found) | Problem::Syntax { flaw: Flaw::Value, found }) = &self.problem
+        else {
+            return self;
+        };
+        let cause = cause::invalid(noun, found, expected);
+        self.because(cause)
+    }
+
+    pub(crate) fn reason(&self) -> String {
+        self.cause.clone().unwrap_or_else(|| cause::of(&self.problem))
+    }
+
+    /// The position, the cause and the expected form, to be shown after AWS's message.
+    pub fn detail(&self) -> String {
+        match self.position {
+            Some(Position { line, column }) => {
+                format!("line {line}, column {column}: {}", self.reason())
+            }
+            None => self.reason(),
+        }
     }
 
     /// The one of several that AWS tells of.

@@ -9,7 +9,10 @@
 
 use std::collections::BTreeSet;
 
-use crate::{DEPTH_MAX, Flaw, ParseError, Problem};
+use crate::{DEPTH_MAX, Flaw, ParseError, Problem, cause};
+
+const INVALID_STRING: &str = "invalid JSON string: close it on the same line, and escape \
+                              backslashes and control characters";
 
 /// A JSON value and the byte it begins at.
 #[derive(Clone, Debug, PartialEq)]
@@ -43,7 +46,7 @@ pub(crate) fn read(text: &str) -> Result<Json, ParseError> {
     let json = reader.value(0)?;
     reader.skip_space();
     if reader.at != text.len() {
-        return Err(reader.invalid());
+        return Err(reader.unexpected("the end of the document"));
     }
     Ok(json)
 }
@@ -54,8 +57,20 @@ struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    fn invalid(&self) -> ParseError {
-        ParseError::at(Problem::Json, self.text, self.at)
+    fn invalid(&self, at: usize, cause: &str) -> ParseError {
+        ParseError::at(Problem::Json, self.text, at).because(cause.to_owned())
+    }
+
+    fn unexpected(&self, expected: &str) -> ParseError {
+        let (before, rest) = self.text.split_at_checked(self.at).unwrap_or_default();
+        let found = match rest.chars().next() {
+            None => "the end of the document".to_owned(),
+            Some('/' | '#') => "a comment, which JSON does not allow".to_owned(),
+            Some('}' | ']') if before.trim_end().ends_with(',') => "a trailing comma".to_owned(),
+            Some(_) if rest.starts_with("\u{ef}\u{bb}\u{bf}") => cause::character('\u{feff}'),
+            Some(character) => cause::character(character),
+        };
+        self.invalid(self.at, &format!("invalid JSON: expected {expected}, found {found}"))
     }
 
     fn peek(&self) -> Option<u8> {
@@ -71,7 +86,13 @@ impl Reader<'_> {
     fn expect(&mut self, byte: u8) -> Result<(), ParseError> {
         self.skip_space();
         if self.peek() != Some(byte) {
-            return Err(self.invalid());
+            return Err(self.unexpected(match byte {
+                b'}' => "`,` or `}`",
+                b']' => "`,` or `]`",
+                b':' => "`:`",
+                b'"' => "a key in double quotes",
+                _ => "a value",
+            }));
         }
         self.at += 1;
         Ok(())
@@ -88,7 +109,8 @@ impl Reader<'_> {
     fn value(&mut self, depth: usize) -> Result<Json, ParseError> {
         self.skip_space();
         if depth > DEPTH_MAX {
-            return Err(self.invalid());
+            let cause = format!("JSON nested too deeply: the limit is {DEPTH_MAX} levels");
+            return Err(self.invalid(self.at, &cause));
         }
         let at = self.at;
         let value = match self.peek() {
@@ -150,14 +172,14 @@ impl Reader<'_> {
                 // Whatever is escaped is not the closing quote; the library checks the rest.
                 Some(b'\\') => self.at += 2,
                 Some(_) => self.at += 1,
-                None => return Err(self.invalid()),
+                None => return Err(self.unexpected("a closing double quote")),
             }
         }
         self.at += 1;
         let literal = self.text.get(from..self.at);
         literal
             .and_then(|literal| serde_json::from_str(literal).ok())
-            .ok_or_else(|| ParseError::at(Problem::Json, self.text, from))
+            .ok_or_else(|| self.invalid(from, INVALID_STRING))
     }
 
     fn number(&mut self) -> Result<Value, ParseError> {
@@ -168,7 +190,7 @@ impl Reader<'_> {
         let literal = self.text.get(from..self.at).unwrap_or_default();
         serde_json::from_str::<serde_json::Number>(literal)
             .map(|_| Value::Number(literal.to_owned()))
-            .map_err(|_| ParseError::at(Problem::Json, self.text, from))
+            .map_err(|_| self.invalid(from, "invalid JSON number; put other text in double quotes"))
     }
 
     fn word(&mut self) -> Result<Value, ParseError> {
@@ -181,7 +203,7 @@ impl Reader<'_> {
                 return Ok(value);
             }
         }
-        Err(self.invalid())
+        Err(self.unexpected("a value"))
     }
 }
 

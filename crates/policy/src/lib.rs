@@ -39,6 +39,7 @@
 mod access;
 mod block;
 mod budget;
+mod cause;
 mod compiled;
 mod condition;
 mod context;
@@ -77,7 +78,7 @@ pub use evaluate::{
     Verdict, evaluate, evaluate_granted,
 };
 pub use explain::{Change, Explanation, NEAR_CHANGES_MAX, NEAR_MISSES_MAX, NearMiss, explain};
-pub use lint::{Finding, Severity, lint};
+pub use lint::{Finding, Severity, Upload, lint, lint_upload};
 pub use managed::{ManagedPolicy, managed};
 pub use message::denial_message;
 pub use pattern::PATTERN_CHARS_MAX;

@@ -8,8 +8,10 @@
 //! **Must not know:** who a document is attached to.
 
 mod statement;
+mod upload;
 
 pub(crate) use self::statement::inside;
+pub use self::upload::{Upload, lint_upload};
 
 use std::fmt;
 
@@ -19,7 +21,7 @@ use model::{
 };
 
 use crate::{
-    Document, DocumentKind, Effect, Position,
+    Document, DocumentKind, Effect, ParseError, Position,
     budget::{Budget, DECISION_STEPS_MAX},
     json::{self, Json, Value},
     key::{self, KeyType, Kind},
@@ -81,14 +83,7 @@ pub struct Finding {
 pub fn lint(text: &str, kind: DocumentKind) -> Vec<Finding> {
     let document = match Document::parse(text, kind) {
         Ok(document) => document,
-        Err(error) => {
-            return vec![Finding {
-                severity: Severity::Error,
-                code: "malformed-policy-document",
-                message: error.to_string(),
-                position: error.position(),
-            }];
-        }
+        Err(error) => return vec![malformed(&error)],
     };
     // What parses as a policy parses as JSON.
     let Ok(Json { at, value: Value::Object(members) }) = json::read(text) else {
@@ -116,6 +111,15 @@ pub fn lint(text: &str, kind: DocumentKind) -> Vec<Finding> {
     }
     linter.compare(&statements);
     linter.into_findings(text)
+}
+
+fn malformed(error: &ParseError) -> Finding {
+    Finding {
+        severity: Severity::Error,
+        code: "malformed-policy-document",
+        message: error.reason(),
+        position: error.position(),
+    }
 }
 
 /// An action that hands on what others may do.

@@ -32,13 +32,13 @@ fn documents() {
     let each = |text: &&str| format!("{text}\n{}", show(text, DocumentKind::Identity));
     expect![[r#"
         {
-          1:2 error malformed-policy-document: This policy contains invalid Json
+          1:2 error malformed-policy-document: invalid JSON: expected a key in double quotes, found the end of the document
         {"Statement":{"Effect":"Allow","Action":"s3:Get*","Resource":"arn:aws:s3:::b/${aws:username}"}}
           1:1 warning missing-version: without a Version this is the language of 2008-10-17, which has no policy variables
           1:62 error variable-unsupported-in-version: `${aws:username}` is plain text without Version 2012-10-17
         {"Version":"2008-10-17",
          "Statement":[{"Effect":"Permit"}]}
-          2:25 error malformed-policy-document: Syntax errors in policy.
+          2:25 error malformed-policy-document: invalid Effect `Permit`; expected `Allow` or `Deny` (case-sensitive)
         {"Version":
          "2008-10-17","Statement":[{"Effect":"Allow","Action":"a:b","Resource":"*"}]}
           2:2 warning old-version: the language of 2008-10-17 has no policy variables; use 2012-10-17

@@ -18,7 +18,10 @@ use model::{Constraint, Secret};
 
 use crate::{
     ApiError, Service,
-    protocol::{percent, shape::Shape},
+    protocol::{
+        percent,
+        shape::{self, Shape},
+    },
 };
 
 /// The greatest number of parameters of one request.
@@ -167,6 +170,8 @@ pub struct Violation {
     member: String,
     value: Value,
     constraint: Constraint,
+    /// Follows AWS's words.
+    cause: Option<String>,
 }
 
 /// The offending value, as far as the message may show it.
@@ -179,13 +184,14 @@ enum Value {
 
 impl fmt::Display for Violation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { member, value, constraint } = self;
+        let Self { member, value, constraint, cause } = self;
         match value {
             Value::Null => write!(f, "Value null")?,
             Value::Hidden => write!(f, "Value")?,
             Value::Shown(text) => write!(f, "Value '{text}'")?,
         }
-        write!(f, " at '{member}' failed to satisfy constraint: {constraint}")
+        write!(f, " at '{member}' failed to satisfy constraint: {constraint}")?;
+        cause.as_ref().map_or(Ok(()), |cause| write!(f, " ({cause})"))
     }
 }
 
@@ -431,7 +437,10 @@ impl<'a> Params<'a> {
             let member = format!("{name}.member.{index}");
             let text = params.take(&member)?;
             let shown = format!("{}{}.{index}.member", params.shown, camel(name));
-            Some(text.parse().map_err(|constraint| params.violated(shown, show(text), constraint)))
+            Some(
+                text.parse()
+                    .map_err(|constraint| params.invalid(shown, show(text), constraint, text)),
+            )
         })
     }
 
@@ -499,7 +508,27 @@ impl<'a> Params<'a> {
         let Some(text) = self.take(name) else { return Ok(None) };
         let shown = format!("{}{}", self.shown, camel(name));
         let value = parse(text);
-        value.map(Some).map_err(|constraint| self.violated(shown, show(text), constraint))
+        value.map(Some).map_err(|constraint| self.invalid(shown, show(text), constraint, text))
+    }
+
+    /// Records a violation, and points out a faulty character that is hard to find in `text`.
+    fn invalid(
+        &mut self,
+        member: String,
+        value: Value,
+        constraint: Constraint,
+        text: &str,
+    ) -> Violation {
+        let cause = if text.starts_with('\u{feff}') {
+            Some("the value starts with a byte order mark; save the file without one".to_owned())
+        } else if value == Value::Hidden {
+            None
+        } else {
+            shape::invalid_character(&constraint, text)
+        };
+        let violation = Violation { member, value, constraint, cause };
+        self.violations.push(violation.clone());
+        violation
     }
 
     fn not_null<T>(&mut self, name: &str, value: Option<T>) -> Result<T, Violation> {
@@ -516,7 +545,7 @@ impl<'a> Params<'a> {
     }
 
     fn violated(&mut self, member: String, value: Value, constraint: Constraint) -> Violation {
-        let violation = Violation { member, value, constraint };
+        let violation = Violation { member, value, constraint, cause: None };
         self.violations.push(violation.clone());
         violation
     }

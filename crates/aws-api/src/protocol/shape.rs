@@ -38,6 +38,18 @@ impl Shape {
     }
 }
 
+/// Locates the character for which a policy document, certificate or public key is refused.
+pub(crate) fn invalid_character(constraint: &Constraint, text: &str) -> Option<String> {
+    if *constraint != Constraint::Pattern(POLICY_DOCUMENT.pattern) {
+        return None;
+    }
+    text.lines().zip(1..).find_map(|(text, line)| {
+        let (found, column) =
+            text.chars().zip(1..).find(|(c, _)| !(POLICY_DOCUMENT.accepts)(*c))?;
+        Some(format!("line {line}, column {column}: U+{:04X} is not allowed", u32::from(found)))
+    })
+}
+
 /// A text of so many characters, whatever they are.
 pub(crate) struct Text<const MIN: usize, const MAX: usize>(pub(crate) String);
 

@@ -200,7 +200,11 @@ fn inputs(list: &str, texts: &[String]) -> Result<Vec<Source>, Error> {
 fn read(name: &str, text: &str, kind: DocumentKind) -> Result<Arc<Document>, Error> {
     let refused = |error: policy::ParseError| {
         let name = name.to_owned();
-        Error::Simulation(SimulationFault::Policy { name, problem: error.problem })
+        Error::Simulation(SimulationFault::Policy {
+            name,
+            detail: error.detail(),
+            problem: error.problem,
+        })
     };
     Document::parse(text, kind).map(Arc::new).map_err(refused)
 }

@@ -234,7 +234,8 @@ fn trust(identity: &Identity, ctx: &Ctx<'_>, text: &str) -> Result<v1::Document,
         .find(|arn| !bound.iter().any(|(other, _)| other == arn));
     if let Some(arn) = unbound {
         let problem = Problem::InvalidPrincipal { kind: "AWS".to_owned(), value: arn.to_owned() };
-        return Err(Error::MalformedPolicyDocument { problem, position: None });
+        let detail = "the ARN must name an existing user or role".to_owned();
+        return Err(Error::MalformedPolicyDocument { problem, position: None, detail });
     }
     let binding = |(arn, id): (String, UniqueId)| v1::Binding { arn, unique_id: id.to_string() };
     Ok(v1::Document {

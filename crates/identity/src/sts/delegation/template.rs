@@ -35,7 +35,7 @@ pub(super) fn fill(
     };
     let text = put_in(document.text(), parameters).map_err(fault)?;
     let refused = |error: policy::ParseError| {
-        fault(DelegationFault::Policy { problem: error.problem.to_string() })
+        fault(DelegationFault::Policy { problem: format!("{error} ({})", error.detail()) })
     };
     let document = Document::parse(&text, DocumentKind::Session).map_err(refused)?;
     Quota::PolicySize.allow(document.chars())?;
