@@ -237,9 +237,33 @@ pub enum Policy {
 pub struct Lint {
     /// The file that holds the policy document.
     pub file: PathBuf,
-    /// Treat the document as a role's trust policy.
-    #[arg(long)]
+    /// The kind of policy, which determines the allowed elements and the size limit.
+    #[arg(long, default_value = "managed")]
+    pub kind: PolicyKind,
+    /// Treat the document as a role's trust policy, like `--kind trust`.
+    #[arg(long, conflicts_with = "kind")]
     pub trust: bool,
+}
+
+/// The purpose of a policy document.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum PolicyKind {
+    /// A managed policy or permissions boundary.
+    Managed,
+    /// A user's inline policy.
+    User,
+    /// A group's inline policy.
+    Group,
+    /// A role's inline policy.
+    Role,
+    /// A role's trust policy.
+    Trust,
+    /// A session policy.
+    Session,
+    /// A service control policy.
+    Scp,
+    /// A resource-based policy.
+    Resource,
 }
 
 /// `writ conflicts`.

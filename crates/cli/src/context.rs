@@ -9,9 +9,13 @@
 use std::path::{Path, PathBuf};
 
 use model::Secret;
+use rustls::{
+    RootCertStore,
+    pki_types::{CertificateDer, pem::PemObject as _},
+};
 use serde::{Deserialize, Serialize};
 
-use crate::{Environment, exit::Error};
+use crate::{Environment, exit::Error, text_file, toml_file};
 
 /// A cluster's nodes, its CA, and maybe credentials.
 #[derive(Clone, Debug, Deserialize)]
@@ -33,10 +37,12 @@ pub struct ContextNode {
     /// Its number.
     pub id: u32,
     /// `writer` or `replica`.
+    #[serde(deserialize_with = "role")]
     pub role: String,
     /// Its region.
     pub region: String,
     /// `host:port` of its gRPC.
+    #[serde(deserialize_with = "address")]
     pub grpc: String,
 }
 
@@ -61,6 +67,45 @@ fn secret<'de, D: serde::Deserializer<'de>>(from: D) -> Result<Secret<String>, D
     String::deserialize(from).map(Secret::new)
 }
 
+fn role<'de, D: serde::Deserializer<'de>>(from: D) -> Result<String, D::Error> {
+    const ROLES: &[&str] = &["writer", "replica"];
+    let role = String::deserialize(from)?;
+    if ROLES.contains(&role.as_str()) {
+        return Ok(role);
+    }
+    Err(serde::de::Error::unknown_variant(&role, ROLES))
+}
+
+fn address<'de, D: serde::Deserializer<'de>>(from: D) -> Result<String, D::Error> {
+    parse_address(&String::deserialize(from)?).map_err(serde::de::Error::custom)
+}
+
+/// Accepts `HOST:PORT`, with or without `https://`.
+fn parse_address(text: &str) -> Result<String, &'static str> {
+    let address = text.trim().trim_start_matches("https://").trim_end_matches('/');
+    let is_valid = address.parse::<http::uri::Authority>().is_ok_and(|parts| {
+        !parts.host().is_empty() && parts.port_u16().is_some() && !address.contains('@')
+    });
+    is_valid.then(|| address.to_owned()).ok_or("expected the HOST:PORT of a gRPC listener")
+}
+
+/// Normalizes and checks a CA bundle. TLS would skip a damaged one and report an unknown issuer.
+fn ca_certificates(text: &str) -> Result<String, &'static str> {
+    const DAMAGED: &str = "holds a damaged PEM certificate";
+    let pem = model::pem::normalize(text);
+    if pem.contains("PRIVATE KEY-----") {
+        return Err("holds a private key; expected only the cluster's CA certificate");
+    }
+    let mut roots = RootCertStore::empty();
+    for certificate in CertificateDer::pem_slice_iter(pem.as_bytes()) {
+        roots.add(certificate.map_err(|_| DAMAGED)?).map_err(|_| DAMAGED)?;
+    }
+    if roots.is_empty() {
+        return Err("holds no PEM certificate; expected the text of a node's `ca.pem`");
+    }
+    Ok(pem)
+}
+
 impl Context {
     /// Reads the context file.
     ///
@@ -69,7 +114,7 @@ impl Context {
     pub fn load(environment: &Environment) -> Result<Self, Error> {
         let path = Self::path(environment)
             .ok_or_else(|| Error::Usage("no context file: set WRIT_CONTEXT_FILE".to_owned()))?;
-        let text = std::fs::read_to_string(&path)
+        let text = text_file::read(&path)
             .map_err(|error| Error::Usage(format!("cannot read `{}`: {error}", path.display())))?;
         Self::parse(&text)
             .map_err(|error| Error::Usage(format!("`{}` is invalid: {error}", path.display())))
@@ -87,11 +132,12 @@ impl Context {
     }
 
     fn parse(text: &str) -> Result<Self, String> {
-        // The parser's own message may quote the line: it may be the one with the secret.
-        let context: Self = toml::from_str(text).map_err(|error| error.message().to_owned())?;
+        let mut context: Self = toml_file::parse(text)?;
         if context.nodes.is_empty() {
             return Err("it names no node".to_owned());
         }
+        context.ca_pem =
+            ca_certificates(&context.ca_pem).map_err(|cause| format!("`ca_pem` {cause}"))?;
         Ok(context)
     }
 
@@ -129,6 +175,8 @@ impl Context {
 mod tests {
     use super::*;
 
+    const CA: &str = include_str!("../../identity/testdata/certificate-1.pem");
+
     fn node() -> ContextNode {
         ContextNode {
             id: 1,
@@ -141,9 +189,9 @@ mod tests {
     #[test]
     fn what_is_written_is_read() {
         let secret = Secret::new("hush".to_owned());
-        let text = Context::write("-----BEGIN\nx\n", &[node()], "AKIA", &secret);
+        let text = Context::write(CA, &[node()], "AKIA", &secret);
         let context = Context::parse(&text).unwrap();
-        assert_eq!((context.ca_pem.as_str(), context.nodes), ("-----BEGIN\nx\n", vec![node()]));
+        assert_eq!((context.ca_pem.as_str(), context.nodes), (CA, vec![node()]));
         let credentials = context.credentials.unwrap();
         assert_eq!(credentials.access_key_id, "AKIA");
         assert_eq!(credentials.secret_access_key, secret);

@@ -6,11 +6,14 @@
 //!
 //! **Must not know:** how a call is signed.
 
-use std::path::{Path, PathBuf};
+use std::{
+    io::ErrorKind,
+    path::{Path, PathBuf},
+};
 
 use model::Secret;
 
-use crate::{Environment, context::Context, exit::Error};
+use crate::{Environment, context::Context, exit::Error, text_file};
 
 /// A key, and a session's token if it is a temporary one.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,7 +37,7 @@ impl Credentials {
         }
         if let Some(profile) = environment.get("AWS_PROFILE") {
             let missing = || Error::Usage(format!("there is no profile `{profile}` with keys"));
-            return Self::from_profile(environment, profile).ok_or_else(missing);
+            return Self::from_profile(environment, profile)?.ok_or_else(missing);
         }
         if let Some(own) = &context.credentials {
             return Ok(Self {
@@ -44,7 +47,7 @@ impl Credentials {
             });
         }
         let none = || Error::Usage("no credentials: set AWS_ACCESS_KEY_ID or AWS_PROFILE".into());
-        Self::from_profile(environment, "default").ok_or_else(none)
+        Self::from_profile(environment, "default")?.ok_or_else(none)
     }
 
     fn from_environment(environment: &Environment) -> Option<Self> {
@@ -56,35 +59,49 @@ impl Credentials {
         })
     }
 
-    fn from_profile(environment: &Environment, profile: &str) -> Option<Self> {
+    fn from_profile(environment: &Environment, profile: &str) -> Result<Option<Self>, Error> {
         let home = || Some(Path::new(environment.get("HOME")?).join(".aws/credentials"));
         let named = environment.get("AWS_SHARED_CREDENTIALS_FILE").map(PathBuf::from);
-        let text = std::fs::read_to_string(named.or_else(home)?).ok()?;
-        Self::parse_profile(&text, profile)
+        let Some(path) = named.or_else(home) else { return Ok(None) };
+        let found = match text_file::read(&path) {
+            Ok(text) => Self::parse_profile(Secret::new(text).expose(), profile),
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+            Err(error) => Err(error.to_string()),
+        };
+        found.map_err(|cause| Error::Usage(format!("cannot read `{}`: {cause}", path.display())))
     }
 
-    /// One section of AWS's credentials file.
-    fn parse_profile(text: &str, profile: &str) -> Option<Self> {
+    /// Reads one section of AWS's credentials file. As in the AWS CLI, keys are case-insensitive
+    /// and `:` may replace `=`.
+    fn parse_profile(text: &str, profile: &str) -> Result<Option<Self>, String> {
         let mut values = [None, None, None];
         let names = ["aws_access_key_id", "aws_secret_access_key", "aws_session_token"];
+        let is_plain = |byte: u8| byte.is_ascii_graphic() && !b"\"'#;".contains(&byte);
         let mut inside = false;
-        for line in text.lines().map(str::trim) {
-            if let Some(name) = line.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
+        for (line, number) in text.lines().map(str::trim).zip(1..) {
+            if let Some((name, _)) = line.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
                 inside = name.trim() == profile;
-            } else if let Some((name, value)) = line.split_once('=').filter(|_| inside) {
-                for (slot, wanted) in values.iter_mut().zip(names) {
-                    if name.trim() == wanted {
-                        *slot = Some(value.trim().to_owned());
-                    }
+            } else if let Some((name, value)) = line.split_once(['=', ':']).filter(|_| inside) {
+                let (name, value) = (name.trim().to_ascii_lowercase(), value.trim());
+                let Some(index) = names.iter().position(|known| *known == name) else { continue };
+                if !value.bytes().all(is_plain) {
+                    return Err(format!(
+                        "line {number}: `{name}` must be ASCII without quotes, spaces or a comment"
+                    ));
                 }
+                values[index] = (!value.is_empty()).then(|| value.to_owned());
             }
         }
-        let [id, secret, token] = values;
-        Some(Self {
-            access_key_id: id?,
-            secret_access_key: Secret::new(secret?),
-            session_token: token.map(Secret::new),
-        })
+        match values {
+            [Some(access_key_id), Some(secret), token] => Ok(Some(Self {
+                access_key_id,
+                secret_access_key: Secret::new(secret),
+                session_token: token.map(Secret::new),
+            })),
+            [None, None, _] => Ok(None),
+            [None, Some(_), _] => Err(format!("profile `{profile}` lacks `{}`", names[0])),
+            [Some(_), None, _] => Err(format!("profile `{profile}` lacks `{}`", names[1])),
+        }
     }
 }
 
@@ -127,7 +144,7 @@ mod tests {
 
     #[test]
     fn a_secret_may_contain_an_equal_sign() {
-        let found = Credentials::parse_profile(FILE, "p").unwrap();
+        let found = Credentials::parse_profile(FILE, "p").unwrap().unwrap();
         assert_eq!(found.secret_access_key, Secret::new("a=b".to_owned()));
         assert_eq!(found.session_token, Some(Secret::new("t".to_owned())));
     }

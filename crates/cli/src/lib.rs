@@ -21,6 +21,8 @@ mod node;
 mod policy;
 mod session;
 mod status;
+pub mod text_file;
+pub mod toml_file;
 mod wait;
 
 use std::io::Write;

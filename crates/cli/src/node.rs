@@ -11,13 +11,13 @@ use model::Secret;
 use rpc::client::{self, Identity, ServerName, Target, Trust};
 use tonic::transport::Channel;
 
-use crate::exit::Error;
+use crate::{exit::Error, text_file};
 
 /// Connects to `endpoint` (`host:port`) as the node whose directory this is.
 pub(crate) async fn connect(directory: &Path, endpoint: &str) -> Result<Channel, Error> {
     let read = |name: &str| {
         let path = directory.join(name);
-        std::fs::read_to_string(&path)
+        text_file::read(&path)
             .map_err(|error| Error::Usage(format!("cannot read `{}`: {error}", path.display())))
     };
     let target = Target {

@@ -1,43 +1,68 @@
-//! `writ policy lint`: what is wrong with a policy in a file, before anybody sends it anywhere.
+//! `writ policy lint`: finds the faults of a policy file before it is uploaded.
 //!
 //! **Invariants.** Nothing is asked of a node. An error or a security warning ends with 1.
 //!
 //! **Must not know:** what the linter looks for.
 
-use std::{fmt::Write as _, io::Read as _, path::Path};
+use std::{fmt::Write as _, path::Path};
 
-use ::policy::{DocumentKind, Finding, Severity, lint};
+use ::policy::{Finding, Position, Severity, Upload, lint_upload};
 
 use crate::{
     Exit, Output,
-    arguments::{Lint, Policy},
+    arguments::{Lint, Policy, PolicyKind},
     exit::Error,
+    text_file::{self, Encoding},
 };
 
 /// More bytes than any document has that is read.
 const FILE_BYTES_MAX: u64 = 4 * model::limits::POLICY_DOCUMENT_CHARS_MAX as u64;
 
 pub(crate) fn run(command: Policy, output: &mut Output<'_>) -> Result<Exit, Error> {
-    let Policy::Lint(Lint { file, trust }) = command;
-    let text = read(&file)?;
-    let kind = if trust { DocumentKind::Trust } else { DocumentKind::Identity };
-    let (text, exit) = render(&file, &lint(&text, kind));
+    let Policy::Lint(Lint { file, kind, trust }) = command;
+    let (text, encoding) = decode(&file)?;
+    let mut findings = Vec::from_iter(encoding_error(encoding));
+    findings.extend(lint_upload(&text, if trust { Upload::Trust } else { upload(kind) }));
+    let (text, exit) = render(&file, &findings);
     output.result(&text)?;
     Ok(exit)
 }
 
-/// The text of a file that is not too long to be a policy.
+/// Reads a policy file in any supported encoding.
 pub(crate) fn read(file: &Path) -> Result<String, Error> {
-    let mut text = String::new();
-    let opened = std::fs::File::open(file);
-    let read = opened.and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_string(&mut text));
-    match read {
-        Ok(bytes) if bytes as u64 > FILE_BYTES_MAX => {
-            let file = file.display();
-            Err(Error::Usage(format!("`{file}` is over the limit of {FILE_BYTES_MAX} bytes")))
-        }
-        Ok(_) => Ok(text),
-        Err(error) => Err(Error::Usage(format!("cannot read `{}`: {error}", file.display()))),
+    decode(file).map(|(text, _)| text)
+}
+
+fn decode(file: &Path) -> Result<(String, Encoding), Error> {
+    text_file::read_up_to(file, FILE_BYTES_MAX)
+        .map_err(|error| Error::Usage(format!("cannot read `{}`: {error}", file.display())))
+}
+
+/// AWS clients do not convert a file's encoding, so an upload of such a file fails.
+fn encoding_error(encoding: Encoding) -> Option<Finding> {
+    let fault = match encoding {
+        Encoding::Utf8 => return None,
+        Encoding::Utf8WithBom => "starts with a byte order mark",
+        Encoding::Utf16 => "is encoded as UTF-16",
+    };
+    Some(Finding {
+        severity: Severity::Error,
+        code: "invalid-encoding",
+        message: format!("the file {fault}, which the API refuses; save it as UTF-8 without BOM"),
+        position: Some(Position { line: 1, column: 1 }),
+    })
+}
+
+fn upload(kind: PolicyKind) -> Upload {
+    match kind {
+        PolicyKind::Managed => Upload::Managed,
+        PolicyKind::User => Upload::UserInline,
+        PolicyKind::Group => Upload::GroupInline,
+        PolicyKind::Role => Upload::RoleInline,
+        PolicyKind::Trust => Upload::Trust,
+        PolicyKind::Session => Upload::Session,
+        PolicyKind::Scp => Upload::ServiceControl,
+        PolicyKind::Resource => Upload::Resource,
     }
 }
 
@@ -61,7 +86,7 @@ mod tests {
     use super::*;
 
     fn linted(text: &str) -> (String, Exit) {
-        render(Path::new("p.json"), &lint(text, DocumentKind::Identity))
+        render(Path::new("p.json"), &lint_upload(text, Upload::Managed))
     }
 
     #[test]

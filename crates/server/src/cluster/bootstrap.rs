@@ -146,7 +146,7 @@ pub(crate) fn store_identity(home: &LocalNode) -> StoreIdentity {
 
 fn read_kek(path: &Path) -> Result<KeyEncryptionKey, BootstrapError> {
     let unreadable = |error| BootstrapError::KekFile(path.display().to_string(), error);
-    let text = Secret::new(std::fs::read_to_string(path).map_err(unreadable)?);
+    let text = Secret::new(cli::text_file::read(path).map_err(unreadable)?);
     Ok(KeyEncryptionKey::parse(text.expose())?)
 }
 

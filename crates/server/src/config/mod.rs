@@ -290,8 +290,8 @@ pub enum ConfigError {
     /// The file cannot be read.
     #[error("cannot read the configuration file `{0}`: {1}")]
     Read(PathBuf, std::io::Error),
-    /// The file is not what it should be.
-    #[error("the configuration file is wrong: {0}")]
+    /// The file is invalid. The error holds a line number and a cause, never the line.
+    #[error("the configuration file is wrong: {}", .0.message())]
     Parse(toml::de::Error),
     /// Settings that do not go together.
     #[error("the configuration is wrong: {0}")]
@@ -302,7 +302,7 @@ impl Config {
     /// The effective configuration: flags and variables over the file over defaults.
     pub fn load(flags: Flags) -> Result<Self, ConfigError> {
         let text = match &flags.config {
-            Some(path) => std::fs::read_to_string(path)
+            Some(path) => cli::text_file::read(path)
                 .map_err(|error| ConfigError::Read(path.clone(), error))?,
             None => String::new(),
         };
@@ -311,7 +311,8 @@ impl Config {
 
     /// As [`Config::load`], with the file's text.
     pub fn effective(flags: Flags, file: &str) -> Result<Self, ConfigError> {
-        let mut config: Self = toml::from_str(file).map_err(ConfigError::Parse)?;
+        let mut config: Self = cli::toml_file::parse(file)
+            .map_err(|cause| ConfigError::Parse(serde::de::Error::custom(cause)))?;
         config.overlay(flags);
         Ok(config)
     }

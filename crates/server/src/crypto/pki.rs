@@ -88,12 +88,13 @@ impl KeyEncryptionKey {
         root.expand(&[b"writ bootstrap"], hmac::HMAC_SHA256).expect("one block is in range").into()
     }
 
-    /// From a file's text: 64 hex digits or base64, with white space around it.
+    /// From a file's text: 64 hex digits or base64. White space is ignored.
     ///
     /// # Errors
     /// When it is neither, or not of 32 bytes.
     pub fn parse(text: &str) -> Result<Self, Error> {
-        let text = text.trim();
+        let text = Zeroizing::new(text.split_whitespace().collect::<String>());
+        let text = text.as_str();
         let bytes = if text.len() == 64 { unhex(text) } else { BASE64.decode(text).ok() };
         let bytes = Zeroizing::new(bytes.ok_or(Error::KeyEncryptionKey)?);
         bytes.as_slice().try_into().map(Self::new).map_err(|_| Error::KeyEncryptionKey)
