@@ -43,10 +43,10 @@ impl RsaPublicKey {
     /// Reads a key that OpenSSH wrote (`ssh-rsa …`), or a PEM block (`PUBLIC KEY` or
     /// `RSA PUBLIC KEY`).
     pub(crate) fn parse(text: &str) -> Result<Self, KeyError> {
-        let text = model::pem::normalize(text);
-        let text = text.trim();
+        let text = Self::normalize(text);
+        let text = text.as_str();
         let key = if text.split_whitespace().next() == Some(SSH_RSA) {
-            PublicKey::from_openssh(&single_spaced(text)).map_err(|_| KeyError::Invalid)?
+            PublicKey::from_openssh(text).map_err(|_| KeyError::Invalid)?
         } else if text.starts_with("-----BEGIN ") {
             of_pem(text).ok_or(KeyError::Invalid)?
         } else {
@@ -55,6 +55,16 @@ impl RsaPublicKey {
         let key = Self(key);
         let bits = key.bits().ok_or(KeyError::Invalid)?;
         if (BITS_MIN..=BITS_MAX).contains(&bits) { Ok(key) } else { Err(KeyError::Invalid) }
+    }
+
+    /// Returns a key's text in the strict layout. Keys are stored in it, because older releases
+    /// parse no other.
+    pub(crate) fn normalize(text: &str) -> String {
+        let text = model::pem::normalize(text);
+        if text.split_whitespace().next() == Some(SSH_RSA) {
+            return single_spaced(&text);
+        }
+        text.trim().to_owned()
     }
 
     fn parts(&self) -> Option<(&[u8], &[u8])> {

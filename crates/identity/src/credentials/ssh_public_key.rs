@@ -152,7 +152,7 @@ pub(crate) fn upload(
     Quota::SshPublicKeysPerUser.allow(others.len() + 1)?;
     let id = user_credential::fresh_id("APKA", 16, ctx.entropy, "ssh-public-key-id");
     let uploaded_ms = ctx.now.ms();
-    let body = body.trim().to_owned();
+    let body = RsaPublicKey::normalize(body);
     let record = v1::SshPublicKey { uploaded_ms, body, fingerprint };
     let mut writes = Writes::new(owner.account);
     key(owner, &id).put(identity, &mut writes, &record);
