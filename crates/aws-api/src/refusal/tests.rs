@@ -419,7 +419,7 @@ fn everything_else_has_awss_code() {
             Error::NoDataKey,
         ],
         expect![[r#"
-            MalformedPolicyDocument (400): This policy contains invalid Json
+            MalformedPolicyDocument (400): This policy contains invalid Json (line 1, column 2: invalid JSON: expected a key in double quotes, found `,`)
             AccessDenied (403): User: X is not authorized
             InvalidAuthorizationMessageException (400): Message is not valid
             ValidationError (400): Must specify userName when calling with non-User credentials

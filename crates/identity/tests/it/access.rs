@@ -202,7 +202,7 @@ fn a_change_of_policies_is_told_by_whose_verdicts_it_changes_and_changes_nothing
         arn:aws:iam::123456789012:user/ann s3:Getx *: Allow -> ExplicitDeny { layer: Identity }
         the same
         no policy
-        MalformedPolicyDocument { problem: Json, position: Some(Position { line: 1, column: 2 }) }
+        MalformedPolicyDocument { problem: Json, position: Some(Position { line: 1, column: 2 }), detail: "line 1, column 2: invalid JSON: expected a key in double quotes, found the end of the document" }
         no version
         NoSuchEntity { noun: PolicyVersion, name: "v9" }
         attach

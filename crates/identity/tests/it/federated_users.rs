@@ -192,7 +192,7 @@ fn who_asks_for_a_federated_user_needs_a_long_term_key_and_permission() {
         eve GetFederationToken web - a=b
             AccessDenied { message: "User: arn:aws:iam::123456789012:user/eve is not authorized to perform: sts:TagSession on resource: arn:aws:sts::123456789012:federated-user/web because no identity-based policy allows the sts:TagSession action" }
         eve GetFederationToken web bad
-            MalformedPolicyDocument { problem: Json, position: Some(Position { line: 1, column: 1 }) }
+            MalformedPolicyDocument { problem: Json, position: Some(Position { line: 1, column: 1 }), detail: "line 1, column 1: invalid JSON: expected a value, found `b`" }
         eve GetFederationToken web arns:absent
             NoSuchEntity { noun: AttachablePolicy, name: "arn:aws:iam::123456789012:policy/absent" }
     "#]]

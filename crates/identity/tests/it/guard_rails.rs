@@ -161,7 +161,7 @@ fn what_is_attached_to_the_root_binds_every_member() {
         root CreateGuardRail freeze deny:*
             Organization(DuplicatePolicy)
         root CreateGuardRail bad {}
-            MalformedPolicyDocument { problem: Syntax { flaw: Missing, found: "Statement" }, position: Some(Position { line: 1, column: 1 }) }
+            MalformedPolicyDocument { problem: Syntax { flaw: Missing, found: "Statement" }, position: Some(Position { line: 1, column: 1 }), detail: "line 1, column 1: `Statement` is required, but is missing or empty" }
         root@222222222222 ListGuardRails
             Organization(NotManagement)
         root@222222222222 DetachGuardRail key4 r-rs6t

@@ -137,9 +137,9 @@ fn roles_trust_those_who_exist() {
         root ListRoles",
         expect![[r#"
             root CreateRole ops trust:arn:aws:iam::123456789012:user/none
-                MalformedPolicyDocument { problem: InvalidPrincipal { kind: "AWS", value: "arn:aws:iam::123456789012:user/none" }, position: None }
+                MalformedPolicyDocument { problem: InvalidPrincipal { kind: "AWS", value: "arn:aws:iam::123456789012:user/none" }, position: None, detail: "the ARN must name an existing user or role" }
             root CreateRole ops bad
-                MalformedPolicyDocument { problem: Json, position: Some(Position { line: 1, column: 1 }) }
+                MalformedPolicyDocument { problem: Json, position: Some(Position { line: 1, column: 1 }), detail: "line 1, column 1: invalid JSON: expected a value, found `b`" }
             root CreateRole ops trust:arn:aws:iam::123456789012:user/bob
                 CreateRole(Role { id: AROA…, name: RoleName("ops"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:role/ops", colons: [3, 7, 11, 12, 25] }, created: T, trust_policy: "{\"Version\":\"2012-10-17\",\"Statement\":{\"Effect\":\"Allow\",\n            \"Principal\":{\"AWS\":\"arn:aws:iam::123456789012:user/bob\"},\n            \"Action\":[\"sts:AssumeRole\",\"sts:TagSession\"]}}", description: None, max_session_duration: MaxSessionDuration(3600), boundary: None, tags: [], last_used: None, source: None })
             root UpdateRole ops 7200 text
@@ -266,7 +266,7 @@ fn inline_policies_are_documents_by_name() {
         root GetUserPolicy bob in",
         expect![[r#"
             root PutUserPolicy bob In bad
-                MalformedPolicyDocument { problem: Json, position: Some(Position { line: 1, column: 1 }) }
+                MalformedPolicyDocument { problem: Json, position: Some(Position { line: 1, column: 1 }), detail: "line 1, column 1: invalid JSON: expected a value, found `b`" }
             root PutUserPolicy none In allow:s3:*
                 NoSuchEntity { noun: User, name: "none" }
             root PutUserPolicy bob In allow:s3:*
@@ -531,7 +531,7 @@ fn sessions_need_trust_and_end() {
             role:direct AssumeRole chained 3601
                 DurationExceedsChainingMax
             bob AssumeRole direct 3600 bad
-                MalformedPolicyDocument { problem: Json, position: Some(Position { line: 1, column: 1 }) }
+                MalformedPolicyDocument { problem: Json, position: Some(Position { line: 1, column: 1 }), detail: "line 1, column 1: invalid JSON: expected a value, found `b`" }
             bob AssumeRole direct
                 AccessDenied { message: "User: arn:aws:iam::123456789012:user/bob is not authorized to perform: sts:AssumeRole on resource: arn:aws:iam::123456789012:role/direct with an explicit deny in an identity-based policy" }
             role:direct GetSessionToken

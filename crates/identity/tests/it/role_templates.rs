@@ -114,7 +114,7 @@ fn what_does_not_fit_the_template_is_refused() {
             root AcquireRole writ/AuditorRoleTemplate
                 RoleTemplate(Missing { name: "AuditorAccountId" })
             root AcquireRole writ/AuditorRoleTemplate AuditorAccountId=1
-                MalformedPolicyDocument { problem: InvalidPrincipal { kind: "AWS", value: "arn:aws:iam::1:root" }, position: Some(Position { line: 5, column: 26 }) }
+                MalformedPolicyDocument { problem: InvalidPrincipal { kind: "AWS", value: "arn:aws:iam::1:root" }, position: Some(Position { line: 5, column: 26 }), detail: "line 5, column 26: invalid principal `arn:aws:iam::1:root`; expected `*`, a 12-digit account id, or a principal's ARN without wildcards" }
             root AcquireRole writ/AuditorRoleTemplate AuditorAccountId=1,2
                 RoleTemplate(Count { name: "AuditorAccountId", count: 2 })
             root AcquireRole writ/AuditorRoleTemplate AuditorAccountId=222222222222 Other=a

@@ -47,7 +47,7 @@ fn a_simulation_says_which_statements_decide_and_what_the_boundary_allows() {
             root SimulateCustomPolicy - s3:GetObject allow:s3:*
                 SimulateCustomPolicy(Listing { items: [Simulated { action: "s3:GetObject", resource: "*", verdict: Allow, statements: [SimulatedStatement { label: Input { name: "PolicyInputList.1" }, position: Some((Position { line: 2, column: 13 }, Position { line: 2, column: 61 })) }], missing: [], organization_allows: None, boundary_allows: None, across: None }], next: None })
             root SimulateCustomPolicy - s3:GetObject bad
-                Simulation(Policy { name: "PolicyInputList.1", problem: Json })
+                Simulation(Policy { name: "PolicyInputList.1", problem: Json, detail: "line 1, column 1: invalid JSON: expected a value, found `b`" })
             root SimulateCustomPolicy - s3 allow:s3:*
                 Simulation(ActionName { action: "s3" })
             root SimulateCustomPolicy - s3:Get* allow:s3:*

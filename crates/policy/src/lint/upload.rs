@@ -1,7 +1,7 @@
 //! Adds the rules of the API call that receives a document: characters, size and version.
 //!
 //! **Invariants.** A document without an error here passes that call's checks of the text. The call
-//! can still refuse it for the account's state, such as a missing principal or other inline policies.
+//! can still refuse it for the account's state, such as a missing principal.
 
 use model::limits;
 
