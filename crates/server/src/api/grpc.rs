@@ -19,6 +19,7 @@ mod explanation;
 mod in_time;
 mod join;
 mod listener;
+mod node_report;
 mod peer;
 mod propagation;
 mod reads;

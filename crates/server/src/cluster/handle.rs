@@ -4,7 +4,10 @@
 //! hears removed and peer-reported members. Until the control plane's state arrives, the
 //! membership that this node received when it joined applies.
 
-use std::{path::Path, sync::Arc};
+use std::{
+    path::{Path, PathBuf},
+    sync::Arc,
+};
 
 use crdt::NodeId;
 use node::{Node, NodeState, RosterEntry};
@@ -36,6 +39,8 @@ pub struct Cluster {
     pub local: LocalNode,
     /// Sends requests to writers.
     pub writers: WriterClient,
+    /// This node's data directory.
+    pub(crate) data_dir: PathBuf,
     pub(super) leaving: Leaving,
     pub(super) peer_reported: PeerReported,
     pub(super) read_barrier: ReadBarrier,
@@ -52,6 +57,7 @@ impl Cluster {
         Self {
             core,
             control,
+            data_dir: data_dir.to_owned(),
             leaving: Leaving::new(data_dir.to_owned(), local.leaving),
             local,
             writers: WriterClient::default(),

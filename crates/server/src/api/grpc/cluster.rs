@@ -23,7 +23,7 @@ use wire::{
     v1::{self, ControlRefusal, control_command::Command},
 };
 
-use super::{Concern, Guard, authorize, changes::recorded, counted, stopping, who};
+use super::{Concern, Guard, authorize, changes::recorded, counted, node_report, stopping, who};
 use crate::{
     cluster::{
         control::{self, CommandError},
@@ -336,6 +336,18 @@ impl Cluster for Clusters {
             let who = who(&self.guard, &request)?;
             authorize(&self.guard, &who, "writ:GetClusterStatus", Concern::Cluster).await?;
             self.status()
+        })
+        .await
+    }
+
+    async fn get_node_report(
+        &self,
+        request: Request<v1::GetNodeReportRequest>,
+    ) -> Result<Response<v1::GetNodeReportReply>, Status> {
+        counted(&self.guard, "GetNodeReport", async {
+            let who = who(&self.guard, &request)?;
+            authorize(&self.guard, &who, "writ:GetClusterStatus", Concern::Cluster).await?;
+            node_report::build(&self.guard.cluster).await
         })
         .await
     }

@@ -1,0 +1,58 @@
+//! Builds a node's report on itself, which `writ doctor` collects from every member.
+
+use std::{os::unix::fs::MetadataExt as _, path::Path};
+
+use tonic::Status;
+use wire::v1::{CertificateReport, DiskReport, GetNodeReportReply};
+
+use crate::{cluster::Cluster, runtime::clock};
+
+pub(super) async fn build(cluster: &Cluster) -> Result<GetNodeReportReply, Status> {
+    let data_dir = cluster.data_dir.clone();
+    let disks = tokio::task::spawn_blocking(move || disks(&data_dir)).await;
+    Ok(GetNodeReportReply {
+        node: cluster.local.node,
+        wall_ms: clock::wall().ms(),
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        disks: disks.map_err(|_| Status::unavailable("the node is stopping"))?,
+        certificates: vec![
+            certificate("node", &cluster.local.identity.chain_pem),
+            certificate("CA", &cluster.local.ca_pem),
+        ],
+        voters: cluster.control.metrics().voters,
+    })
+}
+
+fn disks(data_dir: &Path) -> Vec<DiskReport> {
+    let device = |path: &Path| path.metadata().ok().map(|metadata| metadata.dev());
+    let audit = data_dir.join("audit");
+    let mut disks = vec![disk("data", data_dir)];
+    if audit.exists() && device(&audit) != device(data_dir) {
+        disks.push(disk("audit", &audit));
+    }
+    disks
+}
+
+fn disk(name: &str, path: &Path) -> DiskReport {
+    let name = name.to_owned();
+    match rustix::fs::statvfs(path) {
+        Ok(stat) => DiskReport {
+            name,
+            free_bytes: stat.f_bavail.saturating_mul(stat.f_frsize),
+            total_bytes: stat.f_blocks.saturating_mul(stat.f_frsize),
+            error: String::new(),
+        },
+        Err(error) => DiskReport { name, error: error.to_string(), ..DiskReport::default() },
+    }
+}
+
+/// Reports on the first certificate in `pem`.
+fn certificate(name: &str, pem: &str) -> CertificateReport {
+    CertificateReport { name: name.to_owned(), expires_ms: expires_ms(pem).unwrap_or_default() }
+}
+
+fn expires_ms(pem: &str) -> Option<u64> {
+    let (_, block) = x509_parser::pem::parse_x509_pem(pem.as_bytes()).ok()?;
+    let secs = block.parse_x509().ok()?.validity().not_after.timestamp();
+    u64::try_from(secs).ok()?.checked_mul(1000)
+}
