@@ -109,7 +109,13 @@ pub(crate) async fn node(
     environment: &Environment,
     output: &mut Output<'_>,
 ) -> Result<Exit, Error> {
-    let arguments::Node::Remove { node, admin } = command;
+    let (node, admin) = match command {
+        arguments::Node::Remove { node, admin } => (node, admin),
+        arguments::Node::Ca { data_dir } => {
+            output.result(&node::read(&data_dir, "ca.pem")?)?;
+            return Ok(Exit::Ok);
+        }
+    };
     let message = v1::RemoveNodeRequest { node };
     // A node does not remove itself.
     let mut client = client(&admin, environment, Some(node)).await?;

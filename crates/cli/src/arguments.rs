@@ -16,6 +16,12 @@ use crate::duration;
 pub enum Command {
     /// Show the cluster's nodes: roles, feature levels, lag, leader and digest agreement.
     Status(Status),
+    /// Check every member's clock, disks, certificates, version and lag, and the quorum. Exits
+    /// with 1 on a problem. Requires writ:GetClusterStatus.
+    Doctor(Status),
+    /// Save clusters' addresses under names, and choose the cluster that commands use.
+    #[command(subcommand)]
+    Context(crate::context::command::Command),
     /// Wait for writes to propagate. Exits with 0 if they did, 3 if they did not.
     Wait(Wait),
     /// Check whether a principal may perform an action. Exits with 0 if allowed, 4 if denied.
@@ -35,7 +41,7 @@ pub enum Command {
     /// Create accounts.
     #[command(subcommand)]
     Account(Account),
-    /// Remove nodes from the cluster.
+    /// Remove nodes, and print the cluster's CA certificate.
     #[command(subcommand)]
     Node(Node),
 }
@@ -69,7 +75,7 @@ pub enum Format {
     Json,
 }
 
-/// `writ status`.
+/// `writ status` and `writ doctor`.
 #[derive(Clone, Debug, Args)]
 pub struct Status {
     /// The output format.
@@ -368,6 +374,11 @@ pub enum Account {
 /// `writ node`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Node {
+    /// Print the cluster's CA certificate, for `writ context add`.
+    Ca {
+        /// The data directory of any node.
+        data_dir: PathBuf,
+    },
     /// Remove a node from the cluster permanently.
     Remove {
         /// The node's id, from `writ status`.

@@ -1,10 +1,12 @@
-//! Where the cluster is and how to know it: the context file that `writ dev` writes, or an
-//! operator.
+//! The context file: a cluster's addresses and CA certificate. `writ context add`, `writ dev` or an
+//! operator writes it.
 //!
-//! **Invariants.** `WRIT_CONTEXT_FILE` wins over `~/.config/writ/context.toml`, that over
-//! `./writ-dev/context.toml`. A word that is not known here is an error.
-//!
-//! **Must not know:** what is asked of the cluster.
+//! **Invariants.** The lookup order is `WRIT_CONTEXT_FILE`, `WRIT_CONTEXT`, the current context,
+//! `~/.config/writ/context.toml`, `./writ-dev/context.toml`. A selected context that is missing is
+//! an error, so that a command never falls through to another cluster. So is an unknown key.
+
+pub(crate) mod command;
+mod store;
 
 use std::path::{Path, PathBuf};
 
@@ -15,6 +17,7 @@ use rustls::{
 };
 use serde::{Deserialize, Serialize};
 
+use self::store::Store;
 use crate::{Environment, exit::Error, text_file, toml_file};
 
 /// A cluster's nodes, its CA, and maybe credentials.
@@ -23,7 +26,12 @@ use crate::{Environment, exit::Error, text_file, toml_file};
 pub struct Context {
     /// The CA's certificate, PEM.
     pub ca_pem: String,
-    /// Whom to ask, in this order.
+    /// Addresses that lead to any member, such as a load balancer's. If there are any, `nodes` is
+    /// only a hint, and the cluster's roster decides which members exist.
+    #[serde(default)]
+    pub endpoints: Vec<String>,
+    /// The nodes, in the order in which commands try them.
+    #[serde(default)]
     pub nodes: Vec<ContextNode>,
     /// Credentials, if no others are set.
     #[serde(default)]
@@ -101,7 +109,7 @@ fn ca_certificates(text: &str) -> Result<String, &'static str> {
         roots.add(certificate.map_err(|_| DAMAGED)?).map_err(|_| DAMAGED)?;
     }
     if roots.is_empty() {
-        return Err("holds no PEM certificate; expected the text of a node's `ca.pem`");
+        return Err("holds no PEM certificate; expected the output of `writ node ca`");
     }
     Ok(pem)
 }
@@ -112,28 +120,44 @@ impl Context {
     /// # Errors
     /// When there is none, or it is not what it should be.
     pub fn load(environment: &Environment) -> Result<Self, Error> {
-        let path = Self::path(environment)
-            .ok_or_else(|| Error::Usage("no context file: set WRIT_CONTEXT_FILE".to_owned()))?;
-        let text = text_file::read(&path)
-            .map_err(|error| Error::Usage(format!("cannot read `{}`: {error}", path.display())))?;
-        Self::parse(&text)
+        let missing = "no context file: run `writ context add` or `use`, or set WRIT_CONTEXT_FILE";
+        Self::read(&Self::path(environment)?.ok_or_else(|| Error::Usage(missing.to_owned()))?)
+    }
+
+    fn read(path: &Path) -> Result<Self, Error> {
+        let text = Secret::new(text_file::read(path).map_err(store::failed("read", path))?);
+        Self::parse(text.expose())
             .map_err(|error| Error::Usage(format!("`{}` is invalid: {error}", path.display())))
     }
 
-    fn path(environment: &Environment) -> Option<PathBuf> {
+    fn path(environment: &Environment) -> Result<Option<PathBuf>, Error> {
         if let Some(path) = environment.get("WRIT_CONTEXT_FILE") {
-            return Some(PathBuf::from(path));
+            return Ok(Some(PathBuf::from(path)));
         }
-        let home = environment.get("HOME").map(|home| Path::new(home).join(".config"));
-        let config = environment.get("XDG_CONFIG_HOME").map(PathBuf::from).or(home);
-        let own = config.map(|config| config.join("writ/context.toml"));
-        let dev = Some(PathBuf::from("writ-dev/context.toml"));
-        [own, dev].into_iter().flatten().find(|path| path.exists())
+        let store = Store::new(environment);
+        if let Some(name) = environment.get("WRIT_CONTEXT") {
+            return store?.existing(name).map(Some);
+        }
+        if let Ok(store) = &store
+            && let Some(name) = store.current()?
+        {
+            return store.existing(&name).map(Some);
+        }
+        Ok(Self::unnamed(store.as_ref().ok()))
+    }
+
+    /// Finds the file that applies when no named context is selected.
+    fn unnamed(store: Option<&Store>) -> Option<PathBuf> {
+        let dev = PathBuf::from("writ-dev/context.toml");
+        store.map(Store::hand_written).into_iter().chain([dev]).find(|path| path.exists())
     }
 
     fn parse(text: &str) -> Result<Self, String> {
         let mut context: Self = toml_file::parse(text)?;
-        if context.nodes.is_empty() {
+        for endpoint in &mut context.endpoints {
+            *endpoint = parse_address(endpoint).map_err(|cause| format!("`endpoints`: {cause}"))?;
+        }
+        if context.nodes.is_empty() && context.endpoints.is_empty() {
             return Err("it names no node".to_owned());
         }
         context.ca_pem =
@@ -148,11 +172,17 @@ impl Context {
         access_key_id: &str,
         secret_access_key: &Secret<String>,
     ) -> String {
+        let credentials = Some(ContextCredentials {
+            access_key_id: access_key_id.to_owned(),
+            secret_access_key: secret_access_key.clone(),
+        });
+        let (ca_pem, nodes) = (ca_pem.to_owned(), nodes.to_vec());
+        Self { ca_pem, endpoints: Vec::new(), nodes, credentials }.to_toml()
+    }
+
+    fn to_toml(&self) -> String {
         use toml::{Table, Value};
-        let credentials = Table::from_iter([
-            ("access_key_id".to_owned(), Value::from(access_key_id)),
-            ("secret_access_key".to_owned(), Value::from(secret_access_key.expose().as_str())),
-        ]);
+        let Self { ca_pem, endpoints, nodes, credentials } = self;
         let nodes = nodes.iter().map(|node| {
             let ContextNode { id, role, region, grpc } = node;
             Value::Table(Table::from_iter([
@@ -162,11 +192,20 @@ impl Context {
                 ("grpc".to_owned(), Value::from(grpc.as_str())),
             ]))
         });
-        let file = Table::from_iter([
-            ("ca_pem".to_owned(), Value::from(ca_pem)),
+        let mut file = Table::from_iter([
+            ("ca_pem".to_owned(), Value::from(ca_pem.as_str())),
             ("nodes".to_owned(), Value::Array(nodes.collect())),
-            ("credentials".to_owned(), Value::Table(credentials)),
         ]);
+        if !endpoints.is_empty() {
+            file.insert("endpoints".to_owned(), Value::from(endpoints.clone()));
+        }
+        if let Some(ContextCredentials { access_key_id, secret_access_key }) = credentials {
+            let table = Table::from_iter([
+                ("access_key_id".to_owned(), Value::from(access_key_id.as_str())),
+                ("secret_access_key".to_owned(), Value::from(secret_access_key.expose().as_str())),
+            ]);
+            file.insert("credentials".to_owned(), Value::Table(table));
+        }
         file.to_string()
     }
 }
@@ -212,8 +251,8 @@ mod tests {
     #[test]
     fn the_variable_wins() {
         let environment = Environment::of([("WRIT_CONTEXT_FILE", "/x"), ("HOME", "/nowhere")]);
-        assert_eq!(Context::path(&environment), Some(PathBuf::from("/x")));
+        assert_eq!(Context::path(&environment).unwrap(), Some(PathBuf::from("/x")));
         let environment = Environment::of([("HOME", "/nowhere")]);
-        assert_eq!(Context::path(&environment), None);
+        assert_eq!(Context::path(&environment).unwrap(), None);
     }
 }

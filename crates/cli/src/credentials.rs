@@ -32,22 +32,30 @@ impl Credentials {
     /// # Errors
     /// When there are none, or a profile that is named does not exist.
     pub(crate) fn find(environment: &Environment, context: &Context) -> Result<Self, Error> {
+        let none = || Error::Usage("no credentials: set AWS_ACCESS_KEY_ID or AWS_PROFILE".into());
+        Self::find_optional(environment, context)?.ok_or_else(none)
+    }
+
+    /// As [`Self::find`], but returns `None` if no credentials are set.
+    pub(crate) fn find_optional(
+        environment: &Environment,
+        context: &Context,
+    ) -> Result<Option<Self>, Error> {
         if let Some(found) = Self::from_environment(environment) {
-            return Ok(found);
+            return Ok(Some(found));
         }
         if let Some(profile) = environment.get("AWS_PROFILE") {
             let missing = || Error::Usage(format!("there is no profile `{profile}` with keys"));
-            return Self::from_profile(environment, profile)?.ok_or_else(missing);
+            return Self::from_profile(environment, profile)?.ok_or_else(missing).map(Some);
         }
         if let Some(own) = &context.credentials {
-            return Ok(Self {
+            return Ok(Some(Self {
                 access_key_id: own.access_key_id.clone(),
                 secret_access_key: own.secret_access_key.clone(),
                 session_token: None,
-            });
+            }));
         }
-        let none = || Error::Usage("no credentials: set AWS_ACCESS_KEY_ID or AWS_PROFILE".into());
-        Self::from_profile(environment, "default")?.ok_or_else(none)
+        Self::from_profile(environment, "default")
     }
 
     fn from_environment(environment: &Environment) -> Option<Self> {
@@ -118,7 +126,12 @@ mod tests {
             access_key_id: "C".to_owned(),
             secret_access_key: Secret::new("s".to_owned()),
         };
-        Context { ca_pem: String::new(), nodes: Vec::new(), credentials: Some(credentials) }
+        Context {
+            ca_pem: String::new(),
+            endpoints: Vec::new(),
+            nodes: Vec::new(),
+            credentials: Some(credentials),
+        }
     }
 
     #[test]

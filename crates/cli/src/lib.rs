@@ -14,6 +14,7 @@ mod check;
 mod conflicts;
 pub mod context;
 mod credentials;
+mod doctor;
 mod duration;
 mod environment;
 mod exit;
@@ -21,6 +22,7 @@ mod node;
 mod policy;
 mod session;
 mod status;
+mod table;
 pub mod text_file;
 pub mod toml_file;
 mod wait;
@@ -65,6 +67,8 @@ pub async fn run(
 ) -> Result<Exit, Error> {
     match command {
         Command::Status(arguments) => status::run(arguments, environment, output).await,
+        Command::Doctor(arguments) => doctor::run(arguments, environment, output).await,
+        Command::Context(command) => context::command::run(command, environment, output).await,
         Command::Wait(arguments) => wait::run(arguments, environment, output).await,
         Command::Check(arguments) => check::run(arguments, environment, output).await,
         Command::Policy(command) => policy::run(command, output),

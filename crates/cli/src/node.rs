@@ -15,11 +15,7 @@ use crate::{exit::Error, text_file};
 
 /// Connects to `endpoint` (`host:port`) as the node whose directory this is.
 pub(crate) async fn connect(directory: &Path, endpoint: &str) -> Result<Channel, Error> {
-    let read = |name: &str| {
-        let path = directory.join(name);
-        text_file::read(&path)
-            .map_err(|error| Error::Usage(format!("cannot read `{}`: {error}", path.display())))
-    };
+    let read = |name| read(directory, name);
     let target = Target {
         address: endpoint.trim_start_matches("https://").to_owned(),
         trust: Trust::Ca(read("ca.pem")?),
@@ -30,4 +26,11 @@ pub(crate) async fn connect(directory: &Path, endpoint: &str) -> Result<Channel,
         }),
     };
     client::connect(&target).await.map_err(|error| Error::Unreachable(error.to_string()))
+}
+
+/// Reads a text file in a node's data directory.
+pub(crate) fn read(directory: &Path, name: &str) -> Result<String, Error> {
+    let path = directory.join(name);
+    text_file::read(&path)
+        .map_err(|error| Error::Usage(format!("cannot read `{}`: {error}", path.display())))
 }

@@ -1,28 +1,32 @@
 //! Connections to the cluster's nodes, with signed calls.
 //!
 //! **Invariants.** A node is verified by the context's CA before anything is sent. A node that
-//! cannot be reached is passed over for the next; one that answers is not asked behind its back
-//! again.
+//! cannot be reached is passed over for the next; a command's own call is never repeated.
 //!
 //! **Must not know:** what is called.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use rpc::{
     client::{ServerName, Target, Trust, connect},
     sigv4::{Signed, Signer},
+    v1::cluster_client::ClusterClient,
 };
-use tonic::{Request, transport::Channel};
+use tonic::{Request, Status, transport::Channel};
+use wire::v1::{GetStatusReply, GetStatusRequest, NodeState, Role, RosterEntry};
 
 use crate::{
     Common, Environment,
     context::{Context, ContextNode},
     credentials::Credentials,
-    exit::Error,
+    exit::{Error, is_unavailable},
 };
 
 /// How long a call may take that does not wait for anything.
 pub const CALL_WITHIN: Duration = Duration::from_secs(15);
+
+/// Connections to try at one endpoint. A load balancer may pick another node for each.
+const ENDPOINT_DIALS: usize = 4;
 
 /// A connection whose calls are signed.
 pub(crate) type Connection = Signed<Channel>;
@@ -41,48 +45,108 @@ pub(crate) struct Session {
     context: Context,
     credentials: Credentials,
     region: String,
+    avoided: Option<u32>,
 }
 
 impl Session {
     pub(crate) fn new(environment: &Environment) -> Result<Self, Error> {
-        let context = Context::load(environment)?;
+        Self::with_context(Context::load(environment)?, environment)
+    }
+
+    pub(crate) fn with_context(context: Context, environment: &Environment) -> Result<Self, Error> {
         let credentials = Credentials::find(environment, &context)?;
         let region = ["AWS_REGION", "AWS_DEFAULT_REGION"].map(|name| environment.get(name));
         let region = region.into_iter().flatten().next().unwrap_or("us-east-1").to_owned();
-        Ok(Self { context, credentials, region })
+        Ok(Self { context, credentials, region, avoided: None })
     }
 
     /// The addresses to ask, in order.
     pub(crate) fn addresses(&self, common: &Common, prefer: Prefer) -> Vec<String> {
         match &common.endpoint {
             Some(endpoint) => vec![endpoint.trim_start_matches("https://").to_owned()],
-            None => order(&self.context.nodes, prefer),
+            None => order(&self.context.endpoints, &self.context.nodes, prefer),
         }
     }
 
-    /// The same session, which asks a node only if there is no other writer.
+    /// Whether the context's nodes are only a record of an earlier roster.
+    pub(crate) fn follows_roster(&self) -> bool {
+        !self.context.endpoints.is_empty()
+    }
+
+    /// Returns a session that connects to `node` only if it reaches no other writer.
     pub(crate) fn without(mut self, node: u32) -> Self {
-        let nodes = &mut self.context.nodes;
-        if nodes.iter().any(|known| known.id != node && !known.is_replica()) {
-            nodes.retain(|known| known.id != node);
-        }
-        self
+        self.context.nodes.sort_by_key(|known| known.id == node);
+        let last = self.context.nodes.last().filter(|known| known.id == node);
+        self.context
+            .endpoints
+            .sort_by_key(|address| last.is_some_and(|known| known.grpc == *address));
+        Self { avoided: Some(node), ..self }
     }
 
-    /// Connects to the first node that can be reached.
+    /// Connects to the first suitable node that can be reached.
     pub(crate) async fn connect_any(
         &self,
         common: &Common,
         prefer: Prefer,
     ) -> Result<Connection, Error> {
+        let addresses = self.addresses(common, prefer);
+        let must_identify = self.follows_roster() || self.avoided.is_some();
+        if must_identify && prefer == Prefer::Writers && common.endpoint.is_none() {
+            return self.find_writer(addresses).await;
+        }
         let mut failures = Vec::new();
-        for address in self.addresses(common, prefer) {
+        for address in addresses {
             match self.connect(&address).await {
                 Ok(connection) => return Ok(connection),
                 Err(error) => failures.push(error.to_string()),
             }
         }
         Err(Error::Unreachable(failures.join("; ")))
+    }
+
+    /// Asks each address for its node's id and role, which change when a node is replaced. If no
+    /// node is known to be suitable, returns the first connection, so that its node answers.
+    async fn find_writer(&self, mut addresses: Vec<String>) -> Result<Connection, Error> {
+        let (mut fallback, mut failures) = (None, Vec::new());
+        let mut next = 0;
+        while let Some(address) = addresses.get(next).cloned() {
+            next += 1;
+            let dials = if self.context.endpoints.contains(&address) { ENDPOINT_DIALS } else { 1 };
+            for _ in 0..dials {
+                let connected = self.connect(&address).await;
+                let Ok(connection) = connected.map_err(|error| failures.push(error.to_string()))
+                else {
+                    break;
+                };
+                fallback.get_or_insert_with(|| connection.clone());
+                let status = match get_status(connection.clone()).await {
+                    Ok(status) => status,
+                    Err(refusal) if is_unavailable(&refusal) || self.is_replica(&address) => break,
+                    // The command itself may not need `writ:GetClusterStatus`.
+                    Err(_) => return Ok(connection),
+                };
+                let entries = status.nodes.into_iter().filter_map(|node| node.entry);
+                for writer in entries.filter(|entry| self.is_suitable(entry)) {
+                    if writer.node == status.node {
+                        return Ok(connection);
+                    }
+                    if !addresses.contains(&writer.grpc_address) {
+                        addresses.push(writer.grpc_address);
+                    }
+                }
+            }
+        }
+        fallback.ok_or_else(|| Error::Unreachable(failures.join("; ")))
+    }
+
+    fn is_replica(&self, address: &str) -> bool {
+        self.context.nodes.iter().any(|node| node.grpc == address && node.is_replica())
+    }
+
+    fn is_suitable(&self, entry: &RosterEntry) -> bool {
+        entry.role() == Role::Writer
+            && entry.state() == NodeState::Active
+            && self.avoided != Some(entry.node)
     }
 
     /// Connects to one node.
@@ -104,13 +168,24 @@ impl Session {
     }
 }
 
-fn order(nodes: &[ContextNode], prefer: Prefer) -> Vec<String> {
-    let (replicas, writers): (Vec<_>, Vec<_>) = nodes.iter().partition(|node| node.is_replica());
-    let nodes = match prefer {
-        Prefer::Writers => writers,
-        Prefer::Replicas => [replicas, writers].concat(),
-    };
-    nodes.into_iter().map(|node| node.grpc.clone()).collect()
+fn order(endpoints: &[String], nodes: &[ContextNode], prefer: Prefer) -> Vec<String> {
+    let writers = nodes.iter().filter(|node| !node.is_replica()).map(|node| &node.grpc);
+    let replicas = nodes.iter().filter(|node| node.is_replica()).map(|node| &node.grpc);
+    match prefer {
+        Prefer::Writers => unique(endpoints.iter().chain(writers)),
+        Prefer::Replicas => unique(replicas.chain(endpoints).chain(writers)),
+    }
+}
+
+/// Removes repeated addresses and keeps the order.
+pub(crate) fn unique<'a>(addresses: impl Iterator<Item = &'a String>) -> Vec<String> {
+    let mut seen = BTreeSet::new();
+    addresses.filter(|address| seen.insert(*address)).cloned().collect()
+}
+
+pub(crate) async fn get_status(connection: Connection) -> Result<GetStatusReply, Status> {
+    let reply = ClusterClient::new(connection).get_status(request(GetStatusRequest {})).await?;
+    Ok(reply.into_inner())
 }
 
 /// A request that gives up after [`CALL_WITHIN`].
@@ -133,7 +208,7 @@ mod tests {
             grpc: format!("h:{id}"),
         };
         let nodes = [node(1, "writer"), node(2, "replica"), node(3, "writer")];
-        assert_eq!(order(&nodes, Prefer::Replicas), ["h:2", "h:1", "h:3"]);
-        assert_eq!(order(&nodes, Prefer::Writers), ["h:1", "h:3"]);
+        assert_eq!(order(&[], &nodes, Prefer::Replicas), ["h:2", "h:1", "h:3"]);
+        assert_eq!(order(&[], &nodes, Prefer::Writers), ["h:1", "h:3"]);
     }
 }

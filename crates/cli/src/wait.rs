@@ -85,6 +85,10 @@ async fn everything(
     if unasked.answered.is_empty() {
         return Err(Error::Unreachable(silent.join("; ")));
     }
+    // A saved address may have outlived its node. It hides no write if every writer has answered.
+    if session.follows_roster() && !unasked.roster.is_empty() && unasked.writers().count() == 0 {
+        silent.clear();
+    }
     // Another node may have answered at a writer's address.
     if silent.is_empty() {
         silent.extend(unasked.writers().map(|(node, address)| format!("node {node} at {address}")));
@@ -92,6 +96,9 @@ async fn everything(
     for why in &silent {
         output.result(&format!("not asked what it has: {why}\n"))?;
         exit = Exit::NotPropagated;
+    }
+    if session.follows_roster() && !silent.is_empty() {
+        output.progress("without --token, `writ wait` must reach every writer\n")?;
     }
     if exit == Exit::Ok {
         output.result("propagated\n")?;

@@ -1,0 +1,208 @@
+//! `writ context`: adds, selects, lists and removes named contexts.
+//!
+//! **Invariants.** Only `--save-credentials` stores a new key, and no command prints one.
+
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+use serde_json::{Value, json};
+use wire::v1::{NodeState, Role};
+
+use super::{
+    Context, ContextCredentials, ContextNode, ca_certificates, parse_address,
+    store::{Store, failed},
+};
+use crate::{
+    Common, Environment, Exit, Output,
+    arguments::Format,
+    credentials::Credentials,
+    exit::Error,
+    session::{self, Prefer, Session},
+    table, text_file,
+};
+
+/// `writ context`.
+#[derive(Clone, Debug, Subcommand)]
+pub enum Command {
+    /// Save a cluster's addresses and CA certificate under a name, or update its addresses. The
+    /// first context becomes the current one.
+    Add(Add),
+    /// Make a context the current one. WRIT_CONTEXT and WRIT_CONTEXT_FILE override it.
+    Use {
+        /// The context's name.
+        name: String,
+    },
+    /// List the saved contexts.
+    List {
+        /// The output format.
+        #[arg(short, long, default_value = "table")]
+        output: Format,
+    },
+    /// Delete a context and the credentials saved in it.
+    Remove {
+        /// The context's name.
+        name: String,
+    },
+}
+
+/// `writ context add`.
+#[derive(Clone, Debug, Args)]
+pub struct Add {
+    /// The context's name.
+    pub name: String,
+    /// The gRPC address of a node or load balancer (repeatable).
+    #[arg(long, required = true, value_name = "HOST:PORT", value_parser = parse_address)]
+    pub endpoint: Vec<String>,
+    /// The file with the cluster's CA certificate, from `writ node ca`.
+    #[arg(long, value_name = "FILE")]
+    pub ca_file: PathBuf,
+    /// Save only the given endpoints, without asking the cluster for its members. Use it behind a
+    /// port-forward or load balancer.
+    #[arg(long)]
+    pub no_discover: bool,
+    /// Also save the access key from the environment or AWS profile, readable only by you.
+    #[arg(long)]
+    pub save_credentials: bool,
+}
+
+pub(crate) async fn run(
+    command: Command,
+    environment: &Environment,
+    output: &mut Output<'_>,
+) -> Result<Exit, Error> {
+    let store = Store::new(environment)?;
+    match command {
+        Command::Add(arguments) => add(arguments, &store, environment, output).await?,
+        Command::Use { name } => select(&name, &store, output)?,
+        Command::List { output: format } => output.result(&list(&store, format)?)?,
+        Command::Remove { name } => {
+            store.remove(&name)?;
+            output.result(&format!("removed context `{name}`\n"))?;
+        }
+    }
+    let mut variables = ["WRIT_CONTEXT_FILE", "WRIT_CONTEXT"].into_iter();
+    if let Some(variable) = variables.find(|name| environment.get(name).is_some()) {
+        output.progress(&format!("{variable} is set and overrides the current context\n"))?;
+    }
+    Ok(Exit::Ok)
+}
+
+async fn add(
+    arguments: Add,
+    store: &Store,
+    environment: &Environment,
+    output: &mut Output<'_>,
+) -> Result<(), Error> {
+    let Add { name, endpoint: endpoints, ca_file, no_discover, save_credentials } = arguments;
+    let path = store.path(&name)?;
+    let ca_pem = text_file::read(&ca_file).map_err(failed("read", &ca_file))?;
+    let ca_pem = ca_certificates(&ca_pem)
+        .map_err(|cause| Error::Usage(format!("`{}` {cause}", ca_file.display())))?;
+    let mut context = Context { ca_pem, endpoints, nodes: Vec::new(), credentials: None };
+    if path.exists() {
+        let saved = Context::read(&path)?;
+        if saved.ca_pem != context.ca_pem {
+            return Err(Error::Usage(format!(
+                "context `{name}` has another cluster's CA; run `writ context remove {name}` first"
+            )));
+        }
+        context.credentials = saved.credentials;
+    }
+    if save_credentials {
+        context.credentials = Some(long_term(Credentials::find(environment, &context)?)?);
+    }
+    if !no_discover {
+        context.nodes = discover(&context, environment, output).await?;
+    }
+    let is_first = store.names()?.is_empty();
+    store.save(&name, &context.to_toml())?;
+    output.result(&format!("saved context `{name}`: {}\n", addresses(&context).join(", ")))?;
+    if is_first { select(&name, store, output) } else { Ok(()) }
+}
+
+fn long_term(credentials: Credentials) -> Result<ContextCredentials, Error> {
+    let Credentials { access_key_id, secret_access_key, session_token: None } = credentials else {
+        let message = "--save-credentials needs a long-term access key, not a session's";
+        return Err(Error::Usage(message.to_owned()));
+    };
+    Ok(ContextCredentials { access_key_id, secret_access_key })
+}
+
+/// Asks the cluster for its members, if credentials are available.
+async fn discover(
+    context: &Context,
+    environment: &Environment,
+    output: &mut Output<'_>,
+) -> Result<Vec<ContextNode>, Error> {
+    if Credentials::find_optional(environment, context)?.is_none() {
+        output
+            .progress("no credentials are set, so the context gets only the given endpoints\n")?;
+        return Ok(Vec::new());
+    }
+    let session = Session::with_context(context.clone(), environment)?;
+    let status = match session.connect_any(&Common::default(), Prefer::Replicas).await {
+        Ok(connection) => session::get_status(connection).await.map_err(Error::Refused),
+        Err(error) => Err(error),
+    };
+    if status.is_err() {
+        output.progress(
+            "cannot list the members, so nothing was saved; --no-discover skips this\n",
+        )?;
+    }
+    let entries = status?.nodes.into_iter().filter_map(|node| node.entry);
+    let members = entries.filter(|entry| entry.state() != NodeState::Removed);
+    let nodes = members.filter_map(|entry| {
+        Some(ContextNode {
+            id: entry.node,
+            role: if entry.role() == Role::Writer { "writer" } else { "replica" }.to_owned(),
+            grpc: parse_address(&entry.grpc_address).ok()?,
+            region: entry.region,
+        })
+    });
+    Ok(nodes.collect())
+}
+
+fn select(name: &str, store: &Store, output: &mut Output<'_>) -> Result<(), Error> {
+    store.set_current(name)?;
+    output.result(&format!("the current context is `{name}`\n"))?;
+    if let Some(path) = Context::unnamed(Some(store)) {
+        let path = path.display();
+        output.progress(&format!("to use `{path}` instead, name it in WRIT_CONTEXT_FILE\n"))?;
+    }
+    Ok(())
+}
+
+fn list(store: &Store, format: Format) -> Result<String, Error> {
+    let current = store.current()?;
+    let mut rows = vec![["CURRENT", "NAME", "CREDENTIALS", "ENDPOINTS"].map(str::to_owned)];
+    let mut values = Vec::new();
+    for name in store.names()? {
+        // One damaged file must not hide the other contexts.
+        let context = Context::read(&store.path(&name)?).map_err(|error| error.to_string());
+        let is_current = current.as_ref() == Some(&name);
+        let has_credentials = context.as_ref().is_ok_and(|context| context.credentials.is_some());
+        let endpoints = context.as_ref().map(addresses).unwrap_or_default();
+        let error = context.err();
+        values.push(json!({
+            "name": name,
+            "current": is_current,
+            "has_credentials": has_credentials,
+            "endpoints": endpoints,
+            "error": error,
+        }));
+        rows.push([
+            if is_current { "*" } else { "" }.to_owned(),
+            name,
+            if has_credentials { "saved" } else { "-" }.to_owned(),
+            error.unwrap_or_else(|| endpoints.join(", ")),
+        ]);
+    }
+    Ok(match format {
+        Format::Table => table::render(&rows),
+        Format::Json => format!("{:#}\n", Value::Array(values)),
+    })
+}
+
+fn addresses(context: &Context) -> Vec<String> {
+    session::unique(context.endpoints.iter().chain(context.nodes.iter().map(|node| &node.grpc)))
+}

@@ -1,0 +1,114 @@
+//! Keeps named contexts in the user's configuration directory: one `contexts/NAME.toml` each, and
+//! the current one's name in `current-context`.
+//!
+//! **Invariants.** A file is replaced atomically and has mode 0600 from its creation.
+
+use std::{
+    fs::{self, DirBuilder},
+    io::{self, ErrorKind, Write as _},
+    os::unix::fs::DirBuilderExt as _,
+    path::{Path, PathBuf},
+};
+
+use crate::{Environment, exit::Error, text_file};
+
+const NAME_CHARS_MAX: usize = 64;
+
+pub(super) struct Store {
+    directory: PathBuf,
+}
+
+impl Store {
+    pub(super) fn new(environment: &Environment) -> Result<Self, Error> {
+        let home = environment.get("HOME").map(|home| Path::new(home).join(".config"));
+        let config = environment.get("XDG_CONFIG_HOME").map(PathBuf::from).or(home);
+        let missing = || Error::Usage("named contexts need HOME or XDG_CONFIG_HOME".to_owned());
+        Ok(Self { directory: config.ok_or_else(missing)?.join("writ") })
+    }
+
+    pub(super) fn hand_written(&self) -> PathBuf {
+        self.directory.join("context.toml")
+    }
+
+    /// Returns the file for a valid name. The file may not exist.
+    pub(super) fn path(&self, name: &str) -> Result<PathBuf, Error> {
+        let is_valid = name.len() <= NAME_CHARS_MAX
+            && name.starts_with(|first: char| first.is_ascii_alphanumeric())
+            && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
+        if !is_valid {
+            return Err(Error::Usage(format!(
+                "invalid context name `{name}`: use up to {NAME_CHARS_MAX} letters, digits, `-`, \
+                 `_` and `.`, and start with a letter or digit"
+            )));
+        }
+        Ok(self.directory.join(format!("contexts/{name}.toml")))
+    }
+
+    pub(super) fn existing(&self, name: &str) -> Result<PathBuf, Error> {
+        let path = self.path(name)?;
+        if path.try_exists().map_err(failed("read", &path))? {
+            return Ok(path);
+        }
+        Err(Error::Usage(format!("there is no context `{name}`; see `writ context list`")))
+    }
+
+    pub(super) fn names(&self) -> Result<Vec<String>, Error> {
+        let directory = self.directory.join("contexts");
+        let entries = match fs::read_dir(&directory) {
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
+            entries => entries.map_err(failed("list", &directory))?,
+        };
+        let mut names = Vec::new();
+        for entry in entries {
+            let file = entry.map_err(failed("list", &directory))?.file_name();
+            let name = file.to_str().and_then(|file| file.strip_suffix(".toml"));
+            names.extend(name.filter(|name| self.path(name).is_ok()).map(str::to_owned));
+        }
+        names.sort();
+        Ok(names)
+    }
+
+    pub(super) fn current(&self) -> Result<Option<String>, Error> {
+        let path = self.current_file();
+        if !path.exists() {
+            return Ok(None);
+        }
+        Ok(Some(text_file::read(&path).map_err(failed("read", &path))?.trim().to_owned()))
+    }
+
+    pub(super) fn set_current(&self, name: &str) -> Result<(), Error> {
+        self.existing(name)?;
+        let path = self.current_file();
+        replace(&path, &format!("{name}\n")).map_err(failed("write", &path))
+    }
+
+    pub(super) fn save(&self, name: &str, text: &str) -> Result<(), Error> {
+        let path = self.path(name)?;
+        replace(&path, text).map_err(failed("write", &path))
+    }
+
+    pub(super) fn remove(&self, name: &str) -> Result<(), Error> {
+        let remove = |path: &Path| fs::remove_file(path).map_err(failed("remove", path));
+        let is_current = self.current()?.as_deref() == Some(name);
+        remove(&self.existing(name)?)?;
+        if is_current { remove(&self.current_file()) } else { Ok(()) }
+    }
+
+    fn current_file(&self) -> PathBuf {
+        self.directory.join("current-context")
+    }
+}
+
+fn replace(path: &Path, text: &str) -> io::Result<()> {
+    let directory = path.parent().ok_or(ErrorKind::InvalidInput)?;
+    DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
+    let mut file = tempfile::NamedTempFile::new_in(directory)?;
+    file.write_all(text.as_bytes())?;
+    file.as_file().sync_all()?;
+    file.persist(path)?;
+    Ok(())
+}
+
+pub(super) fn failed(verb: &str, path: &Path) -> impl FnOnce(io::Error) -> Error {
+    move |error| Error::Usage(format!("cannot {verb} `{}`: {error}", path.display()))
+}

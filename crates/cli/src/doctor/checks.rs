@@ -1,0 +1,339 @@
+//! Judges a survey of the cluster. These functions do no I/O and read no clock.
+
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeSet;
+
+use serde::Serialize;
+use tonic::Code;
+use wire::v1::{CertificateReport, DiskReport, NodeState, Role, node_status::DigestState};
+
+use super::survey::Survey;
+
+const SKEW_WARNING_MS: u64 = 1_000;
+const SKEW_PROBLEM_MS: u64 = 30_000;
+const FREE_WARNING_MIB: u64 = 1_024;
+const FREE_PROBLEM_MIB: u64 = 256;
+const EXPIRY_WARNING_DAYS: u64 = 30;
+const EXPIRY_PROBLEM_DAYS: u64 = 7;
+const LAG_WARNING: u64 = 1_000;
+const LAG_PROBLEM: u64 = 10_000;
+/// A member that sends no heartbeat for this long is cut off.
+const SILENT_MS: u64 = 15_000;
+const DAY_MS: u64 = 86_400_000;
+
+const SYNC_CLOCK: &str = "synchronize the machine's clock with NTP";
+const CHECK_LINKS: &str = "open the gRPC port between the nodes, and check `advertise.grpc`";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum Level {
+    Ok,
+    Warning,
+    Problem,
+}
+
+#[derive(Debug, Serialize)]
+pub(super) struct Finding {
+    pub(super) check: &'static str,
+    #[serde(rename = "status")]
+    pub(super) level: Level,
+    pub(super) node: Option<u32>,
+    pub(super) detail: String,
+    pub(super) action: Option<&'static str>,
+}
+
+pub(super) fn run(survey: &Survey) -> Vec<Finding> {
+    [members, quorum, lag, clocks, disks, certificates, versions]
+        .into_iter()
+        .flat_map(|check| check(survey))
+        .collect()
+}
+
+/// The findings of one check.
+struct Check {
+    name: &'static str,
+    findings: Vec<Finding>,
+}
+
+impl Check {
+    fn new(name: &'static str) -> Self {
+        Self { name, findings: Vec::new() }
+    }
+
+    /// Starts a check that needs the nodes' reports, and warns of the missing ones.
+    fn of_reports(name: &'static str, survey: &Survey) -> Self {
+        let mut check = Self::new(name);
+        let is_missing = |node: &&u32| !matches!(survey.reports.get(node), Some(Ok(_)));
+        let missing = list(survey.members.keys().filter(is_missing));
+        if !missing.is_empty() {
+            let detail = format!("not checked on node {missing}");
+            check.add(Level::Warning, None, detail, "see the `members` check");
+        }
+        check
+    }
+
+    fn add(&mut self, level: Level, node: Option<u32>, detail: String, action: &'static str) {
+        if level != Level::Ok {
+            self.findings.push(Finding {
+                check: self.name,
+                level,
+                node,
+                detail,
+                action: Some(action),
+            });
+        }
+    }
+
+    /// Returns the faults, or a passing result with this detail.
+    fn or_pass(self, detail: String) -> Vec<Finding> {
+        if !self.findings.is_empty() {
+            return self.findings;
+        }
+        vec![Finding { check: self.name, level: Level::Ok, node: None, detail, action: None }]
+    }
+}
+
+fn members(survey: &Survey) -> Vec<Finding> {
+    let mut check = Check::new("members");
+    for (&node, entry) in &survey.members {
+        let mut add = |level, detail, action| check.add(level, Some(node), detail, action);
+        if entry.state() == NodeState::Joining {
+            add(Level::Warning, "still joining".to_owned(), "read its log if this persists");
+        }
+        let failure = survey.failures.get(&entry.grpc_address).map_or_else(
+            || format!("another node answers at {}", entry.grpc_address),
+            ToString::to_string,
+        );
+        let failure = failure.trim_start_matches("no node answered: ");
+        match survey.reports.get(&node) {
+            Some(Ok(_)) => {}
+            Some(Err(status)) if status.code() == Code::Unimplemented => {
+                let detail = "its release cannot report clock, disks, certificates or version";
+                add(Level::Warning, detail.to_owned(), "upgrade the node");
+            }
+            Some(Err(status)) => {
+                add(Level::Problem, format!("no report: {}", status.message()), "read its log");
+            }
+            None if ["Signature expired", "Signature not yet"]
+                .iter()
+                .any(|words| failure.contains(words)) =>
+            {
+                add(Level::Problem, format!("its clock is far off: {failure}"), SYNC_CLOCK);
+            }
+            None if is_up(survey, node) => add(
+                Level::Warning,
+                format!("up according to its peers, but not checked: {failure}"),
+                "run `writ doctor` on the cluster's network, or add an endpoint for the node",
+            ),
+            None => add(
+                Level::Problem,
+                format!("down: {failure}"),
+                "start the node, or run `writ node remove ID` if it is lost",
+            ),
+        }
+    }
+    links(survey, &mut check);
+    check.or_pass(format!("{0} of {0} members answered", survey.members.len()))
+}
+
+/// Finds running members that have lost contact with writers.
+fn links(survey: &Survey, check: &mut Check) {
+    for &node in survey.members.keys().filter(|node| is_up(survey, **node)) {
+        let writers = || survey.views_of(node).filter(|(viewer, _)| is_writer(survey, *viewer));
+        let unlinked = list(writers().filter(|(_, view)| !view.connected).map(|(id, _)| id));
+        let silent =
+            list(writers().filter(|(_, view)| view.heard_ms > SILENT_MS).map(|(id, _)| id));
+        if !silent.is_empty() {
+            let detail = format!("its heartbeats do not reach node {silent}");
+            check.add(Level::Problem, Some(node), detail, CHECK_LINKS);
+        } else if is_writer(survey, node) && !unlinked.is_empty() {
+            let detail = format!("no direct link to node {unlinked}");
+            check.add(Level::Warning, Some(node), detail, CHECK_LINKS);
+        }
+    }
+}
+
+fn quorum(survey: &Survey) -> Vec<Finding> {
+    let mut check = Check::new("quorum");
+    let newest = survey.views.values().max_by_key(|view| (view.term, view.leader == view.node));
+    let voters = match newest.and_then(|view| survey.reports.get(&view.node)) {
+        Some(Ok(report)) => report.reply.voters.clone(),
+        // Older releases do not list the voters. Writers vote, up to five of them.
+        Some(Err(_)) | None => {
+            survey.members.keys().copied().filter(|node| is_writer(survey, *node)).collect()
+        }
+    };
+    let up = voters.iter().filter(|node| is_up(survey, **node)).count();
+    let majority = voters.len() / 2 + 1;
+    let count = format!("{up} of {} voters are up", voters.len());
+    if up < majority {
+        let detail = format!("{count}, but Raft needs {majority}");
+        check.add(Level::Problem, None, detail, "restart the stopped writers from their disks");
+        return check.findings;
+    }
+    if up == majority {
+        let detail = format!("{count}; the next failure loses the quorum");
+        check.add(Level::Warning, None, detail, "keep three or five writers running");
+    }
+    for view in survey.views.values().filter(|view| view.leader == 0) {
+        check.add(Level::Problem, Some(view.node), "knows no Raft leader".to_owned(), CHECK_LINKS);
+    }
+    check.or_pass(format!("{count}; node {} leads", newest.map_or(0, |view| view.leader)))
+}
+
+fn lag(survey: &Survey) -> Vec<Finding> {
+    let mut check = Check::new("lag");
+    let mut largest = 0;
+    for &node in survey.members.keys() {
+        let lag = survey.views_of(node).map(|(_, view)| view.lag).max().unwrap_or_default();
+        largest = largest.max(lag);
+        check.add(
+            grade(lag > LAG_WARNING, lag > LAG_PROBLEM),
+            Some(node),
+            format!("{lag} transactions behind"),
+            "if the lag does not shrink, check the node's disk, CPU and network",
+        );
+        let differing =
+            survey.views_of(node).filter(|(_, view)| view.digest() == DigestState::Different);
+        let differing = list(differing.map(|(viewer, _)| viewer));
+        if !differing.is_empty() {
+            check.add(
+                Level::Problem,
+                Some(node),
+                format!("its data differs from node {differing} at the same version"),
+                "replace the node that differs from the others, and keep its data directory",
+            );
+        }
+    }
+    check.or_pass(format!("at most {largest} transactions behind"))
+}
+
+/// Compares each clock with the median node's, so a wrong clock on this machine blames no node.
+fn clocks(survey: &Survey) -> Vec<Finding> {
+    let mut check = Check::of_reports("clocks", survey);
+    let mut reports: Vec<_> = survey.reported().collect();
+    reports.sort_by_key(|(_, report)| report.offset_ms);
+    // Of two middle clocks, the one closer to this machine's is more likely right.
+    let middle = [reports.len().saturating_sub(1) / 2, reports.len() / 2];
+    let middle = middle.into_iter().filter_map(|index| reports.get(index));
+    let Some((reference, median)) =
+        middle.min_by_key(|(_, report)| report.offset_ms.unsigned_abs())
+    else {
+        return check.findings;
+    };
+    let mut bound_ms = 0;
+    for (node, report) in reports.iter().filter(|(node, _)| node != reference) {
+        let skew_ms = report.offset_ms.abs_diff(median.offset_ms);
+        let error_ms = report.error_ms.saturating_add(median.error_ms);
+        bound_ms = bound_ms.max(skew_ms.saturating_add(error_ms));
+        let certain_ms = skew_ms.saturating_sub(error_ms);
+        let side = if report.offset_ms > median.offset_ms { "ahead of" } else { "behind" };
+        let detail = format!("{skew_ms} ms (+/- {error_ms}) {side} node {reference}");
+        let level = grade(certain_ms > SKEW_WARNING_MS, certain_ms > SKEW_PROBLEM_MS);
+        check.add(level, Some(*node), detail, SYNC_CLOCK);
+    }
+    let own_ms = median.offset_ms.unsigned_abs();
+    if own_ms.saturating_sub(median.error_ms) > SKEW_WARNING_MS {
+        let detail = format!("this machine's clock differs from the cluster's by {own_ms} ms");
+        check.add(Level::Warning, None, detail, "check NTP on this machine and on the nodes");
+    }
+    check.or_pass(format!("all within {bound_ms} ms of node {reference}"))
+}
+
+fn disks(survey: &Survey) -> Vec<Finding> {
+    let mut check = Check::of_reports("disks", survey);
+    let mut least = u64::MAX;
+    for (node, report) in survey.reported() {
+        for DiskReport { name, free_bytes, total_bytes, error } in &report.reply.disks {
+            if !error.is_empty() {
+                let detail = format!("cannot measure the {name} disk: {error}");
+                check.add(Level::Problem, Some(node), detail, "check that the disk is mounted");
+                continue;
+            }
+            let (free, total) = (free_bytes >> 20, total_bytes >> 20);
+            least = least.min(free);
+            check.add(
+                grade(free < FREE_WARNING_MIB.max(total / 10), free < FREE_PROBLEM_MIB),
+                Some(node),
+                format!("the {name} disk has {free} of {total} MiB free"),
+                "enlarge the disk, or lower `audit.bytes_max`",
+            );
+        }
+    }
+    check.or_pass(format!("at least {least} MiB free"))
+}
+
+fn certificates(survey: &Survey) -> Vec<Finding> {
+    let mut check = Check::of_reports("certificates", survey);
+    let mut least = u64::MAX;
+    for (node, report) in survey.reported() {
+        for CertificateReport { name, expires_ms } in &report.reply.certificates {
+            let left_ms = expires_ms.saturating_sub(report.reply.wall_ms);
+            let days = left_ms / DAY_MS;
+            least = least.min(days);
+            let state = match (expires_ms, left_ms) {
+                (0, _) => "is unreadable".to_owned(),
+                (_, 0) => "has expired".to_owned(),
+                _ => format!("expires in {days} days"),
+            };
+            let action = match name.as_str() {
+                "node" => "replace the node; it gets a new certificate when it joins",
+                "CA" => "move the data to a new cluster; the CA cannot be renewed",
+                _ => "renew the certificate",
+            };
+            let level = grade(days < EXPIRY_WARNING_DAYS, days < EXPIRY_PROBLEM_DAYS);
+            check.add(level, Some(node), format!("the {name} certificate {state}"), action);
+        }
+    }
+    check.or_pass(format!("valid for at least {least} days"))
+}
+
+fn versions(survey: &Survey) -> Vec<Finding> {
+    let mut check = Check::of_reports("versions", survey);
+    let versions: BTreeSet<_> =
+        survey.reported().map(|(_, report)| &report.reply.version).collect();
+    if versions.len() > 1 {
+        let each = survey
+            .reported()
+            .map(|(node, report)| format!("node {node} runs {}", report.reply.version));
+        check.add(Level::Warning, None, list(each), "finish the rolling upgrade");
+    }
+    let levels = survey.members.values().map(|entry| (entry.node, entry.feature_level.max(1)));
+    let highest = levels.clone().map(|(_, level)| level).max().unwrap_or_default();
+    for (node, level) in levels.filter(|(_, level)| *level < highest) {
+        let detail = format!("its feature level {level} keeps the cluster from level {highest}");
+        check.add(Level::Warning, Some(node), detail, "upgrade the node");
+    }
+    check.or_pass(format!("{}, feature level {highest}", list(versions)))
+}
+
+/// Whether a member answered, or its peers show that it runs.
+fn is_up(survey: &Survey, node: u32) -> bool {
+    // A replica links to only some writers, so the others know of it from relayed heartbeats.
+    let is_unasked = |other: &u32| is_writer(survey, *other) && !survey.views.contains_key(other);
+    survey.views.contains_key(&node)
+        || survey.views_of(node).any(|(_, view)| view.connected)
+        || (survey
+            .views_of(node)
+            .all(|(viewer, _)| !is_writer(survey, viewer) || !is_writer(survey, node))
+            && survey.members.keys().any(is_unasked)
+            && survey.views_of(node).any(|(_, view)| view.heard_ms <= SILENT_MS))
+}
+
+fn is_writer(survey: &Survey, node: u32) -> bool {
+    survey.members.get(&node).is_some_and(|entry| entry.role() == Role::Writer)
+}
+
+fn grade(is_warning: bool, is_problem: bool) -> Level {
+    match (is_warning, is_problem) {
+        (_, true) => Level::Problem,
+        (true, false) => Level::Warning,
+        (false, false) => Level::Ok,
+    }
+}
+
+fn list(items: impl IntoIterator<Item = impl ToString>) -> String {
+    items.into_iter().map(|item| item.to_string()).collect::<Vec<_>>().join(", ")
+}

@@ -1,0 +1,106 @@
+//! Runs the checks on surveys of three writers with one fault each.
+
+use tonic::Status;
+use wire::v1::{GetNodeReportReply, GetStatusReply, NodeStatus, RosterEntry};
+
+use super::*;
+use crate::{Error, doctor::survey::Report};
+
+#[test]
+fn a_slow_round_trip_is_not_clock_skew() {
+    assert_eq!(with_report(|report| report.offset_ms = -2_000), "clocks Warning 3");
+    assert_eq!(with_report(|report| report.offset_ms = 40_000), "clocks Problem 3");
+    assert_eq!(with_report(|report| (report.offset_ms, report.error_ms) = (2_000, 1_500)), "");
+}
+
+#[test]
+fn a_wrong_clock_on_this_machine_blames_no_node() {
+    let mut survey = healthy();
+    survey.reports.values_mut().flatten().for_each(|report| report.offset_ms = 90_000);
+    assert_eq!(faults(&survey), "clocks Warning");
+}
+
+#[test]
+fn disks_certificates_and_versions_are_graded() {
+    let free = |mib: u64| with_report(|report| report.reply.disks[0].free_bytes = mib << 20);
+    assert_eq!([1_024, 256, 255].map(free), ["", "disks Warning 3", "disks Problem 3"]);
+    let days =
+        |days: u64| with_report(|report| report.reply.certificates[0].expires_ms = days * DAY_MS);
+    assert_eq!([30, 7, 6].map(days), ["", "certificates Warning 3", "certificates Problem 3"]);
+    assert_eq!(with_report(|report| report.reply.version = "2".into()), "versions Warning");
+}
+
+#[test]
+fn one_peer_is_enough_to_show_lag_divergence_or_a_partition() {
+    assert_eq!(with_view(|view| view.lag = 1_001), "lag Warning 3");
+    assert_eq!(with_view(|view| view.lag = 10_001), "lag Problem 3");
+    assert_eq!(with_view(|view| view.set_digest(DigestState::Different)), "lag Problem 3");
+    assert_eq!(with_view(|view| view.connected = false), "members Warning 3");
+    assert_eq!(with_view(|view| view.heard_ms = 60_000), "members Problem 3");
+}
+
+#[test]
+fn checks_that_cannot_run_are_warnings() {
+    let unchecked = "members Warning 3, clocks Warning, disks Warning, certificates Warning, \
+                     versions Warning";
+    let mut survey = healthy();
+    survey.reports.insert(3, Err(Status::unimplemented("")));
+    assert_eq!(faults(&survey), unchecked);
+    survey.reports.remove(&3);
+    survey.views.remove(&3);
+    assert_eq!(faults(&survey), unchecked);
+    let expired = Error::Refused(Status::unauthenticated("Signature expired"));
+    survey.failures.insert("h:3".into(), expired);
+    assert!(faults(&survey).starts_with("members Problem 3"));
+}
+
+fn with_report(change: impl FnOnce(&mut Report)) -> String {
+    let mut survey = healthy();
+    change(survey.reports.get_mut(&3).unwrap().as_mut().unwrap());
+    faults(&survey)
+}
+
+fn with_view(change: impl FnOnce(&mut NodeStatus)) -> String {
+    let mut survey = healthy();
+    change(&mut survey.views.get_mut(&1).unwrap().nodes[2]);
+    faults(&survey)
+}
+
+fn faults(survey: &Survey) -> String {
+    let faults = run(survey).into_iter().filter(|finding| finding.level != Level::Ok);
+    list(faults.map(|Finding { check, level, node, .. }| {
+        format!("{check} {level:?} {}", list(node)).trim_end().to_owned()
+    }))
+}
+
+fn healthy() -> Survey {
+    let status = |node| NodeStatus {
+        entry: Some(RosterEntry {
+            node,
+            role: Role::Writer.into(),
+            state: NodeState::Active.into(),
+            grpc_address: format!("h:{node}"),
+            ..RosterEntry::default()
+        }),
+        connected: true,
+        ..NodeStatus::default()
+    };
+    let mut survey = Survey::default();
+    for node in 1..=3 {
+        let nodes = (1..=3).map(status).collect();
+        survey.views.insert(node, GetStatusReply { node, leader: 1, nodes, ..Default::default() });
+        let reply = GetNodeReportReply {
+            disks: vec![DiskReport {
+                free_bytes: 4 << 30,
+                total_bytes: 8 << 30,
+                ..Default::default()
+            }],
+            certificates: vec![CertificateReport { name: "node".into(), expires_ms: 99 * DAY_MS }],
+            voters: vec![1, 2, 3],
+            ..Default::default()
+        };
+        survey.reports.insert(node, Ok(Report { reply, offset_ms: 0, error_ms: 1 }));
+    }
+    survey.merge_rosters();
+    survey
+}

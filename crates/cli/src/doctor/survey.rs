@@ -1,0 +1,143 @@
+//! Collects each member's view of the cluster and its report on itself.
+//!
+//! **Invariants.** An answer is filed under the node id in it, because an address can lead to
+//! another node than the context or the roster says.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::{Instant, SystemTime, UNIX_EPOCH},
+};
+
+use rpc::v1::cluster_client::ClusterClient;
+use tokio::task::JoinSet;
+use tonic::Status;
+use wire::v1::{
+    GetNodeReportReply, GetNodeReportRequest, GetStatusReply, NodeState, NodeStatus, RosterEntry,
+};
+
+use crate::{
+    Common,
+    exit::Error,
+    session::{Connection, Prefer, Session, get_status, request},
+};
+
+/// Clock readings per node. The one with the shortest round trip is the most exact.
+const SAMPLES: usize = 3;
+
+#[derive(Default)]
+pub(super) struct Survey {
+    /// The members' views of the cluster, by node id.
+    pub(super) views: BTreeMap<u32, GetStatusReply>,
+    /// The reports of the members in `views`.
+    pub(super) reports: BTreeMap<u32, Result<Report, Status>>,
+    /// The members that any view lists and no view lists as removed.
+    pub(super) members: BTreeMap<u32, RosterEntry>,
+    /// The failed calls, by address.
+    pub(super) failures: BTreeMap<String, Error>,
+}
+
+pub(super) struct Report {
+    pub(super) reply: GetNodeReportReply,
+    /// The node's clock minus this machine's clock.
+    pub(super) offset_ms: i64,
+    /// The largest possible error of `offset_ms`: half of the round trip.
+    pub(super) error_ms: u64,
+}
+
+/// Asks the context's addresses, and then the advertised addresses of the remaining members.
+pub(super) async fn collect(session: Session, common: &Common) -> Result<Survey, Error> {
+    let session = Arc::new(session);
+    let mut survey = Survey::default();
+    let mut tried = BTreeSet::new();
+    let mut addresses = session.addresses(common, Prefer::Replicas);
+    while !addresses.is_empty() {
+        let mut calls = JoinSet::new();
+        for address in addresses.into_iter().filter(|address| tried.insert(address.clone())) {
+            let session = Arc::clone(&session);
+            calls.spawn(async move { (ask(&session, &address).await, address) });
+        }
+        for (answer, address) in calls.join_all().await {
+            match answer {
+                Ok((view, report)) => {
+                    survey.reports.insert(view.node, report);
+                    survey.views.insert(view.node, view);
+                }
+                Err(error) => drop(survey.failures.insert(address, error)),
+            }
+        }
+        survey.merge_rosters();
+        let missing =
+            survey.members.values().filter(|entry| !survey.views.contains_key(&entry.node));
+        addresses = missing.map(|entry| entry.grpc_address.clone()).collect();
+        addresses.retain(|address| !tried.contains(address));
+    }
+    survey.views.retain(|node, _| survey.members.contains_key(node));
+    survey.reports.retain(|node, _| survey.members.contains_key(node));
+    if survey.views.is_empty() {
+        let refusal_first = |error: &Error| !matches!(error, Error::Refused(_));
+        let error = survey.failures.into_values().min_by_key(refusal_first);
+        return Err(
+            error.unwrap_or_else(|| Error::Unreachable("no address leads to a member".into()))
+        );
+    }
+    Ok(survey)
+}
+
+impl Survey {
+    /// Returns each other member's id with its view of `node`.
+    pub(super) fn views_of(&self, node: u32) -> impl Iterator<Item = (u32, &NodeStatus)> {
+        self.views.values().filter(move |view| view.node != node).filter_map(move |view| {
+            let is_node = |status: &&NodeStatus| {
+                status.entry.as_ref().is_some_and(|entry| entry.node == node)
+            };
+            Some((view.node, view.nodes.iter().find(is_node)?))
+        })
+    }
+
+    /// Returns the reports that arrived, with their node ids.
+    pub(super) fn reported(&self) -> impl Iterator<Item = (u32, &Report)> {
+        self.reports.iter().filter_map(|(node, report)| Some((*node, report.as_ref().ok()?)))
+    }
+
+    pub(super) fn merge_rosters(&mut self) {
+        let statuses = self.views.values().flat_map(|view| &view.nodes);
+        let mut entries: Vec<_> = statuses.filter_map(|status| status.entry.as_ref()).collect();
+        // The newest entry of a node is inserted last. Removal is final.
+        entries.sort_by_key(|entry| (entry.state() == NodeState::Removed, entry.epoch));
+        self.members.extend(entries.into_iter().map(|entry| (entry.node, entry.clone())));
+        self.members.retain(|_, entry| entry.state() != NodeState::Removed);
+    }
+}
+
+async fn ask(
+    session: &Session,
+    address: &str,
+) -> Result<(GetStatusReply, Result<Report, Status>), Error> {
+    let connection = session.connect(address).await?;
+    let view = get_status(connection.clone()).await.map_err(Error::Refused)?;
+    Ok((view, report(connection).await))
+}
+
+async fn report(connection: Connection) -> Result<Report, Status> {
+    let mut client = ClusterClient::new(connection);
+    let mut best = sample(&mut client).await?;
+    for _ in 1..SAMPLES {
+        best = std::cmp::min_by_key(best, sample(&mut client).await?, |report| report.error_ms);
+    }
+    Ok(best)
+}
+
+async fn sample(client: &mut ClusterClient<Connection>) -> Result<Report, Status> {
+    let started = Instant::now();
+    let sent = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    let reply = client.get_node_report(request(GetNodeReportRequest {})).await?.into_inner();
+    let half = started.elapsed() / 2;
+    let middle_ms = i64::try_from((sent + half).as_millis()).unwrap_or(i64::MAX);
+    Ok(Report {
+        offset_ms: i64::try_from(reply.wall_ms).unwrap_or(i64::MAX) - middle_ms,
+        // Both clocks are rounded to milliseconds.
+        error_ms: u64::try_from(half.as_millis() + 1).unwrap_or(u64::MAX),
+        reply,
+    })
+}
