@@ -463,7 +463,7 @@ def nothing_from_this_machine():
     """Takes proxies, profiles, credentials and the metadata service out of the environment."""
     with pytest.MonkeyPatch.context() as patch:
         for name in list(os.environ):
-            if name.startswith("AWS_") or name.lower().endswith("_proxy"):
+            if name.startswith(("AWS_", "OTEL_", "WRIT_OTLP_")) or name.lower().endswith("_proxy"):
                 patch.delenv(name)
         patch.setenv("NO_PROXY", "*")
         patch.setenv("AWS_CONFIG_FILE", os.devnull)

@@ -6,12 +6,14 @@
 //! **Must not know:** what is logged.
 
 use opentelemetry::trace::TracerProvider as _;
-use opentelemetry_otlp::WithExportConfig as _;
+use opentelemetry_otlp::{WithExportConfig as _, WithTonicConfig as _};
 use opentelemetry_sdk::{Resource, trace::SdkTracerProvider};
 use thiserror::Error;
-use tracing::Subscriber;
+use tonic::transport::ClientTlsConfig;
+use tracing::{Level, Subscriber};
 use tracing_subscriber::{
-    EnvFilter, Layer, fmt::MakeWriter, layer::SubscriberExt as _, util::SubscriberInitExt as _,
+    EnvFilter, Layer, filter::Targets, fmt::MakeWriter, layer::SubscriberExt as _,
+    util::SubscriberInitExt as _,
 };
 
 use crate::config::{Log, LogFormat, Otlp};
@@ -49,7 +51,7 @@ fn subscriber<W>(
     log: &Log,
     otlp: &Otlp,
     writer: W,
-) -> Result<(impl Subscriber + Send + Sync + 'static, Traces), TelemetryError>
+) -> Result<(Box<dyn Subscriber + Send + Sync>, Traces), TelemetryError>
 where
     W: for<'a> MakeWriter<'a> + Send + Sync + 'static,
 {
@@ -61,16 +63,25 @@ where
         LogFormat::Json => lines.json().flatten_event(true).boxed(),
     };
     let traces = otlp.endpoint.as_deref().map(exporter).transpose()?;
-    let spans = traces
-        .as_ref()
-        .map(|provider| tracing_opentelemetry::layer().with_tracer(provider.tracer("writ")));
-    Ok((tracing_subscriber::registry().with(filter).with(lines).with(spans), traces))
+    let registry = tracing_subscriber::registry();
+    let Some(provider) = &traces else {
+        // A global filter is cheaper than one filter per layer.
+        return Ok((Box::new(registry.with(lines).with(filter)), None));
+    };
+    // The log filter does not apply to traces. Debug events may hold user names, so they stay out.
+    let spans = tracing_opentelemetry::layer()
+        .with_tracer(provider.tracer("writ"))
+        .with_filter(Targets::new().with_target(env!("CARGO_CRATE_NAME"), Level::INFO));
+    Ok((Box::new(registry.with(lines.with_filter(filter)).with(spans)), traces))
 }
 
 fn exporter(endpoint: &str) -> Result<SdkTracerProvider, TelemetryError> {
+    let mut roots = rustls::RootCertStore::empty();
+    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
     let exporter = opentelemetry_otlp::SpanExporter::builder()
         .with_tonic()
         .with_endpoint(endpoint)
+        .with_tls_config(ClientTlsConfig::new().trust_anchors(roots.roots))
         .build()
         .map_err(|error| TelemetryError::Exporter(endpoint.to_owned(), error))?;
     let resource = Resource::builder().with_service_name("writ").build();
