@@ -76,6 +76,13 @@ pub struct Node {
     pub(crate) first_input: Option<Timestamp>,
 }
 
+/// The ids that link a transaction to its API call.
+#[derive(Clone, Copy)]
+struct CallIds<'a> {
+    request_id: &'a str,
+    traceparent: Option<&'a str>,
+}
+
 impl Node {
     /// A node with an empty log that knows nobody.
     pub fn new(me: NodeId, cluster_id: String, role: Role) -> Self {
@@ -111,7 +118,17 @@ impl Node {
 
     /// Handles one input. The effects are to be carried out in their order.
     pub fn handle(&mut self, now: Timestamp, input: Input) -> Vec<Effect> {
-        let mut effects = self.effects(now, input);
+        self.handle_traced(now, input, None)
+    }
+
+    /// Like [`Self::handle`]. If the input creates a transaction, it carries `traceparent`.
+    pub fn handle_traced(
+        &mut self,
+        now: Timestamp,
+        input: Input,
+        traceparent: Option<&str>,
+    ) -> Vec<Effect> {
+        let mut effects = self.effects(now, input, traceparent);
         self.settle_in();
         if let Some(news) = self.identity.collect(self.control.barrier()) {
             self.conflicts.extend(news);
@@ -125,14 +142,15 @@ impl Node {
         effects
     }
 
-    fn effects(&mut self, now: Timestamp, input: Input) -> Vec<Effect> {
+    fn effects(&mut self, now: Timestamp, input: Input, traceparent: Option<&str>) -> Vec<Effect> {
         self.first_input.get_or_insert(now);
         let now_ms = now.ms();
         let mut joined = None;
         let effects = match input {
-            Input::Execute(execute) => return self.execute(now, *execute),
+            Input::Execute(execute) => return self.execute(now, *execute, traceparent),
             Input::RootKey { ticket, account, wall, entropy, request_id } => {
-                return self.root_key(now, wall, ticket, account, &entropy, &request_id);
+                let ids = CallIds { request_id: &request_id, traceparent };
+                return self.root_key(now, wall, ticket, account, &entropy, ids);
             }
             Input::PeerFrame { peer, session, frame } => self.peer_frame(now, peer, session, frame),
             Input::Control { state, data_keys } => {
@@ -197,7 +215,12 @@ impl Node {
         out
     }
 
-    fn execute(&mut self, now: Timestamp, execute: Execute) -> Vec<Effect> {
+    fn execute(
+        &mut self,
+        now: Timestamp,
+        execute: Execute,
+        traceparent: Option<&str>,
+    ) -> Vec<Effect> {
         let Execute { ticket, caller, request, wall, entropy, request_id, command } = execute;
         let refused = |refusal| vec![Effect::Reply { ticket, result: Err(refusal) }];
         if let Err(refusal) = self.may_write() {
@@ -219,7 +242,8 @@ impl Node {
             Outcome::Control { change, reply } => vec![Effect::Control { ticket, change, reply }],
             Outcome::Write { writes, reply } => {
                 let action = command.action();
-                match self.commit(now, caller.author(), &request_id, action, writes) {
+                let ids = CallIds { request_id: &request_id, traceparent };
+                match self.commit(now, caller.author(), ids, action, writes) {
                     Ok(persist) => {
                         let result = Ok(self.answer(reply, persist.is_some()));
                         persist.into_iter().chain([Effect::Reply { ticket, result }]).collect()
@@ -237,9 +261,9 @@ impl Node {
         ticket: u64,
         account: AccountId,
         entropy: &Entropy,
-        request_id: &str,
+        ids: CallIds<'_>,
     ) -> Vec<Effect> {
-        match self.write_root_key(now, wall, account, entropy, request_id) {
+        match self.write_root_key(now, wall, account, entropy, ids) {
             Ok((persist, key)) => {
                 let result = Ok(self.answer(key, persist.is_some()));
                 persist.into_iter().chain([Effect::RootKeyReply { ticket, result }]).collect()
@@ -254,7 +278,7 @@ impl Node {
         wall: Timestamp,
         account: AccountId,
         entropy: &Entropy,
-        request_id: &str,
+        ids: CallIds<'_>,
     ) -> Result<(Option<Effect>, NewAccessKey), Refusal> {
         self.may_write()?;
         if !self.accounts.0.contains_key(&account) {
@@ -267,7 +291,7 @@ impl Node {
             .map_err(Refusal::Identity)?;
         let principal = UniqueId::root(account);
         let author = Author { principal, credential: Credential::Node(self.me.0) };
-        Ok((self.commit(now, author, request_id, "CreateAccount", writes)?, key))
+        Ok((self.commit(now, author, ids, "CreateAccount", writes)?, key))
     }
 
     /// Makes a transaction of writes and applies it; nothing to write is no transaction.
@@ -275,7 +299,7 @@ impl Node {
         &mut self,
         now: Timestamp,
         author: Author,
-        request_id: &str,
+        ids: CallIds<'_>,
         action: &str,
         writes: Vec<Write>,
     ) -> Result<Option<Effect>, Refusal> {
@@ -293,7 +317,7 @@ impl Node {
         let meta = Arc::new(Meta::new(hlc, author, action));
         let deps = self.vector().clone();
         let transaction = Transaction { dot: deps.inc(self.me), deps, meta, writes };
-        let bytes = transaction::encode(&transaction, request_id);
+        let bytes = transaction::encode_traced(&transaction, ids.request_id, ids.traceparent);
         if bytes.len() > TRANSACTION_BYTES_MAX {
             return Err(Refusal::TooLarge);
         }

@@ -53,9 +53,19 @@ pub enum DecodeError {
 
 /// Encodes a new transaction. Only its origin does, once.
 pub fn encode(transaction: &Transaction, request_id: &str) -> Arc<[u8]> {
+    encode_traced(transaction, request_id, None)
+}
+
+/// Like [`encode`], with the trace context of the API call. Omits the context if it would push the
+/// transaction over [`TRANSACTION_BYTES_MAX`], so that tracing never makes a write fail.
+pub fn encode_traced(
+    transaction: &Transaction,
+    request_id: &str,
+    traceparent: Option<&str>,
+) -> Arc<[u8]> {
     let Meta { hlc, call } = &*transaction.meta;
     let Call { author, action } = &**call;
-    let message = v1::Transaction {
+    let mut message = v1::Transaction {
         dot: Some(encode_dot(transaction.dot)),
         deps: Some(encode_vector(&transaction.deps)),
         hlc: hlc.to_bits(),
@@ -70,7 +80,11 @@ pub fn encode(transaction: &Transaction, request_id: &str) -> Arc<[u8]> {
                 value: write.value.as_ref().map(|value| value.to_vec()),
             })
             .collect(),
+        traceparent: traceparent.unwrap_or_default().to_owned(),
     };
+    if traceparent.is_some() && message.encoded_len() > TRANSACTION_BYTES_MAX {
+        message.traceparent.clear();
+    }
     message.encode_to_vec().into()
 }
 
@@ -111,6 +125,11 @@ pub fn start(bytes: &[u8]) -> Result<(Dot, Hlc), DecodeError> {
 pub fn request_id(bytes: &[u8]) -> Result<String, DecodeError> {
     let message = v1::Transaction::decode(bytes).map_err(DecodeError::Protobuf)?;
     Ok(message.request_id)
+}
+
+/// The trace context of a log record, or `None` unless the record is a traced transaction.
+pub fn trace(record: &[u8]) -> Option<v1::TransactionTrace> {
+    v1::TransactionTrace::decode(record).ok().filter(|trace| !trace.traceparent.is_empty())
 }
 
 fn decode_write(write: v1::Write) -> Result<crdt::Write, DecodeError> {
@@ -196,6 +215,24 @@ mod tests {
         assert_eq!(start(&bytes), Ok((transaction.dot, transaction.meta.hlc)));
         assert_eq!(decode(&bytes), Ok(transaction));
         assert_eq!(request_id(&bytes).as_deref(), Ok("r"));
+    }
+
+    #[test]
+    fn trace_context_does_not_change_the_decoded_transaction() {
+        let bytes = encode_traced(&sample(), "r", Some("parent"));
+        assert_eq!(decode(&bytes), Ok(sample()));
+        assert_eq!(trace(&bytes).unwrap().traceparent, "parent");
+        assert_eq!(trace(&encode(&sample(), "r")), None);
+        assert_eq!(trace(&crate::snapshot::encode_join(&[1; 32])), None);
+    }
+
+    #[test]
+    fn trace_context_is_omitted_past_the_size_limit() {
+        let traced = |padding: usize| encode_traced(&sample(), &"r".repeat(padding), Some("p"));
+        let padding = TRANSACTION_BYTES_MAX - (traced(100_000).len() - 100_000);
+        assert!(trace(&traced(padding)).is_some());
+        assert_eq!(trace(&traced(padding + 1)), None);
+        assert_eq!(decode(&traced(padding + 1)), Ok(sample()));
     }
 
     #[test]

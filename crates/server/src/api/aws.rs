@@ -284,6 +284,7 @@ impl Handler for AwsHttp {
         }
         let request_id = random::uuid();
         let span = tracing::info_span!("aws", request_id, action = Empty, code = Empty);
+        crate::observability::traces::continue_trace(&span, request.headers());
         let answer = self.answer(client, request, &request_id).instrument(span.clone()).await;
         let Answer { body, content_type, status, token, action, code, contested } = answer;
         span.record("action", action).record("code", code);

@@ -38,6 +38,6 @@ impl Default for Log {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Otlp {
-    /// URL of an OTLP/gRPC collector; nothing is exported without.
+    /// The URL of an OTLP/gRPC collector. It overrides `OTEL_EXPORTER_OTLP_ENDPOINT`.
     pub endpoint: Option<String>,
 }

@@ -35,7 +35,10 @@ use wire::v1;
 pub use self::{journal::Journal, task::Task};
 pub use super::error::Stopping;
 use crate::{
-    observability::metrics::{ConflictKind, Metrics},
+    observability::{
+        metrics::{ConflictKind, Metrics},
+        traces,
+    },
     runtime::{clock::Clock, random},
 };
 
@@ -54,11 +57,30 @@ pub const CONFLICT_EVENTS_MAX: usize = 1024;
 
 /// What the task is sent.
 enum Message {
-    Input { input: Input, room: Room },
-    Execute { request: Box<Execute>, reply: oneshot::Sender<Result<Executed, Refusal>> },
-    RootKey { request: RootKey, reply: oneshot::Sender<Result<Answer<NewAccessKey>, Refusal>> },
-    Wait { ticket: u64, request: WaitRequest, handle: WaitSender },
-    PeerUp { peer: NodeId, session: u64, frames: mpsc::Sender<v1::Frame> },
+    Input {
+        input: Input,
+        room: Room,
+    },
+    Execute {
+        request: Box<Execute>,
+        traceparent: Option<String>,
+        reply: oneshot::Sender<Result<Executed, Refusal>>,
+    },
+    RootKey {
+        request: RootKey,
+        traceparent: Option<String>,
+        reply: oneshot::Sender<Result<Answer<NewAccessKey>, Refusal>>,
+    },
+    Wait {
+        ticket: u64,
+        request: WaitRequest,
+        handle: WaitSender,
+    },
+    PeerUp {
+        peer: NodeId,
+        session: u64,
+        frames: mpsc::Sender<v1::Frame>,
+    },
     Stop,
 }
 
@@ -386,7 +408,8 @@ impl Core {
     /// When the node is stopping; the inner result is the node's.
     pub async fn execute(&self, request: Execute) -> Result<Result<Executed, Refusal>, Stopping> {
         let (reply, answer) = oneshot::channel();
-        self.send(Message::Execute { request: Box::new(request), reply }).await?;
+        let traceparent = traces::traceparent();
+        self.send(Message::Execute { request: Box::new(request), traceparent, reply }).await?;
         answer.await.map_err(|_| Stopping)
     }
 
@@ -401,7 +424,7 @@ impl Core {
     ) -> Result<Result<Answer<NewAccessKey>, Refusal>, Stopping> {
         let (reply, answer) = oneshot::channel();
         let request = RootKey { account, request_id };
-        self.send(Message::RootKey { request, reply }).await?;
+        self.send(Message::RootKey { request, traceparent: traces::traceparent(), reply }).await?;
         answer.await.map_err(|_| Stopping)
     }
 

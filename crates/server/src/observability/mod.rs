@@ -1,4 +1,7 @@
 //! Metrics, logs and traces. None of them may contain a secret.
 
+mod collector;
+mod exporter;
 pub mod metrics;
 pub mod telemetry;
+pub(crate) mod traces;

@@ -6,16 +6,15 @@
 //! **Must not know:** what is logged.
 
 use opentelemetry::trace::TracerProvider as _;
-use opentelemetry_otlp::{WithExportConfig as _, WithTonicConfig as _};
-use opentelemetry_sdk::{Resource, trace::SdkTracerProvider};
+use opentelemetry_sdk::trace::SdkTracerProvider;
 use thiserror::Error;
-use tonic::transport::ClientTlsConfig;
 use tracing::{Level, Subscriber};
 use tracing_subscriber::{
     EnvFilter, Layer, filter::Targets, fmt::MakeWriter, layer::SubscriberExt as _,
     util::SubscriberInitExt as _,
 };
 
+use super::{collector::Collector, exporter, traces::TRACER};
 use crate::config::{Log, LogFormat, Otlp};
 
 /// What must be told when the process ends.
@@ -29,9 +28,17 @@ pub enum TelemetryError {
     /// The filter does not parse.
     #[error("the log filter `{0}` is wrong: {1}")]
     Filter(String, tracing_subscriber::filter::ParseError),
-    /// The exporter's endpoint does not.
+    /// The exporter for the named setting cannot be built.
     #[error("cannot export traces to `{0}`: {1}")]
     Exporter(String, opentelemetry_otlp::ExporterBuildError),
+    /// A trace setting has an unusable value.
+    #[error("`{name}` is invalid: {reason}")]
+    Setting {
+        /// The setting or environment variable.
+        name: String,
+        /// The problem with its value.
+        reason: String,
+    },
     /// Something was installed before.
     #[error("logging was set up twice")]
     Twice,
@@ -40,18 +47,24 @@ pub enum TelemetryError {
 /// Installs the subscriber. Logs go to standard error. Call within a tokio runtime: the exporter
 /// needs one.
 pub fn install(log: &Log, otlp: &Otlp) -> Result<Telemetry, TelemetryError> {
-    let (subscriber, traces) = subscriber(log, otlp, std::io::stderr)?;
+    let collector = Collector::configured(otlp)?;
+    // The SDK warns of invalid variables while it builds the provider.
+    let logs = subscriber(log, None, std::io::stderr)?;
+    let build = || collector.map(exporter::provider).transpose();
+    let traces = tracing::subscriber::with_default(logs, build)?;
+    let subscriber = subscriber(log, traces.as_ref(), std::io::stderr)?;
     subscriber.try_init().map_err(|_| TelemetryError::Twice)?;
+    if let Some(provider) = &traces {
+        TRACER.get_or_init(|| provider.tracer("writ"));
+    }
     Ok(Telemetry { traces })
 }
 
-type Traces = Option<SdkTracerProvider>;
-
 fn subscriber<W>(
     log: &Log,
-    otlp: &Otlp,
+    traces: Option<&SdkTracerProvider>,
     writer: W,
-) -> Result<(Box<dyn Subscriber + Send + Sync>, Traces), TelemetryError>
+) -> Result<Box<dyn Subscriber + Send + Sync>, TelemetryError>
 where
     W: for<'a> MakeWriter<'a> + Send + Sync + 'static,
 {
@@ -62,30 +75,16 @@ where
         LogFormat::Human => lines.with_ansi(false).boxed(),
         LogFormat::Json => lines.json().flatten_event(true).boxed(),
     };
-    let traces = otlp.endpoint.as_deref().map(exporter).transpose()?;
     let registry = tracing_subscriber::registry();
-    let Some(provider) = &traces else {
+    let Some(provider) = traces else {
         // A global filter is cheaper than one filter per layer.
-        return Ok((Box::new(registry.with(lines).with(filter)), None));
+        return Ok(Box::new(registry.with(lines).with(filter)));
     };
     // The log filter does not apply to traces. Debug events may hold user names, so they stay out.
     let spans = tracing_opentelemetry::layer()
         .with_tracer(provider.tracer("writ"))
         .with_filter(Targets::new().with_target(env!("CARGO_CRATE_NAME"), Level::INFO));
-    Ok((Box::new(registry.with(lines.with_filter(filter)).with(spans)), traces))
-}
-
-fn exporter(endpoint: &str) -> Result<SdkTracerProvider, TelemetryError> {
-    let mut roots = rustls::RootCertStore::empty();
-    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-    let exporter = opentelemetry_otlp::SpanExporter::builder()
-        .with_tonic()
-        .with_endpoint(endpoint)
-        .with_tls_config(ClientTlsConfig::new().trust_anchors(roots.roots))
-        .build()
-        .map_err(|error| TelemetryError::Exporter(endpoint.to_owned(), error))?;
-    let resource = Resource::builder().with_service_name("writ").build();
-    Ok(SdkTracerProvider::builder().with_resource(resource).with_batch_exporter(exporter).build())
+    Ok(Box::new(registry.with(lines.with_filter(filter)).with(spans)))
 }
 
 impl Telemetry {
@@ -138,9 +137,8 @@ mod tests {
     fn json_lines_carry_the_fields_of_the_event_and_of_its_spans() {
         let lines = Lines::default();
         let writer = lines.clone();
-        let subscriber =
-            subscriber(&log(LogFormat::Json), &Otlp::default(), move || writer.clone());
-        tracing::subscriber::with_default(subscriber.unwrap().0, || {
+        let subscriber = subscriber(&log(LogFormat::Json), None, move || writer.clone());
+        tracing::subscriber::with_default(subscriber.unwrap(), || {
             let _span = tracing::info_span!("aws", request_id = "r-1").entered();
             tracing::debug!("is filtered");
             tracing::info!(peer = 2, "the stream ended");
@@ -196,8 +194,9 @@ mod tests {
         let incoming = tonic::transport::server::TcpIncoming::from(listener);
         let server = Server::builder().add_service(Collector(sender));
         let server = tokio::spawn(server.serve_with_incoming(incoming));
-        let subscriber = subscriber(&log(LogFormat::Human), &Otlp { endpoint }, io::sink);
-        let (subscriber, traces) = subscriber.unwrap();
+        let collector = super::Collector::configured(&Otlp { endpoint }).unwrap().unwrap();
+        let traces = Some(exporter::provider(collector).unwrap());
+        let subscriber = subscriber(&log(LogFormat::Human), traces.as_ref(), io::sink).unwrap();
         tracing::subscriber::with_default(subscriber, || {
             tracing::info_span!("aws", request_id = "r-1", action = "GetUser").in_scope(|| ());
         });

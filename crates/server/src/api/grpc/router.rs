@@ -57,6 +57,7 @@ pub(crate) async fn serve(
         .max_decoding_message_size(MESSAGE_BYTES_MAX)
         .max_encoding_message_size(MESSAGE_BYTES_MAX);
     let router = rpc::tls::server(&cluster.local.identity, &cluster.local.ca_pem)?
+        .layer(crate::observability::traces::grpc_layer())
         .layer(VerifyLayer::new(authenticator))
         .add_service(known(cluster.control.service(peers)))
         .add_service(known(replication))

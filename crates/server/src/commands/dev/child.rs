@@ -46,7 +46,7 @@ pub(super) fn spawn(
     for (name, _) in std::env::vars_os() {
         let name = name.to_string_lossy().into_owned();
         // What all nodes may have alike.
-        let kept = ["WRIT_LOG", "WRIT_LOG_FORMAT"].contains(&name.as_str())
+        let kept = ["WRIT_LOG", "WRIT_LOG_FORMAT", "WRIT_OTLP_ENDPOINT"].contains(&name.as_str())
             || ["WRIT_WEB_IDENTITY_", "WRIT_AUDIT_"].iter().any(|kept| name.starts_with(kept));
         if name.starts_with("WRIT_") && !kept {
             command.env_remove(name);

@@ -32,6 +32,7 @@ use super::{
     files::{Files, Job},
     root_key_input, wait_input,
 };
+use crate::observability::traces::{self, ApplySpans};
 
 /// Inputs that are handled under one lock, at most: readers wait as long.
 const BATCH_MAX: usize = 128;
@@ -146,8 +147,9 @@ pub struct Task {
     journal: Arc<dyn Journal>,
     pub(super) limits: Limits,
     durable: watch::Sender<Durable>,
-    /// Taken in and not handled: there was no room for what would come of them, or the turn ended.
-    inbox: VecDeque<(Input, Room)>,
+    /// Inputs that wait for room or for the next turn, each with its caller's `traceparent`.
+    inbox: VecDeque<(Input, Room, Option<String>)>,
+    apply_spans: ApplySpans,
     /// Records that wait for the append that is under way.
     records: VecDeque<LogRecord>,
     records_bytes: usize,
@@ -193,6 +195,7 @@ impl Task {
             journal,
             durable: watch::channel(Durable::Upto(durable_lsn)).0,
             inbox: VecDeque::new(),
+            apply_spans: ApplySpans::default(),
             records: VecDeque::new(),
             records_bytes: 0,
             appending: None,
@@ -298,7 +301,7 @@ impl Task {
 
     /// Puts a message into the inbox; who is to be answered is remembered.
     fn take_in(&mut self, now: Timestamp, message: Message) {
-        let (input, room) = match message {
+        let entry = match message {
             Message::Input { input, room } => {
                 if let Input::CancelWait { ticket } = input {
                     self.waits.remove(&ticket);
@@ -306,32 +309,32 @@ impl Task {
                 if let Input::PeerDown { peer, session } = input {
                     self.end_stream(peer, session);
                 }
-                (input, room)
+                (input, room, None)
             }
-            Message::Execute { request, reply } => {
+            Message::Execute { request, traceparent, reply } => {
                 let ticket = self.ticket();
                 self.repliers.insert(ticket, reply);
-                (execute_input(ticket, self.shared.clock.wall(), *request), None)
+                (execute_input(ticket, self.shared.clock.wall(), *request), None, traceparent)
             }
-            Message::RootKey { request, reply } => {
+            Message::RootKey { request, traceparent, reply } => {
                 let ticket = self.ticket();
                 self.root_keys.insert(ticket, reply);
-                (root_key_input(ticket, self.shared.clock.wall(), request), None)
+                (root_key_input(ticket, self.shared.clock.wall(), request), None, traceparent)
             }
             Message::Wait { ticket, request, handle } => {
                 self.waits.insert(ticket, handle);
-                (wait_input(ticket, request, now), None)
+                (wait_input(ticket, request, now), None, None)
             }
             Message::PeerUp { peer, session, frames } => {
                 self.streams.insert((peer, session), Outlet::new(frames));
-                (Input::PeerUp { peer, session }, None)
+                (Input::PeerUp { peer, session }, None, None)
             }
             Message::Stop => {
                 self.stopping = true;
                 return;
             }
         };
-        self.inbox.push_back((input, room));
+        self.inbox.push_back(entry);
     }
 
     fn ticket(&self) -> u64 {
@@ -343,7 +346,8 @@ impl Task {
     fn handle(&mut self, inputs: Vec<Input>) {
         let now = self.shared.clock.now();
         let mut effects = Vec::new();
-        let (durable_lsn, is_awaited) = {
+        let started = traces::start_time();
+        let (id, durable_lsn, is_awaited) = {
             let shared = Arc::clone(&self.shared);
             let mut node = shared.node.write().unwrap_or_else(PoisonError::into_inner);
             for input in inputs {
@@ -354,8 +358,12 @@ impl Task {
             if node.next_wakeup().is_some_and(|at| at <= now) {
                 effects.extend(node.handle(now, Input::Tick));
             }
-            (node.durable_lsn(), node.is_disk_awaited())
+            (node.id(), node.durable_lsn(), node.is_disk_awaited())
         };
+        if let Some(started) = started {
+            self.apply_spans.start(id, started, &effects);
+            self.apply_spans.end(durable_lsn);
+        }
         for effect in effects {
             self.perform(effect);
         }
@@ -390,9 +398,9 @@ impl Task {
         let mut waiting = self.waiting_bytes() + persisted_bytes(effects);
         let upto = self.limits.waiting_bytes_max.min(waiting + self.limits.turn_bytes_max);
         while waiting < upto
-            && let Some((input, room)) = self.inbox.pop_front()
+            && let Some((input, room, traceparent)) = self.inbox.pop_front()
         {
-            let more = node.handle(now, input);
+            let more = node.handle_traced(now, input, traceparent.as_deref());
             waiting += persisted_bytes(&more);
             effects.extend(more);
             drop(room);

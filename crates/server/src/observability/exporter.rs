@@ -1,0 +1,125 @@
+//! Sends spans to an OTLP collector over gRPC or HTTP.
+//!
+//! **Invariants.** Requests never wait for the collector. The SDK drops spans when its queue fills.
+
+use std::{error::Error, sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use http::{Request, Response};
+use opentelemetry::{KeyValue, trace::SpanKind};
+use opentelemetry_http::{HttpClient, HttpError};
+use opentelemetry_otlp::{
+    ExporterBuildError, Protocol, SpanExporter, WithExportConfig as _, WithHttpConfig as _,
+    WithTonicConfig as _,
+};
+use opentelemetry_sdk::{
+    Resource,
+    error::{OTelSdkError, OTelSdkResult},
+    resource::{EnvResourceDetector, TelemetryResourceDetector},
+    trace::{SdkTracerProvider, SpanData},
+};
+use rustls::{ClientConfig, RootCertStore};
+use tokio::runtime::Handle;
+use tonic::transport::ClientTlsConfig;
+
+use super::{
+    collector::{Collector, Setting},
+    telemetry::TelemetryError,
+};
+
+/// The spans of the listeners. An `otel.kind` field on them would also appear in log lines.
+const SERVER_SPANS: [&str; 2] = ["aws", "grpc"];
+
+/// Builds the pipeline. It connects when it exports the first batch. Needs a tokio runtime.
+pub(super) fn provider(collector: Collector) -> Result<SdkTracerProvider, TelemetryError> {
+    let Collector { source, url, protocol, timeout, roots } = collector;
+    let builder = SpanExporter::builder();
+    let otlp = if protocol == Protocol::Grpc {
+        let mut builder = builder.with_tonic();
+        // tonic refuses a TLS configuration for a Unix socket.
+        if !url.starts_with("unix://") {
+            builder = builder.with_tls_config(ClientTlsConfig::new().trust_anchors(roots.roots));
+        }
+        builder.with_endpoint(url).with_timeout(timeout).build()
+    } else {
+        let builder = builder.with_http().with_protocol(protocol).with_timeout(timeout);
+        Client::new(roots)
+            .map_err(|error| ExporterBuildError::InternalFailure(error.to_string()))
+            .and_then(|client| builder.with_endpoint(url).with_http_client(client).build())
+    };
+    let otlp = Arc::new(otlp.map_err(|error| TelemetryError::Exporter(source, error))?);
+    let exporter = Exporter { otlp, timeout, runtime: Handle::current() };
+    Ok(SdkTracerProvider::builder().with_resource(resource()).with_batch_exporter(exporter).build())
+}
+
+/// Later entries override earlier ones.
+fn resource() -> Resource {
+    let name = Setting::variable("OTEL_SERVICE_NAME");
+    Resource::builder_empty()
+        .with_service_name("writ")
+        .with_attribute(KeyValue::new("service.version", env!("CARGO_PKG_VERSION")))
+        .with_detector(Box::new(TelemetryResourceDetector))
+        .with_detector(Box::new(EnvResourceDetector::new()))
+        .with_attributes(name.map(|name| KeyValue::new("service.name", name.value)))
+        .build()
+}
+
+/// Runs each export on the tokio runtime, because the SDK's batch thread has no timers or I/O.
+#[derive(Debug)]
+struct Exporter {
+    otlp: Arc<SpanExporter>,
+    /// Covers connecting and all retries.
+    timeout: Duration,
+    runtime: Handle,
+}
+
+impl opentelemetry_sdk::trace::SpanExporter for Exporter {
+    async fn export(&self, mut batch: Vec<SpanData>) -> OTelSdkResult {
+        for span in batch.iter_mut().filter(|span| SERVER_SPANS.contains(&&*span.name)) {
+            span.span_kind = SpanKind::Server;
+        }
+        let (otlp, timeout) = (Arc::clone(&self.otlp), self.timeout);
+        let export = self.runtime.spawn(async move {
+            let result = tokio::time::timeout(timeout, otlp.export(batch)).await;
+            result.unwrap_or(Err(OTelSdkError::Timeout(timeout)))
+        });
+        export.await.map_err(|error| OTelSdkError::InternalFailure(error.to_string()))?
+    }
+
+    fn set_resource(&mut self, resource: &Resource) {
+        // The SDK calls this before the first export, so no task shares the exporter.
+        if let Some(otlp) = Arc::get_mut(&mut self.otlp) {
+            otlp.set_resource(resource);
+        }
+    }
+}
+
+/// An HTTP client that logs why a request failed. The SDK reports only "network error".
+#[derive(Debug)]
+struct Client(reqwest::Client);
+
+impl Client {
+    fn new(roots: RootCertStore) -> Result<Self, HttpError> {
+        let ring = Arc::new(rustls::crypto::ring::default_provider());
+        let tls = ClientConfig::builder_with_provider(ring)
+            .with_safe_default_protocol_versions()?
+            .with_root_certificates(roots)
+            .with_no_client_auth();
+        // A redirect could send the headers, which often hold an API key, to another host.
+        let builder = reqwest::Client::builder().redirect(reqwest::redirect::Policy::none());
+        Ok(Self(builder.tls_backend_preconfigured(tls).build()?))
+    }
+}
+
+#[tonic::async_trait]
+impl HttpClient for Client {
+    async fn send_bytes(&self, request: Request<Bytes>) -> Result<Response<Bytes>, HttpError> {
+        self.0.send_bytes(request).await.inspect_err(|error| {
+            // The outermost error quotes the URL, which may hold a secret.
+            let causes = std::iter::successors(error.source(), |&cause| Error::source(cause));
+            if let Some(cause) = causes.last() {
+                tracing::warn!(%cause, "cannot reach the trace collector");
+            }
+        })
+    }
+}
