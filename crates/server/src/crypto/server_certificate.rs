@@ -58,6 +58,12 @@ impl ServerCertificate {
         Arc::clone(&self.current.read().unwrap_or_else(PoisonError::into_inner).config).into()
     }
 
+    /// Returns the certificate in use, as PEM.
+    pub fn pem(&self) -> String {
+        let current = self.current.read().unwrap_or_else(PoisonError::into_inner);
+        current.chain.first().map(|leaf| super::pki::to_pem(leaf)).unwrap_or_default()
+    }
+
     /// Reloads the files when they change, until shutdown.
     pub async fn watch(self: Arc<Self>, mut stop: Stop) {
         let mut reported = None;
@@ -107,7 +113,8 @@ fn load(chain: Vec<CertificateDer<'static>>, path: &Path) -> Result<Loaded, Cert
 }
 
 fn read(path: &Path) -> Result<String, CertificateError> {
-    std::fs::read_to_string(path).map_err(|error| unusable(path, error.to_string()))
+    let text = cli::text_file::read(path).map_err(|error| unusable(path, error.to_string()))?;
+    Ok(model::pem::normalize(&text))
 }
 
 fn unusable(path: &Path, cause: impl Into<String>) -> CertificateError {

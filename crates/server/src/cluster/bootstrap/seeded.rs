@@ -26,7 +26,7 @@ const WARN_EVERY: Duration = Duration::from_secs(30);
 pub fn discovery(config: &Config) -> Result<Option<Arc<Discovery>>, BootstrapError> {
     let Some(path) = &config.bootstrap.secret_file else { return Ok(None) };
     let unusable = |why| BootstrapError::SecretFile(path.display().to_string(), why);
-    let text = std::fs::read_to_string(path).map_err(|error| unusable(error.to_string()))?;
+    let text = cli::text_file::read(path).map_err(|error| unusable(error.to_string()))?;
     let text = Secret::new(text);
     let secret = text.expose().trim().as_bytes();
     if secret.len() < SECRET_BYTES_MIN {
