@@ -177,6 +177,11 @@ fn quorum(survey: &Survey) -> Vec<Finding> {
         let detail = format!("{count}; the next failure loses the quorum");
         check.add(Level::Warning, None, detail, "keep three or five writers running");
     }
+    for view in survey.views.values().filter(|view| view.leader != 0 && view.control_plane_stalled)
+    {
+        let detail = "its Raft leader is silent or commits nothing".to_owned();
+        check.add(Level::Problem, Some(view.node), detail, CHECK_LINKS);
+    }
     for view in survey.views.values().filter(|view| view.leader == 0) {
         check.add(Level::Problem, Some(view.node), "knows no Raft leader".to_owned(), CHECK_LINKS);
     }

@@ -29,6 +29,7 @@ use crate::{
         control::{self, CommandError},
         membership::{drain, removal},
     },
+    crypto::server_certificate::ServerCertificate,
     runtime::{clock, random},
 };
 
@@ -46,12 +47,14 @@ pub(super) const TOKEN_PREFIX: &str = "writ-join-";
 /// The service.
 pub struct Clusters {
     guard: Arc<Guard>,
+    /// The certificate of the AWS listener, for the node report.
+    tls: Option<Arc<ServerCertificate>>,
 }
 
 impl Clusters {
     /// Returns the service.
-    pub fn new(guard: Arc<Guard>) -> Self {
-        Self { guard }
+    pub fn new(guard: Arc<Guard>, tls: Option<Arc<ServerCertificate>>) -> Self {
+        Self { guard, tls }
     }
 
     /// Records a change, then refuses who may not make it, or makes it.
@@ -69,9 +72,10 @@ impl Clusters {
     {
         let who = who(&self.guard, &request)?;
         let message = request.into_inner();
+        let tls = self.tls.clone();
         let change = move |guard: Arc<Guard>, who, request_id| async move {
             authorize(&guard, &who, &format!("writ:{name}"), Concern::Cluster).await?;
-            change(Self { guard }, message, request_id).await
+            change(Self { guard, tls }, message, request_id).await
         };
         recorded(&self.guard, who, name, parameters, change).await
     }
@@ -347,7 +351,7 @@ impl Cluster for Clusters {
         counted(&self.guard, "GetNodeReport", async {
             let who = who(&self.guard, &request)?;
             authorize(&self.guard, &who, "writ:GetClusterStatus", Concern::Cluster).await?;
-            node_report::build(&self.guard.cluster).await
+            node_report::build(&self.guard.cluster, self.tls.as_deref()).await
         })
         .await
     }
@@ -384,6 +388,7 @@ impl Cluster for Clusters {
     ) -> Result<Response<v1::RemoveNodeReply>, Status> {
         counted(&self.guard, "RemoveNode", async {
             let v1::RemoveNodeRequest { node } = *request.get_ref();
+            let tls = self.tls.clone();
             let change = move |this: Self, _, _| async move { this.remove(node).await };
             self.change(request, "RemoveNode", json!({ "node": node }), change).await
         })

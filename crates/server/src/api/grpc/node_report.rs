@@ -5,20 +5,25 @@ use std::{os::unix::fs::MetadataExt as _, path::Path};
 use tonic::Status;
 use wire::v1::{CertificateReport, DiskReport, GetNodeReportReply};
 
-use crate::{cluster::Cluster, runtime::clock};
+use crate::{cluster::Cluster, crypto::server_certificate::ServerCertificate, runtime::clock};
 
-pub(super) async fn build(cluster: &Cluster) -> Result<GetNodeReportReply, Status> {
+pub(super) async fn build(
+    cluster: &Cluster,
+    tls: Option<&ServerCertificate>,
+) -> Result<GetNodeReportReply, Status> {
     let data_dir = cluster.data_dir.clone();
     let disks = tokio::task::spawn_blocking(move || disks(&data_dir)).await;
+    let mut certificates = vec![
+        certificate("node", &cluster.local.identity.chain_pem),
+        certificate("CA", &cluster.local.ca_pem),
+    ];
+    certificates.extend(tls.map(|tls| certificate("TLS", &tls.pem())));
     Ok(GetNodeReportReply {
         node: cluster.local.node,
         wall_ms: clock::wall().ms(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
         disks: disks.map_err(|_| Status::unavailable("the node is stopping"))?,
-        certificates: vec![
-            certificate("node", &cluster.local.identity.chain_pem),
-            certificate("CA", &cluster.local.ca_pem),
-        ],
+        certificates,
         voters: cluster.control.metrics().voters,
     })
 }

@@ -23,7 +23,7 @@ use crate::{
     authn::sigv4::Authenticator,
     authz::checker::Checker,
     cluster::{discovery::Discovery, raft_peers, streams::Streams},
-    crypto::pki::KeyEncryptionKey,
+    crypto::{pki::KeyEncryptionKey, server_certificate::ServerCertificate},
     observability::metrics::Listener,
     runtime::{descriptors::per_address, shutdown::Stop},
     service::dispatch::Dispatcher,
@@ -38,6 +38,7 @@ pub(crate) struct Router {
     pub(crate) authenticator: Arc<Authenticator>,
     pub(crate) dispatcher: Arc<Dispatcher>,
     pub(crate) checker: Arc<Checker>,
+    pub(crate) tls: Option<Arc<ServerCertificate>>,
     pub(crate) discovery: Option<Arc<Discovery>>,
     pub(crate) kek: Option<Arc<KeyEncryptionKey>>,
 }
@@ -49,7 +50,7 @@ pub(crate) async fn serve(
     connections_max: usize,
     mut stop: Stop,
 ) -> Result<(), Error> {
-    let Router { guard, authenticator, dispatcher, checker, discovery, kek } = router;
+    let Router { guard, authenticator, dispatcher, checker, tls, discovery, kek } = router;
     let cluster = &guard.cluster;
     let peers = raft_peers(cluster);
     let own = || Arc::clone(&guard);
@@ -67,7 +68,7 @@ pub(crate) async fn serve(
         .add_service(known(AuthorizationServer::new(Authorizations::new(own(), checker))))
         .add_service(known(AccessServer::new(AccessQuestions::new(own()))))
         .add_service(known(PropagationServer::new(Propagations::new(own()))))
-        .add_service(known(ClusterServer::new(Clusters::new(own()))))
+        .add_service(known(ClusterServer::new(Clusters::new(own(), tls))))
         .add_service(known(ConflictsServer::new(ConflictInbox::new(own()))))
         .add_service(known(ReadsServer::new(ReadCalls::new(own(), dispatcher))));
     let open =

@@ -101,6 +101,7 @@ impl Listeners {
             authenticator: authenticator.clone(),
             dispatcher: dispatcher.clone(),
             checker: Arc::new(Checker::new(cache, services)),
+            tls: self.transport.certificate.clone(),
             discovery,
             kek,
         };
