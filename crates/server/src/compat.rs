@@ -1,5 +1,5 @@
-//! Paths that release 0.1.0 exported. They stay for programs that use them; Writ itself uses the
-//! current paths.
+//! Paths that release 0.1.0 exported. Writ itself uses the current paths. `App` stands for
+//! `Cluster`, and functions that took an `App` take the handle of their own layer.
 
 #[doc(hidden)]
 pub use crate::{

@@ -3,5 +3,6 @@
 mod collector;
 mod exporter;
 pub mod metrics;
+mod released_targets;
 pub mod telemetry;
 pub(crate) mod traces;

@@ -68,7 +68,7 @@ fn subscriber<W>(
 where
     W: for<'a> MakeWriter<'a> + Send + Sync + 'static,
 {
-    let filter = EnvFilter::try_new(&log.filter)
+    let filter = EnvFilter::try_new(super::released_targets::translate(&log.filter))
         .map_err(|error| TelemetryError::Filter(log.filter.clone(), error))?;
     let lines = tracing_subscriber::fmt::layer().with_writer(writer);
     let lines = match log.format {
