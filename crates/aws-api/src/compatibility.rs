@@ -24,7 +24,7 @@ fn table(service: Service) -> String {
     let row = |name: &str, note: &str| format!("| {name} | {} | {note} |\n", asked(name));
     let mut rows: Vec<String> = actions(service).map(|one| row(one.name, one.note)).collect();
     rows.sort();
-    let head = "| action | asks for | on | conditions may ask for | not as AWS |\n";
+    let head = "| Action | Permissions | Resources | Condition keys | Differences from AWS |\n";
     format!("{head}|---|---|---|---|---|\n{}", rows.concat())
 }
 

@@ -15,6 +15,12 @@ file is an error. To give a list, repeat the flag or separate the values with co
 `writ server config` prints the effective settings as a file that you can edit and use.
 ";
 
+const COMMON: &str = "\
+A command finds the cluster through a *context*: the nodes' addresses and the CA certificate. Create
+one with `writ context add`, or name a file in `WRIT_CONTEXT_FILE`. The command signs its calls with
+your AWS credentials, such as `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`.
+";
+
 const CLI: &str = "\
 | Exit status | Meaning |
 |---|---|
@@ -23,7 +29,7 @@ const CLI: &str = "\
 | 2 | Wrong usage |
 | 3 | The change has not propagated |
 | 4 | Denied |
-| 7 | No node could be reached |
+| 7 | No node could be reached or could answer |
 ";
 
 #[test]
@@ -52,7 +58,7 @@ fn cli_page_matches_the_commands() {
     let mut writ = Arguments::command().disable_help_subcommand(true);
     writ.build();
     let mut page = format!("# Command line\n\n{GENERATED}\n\n{CLI}\n## Common options\n\n");
-    page += "The commands that contact a cluster take these options.\n";
+    page += COMMON;
     page += &table(common().get_arguments());
     page.extend(writ.get_subcommands().map(section));
     expect_file!["../../../docs/cli.md"].assert_eq(&page);

@@ -38,8 +38,8 @@ pub struct DevArguments {
     /// The directory for all nodes' data and for the credentials.
     #[arg(long, default_value = "writ-dev")]
     data_dir: PathBuf,
-    /// The first port. Node N serves the AWS APIs on this port + 10 (N - 1), and gRPC and health
-    /// checks on the next two ports.
+    /// The first node's AWS port; each further node's is 10 higher. A node serves gRPC and health
+    /// checks on the two ports after its AWS port.
     #[arg(long, default_value_t = 7400, value_parser = clap::value_parser!(u16).range(1..=65000))]
     base_port: u16,
     /// For fault injection: nodes reach each other through a TCP relay that you run, one port above

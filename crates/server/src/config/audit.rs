@@ -39,7 +39,7 @@ impl Default for AuditSettings {
 /// The same as flags and environment variables.
 #[derive(Clone, Debug, Default, Args)]
 pub struct AuditFlags {
-    /// Record every call in the audit trail.
+    /// Record IAM and STS calls and cluster changes in the audit trail.
     #[arg(long, env = "WRIT_AUDIT_ENABLED")]
     pub audit_enabled: Option<bool>,
     /// The longest time, in seconds, until an audit record appears in a log file.

@@ -37,7 +37,7 @@ pub struct Flags {
     /// The node's role, `writer` or `replica`. It is fixed at the first start.
     #[arg(long, env = "WRIT_NODE_ROLE")]
     pub role: Option<Role>,
-    /// The node's region, a name that a wait can select. It is fixed at the first start.
+    /// The node's region, for `writ wait --scope region:NAME`. It is fixed at the first start.
     #[arg(long, env = "WRIT_NODE_REGION")]
     pub region: Option<String>,
     /// The listen address of the IAM and STS APIs.
