@@ -6,6 +6,7 @@ the tests of a module share a cluster.
 
 from conftest import token_of
 from test_credentials import refusal, text
+from test_web_identity import without_cause
 
 
 def test_openid_connect_providers_of_an_account(cluster):
@@ -98,9 +99,9 @@ def test_wrong_saml_providers_are_refused(cluster):
 
     metadata = text("metadata-1.xml")
     malformed = ("InvalidInput", 400, "Could not parse metadata")
-    assert refused("x" * 1000) == malformed
+    assert without_cause(refused("x" * 1000)) == malformed
     typed = metadata.replace("?>", '?><!DOCTYPE a [<!ENTITY b "c">]>', 1)
-    assert refused(typed) == malformed
+    assert without_cause(refused(typed)) == malformed
     assert refused(metadata + f"<!--{'x' * 131072}-->") == (
         "LimitExceeded", 409, "Cannot exceed quota for SAMLMetadataDocumentSize: 131072",
     )  # fmt: skip

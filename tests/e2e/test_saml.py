@@ -12,7 +12,7 @@ from conftest import Credentials, token_of
 from saml_idp import CBC, ENDPOINT, IdentityProvider, write_key
 from test_credentials import refusal
 from test_federation import allow
-from test_web_identity import anonymous
+from test_web_identity import anonymous, without_cause
 
 OWN = "https://writ.example.com/saml"
 SIGNATURE = ("InvalidIdentityToken", 400, "Response signature invalid")
@@ -100,12 +100,12 @@ def test_what_is_wrong_with_an_assertion_is_refused(cluster, idp, tmp_path):
         assert old in text
         return base64.b64encode(text.replace(old, new).encode()).decode()
 
-    assert asked(changed(">alice<", ">alicia<")) == SIGNATURE
-    assert asked(changed(">alice<", ">alice<!-- --><")) == SIGNATURE
-    assert asked(idp.response(attributes(named), assertion=False)) == SIGNATURE
+    assert without_cause(asked(changed(">alice<", ">alicia<"))) == SIGNATURE
+    assert without_cause(asked(changed(">alice<", ">alice<!-- --><"))) == SIGNATURE
+    assert without_cause(asked(idp.response(attributes(named), assertion=False))) == SIGNATURE
     # Another with the same name, whose certificate stands in its signature.
     other = IdentityProvider(tmp_path / "other")
-    assert asked(other.response(attributes(named))) == SIGNATURE
+    assert without_cause(asked(other.response(attributes(named)))) == SIGNATURE
     assert asked("%%%%") == ("InvalidIdentityToken", 400, "Invalid base64 SAMLResponse")
     assert asked(idp.response(attributes(named), "eve")) == DENIED
     absent = {key: f"{arn}-absent" for key, arn in named.items()}
@@ -130,7 +130,7 @@ def test_what_is_wrong_with_an_assertion_is_refused(cluster, idp, tmp_path):
     iam.update_saml_provider(
         SAMLProviderArn=named["PrincipalArn"], SAMLMetadataDocument=other.metadata
     )
-    assert asked(good) == SIGNATURE
+    assert without_cause(asked(good)) == SIGNATURE
     sts.assume_role_with_saml(**named, SAMLAssertion=other.response(attributes(named)))
 
 
@@ -152,7 +152,7 @@ def test_an_encrypted_assertion_gives_a_session(cluster, idp, tmp_path):
         return sts.assume_role_with_saml(**named, SAMLAssertion=idp.response(attributes(named), **how))
 
     (first_key, first), (second_key, second) = new_key("first"), new_key("second")
-    assert refusal(ask, encrypt_for=first) == unreadable
+    assert without_cause(refusal(ask, encrypt_for=first)) == unreadable
     shown = update(AddPrivateKey=first_key, AssertionEncryptionMode="Required")
     assert shown["AssertionEncryptionMode"] == "Required"
     [old] = shown["PrivateKeyList"]
@@ -164,7 +164,7 @@ def test_an_encrypted_assertion_gives_a_session(cluster, idp, tmp_path):
     # What AES-CBC encrypted must be signed as it comes.
     for how in signed[1:]:
         ask(encrypt_for=first, cipher=CBC, **how)
-    assert refusal(ask, encrypt_for=first, cipher=CBC) == unreadable
+    assert without_cause(refusal(ask, encrypt_for=first, cipher=CBC)) == unreadable
     assert refusal(ask, encrypt_for=second) == unreadable
     clear = "Assertion is not encrypted, as the specified provider requires"
     assert refusal(ask) == ("InvalidIdentityToken", 400, clear)

@@ -66,6 +66,14 @@ def dev_environment(tmp_path_factory, host):
     }
 
 
+def without_cause(refused):
+    """Removes the cause that must follow AWS's text in a refusal."""
+    code, status, message = refused
+    text, _, cause = message.partition(": ")
+    assert cause, message
+    return code, status, text
+
+
 def anonymous(cluster, number):
     """STS at a node, by nobody."""
     return boto3.session.Session().client(
@@ -218,14 +226,14 @@ def test_what_is_wrong_with_a_token_is_refused(cluster):
     # Nobody's key, a key of another issuer, and no key at all.
     whole = QUIET.token()
     other = Issuer(QUIET.url)
-    assert asked(other.token()) == NO_KEY
-    assert asked(whole[:-4] + "AAAA") == NO_KEY
-    assert asked(QUIET.token(header={"alg": "RS256", "kid": "none"})) == NO_KEY
-    assert asked(QUIET.token("ES256", header={"alg": "RS256", "kid": "rsa"})) == NO_KEY
+    assert without_cause(asked(other.token())) == NO_KEY
+    assert without_cause(asked(whole[:-4] + "AAAA")) == NO_KEY
+    assert without_cause(asked(QUIET.token(header={"alg": "RS256", "kid": "none"}))) == NO_KEY
+    assert without_cause(asked(QUIET.token("ES256", header={"alg": "RS256", "kid": "rsa"}))) == NO_KEY
     for algorithm in ("none", "None", "HS256"):
         header = {"alg": algorithm, "kid": "rsa"}
-        assert asked(QUIET.token(algorithm, header=header)) == NO_TOKEN
-    assert asked("opaque-access-token") == NO_TOKEN
+        assert without_cause(asked(QUIET.token(algorithm, header=header))) == NO_TOKEN
+    assert without_cause(asked("opaque-access-token")) == NO_TOKEN
     url = "https://other.example.com"
     assert asked(Issuer(url).token()) == (
         "InvalidIdentityToken", 400, f"No OpenIDConnect provider found in your account for {url}",

@@ -6,17 +6,15 @@
 //!
 //! **Must not know:** what was asked for.
 
+mod federation;
+
 use identity::{
     DelegationFault, Denial, EntityType, Error, KeyRefusal, MfaRefusal, Obstacle, Quota,
-    SimulationFault,
-    credentials::password_policy::PasswordRule,
-    iam::service_linked_role::LinkedRoleFault,
-    sts::{
-        outbound_federation::OutboundRefusal, saml_assertion::AssertionRefusal,
-        web_identity::TokenRefusal,
-    },
+    SimulationFault, credentials::password_policy::PasswordRule,
+    iam::service_linked_role::LinkedRoleFault, sts::outbound_federation::OutboundRefusal,
 };
 
+use self::federation::{assertion_refusal, not_trusted, provider_fault, token_refusal};
 use crate::{
     ApiError, Service,
     iam::{account_property, role_template},
@@ -70,6 +68,7 @@ pub fn error_of(error: &Error) -> ApiError {
         )),
         Error::UnmodifiableEntity { name } => protected(name),
         Error::LinkedRole(fault) => ApiError::invalid_input(linked_role(fault)),
+        Error::Provider(fault) => provider_fault(fault),
         Error::MalformedMetadata => ApiError::invalid_input("Could not parse metadata"),
         Error::UnusableSamlKey => ApiError::invalid_input(
             "The private key must be an unencrypted RSA key of 2048 to 4096 bits in PEM format.",
@@ -238,91 +237,6 @@ fn outbound_refusal(refusal: OutboundRefusal) -> ApiError {
              supported. Within a partition, use AssumeRole instead of web identity federation.",
         ),
     }
-}
-
-fn token_refusal(refusal: &TokenRefusal) -> ApiError {
-    let invalid = |text: String| ApiError::invalid_identity_token(text);
-    match refusal {
-        TokenRefusal::NotAToken => ApiError::invalid_identity_token(
-            "The ID Token provided is not a valid JWT. (You may see this error if you sent an \
-             Access Token)",
-        ),
-        TokenRefusal::MissingClaim { name } => invalid(format!("Missing a required claim: {name}")),
-        TokenRefusal::WrongClaim { name } => {
-            invalid(format!("The claim {name} is malformed or not supported"))
-        }
-        TokenRefusal::TooMuch => ApiError::invalid_identity_token("The token has too many claims"),
-        TokenRefusal::NoProvider { issuer } => {
-            invalid(format!("No OpenIDConnect provider found in your account for {issuer}"))
-        }
-        TokenRefusal::OwnIssuer => ApiError::invalid_identity_token(
-            "AssumeRoleWithWebIdentity with STS-issued tokens is not yet supported.",
-        ),
-        TokenRefusal::NoKey => ApiError::invalid_identity_token(
-            "Couldn't retrieve verification key from your identity provider, please reference \
-             AssumeRoleWithWebIdentity documentation for requirements",
-        ),
-        TokenRefusal::Thumbprint => ApiError::invalid_identity_token(
-            "OpenIDConnect provider's HTTPS certificate doesn't match configured thumbprint",
-        ),
-        TokenRefusal::Audience => ApiError::invalid_identity_token("Incorrect token audience"),
-        TokenRefusal::NotYet => ApiError::invalid_identity_token("The token is not valid yet"),
-        TokenRefusal::Expired { now, expired } => ApiError::expired_web_identity_token(format!(
-            "Token expired: current date/time {} must be before the expiration date/time {}",
-            now.secs(),
-            expired.secs()
-        )),
-        TokenRefusal::Unreachable => ApiError::idp_communication_error(
-            "The identity provider cannot be reached, or does not tell its keys. Try again later.",
-        ),
-    }
-}
-
-fn not_trusted(action: &str) -> ApiError {
-    ApiError::access_denied(format!("Not authorized to perform {action}"))
-}
-
-fn assertion_refusal(refusal: AssertionRefusal) -> ApiError {
-    let text = match refusal {
-        AssertionRefusal::NotBase64 => "Invalid base64 SAMLResponse",
-        AssertionRefusal::Malformed { part } => {
-            return ApiError::invalid_identity_token(format!(
-                "{part} in AuthnResponse is missing, malformed or not supported"
-            ));
-        }
-        AssertionRefusal::NoProvider => "Specified provider doesn't exist",
-        AssertionRefusal::MetadataExpired => {
-            "The metadata of the specified provider have expired. Update them."
-        }
-        AssertionRefusal::Signature => "Response signature invalid",
-        AssertionRefusal::Encryption => "Encrypted assertion cannot be decrypted",
-        AssertionRefusal::NotEncrypted => {
-            "Assertion is not encrypted, as the specified provider requires"
-        }
-        AssertionRefusal::Issuer => "Issuer not present in specified provider",
-        AssertionRefusal::Audience => "Response does not contain the required audience",
-        AssertionRefusal::Recipient => "Response is for another recipient",
-        AssertionRefusal::Role => {
-            "SAML Assertion doesn't contain the requested Role and Metadata in the attributes"
-        }
-        AssertionRefusal::NoSessionName => "RoleSessionName is required in AuthnResponse",
-        AssertionRefusal::SessionName => {
-            "RoleSessionName in AuthnResponse must match [a-zA-Z_0-9+=,.@-]{2,64}"
-        }
-        AssertionRefusal::SourceIdentity => {
-            "Source Identity must match [a-zA-Z_0-9+=,.@-]{2,64} and not begin with \"aws:\""
-        }
-        AssertionRefusal::NotYet => "Response is not valid yet",
-        AssertionRefusal::Expired => {
-            return ApiError::expired_web_identity_token("Response has expired");
-        }
-        AssertionRefusal::Late => {
-            return ApiError::expired_web_identity_token(
-                "Token must be redeemed within 5 minutes of issuance",
-            );
-        }
-    };
-    ApiError::invalid_identity_token(text)
 }
 
 fn key_refusal(refusal: KeyRefusal) -> ApiError {

@@ -372,8 +372,7 @@ pub enum KeyRefusal {
 pub struct Denial {
     /// AWS's text, from [`policy::denial_message`] or fixed.
     pub text: String,
-    /// More about it, sealed, for whoever may call `DecodeAuthorizationMessage`. Not of fixed
-    /// texts, and not at a node without data keys.
+    /// The input of `DecodeAuthorizationMessage`. Absent for fixed texts and without data keys.
     pub encoded: Option<Box<str>>,
 }
 
@@ -448,8 +447,7 @@ pub enum Error {
         /// Why.
         message: Denial,
     },
-    /// AWS: `InvalidAuthorizationMessageException`: what is to be decoded is no message that this
-    /// cluster encoded for the caller's account.
+    /// AWS: `InvalidAuthorizationMessageException`: the message was not encoded for this account.
     #[error("the authorization message is not valid")]
     InvalidAuthorizationMessage,
     /// AWS: `InvalidInput`, "Duplicate tag keys found. Please note that Tag keys are case
@@ -507,7 +505,10 @@ pub enum Error {
     /// AWS: `InvalidInput`: no service-linked role can be as it is asked for.
     #[error(transparent)]
     LinkedRole(LinkedRoleFault),
-    /// AWS: `InvalidInput`, "Could not parse metadata".
+    /// Writ cannot use an identity provider.
+    #[error(transparent)]
+    Provider(#[from] crate::iam::provider::ProviderFault),
+    /// Kept for programs that name it. Writ returns [`Self::Provider`], which has the cause.
     #[error("the SAML metadata are malformed, or of no identity provider")]
     MalformedMetadata,
     /// AWS: `InvalidInput`: what shall decrypt a SAML provider's assertions cannot.

@@ -10,7 +10,7 @@ use identity::{
     Command, Query,
     iam::saml_provider::{
         CreateSamlProvider, EncryptionMode, ListSamlProviders, ListedSamlProvider, OneSamlProvider,
-        SamlProvider, UpdateSamlProvider,
+        SamlProvider, UpdateSamlProvider, uuid,
     },
 };
 
@@ -86,8 +86,9 @@ pub(crate) fn write_created(xml: &mut Xml, provider: &SamlProvider) {
 
 /// The answer to `GetSAMLProvider`.
 pub(crate) fn write_got(xml: &mut Xml, provider: &SamlProvider) {
-    let SamlProvider { id: _, arn: _, created, expires, metadata, tags, encryption, private_keys } =
+    let SamlProvider { id, arn: _, created, expires, metadata, tags, encryption, private_keys } =
         provider;
+    xml.text("SAMLProviderUUID", uuid(*id));
     xml.text("SAMLMetadataDocument", metadata);
     xml.text("CreateDate", created);
     xml.text("ValidUntil", expires);

@@ -1,7 +1,10 @@
 //! The words of every refusal.
 
 use expect_test::{Expect, expect};
-use identity::OrganizationRefusal;
+use identity::{
+    OrganizationRefusal,
+    sts::{saml_assertion::AssertionRefusal, web_identity::TokenRefusal},
+};
 
 use super::*;
 
@@ -276,7 +279,7 @@ fn what_is_wrong_with_a_token_is_said() {
         InvalidIdentityToken (400): The ID Token provided is not a valid JWT. (You may see this error if you sent an Access Token)
         InvalidIdentityToken (400): Missing a required claim: sub
         InvalidIdentityToken (400): The claim exp is malformed or not supported
-        InvalidIdentityToken (400): The token has too many claims
+        InvalidIdentityToken (400): The token has too many claims: the limit is 200
         InvalidIdentityToken (400): No OpenIDConnect provider found in your account for X
         InvalidIdentityToken (400): AssumeRoleWithWebIdentity with STS-issued tokens is not yet supported.
         InvalidIdentityToken (400): Couldn't retrieve verification key from your identity provider, please reference AssumeRoleWithWebIdentity documentation for requirements
@@ -321,7 +324,7 @@ fn what_is_wrong_with_an_assertion_is_said() {
             InvalidIdentityToken (400): Assertion is not encrypted, as the specified provider requires
             InvalidIdentityToken (400): Issuer not present in specified provider
             InvalidIdentityToken (400): Response does not contain the required audience
-            InvalidIdentityToken (400): Response is for another recipient
+            InvalidIdentityToken (400): Response is for another recipient: use https://signin.aws.amazon.com/saml, optionally followed by /acs/ and this provider's SAMLProviderUUID
             InvalidIdentityToken (400): SAML Assertion doesn't contain the requested Role and Metadata in the attributes
             InvalidIdentityToken (400): RoleSessionName is required in AuthnResponse
             InvalidIdentityToken (400): RoleSessionName in AuthnResponse must match [a-zA-Z_0-9+=,.@-]{2,64}

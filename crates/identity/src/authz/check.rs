@@ -25,6 +25,7 @@ use crate::{
     sts::{
         federation::possible_keys,
         second_factor::{self, Presence},
+        web_identity::built_in,
     },
 };
 
@@ -177,6 +178,10 @@ pub(crate) fn context_of(
     given: &[(String, Vec<String>)],
 ) -> Context {
     let mut context = Context::new();
+    if let Principal::Role(_) = caller.principal {
+        // The session may come from a built-in provider. Keys in `given` override these.
+        built_in::KEY_PREFIXES.iter().for_each(|prefix| context.insert_unknown_under(prefix));
+    }
     insert_time(&mut context, now);
     for (key, values) in given {
         if !is_derived(key) {

@@ -16,6 +16,25 @@ use crate::{
     state::entity::{Entity, arn_word},
 };
 
+/// Why Writ cannot use an identity provider.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ProviderFault {
+    /// AWS: `InvalidInput`, "Could not parse metadata".
+    #[error("invalid SAML metadata at line {line}: {cause}")]
+    Metadata {
+        /// The line at which the parser stopped, from 1.
+        line: usize,
+        /// The rule that the document breaks.
+        cause: &'static str,
+    },
+    /// A trust policy allows a provider that issues opaque access tokens.
+    #[error("Writ cannot verify the OAuth 2.0 access tokens of `{host}`")]
+    AccessTokens {
+        /// The provider's name in the trust policy.
+        host: &'static str,
+    },
+}
+
 /// The ARN of a provider, such as `arn:aws:iam::ACCOUNT:oidc-provider/HOST/PATH`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProviderArn<N> {

@@ -223,6 +223,7 @@ pub(crate) fn max_session_duration(identity: &Identity, role: Entity) -> MaxSess
 fn trust(identity: &Identity, ctx: &Ctx<'_>, text: &str) -> Result<v1::Document, Error> {
     let document = Document::parse(text, DocumentKind::Trust)?;
     Quota::TrustPolicySize.allow(document.chars())?;
+    crate::sts::web_identity::built_in::check_supported(&document)?;
     let resolve = |arn: &str| {
         let (entity, _) = find_arn(identity, &arn.parse().ok()?)?;
         identity.can_act(entity).then_some(entity.id)

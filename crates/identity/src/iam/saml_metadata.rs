@@ -1,10 +1,10 @@
-//! SAML metadata: what an identity provider says of itself.
+//! Parses the SAML metadata of an identity provider.
 //!
-//! **Invariants.** One document of one entity. What the XML reader would have to resolve is
-//! refused: document types, entities, prefixes that nobody declared. Depth is bounded, and so is
-//! length by who calls.
+//! **Invariants.** Exactly one entity in a document is an identity provider, and only its keys
+//! count. The parser resolves no DTD or custom entity. It limits depth; the caller limits length.
+//! Each sign-in parses the stored document, so a document that a release accepted must stay valid.
 //!
-//! **Must not know:** whose a document is; assertions.
+//! **Must not know:** accounts, assertions.
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use model::Timestamp;
@@ -14,7 +14,7 @@ use quick_xml::{
     name::{Namespace, ResolveResult},
 };
 
-use crate::credentials::certificate::Certificate;
+use crate::{credentials::certificate::Certificate, iam::provider::ProviderFault};
 
 const METADATA: &str = "urn:oasis:names:tc:SAML:2.0:metadata";
 const SIGNATURE: &str = "http://www.w3.org/2000/09/xmldsig#";
@@ -23,7 +23,13 @@ const DEPTH_MAX: usize = 32;
 /// The longest entity id, in characters (SAML 2.0 metadata, 2.2.1).
 const ENTITY_ID_CHARS_MAX: usize = 1024;
 
-/// What a document says.
+/// The UTF-8 byte order mark, and the same bytes after a client has read them as Windows-1252.
+const BYTE_ORDER_MARKS: [&str; 2] = ["\u{feff}", "\u{ef}\u{bb}\u{bf}"];
+
+/// The rule that a document breaks.
+type Cause = &'static str;
+
+/// The identity provider that a document describes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct SamlMetadata {
     /// Who it is about.
@@ -37,6 +43,7 @@ pub(crate) struct SamlMetadata {
 /// Where in a document the reader is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Place {
+    Entities,
     Entity,
     IdentityProvider,
     SigningKey,
@@ -46,68 +53,83 @@ enum Place {
     Elsewhere,
 }
 
-/// Reads a document; `None` if it is none, or lacks what a provider needs.
-pub(crate) fn parse(text: &str) -> Option<SamlMetadata> {
+/// Parses a document. The text is already decoded, so its declared encoding has no effect.
+pub(crate) fn parse(text: &str) -> Result<SamlMetadata, ProviderFault> {
+    let text = BYTE_ORDER_MARKS.iter().find_map(|mark| text.strip_prefix(mark)).unwrap_or(text);
     let mut reader = NsReader::from_str(text);
     let config = reader.config_mut();
     config.enable_all_checks(true);
     config.expand_empty_elements = true;
+    read(&mut reader).map_err(|cause| {
+        let offset = usize::try_from(reader.buffer_position()).unwrap_or(usize::MAX);
+        let line = 1 + text.trim_end().bytes().take(offset).filter(|byte| *byte == b'\n').count();
+        let utf16 = "the document has NUL characters; convert it from UTF-16 to UTF-8";
+        ProviderFault::Metadata { line, cause: if text.contains('\0') { utf16 } else { cause } }
+    })
+}
+
+fn read(reader: &mut NsReader<&[u8]>) -> Result<SamlMetadata, Cause> {
     let mut found = Found::default();
-    let mut places: Vec<Place> = Vec::new();
     loop {
-        let (namespace, event) = reader.read_resolved_event().ok()?;
+        let (namespace, event) =
+            reader.read_resolved_event().map_err(|_| "the XML is not well-formed")?;
         match event {
             Event::Start(element) => {
                 let namespace = match namespace {
                     ResolveResult::Bound(Namespace(name)) => name,
                     ResolveResult::Unbound => "",
-                    ResolveResult::Unknown(_) => return None,
+                    ResolveResult::Unknown(_) => return Err("a namespace prefix is not declared"),
                 };
-                let place = found.enter(places.last().copied(), namespace, &element)?;
-                places.push(place);
-                if places.len() > DEPTH_MAX {
-                    return None;
-                }
+                found.enter(namespace, &element)?;
             }
-            Event::End(_) => match places.pop() {
-                Some(Place::Certificate) => found.end_certificate()?,
-                Some(Place::X509Data) => found.end_chain(),
-                Some(_) | None => {}
-            },
-            Event::Text(text) => found.read(&places, &text.xml10_content())?,
-            Event::CData(text) => found.read(&places, &text.xml10_content())?,
-            Event::GeneralRef(_) if places.last() == Some(&Place::Elsewhere) => {}
-            Event::GeneralRef(_) | Event::DocType(_) | Event::Empty(_) => return None,
+            Event::End(_) => found.leave()?,
+            Event::Text(text) => found.text(&text.xml10_content())?,
+            Event::CData(text) => found.text(&text.xml10_content())?,
+            Event::GeneralRef(_) if found.place() == Some(Place::Elsewhere) => {}
+            Event::GeneralRef(reference) => {
+                let character = reference.resolve_char_ref().ok().flatten();
+                let character = character.ok_or("an entity reference is not allowed here")?;
+                found.text(character.encode_utf8(&mut [0; 4]))?;
+            }
+            Event::DocType(_) => return Err("a DOCTYPE is not allowed"),
             Event::Comment(_) | Event::Decl(_) | Event::PI(_) => {}
-            Event::Eof if places.is_empty() => return found.finish(),
-            Event::Eof => return None,
+            Event::Eof if found.open.is_empty() => return found.finish(),
+            Event::Eof | Event::Empty(_) => return Err("an element is not closed"),
         }
     }
 }
 
-/// What was read so far.
+/// The parser's state.
 #[derive(Debug, Default)]
 struct Found {
-    entity_id: Option<String>,
-    says_until: Option<Timestamp>,
+    has_root: bool,
+    /// The open elements, each with its `validUntil`.
+    open: Vec<(Place, Option<String>)>,
+    /// The number of entities so far, and the last one's `entityID`.
+    entity: (usize, String),
+    /// The value of `entity` for the identity provider.
+    provider: Option<(usize, String)>,
+    valid_until: Option<Timestamp>,
     encoded: String,
-    /// Of the key that is being read.
+    /// The certificates of the current key.
     chain: Vec<Certificate>,
     signing: Vec<Certificate>,
 }
 
 impl Found {
-    /// What an element within `around` is; `None` if it must not be there.
-    fn enter(
-        &mut self,
-        around: Option<Place>,
-        namespace: &str,
-        element: &BytesStart<'_>,
-    ) -> Option<Place> {
+    fn place(&self) -> Option<Place> {
+        self.open.last().map(|(place, _)| *place)
+    }
+
+    fn enter(&mut self, namespace: &str, element: &BytesStart<'_>) -> Result<(), Cause> {
         let name = element.local_name();
-        let place = match (around, namespace, name.as_ref()) {
-            (None, METADATA, "EntityDescriptor") if self.entity_id.is_none() => Place::Entity,
-            (None, ..) => return None,
+        let place = match (self.place(), namespace, name.as_ref()) {
+            (None, ..) if self.has_root => return Err("the document has a second root element"),
+            (None | Some(Place::Entities), METADATA, "EntitiesDescriptor") => Place::Entities,
+            (None | Some(Place::Entities), METADATA, "EntityDescriptor") => Place::Entity,
+            (None, ..) => {
+                return Err("the root is not a SAML 2.0 EntityDescriptor or EntitiesDescriptor");
+            }
             (Some(Place::Entity), METADATA, "IDPSSODescriptor") => Place::IdentityProvider,
             (Some(Place::IdentityProvider), METADATA, "KeyDescriptor") => {
                 match attribute(element, "use")?.as_deref() {
@@ -118,36 +140,63 @@ impl Found {
             (Some(Place::SigningKey), SIGNATURE, "KeyInfo") => Place::KeyInfo,
             (Some(Place::KeyInfo), SIGNATURE, "X509Data") => Place::X509Data,
             (Some(Place::X509Data), SIGNATURE, "X509Certificate") => Place::Certificate,
-            // An element within a certificate's text would leave two readings of it.
-            (Some(Place::Certificate), ..) => return None,
+            (Some(Place::Certificate), ..) => return Err("X509Certificate contains an element"),
             (Some(_), ..) => Place::Elsewhere,
         };
+        self.has_root = true;
+        let expires = matches!(place, Place::Entities | Place::Entity | Place::IdentityProvider);
+        self.open.push((place, if expires { attribute(element, "validUntil")? } else { None }));
+        if self.open.len() > DEPTH_MAX {
+            return Err("elements are nested more than 32 deep");
+        }
         if place == Place::Entity {
-            self.entity_id = Some(attribute(element, "entityID")??);
+            self.entity = (self.entity.0 + 1, attribute(element, "entityID")?.unwrap_or_default());
         }
-        if let Place::Entity | Place::IdentityProvider = place
-            && let Some(until) = attribute(element, "validUntil")?
-        {
-            let until = moment(&until)?;
-            self.says_until = Some(self.says_until.map_or(until, |other| other.min(until)));
+        if place == Place::IdentityProvider {
+            self.enter_provider()?;
         }
-        Some(place)
+        Ok(())
     }
 
-    fn read(&mut self, places: &[Place], text: &str) -> Option<()> {
-        match places.last() {
-            Some(Place::Certificate) => self.encoded.push_str(text),
-            None if !text.trim().is_empty() => return None,
+    /// Selects the current entity. It inherits the `validUntil` of every enclosing element.
+    fn enter_provider(&mut self) -> Result<(), Cause> {
+        if self.provider.get_or_insert_with(|| self.entity.clone()).0 != self.entity.0 {
+            return Err("several entities are identity providers; upload each one separately");
+        }
+        for until in self.open.iter().filter_map(|(_, until)| until.as_deref()) {
+            let until = moment(until.trim());
+            let until = until.ok_or("validUntil is not a UTC time like 2030-01-01T00:00:00Z")?;
+            self.valid_until = Some(self.valid_until.map_or(until, |other| other.min(until)));
+        }
+        Ok(())
+    }
+
+    fn leave(&mut self) -> Result<(), Cause> {
+        match self.open.pop() {
+            Some((Place::Certificate, _)) => self.end_certificate()?,
+            Some((Place::X509Data, _)) => self.end_chain(),
             Some(_) | None => {}
         }
-        Some(())
+        Ok(())
     }
 
-    fn end_certificate(&mut self) -> Option<()> {
-        let encoded = std::mem::take(&mut self.encoded);
-        let encoded: String = encoded.chars().filter(|c| !c.is_ascii_whitespace()).collect();
-        self.chain.push(Certificate::parse_der(&STANDARD.decode(encoded).ok()?)?);
-        Some(())
+    fn text(&mut self, text: &str) -> Result<(), Cause> {
+        match self.place() {
+            Some(Place::Certificate) => self.encoded.push_str(text),
+            None if !text.trim().is_empty() => return Err("text is outside the root element"),
+            Some(_) | None => {}
+        }
+        Ok(())
+    }
+
+    fn end_certificate(&mut self) -> Result<(), Cause> {
+        let mut encoded = std::mem::take(&mut self.encoded);
+        encoded.retain(|c| !c.is_whitespace());
+        let der = STANDARD.decode(encoded);
+        let der = der.map_err(|_| "X509Certificate must be base64 without BEGIN and END lines")?;
+        let certificate = Certificate::parse_der(&der);
+        self.chain.push(certificate.ok_or("X509Certificate is not a valid X.509 certificate")?);
+        Ok(())
     }
 
     /// One certificate has the key, others may be those that vouch for it (XML Signature 4.4.4):
@@ -160,27 +209,31 @@ impl Found {
         self.signing.extend(chain.iter().filter(|one| !vouches(one)).cloned());
     }
 
-    fn finish(self) -> Option<SamlMetadata> {
-        let Self { entity_id, says_until, encoded: _, chain: _, signing } = self;
-        let entity_id = entity_id.filter(|id| !id.is_empty())?;
-        let expires = signing.iter().map(Certificate::expires).max()?;
-        let expires = says_until.map_or(expires, |until| until.min(expires));
-        let fits = entity_id.chars().count() <= ENTITY_ID_CHARS_MAX;
-        fits.then_some(SamlMetadata { entity_id, signing, expires })
+    fn finish(self) -> Result<SamlMetadata, Cause> {
+        let Self { provider, valid_until, signing, .. } = self;
+        let (_, entity_id) = provider.ok_or("no entity has an IDPSSODescriptor")?;
+        if !(1..=ENTITY_ID_CHARS_MAX).contains(&entity_id.chars().count()) {
+            return Err("the identity provider needs an entityID of 1 to 1024 characters");
+        }
+        let expires = signing.iter().map(Certificate::expires).max();
+        let expires = expires.ok_or("the IDPSSODescriptor has no signing certificate")?;
+        let expires = valid_until.map_or(expires, |until| until.min(expires));
+        Ok(SamlMetadata { entity_id, signing, expires })
     }
 }
 
-/// An attribute without a prefix, if it is there; `None` if the element's attributes are malformed.
-fn attribute(element: &BytesStart<'_>, name: &str) -> Option<Option<String>> {
+/// Returns the value of an attribute that has no prefix.
+fn attribute(element: &BytesStart<'_>, name: &str) -> Result<Option<String>, Cause> {
     let mut found = None;
     for attribute in element.attributes() {
-        let attribute = attribute.ok()?;
+        let attribute = attribute.map_err(|_| "an attribute is malformed or repeated")?;
         if attribute.key.as_ref() == name {
-            let value = attribute.normalized_value(XmlVersion::Implicit1_0).ok()?;
+            let value = attribute.normalized_value(XmlVersion::Implicit1_0);
+            let value = value.map_err(|_| "an attribute has an unknown entity or a bare `&`")?;
             found = Some(value.into_owned());
         }
     }
-    Some(found)
+    Ok(found)
 }
 
 /// A moment of XML Schema, in UTC; fractions of a second are passed over.
@@ -244,7 +297,7 @@ mod tests {
             ("no keys", without("X509Certificate")),
             ("a key that is none", with("MII", "AII")),
             ("an element in a key", with("MII", "<a/>MII")),
-            ("a reference in a key", with("MII", "&#77;II")),
+            ("an entity in a key", with("MII", "&m;II")),
             ("an end that is none", with("2090-01-01T00:00:00.5Z", "soon")),
             ("an open element", with("</md:EntityDescriptor>", "")),
             ("two of them", twice),
@@ -252,7 +305,7 @@ mod tests {
             ("depth", with("<md:Organization>", &format!("{deep}<md:Organization>"))),
             ("an attribute twice", with("entityID", r#"entityID="a" entityID"#)),
         ] {
-            assert_eq!(parse(&text), None, "{why}");
+            assert!(parse(&text).is_err(), "{why}");
         }
     }
 }

@@ -103,7 +103,7 @@ impl SealedKeys {
 /// A provider as it is shown.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SamlProvider {
-    /// Its unique id, which AWS does not show.
+    /// Its unique id. The API shows it as a [`uuid`].
     pub id: UniqueId,
     /// Its ARN.
     pub arn: Arn,
@@ -178,6 +178,14 @@ pub struct ListedSamlProvider {
     pub created: Timestamp,
     /// Until when its metadata hold.
     pub expires: Timestamp,
+}
+
+/// AWS: `SAMLProviderUUID`, the last segment of the provider's sign-in URL.
+///
+/// INVARIANT: users enter this value at their identity provider, so its derivation never changes.
+pub fn uuid(provider: UniqueId) -> String {
+    let random = provider.as_str().chars().skip(KIND.prefix().len());
+    "SAMLSP".chars().chain(random.take(16)).collect()
 }
 
 fn show(identity: &Identity, entity: Entity) -> SamlProvider {
@@ -259,7 +267,7 @@ fn put_key(
 
 fn put_metadata(writes: &mut Writes, id: UniqueId, text: &str) -> Result<Timestamp, Error> {
     Quota::SamlMetadataSize.allow(text.len())?;
-    let expires = saml_metadata::parse(text).ok_or(Error::MalformedMetadata)?.expires;
+    let expires = saml_metadata::parse(text)?.expires;
     let metadata = v1::SamlMetadata { text: text.to_owned(), expires_ms: expires.ms() };
     writes.put(&SAML_METADATA, id, &metadata);
     Ok(expires)

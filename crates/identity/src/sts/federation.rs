@@ -7,7 +7,7 @@
 //! **Must not know:** tokens, assertions.
 
 use model::{AccountId, Arn, Entropy, SessionName, Timestamp, UniqueIdKind};
-use policy::{Context, ContextValue, Request, evaluate_federated};
+use policy::{Context, ContextValue, Request, Verdict, evaluate_federated};
 use wire::v1;
 
 use crate::{
@@ -63,10 +63,14 @@ pub(crate) type Keys = Vec<(String, Vec<String>)>;
 pub(crate) struct Vouched<'a> {
     /// The action that the trust policy must allow.
     pub(crate) action: &'static str,
-    /// The provider.
-    pub(crate) provider: &'a Arn,
-    /// The same.
-    pub(crate) entity: Entity,
+    /// The provider's ARN, or the host name of a built-in provider.
+    pub(crate) provider: &'a str,
+    /// Another name of the same provider. A `Deny` for that name applies too.
+    pub(crate) alias: Option<&'a str>,
+    /// The provider's entity, if the account has one.
+    pub(crate) entity: Option<Entity>,
+    /// Unless this is empty, the trust policy must depend on one of these condition keys.
+    pub(crate) tenant_keys: &'a [&'static str],
     /// What the session is called.
     pub(crate) session_name: &'a SessionName,
     /// What conditions see of the subject, the session's too.
@@ -118,14 +122,16 @@ pub(crate) fn assume(
         policy_arns: &wanted.policy_arns,
         tags,
         source_identity: source_identity.map(ToString::to_string),
-        given_to: provider,
+        given_to: provider.to_owned(),
         token_bytes_min: wanted.token_bytes_min,
     };
     let to_message = |(key, values)| v1::SessionKey { key, values };
+    let assumer =
+        |Entity { account, id }| v1::Assumer { account: account.number(), id: id.to_string() };
     let vouched = v1::SessionClaims {
         parent_key: FEDERATED_PROVIDER.to_owned(),
         federated_keys: keys.into_iter().map(to_message).collect(),
-        assumers: vec![v1::Assumer { account: entity.account.number(), id: entity.id.to_string() }],
+        assumers: entity.into_iter().map(assumer).collect(),
         ..v1::SessionClaims::default()
     };
     session.give(identity, (unsigned.now, unsigned.entropy, unsigned.keys), vouched)
@@ -156,11 +162,28 @@ fn permit(
     let stored: Option<Vec<_>> = sides.iter().map(Option::as_ref).collect();
     let stored = stored.filter(|stored| !stored.is_empty()).ok_or(refused(vouched.action))?;
     let alternatives: Vec<_> = stored.iter().map(|stored| stored.document.clone()).collect();
-    let context = context(identity, unsigned, role, vouched);
+    let mut context = context(identity, unsigned, role, vouched);
+    let decide = |provider, action, context: &Context| {
+        let request = Request { action, resource: role_arn.as_str(), context };
+        evaluate_federated(&alternatives, provider, &request)
+    };
     for action in actions {
-        let request = Request { action, resource: role_arn.as_str(), context: &context };
-        if !evaluate_federated(&alternatives, vouched.provider.as_str(), &request).is_allowed() {
+        let by_alias = vouched.alias.map(|alias| decide(alias, action, &context).verdict);
+        if matches!(by_alias, Some(Verdict::ExplicitDeny { .. }))
+            || !decide(vouched.provider, action, &context).is_allowed()
+        {
             return Err(refused(action));
+        }
+    }
+    if let Some(&key) = vouched.tenant_keys.first() {
+        vouched.tenant_keys.iter().for_each(|key| context.insert_unknown(key));
+        let request =
+            Request { action: vouched.action, resource: role_arn.as_str(), context: &context };
+        // Each concurrent version of the policy must pass on its own.
+        let is_open =
+            |version| evaluate_federated(version, vouched.provider, &request).is_allowed();
+        if alternatives.chunks(1).any(is_open) {
+            return Err(web_identity::TokenRefusal::AnyTenant { key }.into());
         }
     }
     Ok(role)
@@ -186,7 +209,7 @@ fn context(
     if let Some(source) = vouched.source_identity {
         context.insert("sts:SourceIdentity", source.as_str());
     }
-    insert_federation(&mut context, vouched.provider.as_str(), &vouched.keys);
+    insert_federation(&mut context, vouched.provider, &vouched.keys);
     insert_keys(&mut context, &vouched.more_keys);
     context
 }

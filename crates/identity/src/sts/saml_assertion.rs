@@ -55,8 +55,19 @@ pub enum AssertionRefusal {
     /// None of the provider's keys verifies it.
     #[error("no key of the provider verifies it")]
     Signature,
-    /// It is encrypted, and nothing comes of that: whatever the reason is, this is all that is
-    /// told. AWS has no word for it.
+    /// The response's unencrypted part fails verification.
+    #[error("its signature cannot be verified: {cause}")]
+    Unverified {
+        /// The rule that the response breaks.
+        cause: &'static str,
+    },
+    /// The node did not try to decrypt the assertion.
+    #[error("it cannot be decrypted: {cause}")]
+    EncryptionSetup {
+        /// The reason, which depends on neither the plaintext nor the value of a key.
+        cause: &'static str,
+    },
+    /// Decryption failed. All causes share this variant, so that callers get no decryption oracle.
     #[error("it cannot be decrypted")]
     Encryption,
     /// The provider's assertions must be encrypted.
@@ -176,7 +187,7 @@ fn find_provider(
     let found = account.and_then(|account| provider.find_exact(identity, account));
     let found = found.and_then(|provider| {
         let metadata = saml_metadata::parse(&identity.read(&SAML_METADATA, provider).must()?.text);
-        Some((provider, metadata?))
+        Some((provider, metadata.ok()?))
     });
     found.ok_or(AssertionRefusal::NoProvider)
 }
@@ -207,7 +218,7 @@ pub fn assume(
     if assertion.issuer != metadata.entity_id {
         return Err(AssertionRefusal::Issuer.into());
     }
-    assertion.check_addressee(endpoint)?;
+    assertion.check_addressee(endpoint, &saml_provider::uuid(provider.id))?;
     assertion.check_time(unsigned.now)?;
     let (entity, provider) = (provider, call.provider.arn());
     assertion.check_role(&call.wanted.role_arn, provider)?;
@@ -219,8 +230,10 @@ pub fn assume(
     let keys = SESSION_KEYS.iter().zip(values);
     let vouched = Vouched {
         action: "sts:AssumeRoleWithSAML",
-        provider,
-        entity,
+        provider: provider.as_str(),
+        alias: None,
+        entity: Some(entity),
+        tenant_keys: &[],
         session_name: &session_name,
         keys: keys.map(|(key, value)| ((*key).to_owned(), vec![value.clone()])).collect(),
         more_keys: trust_keys(assertion, provider),

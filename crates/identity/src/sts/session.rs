@@ -339,7 +339,7 @@ fn assume(
         policy_arns: &query.policy_arns,
         tags: query.tags.for_session(Some(ctx.caller))?,
         source_identity: source_identity(ctx, query),
-        given_to: &ctx.caller.arn(identity),
+        given_to: ctx.caller.arn(identity).to_string(),
         token_bytes_min: query.token_bytes_min,
     };
     let more = v1::SessionClaims { assumers: ctx.caller.assumers(), ..Default::default() };
@@ -355,8 +355,8 @@ pub(crate) struct RoleSession<'a> {
     pub(crate) policy_arns: &'a [PolicyArn],
     pub(crate) tags: SessionTags,
     pub(crate) source_identity: Option<String>,
-    /// Who asked for it, or the provider that vouches for them.
-    pub(crate) given_to: &'a Arn,
+    /// The ARN of the caller, or the name of the identity provider.
+    pub(crate) given_to: String,
     /// The least length of its token in bytes.
     pub(crate) token_bytes_min: usize,
 }
@@ -396,7 +396,7 @@ impl RoleSession<'_> {
             transitive_tags: tags.transitive.iter().map(ToString::to_string).collect(),
             parent_key,
             source_identity: source_identity.clone().unwrap_or_default(),
-            assumed_by: given_to.to_string(),
+            assumed_by: given_to,
             ..more
         };
         let packed = |chars| chars * 100 / Quota::SessionPolicySize.max();

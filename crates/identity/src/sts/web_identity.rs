@@ -6,9 +6,11 @@
 //! that a known authority vouches for the issuer's hosts, or each side of the thumbprints, that the
 //! token is for a client id that the provider must have, that its time has come and is not over,
 //! and what the role's trust policy says. Whether a role exists shows only to whom it trusts.
+//! The issuers in `built_in` need no provider entity.
 //!
 //! **Must not know:** signatures, where keys come from.
 
+pub(crate) mod built_in;
 mod token;
 
 use model::{AccountId, Arn, Secret, SessionName, Timestamp, UniqueIdKind};
@@ -36,6 +38,24 @@ pub enum TokenRefusal {
     /// AWS: `InvalidIdentityToken`.
     #[error("it is not a JSON web token")]
     NotAToken,
+    /// AWS: `InvalidIdentityToken`.
+    #[error("it is not a JSON web token: {cause}")]
+    Malformed {
+        /// The rule that the token breaks.
+        cause: &'static str,
+    },
+    /// AWS: `InvalidIdentityToken`.
+    #[error("its signature cannot be verified: {cause}")]
+    Unverified {
+        /// Why no key of the issuer verifies it.
+        cause: &'static str,
+    },
+    /// AWS: `AccessDenied`. The trust policy would admit every customer of a shared issuer.
+    #[error("the trust policy needs a condition on `{key}`")]
+    AnyTenant {
+        /// The condition key that identifies the customer.
+        key: &'static str,
+    },
     /// AWS: `InvalidIdentityToken`.
     #[error("it lacks the claim `{name}`")]
     MissingClaim {
@@ -109,14 +129,14 @@ pub struct WebIdentitySession {
     pub role: AssumedRole,
     /// For whom it is, as the token says.
     pub subject: String,
-    /// The provider's ARN.
-    pub provider: Arn,
+    /// The provider's ARN, or the host name of a built-in provider.
+    pub provider: String,
     /// For which client the token was.
     pub audience: String,
 }
 
-/// The role's account, if it has the issuer of a token as a provider: only then is the issuer to be
-/// asked for keys. Nothing is decided by it: [`assume`] looks again.
+/// Returns the role's account if it has the token's issuer as a provider, or trusts it as a
+/// built-in one. Only then may the node fetch the issuer's keys. [`assume`] checks again.
 ///
 /// # Errors
 /// [`TokenRefusal::NoProvider`].
@@ -126,7 +146,12 @@ pub fn knows_issuer(
     role: &Arn,
     claims: &TokenClaims,
 ) -> Result<AccountId, Error> {
-    Ok(find_provider(identity, accounts, role, claims)?.account)
+    let registered = find_provider(identity, accounts, role, claims);
+    let trusts = |account: &AccountId| built_in::account_trusts(identity, *account, role, claims);
+    match registered {
+        Ok(provider) => Ok(provider.account),
+        Err(refusal) => Ok(account_of(accounts, role).filter(trusts).ok_or(refusal)?),
+    }
 }
 
 fn find_provider(
@@ -237,6 +262,25 @@ fn trust_keys(TokenClaims { issuer, all, .. }: &TokenClaims) -> Keys {
 pub fn assume(
     identity: &Identity,
     unsigned: &Unsigned<'_>,
+    call: &AssumeRoleWithWebIdentity,
+    token: &VerifiedToken,
+) -> Result<WebIdentitySession, Error> {
+    let registered = assume_registered(identity, unsigned, call, token);
+    let role = &call.wanted.role_arn;
+    // Other errors concern the request itself, and apply under either name of the provider.
+    if let Err(Error::Token(_) | Error::NotTrusted { .. }) = registered
+        && let Some(account) = account_of(unsigned.accounts, role)
+        && built_in::account_trusts(identity, account, role, &token.claims)
+    {
+        return built_in::assume(identity, unsigned, account, call, token);
+    }
+    registered
+}
+
+/// Assumes a role that trusts the issuer by the ARN of its provider.
+fn assume_registered(
+    identity: &Identity,
+    unsigned: &Unsigned<'_>,
     AssumeRoleWithWebIdentity { wanted, session_name, token: _ }: &AssumeRoleWithWebIdentity,
     VerifiedToken { claims, source }: &VerifiedToken,
 ) -> Result<WebIdentitySession, Error> {
@@ -245,11 +289,13 @@ pub fn assume(
     claims.check_time(unsigned.now)?;
     let is_client = |id: &str| identity.read_of(&OIDC_CLIENT_ID, provider, id).must().is_some();
     let audience = claims.audience(is_client).ok_or(TokenRefusal::Audience)?;
-    let (entity, provider) = (provider, identity.face(provider).arn);
+    let (entity, provider) = (provider, identity.face(provider).arn.to_string());
     let vouched = Vouched {
         action: "sts:AssumeRoleWithWebIdentity",
         provider: &provider,
-        entity,
+        alias: built_in::host(claims),
+        entity: Some(entity),
+        tenant_keys: &[],
         session_name,
         keys: subject_keys(claims, audience),
         more_keys: trust_keys(claims),

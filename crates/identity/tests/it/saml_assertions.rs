@@ -318,8 +318,8 @@ fn a_trust_policy_asks_for_what_the_assertion_says() {
         staff.clone(),
         both,
         attribute(affiliation, "student"),
-        // What is there twice, or is no text, nobody knows.
         staff.repeat(2),
+        // A value with child elements is unknown.
         attribute(affiliation, "<a>staff</a>"),
         staff.clone() + &attribute("2.5.4.4", "Eve"),
         staff.clone() + &attribute("2.5.4.4", "Adam"),
@@ -334,7 +334,7 @@ fn a_trust_policy_asks_for_what_the_assertion_says() {
             arn:aws:sts::123456789012:assumed-role/ops/sess for bob
             arn:aws:sts::123456789012:assumed-role/ops/sess for bob
             the role does not let the federated caller perform sts:AssumeRoleWithSAML
-            the role does not let the federated caller perform sts:AssumeRoleWithSAML
+            arn:aws:sts::123456789012:assumed-role/ops/sess for bob
             the role does not let the federated caller perform sts:AssumeRoleWithSAML
             the role does not let the federated caller perform sts:AssumeRoleWithSAML
             arn:aws:sts::123456789012:assumed-role/ops/sess for bob

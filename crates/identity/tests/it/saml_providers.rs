@@ -28,11 +28,11 @@ fn a_provider_is_its_metadata() {
         root ListSAMLProviders",
         expect![[r#"
             root CreateSAMLProvider idp certificate-1.pem
-                MalformedMetadata
+                Provider(Metadata { line: 17, cause: "text is outside the root element" })
             root CreateSAMLProvider IDP metadata-1.xml
                 EntityAlreadyExists { noun: SamlProvider, name: "IDP" }
             root UpdateSAMLProvider idp certificate-1.pem
-                MalformedMetadata
+                Provider(Metadata { line: 17, cause: "text is outside the root element" })
             root UpdateSAMLProvider idp metadata-2.xml
                 UpdateSAMLProvider(Arn { text: "arn:aws:iam::123456789012:saml-provider/idp", colons: [3, 7, 11, 12, 25] })
             root UpdateSAMLProvider other metadata-2.xml

@@ -1,16 +1,15 @@
 //! Verifies the tokens of identity providers.
 //!
-//! **Invariants.** Only an issuer that the role's account has as a provider is asked for keys, or
-//! one whose keys the configuration has in a file. An issuer is asked at its own host, which says
-//! where the keys are, for each account at most every `ASK_AGAIN_AFTER` for a key that it did not
-//! have, and by one request at a time. However slow the issuers of an account are, those of others
-//! are asked. What is decided about a token, besides that its issuer signed it,
-//! [`identity::sts::web_identity`] decides.
+//! **Invariants.** The node fetches keys only for an issuer that the role's account registered or
+//! trusts as a built-in provider. For each account and issuer, one fetch runs at a time, at most
+//! once every `ASK_AGAIN_AFTER`. Slow issuers of one account do not delay other accounts. This
+//! module checks only the signature; [`identity::sts::web_identity`] makes all other decisions.
 //!
 //! **Must not know:** client ids, trust policies.
 
 mod fetch;
 mod jwt;
+mod tls;
 
 use std::{
     collections::BTreeMap,
@@ -32,10 +31,10 @@ use tokio::{
     time::timeout,
 };
 
-pub use self::fetch::TrustError;
+pub use self::tls::TrustError;
 use self::{
     fetch::{Addresses, Fetcher, HttpsUrl},
-    jwt::{Jwt, Key, parse_keys},
+    jwt::{Jwt, KeySet, KeySetError, parse_keys},
 };
 use crate::{authn::refusal::NoSession, config::WebIdentity, engine::handle::Core};
 
@@ -54,18 +53,26 @@ const ISSUERS_MAX: usize = 1_000;
 const ASKS_MAX: usize = 64;
 /// Those of one account.
 const ASKS_PER_ACCOUNT_MAX: usize = 4;
+/// The limit on an issuer's text in a log line.
+const LOGGED_CHARS_MAX: usize = 300;
 
-/// Why keys were not got.
+/// Why the node could not get an issuer's keys.
 #[derive(Debug, ThisError)]
 enum KeysError {
-    #[error("{0}")]
-    Fetch(#[from] fetch::FetchError),
-    #[error("the file cannot be read: {0}")]
+    #[error("cannot fetch the discovery document: {0}")]
+    FetchDiscovery(fetch::FetchError),
+    #[error("cannot fetch `jwks_uri`: {0}")]
+    FetchKeys(fetch::FetchError),
+    #[error("cannot read the file in `web_identity.key_files`: {0}")]
     File(std::io::Error),
-    #[error("what should be a set of keys is none, or has too many")]
-    Set,
-    #[error("the discovery document is none, or is another issuer's")]
+    #[error(transparent)]
+    Set(#[from] KeySetError),
+    #[error("the discovery document is not a JSON object with `issuer` and `jwks_uri`")]
     Discovery,
+    #[error("the discovery document's `issuer` is {0:?}, which differs from the provider's URL")]
+    OtherIssuer(String),
+    #[error("`{0}` is not an https URL without credentials")]
+    Url(&'static str),
     #[error("too many issuers are asked at once")]
     Busy,
 }
@@ -73,7 +80,7 @@ enum KeysError {
 /// Keys as they were got.
 #[derive(Clone)]
 struct Keys {
-    keys: Arc<Vec<Key>>,
+    keys: Arc<KeySet>,
     source: KeySource,
     /// From then on others are asked for.
     old: Instant,
@@ -81,7 +88,7 @@ struct Keys {
 
 impl Keys {
     fn new(set: &[u8], source: KeySource) -> Result<Self, KeysError> {
-        let keys = Arc::new(parse_keys(set).ok_or(KeysError::Set)?);
+        let keys = Arc::new(parse_keys(set)?);
         Ok(Self { keys, source, old: Instant::now() + KEYS_GOOD_FOR })
     }
 
@@ -207,7 +214,8 @@ impl Verifier {
         core: &Core,
         call: &AssumeRoleWithWebIdentity,
     ) -> Result<VerifiedToken, NoSession> {
-        let token = Jwt::parse(call.token.expose()).ok_or(TokenRefusal::NotAToken)?;
+        let token =
+            Jwt::parse(call.token.expose()).map_err(|cause| TokenRefusal::Malformed { cause })?;
         let claims = TokenClaims::parse(&token.payload)?;
         let account = core.peek(|node| {
             knows_issuer(node.identity(), node.accounts(), &call.wanted.role_arn, &claims)
@@ -228,8 +236,8 @@ impl Verifier {
             let mut issuers = self.issuers.lock().unwrap_or_else(PoisonError::into_inner);
             issuers.entry(account, issuer.as_str())
         };
-        let verify = |keys: Keys| token.is_signed_by(&keys.keys).then_some(keys.source);
-        if let Some(source) = entry.keys(Instant::now()).and_then(verify) {
+        let verify = |keys: Keys| token.check_signature(&keys.keys).map(|()| keys.source);
+        if let Some(Ok(source)) = entry.keys(Instant::now()).map(verify) {
             return Ok(source);
         }
         let turn = timeout(TURN_WITHIN, entry.asking.lock()).await;
@@ -239,7 +247,7 @@ impl Verifier {
             self.renew(account, issuer, &entry).await;
         }
         let keys = entry.keys(Instant::now()).ok_or(TokenRefusal::Unreachable)?;
-        verify(keys).ok_or(TokenRefusal::NoKey)
+        verify(keys).map_err(|cause| TokenRefusal::Unverified { cause })
     }
 
     async fn renew(&self, account: AccountId, issuer: &OidcProviderName, entry: &Issuer) {
@@ -267,24 +275,28 @@ impl Verifier {
         let _turn = turn.ok().and_then(Result::ok).ok_or(KeysError::Busy)?;
         let url = format!("https://{issuer}");
         let discovery = format!("{}/.well-known/openid-configuration", url.trim_end_matches('/'));
-        let discovery = HttpsUrl::parse(&discovery).ok_or(KeysError::Discovery)?;
-        let document = self.fetcher.get(&discovery).await?;
+        let discovery = HttpsUrl::parse(&discovery).ok_or(KeysError::Url("iss"))?;
+        let document = self.fetcher.get(&discovery).await.map_err(KeysError::FetchDiscovery)?;
         let Discovery { issuer: named, jwks_uri } =
             serde_json::from_slice(&document.bytes).map_err(|_| KeysError::Discovery)?;
         if named != url {
-            return Err(KeysError::Discovery);
+            return Err(KeysError::OtherIssuer(named.chars().take(LOGGED_CHARS_MAX).collect()));
         }
-        let jwks = HttpsUrl::parse(&jwks_uri).ok_or(KeysError::Discovery)?;
-        let set = self.fetcher.get(&jwks).await?;
+        let jwks = HttpsUrl::parse(&jwks_uri).ok_or(KeysError::Url("jwks_uri"))?;
+        let set = self.fetcher.get(&jwks).await.map_err(KeysError::FetchKeys)?;
         Keys::new(&set.bytes, KeySource::Hosts([document.voucher, set.voucher]))
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use hyper_util::client::proxy::matcher::Matcher;
     use tokio::net::TcpListener;
 
     use super::{jwt::testing::ed25519, *};
+
+    const MISMATCH: TokenRefusal =
+        TokenRefusal::Unverified { cause: "the signature does not match the issuer's key" };
 
     fn accounts() -> (AccountId, AccountId) {
         ("111111111111".parse().unwrap(), "222222222222".parse().unwrap())
@@ -293,7 +305,8 @@ mod tests {
     #[tokio::test]
     async fn slow_issuers_of_an_account_keep_no_other_waiting() {
         let config = WebIdentity { private_addresses: true, ..WebIdentity::default() };
-        let (verifier, (greedy, modest)) = (Verifier::new(&config).unwrap(), accounts());
+        let (mut verifier, (greedy, modest)) = (Verifier::new(&config).unwrap(), accounts());
+        verifier.fetcher.proxies = Matcher::builder().build();
         let asks = || verifier.account_asks.take_for(greedy);
         let held: Vec<_> = std::iter::repeat_with(asks).take(ASKS_PER_ACCOUNT_MAX).collect();
         assert!(held.iter().all(Option::is_some));
@@ -330,11 +343,11 @@ mod tests {
         show(old);
         assert_eq!(find(&before).await, Ok(KeySource::Configured));
         show(new);
-        assert_eq!(find(&after).await, Err(TokenRefusal::NoKey), "it was asked just before");
+        assert_eq!(find(&after).await, Err(MISMATCH), "it was asked just before");
         let entry = verifier.issuers.lock().unwrap().entry(account, issuer.as_str());
         entry.known().asked = None;
         assert_eq!(find(&after).await, Ok(KeySource::Configured));
-        assert_eq!(find(&before).await, Err(TokenRefusal::NoKey));
+        assert_eq!(find(&before).await, Err(MISMATCH));
         // Keys that are old do until there are others, but not for ever.
         std::fs::remove_file(&path).unwrap();
         let old = Instant::now();

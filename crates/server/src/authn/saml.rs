@@ -9,6 +9,11 @@
 mod xml_encryption;
 mod xml_signature;
 
+use std::{
+    sync::{Mutex, PoisonError},
+    time::{Duration, Instant},
+};
+
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use identity::{
     iam::saml_provider::DecryptionKey,
@@ -20,7 +25,7 @@ use identity::{
 use model::Secret;
 use tokio::sync::Semaphore;
 
-use self::xml_signature::{Brought, Sealed, Signed, verified};
+use self::xml_signature::{Brought, Cause, Sealed, Signed, verified};
 use crate::{
     authn::refusal::NoSession,
     engine::handle::{Core, Stopping},
@@ -58,7 +63,12 @@ async fn verify_with(
         (Read::Sealed(sealed), signing) => (sealed, signing),
     };
     let decryption = decryption()?;
-    let open = move || assertion(open(sealed, &signing, &decryption)?, true);
+    let open = move || {
+        let encrypted = sealed.assertion.as_ref().map_err(|cause| *cause);
+        let checked = encrypted.and_then(|one| one.check(&decryption, sealed.is_signed()));
+        checked.map_err(|cause| AssertionRefusal::EncryptionSetup { cause })?;
+        assertion(open(sealed, &signing, &decryption)?, true)
+    };
     in_turn(&DECRYPTING, open).await
 }
 
@@ -82,10 +92,11 @@ enum Read {
 }
 
 fn read(signing: &[Vec<u8>], response: &str) -> Result<Read, AssertionRefusal> {
-    let encoded: String = response.chars().filter(|c| !c.is_ascii_whitespace()).collect();
-    let response = STANDARD.decode(encoded).ok().and_then(|bytes| String::from_utf8(bytes).ok());
-    let response = response.ok_or(AssertionRefusal::NotBase64)?;
-    Ok(match verified(&response, signing).ok_or(AssertionRefusal::Signature)? {
+    let unverified = |cause| AssertionRefusal::Unverified { cause };
+    let encoded = response.replace(|c: char| c.is_whitespace() || c == '\u{feff}', "");
+    let bytes = STANDARD.decode(encoded).map_err(|_| AssertionRefusal::NotBase64)?;
+    let response = str::from_utf8(&bytes).map_err(|_| unverified("the response is not UTF-8"))?;
+    Ok(match verified(response.trim_start_matches('\u{feff}'), signing).map_err(unverified)? {
         Brought::Clear(signed) => Read::Clear(assertion(signed, false)?),
         Brought::Sealed(sealed) => Read::Sealed(sealed),
     })
@@ -98,10 +109,28 @@ fn open(
     decryption: &[DecryptionKey],
 ) -> Result<Signed, AssertionRefusal> {
     let is_signed = sealed.is_signed();
-    let assertion = sealed.assertion.as_ref();
+    let assertion = sealed.assertion.as_ref().ok();
     let plain = assertion.and_then(|assertion| assertion.decrypt(decryption, is_signed));
-    let plain = plain.ok_or(AssertionRefusal::Encryption)?;
-    sealed.opened(&plain, signing).ok_or(AssertionRefusal::Signature)
+    let Some(plain) = plain else {
+        log_withheld("no private key of the provider fits, or the ciphertext is damaged");
+        return Err(AssertionRefusal::Encryption);
+    };
+    sealed.opened(&plain, signing).map_err(|cause| {
+        log_withheld(cause);
+        AssertionRefusal::Signature
+    })
+}
+
+/// Logs a cause that depends on the plaintext, and that the caller therefore must not learn.
+/// Callers are unauthenticated, so each cause appears at most once a second.
+fn log_withheld(cause: Cause) {
+    static RECENT: Mutex<Vec<(Cause, Instant)>> = Mutex::new(Vec::new());
+    let mut recent = RECENT.lock().unwrap_or_else(PoisonError::into_inner);
+    recent.retain(|(_, logged)| logged.elapsed() < Duration::from_secs(1));
+    if recent.iter().all(|(other, _)| *other != cause) {
+        recent.push((cause, Instant::now()));
+        tracing::warn!(cause, "refused an encrypted SAML assertion");
+    }
 }
 
 fn assertion(

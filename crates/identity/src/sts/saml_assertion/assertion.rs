@@ -1,8 +1,8 @@
 //! What a SAML assertion says. SAML 2.0 core, section 2; AWS: "Configure SAML assertions for the
 //! authentication response".
 //!
-//! **Invariants.** What is there in another form than it must have, or twice, is refused, never
-//! passed over: what it restricts nobody knows. So are conditions that are not understood.
+//! **Invariants.** The parser refuses malformed elements and unknown conditions, because they may
+//! restrict the assertion. Attributes with the same name form one list of values.
 //!
 //! **Must not know:** signatures, who is trusted.
 
@@ -85,7 +85,7 @@ pub struct Assertion {
     ends: Vec<Timestamp>,
     /// When the subject is to be asked for anew.
     session_ends: Option<Timestamp>,
-    /// By name; `None` if a value is no text, or the name is there twice.
+    /// By name; `None` if a value has child elements.
     attributes: BTreeMap<String, Option<Vec<String>>>,
 }
 
@@ -187,9 +187,16 @@ impl Assertion {
         self.format.strip_prefix(FORMATS).unwrap_or(&self.format)
     }
 
-    /// Refuses one that was not meant for AWS or `endpoint`.
-    pub(super) fn check_addressee(&self, endpoint: Option<&str>) -> Result<(), AssertionRefusal> {
-        let is_endpoint = |url: &str| is_sign_in(url) || Some(url) == endpoint;
+    /// Requires the assertion to address AWS's shared sign-in URL, the sign-in URL of the provider
+    /// with this `uuid`, or `endpoint`.
+    pub(super) fn check_addressee(
+        &self,
+        endpoint: Option<&str>,
+        uuid: &str,
+    ) -> Result<(), AssertionRefusal> {
+        let own = format!("/acs/{uuid}");
+        let is_endpoint =
+            |url: &str| is_sign_in(url.strip_suffix(&own).unwrap_or(url)) || Some(url) == endpoint;
         if !is_endpoint(&self.recipient) {
             return Err(AssertionRefusal::Recipient);
         }
@@ -327,8 +334,13 @@ fn attributes(assertion: Node<'_>) -> Result<Attributes, AssertionRefusal> {
     let statements = assertion.all("AttributeStatement");
     for attribute in statements.flat_map(|statement| statement.all("Attribute")) {
         let name = required(attribute.attribute("Name"), "Attribute")?;
-        let values = attribute.all("AttributeValue").map(Node::text).collect();
-        attributes.entry(name.to_owned()).and_modify(|both| *both = None).or_insert(values);
+        let values: Option<Vec<_>> = attribute.all("AttributeValue").map(Node::text).collect();
+        let merged = attributes.entry(name.to_owned()).or_insert(Some(Vec::new()));
+        *merged = merged.take().zip(values).map(|(mut earlier, mut values)| {
+            values.retain(|value| !earlier.contains(value));
+            earlier.append(&mut values);
+            earlier
+        });
     }
     Ok(attributes)
 }

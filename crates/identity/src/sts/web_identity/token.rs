@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use model::{OidcProviderName, SessionName, TagKey, Timestamp, fold};
 use serde_json::{Map, Value};
 
-use super::TokenRefusal;
+use super::{TokenRefusal, built_in::GOOGLE};
 use crate::{
     iam::{oidc_provider::Thumbprint, tag::Tag},
     sts::{federation::have_begun, session_tags::SessionTags},
@@ -83,12 +83,14 @@ impl TokenClaims {
     /// # Errors
     /// When it is no JSON object, lacks a claim or has one in another form.
     pub fn parse(payload: &[u8]) -> Result<Self, TokenRefusal> {
-        let claims: Map<String, Value> =
-            serde_json::from_slice(payload).map_err(|_| TokenRefusal::NotAToken)?;
+        let malformed = TokenRefusal::Malformed { cause: "the payload is not a JSON object" };
+        let claims: Map<String, Value> = serde_json::from_slice(payload).map_err(|_| malformed)?;
         let required =
             |name: &'static str| text(&claims, name)?.ok_or(TokenRefusal::MissingClaim { name });
         let issuer = required("iss")?;
-        let name = issuer.strip_prefix("https://").and_then(|name| name.parse().ok());
+        // Google issues tokens both with and without the scheme.
+        let name = issuer.strip_prefix("https://").or((issuer == GOOGLE).then_some(GOOGLE));
+        let name = name.and_then(|name| name.parse().ok());
         let missing = |name| TokenRefusal::MissingClaim { name };
         let subject = required("sub")?;
         if subject.is_empty() || subject.chars().count() > SUBJECT_CHARS_MAX {
@@ -347,7 +349,8 @@ mod tests {
             "#]],
         );
         for none in ["", "[]", "1", "{", "\u{1}"] {
-            assert_eq!(TokenClaims::parse(none.as_bytes()), Err(TokenRefusal::NotAToken), "{none}");
+            let parsed = TokenClaims::parse(none.as_bytes());
+            assert!(matches!(parsed, Err(TokenRefusal::Malformed { .. })), "{none}");
         }
     }
 

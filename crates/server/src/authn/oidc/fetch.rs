@@ -1,14 +1,13 @@
-//! Documents of an identity provider's host, over HTTPS.
+//! Fetches an identity provider's documents over HTTPS, directly or through `HTTPS_PROXY`.
 //!
-//! **Invariants.** A request goes to the host and port that its URL names, at an address that was
-//! looked at when it was connected to: without leave, only to a public one. The host's certificate
-//! is for its name and in time, and a document says whether an authority that the node trusts
-//! vouches for it: if none does, the document counts for nothing unless the provider's thumbprints
-//! do. Nothing is redirected; answers are bounded in bytes and time.
+//! **Invariants.** A direct request connects only to addresses that passed the address guard. A
+//! proxy resolves the host again, so the node uses it only if all of the host's addresses pass.
+//! The client follows no redirects, and limits the size and duration of each response.
 //!
-//! **Must not know:** what a document says, whose host it is, thumbprints of providers.
+//! **Must not know:** the meaning of a document, accounts, the thumbprints of providers.
 
 use std::{
+    error::Error as _,
     io,
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
     path::Path,
@@ -16,329 +15,192 @@ use std::{
     time::Duration,
 };
 
-use bytes::Bytes;
-use http::{Request, StatusCode, header};
-use http_body_util::{BodyExt as _, Empty, Limited};
-use hyper_util::rt::TokioIo;
-use identity::{iam::oidc_provider::Thumbprint, sts::web_identity::Voucher};
-use ring::digest;
-use rustls::{
-    CertificateError, ClientConfig, DigitallySignedStruct, Error as TlsError, RootCertStore,
-    SignatureScheme,
-    client::{
-        WebPkiServerVerifier,
-        danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
-        verify_server_name,
-    },
-    crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature},
-    pki_types::{CertificateDer, ServerName, UnixTime, pem::PemObject as _},
-    server::ParsedCertificate,
+use http::{StatusCode, Uri, header};
+use hyper_util::client::proxy::matcher::{Intercept, Matcher};
+use identity::sts::web_identity::Voucher;
+use reqwest::{
+    Client, Proxy, Url,
+    dns::{Addrs, Name, Resolve, Resolving},
+    redirect, retry,
 };
 use thiserror::Error;
-use tokio::{net::TcpStream, task::JoinSet, time::timeout};
-use tokio_rustls::{TlsConnector, client::TlsStream};
+use tokio::time::timeout;
 
-/// The longest document, in bytes.
+use super::tls::{Authorities, Handshake, TrustError};
+
+/// The size limit of a document.
 const DOCUMENT_BYTES_MAX: usize = 256 << 10;
-/// How long one may take, from the look-up of the host's name on.
+/// The time limit of a fetch, including the DNS lookup.
 const FETCH_WITHIN: Duration = Duration::from_secs(5);
-/// Addresses of a host that are tried at once.
+/// The limit on addresses that the client tries for one host.
 const ADDRESSES_MAX: usize = 8;
 
-/// Certificates of a host that are looked at.
-const CERTIFICATES_MAX: usize = 8;
-
-/// Why there is no document.
+/// Why a fetch failed.
 #[derive(Debug, Error)]
 pub(super) enum FetchError {
-    #[error("it took longer than {FETCH_WITHIN:?}")]
+    #[error("the request took longer than {FETCH_WITHIN:?}")]
     Late,
-    #[error("the host's name cannot be looked up: {0}")]
+    #[error("cannot resolve the host: {0}")]
     Lookup(io::Error),
-    #[error("the host has no public address, and `web_identity.private_addresses` is not set")]
-    NoPublicAddress,
-    #[error("cannot connect: {0}")]
-    Connect(io::Error),
-    #[error("the URL is none that can be asked")]
-    Url,
-    #[error("HTTP failed: {0}")]
-    Http(hyper::Error),
-    #[error("the host answers with status {0}")]
+    #[error("{0}; if only the proxy can resolve the host, set `web_identity.private_addresses`")]
+    LookupForProxy(io::Error),
+    #[error("the host has a private address, and `web_identity.private_addresses` is not set")]
+    PrivateAddress,
+    #[error("the proxy's URL must start with http:// or https://")]
+    ProxyScheme,
+    #[error("TLS failed: {0}")]
+    Tls(#[from] rustls::Error),
+    #[error("{}", with_sources(.0))]
+    Http(reqwest::Error),
+    #[error("the host answered with status {0}")]
     Status(StatusCode),
-    #[error("the document is longer than {DOCUMENT_BYTES_MAX} bytes, or ends early")]
-    Document,
+    #[error("the document is longer than {DOCUMENT_BYTES_MAX} bytes")]
+    TooLong,
 }
 
-/// Why nothing can be fetched at all.
-#[derive(Debug, Error)]
-pub enum TrustError {
-    /// The file of certificates that hosts must be vouched for by.
-    #[error("cannot read the certificates of `web_identity.ca_file`: {0}")]
-    CaFile(String),
-    /// The system's certificates.
-    #[error("the system's certificates cannot be used: {0}")]
-    System(String),
+impl From<reqwest::Error> for FetchError {
+    fn from(error: reqwest::Error) -> Self {
+        // The query of a `jwks_uri` may contain a secret.
+        Self::Http(error.without_url())
+    }
 }
 
-/// Which addresses may be connected to.
+/// Appends the underlying errors, which reqwest's own message omits.
+fn with_sources(error: &reqwest::Error) -> String {
+    let sources = std::iter::successors(error.source(), |&source| source.source());
+    sources.fold(error.to_string(), |text, source| format!("{text}: {source}"))
+}
+
+/// The addresses that an issuer's host may have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Addresses {
     Public,
     Any,
 }
 
-/// Where something is: `https://HOST[:PORT]PATH`.
+/// An `https` URL without credentials.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct HttpsUrl {
-    host: String,
-    port: u16,
-    path: String,
+    url: Url,
+    /// INVARIANT: derived from the normalized `url`, so the guard and the client see one host.
+    uri: Uri,
 }
 
 impl HttpsUrl {
     pub(super) fn parse(text: &str) -> Option<Self> {
-        let uri: http::Uri = text.parse().ok()?;
-        let authority = uri.authority()?;
-        let plain = uri.scheme_str() == Some("https") && !authority.as_str().contains('@');
-        plain.then(|| Self {
-            host: authority.host().to_ascii_lowercase(),
-            port: authority.port_u16().unwrap_or(443),
-            path: uri.path_and_query().map_or("/", |path| path.as_str()).to_owned(),
-        })
+        // `Url` alone would repair malformed input such as `https:///a`.
+        let has_credentials = text.parse::<Uri>().ok()?.authority()?.as_str().contains('@');
+        let url =
+            Url::parse(text).ok().filter(|url| url.scheme() == "https" && !has_credentials)?;
+        Some(Self { uri: url.as_str().parse().ok()?, url })
+    }
+
+    async fn resolve(&self) -> io::Result<Vec<SocketAddr>> {
+        let port = self.url.port().unwrap_or(443);
+        Ok(tokio::net::lookup_host((host(&self.uri), port)).await?.collect())
     }
 }
 
-/// A document, and who vouches for the host that it came from.
+/// Returns the host, without the brackets of an IPv6 address.
+fn host(uri: &Uri) -> &str {
+    uri.host().unwrap_or_default().trim_matches(['[', ']'])
+}
+
+/// A response body, and the evidence for its host's identity.
 #[derive(Debug)]
 pub(super) struct Document {
-    pub(super) bytes: Bytes,
+    pub(super) bytes: Vec<u8>,
     pub(super) voucher: Voucher,
 }
 
 /// Fetches documents.
 pub(super) struct Fetcher {
-    tls: TlsConnector,
-    /// `None` if there is no authority.
-    authorities: Option<Arc<WebPkiServerVerifier>>,
+    authorities: Arc<Authorities>,
     addresses: Addresses,
+    pub(super) proxies: Matcher,
 }
 
 impl Fetcher {
-    /// Has the certificates in a file vouch for hosts, or else the system's.
+    /// Loads the trusted CAs and reads the proxy variables from the environment.
     pub(super) fn new(ca_file: Option<&Path>, addresses: Addresses) -> Result<Self, TrustError> {
-        let mut roots = RootCertStore::empty();
-        match ca_file {
-            Some(path) => {
-                let wrong = |error: &dyn std::fmt::Display| TrustError::CaFile(error.to_string());
-                let all = CertificateDer::pem_file_iter(path).map_err(|error| wrong(&error))?;
-                for certificate in all {
-                    let certificate = certificate.map_err(|error| wrong(&error))?;
-                    roots.add(certificate).map_err(|error| wrong(&error))?;
-                }
-                if roots.is_empty() {
-                    return Err(wrong(&"there are none"));
-                }
-            }
-            // A machine may have none: thumbprints alone vouch for hosts then.
-            None => {
-                let loaded = rustls_native_certs::load_native_certs();
-                let (added, ignored) = roots.add_parsable_certificates(loaded.certs);
-                tracing::debug!(added, ignored, "read the system's certificates");
-            }
-        }
-        let provider = provider();
-        let config = ClientConfig::builder_with_provider(Arc::clone(&provider))
-            .with_safe_default_protocol_versions()
-            .map_err(|error| TrustError::System(error.to_string()))?
-            .dangerous()
-            .with_custom_certificate_verifier(Arc::new(OwnCertificate(provider)))
-            .with_no_client_auth();
-        Ok(Self {
-            tls: TlsConnector::from(Arc::new(config)),
-            authorities: verifier(roots),
-            addresses,
-        })
+        let authorities = Arc::new(Authorities::load(ca_file)?);
+        Ok(Self { authorities, addresses, proxies: Matcher::from_env() })
     }
 
-    /// The document at a URL.
+    /// Fetches the document at a URL.
     pub(super) async fn get(&self, url: &HttpsUrl) -> Result<Document, FetchError> {
         timeout(FETCH_WITHIN, self.fetch(url)).await.map_err(|_| FetchError::Late)?
     }
 
     async fn fetch(&self, url: &HttpsUrl) -> Result<Document, FetchError> {
-        let stream = self.connect(url).await?;
-        let sent = stream.get_ref().1.peer_certificates().unwrap_or_default();
-        let voucher = self.voucher(sent, &url.host);
-        let handshake = hyper::client::conn::http1::handshake(TokioIo::new(stream));
-        let (mut sender, connection) = handshake.await.map_err(FetchError::Http)?;
-        let authority = match url.port {
-            443 => url.host.clone(),
-            port => format!("{}:{port}", url.host),
+        let proxy = self.proxies.intercept(&url.uri);
+        let tls_proxy = proxy.as_ref().map(Intercept::uri);
+        let tls_proxy = tls_proxy.filter(|uri| uri.scheme_str() == Some("https")).map(host);
+        let handshake = Handshake::new(Arc::clone(&self.authorities), tls_proxy);
+        // INVARIANT: each client makes one connection, so the voucher belongs to this response.
+        let client = Client::builder()
+            .tls_backend_preconfigured(handshake.client_config()?)
+            .redirect(redirect::Policy::none())
+            .retry(retry::never())
+            // The client divides this time among the addresses, so it gets past a dead one.
+            .connect_timeout(FETCH_WITHIN)
+            .user_agent("writ");
+        let client = match &proxy {
+            Some(proxy) => client.proxy(self.checked_proxy(url, proxy).await?),
+            None => client.no_proxy().dns_resolver(self.checked_addresses(url).await?),
         };
-        let request = Request::get(&url.path)
-            .header(header::HOST, authority)
-            .header(header::ACCEPT, "application/json")
-            .header(header::USER_AGENT, "writ")
-            .body(Empty::<Bytes>::new())
-            .map_err(|_| FetchError::Url)?;
-        // Whichever ends first: the connection is driven as long as the answer is read.
-        let answer = async {
-            let response = sender.send_request(request).await.map_err(FetchError::Http)?;
-            if response.status() != StatusCode::OK {
-                return Err(FetchError::Status(response.status()));
+        let request = client.build()?.get(url.url.clone());
+        let mut response = request.header(header::ACCEPT, "application/json").send().await?;
+        if response.status() != StatusCode::OK {
+            return Err(FetchError::Status(response.status()));
+        }
+        let mut bytes = Vec::new();
+        while let Some(chunk) = response.chunk().await? {
+            if bytes.len() + chunk.len() > DOCUMENT_BYTES_MAX {
+                return Err(FetchError::TooLong);
             }
-            let body = Limited::new(response.into_body(), DOCUMENT_BYTES_MAX).collect().await;
-            Ok(body.map_err(|_| FetchError::Document)?.to_bytes())
-        };
-        tokio::pin!(answer);
-        let bytes = tokio::select! {
-            bytes = &mut answer => bytes?,
-            ended = connection => {
-                ended.map_err(FetchError::Http)?;
-                answer.await?
-            }
-        };
-        Ok(Document { bytes, voucher })
+            bytes.extend_from_slice(&chunk);
+        }
+        // A static host serves a file as the editor saved it (RFC 8259, 8.1).
+        let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&bytes).to_vec();
+        Ok(Document { bytes, voucher: handshake.voucher()? })
     }
 
-    fn voucher(&self, sent: &[CertificateDer<'_>], host: &str) -> Voucher {
-        match &self.authorities {
-            Some(authorities) if verify(authorities, sent, host).is_ok() => Voucher::Authority,
-            Some(_) | None => {
-                Voucher::Certificates(vouching(sent, host).filter_map(thumbprint).collect())
+    /// Applies the guard before the request, because reqwest skips its resolver for an IP literal.
+    async fn checked_addresses(&self, url: &HttpsUrl) -> Result<Pinned, FetchError> {
+        let mut found = url.resolve().await.map_err(FetchError::Lookup)?;
+        found.retain(|address| self.addresses == Addresses::Any || is_public(address.ip()));
+        found.truncate(ADDRESSES_MAX);
+        if found.is_empty() { Err(FetchError::PrivateAddress) } else { Ok(Pinned(found)) }
+    }
+
+    /// Applies the guard to the target. The operator chose the proxy, so it may have any address.
+    async fn checked_proxy(&self, url: &HttpsUrl, via: &Intercept) -> Result<Proxy, FetchError> {
+        if !matches!(via.uri().scheme_str(), Some("http" | "https")) {
+            return Err(FetchError::ProxyScheme);
+        }
+        if self.addresses == Addresses::Public {
+            let found = url.resolve().await.map_err(FetchError::LookupForProxy)?;
+            if !found.iter().all(|address| is_public(address.ip())) {
+                return Err(FetchError::PrivateAddress);
             }
         }
-    }
-
-    async fn connect(&self, url: &HttpsUrl) -> Result<TlsStream<TcpStream>, FetchError> {
-        let name = ServerName::try_from(url.host.clone()).map_err(|_| FetchError::Url)?;
-        let found = tokio::net::lookup_host((url.host.as_str(), url.port)).await;
-        let found = found.map_err(FetchError::Lookup)?;
-        let may = |address: &SocketAddr| match self.addresses {
-            Addresses::Any => true,
-            Addresses::Public => is_public(address.ip()),
-        };
-        self.first(&name, found.filter(may)).await
-    }
-
-    /// A connection to whichever of a host's addresses answers first: some may not answer at all.
-    async fn first(
-        &self,
-        name: &ServerName<'static>,
-        addresses: impl Iterator<Item = SocketAddr>,
-    ) -> Result<TlsStream<TcpStream>, FetchError> {
-        let mut tried = JoinSet::new();
-        for address in addresses.take(ADDRESSES_MAX) {
-            let (tls, name) = (self.tls.clone(), name.clone());
-            tried.spawn(async move { tls.connect(name, TcpStream::connect(address).await?).await });
-        }
-        let mut last = FetchError::NoPublicAddress;
-        while let Some(ended) = tried.join_next().await {
-            match ended.unwrap_or_else(|error| Err(error.into())) {
-                Ok(stream) => return Ok(stream),
-                Err(error) => last = FetchError::Connect(error),
-            }
-        }
-        Err(last)
+        let proxy = Proxy::https(via.uri().to_string())?;
+        Ok(match via.basic_auth() {
+            Some(credentials) => proxy.custom_http_auth(credentials.clone()),
+            None => proxy,
+        })
     }
 }
 
-fn provider() -> Arc<CryptoProvider> {
-    Arc::new(rustls::crypto::ring::default_provider())
-}
+/// A resolver that returns only checked addresses, which prevents DNS rebinding.
+struct Pinned(Vec<SocketAddr>);
 
-/// What looks for a chain to one of these; `None` if there are none.
-fn verifier(roots: RootCertStore) -> Option<Arc<WebPkiServerVerifier>> {
-    WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider()).build().ok()
-}
-
-/// Whether what a host sent leads to one that the verifier knows, is for the host and in time.
-fn verify(
-    verifier: &WebPkiServerVerifier,
-    sent: &[CertificateDer<'_>],
-    host: &str,
-) -> Result<(), TlsError> {
-    let none = || TlsError::InvalidCertificate(CertificateError::BadEncoding);
-    let (own, others) = sent.split_first().ok_or_else(none)?;
-    let name = ServerName::try_from(host).map_err(|_| none())?;
-    verifier.verify_server_cert(own, others, &name, &[], UnixTime::now()).map(drop)
-}
-
-/// Of the certificates that a host sent its own, and those that its own can be traced back to: it
-/// may send any others, for they are public.
-fn vouching<'a>(
-    sent: &'a [CertificateDer<'a>],
-    host: &str,
-) -> impl Iterator<Item = &'a CertificateDer<'a>> {
-    let vouches = move |certificate: &CertificateDer<'_>| {
-        let mut roots = RootCertStore::empty();
-        roots.add(certificate.clone().into_owned()).ok()?;
-        verify(&*verifier(roots)?, sent, host).ok()
-    };
-    let counts = move |(at, one): &(usize, &CertificateDer<'_>)| *at == 0 || vouches(one).is_some();
-    sent.iter()
-        .take(CERTIFICATES_MAX)
-        .enumerate()
-        .filter(counts)
-        .map(|(_, certificate)| certificate)
-}
-
-/// Takes any certificate that is for the host and in time, whoever vouches for it.
-#[derive(Debug)]
-struct OwnCertificate(Arc<CryptoProvider>);
-
-impl ServerCertVerifier for OwnCertificate {
-    fn verify_server_cert(
-        &self,
-        own: &CertificateDer<'_>,
-        _others: &[CertificateDer<'_>],
-        host: &ServerName<'_>,
-        _ocsp_response: &[u8],
-        now: UnixTime,
-    ) -> Result<ServerCertVerified, TlsError> {
-        let mut roots = RootCertStore::empty();
-        roots.add(own.clone().into_owned())?;
-        let verifier = verifier(roots).ok_or(CertificateError::BadEncoding)?;
-        match verifier.verify_server_cert(own, &[], host, &[], now) {
-            // It is another's, who may have its name. Its time came before, its name comes after.
-            Err(TlsError::InvalidCertificate(
-                CertificateError::UnknownIssuer | CertificateError::BadSignature,
-            )) => {
-                verify_server_name(&ParsedCertificate::try_from(own)?, host)?;
-                Ok(ServerCertVerified::assertion())
-            }
-            other => other,
-        }
+impl Resolve for Pinned {
+    fn resolve(&self, _: Name) -> Resolving {
+        let addresses: Addrs = Box::new(self.0.clone().into_iter());
+        Box::pin(std::future::ready(Ok(addresses)))
     }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        own: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, TlsError> {
-        verify_tls12_signature(message, own, signed, &self.0.signature_verification_algorithms)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        own: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, TlsError> {
-        verify_tls13_signature(message, own, signed, &self.0.signature_verification_algorithms)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.0.signature_verification_algorithms.supported_schemes()
-    }
-}
-
-/// AWS: a thumbprint is the SHA-1 of a certificate.
-fn thumbprint(certificate: &CertificateDer<'_>) -> Option<Thumbprint> {
-    let hash = digest::digest(&digest::SHA1_FOR_LEGACY_USE_ONLY, certificate);
-    let hex: String = hash.as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
-    hex.parse().ok()
 }
 
 /// Whether an address is anybody's on the internet: none of a private network, of this machine or
@@ -380,87 +242,23 @@ fn is_public_v6(address: Ipv6Addr) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use rcgen::{BasicConstraints, Certificate, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
-    use rustls::{ServerConfig, pki_types::PrivateKeyDer};
-    use tokio::net::TcpListener;
-    use tokio_rustls::TlsAcceptor;
-
     use super::*;
 
-    const HOST: &str = "idp.example.com";
-
-    fn authority() -> CertifiedIssuer<'static, KeyPair> {
-        let mut params = CertificateParams::new([HOST.to_owned()]).unwrap();
-        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap()
-    }
-
-    fn host(authority: &CertifiedIssuer<'_, KeyPair>) -> (Certificate, KeyPair) {
-        let (params, key) = (CertificateParams::new([HOST.to_owned()]), KeyPair::generate());
-        let key = key.unwrap();
-        (params.unwrap().signed_by(&key, authority).unwrap(), key)
-    }
-
     #[tokio::test]
-    async fn an_address_that_says_nothing_keeps_no_other_from_answering() {
-        let authority = authority();
-        let (own, key) = host(&authority);
-        let directory = tempfile::tempdir().unwrap();
-        let trusted = directory.path().join("ca.pem");
-        std::fs::write(&trusted, authority.pem()).unwrap();
-        let fetcher = Fetcher::new(Some(&trusted), Addresses::Any).unwrap();
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let config = ServerConfig::builder_with_provider(provider)
-            .with_safe_default_protocol_versions()
-            .unwrap()
-            .with_no_client_auth()
-            .with_single_cert(
-                vec![own.der().clone()],
-                PrivateKeyDer::try_from(key.serialize_der()).unwrap(),
-            );
-        let tls = TlsAcceptor::from(Arc::new(config.unwrap()));
-        let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let host = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let addresses = [&silent, &host].map(|listener| listener.local_addr().unwrap());
-        let name = HOST.try_into().unwrap();
-        let answer = async { tls.accept(host.accept().await.unwrap().0).await };
-        let (asked, answered) = tokio::join!(fetcher.first(&name, addresses.into_iter()), answer);
-        assert!(asked.is_ok() && answered.is_ok());
-    }
-
-    #[test]
-    fn a_certificate_must_be_for_its_host_and_in_time_whoever_vouches_for_it() {
-        let (ca, other) = (authority(), authority());
-        let (own, _) = host(&ca);
-        let takes = |host: &str, secs| {
-            let (name, now) = (host.try_into().unwrap(), Duration::from_secs(secs));
-            let now = UnixTime::since_unix_epoch(now);
-            OwnCertificate(provider()).verify_server_cert(own.der(), &[], &name, &[], now).is_ok()
-        };
-        let now = UnixTime::now().as_secs();
-        assert!(takes(HOST, now));
-        assert!(!takes("other.example.com", now) && !takes(HOST, 0) && !takes(HOST, 1 << 40));
-        let directory = tempfile::tempdir().unwrap();
-        let file = directory.path().join("ca.pem");
-        let sent = [own.der().clone()];
-        let voucher = |authority: &CertifiedIssuer<'_, KeyPair>, host| {
-            std::fs::write(&file, authority.pem()).unwrap();
-            Fetcher::new(Some(&file), Addresses::Any).unwrap().voucher(&sent, host)
-        };
-        let own = Voucher::Certificates(vec![thumbprint(&sent[0]).unwrap()]);
-        assert_eq!(voucher(&ca, HOST), Voucher::Authority);
-        assert_eq!(voucher(&ca, "other.example.com"), own);
-        assert_eq!(voucher(&other, HOST), own);
-    }
-
-    #[test]
-    fn a_certificate_that_a_host_sends_counts_if_its_own_leads_to_it() {
-        let (ca, other) = (authority(), authority());
-        let (own, _) = host(&ca);
-        let sent = [own.der().clone(), ca.der().clone(), other.der().clone()];
-        let count = |host| vouching(&sent, host).map(|one| sent.iter().position(|s| s == one));
-        assert_eq!(count("idp.example.com").collect::<Vec<_>>(), [Some(0), Some(1)]);
-        assert_eq!(count("other.example.com").collect::<Vec<_>>(), [Some(0)]);
+    async fn the_address_guard_applies_with_and_without_a_proxy() {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        listener.set_nonblocking(true).unwrap();
+        let own = listener.local_addr().unwrap();
+        let mut fetcher = Fetcher::new(None, Addresses::Public).unwrap();
+        for proxies in [Matcher::builder(), Matcher::builder().https(format!("http://{own}"))] {
+            fetcher.proxies = proxies.build();
+            for host in ["localhost", "127.0.0.1", "2130706433", "[::ffff:127.0.0.1]"] {
+                let url = HttpsUrl::parse(&format!("https://{host}:{}/", own.port())).unwrap();
+                let result = fetcher.get(&url).await;
+                assert!(matches!(result, Err(FetchError::PrivateAddress)), "{host}: {result:?}");
+            }
+        }
+        assert_eq!(listener.accept().unwrap_err().kind(), io::ErrorKind::WouldBlock);
     }
 
     #[test]
@@ -485,10 +283,6 @@ mod tests {
     fn a_url_is_httpss_and_of_a_host() {
         let url = |text| HttpsUrl::parse(text);
         let idp = url("https://idp.example.com/a").unwrap();
-        assert_eq!(
-            (idp.host.as_str(), idp.port, idp.path.as_str()),
-            ("idp.example.com", 443, "/a")
-        );
         assert_eq!(url("https://IDP.example.com:443/a"), Some(idp));
         for none in ["http://a/", "https://u@a/", "https:///a", "a", "/a", "file:///a", "ftp://a"] {
             assert_eq!(url(none), None, "{none}");

@@ -7,11 +7,15 @@
 //! **Must not know:** claims, who is trusted, where keys come from.
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
+use p521::ecdsa::signature::Verifier as _;
 use ring::signature::{self, RsaPublicKeyComponents, UnparsedPublicKey};
 use serde::Deserialize;
 
-/// Keys of one issuer, at most.
-pub(super) const KEYS_MAX: usize = 64;
+/// The limit on usable keys of one issuer. AWS accepts 100 RSA and 100 EC keys.
+const KEYS_MAX: usize = 256;
+
+/// The rule that a token or a key breaks. It is constant, so it cannot leak the token.
+type Cause = &'static str;
 
 /// How a token is signed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
@@ -24,6 +28,7 @@ pub(super) enum Algorithm {
     PS512,
     ES256,
     ES384,
+    ES512,
     #[serde(rename = "EdDSA")]
     EdDsa,
 }
@@ -33,6 +38,9 @@ const KEYS_TRIED_MAX: usize = 4;
 /// The longest modulus of an RSA key, in bytes, and the longest exponent: what is longer costs more
 /// than anybody may ask for without a signature.
 const RSA_BYTES_MAX: (usize, usize) = (512, 4);
+
+/// The shortest RSA modulus that ring verifies with.
+const RSA_BYTES_MIN: usize = 256;
 
 /// A token taken apart. Nothing of it is verified.
 pub(super) struct Jwt<'a> {
@@ -46,21 +54,40 @@ pub(super) struct Jwt<'a> {
 
 #[derive(Deserialize)]
 struct Header {
-    alg: Algorithm,
+    alg: serde_json::Value,
     kid: Option<String>,
     crit: Option<serde_json::Value>,
 }
 
 impl<'a> Jwt<'a> {
-    /// Takes a token apart.
-    pub(super) fn parse(token: &'a str) -> Option<Self> {
-        let (signed, signature) = token.rsplit_once('.')?;
-        let (header, payload) = signed.split_once('.')?;
-        let decode = |text: &str| URL_SAFE_NO_PAD.decode(text).ok();
-        let Header { alg, kid, crit } = serde_json::from_slice(&decode(header)?).ok()?;
-        crit.is_none().then_some(())?;
-        Some(Self {
-            algorithm: alg,
+    /// Parses a token. Clients send token files verbatim, so this ignores surrounding whitespace
+    /// and a byte order mark, including one that the client read as Windows-1252.
+    pub(super) fn parse(token: &'a str) -> Result<Self, Cause> {
+        let token = token.trim_start_matches("\u{ef}\u{bb}\u{bf}");
+        let token = token.trim_matches(|c: char| c.is_whitespace() || c == '\u{feff}');
+        if token.contains('\0') {
+            return Err("the token has NUL characters; convert its file from UTF-16 to UTF-8");
+        }
+        if token.contains(char::is_whitespace) {
+            return Err("the token contains a space or a line break");
+        }
+        let parts = "the token does not have three parts separated by dots";
+        let (signed, signature) = token.rsplit_once('.').ok_or(parts)?;
+        let split = signed.split_once('.').filter(|(_, payload)| !payload.contains('.'));
+        let (header, payload) = split.ok_or(parts)?;
+        let decode = |text: &str| {
+            URL_SAFE_NO_PAD.decode(text).map_err(|_| "the token is not unpadded base64url")
+        };
+        let Header { alg, kid, crit } = serde_json::from_slice(&decode(header)?).map_err(
+            |_| "the header is not a JSON object with `alg` and an optional `kid` string",
+        )?;
+        if crit.is_some() {
+            return Err("the header parameter `crit` is not supported");
+        }
+        let algorithm = serde_json::from_value(alg)
+            .map_err(|_| "`alg` must be RS256/384/512, PS256/384/512, ES256/384/512 or EdDSA")?;
+        Ok(Self {
+            algorithm,
             key_id: kid,
             payload: decode(payload)?,
             signed,
@@ -68,10 +95,27 @@ impl<'a> Jwt<'a> {
         })
     }
 
-    /// Whether one of these keys verifies it.
-    pub(super) fn is_signed_by(&self, keys: &[Key]) -> bool {
-        let mut tried = keys.iter().filter(|key| self.is_for(key)).take(KEYS_TRIED_MAX);
-        tried.any(|key| self.verify(key).is_some())
+    /// Checks that a key of the set verifies the token.
+    pub(super) fn check_signature(&self, set: &KeySet) -> Result<(), Cause> {
+        let fits = |key: &&Key| self.is_for(key) && key.material.supports(self.algorithm);
+        let candidates = set.usable.iter().filter(fits);
+        if candidates.clone().take(KEYS_TRIED_MAX).any(|key| self.verify(key).is_some()) {
+            return Ok(());
+        }
+        Err(match candidates.count() {
+            0 => self.why_no_key(set),
+            1..=KEYS_TRIED_MAX => "the signature does not match the issuer's key",
+            _ => "more than 4 keys fit the token, so it needs a unique `kid`",
+        })
+    }
+
+    fn why_no_key(&self, KeySet { usable, skipped }: &KeySet) -> Cause {
+        let is_named = |id: &Option<String>| self.key_id.is_none() || self.key_id == *id;
+        if usable.iter().any(|key| is_named(&key.id)) {
+            return "the token's `alg` does not match the issuer's key";
+        }
+        let skipped = skipped.iter().find(|(id, _)| is_named(id));
+        skipped.map_or("the issuer has no key with the token's `kid`", |(_, cause)| cause)
     }
 
     fn is_for(&self, key: &Key) -> bool {
@@ -79,6 +123,7 @@ impl<'a> Jwt<'a> {
         named && key.algorithm.is_none_or(|algorithm| algorithm == self.algorithm)
     }
 
+    /// Verifies with a key that supports the token's algorithm.
     fn verify(&self, key: &Key) -> Option<()> {
         let (message, signature) = (self.signed.as_bytes(), self.signature.as_slice());
         match &key.material {
@@ -90,23 +135,28 @@ impl<'a> Jwt<'a> {
                     Algorithm::PS256 => &signature::RSA_PSS_2048_8192_SHA256,
                     Algorithm::PS384 => &signature::RSA_PSS_2048_8192_SHA384,
                     Algorithm::PS512 => &signature::RSA_PSS_2048_8192_SHA512,
-                    Algorithm::ES256 | Algorithm::ES384 | Algorithm::EdDsa => return None,
+                    Algorithm::ES256 | Algorithm::ES384 | Algorithm::ES512 | Algorithm::EdDsa => {
+                        return None;
+                    }
                 };
                 RsaPublicKeyComponents { n, e }.verify(parameters, message, signature).ok()
             }
-            Material::P256(point) if self.algorithm == Algorithm::ES256 => {
+            Material::P256(point) => {
                 let key = UnparsedPublicKey::new(&signature::ECDSA_P256_SHA256_FIXED, point);
                 key.verify(message, signature).ok()
             }
-            Material::P384(point) if self.algorithm == Algorithm::ES384 => {
+            Material::P384(point) => {
                 let key = UnparsedPublicKey::new(&signature::ECDSA_P384_SHA384_FIXED, point);
                 key.verify(message, signature).ok()
             }
-            Material::Ed25519(point) if self.algorithm == Algorithm::EdDsa => {
+            Material::Ed25519(point) => {
                 let key = UnparsedPublicKey::new(&signature::ED25519, point);
                 key.verify(message, signature).ok()
             }
-            Material::P256(_) | Material::P384(_) | Material::Ed25519(_) => None,
+            Material::P521(point) => {
+                let key = p521::ecdsa::VerifyingKey::from_sec1_bytes(point).ok()?;
+                key.verify(message, &p521::ecdsa::Signature::from_slice(signature).ok()?).ok()
+            }
         }
     }
 }
@@ -124,7 +174,38 @@ enum Material {
     Rsa { n: Vec<u8>, e: Vec<u8> },
     P256(Vec<u8>),
     P384(Vec<u8>),
+    P521(Vec<u8>),
     Ed25519(Vec<u8>),
+}
+
+impl Material {
+    fn supports(&self, algorithm: Algorithm) -> bool {
+        use Algorithm::{ES256, ES384, ES512, EdDsa, PS256, PS384, PS512, RS256, RS384, RS512};
+        match self {
+            Self::Rsa { .. } => matches!(algorithm, RS256 | RS384 | RS512 | PS256 | PS384 | PS512),
+            Self::P256(_) => algorithm == ES256,
+            Self::P384(_) => algorithm == ES384,
+            Self::P521(_) => algorithm == ES512,
+            Self::Ed25519(_) => algorithm == EdDsa,
+        }
+    }
+}
+
+/// The keys of one issuer.
+#[derive(Debug, Default)]
+pub(super) struct KeySet {
+    usable: Vec<Key>,
+    /// The `kid` of each unusable key, with the reason.
+    skipped: Vec<(Option<String>, Cause)>,
+}
+
+/// Why a whole key set is unusable.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum KeySetError {
+    #[error("the key set is not a JSON object with a `keys` array (line {0})")]
+    Json(usize),
+    #[error("the key set has more than {KEYS_MAX} signing keys")]
+    TooMany,
 }
 
 #[derive(Deserialize)]
@@ -147,41 +228,70 @@ struct Jwk {
     y: Option<String>,
 }
 
-/// Reads a set of keys. RFC 7517, section 5: keys of kinds that are not known are passed over, and
-/// so are those that are not for signatures. `None` if it is no set, or has too many.
-pub(super) fn parse_keys(set: &[u8]) -> Option<Vec<Key>> {
-    let Set { keys } = serde_json::from_slice(set).ok()?;
-    (keys.len() <= KEYS_MAX).then_some(())?;
-    Some(keys.into_iter().filter_map(parse_key).collect())
+/// Parses a key set and skips its unusable keys (RFC 7517, section 5).
+pub(super) fn parse_keys(json: &[u8]) -> Result<KeySet, KeySetError> {
+    let Set { keys } =
+        serde_json::from_slice(json).map_err(|error| KeySetError::Json(error.line()))?;
+    let mut set = KeySet::default();
+    for key in keys {
+        let id = key.get("kid").and_then(|id| id.as_str()).map(str::to_owned);
+        match parse_key(key) {
+            Ok(_) if set.usable.len() == KEYS_MAX => return Err(KeySetError::TooMany),
+            Ok(key) => set.usable.push(key),
+            Err(cause) if set.skipped.len() < KEYS_MAX => set.skipped.push((id, cause)),
+            Err(_) => {}
+        }
+    }
+    Ok(set)
 }
 
-fn parse_key(json: serde_json::Value) -> Option<Key> {
-    let Jwk { kty, kid, alg, purpose, crv, n, e, x, y } = serde_json::from_value(json).ok()?;
-    purpose.is_none_or(|purpose| purpose == "sig").then_some(())?;
-    let bytes = |text: Option<String>| URL_SAFE_NO_PAD.decode(text?).ok();
-    // Leading zeros are no part of a number (RFC 7518, 6.3.1.1), and some put one there.
-    let number = |text| {
-        let bytes = bytes(text)?;
-        let zeros = bytes.iter().take_while(|byte| **byte == 0).count();
-        bytes.get(zeros..).map(<[u8]>::to_vec)
-    };
-    let point = |length: usize, x, y| {
-        let (x, y) = (bytes(x)?, bytes(y)?);
-        (x.len() == length && y.len() == length).then(|| [vec![4], x, y].concat())
-    };
+fn parse_key(json: serde_json::Value) -> Result<Key, Cause> {
+    let Jwk { kty, kid, alg, purpose, crv, n, e, x, y } = serde_json::from_value(json)
+        .map_err(|_| "the issuer's key is malformed or has an unsupported `alg`")?;
+    if purpose.is_some_and(|purpose| purpose != "sig") {
+        return Err("the `use` of the issuer's key is not `sig`");
+    }
     let material = match (kty.as_str(), crv.as_deref()) {
         ("RSA", _) => {
             let (n, e) = (number(n)?, number(e)?);
             let (modulus_max, exponent_max) = RSA_BYTES_MAX;
-            (n.len() <= modulus_max && e.len() <= exponent_max).then_some(())?;
+            if !(RSA_BYTES_MIN..=modulus_max).contains(&n.len()) || e.len() > exponent_max {
+                return Err("an RSA key needs 2048 to 4096 bits and an exponent of up to 32 bits");
+            }
             Material::Rsa { n, e }
         }
-        ("EC", Some("P-256")) => Material::P256(point(32, x, y)?),
-        ("EC", Some("P-384")) => Material::P384(point(48, x, y)?),
+        ("EC", Some("P-256")) => Material::P256(point(32, [x, y])?),
+        ("EC", Some("P-384")) => Material::P384(point(48, [x, y])?),
+        ("EC", Some("P-521")) => Material::P521(point(66, [x, y])?),
         ("OKP", Some("Ed25519")) => Material::Ed25519(bytes(x)?),
-        _ => return None,
+        _ => return Err("the issuer's key has an unsupported `kty` or `crv`"),
     };
-    Some(Key { id: kid, algorithm: alg, material })
+    Ok(Key { id: kid, algorithm: alg, material })
+}
+
+/// Encodes an uncompressed SEC 1 point. Some issuers omit the leading zeros of a coordinate.
+fn point(length: usize, coordinates: [Option<String>; 2]) -> Result<Vec<u8>, Cause> {
+    let mut point = vec![4];
+    for coordinate in coordinates {
+        let coordinate = number(coordinate)?;
+        if !(1..=length).contains(&coordinate.len()) {
+            return Err("a coordinate of the issuer's key does not fit its curve");
+        }
+        point.extend(std::iter::repeat_n(0, length - coordinate.len()).chain(coordinate));
+    }
+    Ok(point)
+}
+
+/// Decodes a big-endian number and drops its leading zeros.
+fn number(text: Option<String>) -> Result<Vec<u8>, Cause> {
+    Ok(bytes(text)?.into_iter().skip_while(|byte| *byte == 0).collect())
+}
+
+/// Decodes a key parameter. Some issuers use padding or the standard base64 alphabet.
+fn bytes(text: Option<String>) -> Result<Vec<u8>, Cause> {
+    let text = text.ok_or("the issuer's key lacks `n`, `e`, `x` or `y`")?;
+    let text = text.trim_end_matches('=').replace('+', "-").replace('/', "_");
+    URL_SAFE_NO_PAD.decode(text).map_err(|_| "the issuer's key is not base64url")
 }
 
 #[cfg(test)]
@@ -224,11 +334,12 @@ mod tests {
     };
 
     fn set(keys: &[&serde_json::Value]) -> Vec<Key> {
-        parse_keys(serde_json::json!({ "keys": keys }).to_string().as_bytes()).unwrap()
+        parse_keys(serde_json::json!({ "keys": keys }).to_string().as_bytes()).unwrap().usable
     }
 
     fn good(token: &str, keys: &[Key]) -> bool {
-        Jwt::parse(token).is_some_and(|token| token.is_signed_by(keys))
+        let set = KeySet { usable: keys.to_vec(), skipped: Vec::new() };
+        Jwt::parse(token).and_then(|token| token.check_signature(&set)).is_ok()
     }
 
     #[test]
@@ -275,7 +386,7 @@ mod tests {
             assert!(!good(&changed, &keys), "{at}");
             assert!(!good(&token[..at], &keys), "{at}");
         }
-        for more in [format!("{token}="), format!("{token}."), format!(" {token}"), token + "AA"] {
+        for more in [format!("{token}="), format!("{token}."), format!("a {token}"), token + "AA"] {
             assert!(!good(&more, &keys), "{more}");
         }
     }
@@ -322,11 +433,11 @@ mod tests {
         let text = serde_json::json!("text");
         assert_eq!(set(&[&secret, &text, &jwk]).len(), 1);
         for none in ["", "[]", "{}", r#"{"keys":1}"#] {
-            assert_eq!(parse_keys(none.as_bytes()), None, "{none}");
+            assert!(parse_keys(none.as_bytes()).is_err(), "{none}");
         }
         let many = serde_json::json!({ "keys": vec![jwk.clone(); KEYS_MAX] });
-        assert_eq!(parse_keys(many.to_string().as_bytes()).unwrap().len(), KEYS_MAX);
+        assert_eq!(parse_keys(many.to_string().as_bytes()).unwrap().usable.len(), KEYS_MAX);
         let more = serde_json::json!({ "keys": vec![jwk; KEYS_MAX + 1] });
-        assert_eq!(parse_keys(more.to_string().as_bytes()), None);
+        assert!(matches!(parse_keys(more.to_string().as_bytes()), Err(KeySetError::TooMany)));
     }
 }

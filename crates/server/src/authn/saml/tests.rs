@@ -38,7 +38,7 @@ fn decryption(pem: &str) -> DecryptionKey {
 
 fn said(decryption: &[DecryptionKey], response: &str) -> Result<String, AssertionRefusal> {
     let signing = signing();
-    let Some(Brought::Sealed(sealed)) = verified(response, &signing) else {
+    let Ok(Brought::Sealed(sealed)) = verified(response, &signing) else {
         return Err(AssertionRefusal::Signature);
     };
     let signed = open(sealed, &signing, decryption)?;
@@ -114,7 +114,9 @@ fn what_was_decrypted_is_not_believed() {
     let (good, unsigned) = (response("only the response is signed"), response("aes256-gcm"));
     let signing = signing();
     let opened = |response: &str, plain: &str| match verified(response, &signing) {
-        Some(Brought::Sealed(sealed)) => sealed.opened(plain, &signing).map(|signed| signed.text),
+        Ok(Brought::Sealed(sealed)) => {
+            sealed.opened(plain, &signing).ok().map(|signed| signed.text)
+        }
         other => panic!("{other:?}"),
     };
     let assertion = |more: &str| format!(r#"<a:Assertion ID="x">{more}</a:Assertion>"#);

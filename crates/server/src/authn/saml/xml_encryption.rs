@@ -7,9 +7,9 @@
 //! therefore taken only where a signature covers the ciphertext. For the same reason there is no
 //! PKCS #1 v1.5, whatever covers it: its padding tells of the key.
 //!
-//! **Invariants.** Nothing tells why a text was not decrypted, not even that no key was found: then
-//! a random one decrypts in its place. What was decrypted is not to be believed: anybody can
-//! encrypt.
+//! **Invariants.** A named cause depends only on the visible XML and on whether the provider has a
+//! key. Once decryption starts, all failures look alike: if RSA-OAEP fails, a random content key
+//! takes over. The plaintext is untrusted, because encryption needs only the public key.
 //!
 //! **Must not know:** signatures, whose keys these are.
 
@@ -24,7 +24,7 @@ use sha1_oaep::Sha1;
 use uppsala::{Document, NodeId};
 use zeroize::Zeroizing;
 
-use super::xml_signature::{attribute, children, decoded, plain_algorithm};
+use super::xml_signature::{Cause, attribute, children, decoded, is, plain_algorithm};
 use crate::{crypto::rsa_key::OurRandom, runtime::random};
 
 const ENCRYPTION: &str = "http://www.w3.org/2001/04/xmlenc#";
@@ -70,29 +70,41 @@ enum Digest {
 
 impl Encrypted {
     /// Reads an `EncryptedAssertion`.
-    pub(super) fn read(document: &Document<'_>, assertion: NodeId) -> Option<Self> {
+    pub(super) fn read(document: &Document<'_>, assertion: NodeId) -> Result<Self, Cause> {
         let all = document.descendants(assertion).into_iter();
         let is_key = |node: &NodeId| is(document, *node, ENCRYPTION, "EncryptedKey");
         // The key stands in what it encrypts, or beside it. One for another recipient is refused:
         // nobody then has keys tried without end.
-        let [key] = all.filter(is_key).collect::<Vec<_>>().try_into().ok()?;
-        let data = one(document, assertion, "EncryptedData")?;
-        (attribute(document, data, "Type").unwrap_or(ELEMENT) == ELEMENT).then_some(())?;
-        let method = one(document, data, "EncryptionMethod")?;
-        Some(Self {
-            cipher: Cipher::of(plain_algorithm(document, method)?)?,
-            text: value(document, data)?,
-            transport: Transport::of(document, one(document, key, "EncryptionMethod")?)?,
-            key: value(document, key)?,
-        })
+        let keys: Vec<_> = all.filter(is_key).collect();
+        let [key] = keys.try_into().map_err(|_| "the assertion needs exactly one EncryptedKey")?;
+        let data = one(document, assertion, "EncryptedData")
+            .filter(|data| attribute(document, *data, "Type").unwrap_or(ELEMENT) == ELEMENT)
+            .ok_or("the assertion needs exactly one EncryptedData of type Element")?;
+        let cipher = one(document, data, "EncryptionMethod")
+            .and_then(|method| Cipher::of(plain_algorithm(document, method)?))
+            .ok_or("content encryption must be AES-GCM or AES-CBC with 128 or 256 bits")?;
+        let transport = one(document, key, "EncryptionMethod")
+            .and_then(|method| Transport::of(document, method))
+            .ok_or("key transport must be RSA-OAEP with SHA-1 or SHA-256")?;
+        let bytes = |node| value(document, node).ok_or("a CipherValue is missing or not base64");
+        Ok(Self { cipher, text: bytes(data)?, transport, key: bytes(key)? })
+    }
+
+    /// Checks the preconditions of [`Self::decrypt`] without using a key.
+    pub(super) fn check(&self, keys: &[DecryptionKey], is_signed: bool) -> Result<(), Cause> {
+        if !is_signed && !self.cipher.is_authentic() {
+            return Err("AES-CBC needs a signed response; sign the response or use AES-GCM");
+        }
+        if keys.is_empty() {
+            return Err("the provider has no private key");
+        }
+        Ok(())
     }
 
     /// The text, if one of the keys decrypts it. `is_signed` says whether somebody is known to have
     /// signed the ciphertext.
     pub(super) fn decrypt(&self, keys: &[DecryptionKey], is_signed: bool) -> Option<String> {
-        if !is_signed && !self.cipher.is_authentic() {
-            return None;
-        }
+        self.check(keys, is_signed).ok()?;
         let try_key = |key| {
             let key = self.transport.open(key, &self.key);
             let key = key.filter(|key| key.len() == self.cipher.key_bytes());
@@ -207,10 +219,6 @@ impl Transport {
         };
         opened.ok().map(Zeroizing::new)
     }
-}
-
-fn is(document: &Document<'_>, node: NodeId, namespace: &str, name: &str) -> bool {
-    document.element(node).is_some_and(|element| element.matches_name_ns(namespace, name))
 }
 
 /// The one element in another that XML Encryption calls so.

@@ -10,10 +10,7 @@
 //!
 //! **Must not know:** assertions' meaning, who is trusted, ciphers.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fmt::Write as _,
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bergshamra_c14n::{C14nMode, canonicalize_doc};
@@ -55,6 +52,13 @@ const PREFIXES_BYTES_MAX: usize = 256;
 /// key has verified anything.
 const INFO_NODES_MAX: usize = 64;
 
+/// The rule that a response breaks. It is constant, so it cannot leak the response.
+pub(super) type Cause = &'static str;
+
+const LAYOUT: Cause = "the Signature element has missing, extra or malformed parts";
+const UNSIGNED: Cause = "neither the response nor the assertion is signed";
+const NOT_EXCLUSIVE: Cause = "the signature must use exclusive canonicalization without comments";
+
 /// What a key verified.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Signed {
@@ -76,8 +80,8 @@ pub(super) enum Brought {
 /// A response whose assertion is encrypted.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Sealed {
-    /// The assertion; `None` if it is encrypted in a way that is not supported.
-    pub(super) assertion: Option<Encrypted>,
+    /// The assertion; an error if its encryption is not supported.
+    pub(super) assertion: Result<Encrypted, Cause>,
     /// The response as it came.
     response: String,
     /// What was signed of it, if it has a signature of its own.
@@ -86,17 +90,17 @@ pub(super) struct Sealed {
 
 /// Verifies a response with one assertion by these keys: the bits of public keys as certificates
 /// have them.
-pub(super) fn verified(response: &str, keys: &[Vec<u8>]) -> Option<Brought> {
+pub(super) fn verified(response: &str, keys: &[Vec<u8>]) -> Result<Brought, Cause> {
     let document = parse(response)?;
     let Places { root, assertion, is_sealed, signatures } = survey(&document)?;
     let whole = own(&document, root, &signatures, keys)?;
     if is_sealed {
         let assertion = Encrypted::read(&document, assertion);
         let response = response.to_owned();
-        return Some(Brought::Sealed(Sealed { assertion, response, whole }));
+        return Ok(Brought::Sealed(Sealed { assertion, response, whole }));
     }
     // The assertion's own is the narrower.
-    own(&document, assertion, &signatures, keys)?.or(whole).map(Brought::Clear)
+    own(&document, assertion, &signatures, keys)?.or(whole).map(Brought::Clear).ok_or(UNSIGNED)
 }
 
 impl Sealed {
@@ -106,21 +110,21 @@ impl Sealed {
     }
 
     /// What was signed of the response, now that its assertion is known in clear.
-    pub(super) fn opened(self, plain: &str, keys: &[Vec<u8>]) -> Option<Signed> {
+    pub(super) fn opened(self, plain: &str, keys: &[Vec<u8>]) -> Result<Signed, Cause> {
         let response = in_clear(&self.response, plain)?;
         let document = parse(&response)?;
         let Places { assertion, signatures, .. } = survey(&document)?;
-        let own = own(&document, assertion, &signatures, keys)?;
-        own.or_else(|| {
-            let Signed { text, key } = self.whole?;
-            Some(Signed { text: in_clear(&text, plain)?, key })
-        })
+        if let Some(signed) = own(&document, assertion, &signatures, keys)? {
+            return Ok(signed);
+        }
+        let Signed { text, key } = self.whole.ok_or(UNSIGNED)?;
+        Ok(Signed { text: in_clear(&text, plain)?, key })
     }
 }
 
 /// A response with nothing in it but a text where another has its encrypted assertion, if that then
 /// is an assertion. Prefixes mean what they mean there: not everybody who encrypts says it again.
-fn in_clear(response: &str, plain: &str) -> Option<String> {
+fn in_clear(response: &str, plain: &str) -> Result<String, Cause> {
     let document = parse(response)?;
     let Places { assertion, .. } = survey(&document)?;
     let mut prefixes = BTreeMap::new();
@@ -137,18 +141,26 @@ fn in_clear(response: &str, plain: &str) -> Option<String> {
     for (prefix, namespace) in prefixes {
         let colon = if prefix.is_empty() { "" } else { ":" };
         let namespace = namespace.replace('&', "&amp;").replace('<', "&lt;").replace('"', "&quot;");
-        write!(clear, " xmlns{colon}{prefix}=\"{namespace}\"").ok()?;
+        clear.extend([" xmlns", colon, prefix, "=\"", &namespace, "\""]);
     }
-    write!(clear, ">{plain}</{OWN_PREFIX}:Response>").ok()?;
+    clear.extend([">", plain, "</", OWN_PREFIX, ":Response>"]);
     let is_sealed = survey(&parse(&clear)?)?.is_sealed;
-    (!is_sealed).then_some(clear)
+    (!is_sealed).then_some(clear).ok_or("the assertion is encrypted twice")
 }
 
-fn parse(response: &str) -> Option<Document<'_>> {
+fn require(holds: bool, cause: Cause) -> Result<(), Cause> {
+    if holds { Ok(()) } else { Err(cause) }
+}
+
+fn parse(response: &str) -> Result<Document<'_>, Cause> {
     // No value has a `<` in it, so that what is between two holds at least the attributes of one.
     let many = |part: &str| part.bytes().filter(|byte| *byte == b'=').count() > ATTRIBUTES_MAX;
-    (!response.split('<').any(many)).then_some(())?;
-    Parser::new().with_forbid_dtd(true).with_max_depth(DEPTH_MAX).parse(response).ok()
+    require(!response.split('<').any(many), "an element has more than 256 attributes")?;
+    let parsed = Parser::new().with_forbid_dtd(true).with_max_depth(DEPTH_MAX).parse(response);
+    parsed.map_err(|_| match response.contains("<!DOCTYPE") {
+        true => "a DOCTYPE is not allowed",
+        false => "the XML is not well-formed, or is nested more than 32 deep",
+    })
 }
 
 struct Places {
@@ -161,18 +173,18 @@ struct Places {
 }
 
 /// Finds the one assertion, which is a child of the response, and the signatures, which are
-/// children of either. `None` if there is anything that could be taken for another.
-fn survey(document: &Document<'_>) -> Option<Places> {
-    let root = document.document_element()?;
-    document.element(root)?.matches_name_ns(PROTOCOL, "Response").then_some(())?;
+/// children of either. Refuses any ambiguous structure.
+fn survey(document: &Document<'_>) -> Result<Places, Cause> {
+    let root = document.document_element().filter(|root| is(document, *root, PROTOCOL, "Response"));
+    let root = root.ok_or("the root element is not a SAML 2.0 Response")?;
     let (mut assertions, mut signatures) = (Vec::new(), Vec::new());
     let mut ids = BTreeSet::new();
     for node in document.descendants(document.root()) {
-        let element = match document.node_kind(node)? {
+        let element = match document.node_kind(node).ok_or("the XML is not well-formed")? {
             NodeKind::Element(element) => element,
             NodeKind::Text(_) | NodeKind::CData(_) | NodeKind::Document => continue,
             NodeKind::Comment(_) | NodeKind::ProcessingInstruction(_) | NodeKind::Attribute(..) => {
-                return None;
+                return Err("comments and processing instructions are not allowed");
             }
         };
         // Whatever their namespaces are.
@@ -183,32 +195,35 @@ fn survey(document: &Document<'_>) -> Option<Places> {
         }
         let id = |name: &str| ["id", "assertionid"].contains(&name.to_ascii_lowercase().as_str());
         for attribute in element.attributes.iter().filter(|one| id(&one.name.local_name)) {
-            ids.insert(attribute.value.as_ref()).then_some(())?;
+            require(ids.insert(attribute.value.as_ref()), "two elements have the same ID")?;
         }
     }
-    let [assertion] = assertions.try_into().ok()?;
+    require(!assertions.is_empty(), "the response has no assertion; check its StatusCode")?;
+    let [assertion] = assertions.try_into().map_err(|_| "the response has several assertions")?;
     let at_root = document.parent(assertion) == Some(root);
-    let named = |name| Some(document.element(assertion)?.matches_name_ns(ASSERTION, name));
-    let is_sealed = named("EncryptedAssertion")?;
+    let named = |name| is(document, assertion, ASSERTION, name);
+    let is_sealed = named("EncryptedAssertion");
     let placed = signatures.iter().all(|one| {
         document.parent(*one).is_some_and(|parent| parent == root || parent == assertion)
     });
-    let good = at_root && (is_sealed || named("Assertion")?) && placed;
-    good.then_some(Places { root, assertion, is_sealed, signatures })
+    require(at_root, "the assertion is not a child of the response")?;
+    require(is_sealed || named("Assertion"), "the assertion is not in the SAML 2.0 namespace")?;
+    require(placed, "a signature is not a child of the response or the assertion")?;
+    Ok(Places { root, assertion, is_sealed, signatures })
 }
 
-/// What an element's own signature is about, `Some(None)` if it has none: a bad one is not as none.
+/// Verifies an element's own signature. Returns `None` if the element is unsigned.
 fn own(
     document: &Document<'_>,
     place: NodeId,
     signatures: &[NodeId],
     keys: &[Vec<u8>],
-) -> Option<Option<Signed>> {
+) -> Result<Option<Signed>, Cause> {
     let mut own = signatures.iter().filter(|one| document.parent(**one) == Some(place));
     match (own.next(), own.next()) {
-        (None, _) => Some(None),
+        (None, _) => Ok(None),
         (Some(signature), None) => verify(document, place, *signature, keys).map(Some),
-        (Some(_), Some(_)) => None,
+        (Some(_), Some(_)) => Err("an element has several signatures"),
     }
 }
 
@@ -218,21 +233,28 @@ fn verify(
     around: NodeId,
     signature: NodeId,
     keys: &[Vec<u8>],
-) -> Option<Signed> {
-    document.element(signature)?.matches_name_ns(SIGNATURE, "Signature").then_some(())?;
+) -> Result<Signed, Cause> {
+    require(is(document, signature, SIGNATURE, "Signature"), LAYOUT)?;
     let bare = || parts(document, signature, ["SignedInfo", "SignatureValue"]);
     let with_key = parts(document, signature, ["SignedInfo", "SignatureValue", "KeyInfo"]);
-    let [info, value] = with_key.map(|[info, value, _]| [info, value]).or_else(bare)?;
+    let [info, value] =
+        with_key.map(|[info, value, _]| [info, value]).or_else(bare).ok_or(LAYOUT)?;
     let names = ["CanonicalizationMethod", "SignatureMethod", "Reference"];
-    let [form, method, reference] = parts(document, info, names)?;
-    (document.descendants(info).len() <= INFO_NODES_MAX).then_some(())?;
-    let (message, value) = (canonical(document, info, None, form)?, decoded(document, value)?);
-    let algorithm = signature_algorithm(plain_algorithm(document, method)?)?;
+    let [form, method, reference] = parts(document, info, names).ok_or(LAYOUT)?;
+    require(document.descendants(info).len() <= INFO_NODES_MAX, "SignedInfo has over 64 nodes")?;
+    let (message, value) =
+        (canonical(document, info, None, form)?, decoded(document, value).ok_or(LAYOUT)?);
+    let algorithm = plain_algorithm(document, method)
+        .and_then(signature_algorithm)
+        .ok_or("SignatureMethod must be RSA with SHA-256/384/512 or ECDSA with SHA-256/384")?;
     let verifies = |key: &&Vec<u8>| {
         UnparsedPublicKey::new(algorithm, key).verify(message.as_bytes(), &value).is_ok()
     };
-    let key = keys.iter().find(verifies)?.clone();
-    Some(Signed { text: referenced(document, reference, around, signature)?, key })
+    let key = keys.iter().find(verifies).cloned().ok_or(
+        "no signing certificate in the provider's metadata verifies the signature (Writ tries the \
+         first 8, and RSA keys need 2048 bits)",
+    )?;
+    Ok(Signed { text: referenced(document, reference, around, signature)?, key })
 }
 
 /// What a reference is about, if that is the element around the signature, as it was signed.
@@ -241,17 +263,24 @@ fn referenced(
     reference: NodeId,
     around: NodeId,
     signature: NodeId,
-) -> Option<String> {
-    let id = attribute(document, around, "ID").filter(|id| !id.is_empty())?;
-    (attribute(document, reference, "URI")?.strip_prefix('#')? == id).then_some(())?;
+) -> Result<String, Cause> {
+    let id = attribute(document, around, "ID").filter(|id| !id.is_empty());
+    let target = attribute(document, reference, "URI").and_then(|uri| uri.strip_prefix('#'));
+    require(id.is_some() && target == id, "the Reference URI is not the signed element's ID")?;
     let names = ["Transforms", "DigestMethod", "DigestValue"];
-    let [transforms, method, value] = parts(document, reference, names)?;
-    let [enveloped, form] = parts(document, transforms, ["Transform", "Transform"])?;
-    (plain_algorithm(document, enveloped)? == ENVELOPED).then_some(())?;
+    let [transforms, method, value] = parts(document, reference, names).ok_or(LAYOUT)?;
+    let expected = "the transforms must be enveloped-signature and exclusive canonicalization";
+    let [enveloped, form] =
+        parts(document, transforms, ["Transform", "Transform"]).ok_or(expected)?;
+    require(plain_algorithm(document, enveloped) == Some(ENVELOPED), expected)?;
     let text = canonical(document, around, Some(signature), form)?;
-    let algorithm = digest_algorithm(plain_algorithm(document, method)?)?;
+    let algorithm = plain_algorithm(document, method)
+        .and_then(digest_algorithm)
+        .ok_or("DigestMethod must be SHA-256, SHA-384 or SHA-512")?;
     let digest = digest::digest(algorithm, text.as_bytes());
-    (digest.as_ref() == decoded(document, value)?).then_some(text)
+    (digest.as_ref() == decoded(document, value).ok_or(LAYOUT)?)
+        .then_some(text)
+        .ok_or("the content changed after it was signed")
 }
 
 fn signature_algorithm(name: &str) -> Option<&'static dyn VerificationAlgorithm> {
@@ -290,27 +319,29 @@ fn canonical(
     element: NodeId,
     without: Option<NodeId>,
     method: NodeId,
-) -> Option<String> {
-    (attribute(document, method, "Algorithm")? == EXCLUSIVE).then_some(())?;
+) -> Result<String, Cause> {
+    require(attribute(document, method, "Algorithm") == Some(EXCLUSIVE), NOT_EXCLUSIVE)?;
     let prefixes: Vec<&str> = match children(document, method).as_slice() {
         [] => Vec::new(),
-        [list] => {
-            let is_list =
-                document.element(*list)?.matches_name_ns(EXCLUSIVE, "InclusiveNamespaces");
-            is_list.then_some(())?;
-            let list = attribute(document, *list, "PrefixList")?;
-            (list.len() <= PREFIXES_BYTES_MAX).then_some(())?;
+        [list] if is(document, *list, EXCLUSIVE, "InclusiveNamespaces") => {
+            let list = attribute(document, *list, "PrefixList").ok_or(LAYOUT)?;
+            require(list.len() <= PREFIXES_BYTES_MAX, "PrefixList is longer than 256 bytes")?;
             list.split_ascii_whitespace().collect()
         }
-        _ => return None,
+        _ => return Err(LAYOUT),
     };
-    (prefixes.len() <= PREFIXES_MAX).then_some(())?;
+    require(prefixes.len() <= PREFIXES_MAX, "PrefixList has more than 16 prefixes")?;
     let mut nodes = NodeSet::tree_without_comments(element, document);
     if let Some(without) = without {
         nodes = nodes.subtract(&NodeSet::tree_without_comments(without, document));
     }
-    let bytes = canonicalize_doc(document, C14nMode::Exclusive, Some(&nodes), &prefixes).ok()?;
-    String::from_utf8(bytes).ok()
+    let bytes = canonicalize_doc(document, C14nMode::Exclusive, Some(&nodes), &prefixes).ok();
+    bytes.and_then(|bytes| String::from_utf8(bytes).ok()).ok_or("canonicalization failed")
+}
+
+/// Whether a node is the element with this name.
+pub(super) fn is(document: &Document<'_>, node: NodeId, namespace: &str, name: &str) -> bool {
+    document.element(node).is_some_and(|element| element.matches_name_ns(namespace, name))
 }
 
 /// The elements in another.

@@ -7,7 +7,7 @@ use super::*;
 
 /// What was signed of a response whose assertion is in clear.
 fn signed(response: &str, keys: &[Vec<u8>]) -> Option<Signed> {
-    match verified(response, keys)? {
+    match verified(response, keys).ok()? {
         Brought::Clear(signed) => Some(signed),
         Brought::Sealed(_) => None,
     }
