@@ -11,6 +11,7 @@
 //! **Must not know:** the meaning of transactions or Raft entries, other nodes, any async runtime.
 
 mod ahead;
+pub mod backup;
 mod batch;
 mod check;
 mod chores;
