@@ -18,6 +18,7 @@ mod codec;
 mod join;
 mod name;
 mod proposal;
+mod restore;
 mod roster;
 
 use std::{collections::BTreeMap, fmt, sync::Arc};
@@ -33,6 +34,7 @@ pub use codec::ControlDecodeError;
 pub use join::{JOIN_TOKENS_MAX, JoinToken, TokenHash};
 pub use name::{NAMES_MAX, claim_message};
 pub use proposal::{ProposalRefusal, may_propose};
+pub use restore::{Replacement, RestoreError};
 pub use roster::{ADDRESS_BYTES_MAX, NodeState, REGION_BYTES_MAX, Role, RosterEntry};
 
 /// The control plane's whole state.
@@ -141,6 +143,11 @@ impl ControlState {
         self.ca_certificate.clone_from(ca_certificate);
         self.ca_key.clone_from(ca_key);
         Ok(self.admit(first_node))
+    }
+
+    /// Whether a recent command with this request id has been applied.
+    pub fn has_applied(&self, request: &RequestId) -> bool {
+        self.answers.get(request).is_some()
     }
 
     /// The cluster's id; empty before `InitCluster`.
