@@ -5,7 +5,7 @@ use std::error::Error;
 fn main() -> Result<(), Box<dyn Error>> {
     let root = "../../proto";
     println!("cargo:rerun-if-changed={root}");
-    let files = ["transaction", "replication", "control", "api", "conflicts", "access"]
+    let files = ["transaction", "replication", "control", "api", "conflicts", "access", "backup"]
         .map(|name| format!("{root}/writ/v1/{name}.proto"));
     let descriptors = protox::compile(files, [root])?;
     let mut config = prost_build::Config::new();

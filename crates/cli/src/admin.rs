@@ -22,12 +22,20 @@ use crate::{
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
 type Caller = BoxCloneService<Request<Body>, Response<Body>, BoxError>;
 
-/// Asks any writer, one of them only if there is no other.
 async fn client(
     admin: &Admin,
     environment: &Environment,
     rather_not: Option<u32>,
 ) -> Result<ClusterClient<Caller>, Error> {
+    caller(admin, environment, rather_not).await.map(ClusterClient::new)
+}
+
+/// Connects to any writer. It chooses `rather_not` only if there is no other.
+pub(crate) async fn caller(
+    admin: &Admin,
+    environment: &Environment,
+    rather_not: Option<u32>,
+) -> Result<Caller, Error> {
     let Admin { common, as_node } = admin;
     let caller = match (as_node, &common.endpoint) {
         (Some(directory), Some(endpoint)) => {
@@ -43,7 +51,7 @@ async fn client(
             BoxCloneService::new(session.connect_any(common, Prefer::Writers).await?)
         }
     };
-    Ok(ClusterClient::new(caller))
+    Ok(caller)
 }
 
 pub(crate) async fn token(

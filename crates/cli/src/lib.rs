@@ -10,6 +10,7 @@
 mod access;
 mod admin;
 mod arguments;
+mod backup;
 mod check;
 mod conflicts;
 pub mod context;
@@ -30,6 +31,7 @@ mod wait;
 use std::io::Write;
 
 pub use arguments::{Admin, Command, Common};
+pub use backup::request_backup;
 pub use environment::Environment;
 pub use exit::{Error, Exit};
 pub use session::CALL_WITHIN;

@@ -16,7 +16,7 @@ use wire::{
     transaction::{Meta, Transaction},
 };
 
-use crate::{Effect, Node};
+use crate::{ControlState, Effect, Node};
 
 /// Records of the log that are let go of at a time.
 const TRIM_RECORDS_MAX: u64 = 4096;
@@ -30,6 +30,8 @@ pub struct Frozen {
     pub summary: Summary,
     /// What goes with it of the transactions that are not stable.
     pub doubts: Arc<UnstableSnapshot>,
+    /// The control state at the same instant, for backups.
+    pub control: Arc<ControlState>,
 }
 
 impl Node {
@@ -85,7 +87,8 @@ impl Node {
         self.identity.freeze();
         let summary = self.identity.state().summary();
         let doubts = Arc::new(self.identity.keep());
-        self.frozen = Some(Frozen { lsn: self.applied_lsn(), summary, doubts });
+        let control = Arc::new(self.control.clone());
+        self.frozen = Some(Frozen { lsn: self.applied_lsn(), summary, doubts, control });
         self.freezes += 1;
     }
 
@@ -110,6 +113,11 @@ impl Node {
     /// end.
     pub fn frozen_slots(&self, after: Option<&[u8]>, slots_max: usize) -> Option<Vec<Slot<Meta>>> {
         self.identity.state().frozen_slots(after, slots_max)
+    }
+
+    /// Returns the replicated state of a node that was loaded only to be read.
+    pub fn into_identity(self) -> Identity {
+        self.identity
     }
 
     /// How many bytes of records stand behind an lsn.

@@ -39,8 +39,8 @@ use crate::{
     shares::Shares,
     tls::CONNECTION_CALLS_MAX,
     v1::{
-        access_server, authorization_server, cluster_server, conflicts_server, propagation_server,
-        reads_server,
+        access_server, authorization_server, backup_server, cluster_server, conflicts_server,
+        propagation_server, reads_server,
     },
 };
 
@@ -65,9 +65,10 @@ const BODIES: BodyLimits = BodyLimits {
 const FRAME_HEADER_BYTES: usize = 5;
 const SERVICE: &str = "writ";
 /// The services whose calls can be signed. All others are for nodes, with certificates.
-const SIGNED_SERVICES: [&str; 6] = [
+const SIGNED_SERVICES: [&str; 7] = [
     access_server::SERVICE_NAME,
     authorization_server::SERVICE_NAME,
+    backup_server::SERVICE_NAME,
     cluster_server::SERVICE_NAME,
     conflicts_server::SERVICE_NAME,
     propagation_server::SERVICE_NAME,

@@ -48,7 +48,7 @@ impl World {
 
     /// Whatever happened since the state was frozen.
     fn copy(&mut self, at: usize, frozen: &Frozen) {
-        let Frozen { lsn, summary, doubts } = frozen;
+        let Frozen { lsn, summary, doubts, control: _ } = frozen;
         let (mut bytes, mut after) = (Vec::new(), None::<Box<[u8]>>);
         let mut encoder = Encoder::new(summary, &mut bytes);
         while let Some(node) = &self.hosts[at].node

@@ -43,6 +43,9 @@ enum Command {
         #[command(subcommand)]
         command: Option<ServerCommand>,
     },
+    /// Back up and restore a cluster, or rebuild one that lost its quorum.
+    #[command(subcommand)]
+    Backup(server::commands::backup::Command),
     /// Export the transactions that only a removed node had, for review.
     ///
     /// Prints JSON with the author, time and writes of each transaction that the members lack.
@@ -123,6 +126,7 @@ fn main() -> ExitCode {
             Err(error) => fail(&format!("cannot write to `{}`: {error}", directory.display())),
         },
         Command::Dev(arguments) => runtime.block_on(dev(arguments)),
+        Command::Backup(command) => runtime.block_on(backup(command)),
         Command::Recover(arguments) => runtime.block_on(recover(&arguments)),
         Command::Operator(command) => runtime.block_on(operate(command)),
     }
@@ -181,6 +185,16 @@ async fn dev(arguments: DevArguments) -> ExitCode {
     match server::commands::dev::run(arguments, greet).await {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => fail(&error.to_string()),
+    }
+}
+
+async fn backup(command: server::commands::backup::Command) -> ExitCode {
+    match server::commands::backup::run(command, &cli::Environment::of_process()).await {
+        Ok(text) => show(&text),
+        Err(error) => {
+            fail(&error.to_string());
+            error.exit().code().into()
+        }
     }
 }
 

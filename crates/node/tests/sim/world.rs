@@ -227,7 +227,7 @@ impl World {
     /// Finishes the copy of what is frozen, if that is durable, after whatever happened since.
     fn snapshot(&mut self, at: usize, busy: bool) {
         let Some(frozen) = self.hosts[at].node.frozen() else { return };
-        let Frozen { lsn, summary, doubts } = frozen.clone();
+        let Frozen { lsn, summary, doubts, control: _ } = frozen.clone();
         if lsn > self.hosts[at].node.durable_lsn() {
             return;
         }

@@ -11,6 +11,7 @@
 
 mod access;
 mod authorization;
+mod backup;
 mod changes;
 mod cluster;
 mod conflicts;

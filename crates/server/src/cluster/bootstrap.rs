@@ -144,7 +144,7 @@ pub(crate) fn store_identity(home: &LocalNode) -> StoreIdentity {
     StoreIdentity { cluster_id: home.cluster_id.clone(), node_id: home.node }
 }
 
-fn read_kek(path: &Path) -> Result<KeyEncryptionKey, BootstrapError> {
+pub(crate) fn read_kek(path: &Path) -> Result<KeyEncryptionKey, BootstrapError> {
     let unreadable = |error| BootstrapError::KekFile(path.display().to_string(), error);
     let text = Secret::new(cli::text_file::read(path).map_err(unreadable)?);
     Ok(KeyEncryptionKey::parse(text.expose())?)

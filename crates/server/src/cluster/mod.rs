@@ -1,5 +1,6 @@
 //! Communication between nodes: replication streams, the Raft control plane and membership.
 
+pub(crate) mod backup;
 pub mod bootstrap;
 pub mod control;
 pub mod discovery;

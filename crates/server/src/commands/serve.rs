@@ -145,6 +145,7 @@ async fn serve(
         federation,
         discovery,
         metrics,
+        store: store.handle(),
     };
     let clients = listeners.spawn(&mut tasks, started, config, &stop);
     probes.enter(running);

@@ -7,6 +7,7 @@
 //! **Must not know:** what the parts of the server do with it.
 
 mod audit;
+mod backup;
 mod cluster;
 mod flags;
 mod network;
@@ -21,6 +22,7 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 pub use self::audit::{AuditFlags, AuditSettings};
+pub use self::backup::{BackupFlags, BackupSettings};
 pub use self::telemetry::{Log, LogFormat, Otlp};
 pub use self::{
     cluster::{Bootstrap, Cluster, EVICT_AFTER_S_MIN},
@@ -252,6 +254,8 @@ pub struct Config {
     pub web_identity: WebIdentity,
     /// How calls are recorded.
     pub audit: AuditSettings,
+    /// Scheduled backups.
+    pub backup: BackupSettings,
     /// Logging.
     pub log: Log,
     /// Tracing.
@@ -278,6 +282,7 @@ impl Default for Config {
             checks: Checks::default(),
             web_identity: WebIdentity::default(),
             audit: AuditSettings::default(),
+            backup: BackupSettings::default(),
             log: Log::default(),
             otlp: Otlp::default(),
         }
@@ -352,6 +357,8 @@ impl Config {
             "`snapshots.check_every_s` is at least 1"
         } else if !self.audit.are_possible() {
             "`audit.file_every_s`, `audit.digest_every_s` and `audit.keep_days` are at least 1"
+        } else if let Some(fault) = self.backup.fault(self.node.role) {
+            fault
         } else if self.quotas().is_none() {
             "`quotas` are `NAME=NUMBER`, such as `UsersPerAccount=100000`"
         } else if !self.web_identity.key_files.iter().all(|text| key_file(text).is_some()) {

@@ -148,6 +148,13 @@ impl KeyEncryptionKey {
         Authority::from_parts(certificate, &key)
     }
 
+    /// Derives the key that protects backup files.
+    pub fn backup_key(&self) -> Secret<[u8; 32]> {
+        let key = ring::hmac::Key::new(ring::hmac::HMAC_SHA256, self.0.expose());
+        let derived = ring::hmac::sign(&key, b"writ backup");
+        Secret::new(derived.as_ref().try_into().expect("HMAC-SHA256 yields 32 bytes"))
+    }
+
     fn seal(&self, aad: &[u8], plaintext: &[u8]) -> (Vec<u8>, Vec<u8>) {
         let nonce: [u8; NONCE_BYTES] = random::bytes();
         let payload = Payload { msg: plaintext, aad };

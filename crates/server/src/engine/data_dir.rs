@@ -27,7 +27,7 @@ use crate::config::Role;
 
 /// The format that this version writes and reads.
 const FORMAT: u32 = 1;
-const NODE_FILE: &str = "node.toml";
+pub(crate) const NODE_FILE: &str = "node.toml";
 const CA_FILE: &str = "ca.pem";
 const CHAIN_FILE: &str = "node.pem";
 const KEY_FILE: &str = "node.key";

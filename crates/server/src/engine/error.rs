@@ -26,6 +26,9 @@ pub enum SnapshotError {
     /// The state that was copied is not the one that its digest tells of.
     #[error("the state in memory is damaged")]
     Memory,
+    /// The periodic check found the new file damaged.
+    #[error("the new snapshot was damaged and set aside")]
+    SetAside,
     /// A bug.
     #[error("the copy failed: {0}")]
     Task(#[from] tokio::task::JoinError),

@@ -231,6 +231,8 @@ pub struct Core {
     shared: Arc<Shared>,
     sender: mpsc::Sender<Message>,
     frame_bytes: Arc<Semaphore>,
+    /// Held while a snapshot is taken: the node keeps only one frozen state.
+    pub(super) snapshot_lock: Arc<tokio::sync::Mutex<()>>,
 }
 
 /// The handle and the task of a node whose log was replayed.
@@ -258,7 +260,8 @@ fn with_clock(
         conflicts: broadcast::channel(CONFLICT_EVENTS_MAX).0,
     });
     let frame_bytes = Arc::new(Semaphore::new(FRAME_BYTES_MAX));
-    let core = Core { shared: Arc::clone(&shared), sender, frame_bytes };
+    let core =
+        Core { shared: Arc::clone(&shared), sender, frame_bytes, snapshot_lock: Arc::default() };
     (core, Task::new(shared, receiver, Arc::new(journal)))
 }
 

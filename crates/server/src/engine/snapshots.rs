@@ -16,7 +16,7 @@ use std::{
 };
 
 use crdt::Digest;
-use node::{Frozen, Input, Loaded, Node};
+use node::{ControlState, Frozen, Input, Loaded, Node};
 use store::{
     Error, Incoming, SNAPSHOTS_KEPT, SnapshotHash, SnapshotInfo, SnapshotReader, SnapshotWriter,
     Store, StoreHandle, StoreIdentity,
@@ -167,22 +167,14 @@ pub async fn take(
             Ok(false) => continue,
             Err(Stopping) => break,
         }
-        let started = Instant::now();
         let taken = tokio::select! {
             () = stop.stopped() => return Ok(()),
-            taken = take_one(&core, &store) => taken,
+            taken = current(&core, &store) => taken,
         };
-        // The node has stopped, or goes on as before.
-        let _stopping = core.input(Input::Thaw).await;
         match taken {
-            Ok(SnapshotInfo { lsn, bytes, hash: _ }) => {
-                tracing::info!(lsn, bytes, took = ?started.elapsed(), "a snapshot was taken");
-            }
+            Ok(_) => {}
             Err(SnapshotError::Stopping(_)) => break,
-            Err(SnapshotError::Memory) => {
-                core.metrics().alarms.inc();
-                return Err(SnapshotError::Memory);
-            }
+            Err(SnapshotError::Memory) => return Err(SnapshotError::Memory),
             Err(error) => {
                 tracing::warn!(%error, "no snapshot was taken");
                 tokio::select! {
@@ -213,7 +205,36 @@ async fn tell(core: &Core, store: &StoreHandle, config: config::Snapshots) -> Re
     core.input(Input::Snapshots { newest, in_all, first_lsn, log_bytes_max }).await
 }
 
-/// Freezes the state; `None` if too much has changed already. Nobody else may.
+/// Returns the control state and a snapshot from one instant after this call. It takes a snapshot
+/// unless the newest is up to date. An empty log has no snapshot.
+pub(crate) async fn current(
+    core: &Core,
+    store: &StoreHandle,
+) -> Result<(Arc<ControlState>, Option<SnapshotReader>), SnapshotError> {
+    let lock = Arc::clone(&core.snapshot_lock).lock_owned().await;
+    let (control, lsn) = core.peek(|node| (node.control().clone(), node.applied_lsn()))?;
+    let newest = store.snapshots().into_iter().find(|info| info.lsn == lsn);
+    let newest = newest.and_then(|info| store.snapshot(&info.hash));
+    if newest.is_some() || lsn == 0 {
+        return Ok((Arc::new(control), newest));
+    }
+    let (core, store) = (core.clone(), store.clone());
+    // The copy cannot be cancelled, so its task keeps the lock even if the caller goes away.
+    let task = tokio::spawn(async move {
+        let (_lock, started) = (lock, Instant::now());
+        let taken = take_one(&core, &store).await;
+        let _stopping = core.input(Input::Thaw).await;
+        if matches!(taken, Err(SnapshotError::Memory)) {
+            core.metrics().alarms.inc();
+        }
+        let (control, SnapshotInfo { lsn, bytes, hash }) = taken?;
+        tracing::info!(lsn, bytes, took = ?started.elapsed(), "a snapshot was taken");
+        Ok((control, Some(store.snapshot(&hash).ok_or(SnapshotError::SetAside)?)))
+    });
+    task.await?
+}
+
+/// Freezes the state; `None` if too much has changed already. The caller holds the snapshot lock.
 pub(crate) async fn freeze(core: &Core) -> Result<Option<Frozen>, Stopping> {
     let mut changes = core.changes();
     let before = core.peek(Node::freezes)?;
@@ -229,7 +250,10 @@ pub(crate) async fn freeze(core: &Core) -> Result<Option<Frozen>, Stopping> {
     }
 }
 
-async fn take_one(core: &Core, store: &StoreHandle) -> Result<SnapshotInfo, SnapshotError> {
+async fn take_one(
+    core: &Core,
+    store: &StoreHandle,
+) -> Result<(Arc<ControlState>, SnapshotInfo), SnapshotError> {
     let frozen = freeze(core).await?.ok_or(SnapshotError::Overrun)?;
     core.durable(frozen.lsn).await?;
     let (core, store) = (core.clone(), store.clone());
@@ -238,7 +262,7 @@ async fn take_one(core: &Core, store: &StoreHandle) -> Result<SnapshotInfo, Snap
         let note = |upto| runtime.block_on(core.input(Input::Copied { upto }));
         let writer = store.begin_snapshot(frozen.lsn)?;
         let writer = copy(&core, writer, &frozen, note)?;
-        Ok(store.commit_snapshot(writer)?)
+        Ok((frozen.control, store.commit_snapshot(writer)?))
     });
     copied.await?
 }
@@ -251,7 +275,7 @@ fn copy(
     note: impl Fn(Box<[u8]>) -> Result<(), Stopping>,
 ) -> Result<SnapshotWriter, SnapshotError> {
     let (mut bytes, mut after) = (Vec::new(), None::<Box<[u8]>>);
-    let Frozen { lsn: _, summary, doubts } = frozen;
+    let Frozen { lsn: _, summary, doubts, control: _ } = frozen;
     let (mut encoder, mut digest) = (Encoder::new(summary, &mut bytes), Digest::default());
     for piece in 1.. {
         let slots = core.peek(|node| node.frozen_slots(after.as_deref(), SLOTS_PER_LOOK))?;

@@ -170,6 +170,10 @@ pub struct Metrics {
     pub audit_files: Count,
     /// Their bytes.
     pub audit_bytes: Count,
+    /// The Unix time of the newest scheduled backup, or 0.
+    pub backup_last_success: Count,
+    /// Scheduled backups that failed.
+    pub backup_failures: Counter,
     /// Divergence, refused transactions: each is worth waking someone.
     pub alarms: Counter,
 }
@@ -226,6 +230,8 @@ impl Default for Metrics {
             audit_failing: Gauge::default(),
             audit_files: Gauge::default(),
             audit_bytes: Gauge::default(),
+            backup_last_success: Gauge::default(),
+            backup_failures: Counter::default(),
             alarms: Counter::default(),
         };
         metrics.register();
@@ -282,6 +288,9 @@ impl Metrics {
         add(r, "audit_failing", "1: audit journal writes fail", &self.audit_failing);
         add(r, "audit_files", "Files of the audit trail", &self.audit_files);
         add(r, "audit_bytes", "Size of the audit files", &self.audit_bytes);
+        let newest = "Time of the newest scheduled backup, 0: none";
+        add(r, "backup_last_success_timestamp_seconds", newest, &self.backup_last_success);
+        add(r, "backup_failures", "Scheduled backups that failed", &self.backup_failures);
         add(r, "alarms", "Divergence, refused transactions", &self.alarms);
         r.register("build", "What runs", Info::new([("version", env!("CARGO_PKG_VERSION"))]));
         self.registry = registry;

@@ -7,7 +7,8 @@ use rpc::{
     sigv4::VerifyLayer,
     v1::{
         access_server::AccessServer, authorization_server::AuthorizationServer,
-        cluster_server::ClusterServer, conflicts_server::ConflictsServer, peer_server::PeerServer,
+        backup_server::BackupServer, cluster_server::ClusterServer,
+        conflicts_server::ConflictsServer, peer_server::PeerServer,
         propagation_server::PropagationServer, reads_server::ReadsServer,
         replication_server::ReplicationServer,
     },
@@ -17,12 +18,12 @@ use tonic::{Request, Status, service::interceptor::InterceptedService, transport
 
 use super::{
     AccessQuestions, Authorizations, Clusters, ConflictInbox, Guard, Joins, Peers, Propagations,
-    ReadCalls, listener,
+    ReadCalls, backup::Backups, listener,
 };
 use crate::{
     authn::sigv4::Authenticator,
     authz::checker::Checker,
-    cluster::{discovery::Discovery, raft_peers, streams::Streams},
+    cluster::{backup, discovery::Discovery, raft_peers, streams::Streams},
     crypto::{pki::KeyEncryptionKey, server_certificate::ServerCertificate},
     observability::metrics::Listener,
     runtime::{descriptors::per_address, shutdown::Stop},
@@ -41,6 +42,7 @@ pub(crate) struct Router {
     pub(crate) tls: Option<Arc<ServerCertificate>>,
     pub(crate) discovery: Option<Arc<Discovery>>,
     pub(crate) kek: Option<Arc<KeyEncryptionKey>>,
+    pub(crate) backups: Option<backup::Source>,
 }
 
 /// Serves until shutdown.
@@ -50,7 +52,7 @@ pub(crate) async fn serve(
     connections_max: usize,
     mut stop: Stop,
 ) -> Result<(), Error> {
-    let Router { guard, authenticator, dispatcher, checker, tls, discovery, kek } = router;
+    let Router { guard, authenticator, dispatcher, checker, tls, discovery, kek, backups } = router;
     let cluster = &guard.cluster;
     let peers = raft_peers(cluster);
     let own = || Arc::clone(&guard);
@@ -69,6 +71,7 @@ pub(crate) async fn serve(
         .add_service(known(AccessServer::new(AccessQuestions::new(own()))))
         .add_service(known(PropagationServer::new(Propagations::new(own()))))
         .add_service(known(ClusterServer::new(Clusters::new(own(), tls))))
+        .add_service(known(BackupServer::new(Backups::new(own(), backups))))
         .add_service(known(ConflictsServer::new(ConflictInbox::new(own()))))
         .add_service(known(ReadsServer::new(ReadCalls::new(own(), dispatcher))));
     let open =

@@ -24,9 +24,9 @@ use super::{
     types::{Entry, LogId, RaftId, StorageError, TypeConfig},
 };
 
-const VOTE: &str = "vote";
-const PURGED: &str = "purged";
-const COMMITTED: &str = "committed";
+pub(super) const VOTE: &str = "vote";
+pub(super) const PURGED: &str = "purged";
+pub(super) const COMMITTED: &str = "committed";
 /// How many entries a replication task reads at a time.
 const READ_ENTRIES_MAX: u64 = 64;
 

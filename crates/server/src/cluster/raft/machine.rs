@@ -29,12 +29,12 @@ use super::{
 /// The longest snapshot, in bytes. The store takes it as one value.
 pub(crate) const SNAPSHOT_BYTES_MAX: usize = 12 << 20;
 
-const SNAPSHOT: &str = "snapshot";
+pub(super) const SNAPSHOT: &str = "snapshot";
 
 #[derive(Serialize, Deserialize)]
-struct Stored {
-    meta: SnapshotMeta,
-    state: Vec<u8>,
+pub(super) struct Stored {
+    pub(super) meta: SnapshotMeta,
+    pub(super) state: Vec<u8>,
 }
 
 /// Snapshots on the disk. The lock's value is what the newest of them covers.

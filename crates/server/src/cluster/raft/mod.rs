@@ -19,6 +19,7 @@ mod log;
 mod machine;
 mod members;
 mod network;
+pub(crate) mod offline;
 mod progress;
 mod service;
 mod timing;

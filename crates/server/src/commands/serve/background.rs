@@ -9,7 +9,7 @@ use wire::v1;
 use super::ServerError;
 use crate::{
     cluster::{
-        Cluster, gc_barrier,
+        Cluster, backup, gc_barrier,
         membership::{activation, drain, fence, removal, replacement},
         name_claims, streams,
     },
@@ -27,6 +27,11 @@ pub(super) fn spawn(
     stop: &Stop,
 ) -> Supervisor<ServerError> {
     let mut tasks = Supervisor::default();
+    if let Some(kek) = kek.clone() {
+        let source = backup::Source { cluster: Arc::clone(cluster), store: store.clone(), kek };
+        let schedule = backup::schedule::run(source, config.backup.clone(), stop.clone());
+        tasks.spawn("backups", done(schedule));
+    }
     tasks.spawn("control feed", feed_control(Arc::clone(cluster), kek, stop.clone()));
     tasks.spawn("dialers", done(streams::dial_all(Arc::clone(cluster), stop.clone())));
     tasks.spawn("activation", done(activation::activate(Arc::clone(cluster), stop.clone())));

@@ -2,6 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use store::StoreHandle;
 use tokio::{
     net::TcpListener,
     task::{JoinError, JoinHandle},
@@ -20,7 +21,7 @@ use crate::{
     audit::Audit,
     authn::{federation::Federation, sigv4::Authenticator},
     authz::{checker::Checker, policy_cache::PolicyCache},
-    cluster::{Cluster, discovery::Discovery},
+    cluster::{Cluster, backup, discovery::Discovery},
     config::Config,
     crypto::{pki::KeyEncryptionKey, server_certificate::ServerCertificate},
     engine::handle::Core,
@@ -48,6 +49,7 @@ pub(super) struct Started {
     pub(super) federation: Federation,
     pub(super) discovery: Option<Arc<Discovery>>,
     pub(super) metrics: Arc<Metrics>,
+    pub(super) store: StoreHandle,
 }
 
 pub(super) struct Listeners {
@@ -87,7 +89,7 @@ impl Listeners {
         config: &Config,
         stop: &Stop,
     ) -> Clients {
-        let Started { cluster, audit, kek, federation, discovery, metrics } = started;
+        let Started { cluster, audit, kek, federation, discovery, metrics, store } = started;
         let (keys, services) = (Arc::new(key_uses::uses()), Arc::new(ServiceUses::default()));
         tasks.spawn("key uses", done(key_uses::note(cluster.clone(), keys.clone(), stop.clone())));
         let recorded = service_uses::note(cluster.clone(), services.clone(), stop.clone());
@@ -96,6 +98,7 @@ impl Listeners {
         let dispatcher =
             Arc::new(Dispatcher::new(cluster.clone(), audit.clone(), services.clone(), federation));
         let cache = PolicyCache::new(config.checks.prepared_bytes_max, metrics.clone());
+        let source = |kek| backup::Source { cluster: cluster.clone(), store: store.clone(), kek };
         let router = Router {
             guard: Arc::new(Guard::new(cluster.clone(), audit.clone(), services.clone())),
             authenticator: authenticator.clone(),
@@ -103,6 +106,7 @@ impl Listeners {
             checker: Arc::new(Checker::new(cache, services)),
             tls: self.transport.certificate.clone(),
             discovery,
+            backups: kek.clone().map(source),
             kek,
         };
         let grpc = router::serve(self.grpc, router, self.budget.grpc, stop.clone());

@@ -1,0 +1,29 @@
+//! The client side of the `Backup` service.
+//!
+//! **Must not know:** the backup format, where the file is saved.
+
+use rpc::v1::backup_client::BackupClient;
+use tonic::{Code, Status, Streaming};
+use wire::v1;
+
+use crate::{Admin, Environment, Error, admin};
+
+/// Asks a writer for a backup, and returns the stream of its bytes.
+///
+/// # Errors
+/// When no writer is reachable, or the writer refuses.
+pub async fn request_backup(
+    request: v1::CreateBackupRequest,
+    admin: &Admin,
+    environment: &Environment,
+) -> Result<Streaming<v1::CreateBackupReply>, Error> {
+    let mut client = BackupClient::new(admin::caller(admin, environment, None).await?);
+    match client.create_backup(request).await {
+        Ok(reply) => Ok(reply.into_inner()),
+        Err(status) if status.code() == Code::Unimplemented => {
+            let message = "this node's version cannot make backups: upgrade it";
+            Err(Error::Refused(Status::unimplemented(message)))
+        }
+        Err(status) => Err(Error::Refused(status)),
+    }
+}

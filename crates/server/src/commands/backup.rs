@@ -1,0 +1,148 @@
+//! `writ backup`: creates, verifies and restores backups, and rebuilds a cluster from survivors.
+//!
+//! **Invariants.** No command overwrites a file. Results go to standard output and progress to
+//! standard error.
+
+mod create;
+mod error;
+mod first_node;
+mod progress;
+mod read;
+mod survivors;
+
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+use identity::Identity;
+use model::Timestamp;
+use node::{ControlState, control::REGION_BYTES_MAX};
+use store::backup::Header;
+
+pub use self::error::BackupCommandError;
+use self::error::Error;
+use crate::{cluster::bootstrap::read_kek, config::NodeConfig};
+
+/// The subcommands of `writ backup`.
+#[derive(Clone, Debug, Subcommand)]
+pub enum Command {
+    /// Save an encrypted backup of a running cluster.
+    Create {
+        /// The file to create. It must not exist.
+        file: PathBuf,
+        /// Accept a backup that may lack writes that were waited for, for example because the
+        /// cluster has no quorum.
+        #[arg(long)]
+        allow_stale: bool,
+        /// Connection options.
+        #[command(flatten)]
+        admin: cli::Admin,
+    },
+    /// Check that a backup is complete and undamaged.
+    Verify {
+        /// The backup.
+        file: PathBuf,
+        /// Also decrypt and load the backup with the key-encryption key in this file.
+        #[arg(long)]
+        kek_file: Option<PathBuf>,
+    },
+    /// Prepare the first node of a new cluster from a backup.
+    ///
+    /// Start the node with `writ server`. The old cluster's nodes cannot join it.
+    Restore {
+        /// The backup.
+        file: PathBuf,
+        /// The node to prepare.
+        #[command(flatten)]
+        target: Target,
+    },
+    /// Prepare the first node of a new cluster from the nodes that survived a loss of quorum.
+    ///
+    /// The node gets every write that any survivor has. Start it with `writ server`. The old
+    /// cluster's nodes cannot join it.
+    Rebuild {
+        /// The data directories of all surviving writers and read replicas. Stop the nodes first.
+        #[arg(required = true, value_name = "SURVIVOR_DIR")]
+        survivors: Vec<PathBuf>,
+        /// The node to prepare.
+        #[command(flatten)]
+        target: Target,
+    },
+}
+
+/// The first node of a restored cluster.
+#[derive(Clone, Debug, Args)]
+pub struct Target {
+    /// The new node's data directory. It must be empty or absent.
+    #[arg(long)]
+    data_dir: PathBuf,
+    /// A file with the old cluster's key-encryption key.
+    #[arg(long)]
+    kek_file: PathBuf,
+    /// The new node's region. `writ server` must be given the same one.
+    #[arg(long, env = "WRIT_NODE_REGION", default_value_t = NodeConfig::default().region)]
+    #[arg(value_parser = parse_region)]
+    region: String,
+}
+
+/// Both planes of a cluster, read from a backup or from survivors.
+struct Saved {
+    control: ControlState,
+    identity: Identity,
+}
+
+/// Runs a subcommand, and returns the text for standard output. Blocks on the disk.
+///
+/// # Errors
+/// When an input is unusable, the cluster refuses, or the result cannot be written.
+pub async fn run(
+    command: Command,
+    environment: &cli::Environment,
+) -> Result<String, BackupCommandError> {
+    execute(command, environment).await.map_err(BackupCommandError)
+}
+
+async fn execute(command: Command, environment: &cli::Environment) -> Result<String, Error> {
+    match command {
+        Command::Create { file, allow_stale, admin } => {
+            let request = wire::v1::CreateBackupRequest { allow_stale };
+            let header = create::run(&file, request, &admin, environment).await?;
+            Ok(format!("{}saved as `{}`\n", describe(&header), file.display()))
+        }
+        Command::Verify { file, kek_file: None } => {
+            let header = describe(&read::verify(&file)?);
+            Ok(format!("{header}the checksum is correct; add --kek-file to test the key too\n"))
+        }
+        Command::Verify { file, kek_file: Some(kek_file) } => {
+            let kek = read_kek(&kek_file)?;
+            let (header, saved) = read::load(&file, &kek)?;
+            first_node::check_keys(&saved.control, &kek)?;
+            saved.control.restored_node(&saved.identity.state().summary())?;
+            Ok(format!("{}it can be restored with this key\n", describe(&header)))
+        }
+        Command::Restore { file, target } => {
+            first_node::check_vacant(&target.data_dir)?;
+            let kek = read_kek(&target.kek_file)?;
+            let (header, saved) = read::load(&file, &kek)?;
+            Ok(describe(&header) + &first_node::create(saved, &kek, &target).await?)
+        }
+        Command::Rebuild { survivors, target } => {
+            first_node::check_vacant(&target.data_dir)?;
+            let kek = read_kek(&target.kek_file)?;
+            // The open stores keep the survivors from starting before the new node is complete.
+            let survivors = survivors::open(&survivors)?;
+            first_node::create(survivors::merge(&survivors, &kek).await?, &kek, &target).await
+        }
+    }
+}
+
+fn describe(Header { created_ms, node, cluster_id }: &Header) -> String {
+    let (created, cluster_id) = (Timestamp::from_ms(*created_ms), cluster_id.escape_debug());
+    format!("backup of cluster {cluster_id}, made by node {node} at {created}\n")
+}
+
+fn parse_region(text: &str) -> Result<String, String> {
+    if text.is_empty() || text.len() > REGION_BYTES_MAX {
+        return Err(format!("a region has 1 to {REGION_BYTES_MAX} characters"));
+    }
+    Ok(text.to_owned())
+}

@@ -1,0 +1,59 @@
+//! The errors of `writ backup`.
+
+use std::{io, path::PathBuf};
+
+use thiserror::Error;
+
+use crate::{
+    cluster::{backup, bootstrap::BootstrapError},
+    crypto::pki,
+    engine::data_dir::DataDirError,
+};
+
+/// Why a `writ backup` command failed.
+#[derive(Debug, Error)]
+#[error(transparent)]
+pub struct BackupCommandError(pub(super) Error);
+
+impl BackupCommandError {
+    /// Returns the exit status of the process.
+    pub fn exit(&self) -> cli::Exit {
+        if let Error::Cluster(error) = &self.0 { error.exit() } else { cli::Exit::Error }
+    }
+}
+
+#[derive(Debug, Error)]
+pub(super) enum Error {
+    #[error(transparent)]
+    Cluster(#[from] cli::Error),
+    #[error(transparent)]
+    Save(#[from] backup::Error),
+    #[error(transparent)]
+    Format(#[from] store::backup::BackupError),
+    #[error("the backup holds {0}")]
+    State(#[from] wire::snapshot::DecodeError),
+    #[error("the backup cannot be loaded: {0}")]
+    Unstable(#[from] identity::UnstableSnapshotError),
+    #[error("the backup cannot be loaded: {0}")]
+    Control(#[from] node::control::ControlDecodeError),
+    #[error(transparent)]
+    Restore(#[from] node::control::RestoreError),
+    #[error(transparent)]
+    KekFile(#[from] BootstrapError),
+    #[error("wrong key: the cluster uses a different key-encryption key")]
+    WrongKey,
+    #[error(transparent)]
+    Pki(#[from] pki::Error),
+    #[error(transparent)]
+    File(#[from] DataDirError),
+    #[error("{}", .0.with_causes())]
+    Store(#[from] store::Error),
+    #[error("`{0}` is not empty: choose an empty or new directory")]
+    Occupied(PathBuf),
+    #[error("cannot use `{path}` as a survivor: {reason}")]
+    Survivor { path: PathBuf, reason: String },
+    #[error("cannot handle signals: {0}")]
+    Signal(io::Error),
+    #[error("interrupted")]
+    Interrupted,
+}

@@ -1,0 +1,189 @@
+//! Creates the data directory of a restored cluster's first node.
+//!
+//! **Invariants.** The cluster gets a new CA, so old and new nodes fail each other's TLS handshake.
+//! Removing the old members would not be enough, because Raft accepts messages from removed nodes.
+//! A failure leaves the target as it was.
+
+use std::{
+    fs::{self, Permissions},
+    io,
+    os::unix::fs::PermissionsExt as _,
+    path::{Path, PathBuf},
+};
+
+use identity::{FEATURE_LEVEL, Identity};
+use node::{ControlState, RosterEntry, control::Replacement};
+use store::{Op, PIECE_BYTES, Store};
+use tokio::signal::unix::{SignalKind, signal};
+use wire::{
+    snapshot::{Encoder, encode_join},
+    v1,
+};
+
+use super::{Error, Saved, Target, progress::Progress};
+use crate::{
+    cluster::{
+        backup::file::{PARTIAL, parent, sync_parent},
+        bootstrap::store_identity,
+        control::Rules,
+        raft::offline,
+    },
+    config::Role,
+    crypto::pki::{self, Authority, KeyEncryptionKey, NodeKey},
+    engine::data_dir::{self, LocalNode, NODE_FILE, io_error},
+    runtime::{clock, random},
+};
+
+/// The node's address until it starts and announces the real one.
+const NO_ADDRESS: &str = "unannounced";
+
+/// Refuses a directory that has content. A new volume's `lost+found` does not count.
+pub(super) fn check_vacant(data_dir: &Path) -> Result<(), Error> {
+    match entries(data_dir) {
+        Ok(entries) if entries.iter().all(|name| name.as_os_str() == "lost+found") => Ok(()),
+        Ok(_) => Err(Error::Occupied(data_dir.to_owned())),
+        Err(error) if error.kind() == io::ErrorKind::NotFound && parent(data_dir).is_dir() => {
+            Ok(())
+        }
+        Err(error) => Err(io_error("use", data_dir)(error).into()),
+    }
+}
+
+/// Checks that the restored node will be able to open every data key.
+pub(super) fn check_keys(control: &ControlState, kek: &KeyEncryptionKey) -> Result<(), Error> {
+    let opens = |key| kek.open_data_key(control.cluster_id(), key).is_ok();
+    if control.key_ring().data_keys.iter().all(opens) { Ok(()) } else { Err(Error::WrongKey) }
+}
+
+/// Writes the directory, and returns instructions for the operator.
+pub(super) async fn create(
+    Saved { control, identity }: Saved,
+    kek: &KeyEncryptionKey,
+    Target { data_dir, kek_file, region }: &Target,
+) -> Result<String, Error> {
+    check_keys(&control, kek)?;
+    let (local, control) = enroll(control, &identity, kek, region)?;
+    // The rest is short. Finishing it despite a signal leaves no temporary directory behind.
+    for kind in [SignalKind::interrupt(), SignalKind::terminate()] {
+        drop(signal(kind).map_err(Error::Signal)?);
+    }
+    check_vacant(data_dir)?;
+    // An existing directory may be a mount point, which a rename cannot replace.
+    let exists = data_dir.exists();
+    let mut builder = tempfile::Builder::new();
+    builder.prefix("writ-restore-").suffix(PARTIAL).permissions(Permissions::from_mode(0o700));
+    let staging = builder.tempdir_in(if exists { data_dir } else { parent(data_dir) });
+    let staging = staging.map_err(io_error("create", data_dir))?;
+    let store = Store::create(&data_dir::store_dir(staging.path()), store_identity(&local))?;
+    write_state(&store, &identity)?;
+    let created = offline::create(store.handle(), local.node, &Rules(control)).await;
+    created.map_err(io_error("write Raft's state in", data_dir))?;
+    store.close()?;
+    local.save(staging.path())?;
+    let published = if exists {
+        move_entries(staging.path(), data_dir)
+    } else {
+        fs::rename(staging.path(), data_dir).and_then(|()| sync_parent(data_dir))
+    };
+    published.map_err(io_error("create", data_dir))?;
+    let (node, ca) = (local.node, data_dir.join("ca.pem"));
+    let (data_dir, kek_file, ca) = (data_dir.display(), kek_file.display(), ca.display());
+    Ok(format!(
+        "prepared node {node}; next steps:\n\
+         1. keep clients away from the old nodes\n\
+         2. run `writ server --data-dir {data_dir} --kek-file {kek_file} --region {region}`\n\
+         3. give gRPC clients and context files the new CA certificate, `{ca}`\n\
+         4. join more nodes, with empty data directories\n"
+    ))
+}
+
+/// Creates the new CA and the node's certificate, and makes the node the only member.
+fn enroll(
+    control: ControlState,
+    identity: &Identity,
+    kek: &KeyEncryptionKey,
+    region: &str,
+) -> Result<(LocalNode, ControlState), Error> {
+    let (data, now) = (identity.state().summary(), clock::wall());
+    let (node, cluster_id) = (control.restored_node(&data)?.0, control.cluster_id().to_owned());
+    let (authority, key) = (Authority::create(&cluster_id, now)?, NodeKey::create()?);
+    let certificate = authority.sign(&key.request()?, node, &cluster_id, now)?;
+    let replacement = Replacement {
+        ca_certificate: authority.certificate().to_vec(),
+        ca_key: kek.seal_authority(&cluster_id, &authority),
+        token_mac_key: random::bytes(),
+        first_node: v1::RosterEntry {
+            role: v1::Role::Writer.into(),
+            region: region.to_owned(),
+            grpc_address: NO_ADDRESS.to_owned(),
+            certificate: pki::fingerprint(&certificate)?.as_str().to_owned(),
+            feature_level: FEATURE_LEVEL,
+            ..v1::RosterEntry::default()
+        },
+    };
+    let control = control.restored(&data, replacement)?;
+    let local = LocalNode {
+        cluster_id,
+        node,
+        role: Role::Writer,
+        region: region.to_owned(),
+        feature_level: FEATURE_LEVEL,
+        is_newcomer: false,
+        leaving: None,
+        identity: key.identity(&certificate, authority.certificate()),
+        ca_pem: pki::to_pem(authority.certificate()),
+        first_roster: control.present().map(RosterEntry::to_message).collect(),
+    };
+    Ok((local, control))
+}
+
+/// Leaves the store as if the node had joined a peer's snapshot and then taken its own.
+fn write_state(store: &Store, identity: &Identity) -> Result<(), store::Error> {
+    const LSN: u64 = 1;
+    // The record names no file. If the snapshot is lost, the node fails instead of starting empty.
+    store.submit_and_wait(Op::Append(vec![(LSN, encode_join(&[0; 32]))]))?;
+    let mut snapshot = store.begin_snapshot(LSN)?;
+    let mut progress = Progress::start("writing the data directory");
+    let mut flush = |bytes: &mut Vec<u8>| {
+        progress.add(bytes.len());
+        snapshot.write(bytes.drain(..).as_slice())
+    };
+    let mut bytes = Vec::new();
+    let mut encoder = Encoder::new(&identity.state().summary(), &mut bytes);
+    for (key, siblings) in identity.state().range(&[]) {
+        encoder.slot(&key, siblings, &mut bytes);
+        if bytes.len() >= PIECE_BYTES {
+            flush(&mut bytes)?;
+        }
+    }
+    for piece in identity.keep().pieces() {
+        encoder.doubts(&piece, &mut bytes);
+        flush(&mut bytes)?;
+    }
+    encoder.finish(&mut bytes);
+    flush(&mut bytes)?;
+    store.commit_snapshot(snapshot).map(drop)
+}
+
+/// Moves a node's files into an empty directory, or moves them back if that fails.
+///
+/// The store goes first: that rename fails if another process has taken the directory. `node.toml`
+/// goes last, because a node refuses a store without it.
+fn move_entries(from: &Path, to: &Path) -> io::Result<()> {
+    let mut names = entries(from)?;
+    names.sort_by_key(|name| (!from.join(name).is_dir(), name.as_os_str() == NODE_FILE));
+    let mut moved = Vec::new();
+    let result = names.iter().try_for_each(|name| {
+        fs::rename(from.join(name), to.join(name))?;
+        moved.push(name);
+        sync_parent(&to.join(name))
+    });
+    if result.is_err() {
+        moved.iter().rev().try_for_each(|name| fs::rename(to.join(name), from.join(name)))?;
+    }
+    result
+}
+
+fn entries(directory: &Path) -> io::Result<Vec<PathBuf>> {
+    fs::read_dir(directory)?.map(|entry| Ok(entry?.file_name().into())).collect()
+}

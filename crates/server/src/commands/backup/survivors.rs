@@ -1,0 +1,106 @@
+//! Merges the data directories of the nodes that survived a loss of quorum.
+//!
+//! **Invariants.** The replicated states are joined by the ordinary merge rule. The control state
+//! comes from the most recent Raft log, and every survivor must be a member in it: the others may
+//! have collected the tombstones that a removed node's writes raced.
+
+use std::{
+    fmt::Display,
+    path::{Path, PathBuf},
+};
+
+use crdt::NodeId;
+use identity::{FEATURE_LEVEL, Identity};
+use node::{ControlState, control::RestoreError};
+use store::Store;
+
+use super::{Error, Saved, first_node::check_keys, progress::say};
+use crate::{
+    cluster::{
+        bootstrap::store_identity,
+        control::Rules,
+        raft::offline::{self, LogEnd},
+    },
+    commands::serve::replay,
+    crypto::pki::KeyEncryptionKey,
+    engine::data_dir::{self, LocalNode},
+};
+
+/// A stopped node with its store open and locked.
+pub(super) struct Survivor {
+    path: PathBuf,
+    local: LocalNode,
+    store: Store,
+}
+
+/// Opens the directories of distinct nodes of one cluster.
+pub(super) fn open(paths: &[PathBuf]) -> Result<Vec<Survivor>, Error> {
+    let mut survivors: Vec<Survivor> = Vec::new();
+    for path in paths {
+        say(&format!("opening `{}`", path.display()));
+        let local = LocalNode::load(path)?;
+        let local = local.ok_or_else(|| unusable(path, "it is not a node's data directory"))?;
+        // This refuses a fenced node, whose dots may name other transactions elsewhere.
+        local.check(path, local.role, &local.region)?;
+        if local.feature_level > FEATURE_LEVEL {
+            return Err(unusable(path, RestoreError::FeatureLevel(local.feature_level)));
+        }
+        // A restored cluster keeps its id, so only the CA tells it from the original.
+        if let Some(other) = survivors.iter().find(|other| other.local.ca_pem != local.ca_pem) {
+            let reason = format!("it is from a different cluster than `{}`", other.path.display());
+            return Err(unusable(path, reason));
+        }
+        if survivors.iter().any(|other| other.local.node == local.node) {
+            return Err(unusable(path, format!("node {} is listed twice", local.node)));
+        }
+        let store = Store::open_expecting(&data_dir::store_dir(path), &store_identity(&local));
+        let store = store.map_err(|error| unusable(path, error.with_causes()))?;
+        survivors.push(Survivor { path: path.clone(), local, store });
+    }
+    Ok(survivors)
+}
+
+/// Returns the newest control state with the join of all replicated states.
+pub(super) async fn merge(survivors: &[Survivor], kek: &KeyEncryptionKey) -> Result<Saved, Error> {
+    let control = newest_control(survivors).await?;
+    check_keys(&control, kek)?;
+    let mut identity = Identity::default();
+    for Survivor { path, local, store } in survivors {
+        if !control.present().any(|member| member.node == NodeId(local.node)) {
+            let reason = format!("node {} was removed or never finished joining", local.node);
+            return Err(unusable(path, reason));
+        }
+        say(&format!("merging node {}", local.node));
+        let node = replay(local, store, None).map_err(|error| unusable(path, error))?;
+        if node.is_mending() {
+            return Err(unusable(path, "its state had diverged and was under repair"));
+        }
+        if identity.state().vector().is_empty() {
+            identity = node.into_identity();
+        } else {
+            identity.absorb(node.into_identity());
+        }
+    }
+    for node in control.present().map(|member| member.node.0) {
+        if !survivors.iter().any(|survivor| survivor.local.node == node) {
+            say(&format!("warning: node {node} is not included; writes that only it had are lost"));
+        }
+    }
+    Ok(Saved { control, identity })
+}
+
+async fn newest_control(survivors: &[Survivor]) -> Result<ControlState, Error> {
+    let (mut newest_end, mut newest) = (LogEnd::default(), ControlState::default());
+    for Survivor { path, local: _, store } in survivors {
+        let read = offline::read(store.handle(), Rules::default()).await;
+        let (end, Rules(control)) = read.map_err(|error| unusable(path, error))?;
+        if end > newest_end {
+            (newest_end, newest) = (end, control);
+        }
+    }
+    Ok(newest)
+}
+
+fn unusable(path: &Path, reason: impl Display) -> Error {
+    Error::Survivor { path: path.to_owned(), reason: reason.to_string() }
+}
