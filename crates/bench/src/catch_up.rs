@@ -8,6 +8,8 @@
 //!
 //! **Must not know:** how nodes replicate.
 
+pub(crate) mod backup;
+
 use std::{
     fmt,
     path::{Path, PathBuf},

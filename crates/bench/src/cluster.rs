@@ -91,6 +91,20 @@ pub(crate) struct Node {
 }
 
 impl Node {
+    /// The path of a writer's key-encryption key.
+    pub(crate) fn kek_file(&self) -> &str {
+        self.flag("--kek-file")
+    }
+
+    /// The node's region.
+    pub(crate) fn region(&self) -> &str {
+        self.flag("--region")
+    }
+
+    fn flag(&self, name: &str) -> &str {
+        self.command.iter().skip_while(|word| *word != name).nth(1).map_or("", String::as_str)
+    }
+
     /// `host:port` of the AWS Query API.
     pub(crate) fn aws(&self) -> &str {
         authority(&self.aws_endpoint)
@@ -288,7 +302,7 @@ impl Cluster {
     }
 
     /// What `writ` prints, run as the administrator.
-    async fn operate(&self, arguments: &[&str]) -> Result<String, Error> {
+    pub(crate) async fn operate(&self, arguments: &[&str]) -> Result<String, Error> {
         let done = Command::new(program()?)
             .args(arguments)
             .env("WRIT_CONTEXT_FILE", self.directory.path().join("context.toml"))

@@ -72,6 +72,8 @@ enum Benchmark {
     CatchUp,
     /// A node joining from a snapshot, because its peers' logs are truncated.
     Bootstrap,
+    /// Creating, verifying and restoring a backup.
+    Backup,
     /// Cost of one policy decision, compiled and interpreted (no cluster).
     Policy,
     /// The same decisions alone, for use under an instruction counter.
@@ -101,7 +103,7 @@ struct Arguments {
     /// disk is measured, so an in-memory file system inflates the results.
     #[arg(long)]
     directory: Option<PathBuf>,
-    /// Number of users for `replay`, and of principals for `policy-sets`.
+    /// Number of users for `replay` and `backup`, and of principals for `policy-sets`.
     #[arg(long, default_value_t = 100_000)]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=5_000_000))]
     users: u64,
@@ -156,6 +158,7 @@ async fn run(arguments: Arguments) -> Result<String, Error> {
         Benchmark::Bootstrap => {
             return print(&catch_up::bootstrap(&setting, entities).await?, json);
         }
+        Benchmark::Backup => return print(&catch_up::backup::run(&setting, users).await?, json),
         Benchmark::Writes => {
             let mut cluster = setting.start(THREE_AND_ONE).await?;
             let measured = writes::measure(&cluster, setting.row, &setting.place).await;
