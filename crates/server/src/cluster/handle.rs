@@ -120,7 +120,15 @@ pub fn member(
     })
 }
 
-/// What Raft is told of callers.
+/// Returns a member from the time of this node's join that its control state does not list yet. A
+/// new node replays Raft's log from the start, and the leader may appear only late in that log.
+fn member_at_join(cluster: &Cluster, fingerprint: &Fingerprint) -> Option<RosterEntry> {
+    let mut entries = cluster.local.first_roster.iter().filter_map(RosterEntry::from_message);
+    let entry = entries.find(|entry| entry.certificate == fingerprint.as_str())?;
+    cluster.core.peek(|node| node.control().node(entry.node).is_none()).ok()?.then_some(entry)
+}
+
+/// Returns the functions with which Raft identifies and authorizes its callers.
 pub fn raft_peers(cluster: &Arc<Cluster>) -> Peers {
     let find = {
         let cluster = Arc::clone(cluster);
@@ -128,6 +136,7 @@ pub fn raft_peers(cluster: &Arc<Cluster>) -> Peers {
             let removed = |node: &Node| node.control().removed(fingerprint.as_str()).cloned();
             let member = cluster.member(fingerprint).ok()?;
             let known = member.or_else(|| cluster.core.peek(removed).ok()?);
+            let known = known.or_else(|| member_at_join(&cluster, fingerprint));
             let entry = known.or_else(|| cluster.peer_reported.find(fingerprint))?;
             Some(raft::Caller {
                 node: entry.node.0,
