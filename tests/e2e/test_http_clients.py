@@ -29,6 +29,8 @@ def host(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def dev_environment(host):
+    # The node must read the file as a Windows editor saves it.
+    host.ca_file.write_text(host.ca_file.read_text(), encoding="utf-16", newline="\r\n")
     return {
         "WRIT_WEB_IDENTITY_CA_FILE": str(host.ca_file),
         "WRIT_WEB_IDENTITY_PRIVATE_ADDRESSES": "true",

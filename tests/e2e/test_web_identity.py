@@ -58,7 +58,7 @@ def elsewhere(tmp_path_factory):
 def dev_environment(tmp_path_factory, host):
     """Nodes trust the host's authority, and have the keys of another issuer in a file."""
     keys = tmp_path_factory.mktemp("keys") / "quiet.json"
-    keys.write_text(json.dumps(QUIET.keys.set()))
+    keys.write_text(json.dumps(QUIET.keys.set()), encoding="utf-16")
     return {
         "WRIT_WEB_IDENTITY_CA_FILE": str(host.ca_file),
         "WRIT_WEB_IDENTITY_PRIVATE_ADDRESSES": "true",

@@ -267,7 +267,10 @@ impl Verifier {
 
     async fn ask(&self, account: AccountId, issuer: &OidcProviderName) -> Result<Keys, KeysError> {
         if let Some(path) = self.files.get(issuer.as_str()) {
-            let set = tokio::fs::read(path).await.map_err(KeysError::File)?;
+            let path = path.clone();
+            let read = tokio::task::spawn_blocking(move || cli::text_file::read(&path)).await;
+            let read = read.unwrap_or_else(|error| Err(error.into()));
+            let set = read.map_err(KeysError::File)?.into_bytes();
             return Keys::new(&set, KeySource::Configured);
         }
         let _share = self.account_asks.take_for(account).ok_or(KeysError::Busy)?;

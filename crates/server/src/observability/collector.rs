@@ -135,7 +135,9 @@ fn roots() -> Result<RootCertStore, TelemetryError> {
     };
     let path = &setting.value;
     let unreadable = |why: String| setting.invalid(format!("cannot read `{path}`: {why}"));
-    let text = std::fs::read_to_string(path).map_err(|error| unreadable(error.to_string()))?;
+    let text =
+        cli::text_file::read(path.as_ref()).map_err(|error| unreadable(error.to_string()))?;
+    let text = model::pem::normalize(&text);
     let pem = text.trim_start_matches('\u{feff}').as_bytes();
     for certificate in CertificateDer::pem_slice_iter(pem) {
         let certificate = certificate.map_err(|error| unreadable(error.to_string()))?;

@@ -56,7 +56,8 @@ impl Authorities {
         let (mut roots, mut configured) = (RootCertStore::empty(), Vec::new());
         if let Some(path) = ca_file {
             let wrong = |error: &dyn std::fmt::Display| TrustError::CaFile(error.to_string());
-            let pem = std::fs::read(path).map_err(|error| wrong(&error))?;
+            let text = cli::text_file::read(path).map_err(|error| wrong(&error))?;
+            let pem = model::pem::normalize(&text).into_bytes();
             for certificate in CertificateDer::pem_slice_iter(pem.as_ref()) {
                 let certificate = certificate.map_err(|error| wrong(&error))?;
                 roots.add(certificate.clone()).map_err(|error| wrong(&error))?;
