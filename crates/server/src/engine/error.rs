@@ -1,5 +1,6 @@
 //! The errors that the engine's modules share.
 
+use node::TokenError;
 use thiserror::Error;
 use wire::snapshot::DecodeError;
 
@@ -33,6 +34,36 @@ pub enum SnapshotError {
     #[error("the copy failed: {0}")]
     Task(#[from] tokio::task::JoinError),
     /// The node is stopping.
+    #[error(transparent)]
+    Stopping(#[from] Stopping),
+}
+
+/// Why a client is told nothing from this node's state.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
+pub enum NoAnswer {
+    /// Its state may lack what waits have vouched for, or be wrong ([`node::Node::serves`]).
+    #[error("this node is not serving: it is joining, under repair, outdated or removed")]
+    NotServing,
+    /// The node does not answer any more.
+    #[error(transparent)]
+    Stopping(#[from] Stopping),
+}
+
+/// Why a state that a token asks for is not there.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
+pub enum NotReached {
+    /// The token is none.
+    #[error(transparent)]
+    Token(#[from] TokenError),
+    /// The node has not got there in time.
+    #[error("this node is {lag} transactions behind the requested state after {waited_ms} ms")]
+    Behind {
+        /// Transactions missing.
+        lag: u64,
+        /// How long it was waited for.
+        waited_ms: u64,
+    },
+    /// The node does not answer any more.
     #[error(transparent)]
     Stopping(#[from] Stopping),
 }

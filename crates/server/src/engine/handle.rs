@@ -27,13 +27,12 @@ use identity::{
     Caller, Command, ConflictEvent, ControlChange, NewAccessKey, Reply, RequestContext,
 };
 use model::{AccountId, Timestamp};
-use node::{Answer, Fence, Input, Node, NodeWait, Refusal, Scope, Stage, TokenError, WaitOutcome};
-use thiserror::Error;
+use node::{Answer, Fence, Input, Node, NodeWait, Refusal, Scope, Stage, WaitOutcome};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, broadcast, mpsc, oneshot, watch};
 use wire::v1;
 
 pub use self::{journal::Journal, task::Task};
-pub use super::error::Stopping;
+pub use super::error::{NoAnswer, NotReached, Stopping};
 use crate::{
     observability::{
         metrics::{ConflictKind, Metrics},
@@ -158,36 +157,6 @@ impl Drop for Cancel {
         // If there is no room the wait goes on unheard until its deadline.
         let _full = self.sender.try_send(cancel);
     }
-}
-
-/// Why a client is told nothing from this node's state.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-pub enum NoAnswer {
-    /// Its state may lack what waits have vouched for, or be wrong ([`Node::serves`]).
-    #[error("this node is not serving: it is joining, under repair, outdated or removed")]
-    NotServing,
-    /// The node does not answer any more.
-    #[error(transparent)]
-    Stopping(#[from] Stopping),
-}
-
-/// Why a state that a token asks for is not there.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-pub enum NotReached {
-    /// The token is none.
-    #[error(transparent)]
-    Token(#[from] TokenError),
-    /// The node has not got there in time.
-    #[error("this node is {lag} transactions behind the requested state after {waited_ms} ms")]
-    Behind {
-        /// Transactions missing.
-        lag: u64,
-        /// How long it was waited for.
-        waited_ms: u64,
-    },
-    /// The node does not answer any more.
-    #[error(transparent)]
-    Stopping(#[from] Stopping),
 }
 
 /// How far the node is.

@@ -388,7 +388,6 @@ impl Cluster for Clusters {
     ) -> Result<Response<v1::RemoveNodeReply>, Status> {
         counted(&self.guard, "RemoveNode", async {
             let v1::RemoveNodeRequest { node } = *request.get_ref();
-            let tls = self.tls.clone();
             let change = move |this: Self, _, _| async move { this.remove(node).await };
             self.change(request, "RemoveNode", json!({ "node": node }), change).await
         })
