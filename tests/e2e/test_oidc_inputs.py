@@ -168,8 +168,11 @@ def test_google_is_built_in(cluster, assume, refused):
     assert refused(needs_provider, token()) == refused(arn + "-absent", token()) == DENIED
     forged = ISSUERS[PLAIN].token(iss=GOOGLE, sub="1", aud="app")
     assert refused(arn, forged) == refused(arn + "-absent", forged)
+    assert f"{GOOGLE}:aud" in refused(role(cluster, "any-user", GOOGLE), token())[2]
     # AWS has no condition key for this claim.
-    domain = role(cluster, "google-hd", GOOGLE, StringEquals={f"{GOOGLE}:hd": "example.com"})
+    domain = role(
+        cluster, "google-hd", GOOGLE, StringEquals={**keys, f"{GOOGLE}:hd": "example.com"}
+    )
     assert refused(domain, token(hd="example.com")) == DENIED
 
     condition = {"StringEquals": {**keys, "aws:FederatedProvider": GOOGLE}}
@@ -184,7 +187,10 @@ def test_google_is_built_in(cluster, assume, refused):
     assume(arn, token(azp="web"))
     assume(needs_provider, token(azp="web", aud="web"))
     for allowed, denied in [(GOOGLE, by_arn), (by_arn, GOOGLE)]:
-        trust = policy(trusting(allowed), {**trusting(denied), "Effect": "Deny"})
+        trust = policy(
+            {**trusting(allowed), "Condition": {"StringEquals": {f"{GOOGLE}:sub": "1"}}},
+            {**trusting(denied), "Effect": "Deny"},
+        )
         iam.update_assume_role_policy(RoleName="google", PolicyDocument=trust)
         assert refused(arn, token(azp="web", aud="web")) == DENIED
 

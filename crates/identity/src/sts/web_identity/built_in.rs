@@ -30,6 +30,14 @@ const COGNITO: &str = "cognito-identity.amazonaws.com";
 pub(crate) const KEY_PREFIXES: [&str; 2] =
     ["accounts.google.com:", "cognito-identity.amazonaws.com:"];
 const GOOGLE_ORGANIZATION: &str = "accounts.google.com:google/organization_number";
+/// Google accounts are open to the public, so a role must name an application or a user.
+const GOOGLE_TENANT_KEYS: &[&str] = &[
+    "accounts.google.com:aud",
+    "accounts.google.com:oaud",
+    "accounts.google.com:sub",
+    "accounts.google.com:email",
+    GOOGLE_ORGANIZATION,
+];
 /// Any AWS customer can create an identity pool, so a role must name a pool or an identity.
 const COGNITO_TENANT_KEYS: &[&str] =
     &["cognito-identity.amazonaws.com:aud", "cognito-identity.amazonaws.com:sub"];
@@ -95,7 +103,7 @@ pub(super) fn assume(
         provider: host,
         alias: Some(alias.as_str()),
         entity: registered.first().copied(),
-        tenant_keys: if host == COGNITO { COGNITO_TENANT_KEYS } else { &[] },
+        tenant_keys: if host == COGNITO { COGNITO_TENANT_KEYS } else { GOOGLE_TENANT_KEYS },
         session_name: &call.session_name,
         keys,
         more_keys,
