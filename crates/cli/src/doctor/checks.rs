@@ -170,7 +170,9 @@ fn quorum(survey: &Survey) -> Vec<Finding> {
     let count = format!("{up} of {} voters are up", voters.len());
     if up < majority {
         let detail = format!("{count}, but Raft needs {majority}");
-        check.add(Level::Problem, None, detail, "restart the stopped writers from their disks");
+        let action = "restart the stopped writers from their disks; if the disks are lost, use \
+                      `writ backup rebuild`";
+        check.add(Level::Problem, None, detail, action);
         return check.findings;
     }
     if up == majority {
