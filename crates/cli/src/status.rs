@@ -255,6 +255,6 @@ mod tests {
     #[test]
     fn the_json_has_every_field() {
         let value = json(&GetStatusReply { nodes: reply().nodes.split_off(1), ..reply() });
-        expect![[r#"{"cluster_id":"c","leader":2,"node":1,"nodes":[{"aws_address":"","connected":true,"digest":"different","durable":{},"epoch":0,"feature_level":2,"grpc_address":"","heard_ms":12,"lag":3,"node":2,"region":"eu","role":"writer","state":"active","visible":{"1":40}},{"aws_address":"","connected":false,"digest":"unknown","durable":{},"epoch":0,"feature_level":1,"grpc_address":"","heard_ms":12,"lag":3,"node":3,"region":"eu","role":"replica","state":"active","visible":{"1":40}}],"term":5}"#]].assert_eq(&value.to_string());
+        expect![[r#"{"cluster_id":"c","control_plane_stalled":false,"leader":2,"node":1,"nodes":[{"aws_address":"","connected":true,"digest":"different","durable":{},"epoch":0,"feature_level":2,"grpc_address":"","heard_ms":12,"lag":3,"node":2,"region":"eu","role":"writer","state":"active","visible":{"1":40}},{"aws_address":"","connected":false,"digest":"unknown","durable":{},"epoch":0,"feature_level":1,"grpc_address":"","heard_ms":12,"lag":3,"node":3,"region":"eu","role":"replica","state":"active","visible":{"1":40}}],"term":5}"#]].assert_eq(&value.to_string());
     }
 }

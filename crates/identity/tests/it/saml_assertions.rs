@@ -255,7 +255,7 @@ fn check_trust(actions: &str, condition: &str, more: &[String], expected: Expect
 #[test]
 fn attributes_of_aws_are_there_once_and_in_their_form() {
     let more = [
-        aws("RoleSessionName", "sess"),
+        aws("RoleSessionName", "other"),
         aws("SessionDuration", "899"),
         aws("SessionDuration", "900"),
         aws("SourceIdentity", "aws:bob"),

@@ -113,10 +113,10 @@ async fn wrong_keys_hosts_and_times_are_refused() {
     }
     type Clock = fn() -> Timestamp;
     let clocks: [(Clock, Result<String, Code>); 4] = [
-        (|| at(NOW_SECS - 300), Ok(KEY_ID.to_owned())),
-        (|| at(NOW_SECS - 301), Err(Code::Unauthenticated)),
-        (|| at(NOW_SECS + 300), Ok(KEY_ID.to_owned())),
-        (|| at(NOW_SECS + 301), Err(Code::Unauthenticated)),
+        (|| at(NOW_SECS - 900), Ok(KEY_ID.to_owned())),
+        (|| at(NOW_SECS - 901), Err(Code::Unauthenticated)),
+        (|| at(NOW_SECS + 900), Ok(KEY_ID.to_owned())),
+        (|| at(NOW_SECS + 901), Err(Code::Unauthenticated)),
     ];
     for (clock, expected) in clocks {
         let signed = Signed::with_clock(channel.clone(), signer(&server), clock);
