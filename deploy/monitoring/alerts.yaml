@@ -1,0 +1,179 @@
+# Prometheus alert rules. runbook.md has an entry for each alert.
+# Scrape each cluster as one job, with a name that starts with "writ".
+groups:
+  - name: writ
+    rules:
+      - alert: WritNoNodes
+        expr: absent(up{job=~"writ.*"})
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: Prometheus has no Writ targets.
+          runbook: deploy/monitoring/runbook.md#writnonodes
+
+      - alert: WritNodeDown
+        expr: up{job=~"writ.*"} == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: Prometheus cannot scrape the node.
+          runbook: deploy/monitoring/runbook.md#writnodedown
+
+      - alert: WritNoLeader
+        expr: max by (job) (writ_raft_leader) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: No node knows a Raft leader.
+          runbook: deploy/monitoring/runbook.md#writnoleader
+
+      - alert: WritRaftStalled
+        expr: writ_raft_stalled == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: Raft makes no progress on the node.
+          runbook: deploy/monitoring/runbook.md#writraftstalled
+
+      - alert: WritFrequentElections
+        expr: max by (job) (changes(writ_raft_term[15m])) > 5
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The Raft term keeps changing.
+          runbook: deploy/monitoring/runbook.md#writfrequentelections
+
+      - alert: WritPeerSilent
+        expr: max by (job, peer) (writ_replication_silence_seconds) > 60
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: A node has no news from this member.
+          runbook: deploy/monitoring/runbook.md#writpeersilent
+
+      - alert: WritStaleChecks
+        expr: writ_staleness_seconds > 60
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: Checks on the node may miss revocations.
+          runbook: deploy/monitoring/runbook.md#writstalechecks
+
+      - alert: WritReplicationLag
+        expr: max by (job, peer) (writ_replication_lag) > 10000
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The member is over 10,000 transactions behind.
+          runbook: deploy/monitoring/runbook.md#writreplicationlag
+
+      - alert: WritUnstableBacklog
+        expr: max by (job) (writ_transactions_unstable) > 100000
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Memory grows because writes do not become stable.
+          runbook: deploy/monitoring/runbook.md#writunstablebacklog
+
+      - alert: WritDiverged
+        expr: max by (job, peer) (writ_replication_diverged) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Nodes with the same transactions have different states.
+          runbook: deploy/monitoring/runbook.md#writdiverged
+
+      - alert: WritRepairStuck
+        expr: writ_state_mending == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The node has not finished repairing its state.
+          runbook: deploy/monitoring/runbook.md#writrepairstuck
+
+      - alert: WritAlarm
+        expr: increase(writ_alarms_total[15m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: The node found divergence or rejected a transaction.
+          runbook: deploy/monitoring/runbook.md#writalarm
+
+      - alert: WritConflictsOpen
+        expr: max by (job) (writ_conflicts_open) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: Conflicts wait for a resolution.
+          runbook: deploy/monitoring/runbook.md#writconflictsopen
+
+      - alert: WritServerErrors
+        expr: |
+          sum by (job, instance) (rate(writ_requests_total{
+            code=~"ServiceFailure|ServiceUnavailable|ServiceException|InternalFailure|internal|unavailable|data_loss"
+          }[5m])) / sum by (job, instance) (rate(writ_requests_total[5m])) > 0.05
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: Over 5% of requests fail with a server error.
+          runbook: deploy/monitoring/runbook.md#writservererrors
+
+      - alert: WritSlowDisk
+        expr: histogram_quantile(0.99, rate(writ_commit_seconds_bucket[5m])) > 0.25
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The p99 commit time is over 250 ms.
+          runbook: deploy/monitoring/runbook.md#writslowdisk
+
+      - alert: WritDiskBacklog
+        expr: writ_disk_waiting_bytes > 4e6
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: The disk cannot keep up with writes.
+          runbook: deploy/monitoring/runbook.md#writdiskbacklog
+
+      - alert: WritSnapshotDamaged
+        expr: increase(writ_snapshots_damaged_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: A snapshot failed verification.
+          runbook: deploy/monitoring/runbook.md#writsnapshotdamaged
+
+      - alert: WritAuditFailing
+        expr: writ_audit_failing == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The node cannot write audit records and refuses calls.
+          runbook: deploy/monitoring/runbook.md#writauditfailing
+
+      - alert: WritUnauthenticatedFlood
+        expr: rate(writ_audit_left_out_total[5m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Unauthenticated calls exceed the audit rate limit.
+          runbook: deploy/monitoring/runbook.md#writunauthenticatedflood
+
+      - alert: WritConnectionsHigh
+        expr: writ_http_connections > 0.8 * 4096
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A listener is near its limit of 4,096 connections.
+          runbook: deploy/monitoring/runbook.md#writconnectionshigh
+
+      - alert: WritBackupFailing
+        expr: increase(writ_backup_failures_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: A scheduled backup failed.
+          runbook: deploy/monitoring/runbook.md#writbackupfailing
+
+      - alert: WritBackupOld
+        expr: time() - max by (job) (writ_backup_last_success_timestamp_seconds > 0) > 26 * 3600
+        labels: {severity: warning}
+        annotations:
+          summary: The newest scheduled backup is over 26 hours old.
+          runbook: deploy/monitoring/runbook.md#writbackupold
