@@ -1,0 +1,48 @@
+{{/* At most 45 characters: "-writer" follows, and a StatefulSet's name may have 52. */}}
+{{- define "writ.name" -}}
+{{- $name := ternary .Release.Name (printf "%s-writ" .Release.Name) (contains "writ" .Release.Name) -}}
+{{- .Values.fullnameOverride | default $name | trunc 45 | trimSuffix "-" -}}
+{{- end }}
+
+{{- define "writ.selector" -}}
+app.kubernetes.io/name: writ
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{- define "writ.labels" -}}
+{{ include "writ.selector" . }}
+app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
+app.kubernetes.io/managed-by: {{ .Release.Service }}
+helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version | replace "+" "_" }}
+{{- end }}
+
+{{/* Takes a list of the root context and the suffix of the object's name. */}}
+{{- define "writ.metadata" -}}
+{{- $root := first . -}}
+name: {{ include "writ.name" $root }}{{ last . }}
+namespace: {{ $root.Release.Namespace | quote }}
+labels:
+  {{- include "writ.labels" $root | nindent 2 }}
+{{- end }}
+
+{{- define "writ.image" -}}
+image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+{{- end }}
+
+{{/* The DNS domain of the writers' pods. */}}
+{{- define "writ.peers" -}}
+{{ include "writ.name" . }}-peers.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{- end }}
+
+{{- define "writ.seeds" -}}
+{{- $own := list -}}
+{{- range until (int .Values.writers.count) -}}
+{{- $own = append $own (printf "%s-writer-%d.%s:7401" (include "writ.name" $) . (include "writ.peers" $)) -}}
+{{- end -}}
+{{- .Values.seeds | default $own | join "," -}}
+{{- end }}
+
+{{- define "writ.hasReplicas" -}}
+{{- if or .Values.replicas.autoscaling.enabled (int .Values.replicas.count) }}true{{ end -}}
+{{- end }}

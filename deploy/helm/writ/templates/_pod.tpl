@@ -1,0 +1,123 @@
+{{/* The pod template of a node. Takes a list of the root context and "writer" or "replica". */}}
+{{- define "writ.pod" -}}
+{{- $root := first . -}}
+{{- $role := last . -}}
+{{- $values := $root.Values -}}
+{{- $name := include "writ.name" $root -}}
+{{- $writer := eq $role "writer" -}}
+{{- $group := ternary $values.writers $values.replicas $writer -}}
+{{- $host := ternary (printf "$(POD_NAME).%s" (include "writ.peers" $root)) "$(POD_IP)" $writer -}}
+metadata:
+  labels:
+    {{- include "writ.labels" $root | nindent 4 }}
+    app.kubernetes.io/component: {{ $role }}
+  {{- with $group.podAnnotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  automountServiceAccountToken: false
+  # Service links would add WRIT_* variables, which Writ uses for settings.
+  enableServiceLinks: false
+  # After the drain, a node takes up to 15 s to finish its calls. A replica also leaves the cluster.
+  terminationGracePeriodSeconds: {{ add $values.drainSeconds 40 }}
+  securityContext: {{- toYaml $values.podSecurityContext | nindent 4 }}
+  {{- with $values.image.pullSecrets }}
+  imagePullSecrets: {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- range $key, $value := pick $group "nodeSelector" "tolerations" "affinity" "priorityClassName" }}
+  {{- if $value }}
+  {{ $key }}: {{- toYaml $value | nindent 4 }}
+  {{- end }}
+  {{- end }}
+  topologySpreadConstraints:
+    {{- range $key, $rule := dict "topology.kubernetes.io/zone" $group.spread.zones "kubernetes.io/hostname" $group.spread.hosts }}
+    - topologyKey: {{ $key }}
+      maxSkew: 1
+      whenUnsatisfiable: {{ $rule }}
+      labelSelector:
+        matchLabels:
+          {{- include "writ.selector" $root | nindent 10 }}
+          app.kubernetes.io/component: {{ $role }}
+    {{- end }}
+  containers:
+    - name: writ
+      {{- include "writ.image" $root | nindent 6 }}
+      env:
+        - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+        - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
+        - {name: WRIT_NODE_ROLE, value: {{ $role | quote }}}
+        - {name: WRIT_NODE_REGION, value: {{ $values.region | quote }}}
+        - {name: WRIT_ADVERTISE_AWS, value: "{{ $host }}:7400"}
+        - {name: WRIT_ADVERTISE_GRPC, value: "{{ $host }}:7401"}
+        - {name: WRIT_BOOTSTRAP_SEEDS, value: {{ include "writ.seeds" $root | quote }}}
+        - {name: WRIT_BOOTSTRAP_SECRET_FILE, value: /etc/writ/bootstrap/secret}
+        {{- if $writer }}
+        - {name: WRIT_KEK_FILE, value: /etc/writ/kek/kek}
+        - {name: WRIT_CLUSTER_EVICT_REPLICAS_AFTER_S, value: "{{ int $values.replicas.evictAfterSeconds }}"}
+        {{- else }}
+        - {name: WRIT_CLUSTER_LEAVE_ON_STOP, value: "true"}
+        {{- end }}
+        {{- if $values.tls.existingSecret }}
+        - {name: WRIT_TLS_CERT, value: /etc/writ/tls/tls.crt}
+        - {name: WRIT_TLS_KEY, value: /etc/writ/tls/tls.key}
+        {{- end }}
+        {{- with $values.trustedProxies }}
+        - {name: WRIT_TRUSTED_PROXIES, value: {{ join "," . | quote }}}
+        {{- end }}
+        {{- with concat $values.extraEnv $group.extraEnv }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+      ports:
+        - {name: aws, containerPort: 7400}
+        - {name: grpc, containerPort: 7401}
+        - {name: ops, containerPort: 7402}
+      # /livez answers while the node loads or joins, so a slow start needs no startup probe.
+      livenessProbe:
+        httpGet: {path: /livez, port: ops}
+        timeoutSeconds: 5
+        failureThreshold: 6
+      readinessProbe:
+        httpGet: {path: /readyz, port: ops}
+        periodSeconds: 2
+        timeoutSeconds: 3
+      lifecycle:
+        preStop:
+          sleep: {seconds: {{ int $values.drainSeconds }}}
+      terminationMessagePolicy: FallbackToLogsOnError
+      resources: {{- toYaml $group.resources | nindent 8 }}
+      securityContext: {{- toYaml $values.securityContext | nindent 8 }}
+      volumeMounts:
+        - {name: data, mountPath: /var/lib/writ}
+        - {name: bootstrap, mountPath: /etc/writ/bootstrap, readOnly: true}
+        {{- if $writer }}
+        - {name: kek, mountPath: /etc/writ/kek, readOnly: true}
+        {{- end }}
+        {{- if $values.tls.existingSecret }}
+        - {name: tls, mountPath: /etc/writ/tls, readOnly: true}
+        {{- end }}
+        {{- with $group.extraVolumeMounts }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+  volumes:
+    - name: bootstrap
+      secret:
+        secretName: {{ $values.bootstrap.existingSecret | default (printf "%s-bootstrap" $name) | quote }}
+        items: [{key: {{ $values.bootstrap.key | quote }}, path: secret}]
+        defaultMode: 0440
+    {{- if $writer }}
+    - name: kek
+      secret:
+        secretName: {{ $values.kek.existingSecret | default (printf "%s-kek" $name) | quote }}
+        items: [{key: {{ $values.kek.key | quote }}, path: kek}]
+        defaultMode: 0440
+    {{- else }}
+    - {name: data, emptyDir: {}}
+    {{- end }}
+    {{- with $values.tls.existingSecret }}
+    - name: tls
+      secret: {secretName: {{ quote . }}, defaultMode: 0440}
+    {{- end }}
+    {{- with $group.extraVolumes }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+{{- end }}

@@ -1,0 +1,13 @@
+{{- range list "writer" "replica" }}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  {{- include "writ.metadata" (list $ (printf "-%s" .)) | nindent 2 }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      {{- include "writ.selector" $ | nindent 6 }}
+      app.kubernetes.io/component: {{ . }}
+{{- end }}
