@@ -1,0 +1,149 @@
+"""Installs the Debian package on three machines that boot systemd. The tests run in order."""
+
+import os
+from pathlib import Path
+
+import pytest
+from load import Load
+from support import DEPLOY, LOGS, blocks, daemon, eventually, healthy, ids, run_tour, sh, use_key
+
+
+class Machine:
+    """A Debian container on the sandbox's bridge, with the packages in /mnt."""
+
+    def __init__(self, sandbox: Path, number: int):
+        self.name = name = f"writ-{number}"
+        self.root = sandbox / name
+        layers = f"lowerdir={os.environ['DEBIAN_ROOT']},upperdir={name}.upper,workdir={name}.work"
+        sh(f"""
+            cd {sandbox}
+            mkdir {name} {name}.upper {name}.work /sys/fs/cgroup/systemd/{name}
+            mount -t overlay -o {layers} overlay {name}
+            echo {name} > {name}/etc/hostname
+            cp /etc/hosts /etc/resolv.conf {name}/etc
+            systemctl --root {name} mask timers.target
+            ip netns add {name}
+            ip link add {name} type veth peer name eth0 netns {name}
+            ip link set {name} master machines up
+            ip -n {name} address add 10.74.0.{number}/24 dev eth0
+            ip -n {name} link set eth0 up
+            ip -n {name} link set lo up
+        """)
+        self.boot()
+
+    def boot(self) -> None:
+        # Each systemd manages the cgroup that it starts in, so each needs a different one.
+        Path(f"/sys/fs/cgroup/systemd/{self.name}/cgroup.procs").write_text(str(os.getpid()))
+        self.process = daemon(
+            f"{self.name}-console",
+            f"systemd-nspawn --boot --directory {self.root} --register=no --keep-unit "
+            f"--network-namespace-path /run/netns/{self.name} --bind-ro {Path.home()}/debs:/mnt",
+        )
+        Path("/sys/fs/cgroup/systemd/cgroup.procs").write_text(str(os.getpid()))
+        eventually(lambda: self.sh("systemctl is-active basic.target"))
+
+    def sh(self, script: str) -> str:
+        init = sh(f"pgrep --parent {self.process.pid} --exact systemd")
+        enter = f"nsenter --target {init} --all env -i -C /srv HOME=/srv PATH=/usr/sbin:/usr/bin"
+        return sh(script, prefix=tuple(enter.split()))
+
+    def unit(self, name: str) -> str:
+        return self.sh(f"systemctl show writ --value --property {name}")
+
+
+@pytest.fixture(scope="module")
+def machines(sandbox, figures):
+    package = Path(sh(f"{DEPLOY}/systemd/build-deb {sandbox}/bin/writ debs/first"))
+    figures["package size"] = f"{package.stat().st_size / 1e6:.1f} MB"
+    sh(f"""
+        DEB_REVISION=2 {DEPLOY}/systemd/build-deb {sandbox}/bin/writ debs/next
+        ip link add machines address 02:00:00:00:00:01 up type bridge
+        ip address add 10.74.0.254/24 dev machines
+        for number in 1 2 3; do echo 10.74.0.$number writ-$number >> /etc/hosts; done
+    """)
+    machines = [Machine(sandbox, number) for number in (1, 2, 3)]
+    yield machines
+    for machine in machines:
+        (LOGS / f"{machine.name}.log").write_text(machine.sh("journalctl -u writ"))
+
+
+def test_the_package_installs_its_files_and_starts_nothing(machines):
+    for machine in machines:
+        machine.sh("dpkg --install /mnt/first/*.deb")
+        assert machine.unit("ActiveState") == "inactive"
+    # systemd-analyze prints unknown keys but still exits with 0.
+    assert machines[0].sh("systemd-analyze verify --man=no writ.service 2>&1") == ""
+    machines[0].sh("""
+        zgrep '^.TH' /usr/share/man/man1/writ.1.gz
+        . /usr/share/bash-completion/completions/writ
+        complete -p writ
+        test -s /usr/share/zsh/vendor-completions/_writ
+        test -s /usr/share/fish/vendor_completions.d/writ.fish
+    """)
+
+
+def test_the_shipped_settings_run_a_single_node(machines):
+    machines[0].sh("""
+        for file in /etc/writ/{kek,bootstrap-secret}; do writ secret $file; chown writ $file; done
+        systemctl start writ
+    """)
+    eventually(lambda: machines[0].sh("writ health"))
+    machines[0].sh("systemctl stop writ; rm -r /var/lib/writ /etc/writ/{kek,bootstrap-secret}")
+    assert machines[0].unit("Result") == "success"
+
+
+def test_three_machines_form_a_cluster_as_the_readme_says(machines):
+    secrets, start, account = blocks(DEPLOY / "systemd/README.md", "Start a cluster")
+    first, *others = machines
+    first.sh(secrets)
+    first.sh(start)
+    eventually(lambda: first.sh(": < /dev/tcp/127.0.0.1/7402"))
+    assert first.unit("ActiveState") == "activating"
+    for machine in others:
+        sh(f"cp {first.root}/etc/writ/{{kek,bootstrap-secret}} {machine.root}/etc/writ")
+        machine.sh(start)
+    first.sh(account)
+    use_key(first.sh("cat root.env"))
+    sh(f"cp -r {first.root}/srv/.config .")
+    healthy(writers=3, replicas=0)
+    for machine in machines:
+        assert (machine.unit("ActiveState"), machine.unit("NRestarts")) == ("active", "0")
+
+
+def test_the_readme_tour_works(machines):
+    run_tour([f"{machine.name}:7400" for machine in machines])
+
+
+def test_the_node_is_confined(machines, figures):
+    first = machines[0]
+    pid = first.unit("MainPID")
+    assert first.sh(f"stat -c %U /proc/{pid}") == "writ"
+    status = set(first.sh(f"cat /proc/{pid}/status").splitlines())
+    assert {"NoNewPrivs:\t1", "Seccomp:\t2", f"CapBnd:\t{0:016}"} <= status
+    assert first.sh(f"findmnt --task {pid} -no OPTIONS /").startswith("ro,")
+    report = first.sh("systemd-analyze security --threshold=20 writ.service")
+    figures["systemd exposure level"] = report.rsplit("writ.service: ")[-1].split()[0]
+
+
+def test_a_node_returns_after_an_upgrade_a_crash_and_a_reboot(machines):
+    before = healthy(writers=3, replicas=0)
+    last = machines[-1]
+    with Load("http://writ-1:7400", "http://writ-2:7400", "writ-2:7401") as load:
+        pid = last.unit("MainPID")
+        last.sh("dpkg --install /mnt/next/*.deb")
+        assert last.unit("MainPID") not in ("0", pid)
+        last.sh("systemctl kill --signal KILL writ")
+        healthy(writers=3, replicas=0)
+        assert last.unit("NRestarts") == "1"
+        last.process.terminate()
+        last.process.wait(timeout=120)
+        last.boot()
+    assert ids(healthy(writers=3, replicas=0)) == ids(before)
+    load.assert_stored_at(f"http://{last.name}:7400")
+
+
+def test_a_purge_stops_the_node_and_keeps_its_data_and_key(machines):
+    last = machines[-1]
+    last.sh("dpkg --purge writ; test -s /etc/writ/kek; test -s /var/lib/writ/data/node.key")
+    assert last.unit("ActiveState") == "inactive"
+    assert last.sh("find /etc/systemd /etc/writ /usr/bin -name writ.* -o -name writ -type f") == ""

@@ -1,0 +1,59 @@
+# shellcheck shell=bash
+# Installs the programs that deploy/check and deploy/test need. Both scripts source this file.
+
+cache=${XDG_CACHE_HOME:-$HOME/.cache}/writ-deploy
+pytest=${PYTEST:-.venv/bin/pytest}
+mkdir -p "$cache"
+
+die() {
+    echo "$*" >&2
+    exit 1
+}
+
+command -v "$pytest" >/dev/null || die "$pytest is missing: run ./test fast first"
+
+# cached NAME COMMAND...: runs COMMAND with the directory $cache/NAME as its last argument, unless
+# the same command has filled that directory before.
+cached() (
+    directory=$cache/$1
+    shift
+    exec 8>"$directory.lock"
+    flock 8
+    [ ! -d "$directory" ] || [ "$(cat "$directory.made-by" 2>/dev/null)" != "$*" ] || exit 0
+    rm -rf --one-file-system "$directory" "$directory.made-by"
+    "$@" "$directory" >"$directory.log" 2>&1 || { cat "$directory.log" && die "failed: $*"; }
+    echo "$*" >"$directory.made-by"
+)
+
+# from_conda NAME PACKAGE...
+from_conda() {
+    command -v micromamba >/dev/null || die "micromamba is missing: it installs ${*:2}"
+    cached "$1" micromamba create -y "${@:2}" --override-channels -c conda-forge -p
+    PATH=$cache/$1/bin:$PATH
+}
+
+# Installs Debian packages on the machine.
+from_debian() {
+    [ "$(dpkg-query -Wf '${db:Status-Status}\n' "$@" 2>/dev/null | grep -cx installed)" != $# ] || return 0
+    apt-get update -qq
+    DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "$@"
+}
+
+need_helm() {
+    command -v helm >/dev/null || from_conda helm kubernetes-helm=4
+}
+
+# conda-forge's Prometheus lacks promtool. Debian's package is only unpacked, which needs no root
+# and starts no service.
+need_prometheus() {
+    cached prometheus unpack_prometheus
+    PATH=$cache/prometheus/usr/bin:$PATH
+}
+
+unpack_prometheus() (
+    mkdir "$1" && cd "$1" || exit
+    apt-get download prometheus || { apt-get update; apt-get download prometheus; } || exit
+    dpkg-deb -x prometheus_*.deb . || exit
+    # Some Debian releases package promtool separately.
+    [ -x usr/bin/promtool ] || { apt-get download promtool && dpkg-deb -x promtool_*.deb .; }
+)
