@@ -143,13 +143,23 @@ def test_writers_scale_to_five(load):
     assert_nothing_lost(load)
 
 
+def test_a_writer_is_removed_as_the_readme_says(load):
+    nodes = settle(writers=5)["nodes"]
+    (last,) = (node for node in nodes if node["grpc_address"].startswith("writ-writer-4."))
+    sh(f"writ node remove {last['node']} --endpoint {WRITERS[0]}:7401")
+    upgrade("writers.count=4")
+    sh("kubectl delete pvc data-writ-writer-4")
+    settle(writers=4)
+    assert_nothing_lost(load)
+
+
 def test_rendered_manifests_cannot_replace_the_generated_key():
     with pytest.raises(AssertionError, match="immutable"):
         sh(f"helm template writ {CHART} -s templates/secrets.yaml | kubectl apply -f -")
 
 
 def test_a_reinstall_with_tls_and_a_referenced_key_keeps_the_data(load, monkeypatch):
-    before = settle(writers=5)
+    before = settle(writers=4)
     sh(f"""
         helm uninstall writ --cascade foreground --wait
         kubectl delete secret writ-kek
@@ -157,10 +167,10 @@ def test_a_reinstall_with_tls_and_a_referenced_key_keeps_the_data(load, monkeypa
         openssl req -x509 -newkey rsa:2048 -nodes -keyout tls.key -out tls.crt -subj /CN=writ \
             -addext subjectAltName=DNS:writ.{DOMAIN}
         kubectl create secret tls api --cert tls.crt --key tls.key
-        helm install writ {CHART} --wait --set writers.count=5,replicas.evictAfterSeconds=15 \
+        helm install writ {CHART} --wait --set writers.count=4,replicas.evictAfterSeconds=15 \
             --set kek.existingSecret=own-kek,tls.existingSecret=api
     """)
-    assert settle(writers=5)["cluster_id"] == before["cluster_id"]
+    assert settle(writers=4)["cluster_id"] == before["cluster_id"]
     monkeypatch.setenv("AWS_CA_BUNDLE", str(Path.home() / "tls.crt"))
     load.assert_stored_at(f"https://writ.{DOMAIN}:7400")
 

@@ -13,7 +13,7 @@ fullnameOverride: ""
 clusterDomain: cluster.local
 # The region of this release's nodes. It is fixed at a node's first start.
 region: local
-# The gRPC HOST:PORT of all initial writers. Set it only if the cluster spans several releases.
+# The gRPC HOST:PORT of all writers. Set it only if the cluster spans several releases.
 seeds: []
 
 # The chart generates each of these two secrets unless existingSecret names a Secret.
