@@ -120,9 +120,17 @@ def test_replicas_scale_to_three_and_back(load):
 
 def test_a_rolling_upgrade_fails_no_call(load):
     with load:
-        upgrade("image.tag=next,replicas.evictAfterSeconds=15")
+        # Without eviction, the old replica must leave by itself while the writers restart.
+        upgrade("image.tag=next,replicas.evictAfterSeconds=0")
         settle()
     assert {pod["spec"]["containers"][0]["image"] for pod in pods()} == {"localhost/writ:next"}
+    assert_nothing_lost(load)
+
+
+def test_writers_scale_to_five(load):
+    with load:
+        upgrade("writers.count=5,replicas.evictAfterSeconds=15")
+        settle(writers=5)
     assert_nothing_lost(load)
 
 
@@ -132,14 +140,7 @@ def test_a_replica_that_dies_without_leaving_is_evicted(load):
     # A stopped process cannot handle SIGTERM.
     sh(f"ctr -n k8s.io task kill --signal SIGSTOP {container}")
     sh(f"kubectl delete pod {replica['metadata']['name']} --grace-period=1")
-    settle()
-    assert_nothing_lost(load)
-
-
-def test_writers_scale_to_five(load):
-    with load:
-        upgrade("writers.count=5")
-        settle(writers=5)
+    settle(writers=5)
     assert_nothing_lost(load)
 
 
