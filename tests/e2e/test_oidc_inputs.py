@@ -185,6 +185,8 @@ def test_google_is_built_in(cluster, assume, refused):
     provider(cluster, ISSUERS[GOOGLE])
     assert refused(arn, token()) == AUDIENCE
     assume(arn, token(azp="web"))
+    iam.add_client_id_to_open_id_connect_provider(OpenIDConnectProviderArn=by_arn, ClientID="app")
+    assume(arn, token())
     assume(needs_provider, token(azp="web", aud="web"))
     for allowed, denied in [(GOOGLE, by_arn), (by_arn, GOOGLE)]:
         trust = policy(
@@ -204,6 +206,19 @@ def test_cognito_is_built_in_and_needs_a_pool(cluster, assume, refused):
     assert refused(arn, token(amr=["authenticated"], aud="other")) == DENIED
     any_pool = role(cluster, "any-pool", COGNITO, **signed_in)
     assert f"{COGNITO}:aud" in refused(any_pool, token(amr=["authenticated"]))[2]
+    banned = {f"{COGNITO}:sub": "banned"}
+    for statements in (
+        [
+            trusting(COGNITO),
+            {**trusting(COGNITO), "Effect": "Deny", "Condition": {"StringEquals": banned}},
+        ],
+        [{**trusting(COGNITO), "Condition": {"StringNotEquals": banned}}],
+        [{**trusting(COGNITO), "Condition": {"StringLike": {f"{COGNITO}:aud": "*"}}}],
+    ):
+        cluster.iam(1).update_assume_role_policy(
+            RoleName="any-pool", PolicyDocument=policy(*statements)
+        )
+        assert f"{COGNITO}:aud" in refused(any_pool, token())[2]
 
 
 def test_other_issuers_are_not_trusted_by_host(cluster, refused, plain):

@@ -176,13 +176,18 @@ fn permit(
         }
     }
     if let Some(&key) = vouched.tenant_keys.first() {
-        vouched.tenant_keys.iter().for_each(|key| context.insert_unknown(key));
-        let request =
-            Request { action: vouched.action, resource: role_arn.as_str(), context: &context };
         // Each concurrent version of the policy must pass on its own.
-        let is_open =
-            |version| evaluate_federated(version, vouched.provider, &request).is_allowed();
-        if alternatives.chunks(1).any(is_open) {
+        let is_open = |context: &Context| {
+            let request = Request { action: vouched.action, resource: role_arn.as_str(), context };
+            alternatives
+                .chunks(1)
+                .any(|version| evaluate_federated(version, vouched.provider, &request).is_allowed())
+        };
+        // An unknown key satisfies every `Deny`, so a concrete stranger must be refused too.
+        vouched.tenant_keys.iter().for_each(|key| context.insert(key, "no tenant"));
+        let admits_stranger = is_open(&context);
+        vouched.tenant_keys.iter().for_each(|key| context.insert_unknown(key));
+        if admits_stranger || is_open(&context) {
             return Err(web_identity::TokenRefusal::AnyTenant { key }.into());
         }
     }

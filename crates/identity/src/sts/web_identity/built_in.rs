@@ -92,7 +92,10 @@ pub(super) fn assume(
     // This includes providers in conflict, so a race cannot lift the restriction.
     let providers = identity.all(account, kind).map(|(_, provider)| provider);
     let registered: Vec<_> = providers.filter(|one| identity.face(*one).name == host).collect();
-    let lists = |one: &Entity| identity.read_of(&OIDC_CLIENT_ID, *one, audience).must().is_some();
+    let lists = |one: &Entity| {
+        let mut ids = claims.audiences.iter().chain(&claims.authorized);
+        ids.any(|id| identity.read_of(&OIDC_CLIENT_ID, *one, id).must().is_some())
+    };
     if !registered.iter().all(lists) {
         return Err(TokenRefusal::Audience.into());
     }
