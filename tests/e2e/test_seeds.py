@@ -87,6 +87,32 @@ def test_replica_leaves_on_stop_is_evicted_when_silent_and_joins_again(servers):
     assert (replica.data_dir / "audit-node-2").is_dir()
 
 
+def test_replica_leaves_while_the_leader_is_down(servers):
+    writers, flags = seeded(servers, 3)
+    one_cluster([node.start() for node in writers])
+    replica = servers.add("--role", "replica", "--cluster-leave-on-stop", *flags).start().ready()
+    leader = eventually(lambda: metric_at(replica.ops, "writ_raft_leader"), START_SECONDS)
+    next(node for node in writers if node.identity()["node"] == leader).kill()
+    replica.stop()
+    assert "left the cluster" in replica.log.read_text()
+
+
+def test_removed_replica_exits_although_every_writer_that_it_knew_is_replaced(servers):
+    writers, flags = seeded(servers, 3)
+    one_cluster([node.start() for node in writers])
+    writers[0].create_account()
+    replica = servers.add("--role", "replica", *flags)
+    replica.start().ready().stop()
+    writers[0].writ("node", "remove", str(replica.identity()["node"]))
+    for node in writers:
+        node.kill()
+        shutil.rmtree(node.data_dir)
+        node.start()
+        one_cluster(writers)
+    assert replica.start().process.wait(START_SECONDS) == 1
+    assert replica.start().ready().identity()["node"] in members(replica)
+
+
 def test_secret_command_never_replaces_a_file(servers):
     path = servers.directory / "secret"
     servers.writ("secret", path)

@@ -131,6 +131,9 @@ pub(super) async fn save_next(
 
 /// Marks the data directory so that it never starts as this node again.
 pub(super) async fn save(data_dir: PathBuf, reason: String) -> Result<(), MembershipError> {
+    // Two tasks can learn of a removal at once, and they would share the temporary file.
+    static WRITING: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
+    let _turn = WRITING.lock().await;
     let write = move || data_dir::write(&data_dir, data_dir::FENCE_FILE, reason.as_bytes());
     Ok(tokio::task::spawn_blocking(write).await??)
 }

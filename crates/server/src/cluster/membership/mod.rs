@@ -12,8 +12,8 @@ use crate::engine::data_dir::DataDirError;
 /// The reason that a membership task ends the process.
 #[derive(Debug, thiserror::Error)]
 pub enum MembershipError {
-    /// This read replica was removed.
-    #[error("this read replica was removed")]
+    /// This node was removed.
+    #[error("this node was removed")]
     Removed,
     /// A write to the data directory failed.
     #[error(transparent)]

@@ -1,8 +1,17 @@
 //! Lets nodes come and go without an operator: replaced disks and autoscaled read replicas.
 
-use std::path::{Path, PathBuf};
+use std::{
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::Duration,
+};
 
-use node::{NodeState, Role};
+use node::{Fence, NodeState, Role};
+use rpc::{
+    client::{ServerName, Target, connect},
+    v1::peer_client::PeerClient,
+};
+use tokio::time::{sleep, timeout};
 use wire::v1::{self, control_command::Command};
 
 use super::{MembershipError, fence, removal};
@@ -11,6 +20,9 @@ use crate::{
     engine::handle::Core,
     runtime::shutdown::Stop,
 };
+
+/// The pause between questions to the seeds while no writer is connected.
+const ASK_SEEDS_EVERY: Duration = Duration::from_secs(2);
 
 /// Removes the offline member whose address an empty node of the same role has taken.
 ///
@@ -30,7 +42,9 @@ pub async fn retire_predecessor(
         if member.connected || node == cluster.local.node || entry.role != role {
             return Err(format!("node {node} has the address {address}"));
         }
-        removal::agree_without(cluster, node).map_err(|error| error.to_string())??;
+        let quorum = removal::agree_without(cluster, node).map_err(|error| error.to_string())?;
+        quorum
+            .map_err(|why| format!("{why}; if most writers are lost, use `writ backup rebuild`"))?;
         remove(cluster, node).await?;
         tracing::warn!(node, address, "removed a member: an empty node has taken its address");
     }
@@ -66,6 +80,58 @@ pub async fn exit_when_removed(
     } else {
         Ok(())
     }
+}
+
+/// Asks the seeds whether this node was removed, while it has no stream to a writer. The writers
+/// that it knows may all have been replaced, or it may know none yet.
+///
+/// # Errors
+/// [`MembershipError::Removed`], once the fence is on disk.
+pub async fn watch_seeds(
+    cluster: Arc<Cluster>,
+    seeds: Vec<String>,
+    mut stop: Stop,
+) -> Result<(), MembershipError> {
+    let removed = async {
+        loop {
+            for seed in &seeds {
+                if !is_alone(&cluster) {
+                    break;
+                }
+                let answer =
+                    timeout(cluster.control.call_timeout(), says_removed(&cluster, seed)).await;
+                if answer == Ok(Some(true)) {
+                    return;
+                }
+            }
+            sleep(ASK_SEEDS_EVERY).await;
+        }
+    };
+    tokio::select! {
+        () = stop.stopped() => return Ok(()),
+        () = removed => {}
+    }
+    fence::save(cluster.data_dir.clone(), Fence::Removed.to_string()).await?;
+    Err(MembershipError::Removed)
+}
+
+/// Returns true if this node has no stream to a writer, and is not the only writer or fenced.
+fn is_alone(cluster: &Cluster) -> bool {
+    let alone = cluster.core.peek(|node| {
+        let is_only_writer = node.control().writers().map(|entry| entry.node).eq([node.id()]);
+        let has_stream = node.status(cluster.core.now()).iter().any(|member| {
+            member.connected && member.entry.role == Role::Writer && member.entry.node != node.id()
+        });
+        !is_only_writer && !has_stream && node.fenced().is_none()
+    });
+    alone.unwrap_or(false)
+}
+
+async fn says_removed(cluster: &Cluster, seed: &str) -> Option<bool> {
+    let own = cluster.target(crdt::NodeId(cluster.local.node), seed.trim().to_owned());
+    let channel = connect(&Target { name: ServerName::AnyNode, ..own }).await.ok()?;
+    let reply = PeerClient::new(channel).standing(v1::StandingRequest {}).await.ok()?;
+    Some(reply.into_inner().removed)
 }
 
 async fn remove(cluster: &Cluster, node: u32) -> Result<(), String> {

@@ -278,8 +278,8 @@ impl<M: ControlMachine> ControlPlane<M> {
                 Some(leader) if leader == self.me => {
                     self.write_as_leader(bytes.clone(), deadline).await
                 }
-                Some(leader) => self.ask(leader, command, deadline).await,
-                None => self.ask_around(command, deadline).await,
+                Some(leader) if !self.is_stalled() => self.ask(leader, command, deadline).await,
+                Some(_) | None => self.ask_around(command, deadline).await,
             };
             match asked {
                 Err(ProposeError::NoLeader) => {}
@@ -324,19 +324,21 @@ impl<M: ControlMachine> ControlPlane<M> {
         }
     }
 
-    /// Asks every other node. Without this a node that nobody reaches (it restarted elsewhere)
-    /// could not tell its address: it hears of no leader.
+    /// Asks every other node, the likely leaders first. A node that has moved or closed its
+    /// listener hears of no new leader, but must still announce its address or leave.
     async fn ask_around(
         &self,
         command: &v1::ControlCommand,
         deadline: Instant,
     ) -> Result<v1::ControlReply, ProposeError> {
-        let others: Vec<RaftId> = {
+        let mut others: Vec<RaftId> = {
             let metrics = self.local.raft.metrics();
             let metrics = metrics.borrow();
             let nodes = metrics.membership_config.nodes();
             nodes.map(|(id, _)| *id).filter(|id| *id != self.me).collect()
         };
+        let (leader, voters) = (self.leader(), self.metrics().voters);
+        others.sort_by_key(|id| (!voters.contains(&node(*id)), leader == Some(node(*id))));
         for other in others {
             match self.ask(other, command, deadline).await {
                 Err(ProposeError::NoLeader) => {}

@@ -60,6 +60,13 @@ pub(super) fn spawn(
             removal::evict_roles(cluster.clone(), &[node::Role::Replica], after, stop.clone());
         tasks.spawn("replica eviction", done(evict));
     }
+    if !config.bootstrap.seeds.is_empty() {
+        let seeds = config.bootstrap.seeds.clone();
+        tasks.spawn(
+            "seeds",
+            fallible(replacement::watch_seeds(cluster.clone(), seeds, stop.clone())),
+        );
+    }
     tasks.spawn("membership", fallible(fence::ask(Arc::clone(cluster), stop.clone())));
     let taken =
         snapshots::take(cluster.core.clone(), store.clone(), config.snapshots, stop.clone());

@@ -25,8 +25,8 @@ pub enum ServerError {
     /// The TLS certificate or its key is unusable.
     #[error(transparent)]
     Certificate(#[from] CertificateError),
-    /// The cluster removed this read replica, which has seeds.
-    #[error("this read replica was removed; start it again, and it joins as a new node")]
+    /// The cluster removed this node, which has seeds.
+    #[error("this node was removed: restart a read replica, or give a writer an empty directory")]
     Removed,
     /// Signals.
     #[error("cannot listen for signals: {0}")]
