@@ -140,7 +140,7 @@ pub async fn serve_over(
     mut stop: Stop,
 ) {
     let shared = Arc::new(Shared { handler, limits, transport, crowded: Notify::new() });
-    let mut evicted = std::time::Instant::now();
+    let (mut evictions, mut refused) = (tokio::time::interval(EVICT_EVERY), false);
     let permits = Arc::new(Semaphore::new(limits.connections_max));
     let shares = Shares::new(limits.address_connections_max);
     let mut connections = JoinSet::new();
@@ -152,17 +152,22 @@ pub async fn serve_over(
                 log_panic(ended);
                 continue;
             }
+            _ = evictions.tick() => {
+                // A listener with one free place counts as full: clients may be queueing for it.
+                if std::mem::take(&mut refused) || connections.len() + 1 >= limits.connections_max {
+                    shared.crowded.notify_waiters();
+                }
+                continue;
+            }
             accepted = accept(&listener, &permits, &shares, &shared) => accepted,
         };
         match accepted {
             Ok(Some((stream, client))) => {
                 connections.spawn(connection::serve(stream, client, shared.clone(), stop.clone()));
             }
-            Ok(None) if evicted.elapsed() < EVICT_EVERY => {}
             Ok(None) => {
-                tracing::debug!("a connection cap is reached: closing idle connections");
-                evicted = std::time::Instant::now();
-                shared.crowded.notify_waiters();
+                tracing::debug!("a client address reached its connection cap");
+                refused = true;
             }
             Err(error) => {
                 // Out of descriptors, most likely: accepting again at once would spin.
@@ -185,15 +190,14 @@ pub async fn serve_over(
     }
 }
 
-/// Returns the next connection, or `None` if a cap is reached.
+/// Returns the next connection, or `None` if its address is at its cap.
 async fn accept(
     listener: &TcpListener,
     permits: &Arc<Semaphore>,
     shares: &Arc<Shares>,
     shared: &Shared<impl Handler>,
 ) -> std::io::Result<Option<(TcpStream, Client)>> {
-    let permit = tokio::time::timeout(EVICT_EVERY, Arc::clone(permits).acquire_owned()).await;
-    let Ok(Ok(permit)) = permit else { return Ok(None) };
+    let permit = Arc::clone(permits).acquire_owned().await.expect("it is never closed");
     let (stream, mut address) = listener.accept().await?;
     // A listener on `[::]` sees IPv4 clients as mapped addresses, which no IPv4 network contains.
     address.set_ip(address.ip().to_canonical());

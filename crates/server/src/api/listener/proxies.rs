@@ -31,10 +31,13 @@ impl Proxies {
         Some(source)
     }
 
-    /// Returns whether every hop that a trusted proxy reports used TLS; `None` without a report.
+    /// Returns whether every hop that a trusted proxy reports used TLS. A proxy that names a
+    /// client but no scheme proves nothing. Returns `None` for a direct request.
     pub(super) fn secure(&self, peer: IpAddr, headers: &HeaderMap) -> Option<bool> {
         let hops = self.trusts(peer).then(|| items(headers, "x-forwarded-proto"))?;
-        hops.map(|scheme| scheme.eq_ignore_ascii_case(b"https")).reduce(|all, hop| all && hop)
+        hops.map(|scheme| scheme.eq_ignore_ascii_case(b"https"))
+            .reduce(|all, hop| all && hop)
+            .or(headers.contains_key("x-forwarded-for").then_some(false))
     }
 }
 
@@ -76,6 +79,8 @@ mod tests {
         assert_eq!(secure(PROXY, &["HTTPS"]), Some(true));
         assert_eq!(secure(PROXY, &["https, http"]), Some(false));
         assert_eq!(secure(PROXY, &[]), None);
+        let forwarded = headers("x-forwarded-for", &["192.0.2.1"]);
+        assert_eq!(proxies().secure(PROXY.parse().unwrap(), &forwarded), Some(false));
         assert_eq!(secure("192.0.2.1", &["https"]), None);
     }
 
