@@ -37,10 +37,12 @@ use crate::{
 /// The node's address until it starts and announces the real one.
 const NO_ADDRESS: &str = "unannounced";
 
-/// Refuses a directory that has content. A new volume's `lost+found` does not count.
+/// Refuses a directory that has content. A new volume's `lost+found` does not count, nor does
+/// the marker of a node that was waiting for its seeds.
 pub(super) fn check_vacant(data_dir: &Path) -> Result<(), Error> {
+    let ignored = ["lost+found", data_dir::reset::INCOMPLETE_FILE].map(Path::new);
     match entries(data_dir) {
-        Ok(entries) if entries.iter().all(|name| name.as_os_str() == "lost+found") => Ok(()),
+        Ok(entries) if entries.iter().all(|name| ignored.contains(&name.as_path())) => Ok(()),
         Ok(_) => Err(Error::Occupied(data_dir.to_owned())),
         Err(error) if error.kind() == io::ErrorKind::NotFound && parent(data_dir).is_dir() => {
             Ok(())

@@ -11,7 +11,7 @@ use super::{
 use crate::config::Role;
 
 /// Tells an interrupted first start from a directory that lost its `node.toml`.
-const INCOMPLETE_FILE: &str = "incomplete";
+pub(crate) const INCOMPLETE_FILE: &str = "incomplete";
 
 pub(crate) fn mark_incomplete(data_dir: &Path) -> Result<(), DataDirError> {
     write(data_dir, INCOMPLETE_FILE, b"this node has not finished its first start\n")
