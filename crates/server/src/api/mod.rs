@@ -3,6 +3,7 @@
 
 pub mod aws;
 pub mod grpc;
+pub(crate) mod http;
 pub mod listener;
 pub mod ops;
 

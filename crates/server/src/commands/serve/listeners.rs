@@ -16,6 +16,7 @@ use crate::{
             Guard,
             router::{self, Router},
         },
+        http::Routes,
         listener::{self, Limits, Proxies, Transport},
     },
     audit::Audit,
@@ -123,7 +124,7 @@ impl Listeners {
         let aws = listener::serve_over(
             self.transport,
             self.aws,
-            Arc::new(aws),
+            Arc::new(Routes { aws }),
             limits,
             open("aws"),
             stop,

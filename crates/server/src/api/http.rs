@@ -1,0 +1,24 @@
+//! Routes the requests of the node's HTTP listener by path.
+
+use bytes::Bytes;
+use http::{Request, Response};
+use http_body_util::Full;
+use hyper::body::Incoming;
+
+use super::{
+    aws::AwsHttp,
+    listener::{Client, Handler},
+};
+
+/// The handlers that share the listener.
+pub(crate) struct Routes {
+    /// Answers every path that has no handler of its own.
+    pub(crate) aws: AwsHttp,
+}
+
+impl Handler for Routes {
+    // Each branch is boxed, so that a request allocates only the future that it needs.
+    async fn handle(&self, client: Client, request: Request<Incoming>) -> Response<Full<Bytes>> {
+        Box::pin(self.aws.handle(client, request)).await
+    }
+}
