@@ -74,12 +74,14 @@ use std::marker::PhantomData;
 use model::{AccountId, Key, KeyRef, UniqueId};
 use wire::v1;
 
-/// What this version knows. It grows by one with each version that has fields, or readings of them,
-/// that the one before lacks.
-pub const FEATURE_LEVEL: u32 = 1;
+/// The data format that this version supports. It grows by one with each release that adds fields
+/// or changes how they are read.
+pub const FEATURE_LEVEL: u32 = 2;
 
-/// The fields that came after the first level, and with which.
-const SINCE: &[(u16, u32)] = &[];
+/// The fields added after level 1, each with the level that introduced it.
+const SINCE: &[(u16, u32)] = &[
+    // Level 2.
+];
 
 /// What a version knows of fields. The default is this version; a simulator of upgrades has others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
