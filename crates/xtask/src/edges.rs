@@ -27,7 +27,7 @@ const TABLE: &[(&str, May)] = &[
     ("replication", May::Use(&["crdt"])),
     ("node", May::Use(&["crdt", "identity", "model", "policy", "replication", "wire"])),
     ("aws-api", May::Use(&["identity", "model", "policy"])),
-    ("web-console", May::Use(&["identity", "model"])),
+    ("web-console", May::Use(&["model", "policy"])),
     ("store", May::Use(&["wire"])),
     ("rpc", May::Use(&["aws-api", "crdt", "identity", "model", "node", "policy", "wire"])),
     ("cli", May::Use(&["aws-api", "model", "policy", "rpc", "wire"])),
