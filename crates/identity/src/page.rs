@@ -92,7 +92,7 @@ impl Page {
 }
 
 /// A word ends before whatever sorts before all that names are made of.
-fn first_word(text: &str) -> &str {
+pub(crate) fn first_word(text: &str) -> &str {
     text.split(|letter: char| letter <= ' ').next().unwrap_or_default()
 }
 

@@ -14,6 +14,7 @@ pub mod role;
 pub mod role_template;
 pub(crate) mod saml_metadata;
 pub mod saml_provider;
+pub mod search;
 pub mod service_linked_role;
 pub mod tag;
 pub mod user;

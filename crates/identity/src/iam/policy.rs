@@ -402,7 +402,17 @@ fn shown(identity: &Identity, ctx: &Ctx<'_>, arn: &PolicyArn) -> Result<PolicyRe
 pub(crate) fn list(
     identity: &Identity,
     ctx: &Ctx<'_>,
+    query: &ListPolicies,
+) -> Result<Listing<Policy>, Error> {
+    search(identity, ctx, query, "")
+}
+
+/// Lists the policies whose folded name contains `text`.
+pub(crate) fn search(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
     ListPolicies { scope, attached, usage, path_prefix, page }: &ListPolicies,
+    text: &str,
 ) -> Result<Listing<Policy>, Error> {
     let account = ctx.caller.account;
     let resource = arn(account, UniqueIdKind::Policy, path_prefix.as_str(), "");
@@ -419,7 +429,8 @@ pub(crate) fn list(
         };
         attached && used && path_prefix.covers(policy.path.as_str())
     };
-    Ok(page.walk(all_from(identity, account, *scope, page.first_word()), |policy| {
+    let all = all_from(identity, account, *scope, page.first_word());
+    Ok(page.walk(all.filter(|(key, _)| crate::page::first_word(key).contains(text)), |policy| {
         let policy = show(identity, account, policy);
         wanted(&policy).then_some(policy)
     }))

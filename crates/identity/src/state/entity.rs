@@ -337,13 +337,16 @@ impl Identity {
         kind: UniqueIdKind,
         first: &str,
     ) -> impl Iterator<Item = (String, Entity)> {
-        self.index().names_from(account, kind, first).filter_map(move |(name, id)| {
-            let entity = Entity { account, id };
-            let shown =
-                self.read(&NAME, entity).shown().is_some_and(|text| fold(&text.text) == name);
-            let listed = shown && self.may_exist(entity);
-            listed.then(|| (page_key(name, id), entity))
-        })
+        self.index()
+            .names_from(account, kind, first)
+            .filter_map(move |(name, id)| self.listed(name, Entity { account, id }))
+    }
+
+    /// Returns the entity with its page key, if listings show it under this folded name.
+    pub(crate) fn listed(&self, name: &str, entity: Entity) -> Option<(String, Entity)> {
+        let shown = self.read(&NAME, entity).shown().is_some_and(|text| fold(&text.text) == name);
+        let listed = shown && self.may_exist(entity);
+        listed.then(|| (page_key(name, entity.id), entity))
     }
 
     /// How many entities of a kind may exist.
