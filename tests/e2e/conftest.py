@@ -26,6 +26,7 @@ import boto3
 import botocore.config
 import locks
 import pytest
+from browser import chromium, new_page  # Fixtures.
 
 ROOT = Path(__file__).resolve().parents[2]
 WRITERS = 3

@@ -8,8 +8,17 @@
 
 use crate::workspace::{Error, Workspace};
 
-const PURE: &[&str] =
-    &["model", "crdt", "policy", "wire", "identity", "replication", "node", "aws-api"];
+const PURE: &[&str] = &[
+    "model",
+    "crdt",
+    "policy",
+    "wire",
+    "identity",
+    "replication",
+    "node",
+    "aws-api",
+    "web-console",
+];
 
 /// What makes a dependency impure: being linked at all, or one feature of it.
 #[derive(Clone, Copy, Debug)]

@@ -349,7 +349,7 @@ fn as_signed<'a>(parts: &'a Parts, headers: &'a [(String, Vec<u8>)]) -> HttpRequ
     }
 }
 
-fn request_context(client: &Client, parts: &Parts, region: &str) -> RequestContext {
+pub(super) fn request_context(client: &Client, parts: &Parts, region: &str) -> RequestContext {
     RequestContext {
         source_ip: Some(client.address.ip()),
         secure_transport: client.secure,

@@ -7,6 +7,7 @@ use hyper::body::Incoming;
 
 use super::{
     aws::AwsHttp,
+    console::Console,
     listener::{Client, Handler},
 };
 
@@ -14,11 +15,15 @@ use super::{
 pub(crate) struct Routes {
     /// Answers every path that has no handler of its own.
     pub(crate) aws: AwsHttp,
+    pub(crate) console: Console,
 }
 
 impl Handler for Routes {
     // Each branch is boxed, so that a request allocates only the future that it needs.
     async fn handle(&self, client: Client, request: Request<Incoming>) -> Response<Full<Bytes>> {
+        if Console::serves(request.uri().path()) {
+            return Box::pin(self.console.handle(client, request)).await;
+        }
         Box::pin(self.aws.handle(client, request)).await
     }
 }

@@ -2,6 +2,7 @@
 //! `authz`, and encodes the reply.
 
 pub mod aws;
+pub mod console;
 pub mod grpc;
 pub(crate) mod http;
 pub mod listener;

@@ -12,6 +12,7 @@ use super::{ServerError, background::done, probes::Probes};
 use crate::{
     api::{
         aws::AwsHttp,
+        console::{self, Console},
         grpc::{
             Guard,
             router::{self, Router},
@@ -118,13 +119,19 @@ impl Listeners {
         }
         let limits = http_limits(config, self.budget.aws);
         let open = |listener| metrics.connections.get_or_create_owned(&Listener { listener });
+        let console = console::Services {
+            cluster: cluster.clone(),
+            dispatcher: dispatcher.clone(),
+            audit: audit.clone(),
+        };
+        let console = Console::new(console, limits);
         let aws =
             AwsHttp::new(cluster.core.clone(), dispatcher, audit.clone(), authenticator, limits);
         let (stopper, stop) = shutdown::pair();
         let aws = listener::serve_over(
             self.transport,
             self.aws,
-            Arc::new(Routes { aws }),
+            Arc::new(Routes { aws, console }),
             limits,
             open("aws"),
             stop,

@@ -1,0 +1,154 @@
+//! The web console over HTTP: routing, sessions, CSRF protection and read-your-writes.
+//!
+//! **Invariants.** A handler runs only after its route's session and CSRF checks. A request runs to
+//! its end even if the browser disconnects, so a change of several calls is not cut short.
+//!
+//! **Must not know:** the content of pages.
+
+mod csrf;
+mod render;
+pub mod routes;
+mod signin;
+pub mod visit;
+
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use bytes::Bytes;
+use http::{Method, Request};
+use http_body_util::Full;
+use hyper::body::Incoming;
+use rpc::bodies::{Bodies, BodyError, Held};
+use tracing::Instrument as _;
+use web_console::{Failure, Response, Templates};
+
+use self::{
+    routes::{Access, Route},
+    visit::Visit,
+};
+use crate::{
+    api::{
+        aws::request_context,
+        listener::{Client, Handler, Limits},
+    },
+    audit::Audit,
+    cluster::Cluster,
+    engine::handle::NotReached,
+    observability::metrics,
+    service::dispatch::Dispatcher,
+};
+
+/// The `aws:RequestedRegion` of console calls. AWS reports this region for IAM.
+const REGION: &str = "us-east-1";
+/// The cookie with the consistency token of the browser's writes.
+const WRITTEN_COOKIE: &str = "writ-written";
+/// The time that a page waits for those writes. After it, the page carries a warning.
+const CATCH_UP_WITHIN: Duration = Duration::from_secs(3);
+
+/// The services that console handlers use.
+pub struct Services {
+    /// The node and its cluster.
+    pub cluster: Arc<Cluster>,
+    /// Executes IAM and STS calls.
+    pub dispatcher: Arc<Dispatcher>,
+    /// The audit trail, unless it is turned off.
+    pub audit: Option<Arc<Audit>>,
+}
+
+/// The handler of `/console/`.
+#[derive(Clone)]
+pub struct Console {
+    services: Arc<Services>,
+    templates: Arc<Templates>,
+    bodies: Arc<Bodies>,
+}
+
+impl Console {
+    /// Returns the handler.
+    pub fn new(services: Services, limits: Limits) -> Self {
+        let bodies = Arc::new(Bodies::new(limits.bodies));
+        Self { services: Arc::new(services), templates: Arc::default(), bodies }
+    }
+
+    /// Returns true if the path belongs to the console.
+    pub fn serves(path: &str) -> bool {
+        path == "/console" || path.starts_with("/console/")
+    }
+
+    async fn serve(self, client: Client, request: Request<Incoming>) -> render::HttpResponse {
+        let (head, body) = request.into_parts();
+        let visit =
+            Visit::new(self.services.clone(), request_context(&client, &head, REGION), head);
+        match self.read_body(&client, body).await {
+            Ok(body) => self.respond(visit, &body.bytes).await,
+            Err(failure) => render::render(&self.templates, &visit, failure.into()),
+        }
+    }
+
+    async fn respond(&self, mut visit: Visit, body: &[u8]) -> render::HttpResponse {
+        let started = Instant::now();
+        let route = routes::find(&visit.head.method, visit.head.uri.path(), &mut visit.fields);
+        let op = route.as_ref().map_or("Unknown", |route| route.path);
+        let response = async { run(route?, &mut visit, body).await }.await;
+        let response = response.unwrap_or_else(Response::from);
+        let response = render::render(&self.templates, &visit, response);
+        let code = match response.status().as_u16() {
+            ..400 => "ok",
+            400..500 => "refused",
+            500.. => "failed",
+        };
+        tracing::Span::current().record("op", op).record("code", code);
+        let labels = metrics::Request { api: "console", op, code };
+        self.services.cluster.core.metrics().answered(labels, started.elapsed());
+        response
+    }
+
+    async fn read_body(&self, client: &Client, body: Incoming) -> Result<Held, Failure> {
+        let bytes_max = self.bodies.limits().bytes_max;
+        self.bodies.read(client.address.ip(), body).await.map_err(|error| match error {
+            BodyError::TooLarge => {
+                Failure::new(413, format!("The form is over the limit of {bytes_max} bytes."))
+            }
+            BodyError::NoRoom => Failure::new(503, "Too many requests are in progress."),
+            BodyError::Incomplete => Failure::new(408, "The form did not arrive in time."),
+        })
+    }
+}
+
+impl Handler for Console {
+    async fn handle(
+        &self,
+        client: Client,
+        request: Request<Incoming>,
+    ) -> http::Response<Full<Bytes>> {
+        use tracing::field::Empty;
+        let span = tracing::info_span!("console", op = Empty, code = Empty);
+        let served = tokio::spawn(self.clone().serve(client, request).instrument(span));
+        served.await.unwrap_or_else(|_| render::internal_error())
+    }
+}
+
+async fn run(route: Route, visit: &mut Visit, body: &[u8]) -> Result<Response, Failure> {
+    // INVARIANT: a POST ignores the query string, so a crafted link cannot add unseen fields.
+    let query = visit.head.uri.query().unwrap_or_default().as_bytes();
+    visit.fields.parse(if visit.head.method == Method::POST { body } else { query })?;
+    if route.access != Access::Static
+        && let Some(token) = visit.cookie(WRITTEN_COOKIE)
+    {
+        // An invalid token is ignored: it may be from another cluster on the same host.
+        let reached = visit.services.cluster.core.reached(&token, CATCH_UP_WITHIN).await;
+        visit.behind = matches!(reached, Err(NotReached::Behind { .. }));
+    }
+    if route.access == Access::SignedIn {
+        match signin::identify(visit).await {
+            Ok(caller) => visit.caller = Some(caller),
+            Err(response) => return Ok(response),
+        }
+    }
+    if visit.head.method == Method::POST && route.access != Access::CrossSite {
+        csrf::check(visit)?;
+    }
+    (route.handler)(visit).await
+}

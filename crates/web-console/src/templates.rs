@@ -1,0 +1,101 @@
+//! The embedded templates and assets, and the filters that templates use.
+
+use minijinja::{
+    AutoEscape, Environment, Error, UndefinedBehavior, Value,
+    value::{Kwargs, Serde},
+};
+use model::Timestamp;
+
+macro_rules! embed {
+    ($folder:literal: $($name:literal,)*) => {
+        &[$(($name, include_str!(concat!("../", $folder, "/", $name)))),*]
+    };
+}
+
+const TEMPLATES: &[(&str, &str)] = embed! { "templates":
+    "base.html",
+    "error.html",
+    "layout.html",
+    "public.html",
+    "ui.html",
+};
+
+const ASSETS: &[(&str, &str)] = embed! { "assets":
+    "console.css",
+    "console.js",
+    "icon.svg",
+};
+
+/// The templates. Each is compiled on first use.
+pub struct Templates(Environment<'static>);
+
+impl Default for Templates {
+    fn default() -> Self {
+        let mut environment = Environment::new();
+        environment.set_auto_escape_callback(|_| AutoEscape::Html);
+        environment.set_undefined_behavior(UndefinedBehavior::Chainable);
+        // Debug information would copy variables, which may be secrets, into errors.
+        environment.set_debug(false);
+        environment.set_loader(|name| Ok(find(TEMPLATES, name).map(str::to_owned)));
+        environment.add_function("url", url);
+        environment.add_filter("iso8601", |secs: u64| Timestamp::from_secs(secs).to_string());
+        Self(environment)
+    }
+}
+
+impl Templates {
+    /// Renders a template with an object of variables.
+    ///
+    /// # Errors
+    /// When the template is missing or has a bug.
+    pub fn render(&self, name: &str, data: &serde_json::Value) -> Result<String, Error> {
+        self.0.get_template(name)?.render(Serde(data))
+    }
+}
+
+/// Returns the content type and content of a file under `/console/assets/`.
+pub fn asset(name: &str) -> Option<(&'static str, &'static str)> {
+    let content_type = match name.rsplit_once('.')?.1 {
+        "css" => "text/css; charset=utf-8",
+        "js" => "text/javascript; charset=utf-8",
+        "svg" => "image/svg+xml",
+        _ => return None,
+    };
+    Some((content_type, find(ASSETS, name)?))
+}
+
+fn find(files: &[(&str, &'static str)], name: &str) -> Option<&'static str> {
+    files.iter().find(|(file, _)| *file == name).map(|(_, content)| *content)
+}
+
+/// `url("users/show", UserName="ada")` gives `/console/users/show?UserName=ada`.
+fn url(path: &str, parameters: Kwargs) -> Result<String, Error> {
+    let mut pairs = Vec::new();
+    for name in parameters.args() {
+        let value: Option<Value> = parameters.get(name)?;
+        pairs.extend(value.map(|value| (name, value.to_string())));
+    }
+    let pairs: Vec<_> = pairs.iter().map(|(name, value)| (*name, value.as_str())).collect();
+    Ok(crate::url(&format!("/console/{path}"), &pairs))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_template_compiles_and_keeps_escaping_on() {
+        let templates = Templates::default();
+        for (name, source) in TEMPLATES {
+            templates.0.get_template(name).unwrap();
+            for forbidden in ["|safe", "| safe", "autoescape", "<style", " style=", "<script>"] {
+                assert!(!source.contains(forbidden), "{name} contains {forbidden}");
+            }
+        }
+    }
+
+    #[test]
+    fn assets_stay_under_100_kb() {
+        assert!(ASSETS.iter().map(|(_, content)| content.len()).sum::<usize>() < 100_000);
+    }
+}
