@@ -7,15 +7,16 @@
 //! accepted; what is ambiguous (a header or parameter given twice, credentials in both places) is
 //! refused. `host` and every `x-amz-*` header are covered by the signature, and so is the body's
 //! hash. Signatures are compared in constant time. No secret, token or signature shows in an error
-//! or in `Debug`.
+//! or in `Debug`. Only a [`ClientRequest`] may leave its body unsigned.
 //!
 //! **Must not know:** where secrets come from, HTTP libraries.
 
 mod canonical;
+mod client_request;
+mod day_keys;
 mod error;
 mod presigned;
-
-use std::fmt::Write;
+mod verifier;
 
 use hmac::{Hmac, Mac};
 use model::{Secret, Timestamp};
@@ -23,8 +24,12 @@ use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
 
 use self::canonical::{Headers, canonical_head};
+pub use self::client_request::ClientRequest;
+pub use self::day_keys::{DayKeys, day_number};
 pub use self::error::AuthError;
-use self::presigned::Presigned;
+pub use self::presigned::EXPIRES_SECS_MAX;
+pub use self::verifier::is_service;
+use self::{day_keys::day_key, presigned::Presigned, verifier::Verifier};
 
 /// How far a request's time may be from the verifier's, in seconds, both ways.
 pub const SKEW_SECS_MAX: u64 = 15 * 60;
@@ -76,7 +81,7 @@ pub struct HttpRequest<'a> {
 pub struct Scope<'a> {
     /// The region: any text without a slash, or empty.
     pub region: &'a str,
-    /// `iam`, `sts` or `writ`.
+    /// The signing name, such as `iam` or `s3`.
     pub service: &'a str,
 }
 
@@ -98,9 +103,11 @@ pub struct SigningKey(Secret<[u8; 32]>);
 impl SigningKey {
     /// Derives the key. `day` is `YYYYMMDD`.
     pub fn derive(secret: &Secret<String>, day: &str, scope: Scope<'_>) -> Self {
-        let start = Secret::new([b"AWS4", secret.expose().as_bytes()].concat());
-        let day = hmac(start.expose(), day.as_bytes());
-        let region = hmac(day.expose(), scope.region.as_bytes());
+        Self::from_day_key(day_key(secret, day).expose(), scope)
+    }
+
+    fn from_day_key(day_key: &[u8; 32], scope: Scope<'_>) -> Self {
+        let region = hmac(day_key, scope.region.as_bytes());
         let service = hmac(region.expose(), scope.service.as_bytes());
         Self(hmac(service.expose(), TERMINATOR.as_bytes()))
     }
@@ -128,7 +135,10 @@ pub struct SignedRequest {
     session_token: Option<Secret<String>>,
     date: Timestamp,
     region: String,
-    service: &'static str,
+    service: String,
+    /// The names, separated by `;`.
+    signed_headers: String,
+    is_presigned: bool,
     /// How old it may be, in seconds.
     good_for_secs: u64,
     string_to_sign: String,
@@ -155,6 +165,14 @@ impl SignedHead {
         let Some(presigned) = Presigned::read(request.query)? else {
             return Self::parse(request, services);
         };
+        Self::from_query(request, presigned, Verifier::Endpoint(services))
+    }
+
+    fn from_query(
+        request: &HttpRequest<'_>,
+        presigned: Presigned,
+        verifier: Verifier,
+    ) -> Result<Self, AuthError> {
         let headers = Headers::once(request.headers)?;
         let both = ["authorization", "x-amz-security-token"];
         if both.iter().any(|name| !headers.get(name).is_empty()) {
@@ -166,9 +184,10 @@ impl SignedHead {
             signed_headers: presigned.signed_headers.split(';').collect(),
             signature: &presigned.signature,
         };
-        let mut head = Self::new(&request, &headers, &authorization, presigned.date, services)?;
+        let mut head = Self::new(&request, &headers, &authorization, presigned.date, verifier)?;
         head.signed.session_token = presigned.session_token;
         head.signed.good_for_secs = PRESIGNED_SECS;
+        head.signed.is_presigned = true;
         Ok(head)
     }
 
@@ -182,13 +201,17 @@ impl SignedHead {
             Err(malformed @ AuthError::MalformedQueryString(_)) => return Err(malformed),
             Ok(Some(_)) | Err(_) => return Err(AuthError::QueryAuthentication),
         }
+        Self::from_header(request, Verifier::Endpoint(services))
+    }
+
+    fn from_header(request: &HttpRequest<'_>, verifier: Verifier) -> Result<Self, AuthError> {
         let headers = Headers::once(request.headers)?;
         let authorization = match headers.text("authorization") {
             None => return Err(AuthError::MissingAuthenticationToken),
             Some(header) => header.map_err(|_| AuthError::MalformedAuthorization)?,
         };
         let authorization = Authorization::parse(authorization, &headers)?;
-        Self::new(request, &headers, &authorization, request_date(&headers)?, services)
+        Self::new(request, &headers, &authorization, request_date(&headers)?, verifier)
     }
 
     fn new(
@@ -196,16 +219,16 @@ impl SignedHead {
         headers: &Headers<'_>,
         authorization: &Authorization<'_>,
         date: Timestamp,
-        services: &'static [&'static str],
+        verifier: Verifier,
     ) -> Result<Self, AuthError> {
-        let credential = Credential::parse(authorization.credential, date, services)?;
-        check_signed_headers(&authorization.signed_headers, headers)?;
+        let credential = Credential::parse(authorization.credential, date, verifier)?;
+        check_signed_headers(&authorization.signed_headers, headers, verifier)?;
         let session_token = headers
             .text("x-amz-security-token")
             .transpose()
             .map_err(|_| AuthError::InvalidClientTokenId)?
             .map(|token| Secret::new(token.trim().to_owned()));
-        let hash = payload_hash(headers)?;
+        let hash = payload_hash(headers, verifier.needs_signed_body(credential.service))?;
         let signed_headers = &authorization.signed_headers;
         let canonical = canonical_head(request, credential.service, headers, signed_headers)?;
         let canonical = Sha256::new_with_prefix(canonical);
@@ -214,7 +237,9 @@ impl SignedHead {
             session_token,
             date,
             region: credential.region.to_owned(),
-            service: credential.service,
+            service: credential.service.to_owned(),
+            signed_headers: signed_headers.join(";"),
+            is_presigned: false,
             good_for_secs: SKEW_SECS_MAX,
             string_to_sign: String::new(),
             signature: Secret::new(authorization.signature.to_owned()),
@@ -224,14 +249,17 @@ impl SignedHead {
 
     /// The request, with its body.
     pub fn with_body(self, body: &[u8]) -> Result<SignedRequest, AuthError> {
-        let Self { mut signed, canonical, hash: given } = self;
         let hash = hex(&Sha256::digest(body));
-        if given.is_some_and(|given| given != hash.as_bytes()) {
+        if self.hash.as_ref().is_some_and(|given| given != hash.as_bytes()) {
             return Err(AuthError::PayloadHash);
         }
-        let canonical = canonical.chain_update(hash);
+        Ok(self.with_payload_hash(hash.as_bytes()))
+    }
+
+    fn with_payload_hash(self, hash: &[u8]) -> SignedRequest {
+        let (mut signed, canonical) = (self.signed, self.canonical.chain_update(hash));
         signed.string_to_sign = string_to_sign(signed.date, signed.scope(), canonical);
-        Ok(signed)
+        signed
     }
 }
 
@@ -276,7 +304,17 @@ impl SignedRequest {
 
     /// The region and the service of its scope.
     pub fn scope(&self) -> Scope<'_> {
-        Scope { region: &self.region, service: self.service }
+        Scope { region: &self.region, service: &self.service }
+    }
+
+    /// Returns the lower-case names of the headers that the signature covers.
+    pub fn signed_headers(&self) -> impl Iterator<Item = &str> {
+        self.signed_headers.split(';')
+    }
+
+    /// Returns true if the signature is in the query string.
+    pub fn is_presigned(&self) -> bool {
+        self.is_presigned
     }
 
     /// What was signed; it holds no secret.
@@ -289,8 +327,8 @@ impl SignedRequest {
         SigningKey::derive(secret, &self.day(), self.scope())
     }
 
-    /// Checks the time and the signature. `key` is the access key's, for this day and scope.
-    pub fn verify(&self, key: &SigningKey, now: Timestamp) -> Result<(), AuthError> {
+    /// Checks that the signature has not expired and is not from the future.
+    pub fn check_time(&self, now: Timestamp) -> Result<(), AuthError> {
         let (date, good_for_secs) = (self.date, self.good_for_secs);
         if date.secs() < earlier(now, good_for_secs).secs() {
             return Err(AuthError::Expired { date, now, good_for_secs });
@@ -298,6 +336,12 @@ impl SignedRequest {
         if date.secs() > plus_skew(now).secs() {
             return Err(AuthError::NotYetCurrent { date, now });
         }
+        Ok(())
+    }
+
+    /// Checks the time and the signature. `key` is the access key's, for this day and scope.
+    pub fn verify(&self, key: &SigningKey, now: Timestamp) -> Result<(), AuthError> {
+        self.check_time(now)?;
         let expected = key.signature(&self.string_to_sign);
         let (expected, given) = (expected.expose().as_bytes(), self.signature.expose().as_bytes());
         if bool::from(expected.ct_eq(given)) {
@@ -400,15 +444,11 @@ impl<'a> Authorization<'a> {
 struct Credential<'a> {
     access_key_id: &'a str,
     region: &'a str,
-    service: &'static str,
+    service: &'a str,
 }
 
 impl<'a> Credential<'a> {
-    fn parse(
-        text: &'a str,
-        date: Timestamp,
-        services: &'static [&'static str],
-    ) -> Result<Self, AuthError> {
+    fn parse(text: &'a str, date: Timestamp, verifier: Verifier) -> Result<Self, AuthError> {
         let mut parts = text.split('/');
         let mut next = || parts.next().ok_or(AuthError::MalformedCredential);
         let (access_key_id, scope_day, region) = (next()?, next()?, next()?);
@@ -423,9 +463,7 @@ impl<'a> Credential<'a> {
             let (scope, date_text) = (scope_day.to_owned(), date.to_basic());
             return Err(AuthError::ScopeDate { scope, day: day(date), date: date_text });
         }
-        let known = services.iter().find(|known| **known == service).copied();
-        let expected = services.first().copied().unwrap_or_default();
-        let service = known.ok_or(AuthError::ScopeService(expected))?;
+        verifier.check_service(service)?;
         let is_id = (1..=ACCESS_KEY_ID_CHARS_MAX).contains(&access_key_id.len())
             && access_key_id.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
         if !is_id {
@@ -462,7 +500,11 @@ fn parse_http_date(text: &str) -> Option<Timestamp> {
     is_utc.then(|| Timestamp::parse_iso8601(&format!("{year}-{month:02}-{day}T{time}Z")))?
 }
 
-fn check_signed_headers(signed: &[&str], headers: &Headers<'_>) -> Result<(), AuthError> {
+fn check_signed_headers(
+    signed: &[&str],
+    headers: &Headers<'_>,
+    verifier: Verifier,
+) -> Result<(), AuthError> {
     let is_lower = |name: &&str| !name.is_empty() && !name.bytes().any(|b| b.is_ascii_uppercase());
     let ascends = signed.iter().zip(signed.iter().skip(1)).all(|(one, next)| one < next);
     if !ascends || !signed.iter().all(is_lower) {
@@ -474,21 +516,27 @@ fn check_signed_headers(signed: &[&str], headers: &Headers<'_>) -> Result<(), Au
     if let Some(name) = signed.iter().find(|name| headers.get(name).is_empty()) {
         return Err(AuthError::SignedHeaderMissing((*name).to_owned()));
     }
-    let mut amz = headers.names().filter(|name| name.starts_with("x-amz-"));
+    let mut amz = headers.names().filter(|name| verifier.needs_signed_header(name));
     if let Some(name) = amz.find(|name| signed.binary_search(name).is_err()) {
         return Err(AuthError::HeaderNotSigned((*name).to_owned()));
     }
     Ok(())
 }
 
-/// What a head says that the body's hash is.
-fn payload_hash(headers: &Headers<'_>) -> Result<Option<Vec<u8>>, AuthError> {
+/// Returns the value of `x-amz-content-sha256`.
+fn payload_hash(
+    headers: &Headers<'_>,
+    needs_signed_body: bool,
+) -> Result<Option<Vec<u8>>, AuthError> {
     let hash = headers.get("x-amz-content-sha256").first().map(|value| value.trim_ascii());
-    let is_none = |hash: &[u8]| hash == b"UNSIGNED-PAYLOAD" || hash.starts_with(b"STREAMING-");
-    if hash.is_some_and(is_none) {
+    if needs_signed_body && hash.is_some_and(is_unsigned_payload) {
         return Err(AuthError::PayloadNotSigned);
     }
     Ok(hash.map(<[u8]>::to_vec))
+}
+
+fn is_unsigned_payload(hash: &[u8]) -> bool {
+    hash == b"UNSIGNED-PAYLOAD" || hash.starts_with(b"STREAMING-")
 }
 
 fn string_to_sign(date: Timestamp, scope: Scope<'_>, canonical: Sha256) -> String {
@@ -519,11 +567,7 @@ fn hmac(key: &[u8], message: &[u8]) -> Secret<[u8; 32]> {
 }
 
 fn hex(bytes: &[u8]) -> String {
-    let mut text = String::with_capacity(bytes.len() * 2);
-    for byte in bytes {
-        write!(text, "{byte:02x}").expect("a string takes whatever is written");
-    }
-    text
+    data_encoding::HEXLOWER.encode(bytes)
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{AuthError, HttpRequest};
+use super::{AuthError, HttpRequest, verifier::is_s3};
 use crate::protocol::percent::{decode, encode, is_unreserved};
 
 /// Headers whose meaning is lost if they are given twice.
@@ -63,7 +63,7 @@ pub(super) fn canonical_head(
 ) -> Result<Vec<u8>, AuthError> {
     let mut canonical = Vec::new();
     // AWS: the names of S3's objects are signed as they are, for `a//b` is another than `a/b`.
-    let path = if service == "s3" { request.path.to_owned() } else { canonical_path(request.path) };
+    let path = if is_s3(service) { request.path.to_owned() } else { canonical_path(request.path) };
     for line in [request.method, &path, &canonical_query(request.query)?] {
         canonical.extend_from_slice(line.as_bytes());
         canonical.push(b'\n');

@@ -95,6 +95,9 @@ pub enum AuthError {
     /// The query string has a broken escape.
     #[error("{0}")]
     MalformedQueryString(&'static str),
+    /// A part of a [`ClientRequest`](super::ClientRequest) is malformed or over its limit.
+    #[error("{0}")]
+    MalformedRequest(&'static str),
     /// The request is too old.
     #[error(
         "Signature expired: {} is now earlier than {} ({} - {} min.)",
@@ -147,6 +150,7 @@ impl From<AuthError> for ApiError {
             | E::MalformedAuthorization
             | E::RepeatedHeader(_)
             | E::MalformedDate
+            | E::MalformedRequest(_)
             | E::TwoSignatures
             | E::Expires
             | E::MalformedCredential => Self::incomplete_signature(message),

@@ -25,12 +25,13 @@ const NAMES: [&str; 7] = [
 /// Parameters of signatures that are none of version 4's.
 const OLDER: [&str; 2] = ["AWSAccessKeyId", "Signature"];
 /// The longest that a signature may say that it is good for, in seconds: a week.
-const EXPIRES_SECS_MAX: u64 = 604_800;
+pub const EXPIRES_SECS_MAX: u64 = 604_800;
 
 /// What a query string says of its signature.
 pub(super) struct Presigned {
     pub(super) credential: String,
     pub(super) date: Timestamp,
+    pub(super) expires_secs: Option<u64>,
     pub(super) session_token: Option<Secret<String>>,
     pub(super) signed_headers: String,
     pub(super) signature: String,
@@ -41,6 +42,15 @@ pub(super) struct Presigned {
 impl Presigned {
     /// Reads it, if there is any of it.
     pub(super) fn read(query: &str) -> Result<Option<Self>, AuthError> {
+        Self::read_refusing(query, &OLDER)
+    }
+
+    /// As [`Self::read`], for another service, which may have its own `signature` parameter.
+    pub(super) fn read_foreign(query: &str) -> Result<Option<Self>, AuthError> {
+        Self::read_refusing(query, &["AWSAccessKeyId"])
+    }
+
+    fn read_refusing(query: &str, refused: &[&'static str]) -> Result<Option<Self>, AuthError> {
         let mut values: BTreeMap<&str, String> = BTreeMap::new();
         let mut signed = Vec::new();
         for pair in query.split('&') {
@@ -49,10 +59,10 @@ impl Presigned {
             if name != SIGNATURE {
                 signed.push(pair);
             }
-            let mut all = NAMES.iter().chain(&OLDER).copied();
+            let mut all = NAMES.iter().chain(refused).copied();
             let Some(known) = all.find(|known| known.eq_ignore_ascii_case(&name)) else { continue };
             let is_new = values.insert(known, text(value)?).is_none();
-            if known != name || OLDER.contains(&known) || !is_new {
+            if known != name || refused.contains(&known) || !is_new {
                 return Err(AuthError::QueryAuthentication);
             }
         }
@@ -60,9 +70,7 @@ impl Presigned {
             return Ok(None);
         }
         let mut take = |name: &str| values.remove(name).filter(|value| !value.is_empty());
-        if take("X-Amz-Expires").is_some_and(|secs| !is_duration(&secs)) {
-            return Err(AuthError::Expires);
-        }
+        let expires_secs = take("X-Amz-Expires").map(|secs| duration(&secs)).transpose()?;
         let algorithm = take("X-Amz-Algorithm");
         let session_token = take("X-Amz-Security-Token").map(Secret::new);
         let (credential, date) = (take("X-Amz-Credential"), take("X-Amz-Date"));
@@ -81,14 +89,22 @@ impl Presigned {
         }
         let date = basic_date(&date).ok_or(AuthError::MalformedDate)?;
         let signed_query = signed.join("&");
-        Ok(Some(Self { credential, date, session_token, signed_headers, signature, signed_query }))
+        Ok(Some(Self {
+            credential,
+            date,
+            expires_secs,
+            session_token,
+            signed_headers,
+            signature,
+            signed_query,
+        }))
     }
 }
 
-fn text(escaped: &str) -> Result<String, AuthError> {
+pub(super) fn text(escaped: &str) -> Result<String, AuthError> {
     String::from_utf8(decode(escaped.as_bytes())?).map_err(|_| AuthError::QueryAuthentication)
 }
 
-fn is_duration(secs: &str) -> bool {
-    secs.parse().is_ok_and(|secs: u64| (1..=EXPIRES_SECS_MAX).contains(&secs))
+fn duration(secs: &str) -> Result<u64, AuthError> {
+    secs.parse().ok().filter(|secs| (1..=EXPIRES_SECS_MAX).contains(secs)).ok_or(AuthError::Expires)
 }
