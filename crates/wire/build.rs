@@ -5,14 +5,25 @@ use std::error::Error;
 fn main() -> Result<(), Box<dyn Error>> {
     let root = "../../proto";
     println!("cargo:rerun-if-changed={root}");
-    let files = ["transaction", "replication", "control", "api", "conflicts", "access", "backup"]
-        .map(|name| format!("{root}/writ/v1/{name}.proto"));
+    let files = [
+        "transaction",
+        "replication",
+        "control",
+        "api",
+        "conflicts",
+        "access",
+        "backup",
+        "api_keys",
+    ]
+    .map(|name| format!("{root}/writ/v1/{name}.proto"));
     let descriptors = protox::compile(files, [root])?;
     let mut config = prost_build::Config::new();
     // Fields that hold secrets must not show in Debug output.
     config.skip_debug([
         ".writ.v1.CreateAccountReply",
+        ".writ.v1.CreateApiKeyReply",
         ".writ.v1.CreateJoinTokenReply",
+        ".writ.v1.DayKeys",
         ".writ.v1.DeriveSigningKeyReply",
         ".writ.v1.DeriveSigningKeyRequest",
         ".writ.v1.JoinRequest",

@@ -35,6 +35,9 @@ pub enum Command {
     /// Inspect and resolve conflicts between concurrent changes.
     #[command(subcommand)]
     Conflicts(Conflicts),
+    /// Create, list and revoke the bearer keys that services use to call Writ.
+    #[command(subcommand)]
+    ApiKey(crate::api_key::Command),
     /// Create join tokens and compare consistency tokens.
     #[command(subcommand)]
     Token(Token),

@@ -9,6 +9,7 @@
 
 mod access;
 mod admin;
+mod api_key;
 mod arguments;
 mod backup;
 mod check;
@@ -76,6 +77,7 @@ pub async fn run(
         Command::Policy(command) => policy::run(command, output),
         Command::Access(command) => access::run(command, environment, output).await,
         Command::Conflicts(command) => conflicts::run(command, environment, output).await,
+        Command::ApiKey(command) => api_key::run(command, environment, output).await,
         Command::Token(command) => admin::token(command, environment, output).await,
         Command::Account(command) => admin::account(command, environment, output).await,
         Command::Node(command) => admin::node(command, environment, output).await,

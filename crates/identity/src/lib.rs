@@ -47,6 +47,7 @@ pub use credentials::credential::{
     session_caller,
 };
 pub use credentials::password::Password;
+pub use credentials::valid_caller::ValidCaller;
 pub use error::{Denial, EntityType, Error, KeyRefusal, Obstacle, Quota, SimulationFault};
 pub use merge::conflict::{Conflict, ConflictEvent, ConflictId, ConflictKind};
 pub use merge::doubt::{UnstableSnapshot, UnstableSnapshotError};

@@ -16,6 +16,13 @@ pub struct Author {
 pub enum Credential {
     /// A long-term access key.
     AccessKey(UniqueId),
+    /// A user's bearer key for Writ's own APIs.
+    ApiKey {
+        /// The id of the service-specific credential.
+        key: UniqueId,
+        /// Changes when the secret is reset, which keeps the id.
+        version: u64,
+    },
     /// A session's temporary key, and when the session was issued.
     Session {
         /// The temporary key's id.

@@ -87,7 +87,8 @@ pub struct UniqueId {
 impl UniqueId {
     /// The greatest length in characters.
     pub const LENGTH_MAX: usize = 21;
-    const LENGTH_MIN: usize = 16;
+    /// The least length in characters.
+    pub const LENGTH_MIN: usize = 16;
     /// The characters that ids are drawn from, five bits each.
     pub const BASE32: &'static [u8] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
 

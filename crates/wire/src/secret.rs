@@ -18,7 +18,9 @@ macro_rules! blank {
 
 blank!(
     CreateAccountReply,
+    CreateApiKeyReply,
     CreateJoinTokenReply,
+    DayKeys,
     DeriveSigningKeyReply,
     DeriveSigningKeyRequest,
     JoinRequest,

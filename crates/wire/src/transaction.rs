@@ -166,6 +166,9 @@ pub(crate) fn encode_author(author: &Author) -> v1::Author {
     use v1::author::{Credential as C, Session};
     let credential = match &author.credential {
         Credential::AccessKey(key) => C::AccessKey(key.to_string()),
+        Credential::ApiKey { key, version } => {
+            C::ApiKey(v1::author::ApiKey { key: key.to_string(), version: *version })
+        }
         Credential::Session { key, issued } => {
             C::Session(Session { key: key.to_string(), issued_ms: issued.ms() })
         }
@@ -179,6 +182,9 @@ pub(crate) fn decode_author(author: v1::Author) -> Option<Author> {
     use v1::author::Credential as C;
     let credential = match author.credential? {
         C::AccessKey(key) => Credential::AccessKey(key.parse().ok()?),
+        C::ApiKey(v1::author::ApiKey { key, version }) => {
+            Credential::ApiKey { key: key.parse().ok()?, version }
+        }
         C::Session(session) => Credential::Session {
             key: session.key.parse().ok()?,
             issued: Timestamp::from_ms(session.issued_ms),

@@ -32,7 +32,7 @@ const SERVICE_CHARS_MAX: usize = 256;
 
 pub(crate) const ACTIONS: &[Action] = &[
     Action::new("CreateServiceSpecificCredential", create)
-        .but("Writ does not authenticate with these credentials yet"),
+        .but("Writ itself accepts only those for `writ.amazonaws.com`, as API keys"),
     Action::new("ListServiceSpecificCredentials", list),
     Action::new("UpdateServiceSpecificCredential", update),
     Action::new("ResetServiceSpecificCredential", |p| {

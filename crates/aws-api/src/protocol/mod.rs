@@ -7,3 +7,5 @@ pub mod pagination;
 pub(crate) mod percent;
 pub(crate) mod shape;
 pub mod xml;
+
+pub use percent::encode_form;

@@ -37,6 +37,13 @@ pub(crate) fn encode(bytes: &[u8], keep: impl Fn(u8) -> bool) -> String {
     text
 }
 
+/// Encodes names and values as `application/x-www-form-urlencoded`.
+pub fn encode_form<'a>(pairs: impl IntoIterator<Item = (&'a str, &'a str)>) -> String {
+    let escape = |text: &str| encode(text.as_bytes(), is_unreserved);
+    let pair = |(name, value)| format!("{}={}", escape(name), escape(value));
+    pairs.into_iter().map(pair).collect::<Vec<_>>().join("&")
+}
+
 /// Undoes escapes; `+` is a space, as HTML forms have it and as AWS reads a query.
 pub(crate) fn decode(bytes: &[u8]) -> Result<Vec<u8>, EscapeError> {
     let mut decoded = Vec::with_capacity(bytes.len());

@@ -23,7 +23,7 @@ pub(crate) const ACTIONS: &[Action] = &[Action::new("GetAccessKeyLastUsed", |mut
     params.finish()?;
     Ok(Call::Query(Query::GetAccessKeyLastUsed(GetKeyLastUsed { key_id: key_id? })))
 })
-.but("up to four hours late; use at read replicas or through sessions is not recorded")];
+.but("up to four hours late; use through sessions is not recorded")];
 
 /// The answer to `GetAccessKeyLastUsed`.
 pub(crate) fn write(xml: &mut Xml, LastUsed { user, used }: &LastUsed) {

@@ -14,7 +14,7 @@ use wire::v1;
 
 use crate::{
     Error, Identity, KeyRing,
-    credentials::credential::find_key,
+    credentials::{api_key, credential::find_key},
     iam::tag::Tag,
     organizations::organization,
     state::{
@@ -240,6 +240,7 @@ impl Caller {
     pub(crate) fn has_usable_key(&self, identity: &Identity) -> bool {
         let key = match &self.credential {
             Credential::AccessKey(key) => Some(*key),
+            Credential::ApiKey { .. } => return api_key::of_caller(identity, self).is_some(),
             Credential::Session { .. } | Credential::Certificate(_) | Credential::Node(_) => {
                 self.session.as_ref().and_then(|session| session.parent_key)
             }

@@ -1,8 +1,10 @@
 //! Long-lived credentials: access keys, passwords, MFA devices, SSH keys and certificates.
 
 pub mod access_key;
+pub mod api_key;
 pub(crate) mod certificate;
 pub(crate) mod credential;
+pub mod key_feed;
 pub mod login_profile;
 pub mod mfa_device;
 pub(crate) mod password;
@@ -15,3 +17,4 @@ pub mod signing_certificate;
 pub mod ssh_public_key;
 pub(crate) mod totp;
 pub(crate) mod user_credential;
+pub(crate) mod valid_caller;

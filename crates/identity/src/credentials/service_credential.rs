@@ -3,9 +3,9 @@
 //! `UpdateServiceSpecificCredential`, `ResetServiceSpecificCredential`,
 //! `DeleteServiceSpecificCredential`.
 //!
-//! **Invariants.** The secret is stored sealed, and leaves in the answers to
-//! `CreateServiceSpecificCredential` and `ResetServiceSpecificCredential` only. What has expired
-//! is told by the time of who asks.
+//! **Invariants.** The secret is stored encrypted, or as a hash if the service is Writ. Only the
+//! replies to `CreateServiceSpecificCredential` and `ResetServiceSpecificCredential` contain it.
+//! The clock of the answering node decides whether a credential has expired.
 //!
 //! **Must not know:** what the services do.
 
@@ -19,6 +19,7 @@ use crate::{
     authz::authorize::{demand, demand_named},
     credentials::{
         access_key::Status,
+        api_key,
         user_credential::{self, UserCredential},
     },
     iam::user,
@@ -43,6 +44,8 @@ pub enum Service {
     Bedrock,
     /// AWS: `logs.amazonaws.com`.
     Logs,
+    /// Writ's own APIs, which accept the credential as a bearer key.
+    Writ,
 }
 
 impl Service {
@@ -53,11 +56,12 @@ impl Service {
             Self::Keyspaces => "cassandra.amazonaws.com",
             Self::Bedrock => "bedrock.amazonaws.com",
             Self::Logs => "logs.amazonaws.com",
+            Self::Writ => api_key::SERVICE,
         }
     }
 
     fn of(name: &str) -> Result<Self, Error> {
-        [Self::CodeCommit, Self::Keyspaces, Self::Bedrock, Self::Logs]
+        [Self::CodeCommit, Self::Keyspaces, Self::Bedrock, Self::Logs, Self::Writ]
             .into_iter()
             .find(|service| service.name() == name)
             .ok_or_else(|| Error::NoSuchEntity { noun: EntityType::Service, name: name.to_owned() })
@@ -65,7 +69,7 @@ impl Service {
 
     /// Whether its credentials are API keys, which may expire, and not names with passwords.
     fn has_api_keys(self) -> bool {
-        matches!(self, Self::Bedrock | Self::Logs)
+        matches!(self, Self::Bedrock | Self::Logs | Self::Writ)
     }
 }
 
@@ -201,7 +205,7 @@ pub struct NewServiceCredential {
     pub secret: Secret<String>,
 }
 
-fn credential(owner: Entity, id: &str) -> UserCredential<'_, v1::ServiceCredential> {
+pub(super) fn credential(owner: Entity, id: &str) -> UserCredential<'_, v1::ServiceCredential> {
     UserCredential { field: &SERVICE_CREDENTIAL, noun: EntityType::ServiceCredential, owner, id }
 }
 
@@ -212,7 +216,14 @@ fn show(
     id: &str,
     record: &v1::ServiceCredential,
 ) -> ServiceCredential {
-    let v1::ServiceCredential { created_ms, service, name, expires_ms, secret: _ } = record;
+    let v1::ServiceCredential {
+        created_ms,
+        service,
+        name,
+        expires_ms,
+        secret: _,
+        secret_sha256: _,
+    } = record;
     let api_key = Service::of(service).is_ok_and(Service::has_api_keys);
     let expires = (*expires_ms > 0).then(|| Timestamp::from_ms(*expires_ms));
     ServiceCredential {
@@ -254,6 +265,24 @@ fn seal(
     sealed.ok_or(Error::NoDataKey)
 }
 
+/// Generates a secret, and stores its hash or ciphertext in `record`.
+fn renew_secret(
+    ctx: &Ctx<'_>,
+    owner: Entity,
+    id: &str,
+    record: &mut v1::ServiceCredential,
+) -> Result<Secret<String>, Error> {
+    let service = Service::of(&record.service)?;
+    if service == Service::Writ {
+        let secret = api_key::generate(ctx.entropy, owner.id, id);
+        record.secret_sha256 = api_key::hash(secret.expose()).expose().to_vec();
+        return Ok(secret);
+    }
+    let secret = fresh_secret(ctx.entropy, service, &record.name);
+    record.secret = Some(seal(ctx.keys, ctx.entropy, owner, id, &secret)?);
+    Ok(secret)
+}
+
 /// The name of a user's next credential for a service: `bob-at-123456789012`, or `bob+1-at-…` if
 /// that is taken.
 fn fresh_name(user: &str, owner: Entity, taken: &[&v1::ServiceCredential]) -> String {
@@ -293,18 +322,19 @@ pub(crate) fn create(
         .filter(|other| other.service == service.name())
         .collect();
     Quota::ServiceCredentialsPerUser.allow(same.len() + 1)?;
-    let id = user_credential::fresh_id("ACCA", 17, ctx.entropy, "service-credential-id");
+    let prefix = if service == Service::Writ { api_key::ID_PREFIX } else { "ACCA" };
+    let id = user_credential::fresh_id(prefix, 17, ctx.entropy, "service-credential-id");
     let name = fresh_name(&identity.face(owner).name, owner, &same);
-    let secret = fresh_secret(ctx.entropy, service, &name);
     let expires_ms =
         age.map_or(0, |AgeDays(days)| ctx.now.plus_ms(u64::from(days) * MS_PER_DAY).ms());
-    let record = v1::ServiceCredential {
+    let mut record = v1::ServiceCredential {
         created_ms: ctx.now.ms(),
         service: service.name().to_owned(),
         name,
         expires_ms,
-        secret: Some(seal(ctx.keys, ctx.entropy, owner, &id, &secret)?),
+        ..Default::default()
     };
+    let secret = renew_secret(ctx, owner, &id, &mut record)?;
     let mut writes = Writes::new(owner.account);
     credential(owner, &id).put(identity, &mut writes, &record);
     let shown = ServiceCredential {
@@ -366,11 +396,8 @@ pub(crate) fn reset(
 ) -> Result<Outcome, Error> {
     let action = "iam:ResetServiceSpecificCredential";
     let owner = user::named_or_own(identity, ctx, action, user.as_ref())?;
-    let before = credential(owner, id).kept(identity)?;
-    let service = Service::of(&before.service)?;
-    let secret = fresh_secret(ctx.entropy, service, &before.name);
-    let sealed = seal(ctx.keys, ctx.entropy, owner, id, &secret)?;
-    let record = v1::ServiceCredential { secret: Some(sealed), ..before };
+    let mut record = credential(owner, id).kept(identity)?;
+    let secret = renew_secret(ctx, owner, id, &mut record)?;
     let mut writes = Writes::new(owner.account);
     writes.put_of(&SERVICE_CREDENTIAL, owner.id, id, &record);
     writes.remove_of(&RELIED_ON, owner.id, &format!("{WAS_MADE}{id}"));

@@ -294,7 +294,7 @@ impl Doubts {
             }
         }
         match credential {
-            Credential::AccessKey(key) => rests.push(*key),
+            Credential::AccessKey(key) | Credential::ApiKey { key, .. } => rests.push(*key),
             // A session of a user ends with the access key that it was made with, has its second
             // factor of an MFA device, and may be a delegate's: the token alone tells.
             Credential::Session { .. } => {

@@ -109,7 +109,9 @@ impl UserIdentity {
             arn: caller.arn(identity),
             account: caller.account,
             access_key: match caller.credential {
-                Credential::AccessKey(key) | Credential::Session { key, .. } => Some(key),
+                Credential::AccessKey(key)
+                | Credential::ApiKey { key, .. }
+                | Credential::Session { key, .. } => Some(key),
                 Credential::Certificate(_) | Credential::Node(_) => None,
             },
             user_name: name.filter(|_| kind == CallerKind::User),

@@ -4,18 +4,23 @@
 //!
 //! **Must not know:** what is derived, what changed.
 
-use std::fmt;
+use std::{collections::VecDeque, fmt};
 
-use model::Key;
+use model::{Key, KeyRef, UniqueId};
 
 use crate::{
     NameKey,
-    state::{entity::Entity, field::SERVICE_ACCESS},
+    state::{
+        entity::Entity,
+        field::{ACCESS_KEY, SERVICE_ACCESS},
+    },
 };
 
 /// More tell more apart: of a set that rests on 60 of them, a write elsewhere touches one of its in
 /// one of 60 cases.
 const BUCKETS: usize = 4096;
+/// The number of recent access key changes that are listed by id.
+const ACCESS_KEYS_MAX: usize = 4096;
 
 /// A place among [`Changes`]; several entities and names share one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -28,11 +33,13 @@ pub(crate) struct Changes {
     last: Box<[u64]>,
     /// Everything before is forgotten.
     since: u64,
+    /// The latest changes of access keys, each with its moment, oldest first.
+    access_keys: VecDeque<(u64, UniqueId)>,
 }
 
 impl Default for Changes {
     fn default() -> Self {
-        Self { now: 0, last: vec![0; BUCKETS].into(), since: 0 }
+        Self { now: 0, last: vec![0; BUCKETS].into(), since: 0, access_keys: VecDeque::new() }
     }
 }
 
@@ -62,6 +69,26 @@ impl Changes {
         if Key::tag_of(key) != Some(SERVICE_ACCESS.tag()) {
             self.note(bucket(&[entity]));
         }
+        if Key::tag_of(key) == Some(ACCESS_KEY.tag())
+            && let Ok(KeyRef { id, .. }) = KeyRef::from_bytes(key)
+        {
+            if self.access_keys.len() == ACCESS_KEYS_MAX {
+                self.access_keys.pop_front();
+            }
+            self.access_keys.push_back((self.now, id));
+        }
+    }
+
+    /// The last moment at which an access key may have changed.
+    pub(crate) fn access_key_position(&self) -> u64 {
+        self.access_keys.back().map_or(self.since, |(moment, _)| *moment)
+    }
+
+    /// The access keys that changed after `moment`, or `None` if some may be forgotten.
+    pub(crate) fn access_keys_after(&self, moment: u64) -> Option<Vec<UniqueId>> {
+        let newer = self.access_keys.iter().rev().take_while(|(at, _)| *at > moment);
+        let ids: Vec<UniqueId> = newer.map(|(_, id)| *id).collect();
+        (moment >= self.since && ids.len() < ACCESS_KEYS_MAX).then_some(ids)
     }
 
     /// Notes that who has a name, or what is decided about it, changed.

@@ -74,6 +74,8 @@ use std::marker::PhantomData;
 use model::{AccountId, Key, KeyRef, UniqueId};
 use wire::v1;
 
+use crate::credentials::api_key;
+
 /// The data format that this version supports. It grows by one with each release that adds fields
 /// or changes how they are read.
 pub const FEATURE_LEVEL: u32 = 2;
@@ -101,6 +103,9 @@ impl Default for Features {
 impl Features {
     /// The feature level that a cluster must have for a key to be written.
     pub fn level_of(&self, key: &[u8]) -> u32 {
+        if api_key::id_in_slot(key).is_some() {
+            return api_key::FEATURE_LEVEL;
+        }
         let tag = Key::tag_of(key);
         let since = self.since.iter().find(|(later, _)| Some(*later) == tag);
         since.map_or(1, |(_, level)| *level)

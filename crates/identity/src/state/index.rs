@@ -389,6 +389,11 @@ impl Index {
         of.take_while(move |(its, _)| *its == id).map(|(_, account)| *account)
     }
 
+    /// The ids of all entities and access keys, in order, from `first` on.
+    pub(crate) fn ids_from(&self, first: UniqueId) -> impl Iterator<Item = UniqueId> {
+        self.accounts.range((first, AccountId::LEAST)..).map(|(id, _)| *id)
+    }
+
     /// All sides of a document's slot.
     pub(crate) fn document(&self, key: &[u8]) -> &[Option<Arc<StoredDocument>>] {
         self.documents.get(key).map_or(&[], Vec::as_slice)

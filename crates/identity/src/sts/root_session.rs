@@ -132,7 +132,8 @@ impl RootTask {
     fn to_claim(&self) -> v1::RootTask {
         let Caller { account, credential, .. } = &self.manager;
         let key = match credential {
-            Credential::AccessKey(key) => key.to_string(),
+            // A session that names an API key as its access key is never valid.
+            Credential::AccessKey(key) | Credential::ApiKey { key, .. } => key.to_string(),
             Credential::Session { .. } | Credential::Certificate(_) | Credential::Node(_) => {
                 String::new()
             }

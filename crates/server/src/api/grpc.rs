@@ -10,6 +10,7 @@
 //! **Must not know:** how calls are signed.
 
 mod access;
+mod api_keys;
 mod authorization;
 mod backup;
 mod changes;

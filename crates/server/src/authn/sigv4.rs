@@ -1,64 +1,65 @@
-//! Who signed a request: at a writer by the key's secret, at a replica by the day's signing key,
-//! which a writer derives.
+//! Authenticates SigV4 signatures and API keys.
 //!
-//! **Invariants.** A node that is no serving member, be it that it joins or that it was removed,
-//! tells nobody apart. A key that is unknown and one that is not usable are answered alike.
-//! Whether a key is usable is told by this node's own state at each request, never by what is
-//! cached. A refusal waits until the state that it was derived from is durable; who is let in is
-//! answered by a later read, which waits. A signing key is kept only after it verified a request,
-//! and only until its day is over.
-//! No secret is logged.
+//! A writer derives a signing key from the secret. A read replica derives it from a
+//! [day key](day_keys), or requests it from a writer.
 //!
-//! **Must not know:** what the caller wants.
+//! **Invariants.** Only a serving member authenticates. An unknown key and an unusable key get the
+//! same error. Each request revalidates a cached caller against this node's state. A refusal waits
+//! until the state that it read is durable; an accepted caller's later read does that waiting. A
+//! signing key is cached only after it verified a request. No secret is logged.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, PoisonError},
-    time::Duration,
+mod bearer;
+pub mod day_keys;
+mod replica;
+
+use std::sync::{
+    Arc,
+    atomic::{AtomicU64, Ordering},
 };
 
 use aws_api::{
     ApiError,
-    sigv4::{AuthError, Scope, SignedRequest, SigningKey},
+    sigv4::{AuthError, Scope, SignedRequest, SigningKey, day_number},
 };
-use crdt::VersionVector;
-use identity::{
-    Caller, SessionError,
-    reports::key_use::{NoteKeyUse, is_due},
-};
-use model::{Credential, Secret, Timestamp};
+use identity::{Caller, SessionError, ValidCaller, reports::key_use::NoteKeyUse};
+use model::{Credential, Timestamp};
+use node::Node;
+use quick_cache::{Weighter, sync::Cache};
 use sha2::{Digest as _, Sha256};
 use thiserror::Error;
-use tokio::sync::Semaphore;
-use tonic::{Request, Status};
-use wire::{Message as _, transaction::encode_vector, v1};
+use tonic::Status;
 
+use self::{bearer::ApiKeyCache, replica::ReplicaKeys};
 #[doc(hidden)]
 pub use crate::usage::region::{REGION_BYTES_MAX, is_region};
 use crate::{
     cluster::Cluster,
+    config::Role,
     engine::handle::{NoAnswer, Stopping},
     runtime::clock,
     usage::key_uses::KeyUses,
 };
 
-/// Signing keys that a replica keeps, at most.
-pub const SIGNING_KEYS_MAX: usize = 10_000;
-/// Questions to writers at a time; further ones wait for their turn, then fail.
-const ASKS_MAX: usize = 64;
-/// How long a writer may take to derive a key.
-const DERIVE_WITHIN: Duration = Duration::from_secs(3);
+/// The most signing keys that a node caches. A session's key counts as several.
+pub const SIGNING_KEYS_MAX: usize = 65_536;
+/// A session counts as one more key for this many bytes of its token, which holds its policies.
+const TOKEN_BYTES_PER_KEY: usize = 256;
+/// The interval at which a signing key in use is reported to usage tracking.
+const REPORT_EVERY_MS: u64 = 30 * 60_000;
 /// How far the day of a signature may be ahead of the clock: SigV4's skew.
 const AHEAD_MS: u64 = aws_api::sigv4::SKEW_SECS_MAX * 1000;
 /// How far it may be behind: as long as a presigned request is good for.
 const BEHIND_MS: u64 = aws_api::sigv4::PRESIGNED_SECS * 1000;
 
-/// Why nobody is known to have signed it.
+/// The reason why a request is not authenticated.
 #[derive(Debug, Error)]
 pub enum Unauthenticated {
     /// No such key, or one that must not be used.
     #[error("the access key id or session token is not valid")]
     InvalidKey,
+    /// The API key is malformed, unknown, revoked, inactive or expired.
+    #[error("the API key is not valid")]
+    InvalidApiKey,
     /// The session is over.
     #[error("the session has expired")]
     Expired,
@@ -86,6 +87,9 @@ impl From<Unauthenticated> for ApiError {
     fn from(error: Unauthenticated) -> Self {
         match error {
             Unauthenticated::InvalidKey => Self::invalid_client_token_id(INVALID_TOKEN),
+            Unauthenticated::InvalidApiKey => {
+                Self::invalid_client_token_id("The API key is not valid.")
+            }
             Unauthenticated::Expired => Self::expired_token(EXPIRED_TOKEN),
             Unauthenticated::Signature(error) => error.into(),
             Unauthenticated::Region => Self::invalid_input(Unauthenticated::Region.to_string()),
@@ -100,144 +104,140 @@ impl From<Unauthenticated> for ApiError {
 const INVALID_TOKEN: &str = "The security token included in the request is invalid.";
 const EXPIRED_TOKEN: &str = "The security token included in the request is expired";
 
-/// What a signing key is for: access key, hash of the session token, day, region, service.
-type CacheKey = (String, [u8; 32], String, String, String);
+/// A SHA-256 hash that identifies a cache entry.
+type CacheKey = [u8; 32];
 
-/// What a writer derived.
-#[derive(Clone)]
-struct Derived {
+/// A signing key and the caller that it authenticates.
+struct Signer {
     key: SigningKey,
-    session: Option<v1::SessionClaims>,
+    caller: ValidCaller,
+    weight: u64,
+    /// When the access key's use was last queued for recording.
+    reported_ms: AtomicU64,
 }
 
-/// Finds out who signed requests.
+#[derive(Clone)]
+struct SignerWeight;
+
+impl Weighter<CacheKey, Arc<Signer>> for SignerWeight {
+    fn weight(&self, _: &CacheKey, signer: &Arc<Signer>) -> u64 {
+        signer.weight
+    }
+}
+
+/// Identifies the callers of requests.
 pub struct Authenticator {
     cluster: Arc<Cluster>,
     key_uses: Arc<KeyUses>,
-    derived: Mutex<BTreeMap<CacheKey, Derived>>,
-    asks: Semaphore,
+    signers: Cache<CacheKey, Arc<Signer>, SignerWeight>,
+    api_keys: ApiKeyCache,
+    replica: ReplicaKeys,
 }
 
 impl Authenticator {
-    /// Returns an authenticator that reports each use of an access key to `key_uses`.
+    /// Returns an authenticator that reports the use of access keys to `key_uses`.
     pub fn new(cluster: Arc<Cluster>, key_uses: Arc<KeyUses>) -> Self {
-        Self { cluster, key_uses, derived: Mutex::default(), asks: Semaphore::new(ASKS_MAX) }
+        Self {
+            replica: ReplicaKeys::new(Arc::clone(&cluster)),
+            signers: Cache::with_weighter(SIGNING_KEYS_MAX, SIGNING_KEYS_MAX as u64, SignerWeight),
+            api_keys: ApiKeyCache::default(),
+            cluster,
+            key_uses,
+        }
     }
 
-    /// Who signed the request.
+    /// Verifies the signature and returns the caller.
     ///
     /// # Errors
-    /// When nobody did who may.
+    /// When the signature or the credential is not valid, or this node cannot decide.
     pub async fn authenticate(&self, signed: &SignedRequest) -> Result<Caller, Unauthenticated> {
-        if !self.cluster.serves()? {
-            return Err(NoAnswer::NotServing.into());
-        }
-        if !is_region(signed.scope().region) {
-            return Err(Unauthenticated::Region);
-        }
-        let caller = match self.cluster.local.role {
-            crate::config::Role::Writer => self.by_secret(signed),
-            crate::config::Role::Replica => Box::pin(self.by_signing_key(signed)).await,
-        };
-        if caller.is_err() {
-            self.cluster.core.read(|_| ()).await?;
-        }
-        caller
+        self.durable_if_refused(self.verify(signed).await).await
     }
 
-    fn by_secret(&self, signed: &SignedRequest) -> Result<Caller, Unauthenticated> {
-        let (now, key_id) = (clock::wall(), signed.access_key_id());
-        let found = self.cluster.core.peek(|node| {
-            let (identity, keys) = (node.identity(), node.keys());
-            let (caller, secret) = match signed.session_token() {
-                None => identity::authenticate_key(identity, keys, key_id)
-                    .ok_or(Unauthenticated::InvalidKey)?,
-                Some(token) => identity::open_session(identity, keys, token.expose(), key_id, now)
-                    .map_err(refused_session)?,
-            };
-            let due = match caller.credential {
-                Credential::AccessKey(key) => {
-                    is_due(identity, caller.account, key, now).then_some(key)
-                }
-                Credential::Session { .. } | Credential::Certificate(_) | Credential::Node(_) => {
-                    None
-                }
-            };
-            Ok::<_, Unauthenticated>((caller, secret, due))
+    /// Returns the user of an API key. It needs no other node.
+    ///
+    /// # Errors
+    /// When the key is not valid, or this node does not serve.
+    pub async fn authenticate_bearer(&self, key: &str) -> Result<Caller, Unauthenticated> {
+        let now = clock::wall();
+        let caller = self.peek_serving(|node| self.api_keys.verify(node.identity(), key, now))?;
+        self.durable_if_refused(caller.ok_or(Unauthenticated::InvalidApiKey)).await
+    }
+
+    async fn durable_if_refused(
+        &self,
+        result: Result<Caller, Unauthenticated>,
+    ) -> Result<Caller, Unauthenticated> {
+        if result.as_ref().is_err_and(|error| !matches!(error, Unauthenticated::NoAnswer(_))) {
+            Box::pin(self.cluster.core.read(|_| ())).await?;
+        }
+        result
+    }
+
+    fn peek_serving<T>(&self, read: impl FnOnce(&Node) -> T) -> Result<T, NoAnswer> {
+        self.cluster
+            .core
+            .peek(|node| node.serves().then(|| read(node)))?
+            .ok_or(NoAnswer::NotServing)
+    }
+
+    async fn verify(&self, signed: &SignedRequest) -> Result<Caller, Unauthenticated> {
+        let (now, cache_key) = (clock::wall(), signer_cache_key(signed));
+        let cached = self.signers.get(&cache_key);
+        let is_current = self.peek_serving(|node| {
+            cached.as_ref().is_some_and(|signer| signer.caller.is_current(node.identity(), now))
         })?;
-        let (caller, secret, due) = found?;
-        signed.verify(&signed.signing_key(&secret), now)?;
-        if let Some(key) = due {
-            let Scope { service, region } = signed.scope();
-            let used = NoteKeyUse { key, service: service.to_owned(), region: region.to_owned() };
-            self.key_uses.saw((caller.account, used));
-        }
-        Ok(caller)
-    }
-
-    async fn by_signing_key(&self, signed: &SignedRequest) -> Result<Caller, Unauthenticated> {
-        // A long-term key that is not usable here is not worth a question.
-        let long_term = match signed.session_token() {
-            Some(_) => None,
+        let signer = match cached {
+            Some(signer) if is_current => signer,
+            Some(signer) if signer.caller.has_expired(now) => return Err(Unauthenticated::Expired),
+            Some(stale) => {
+                let signer =
+                    self.signer(signed, stale.caller.caller().clone(), stale.key.clone())?;
+                let reported_ms = stale.reported_ms.load(Ordering::Relaxed).into();
+                Arc::new(Signer { reported_ms, ..signer })
+            }
+            None if !is_region(signed.scope().region) => return Err(Unauthenticated::Region),
             None => {
-                let find = |node: &node::Node| {
-                    identity::find_key(node.identity(), signed.access_key_id())
-                        .and_then(|found| found.caller())
+                let (caller, key) = match self.cluster.local.role {
+                    Role::Writer => self.peek_serving(|node| from_secret(node, signed, now))??,
+                    Role::Replica => Box::pin(self.replica.find(signed)).await?,
                 };
-                Some(self.cluster.core.peek(find)?.ok_or(Unauthenticated::InvalidKey)?)
+                Arc::new(self.signer(signed, caller, key)?)
             }
         };
-        let cache_key = cache_key(signed);
-        let cached = self.derived().get(&cache_key).cloned();
-        let (derived, fresh) = match cached {
-            Some(derived) => (derived, false),
-            None => (self.derive(signed).await?.ok_or(Unauthenticated::InvalidKey)?, true),
-        };
-        let now = clock::wall();
-        signed.verify(&derived.key, now)?;
-        let caller = match (long_term, &derived.session) {
-            (Some(caller), _) => caller,
-            (None, Some(claims)) => self
-                .cluster
-                .core
-                .peek(|node| identity::session_caller(node.identity(), claims, now))?
-                .map_err(refused_session)?,
-            (None, None) => return Err(Unauthenticated::InvalidKey),
-        };
-        if fresh {
-            self.keep(cache_key, derived, now);
+        signed.verify(&signer.key, now)?;
+        self.report_use(&signer, signed.scope(), now);
+        let caller = signer.caller.caller().clone();
+        if !is_current {
+            self.signers.insert(cache_key, signer);
         }
         Ok(caller)
     }
 
-    fn derived(&self) -> std::sync::MutexGuard<'_, BTreeMap<CacheKey, Derived>> {
-        // A panic under the lock leaves a cache, at worst without an entry.
-        self.derived.lock().unwrap_or_else(PoisonError::into_inner)
+    /// Validates `caller` against the current state.
+    fn signer(
+        &self,
+        signed: &SignedRequest,
+        caller: Caller,
+        key: SigningKey,
+    ) -> Result<Signer, Unauthenticated> {
+        let now = clock::wall();
+        let caller = self.peek_serving(|node| ValidCaller::new(node.identity(), caller, now))?;
+        let caller = caller.ok_or(Unauthenticated::InvalidKey)?;
+        let weight = 1 + (session_token(signed).len() / TOKEN_BYTES_PER_KEY) as u64;
+        Ok(Signer { key, caller, weight, reported_ms: AtomicU64::new(0) })
     }
 
-    fn keep(&self, key: CacheKey, value: Derived, now: Timestamp) {
-        let mut derived = self.derived();
-        if derived.len() >= SIGNING_KEYS_MAX {
-            derived.retain(|(_, _, day, _, _), _| is_near(day, now));
+    fn report_use(&self, signer: &Signer, Scope { service, region }: Scope<'_>, now: Timestamp) {
+        let caller = signer.caller.caller();
+        let Credential::AccessKey(key) = caller.credential else { return };
+        if signer.reported_ms.load(Ordering::Relaxed).abs_diff(now.ms()) < REPORT_EVERY_MS {
+            return;
         }
-        if derived.len() >= SIGNING_KEYS_MAX {
-            derived.clear();
+        let used = NoteKeyUse { key, service: service.to_owned(), region: region.to_owned() };
+        if self.key_uses.offer((caller.account, used)) {
+            signer.reported_ms.store(now.ms(), Ordering::Relaxed);
         }
-        derived.insert(key, value);
-    }
-
-    /// Asks writers.
-    async fn derive(&self, signed: &SignedRequest) -> Result<Option<Derived>, Unauthenticated> {
-        // Whoever comes with a session token that this node cannot open makes it ask.
-        let turn = tokio::time::timeout(DERIVE_WITHIN, self.asks.acquire()).await;
-        let _turn = turn.map_err(|_| Unauthenticated::NoWriter("too many requests".to_owned()))?;
-        let question = &self.cluster.core.peek(|node| question(signed, node.vector()))?;
-        let asked = self.cluster.writers.ask(&self.cluster, |mut writer| async move {
-            let mut request = Request::new(question.clone());
-            request.set_timeout(DERIVE_WITHIN.max(self.cluster.control.call_timeout()));
-            writer.derive_signing_key(request).await
-        });
-        asked.await?.map(read_derived).map_err(Unauthenticated::NoWriter)
     }
 }
 
@@ -258,23 +258,27 @@ impl rpc::sigv4::Credentials for Authenticator {
             Err(Unauthenticated::InvalidKey | Unauthenticated::Signature(_)) => {
                 Err(Status::unauthenticated("the access key or the signature is not valid"))
             }
-            Err(error @ Unauthenticated::Expired) => {
+            Err(error @ (Unauthenticated::Expired | Unauthenticated::InvalidApiKey)) => {
                 Err(Status::unauthenticated(error.to_string()))
             }
         }
     }
 }
 
-fn question(signed: &SignedRequest, seen: &VersionVector) -> v1::DeriveSigningKeyRequest {
-    let (scope, token) = (signed.scope(), signed.session_token());
-    v1::DeriveSigningKeyRequest {
-        access_key_id: signed.access_key_id().to_owned(),
-        session_token: token.map(|token| token.expose().clone()).unwrap_or_default(),
-        date: signed.day(),
-        region: scope.region.to_owned(),
-        service: scope.service.to_owned(),
-        seen: Some(encode_vector(seen)),
-    }
+fn from_secret(
+    node: &Node,
+    signed: &SignedRequest,
+    now: Timestamp,
+) -> Result<(Caller, SigningKey), Unauthenticated> {
+    let (identity, keys, key_id) = (node.identity(), node.keys(), signed.access_key_id());
+    let (caller, secret) = match signed.session_token() {
+        None => {
+            identity::authenticate_key(identity, keys, key_id).ok_or(Unauthenticated::InvalidKey)?
+        }
+        Some(token) => identity::open_session(identity, keys, token.expose(), key_id, now)
+            .map_err(refused_session)?,
+    };
+    Ok((caller, signed.signing_key(&secret)))
 }
 
 fn refused_session(error: SessionError) -> Unauthenticated {
@@ -287,26 +291,25 @@ fn refused_session(error: SessionError) -> Unauthenticated {
     }
 }
 
-fn cache_key(signed: &SignedRequest) -> CacheKey {
-    let token = signed.session_token().map_or(&[][..], |token| token.expose().as_bytes());
-    let scope = signed.scope();
-    (
-        signed.access_key_id().to_owned(),
-        Sha256::digest(token).into(),
-        signed.day(),
-        scope.region.to_owned(),
-        scope.service.to_owned(),
-    )
+fn session_token(signed: &SignedRequest) -> &str {
+    signed.session_token().map_or("", |token| token.expose())
 }
 
-fn read_derived(reply: v1::DeriveSigningKeyReply) -> Option<Derived> {
-    let key: [u8; 32] = reply.signing_key?.try_into().ok()?;
-    let session = if reply.session.is_empty() {
-        None
-    } else {
-        Some(v1::SessionClaims::decode(reply.session.as_slice()).ok()?)
-    };
-    Some(Derived { key: SigningKey::from_bytes(Secret::new(key)), session })
+fn signer_cache_key(signed: &SignedRequest) -> CacheKey {
+    let Scope { region, service } = signed.scope();
+    let day = day_number(signed.date()).to_le_bytes();
+    credential_hash(signed, &[&day, region.as_bytes(), service.as_bytes()])
+}
+
+/// Hashes `scope`, the access key id and the session token, each with its length.
+fn credential_hash(signed: &SignedRequest, scope: &[&[u8]]) -> CacheKey {
+    let token = signed.session_token().map(|token| token.expose().as_bytes());
+    let mut hash = Sha256::new();
+    for part in scope.iter().copied().chain([signed.access_key_id().as_bytes()]).chain(token) {
+        hash.update(part.len().to_le_bytes());
+        hash.update(part);
+    }
+    hash.finalize().into()
 }
 
 /// Whether a day, `YYYYMMDD`, is one that a request signed now may have.

@@ -8,7 +8,7 @@ use std::{net::SocketAddr, path::PathBuf};
 use clap::Args;
 use model::Secret;
 
-use super::{AuditFlags, BackupFlags, Cidr, Config, LogFormat, Role};
+use super::{AuditFlags, BackupFlags, Cidr, Config, LogFormat, Role, SigningKeyFlags};
 
 /// The same as flags and environment variables.
 #[derive(Clone, Debug, Default, Args)]
@@ -139,6 +139,9 @@ pub struct Flags {
     /// The audit trail.
     #[command(flatten)]
     pub audit: AuditFlags,
+    /// Signature verification at cut-off replicas.
+    #[command(flatten)]
+    pub signing_keys: SigningKeyFlags,
     /// Scheduled backups.
     #[command(flatten)]
     pub backup: BackupFlags,
@@ -211,6 +214,7 @@ impl Config {
         let saml_endpoint = flags.web_identity_saml_endpoint;
         web_identity.saml_endpoint = saml_endpoint.or(web_identity.saml_endpoint.take());
         self.audit.overlay(&flags.audit);
+        self.signing_keys.overlay(&flags.signing_keys);
         self.backup.overlay(flags.backup);
         web_identity.issuer_url = flags.web_identity_issuer_url.or(web_identity.issuer_url.take());
         set(&mut self.log.format, flags.log_format);

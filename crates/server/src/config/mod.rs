@@ -12,6 +12,7 @@ mod cluster;
 mod flags;
 mod network;
 mod reference;
+mod signing_keys;
 mod telemetry;
 
 use std::{net::SocketAddr, path::PathBuf};
@@ -23,6 +24,7 @@ use thiserror::Error;
 
 pub use self::audit::{AuditFlags, AuditSettings};
 pub use self::backup::{BackupFlags, BackupSettings};
+pub use self::signing_keys::{SigningKeyFlags, SigningKeySettings};
 pub use self::telemetry::{Log, LogFormat, Otlp};
 pub use self::{
     cluster::{Bootstrap, Cluster, EVICT_AFTER_S_MIN},
@@ -254,6 +256,8 @@ pub struct Config {
     pub web_identity: WebIdentity,
     /// How calls are recorded.
     pub audit: AuditSettings,
+    /// Signature verification at cut-off replicas.
+    pub signing_keys: SigningKeySettings,
     /// Scheduled backups.
     pub backup: BackupSettings,
     /// Logging.
@@ -282,6 +286,7 @@ impl Default for Config {
             checks: Checks::default(),
             web_identity: WebIdentity::default(),
             audit: AuditSettings::default(),
+            signing_keys: SigningKeySettings::default(),
             backup: BackupSettings::default(),
             log: Log::default(),
             otlp: Otlp::default(),
@@ -357,6 +362,8 @@ impl Config {
             "`snapshots.check_every_s` is at least 1"
         } else if !self.audit.are_possible() {
             "`audit.file_every_s`, `audit.digest_every_s` and `audit.keep_days` are at least 1"
+        } else if let Some(fault) = self.signing_keys.fault() {
+            fault
         } else if let Some(fault) = self.backup.fault(self.node.role) {
             fault
         } else if self.quotas().is_none() {

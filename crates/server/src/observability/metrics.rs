@@ -170,6 +170,10 @@ pub struct Metrics {
     pub audit_files: Count,
     /// Their bytes.
     pub audit_bytes: Count,
+    /// Access keys whose day keys this replica holds.
+    pub offline_keys: Count,
+    /// The Unix time at which those day keys run out.
+    pub offline_keys_expiry: Count,
     /// The Unix time of the newest scheduled backup, or 0.
     pub backup_last_success: Count,
     /// Scheduled backups that failed.
@@ -230,6 +234,8 @@ impl Default for Metrics {
             audit_failing: Gauge::default(),
             audit_files: Gauge::default(),
             audit_bytes: Gauge::default(),
+            offline_keys: Gauge::default(),
+            offline_keys_expiry: Gauge::default(),
             backup_last_success: Gauge::default(),
             backup_failures: Counter::default(),
             alarms: Counter::default(),
@@ -288,6 +294,8 @@ impl Metrics {
         add(r, "audit_failing", "1: audit journal writes fail", &self.audit_failing);
         add(r, "audit_files", "Files of the audit trail", &self.audit_files);
         add(r, "audit_bytes", "Size of the audit files", &self.audit_bytes);
+        add(r, "offline_keys", "Access keys verifiable without a writer", &self.offline_keys);
+        add(r, "offline_keys_expiry_timestamp_seconds", "Their expiry", &self.offline_keys_expiry);
         let newest = "Time of the newest scheduled backup, 0: none";
         add(r, "backup_last_success_timestamp_seconds", newest, &self.backup_last_success);
         add(r, "backup_failures", "Scheduled backups that failed", &self.backup_failures);

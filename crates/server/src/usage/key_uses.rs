@@ -1,27 +1,32 @@
-//! When access keys were last used: noticed where a signature is checked.
+//! Records when access keys were last used. A read replica forwards its events to a writer.
 //!
-//! **Invariants.** What is noted already is not noted again before it is due, so that reads do not
-//! become writes.
-//!
-//! **Must not know:** how uses are kept, whom keys belong to.
+//! **Invariants.** A use is recorded only when it is due, so that reads do not become writes.
 
 use std::sync::Arc;
 
+use aws_api::sigv4::is_service;
 use identity::{
     Command,
     reports::key_use::{NoteKeyUse, is_due},
 };
 use model::AccountId;
+use wire::v1::{self, note_key_uses_request::Use};
 
 use crate::{
     cluster::Cluster,
+    config::Role,
     engine::handle::Stopping,
     runtime::{clock, shutdown::Stop},
-    usage::queue::{UsageQueue, record},
+    usage::{
+        queue::{BATCH_MAX, UsageQueue, forward, record},
+        region::is_region,
+    },
 };
 
 /// How many uses wait to be written down.
-const WAITING_MAX: usize = 256;
+const WAITING_MAX: usize = 32_768;
+/// From this level on, every writer serves `NoteKeyUses`.
+const FEATURE_LEVEL: u32 = 2;
 
 /// Uses of keys, each with the key's account.
 pub type KeyUses = UsageQueue<(AccountId, NoteKeyUse)>;
@@ -37,11 +42,40 @@ pub async fn note(cluster: Arc<Cluster>, queue: Arc<KeyUses>, stop: Stop) {
 }
 
 async fn note_all(cluster: &Cluster, uses: Vec<(AccountId, NoteKeyUse)>) -> Result<(), Stopping> {
+    let mut message = v1::NoteKeyUsesRequest::default();
     for (account, used) in uses {
         let (key, now) = (used.key, clock::wall());
-        if cluster.core.peek(|node| is_due(node.identity(), account, key, now))? {
-            record(cluster, account, Command::NoteKeyUse(used)).await?;
+        if !cluster.core.peek(|node| is_due(node.identity(), account, key, now))? {
+            continue;
+        }
+        match cluster.local.role {
+            Role::Writer => record(cluster, account, Command::NoteKeyUse(used)).await?,
+            Role::Replica => message.uses.push(Use {
+                account: account.number(),
+                access_key_id: key.to_string(),
+                service: used.service,
+                region: used.region,
+            }),
         }
     }
-    Ok(())
+    if message.uses.is_empty() {
+        return Ok(());
+    }
+    cluster.core.until(|node| node.control().feature_level() >= FEATURE_LEVEL).await?;
+    forward(
+        cluster,
+        &message,
+        |mut writer, request| async move { writer.note_key_uses(request).await },
+    )
+    .await
+}
+
+/// Returns the uses that a replica forwarded, or `None` if the message is invalid.
+pub fn from_message(message: &v1::NoteKeyUsesRequest) -> Option<Vec<(AccountId, NoteKeyUse)>> {
+    let parse = |Use { account, access_key_id, service, region }| {
+        let (account, key) = (AccountId::from_number(account)?, access_key_id.parse().ok()?);
+        let is_valid = is_service(&service) && is_region(&region);
+        is_valid.then_some((account, NoteKeyUse { key, service, region }))
+    };
+    (message.uses.len() <= BATCH_MAX).then(|| message.uses.iter().cloned().map(parse).collect())?
 }

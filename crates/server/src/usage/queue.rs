@@ -1,15 +1,18 @@
-//! What a node notices while it answers, and writes down by its own right.
+//! Queues usage events for a background task, which records them with the node as author.
 //!
-//! **Invariants.** Whoever is answered does not wait for it, whatever becomes of it: what is
-//! noticed is dropped while there is no room.
-//!
-//! **Must not know:** what is noticed, when it is worth a write.
+//! **Invariants.** A request never waits for the queue. The task's rate is limited, so that
+//! recording cannot crowd out checks.
 
-use std::sync::{Mutex, PoisonError};
+use std::{
+    sync::{Mutex, PoisonError},
+    time::Duration,
+};
 
 use identity::{Caller, Command, Principal, RequestContext};
 use model::{AccountId, Credential};
+use rpc::v1::peer_client::PeerClient;
 use tokio::sync::mpsc;
+use tonic::{Request, Response, Status, transport::Channel};
 
 use crate::{
     cluster::Cluster,
@@ -17,7 +20,15 @@ use crate::{
     runtime::{random, shutdown::Stop},
 };
 
-/// Takes what was noticed.
+/// The most events that the task handles at once.
+pub(super) const BATCH_MAX: usize = 256;
+/// Limits the task to 2,000 events a second.
+const PAUSE_PER_EVENT: Duration = Duration::from_micros(500);
+/// How long a writer may take to accept a replica's events.
+const FORWARD_WITHIN: Duration = Duration::from_secs(3);
+const RETRY_AFTER: Duration = Duration::from_secs(2);
+
+/// A bounded queue of usage events.
 #[derive(Debug)]
 pub struct UsageQueue<T> {
     sender: mpsc::Sender<T>,
@@ -32,14 +43,29 @@ impl<T> UsageQueue<T> {
         Self { sender, receiver: Mutex::new(Some(receiver)) }
     }
 
-    /// Something should be written down.
-    pub fn saw(&self, noticed: T) {
-        // What is worth it is noticed again.
-        let _full_or_stopping = self.sender.try_send(noticed);
+    /// Queues an event, or drops it if the queue is full.
+    pub fn saw(&self, event: T) {
+        self.offer(event);
     }
 
-    /// Has things written down until told to stop: together with the first all that came while the
-    /// last ones were.
+    /// Queues an event. Returns false if the queue is full.
+    pub fn offer(&self, event: T) -> bool {
+        self.sender.try_send(event).is_ok()
+    }
+
+    /// Queues all events, or returns false and queues none.
+    pub fn offer_all(&self, events: Vec<T>) -> bool {
+        let Ok(permits) = self.sender.try_reserve_many(events.len()) else { return false };
+        permits.zip(events).for_each(|(permit, event)| permit.send(event));
+        true
+    }
+
+    /// Returns true if the queue would drop an event.
+    pub fn is_full(&self) -> bool {
+        self.sender.capacity() == 0
+    }
+
+    /// Passes the queued events to `write` in batches, until shutdown.
     pub async fn keep<F>(&self, mut stop: Stop, write: impl Fn(Vec<T>) -> F)
     where
         F: Future<Output = Result<(), Stopping>>,
@@ -48,8 +74,10 @@ impl<T> UsageQueue<T> {
         let Some(mut receiver) = receiver else { return stop.stopped().await };
         let all = async {
             let mut noticed = Vec::new();
-            while receiver.recv_many(&mut noticed, receiver.max_capacity()).await > 0 {
+            while receiver.recv_many(&mut noticed, BATCH_MAX).await > 0 {
+                let pause = PAUSE_PER_EVENT * u32::try_from(noticed.len()).unwrap_or(u32::MAX);
                 write(std::mem::take(&mut noticed)).await?;
+                tokio::time::sleep(pause).await;
             }
             Err::<(), Stopping>(Stopping)
         };
@@ -83,6 +111,28 @@ pub async fn record(
     };
     if let Err(refusal) = cluster.core.execute(execute).await? {
         tracing::debug!(action, %refusal, "cannot record a usage event");
+    }
+    Ok(())
+}
+
+/// Sends a replica's events to a writer. It retries until one accepts, so that uses during a
+/// partition are recorded after it.
+pub(super) async fn forward<M: Clone, R, F>(
+    cluster: &Cluster,
+    message: &M,
+    send: impl Fn(PeerClient<Channel>, Request<M>) -> F,
+) -> Result<(), Stopping>
+where
+    F: Future<Output = Result<Response<R>, Status>>,
+{
+    let call = |writer| {
+        let mut request = Request::new(message.clone());
+        request.set_timeout(FORWARD_WITHIN.max(cluster.control.call_timeout()));
+        send(writer, request)
+    };
+    while let Err(failures) = cluster.writers.ask(cluster, &call).await? {
+        tracing::debug!(failures, "no writer accepted the usage events");
+        tokio::time::sleep(RETRY_AFTER).await;
     }
     Ok(())
 }

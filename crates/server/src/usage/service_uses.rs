@@ -1,10 +1,7 @@
-//! Who uses which service: noticed where a call is answered or a check decided; a read replica
-//! passes its own on to a writer.
+//! Records which principals use which services. A read replica forwards its events to a writer.
 //!
-//! **Invariants.** A use that was dropped is noticed again after half an hour. Until then one that
-//! was noticed costs one look at a table that does not grow.
-//!
-//! **Must not know:** how uses are kept, what reports tell of them.
+//! **Invariants.** A repeated use costs one hash and reads one cache line of a fixed-size table. A
+//! use that finds the queue full is not marked as seen, so its next occurrence is queued.
 
 use std::{
     collections::BTreeMap,
@@ -13,7 +10,6 @@ use std::{
         Arc,
         atomic::{AtomicU64, Ordering},
     },
-    time::Duration,
 };
 
 use identity::{
@@ -28,19 +24,22 @@ use crate::{
     engine::handle::Stopping,
     runtime::{clock, shutdown::Stop},
     usage::{
-        queue::{UsageQueue, record},
+        queue::{UsageQueue, forward, record},
         region::is_region,
     },
 };
 
 /// How many uses wait to be written down.
-const WAITING_MAX: usize = 1024;
-/// How many uses are remembered as noticed. Two that share a place are noticed more often.
-const PLACES: usize = 1 << 16;
+const WAITING_MAX: usize = 32_768;
+/// The table of seen uses has this many sets of [`WAYS`] entries: 2 MiB.
+const SETS: usize = 1 << 15;
+const WAYS: usize = 8;
+/// The bits of an entry that hold the period in which the use was seen. The others are its hash.
+const PERIOD_MASK: u64 = 0xffff;
+/// Longer actions are never recorded, and would only take up memory in the queue.
+const ACTION_BYTES_MAX: usize = 256;
 /// For how long a use is remembered.
 const REMEMBERED_MS: u64 = 30 * 60_000;
-/// How long a writer may take to take uses.
-const PASS_ON_WITHIN: Duration = Duration::from_secs(3);
 
 /// A use, and the account of whose it is.
 pub type UseIn = (AccountId, ServiceUse);
@@ -49,35 +48,56 @@ pub type UseIn = (AccountId, ServiceUse);
 #[derive(Debug)]
 pub struct ServiceUses {
     queue: UsageQueue<UseIn>,
-    /// The upper bits of a use's hash, and in the lower 16 when it was noticed.
-    noticed: Box<[AtomicU64]>,
+    seen: Box<[Set]>,
     hasher: RandomState,
 }
+
+/// One cache line of the table.
+#[derive(Debug, Default)]
+#[repr(align(64))]
+struct Set([AtomicU64; WAYS]);
 
 impl Default for ServiceUses {
     fn default() -> Self {
         Self {
             queue: UsageQueue::new(WAITING_MAX),
-            noticed: (0..PLACES).map(|_| AtomicU64::new(0)).collect(),
+            seen: (0..SETS).map(|_| Set::default()).collect(),
             hasher: RandomState::new(),
         }
     }
 }
 
 impl ServiceUses {
-    /// Whether this node has not noticed for a while that somebody did something.
-    pub fn is_news(&self, who: &str, action: &str, now: Timestamp) -> bool {
-        let hash = self.hasher.hash_one((who, action));
-        // Never 0, which a place begins with.
-        let period = now.ms() / REMEMBERED_MS % 0xffff + 1;
-        let noticed = hash & !0xffff | period;
-        let place = usize::try_from(hash % PLACES as u64).ok().and_then(|at| self.noticed.get(at));
-        place.is_some_and(|place| place.swap(noticed, Ordering::Relaxed) != noticed)
+    /// Returns true about once in half an hour for each principal and action. The caller must then
+    /// pass the use to [`Self::saw`].
+    pub fn is_news(&self, principal: &str, action: &str, now: Timestamp) -> bool {
+        if self.queue.is_full() {
+            return false;
+        }
+        let hash = self.hasher.hash_one((principal, action));
+        // Never 0, which marks an empty entry.
+        let period = now.ms() / REMEMBERED_MS % PERIOD_MASK + 1;
+        let entry = hash & !PERIOD_MASK | period;
+        let Set(ways) = &self.seen[hash as usize % SETS];
+        if ways.iter().any(|way| way.load(Ordering::Relaxed) == entry) {
+            return false;
+        }
+        let free = ways.iter().find(|way| way.load(Ordering::Relaxed) & PERIOD_MASK != period);
+        free.unwrap_or(&ways[now.ms() as usize % WAYS]).store(entry, Ordering::Relaxed);
+        true
     }
 
-    /// Somebody used a service, which should be written down.
+    /// Queues a use for recording.
     pub fn saw(&self, used: UseIn) {
-        self.queue.saw(used);
+        // A writer would reject the whole batch of an invalid region, at every retry.
+        if used.1.action.len() <= ACTION_BYTES_MAX && is_region(&used.1.region) {
+            self.queue.saw(used);
+        }
+    }
+
+    /// Queues the uses that a replica forwarded. Returns false if they do not fit.
+    pub fn offer_all(&self, uses: Vec<UseIn>) -> bool {
+        self.queue.offer_all(uses)
     }
 
     /// A caller used a service of Writ's own.
@@ -122,15 +142,12 @@ fn due(identity: &Identity, uses: Vec<UseIn>) -> BTreeMap<AccountId, Vec<Service
 
 /// Gives uses to the first writer that takes them.
 async fn pass_on(cluster: &Cluster, uses: &v1::NoteServiceUsesRequest) -> Result<(), Stopping> {
-    let asked = cluster.writers.ask(cluster, |mut writer| async move {
-        let mut request = tonic::Request::new(uses.clone());
-        request.set_timeout(PASS_ON_WITHIN);
-        writer.note_service_uses(request).await
-    });
-    if let Err(failures) = asked.await? {
-        tracing::debug!(failures, "no writer accepted the usage events");
-    }
-    Ok(())
+    forward(
+        cluster,
+        uses,
+        |mut writer, request| async move { writer.note_service_uses(request).await },
+    )
+    .await
 }
 
 fn message(account: AccountId, uses: &[ServiceUse]) -> v1::NoteServiceUsesRequest {
@@ -159,6 +176,15 @@ pub fn from_message(message: &v1::NoteServiceUsesRequest) -> Option<Vec<UseIn>> 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn ten_thousand_principals_do_not_evict_each_other() {
+        let (uses, now) = (ServiceUses::default(), Timestamp::from_ms(1));
+        let news = || (0..10_000).filter(|n| uses.is_news(&n.to_string(), "s3:Get", now)).count();
+        assert_eq!(news(), 10_000);
+        // The hash is seeded at random, so a set overflows on rare runs.
+        assert!(news() < 10);
+    }
 
     #[test]
     fn a_use_is_news_once_in_half_an_hour() {

@@ -352,6 +352,7 @@ fn named(identity: &Identity, entity: Entity, role: &str) -> Vec<Side> {
 fn credential(credential: &Credential) -> String {
     match credential {
         Credential::AccessKey(key) => format!("access key {key}"),
+        Credential::ApiKey { key, .. } => format!("API key {key}"),
         Credential::Session { key, issued } => format!("session {key} of {issued}"),
         Credential::Certificate(_) => "a certificate".to_owned(),
         Credential::Node(node) => format!("node {node}"),

@@ -11,7 +11,7 @@ use twox_hash::XxHash3_128;
 use wire::{Message, v1};
 
 use crate::{
-    credentials::access_key::Status,
+    credentials::{access_key::Status, api_key},
     merge::reliance::{
         EXISTS, IS_FREE, IS_THERE, ITS_PASSWORD, PASSWORD_RULES, RIGHTS_IN, SAYS, STAYS, TAGS_OF,
         THE_WHOLE, WAS_MADE, WHAT_WAS_CLEARED,
@@ -94,6 +94,7 @@ pub(super) fn changes(
 /// Whether somebody's right may rest on what a slot holds.
 pub(super) fn is_rested_on(key: &[u8]) -> bool {
     Key::tag_of(key).is_some_and(|tag| RESTED_ON.contains(&tag) || tag == GUARD_RAIL_TAG.tag())
+        || api_key::id_in_slot(key).is_some()
 }
 
 /// What stands for the part of an entity that an author says its right rested on.
@@ -144,6 +145,14 @@ fn change(key: &[u8], value: Option<&[u8]>, found: Found) -> Option<(UniqueId, C
         return None;
     }
     let KeyRef { account, id, tag, qualifier: _ } = KeyRef::from_bytes(key).ok()?;
+    if let Some(api_key) = api_key::id_in_slot(key) {
+        // A reset replaces the record, and so revokes the old secret.
+        let only_gives = value.is_some_and(|value| match tag == SERVICE_CREDENTIAL.tag() {
+            true => found == Found::Nothing,
+            false => gives(ACCESS_KEY_STATUS.tag(), value, found),
+        });
+        return Some((api_key, if only_gives { Change::Gives } else { Change::MayTake }));
+    }
     if tag == LOGIN_PROFILE.tag() {
         // Who changes it concurrently contests it.
         return Some((password(id)?, Change::Gives));

@@ -81,7 +81,8 @@ pub(super) fn approval(
     };
     let Some(session) = &caller.session else {
         let key = match &caller.credential {
-            Credential::AccessKey(key) => key.to_string(),
+            // A session that names an API key as its access key is never valid.
+            Credential::AccessKey(key) | Credential::ApiKey { key, .. } => key.to_string(),
             Credential::Session { .. } | Credential::Certificate(_) | Credential::Node(_) => {
                 String::new()
             }

@@ -1,15 +1,14 @@
 //! `Peer`: what other nodes ask of a writer.
 //!
-//! **Invariants.** Only members are answered. A signing key is derived for the current day only,
-//! so that a replica's memory is worth a day; of a session, the claims leave without their
-//! secret.
+//! **Invariants.** Only members get an answer. No secret access key leaves: a replica gets keys
+//! derived for a limited range of days, and a session's claims without their secret.
 //!
 //! **Must not know:** who signed what.
 
-use std::{sync::Arc, time::Duration};
+use std::{ops::Range, sync::Arc, time::Duration};
 
-use aws_api::sigv4::{API_SERVICES, RPC_SERVICES, Scope, SigningKey, TRAIL_SERVICES};
-use identity::SessionError;
+use aws_api::sigv4::{Scope, SigningKey, is_service};
+use identity::{SessionError, credentials::key_feed};
 use model::Secret;
 use node::{Node, NodeState, Role, RosterEntry};
 use rpc::{peer, v1::peer_server::Peer};
@@ -18,11 +17,15 @@ use wire::{Message as _, transaction, v1};
 
 use super::{Guard, counted, no_answer, not_reached, stopping};
 use crate::{
-    authn::sigv4::is_near,
+    authn::sigv4::{day_keys, is_near},
     cluster::membership::drain,
     engine::handle::Core,
     runtime::clock,
-    usage::{region::is_region, service_uses},
+    usage::{
+        key_uses::{self, KeyUses},
+        region::is_region,
+        service_uses,
+    },
 };
 
 /// How long this node waits for what a replica has that asks for a signing key; less than that one
@@ -32,12 +35,14 @@ const CATCH_UP_WITHIN: Duration = Duration::from_secs(1);
 /// The service.
 pub struct Peers {
     guard: Arc<Guard>,
+    key_uses: Arc<KeyUses>,
+    offline_hours: u64,
 }
 
 impl Peers {
-    /// Returns the service.
-    pub fn new(guard: Arc<Guard>) -> Self {
-        Self { guard }
+    /// Returns the service. It grants replicas day keys for `offline_hours` ahead.
+    pub fn new(guard: Arc<Guard>, key_uses: Arc<KeyUses>, offline_hours: u64) -> Self {
+        Self { guard, key_uses, offline_hours }
     }
 
     /// Whoever has a certificate of this cluster's CA may ask: it learns only of itself.
@@ -61,18 +66,57 @@ impl Peers {
     ) -> Result<v1::DeriveSigningKeyReply, Status> {
         self.check_member(request)?;
         let request = request.get_ref();
-        if !is_near(&request.date, clock::wall()) {
-            return Err(Status::invalid_argument("signing keys are derived for the current day"));
+        let now = clock::wall();
+        if !is_near(&request.date, now) && !day_keys::is_recent(&request.date, now) {
+            return Err(Status::invalid_argument("`date` must be within the last 7 days"));
         }
         if !is_region(&request.region) {
             return Err(Status::invalid_argument("`region` is not a valid region"));
         }
-        let service = request.service.as_str();
-        let mut known = [API_SERVICES, TRAIL_SERVICES, RPC_SERVICES].into_iter().flatten();
-        if !known.any(|known| *known == service) {
-            return Err(Status::invalid_argument("no such service"));
+        if !is_service(&request.service) {
+            return Err(Status::invalid_argument("`service` is not a valid signing name"));
         }
-        derive_as_seen(&self.guard.cluster.core, request, CATCH_UP_WITHIN).await
+        let mut reply = derive_as_seen(&self.guard.cluster.core, request, CATCH_UP_WITHIN).await?;
+        reply.day_keys.take_if(|_| self.offline_hours == 0);
+        Ok(reply)
+    }
+
+    async fn day_keys(
+        &self,
+        request: &Request<v1::DeriveDayKeysRequest>,
+    ) -> Result<v1::DeriveDayKeysReply, Status> {
+        self.check_member(request)?;
+        let v1::DeriveDayKeysRequest { access_key_ids: ids, first_day, seen } = request.get_ref();
+        if ids.len() > day_keys::BATCH_MAX {
+            let limit = day_keys::BATCH_MAX;
+            return Err(Status::invalid_argument(format!("at most {limit} `access_key_ids`")));
+        }
+        let core = &self.guard.cluster.core;
+        let decrypt = |node: &Node| -> Vec<_> {
+            let secret = |id: &str| key_feed::secret(node.identity(), node.keys(), id);
+            ids.iter().filter_map(|id| Some((id, secret(id)?))).collect()
+        };
+        let (mut secrets, _token) = core.answer(decrypt).await.map_err(no_answer)?;
+        if secrets.len() < ids.len() {
+            // Another writer may have created a key that has not arrived here yet.
+            let seen = seen.as_ref().map(transaction::decode_vector).unwrap_or_default();
+            core.covers(&seen, CATCH_UP_WITHIN).await.map_err(not_reached)?;
+            (secrets, _) = core.answer(decrypt).await.map_err(no_answer)?;
+        }
+        let Range { start, end } = day_keys::granted_days(clock::wall(), self.offline_hours);
+        let first_day = start.max(*first_day);
+        let keys = secrets.iter().map(|(id, secret)| day_keys::derive(id, secret, first_day..end));
+        Ok(v1::DeriveDayKeysReply { granted: Some(v1::Days { start, end }), keys: keys.collect() })
+    }
+
+    fn note_keys(
+        &self,
+        request: &Request<v1::NoteKeyUsesRequest>,
+    ) -> Result<v1::NoteKeyUsesReply, Status> {
+        self.check_member(request)?;
+        let uses = key_uses::from_message(request.get_ref());
+        let uses = uses.ok_or_else(|| Status::invalid_argument("the usage events are invalid"))?;
+        self.key_uses.offer_all(uses).then_some(v1::NoteKeyUsesReply {}).ok_or_else(queue_full)
     }
 
     /// Takes what a read replica noticed. It is written down as what this node noticed itself.
@@ -83,8 +127,8 @@ impl Peers {
         self.check_member(request)?;
         let uses = service_uses::from_message(request.get_ref());
         let uses = uses.ok_or_else(|| Status::invalid_argument("the usage events are invalid"))?;
-        uses.into_iter().for_each(|used| self.guard.service_uses.saw(used));
-        Ok(v1::NoteServiceUsesReply {})
+        let is_queued = self.guard.service_uses.offer_all(uses);
+        is_queued.then_some(v1::NoteServiceUsesReply {}).ok_or_else(queue_full)
     }
 
     fn latest(&self, request: &Request<v1::LatestRequest>) -> Result<v1::LatestReply, Status> {
@@ -122,6 +166,10 @@ impl Peers {
         let member = self.guard.cluster.member(&fingerprint).map_err(stopping)?;
         member.filter(|entry| entry.state != NodeState::Removed).ok_or_else(no_member)
     }
+}
+
+fn queue_full() -> Status {
+    Status::resource_exhausted("the usage queue is full")
 }
 
 /// What a writer has answered with, and which roster it knows; else why it does not know.
@@ -169,7 +217,7 @@ fn derive(node: &Node, request: &v1::DeriveSigningKeyRequest) -> v1::DeriveSigni
     let reply = |secret: &Secret<String>, session: Vec<u8>| {
         let key = SigningKey::derive(secret, &request.date, scope);
         let signing_key = Some(key.bytes().expose().to_vec());
-        v1::DeriveSigningKeyReply { signing_key, session }
+        v1::DeriveSigningKeyReply { signing_key, session, ..Default::default() }
     };
     let (identity, keys, key_id) = (node.identity(), node.keys(), request.access_key_id.as_str());
     if request.session_token.is_empty() {
@@ -181,9 +229,13 @@ fn derive(node: &Node, request: &v1::DeriveSigningKeyRequest) -> v1::DeriveSigni
     match session(node, request) {
         Ok((secret, mut claims)) => {
             claims.secret_access_key = Vec::new();
-            reply(&secret, claims.encode_to_vec())
+            let day_keys = Some(day_keys::derive(key_id, &secret, day_keys::session_days(&claims)));
+            v1::DeriveSigningKeyReply { day_keys, ..reply(&secret, claims.encode_to_vec()) }
         }
-        Err(_) => v1::DeriveSigningKeyReply::default(),
+        Err(error) => v1::DeriveSigningKeyReply {
+            expired: error == SessionError::Expired,
+            ..Default::default()
+        },
     }
 }
 
@@ -204,6 +256,20 @@ impl Peer for Peers {
         request: Request<v1::DeriveSigningKeyRequest>,
     ) -> Result<Response<v1::DeriveSigningKeyReply>, Status> {
         counted(&self.guard, "DeriveSigningKey", self.derive(&request)).await
+    }
+
+    async fn derive_day_keys(
+        &self,
+        request: Request<v1::DeriveDayKeysRequest>,
+    ) -> Result<Response<v1::DeriveDayKeysReply>, Status> {
+        counted(&self.guard, "DeriveDayKeys", self.day_keys(&request)).await
+    }
+
+    async fn note_key_uses(
+        &self,
+        request: Request<v1::NoteKeyUsesRequest>,
+    ) -> Result<Response<v1::NoteKeyUsesReply>, Status> {
+        counted(&self.guard, "NoteKeyUses", async { self.note_keys(&request) }).await
     }
 
     async fn standing(

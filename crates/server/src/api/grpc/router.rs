@@ -36,6 +36,7 @@ const DRAIN_WITHIN: Duration = Duration::from_secs(2);
 /// The dependencies of the gRPC services. Each service receives only its own.
 pub(crate) struct Router {
     pub(crate) guard: Arc<Guard>,
+    pub(crate) peer: Peers,
     pub(crate) authenticator: Arc<Authenticator>,
     pub(crate) dispatcher: Arc<Dispatcher>,
     pub(crate) checker: Arc<Checker>,
@@ -52,7 +53,8 @@ pub(crate) async fn serve(
     connections_max: usize,
     mut stop: Stop,
 ) -> Result<(), Error> {
-    let Router { guard, authenticator, dispatcher, checker, tls, discovery, kek, backups } = router;
+    let Router { guard, peer, authenticator, dispatcher, checker, tls, discovery, kek, backups } =
+        router;
     let cluster = &guard.cluster;
     let peers = raft_peers(cluster);
     let own = || Arc::clone(&guard);
@@ -64,7 +66,8 @@ pub(crate) async fn serve(
         .layer(VerifyLayer::new(authenticator))
         .add_service(known(cluster.control.service(peers)))
         .add_service(known(replication))
-        .add_service(known(PeerServer::new(Peers::new(own()))))
+        .add_service(known(PeerServer::new(peer)))
+        .add_service(known(super::api_keys::server(own(), dispatcher.clone())))
         .add_service(Joins::server(own(), kek, discovery.clone()))
         .add_service(super::discovery::server(discovery))
         .add_service(known(AuthorizationServer::new(Authorizations::new(own(), checker))))

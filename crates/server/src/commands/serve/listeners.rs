@@ -14,17 +14,20 @@ use crate::{
         aws::AwsHttp,
         console::{self, Console},
         grpc::{
-            Guard,
+            Guard, Peers,
             router::{self, Router},
         },
         http::Routes,
         listener::{self, Limits, Proxies, Transport},
     },
     audit::Audit,
-    authn::{federation::Federation, sigv4::Authenticator},
+    authn::{
+        federation::Federation,
+        sigv4::{Authenticator, day_keys},
+    },
     authz::{checker::Checker, policy_cache::PolicyCache},
     cluster::{Cluster, backup, discovery::Discovery},
-    config::Config,
+    config::{Config, Role},
     crypto::{pki::KeyEncryptionKey, server_certificate::ServerCertificate},
     engine::handle::Core,
     observability::metrics::{Listener, Metrics},
@@ -96,13 +99,22 @@ impl Listeners {
         tasks.spawn("key uses", done(key_uses::note(cluster.clone(), keys.clone(), stop.clone())));
         let recorded = service_uses::note(cluster.clone(), services.clone(), stop.clone());
         tasks.spawn("service uses", done(recorded));
-        let authenticator = Arc::new(Authenticator::new(cluster.clone(), keys));
+        let authenticator = Arc::new(Authenticator::new(cluster.clone(), keys.clone()));
+        if config.node.role == Role::Replica {
+            let keys_max = config.signing_keys.keys_max;
+            tasks.spawn(
+                "day keys",
+                done(day_keys::prefetch(authenticator.clone(), keys_max, stop.clone())),
+            );
+        }
         let dispatcher =
             Arc::new(Dispatcher::new(cluster.clone(), audit.clone(), services.clone(), federation));
         let cache = PolicyCache::new(config.checks.prepared_bytes_max, metrics.clone());
         let source = |kek| backup::Source { cluster: cluster.clone(), store: store.clone(), kek };
+        let guard = Arc::new(Guard::new(cluster.clone(), audit.clone(), services.clone()));
         let router = Router {
-            guard: Arc::new(Guard::new(cluster.clone(), audit.clone(), services.clone())),
+            peer: Peers::new(guard.clone(), keys, config.signing_keys.offline_hours),
+            guard,
             authenticator: authenticator.clone(),
             dispatcher: dispatcher.clone(),
             checker: Arc::new(Checker::new(cache, services)),

@@ -1,0 +1,176 @@
+//! `writ api-key`: creates, lists and revokes bearer keys.
+//!
+//! **Invariants.** `create` prints only the key on standard output. No error repeats a key.
+
+use std::time::Duration;
+
+use clap::Subcommand;
+use model::{Timestamp, UniqueId};
+use rpc::v1::api_keys_client::ApiKeysClient;
+use serde_json::{Value, json};
+use wire::v1;
+
+use crate::{
+    Common, Environment, Error, Exit, Output,
+    arguments::{self, Format},
+    session::{Connection, Prefer, Session, request},
+    table, wait,
+};
+
+/// How long `create` and `revoke` wait for the change to reach the other nodes.
+const PROPAGATE_WITHIN: Duration = Duration::from_secs(5);
+
+/// `writ api-key`.
+#[derive(Clone, Debug, Subcommand)]
+pub enum Command {
+    /// Create a key and print it. It cannot be shown again. Requires
+    /// iam:CreateServiceSpecificCredential.
+    Create {
+        /// The IAM user that the key authenticates.
+        #[arg(long, value_name = "NAME")]
+        user: String,
+        /// Let the key expire after this many days. By default it does not expire.
+        #[arg(long, value_name = "DAYS", value_parser = clap::value_parser!(u32).range(1..=36_600))]
+        valid_days: Option<u32>,
+        /// Connection options.
+        #[command(flatten)]
+        common: Common,
+    },
+    /// List keys, without their secrets. Requires iam:ListServiceSpecificCredentials.
+    List {
+        /// List only this user's keys.
+        #[arg(long, value_name = "NAME")]
+        user: Option<String>,
+        /// The output format.
+        #[arg(short, long, default_value = "table")]
+        output: Format,
+        /// Connection options.
+        #[command(flatten)]
+        common: Common,
+    },
+    /// Delete a key. Exits with 3 if a node may still accept it. Requires
+    /// iam:DeleteServiceSpecificCredential.
+    Revoke {
+        /// The key's id, or the key itself.
+        id: String,
+        /// The key's user. If omitted, the command lists all keys to find the user.
+        #[arg(long, value_name = "NAME")]
+        user: Option<String>,
+        /// Connection options.
+        #[command(flatten)]
+        common: Common,
+    },
+}
+
+pub(crate) async fn run(
+    command: Command,
+    environment: &Environment,
+    output: &mut Output<'_>,
+) -> Result<Exit, Error> {
+    let session = Session::new(environment)?;
+    let connect = async |common: &Common| {
+        session.connect_any(common, Prefer::Writers).await.map(ApiKeysClient::new)
+    };
+    match command {
+        Command::Create { user, valid_days, common } => {
+            let message = request(v1::CreateApiKeyRequest { user, valid_days });
+            let reply = connect(&common).await?.create_api_key(message).await;
+            let reply = reply.map_err(Error::Refused)?.into_inner();
+            output.result(&format!("{}\n", reply.secret))?;
+            propagate(reply.consistency_token, common, environment, output).await?;
+            Ok(Exit::Ok)
+        }
+        Command::List { user, output: format, common } => {
+            let keys = list(&mut connect(&common).await?, user).await?;
+            output.result(&match format {
+                Format::Table => to_table(keys),
+                Format::Json => format!("{:#}\n", keys.iter().map(to_json).collect::<Value>()),
+            })?;
+            Ok(Exit::Ok)
+        }
+        Command::Revoke { id, user, common } => {
+            let id = parse_id(&id)?;
+            let mut client = connect(&common).await?;
+            let user = match user {
+                Some(user) => user,
+                None => find_user(&mut client, id).await?,
+            };
+            let message = request(v1::RevokeApiKeyRequest { user, id: id.to_string() });
+            let reply = client.revoke_api_key(message).await.map_err(Error::Refused)?.into_inner();
+            output.result(&format!("revoked {id}\n"))?;
+            propagate(reply.consistency_token, common, environment, output).await
+        }
+    }
+}
+
+/// Waits until every node has the change, and prints a warning if that is not confirmed.
+async fn propagate(
+    token: String,
+    common: Common,
+    environment: &Environment,
+    output: &mut Output<'_>,
+) -> Result<Exit, Error> {
+    let arguments = arguments::Wait {
+        token: vec![token.clone()],
+        scope: "all".to_owned(),
+        stage: arguments::Stage::Visible,
+        timeout: PROPAGATE_WITHIN,
+        common,
+    };
+    let mut silent = Output { out: &mut std::io::sink(), progress: &mut std::io::sink() };
+    let cause = match wait::run(arguments, environment, &mut silent).await {
+        Ok(Exit::Ok) => return Ok(Exit::Ok),
+        Ok(_) => "not every node confirmed it in time".to_owned(),
+        Err(error) => format!("the wait for other nodes failed: {error}"),
+    };
+    output.progress(&format!(
+        "the change is saved, but {cause}\nrun `writ wait --token {token}`\n"
+    ))?;
+    Ok(Exit::NotPropagated)
+}
+
+async fn list(
+    client: &mut ApiKeysClient<Connection>,
+    user: Option<String>,
+) -> Result<Vec<v1::ApiKey>, Error> {
+    let (mut keys, mut marker) = (Vec::new(), None);
+    loop {
+        let message = request(v1::ListApiKeysRequest { user: user.clone(), marker });
+        let page = client.list_api_keys(message).await.map_err(Error::Refused)?.into_inner();
+        keys.extend(page.keys);
+        marker = page.marker;
+        if marker.is_none() {
+            return Ok(keys);
+        }
+    }
+}
+
+async fn find_user(client: &mut ApiKeysClient<Connection>, id: UniqueId) -> Result<String, Error> {
+    let key = list(client, None).await?.into_iter().find(|key| key.id == id.as_str());
+    let missing = || Error::Refused(tonic::Status::not_found(format!("no API key has id `{id}`")));
+    key.map(|key| key.user).ok_or_else(missing)
+}
+
+fn parse_id(text: &str) -> Result<UniqueId, Error> {
+    let id = text.strip_prefix("writ_").and_then(|rest| rest.split('_').next()).unwrap_or(text);
+    id.parse().map_err(|_| {
+        Error::Usage("expected an API key, or an id from `writ api-key list`".to_owned())
+    })
+}
+
+fn to_table(keys: Vec<v1::ApiKey>) -> String {
+    let mut rows = vec![["ID", "USER", "STATUS", "CREATED", "EXPIRES"].map(str::to_owned)];
+    for v1::ApiKey { id, user, status, created_ms, expires_ms } in keys {
+        rows.push([id, user, status, time(created_ms), expires_ms.map_or("never".into(), time)]);
+    }
+    table::render(&rows)
+}
+
+fn to_json(v1::ApiKey { id, user, status, created_ms, expires_ms }: &v1::ApiKey) -> Value {
+    let (created, expires) = (time(*created_ms), expires_ms.map(time));
+    json!({ "id": id, "user": user, "status": status, "created": created, "expires": expires })
+}
+
+fn time(ms: u64) -> String {
+    Timestamp::from_ms(ms).to_string()
+}

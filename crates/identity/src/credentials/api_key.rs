@@ -1,0 +1,101 @@
+//! API keys: bearer credentials for Writ's own APIs.
+//!
+//! An API key is a service-specific credential for [`SERVICE`]. Its text is
+//! `writ_KEYID_USERID_SECRET`, so a node finds its record without a search.
+//!
+//! **Invariants.** Only a SHA-256 hash is stored. The secret has 260 random bits, so a slow hash
+//! would add nothing. A key that is inactive, expired or in conflict does not authenticate.
+
+use model::{Credential, Entropy, Key, KeyRef, Secret, Timestamp, UniqueId};
+use sha2::{Digest as _, Sha256};
+use wire::v1;
+
+use super::{access_key::Status, service_credential::credential};
+use crate::{
+    Caller, Identity, Principal, ValidCaller,
+    state::{
+        entity::Entity,
+        field::{CREDENTIAL_STATUS, SERVICE_CREDENTIAL},
+    },
+};
+
+/// The `ServiceName` of API keys in the IAM API.
+pub const SERVICE: &str = "writ.amazonaws.com";
+/// The prefix that distinguishes their ids from those of other service-specific credentials.
+pub const ID_PREFIX: &str = "APIK";
+/// Nodes of a lower level cannot decode a transaction whose author used an API key.
+pub(crate) const FEATURE_LEVEL: u32 = 2;
+
+const PREFIX: &str = "writ_";
+const SECRET_CHARS: usize = 52;
+
+/// A well-formed API key that has not been verified.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PresentedKey {
+    id: UniqueId,
+    user: UniqueId,
+    /// Compares in constant time.
+    hash: Secret<[u8; 32]>,
+}
+
+impl PresentedKey {
+    /// Returns `None` if `text` does not have the form of an API key.
+    pub fn parse(text: &str) -> Option<Self> {
+        let (id, rest) = text.strip_prefix(PREFIX)?.split_once('_')?;
+        let (user, secret) = rest.split_once('_')?;
+        let (id, user) = (id.parse().ok()?, user.parse().ok()?);
+        (secret.len() == SECRET_CHARS).then(|| Self { id, user, hash: hash(text) })
+    }
+
+    /// Returns the key's id, which is not secret.
+    pub fn id(&self) -> UniqueId {
+        self.id
+    }
+
+    /// Returns the key's user, if the secret is correct and the key is usable.
+    pub fn verify(&self, identity: &Identity, now: Timestamp) -> Option<ValidCaller> {
+        let account = identity.index().account_of(self.user)?;
+        let record = active(identity, Entity { account, id: self.user }, self.id)?;
+        let credential = Credential::ApiKey { key: self.id, version: version(&record)? };
+        let stored: [u8; 32] = record.secret_sha256.try_into().ok()?;
+        if Secret::new(stored) != self.hash {
+            return None;
+        }
+        let principal = Principal::User(self.user);
+        ValidCaller::new(identity, Caller { account, principal, credential, session: None }, now)
+    }
+}
+
+pub(super) fn generate(entropy: &Entropy, user: UniqueId, id: &str) -> Secret<String> {
+    let secret = Secret::new(entropy.text("api-key", UniqueId::BASE32, SECRET_CHARS));
+    Secret::new(format!("{PREFIX}{id}_{user}_{}", secret.expose()))
+}
+
+pub(super) fn hash(text: &str) -> Secret<[u8; 32]> {
+    Secret::new(Sha256::digest(text).into())
+}
+
+/// Returns the record of the caller's API key, if it is active and has not been reset.
+pub(crate) fn of_caller(identity: &Identity, caller: &Caller) -> Option<v1::ServiceCredential> {
+    let Credential::ApiKey { key, version: used } = caller.credential else { return None };
+    active(identity, caller.entity()?, key).filter(|record| version(record) == Some(used))
+}
+
+/// Returns the id of the API key whose record or status is in the slot `key`.
+pub(crate) fn id_in_slot(key: &[u8]) -> Option<UniqueId> {
+    if ![SERVICE_CREDENTIAL.tag(), CREDENTIAL_STATUS.tag()].contains(&Key::tag_of(key)?) {
+        return None;
+    }
+    let id = KeyRef::from_bytes(key).ok()?.qualifier;
+    id.parse().ok().filter(|_| id.starts_with(ID_PREFIX))
+}
+
+fn active(identity: &Identity, user: Entity, id: UniqueId) -> Option<v1::ServiceCredential> {
+    let credential = credential(user, id.as_str());
+    let record = credential.shown(identity).ok()?;
+    (record.service == SERVICE && credential.status(identity) == Status::Active).then_some(record)
+}
+
+fn version(record: &v1::ServiceCredential) -> Option<u64> {
+    record.secret_sha256.first_chunk().copied().map(u64::from_le_bytes)
+}

@@ -1,0 +1,138 @@
+//! API keys, the revalidation of callers, and the feed of access keys.
+
+use identity::{
+    Features, Reply, ValidCaller,
+    credentials::{api_key::PresentedKey, key_feed},
+};
+use model::UniqueId;
+
+use crate::{
+    history::History,
+    parse::{Call, parse},
+};
+
+const REVOCATIONS: [&str; 3] = [
+    "root DeleteServiceSpecificCredential bob key1",
+    "root UpdateServiceSpecificCredential bob key1 Inactive",
+    "root ResetServiceSpecificCredential bob key1",
+];
+
+#[test]
+fn only_the_exact_key_authenticates() {
+    let (history, key) = with_key();
+    assert!(verify(&history, &key).is_some());
+    for index in 0..key.len() {
+        let mut changed = key.clone();
+        changed.replace_range(index..=index, "0");
+        assert!(verify(&history, &changed).is_none(), "{changed}");
+        assert!(verify(&history, &key[..index]).is_none());
+    }
+}
+
+#[test]
+fn a_key_is_stored_as_a_hash_and_needs_level_two() {
+    let (history, key) = with_key();
+    let writes = &history.replicas[0].log.last().unwrap().writes;
+    let secret = key.rsplit('_').next().unwrap();
+    let mut values = writes.iter().filter_map(|write| write.value.as_deref());
+    assert!(!values.any(|value| String::from_utf8_lossy(value).contains(secret)));
+    assert_eq!(writes.iter().map(|write| Features::default().level_of(&write.key)).max(), Some(2));
+}
+
+#[test]
+fn a_revocation_invalidates_an_authenticated_caller() {
+    for revocation in REVOCATIONS {
+        let (mut history, key) = with_key();
+        let valid = verify(&history, &key).unwrap();
+        assert!(valid.is_current(&history.replicas[0].identity, history.now()));
+        history.run(revocation);
+        assert_invalid(&history, &key, &valid);
+    }
+}
+
+#[test]
+fn a_key_expires() {
+    let (mut history, key) = with_key();
+    let valid = verify(&history, &key).unwrap();
+    history.skip(86_400);
+    assert_invalid(&history, &key, &valid);
+}
+
+#[test]
+fn a_name_conflict_invalidates_an_authenticated_caller() {
+    let (mut history, key) = with_key();
+    let valid = verify(&history, &key).unwrap();
+    history.run("b: root CreateUser bob\nsync");
+    assert_invalid(&history, &key, &valid);
+}
+
+#[test]
+fn a_revocation_wins_over_a_concurrent_activation() {
+    for revocation in REVOCATIONS {
+        let (mut history, key) = with_key();
+        history.run("sync\nroot UpdateServiceSpecificCredential bob key1 Active");
+        let valid = verify(&history, &key).unwrap();
+        history.run(&format!("b: {revocation}\nsync"));
+        assert_invalid(&history, &key, &valid);
+    }
+}
+
+#[test]
+fn a_write_that_races_with_the_revocation_of_its_key_is_doubted() {
+    let race = |step: &str| {
+        let (mut history, key) = with_key();
+        history.run("root CreateUser eve\nsync");
+        let caller = verify(&history, &key).unwrap().caller().clone();
+        let Call::Command(command) = parse("CreateAccessKey", &["eve"], &[]) else { panic!() };
+        history.execute(0, &caller, &command).unwrap();
+        history.run(&format!("b: {step}\nsync"));
+        history.run("auth key2\nb: auth key2").matches("yes").count()
+    };
+    assert_eq!(REVOCATIONS.map(race), [0; 3]);
+    assert_eq!(race("root CreateServiceSpecificCredential bob writ"), 2);
+}
+
+#[test]
+fn the_feed_names_each_created_and_deleted_access_key() {
+    let mut history = History::new();
+    history.run("root CreateUser bob\nroot CreateAccessKey bob\nroot CreateAccessKey bob");
+    let mut ids: Vec<UniqueId> = history.made_keys.iter().map(|id| id.parse().unwrap()).collect();
+    let first = ids[0];
+    ids.sort();
+    let identity = &history.replicas[0].identity;
+    assert_eq!(key_feed::list(identity, None).collect::<Vec<_>>(), ids);
+    assert_eq!(key_feed::list(identity, Some(ids[0])).collect::<Vec<_>>(), ids[1..]);
+    let position = key_feed::position(identity);
+
+    history.run("root CreateUser eve");
+    assert_eq!(key_feed::position(&history.replicas[0].identity), position);
+    history.run("root DeleteAccessKey bob key1");
+    let identity = &history.replicas[0].identity;
+    let mut changed = key_feed::changed_after(identity, position).unwrap();
+    changed.dedup();
+    assert_eq!(changed, [first]);
+    assert!(!key_feed::contains(identity, first));
+    assert_eq!(key_feed::changed_after(&identity.clone().in_place_of(identity), position), None);
+}
+
+/// Returns a history in which the administrator bob has an API key that lasts one day.
+fn with_key() -> (History, String) {
+    let mut history = History::new();
+    history.run("root CreateUser bob\nroot PutUserPolicy bob all allow:*");
+    let call = parse("CreateServiceSpecificCredential", &["bob", "writ", "1"], &[]);
+    match history.call(0, "root", &call) {
+        Ok(Reply::CreateServiceSpecificCredential(new)) => (history, new.secret.expose().clone()),
+        other => panic!("{other:?}"),
+    }
+}
+
+fn verify(history: &History, key: &str) -> Option<ValidCaller> {
+    PresentedKey::parse(key)?.verify(&history.replicas[0].identity, history.now())
+}
+
+fn assert_invalid(history: &History, key: &str, earlier: &ValidCaller) {
+    let (identity, now) = (&history.replicas[0].identity, history.now());
+    assert!(verify(history, key).is_none());
+    assert!(!earlier.is_current(identity, now));
+    assert!(ValidCaller::new(identity, earlier.caller().clone(), now).is_none());
+}

@@ -1,0 +1,140 @@
+//! Finds signing keys at a read replica, which cannot decrypt secrets or session tokens.
+//!
+//! **Invariants.** The replica's own state decides whether a credential is usable. It calls a
+//! writer only if it has no day key for the request.
+
+use std::{sync::Arc, time::Duration};
+
+use aws_api::sigv4::{DayKeys, SignedRequest, SigningKey};
+use identity::Caller;
+use model::Secret;
+use quick_cache::{Weighter, sync::Cache};
+use tokio::sync::Semaphore;
+use tonic::Request;
+use wire::{Message as _, transaction::encode_vector, v1};
+
+use super::{
+    CacheKey, Unauthenticated, credential_hash,
+    day_keys::{self, DayKeyStore},
+    refused_session, session_token,
+};
+use crate::{cluster::Cluster, runtime::clock};
+
+/// The most concurrent calls to writers. Any client can cause one, with a forged session token.
+const CALLS_MAX: usize = 64;
+/// How long a writer may take to derive keys.
+pub(super) const DERIVE_WITHIN: Duration = Duration::from_secs(3);
+/// The memory for sessions.
+const SESSION_BYTES_MAX: usize = 64 << 20;
+/// The estimated size of a session, apart from its encoded claims.
+const SESSION_BYTES: usize = 1024;
+
+/// A session whose token a writer decrypted.
+struct Session {
+    claims: v1::SessionClaims,
+    day_keys: DayKeys,
+}
+
+#[derive(Clone)]
+struct SessionBytes;
+
+impl Weighter<CacheKey, Arc<Session>> for SessionBytes {
+    fn weight(&self, _: &CacheKey, session: &Arc<Session>) -> u64 {
+        (SESSION_BYTES + session.claims.encoded_len()) as u64
+    }
+}
+
+/// The key material that a replica has received from writers.
+pub(super) struct ReplicaKeys {
+    pub(super) day_keys: DayKeyStore,
+    cluster: Arc<Cluster>,
+    sessions: Cache<CacheKey, Arc<Session>, SessionBytes>,
+    calls: Semaphore,
+}
+
+impl ReplicaKeys {
+    pub(super) fn new(cluster: Arc<Cluster>) -> Self {
+        let count = SESSION_BYTES_MAX / SESSION_BYTES;
+        let sessions = Cache::with_weighter(count, SESSION_BYTES_MAX as u64, SessionBytes);
+        Self {
+            day_keys: DayKeyStore::default(),
+            cluster,
+            sessions,
+            calls: Semaphore::new(CALLS_MAX),
+        }
+    }
+
+    /// Returns the caller that the request claims to be, and the key that must have signed it.
+    pub(super) async fn find(
+        &self,
+        signed: &SignedRequest,
+    ) -> Result<(Caller, SigningKey), Unauthenticated> {
+        if signed.session_token().is_some() {
+            return self.find_session(signed).await;
+        }
+        let key_id = signed.access_key_id();
+        let found = self.cluster.core.peek(|node| identity::find_key(node.identity(), key_id))?;
+        let caller = found.and_then(|found| found.caller()).ok_or(Unauthenticated::InvalidKey)?;
+        match self.day_keys.signing_key(signed) {
+            Some(key) => Ok((caller, key)),
+            None => Ok((caller, self.ask_writers(signed).await?.0)),
+        }
+    }
+
+    async fn find_session(
+        &self,
+        signed: &SignedRequest,
+    ) -> Result<(Caller, SigningKey), Unauthenticated> {
+        let cache_key = credential_hash(signed, &[]);
+        if let Some(session) = self.sessions.get(&cache_key) {
+            let caller = self.session_caller(&session.claims)?;
+            if let Some(key) = session.day_keys.signing_key(signed) {
+                return Ok((caller, key));
+            }
+        }
+        let (key, reply) = self.ask_writers(signed).await?;
+        let claims = v1::SessionClaims::decode(reply.session.as_slice()).ok();
+        let claims = claims.filter(|claims| claims.access_key_id == signed.access_key_id());
+        let claims = claims.ok_or(Unauthenticated::InvalidKey)?;
+        let caller = self.session_caller(&claims)?;
+        if let Some(day_keys) = reply.day_keys.map(day_keys::from_message) {
+            self.sessions.insert(cache_key, Arc::new(Session { claims, day_keys }));
+        }
+        Ok((caller, key))
+    }
+
+    fn session_caller(&self, claims: &v1::SessionClaims) -> Result<Caller, Unauthenticated> {
+        let (core, now) = (&self.cluster.core, clock::wall());
+        core.peek(|node| identity::session_caller(node.identity(), claims, now))?
+            .map_err(refused_session)
+    }
+
+    /// Returns the signing key, and the rest of the writer's reply.
+    async fn ask_writers(
+        &self,
+        signed: &SignedRequest,
+    ) -> Result<(SigningKey, v1::DeriveSigningKeyReply), Unauthenticated> {
+        signed.check_time(clock::wall())?;
+        let turn = tokio::time::timeout(DERIVE_WITHIN, self.calls.acquire()).await;
+        let _turn = turn.map_err(|_| Unauthenticated::NoWriter("too many requests".to_owned()))?;
+        let message = &v1::DeriveSigningKeyRequest {
+            access_key_id: signed.access_key_id().to_owned(),
+            session_token: session_token(signed).to_owned(),
+            date: signed.day(),
+            region: signed.scope().region.to_owned(),
+            service: signed.scope().service.to_owned(),
+            seen: Some(self.cluster.core.peek(|node| encode_vector(node.vector()))?),
+        };
+        let reply = self.cluster.writers.ask(&self.cluster, |mut writer| async move {
+            let mut request = Request::new(message.clone());
+            request.set_timeout(DERIVE_WITHIN.max(self.cluster.control.call_timeout()));
+            writer.derive_signing_key(request).await
+        });
+        let mut reply = reply.await?.map_err(Unauthenticated::NoWriter)?;
+        match reply.signing_key.take().and_then(|key| key.try_into().ok()) {
+            Some(key) => Ok((SigningKey::from_bytes(Secret::new(key)), reply)),
+            None if reply.expired => Err(Unauthenticated::Expired),
+            None => Err(Unauthenticated::InvalidKey),
+        }
+    }
+}
