@@ -54,6 +54,7 @@ async fn everything(
     output: &mut Output<'_>,
 ) -> Result<Exit, Error> {
     let mut exit = Exit::Ok;
+    let mut fenced = BTreeMap::new();
     let (mut silent, mut told) = (Vec::new(), BTreeSet::new());
     while let Some(address) = unasked.next() {
         // Whatever a writer has that cannot be asked, it is not known to be anywhere else.
@@ -78,6 +79,7 @@ async fn everything(
             Err(error) => return Err(error),
         };
         unasked.hear(&outcome);
+        fenced.extend(outcome.fenced.iter().map(|node| (node.node, fenced_line(node))));
         if outcome.result() != WaitResult::Propagated && told.insert(render(&outcome).0) {
             exit = conclude(&outcome, output)?;
         }
@@ -102,6 +104,7 @@ async fn everything(
     }
     if exit == Exit::Ok {
         output.result("propagated\n")?;
+        output.result(&fenced.into_values().collect::<String>())?;
     }
     Ok(exit)
 }
@@ -210,8 +213,13 @@ fn node_text(node: &NodeWait) -> String {
     format!("node {}: {}", node.node, node.why)
 }
 
+fn fenced_line(node: &NodeWait) -> String {
+    format!("fenced: {}\n", node_text(node))
+}
+
 fn render(outcome: &WaitOutcome) -> (String, Exit) {
     let (mut text, exit) = render_result(outcome);
+    text.extend(outcome.fenced.iter().map(fenced_line));
     for fate in outcome.survival.iter().flat_map(|survival| &survival.fates) {
         let Fate { state: _, what, by } = fate;
         let word = match fate.state() {

@@ -16,6 +16,7 @@ mod answer;
 mod barrier;
 mod codec;
 mod join;
+pub(crate) mod lease;
 mod name;
 mod proposal;
 mod restore;
@@ -54,6 +55,7 @@ pub struct ControlState {
     names: Arc<Names>,
     barrier: Barrier,
     feature_level: u32,
+    leases: BTreeMap<NodeId, v1::Lease>,
 }
 
 /// An account.
@@ -117,6 +119,7 @@ impl ControlState {
             Some(C::SetAlias(set)) => self.set_alias(set.account, &set.alias),
             Some(C::RemoveAlias(remove)) => self.remove_alias(remove.account, &remove.alias),
             Some(C::ClaimNames(claim)) => self.claim_names(claim),
+            Some(C::SetLease(lease)) => self.set_lease(lease),
             Some(C::AdvanceBarrier(advance)) => self.advance_barrier(advance),
         }
     }

@@ -68,18 +68,7 @@ pub(crate) fn to_message(frame: Frame<Arc<[u8]>>, features: Features) -> v1::Fra
         Frame::Batch(batch) => F::Batch(v1::Batch {
             transactions: batch.into_iter().map(|bytes| bytes.to_vec()).collect(),
         }),
-        Frame::Heartbeat(Heartbeat { progress, silent_ms, digest, hlc, waits, newcomer }) => {
-            let message = |(node, progress): (NodeId, Progress)| {
-                progress_message(node, &progress, silent_ms.get(&node).copied())
-            };
-            F::Heartbeat(v1::Heartbeat {
-                progress: progress.into_iter().map(message).collect(),
-                digest: digest.map(digest_message),
-                hlc,
-                waits,
-                newcomer,
-            })
-        }
+        Frame::Heartbeat(heartbeat) => F::Heartbeat(heartbeat_message(heartbeat)),
         Frame::Offer(Snapshot { hash, bytes }) => {
             F::Offer(v1::Snapshot { hash: hash.to_vec(), bytes })
         }
@@ -106,6 +95,23 @@ pub(crate) fn to_message(frame: Frame<Arc<[u8]>>, features: Features) -> v1::Fra
         }),
     };
     v1::Frame { frame: Some(frame) }
+}
+
+fn heartbeat_message(heartbeat: Heartbeat) -> v1::Heartbeat {
+    let Heartbeat { progress, silent_ms, digest, hlc, waits, newcomer, probe_ms, echo_ms } =
+        heartbeat;
+    let message = |(node, progress): (NodeId, Progress)| {
+        progress_message(node, &progress, silent_ms.get(&node).copied())
+    };
+    v1::Heartbeat {
+        progress: progress.into_iter().map(message).collect(),
+        digest: digest.map(digest_message),
+        hlc,
+        waits,
+        newcomer,
+        probe_ms,
+        echo_ms,
+    }
 }
 
 fn progress_message(node: NodeId, progress: &Progress, silent_ms: Option<u64>) -> v1::NodeProgress {
@@ -142,17 +148,7 @@ fn from_message(frame: v1::Frame) -> Result<Option<Frame<Item<Transaction>>>, Fr
         F::Batch(v1::Batch { transactions }) => {
             Frame::Batch(transactions.into_iter().map(item).collect::<Result<_, _>>()?)
         }
-        F::Heartbeat(v1::Heartbeat { progress, digest, hlc, waits, newcomer }) => {
-            let silent_ms = progress.iter().filter_map(|p| Some((NodeId(p.node), p.silent_ms?)));
-            Frame::Heartbeat(Heartbeat {
-                silent_ms: silent_ms.collect(),
-                progress: progress.iter().map(progress_of).collect(),
-                digest: digest.map(digest_of).transpose()?,
-                hlc,
-                waits,
-                newcomer,
-            })
-        }
+        F::Heartbeat(heartbeat) => Frame::Heartbeat(heartbeat_of(heartbeat)?),
         F::Offer(v1::Snapshot { hash, bytes }) => {
             Frame::Offer(Snapshot { hash: hash_of(hash)?, bytes })
         }
@@ -188,6 +184,21 @@ pub(crate) fn item(bytes: Vec<u8>) -> Result<Item<Transaction>, FrameError> {
 
 fn hash_of(hash: Vec<u8>) -> Result<[u8; 32], FrameError> {
     hash.try_into().map_err(|_| FrameError::Field("hash"))
+}
+
+fn heartbeat_of(message: v1::Heartbeat) -> Result<Heartbeat, FrameError> {
+    let v1::Heartbeat { progress, digest, hlc, waits, newcomer, probe_ms, echo_ms } = message;
+    let silent_ms = progress.iter().filter_map(|p| Some((NodeId(p.node), p.silent_ms?)));
+    Ok(Heartbeat {
+        silent_ms: silent_ms.collect(),
+        progress: progress.iter().map(progress_of).collect(),
+        digest: digest.map(digest_of).transpose()?,
+        hlc,
+        waits,
+        newcomer,
+        probe_ms,
+        echo_ms,
+    })
 }
 
 fn progress_of(message: &v1::NodeProgress) -> (NodeId, Progress) {

@@ -12,6 +12,7 @@
 
 pub mod control;
 mod frame;
+mod freshness;
 mod input;
 mod joining;
 mod kept;
@@ -28,6 +29,7 @@ pub mod token;
 
 pub use control::{ControlState, NodeState, Role, RosterEntry};
 pub use frame::Received;
+pub use freshness::{FreshnessLimits, Stale};
 pub use input::{Answer, Effect, Execute, Fence, Input, Refusal, WriterAddress};
 pub use joining::Joining;
 pub use node::Node;

@@ -23,7 +23,7 @@ use wire::{
 };
 
 use crate::{
-    Answer, Effect, Execute, Fence, Input, Received, Refusal,
+    Answer, Effect, Execute, Fence, FreshnessLimits, Input, Received, Refusal,
     control::{ControlState, NodeState, Role},
     frame,
     joining::Newcomer,
@@ -40,6 +40,7 @@ pub struct Node {
     cluster_id: String,
     pub(crate) role: Role,
     pub(crate) features: Features,
+    pub(crate) limits: FreshnessLimits,
     pub(crate) identity: Identity,
     pub(crate) replication: Replication<Transaction>,
     pub(crate) control: ControlState,
@@ -92,6 +93,7 @@ impl Node {
             cluster_id,
             role,
             features: Features::default(),
+            limits: FreshnessLimits::default(),
             identity: Identity::default(),
             control: ControlState::default(),
             keys: KeyRing::default(),
@@ -390,6 +392,7 @@ impl Node {
         self.conflicts.extend(self.identity.set_names(Arc::clone(control.names())));
         self.note_joining(&control);
         self.control = control;
+        self.apply_limits();
         self.leaving.take_if(|epoch| *epoch < self.control.epoch());
         let mut effects = self.replication.set_roster(now.ms(), roster);
         effects.extend(self.replication.set_barrier(now.ms(), self.control.barrier()));

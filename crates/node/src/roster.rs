@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crdt::NodeId;
-use replication::{Member, MemberState, Roster};
+use replication::{Lease, Leases, Member, MemberState, Roster};
 
 use crate::control::{ControlState, NodeState, Role};
 
@@ -25,4 +25,14 @@ pub(crate) fn roster(control: &ControlState) -> Roster {
         })
         .collect();
     Roster { epoch: control.epoch(), members }
+}
+
+pub(crate) fn leases(control: &ControlState) -> Leases {
+    let terms = control.present().map(|entry| control.lease(entry.node));
+    let replicas = terms.filter(|terms| terms.promised_ms > 0).map(|terms| {
+        (NodeId(terms.node), Lease { duration_ms: terms.promised_ms, epoch: terms.epoch })
+    });
+    let writers = control.roster().values().filter(|entry| entry.role == Role::Writer);
+    let writer_epochs = writers.map(|entry| (entry.node, entry.epoch)).collect();
+    Leases { replicas: replicas.collect(), writer_epochs }
 }

@@ -168,6 +168,10 @@ pub struct Heartbeat {
     pub waits: bool,
     /// Whether the sender may lack what waits said to be everywhere.
     pub newcomer: bool,
+    /// The time of the sender's newest freshness probe, on its own clock; 0 for none.
+    pub probe_ms: u64,
+    /// The newest `probe_ms` that the sender has received on this stream.
+    pub echo_ms: u64,
 }
 
 /// What a node has.

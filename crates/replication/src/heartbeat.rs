@@ -10,7 +10,7 @@
 //!
 //! **Must not know:** what a digest is made of.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crdt::{dominates, lag};
 
@@ -28,24 +28,60 @@ pub const HEARTBEAT_IDLE_MS: u64 = 200;
 
 impl<P> Replication<P> {
     pub(crate) fn heartbeat(&mut self, peer: NodeId, heartbeat: Heartbeat) {
-        let Heartbeat { progress, silent_ms, digest, hlc: _, waits, newcomer } = heartbeat;
-        if let Some(stream) = self.streams.get_mut(&peer) {
-            let lsn = self.log.applied_lsn();
-            if waits && !stream.is_awaited && lsn > self.log.durable_lsn() {
-                stream.awaited_lsn = Some(lsn);
+        let Heartbeat { progress, silent_ms, digest, hlc: _, waits, newcomer, probe_ms, echo_ms } =
+            heartbeat;
+        let Some(stream) = self.streams.get_mut(&peer) else { return };
+        let lsn = self.log.applied_lsn();
+        if waits && !stream.is_awaited && lsn > self.log.durable_lsn() {
+            stream.awaited_lsn = Some(lsn);
+        }
+        stream.is_awaited = waits;
+        stream.is_newcomer = Some(newcomer);
+        let is_probed = std::mem::replace(&mut stream.probe_ms, probe_ms) < probe_ms;
+        let is_echo = std::mem::replace(&mut stream.echo_ms, echo_ms) < echo_ms;
+        for (_, progress) in progress.iter().filter(|(node, _)| *node == peer) {
+            if self.exceeds_own_log(progress) {
+                return self.cut_off_by(peer);
             }
-            stream.is_awaited = waits;
-            stream.is_newcomer = Some(newcomer);
+            if is_echo && !newcomer {
+                self.echoed(peer, echo_ms, progress);
+            }
         }
-        let (me, own) = (self.me, self.log.applied().get(&self.me));
-        let has_more = |progress: &Progress| progress.durable.get(&me) > own;
-        if progress.iter().any(|(node, progress)| *node == peer && has_more(progress)) {
-            return self.cut_off_by(peer);
+        let changed = self.note_progress(peer, progress, &silent_ms);
+        if let Some(digest) = digest {
+            self.peer_digest(peer, digest);
         }
+        self.pump(peer);
+        if is_probed {
+            self.send_heartbeat(peer);
+        }
+        if changed.is_empty() {
+            return;
+        }
+        for (to, stream) in &mut self.streams {
+            // Who hears of a node directly need not hear of it again from here.
+            stream.dirty |=
+                changed.iter().any(|node| node != to && !stream.sender.peer_hears(*node));
+        }
+        self.send_due_heartbeats();
+        self.check_waits_for(&changed);
+    }
+
+    fn exceeds_own_log(&self, progress: &Progress) -> bool {
+        progress.durable.get(&self.me) > self.log.applied().get(&self.me)
+    }
+
+    /// Records the progress that `peer` reports, and returns the nodes whose progress changed.
+    fn note_progress(
+        &mut self,
+        peer: NodeId,
+        progress: Vec<(NodeId, Progress)>,
+        silent_ms: &BTreeMap<NodeId, u64>,
+    ) -> Vec<NodeId> {
         let mut changed = Vec::new();
         for (node, mut progress) in progress {
             // What cannot be is not held against who passes it on.
-            if node != peer && (self.is_open(node) || has_more(&progress)) {
+            if node != peer && (self.is_open(node) || self.exceeds_own_log(&progress)) {
                 continue;
             }
             progress.keep_of(|origin| self.roster.is_origin(origin));
@@ -73,20 +109,7 @@ impl<P> Replication<P> {
                 }
             }
         }
-        if let Some(digest) = digest {
-            self.peer_digest(peer, digest);
-        }
-        self.pump(peer);
-        if changed.is_empty() {
-            return;
-        }
-        for (to, stream) in &mut self.streams {
-            // Who hears of a node directly need not hear of it again from here.
-            stream.dirty |=
-                changed.iter().any(|node| node != to && !stream.sender.peer_hears(*node));
-        }
-        self.send_due_heartbeats();
-        self.check_waits_for(&changed);
+        changed
     }
 
     /// A peer that has less on its disk than it said before has lost data: it is believed, so that
@@ -162,6 +185,8 @@ impl<P> Replication<P> {
         }
         stream.told_waits = !self.waits.is_empty();
         let waits = stream.told_waits;
+        let probe_ms = if self.roster.is_origin(peer) { self.freshness.probe_ms } else { 0 };
+        let echo_ms = stream.probe_ms;
         let knows = |node: NodeId| node == peer || stream.sender.peer_hears(node);
         let others = self.progress.iter().filter(|(node, _)| !is_news || !knows(**node));
         let mut progress: Vec<(NodeId, Progress)> =
@@ -174,7 +199,8 @@ impl<P> Replication<P> {
         };
         let silent_ms = progress.iter().filter_map(|(node, _)| silence_ms(node)).collect();
         let (hlc, newcomer) = (self.hlc, self.is_newcomer);
-        let heartbeat = Heartbeat { progress, silent_ms, digest, hlc, waits, newcomer };
+        let heartbeat =
+            Heartbeat { progress, silent_ms, digest, hlc, waits, newcomer, probe_ms, echo_ms };
         self.send(peer, Frame::Heartbeat(heartbeat));
     }
 }

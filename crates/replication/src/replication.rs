@@ -16,8 +16,10 @@ use crate::{
     agreement::Digests,
     bootstrap::Bootstrap,
     early::Early,
+    freshness::Freshness,
     gap::Gaps,
     kept::Keeping,
+    lease::Leases,
     log::Log,
     repair::Repair,
     settled::Settled,
@@ -30,6 +32,11 @@ pub struct Replication<P> {
     pub(crate) me: NodeId,
     pub(crate) cluster_id: String,
     pub(crate) roster: Roster,
+    /// The roster's current and removed writers.
+    pub(crate) origins: Vec<NodeId>,
+    pub(crate) freshness: Freshness,
+    pub(crate) leases: Leases,
+    pub(crate) monotonic_ms: u64,
     pub(crate) log: Log,
     pub(crate) early: Early<P>,
     pub(crate) streams: BTreeMap<NodeId, Stream>,
@@ -237,6 +244,10 @@ impl<P> Replication<P> {
             me,
             cluster_id,
             roster: Roster::default(),
+            origins: Vec::new(),
+            freshness: Freshness::default(),
+            leases: Leases::default(),
+            monotonic_ms: 0,
             log: Log::default(),
             early: Early::new(),
             streams: BTreeMap::new(),
@@ -320,7 +331,10 @@ impl<P> Replication<P> {
     pub fn set_roster(&mut self, now_ms: u64, roster: Roster) -> Vec<Effect<P>> {
         self.now_ms = now_ms;
         if self.roster != roster {
+            let nodes = roster.members.keys().copied();
+            self.origins = nodes.filter(|node| roster.is_origin(*node)).collect();
             self.roster = roster;
+            self.confirm_freshness();
             self.roster_changed();
             self.keep_voters();
             self.count_votes();
@@ -368,6 +382,7 @@ impl<P> Replication<P> {
     pub fn persisted(&mut self, now_ms: u64, lsn: u64) -> Vec<Effect<P>> {
         self.now_ms = now_ms;
         if self.log.persisted(lsn) {
+            self.confirm_freshness();
             self.pump_all();
             self.own_progress_changed();
             self.check_waits_for(&[self.me]);
@@ -386,6 +401,9 @@ impl<P> Replication<P> {
         self.fetch_on();
         self.repair_on();
         self.pump_all();
+        if self.freshness.due_ms().is_some_and(|due_ms| due_ms <= now_ms) {
+            self.probe();
+        }
         self.send_due_heartbeats();
         self.check_due_waits();
         self.take()
@@ -394,7 +412,7 @@ impl<P> Replication<P> {
     /// When [`Self::tick`] is next needed, in milliseconds; `None` when nothing is pending.
     pub fn next_wakeup_ms(&self) -> Option<u64> {
         let beats = self.streams.values().map(Stream::due_ms);
-        beats.chain(self.waits.first_deadline_ms()).min()
+        beats.chain(self.waits.first_due_ms()).chain(self.freshness.due_ms()).min()
     }
 
     /// The hybrid logical clock that heartbeats carry, as bits.

@@ -49,6 +49,10 @@ pub(crate) struct Stream {
     pub(crate) dropped: bool,
     /// Pieces of a snapshot that the peer asked for and did not get.
     pub(crate) fetches: usize,
+    /// The peer's newest freshness probe.
+    pub(crate) probe_ms: u64,
+    /// The newest probe of this node that the peer has answered.
+    pub(crate) echo_ms: u64,
 }
 
 impl Stream {
@@ -106,6 +110,8 @@ impl<P> Replication<P> {
             told_waits: false,
             dropped: false,
             fetches: 0,
+            probe_ms: 0,
+            echo_ms: 0,
         };
         self.streams.insert(peer, stream);
         self.send_hello(peer);

@@ -60,6 +60,11 @@ pub struct WaitRequest {
 pub enum Outcome {
     /// All of the scope are there.
     Propagated,
+    /// Each node of the scope has the change, or refuses requests until it has it.
+    PropagatedWithFenced {
+        /// The read replicas that are not known to have the change. Their leases have expired.
+        fenced: Vec<NodeWait>,
+    },
     /// The deadline passed.
     TimedOut {
         /// Who is not there, and why.
@@ -70,6 +75,18 @@ pub enum Outcome {
         /// Why.
         reason: String,
     },
+}
+
+impl Outcome {
+    /// Whether the wait succeeded, with or without fenced nodes.
+    pub fn is_success(&self) -> bool {
+        matches!(self, Self::Propagated | Self::PropagatedWithFenced { .. })
+    }
+
+    /// Returns the nodes that a successful wait reports as fenced.
+    pub fn fenced(&self) -> &[NodeWait] {
+        if let Self::PropagatedWithFenced { fenced } = self { fenced } else { &[] }
+    }
 }
 
 /// One node of a wait's scope.
@@ -106,6 +123,18 @@ struct Wait {
     shown: Vec<NodeWait>,
     shown_ms: u64,
     looked_ms: u64,
+    /// The monotonic time since which every lease renewal includes the token.
+    fencing_since_ms: Option<u64>,
+    /// The deadline, or the earlier time at which the lease of a missing node expires.
+    due_ms: u64,
+}
+
+impl Wait {
+    fn can_start_fencing(&self, lease_floor: Option<&VersionVector>) -> bool {
+        self.fencing_since_ms.is_none()
+            && self.request.accepts_fenced()
+            && lease_floor.is_some_and(|floor| dominates(floor, &self.request.token))
+    }
 }
 
 impl Waits {
@@ -113,8 +142,8 @@ impl Waits {
         self.0.is_empty()
     }
 
-    pub(crate) fn first_deadline_ms(&self) -> Option<u64> {
-        self.0.values().map(|wait| wait.request.deadline_ms).min()
+    pub(crate) fn first_due_ms(&self) -> Option<u64> {
+        self.0.values().map(|wait| wait.due_ms).min()
     }
 }
 
@@ -132,7 +161,9 @@ enum Settled {
 }
 
 enum Standing {
-    There,
+    There {
+        fenced: Vec<NodeWait>,
+    },
     NotYet {
         /// All of the scope.
         nodes: Vec<NodeWait>,
@@ -152,8 +183,15 @@ impl<P> Replication<P> {
             self.out.push(Effect::WaitOutcome { ticket, outcome });
             return self.take();
         }
-        let (settled, shown) = (None, Vec::new());
-        let wait = Wait { request, settled, shown, shown_ms: now_ms, looked_ms: now_ms };
+        let wait = Wait {
+            due_ms: request.deadline_ms,
+            request,
+            settled: None,
+            fencing_since_ms: None,
+            shown: Vec::new(),
+            shown_ms: now_ms,
+            looked_ms: now_ms,
+        };
         self.waits.0.insert(ticket, wait);
         self.check_wait(ticket);
         if !self.waits.is_empty() {
@@ -176,7 +214,7 @@ impl<P> Replication<P> {
     /// Time has passed.
     pub(crate) fn check_due_waits(&mut self) {
         let now_ms = self.now_ms;
-        let is_over = |wait: &Wait| now_ms >= wait.request.deadline_ms;
+        let is_over = |wait: &Wait| now_ms >= wait.due_ms;
         let is_old = |wait: &Wait| now_ms.saturating_sub(wait.looked_ms) >= REPORT_MS;
         let waits = || self.waits.0.iter();
         let over = waits().filter(|(_, wait)| is_over(wait));
@@ -191,6 +229,10 @@ impl<P> Replication<P> {
     /// every write changes what somebody has.
     pub(crate) fn check_waits_for(&mut self, nodes: &[NodeId]) {
         self.note_settled(nodes);
+        if self.waits.is_empty() {
+            return;
+        }
+        let floor = self.lease_floor();
         let own = nodes.contains(&self.me).then(|| self.own_progress());
         let progress_of =
             |node: NodeId| if node == self.me { own.as_ref() } else { self.progress.get(&node) };
@@ -201,7 +243,11 @@ impl<P> Replication<P> {
                 progress_of(node).is_some_and(|has| self.is_there(node, has, &wait.request))
             })
         };
-        let came = self.waits.0.iter().filter(|(_, wait)| came(wait));
+        let came = self
+            .waits
+            .0
+            .iter()
+            .filter(|(_, wait)| came(wait) || wait.can_start_fencing(floor.as_ref()));
         for ticket in came.map(|(ticket, _)| *ticket).collect::<Vec<_>>() {
             self.check_wait(ticket);
         }
@@ -227,22 +273,39 @@ impl<P> Replication<P> {
 
     fn check_wait(&mut self, ticket: u64) {
         self.settle(ticket);
+        let floor = self.lease_floor();
+        if let Some(wait) = self.waits.0.get_mut(&ticket)
+            && wait.can_start_fencing(floor.as_ref())
+        {
+            wait.fencing_since_ms = Some(self.monotonic_ms);
+        }
         let Some(wait) = self.waits.0.get(&ticket) else { return };
         let late = self.now_ms >= wait.request.deadline_ms;
         let outcome = match self.standing(wait) {
-            Standing::There => Outcome::Propagated,
+            Standing::There { fenced } if fenced.is_empty() => Outcome::Propagated,
+            Standing::There { fenced } => Outcome::PropagatedWithFenced { fenced },
             Standing::Never(reason) => Outcome::Unsatisfiable { reason },
             Standing::NotYet { missing, .. } if late => Outcome::TimedOut { missing },
-            Standing::NotYet { nodes, .. } => return self.report(ticket, nodes),
+            Standing::NotYet { nodes, missing } => {
+                let left = missing.iter().filter_map(|node| self.fenced_in_ms(node.node, wait));
+                let expiries = left.filter(|ms| *ms > 0).map(|ms| self.now_ms.saturating_add(ms));
+                let due_ms = expiries.fold(wait.request.deadline_ms, u64::min);
+                return self.report(ticket, nodes, due_ms);
+            }
         };
         self.waits.0.remove(&ticket);
         self.out.push(Effect::WaitOutcome { ticket, outcome });
     }
 
-    fn report(&mut self, ticket: u64, nodes: Vec<NodeWait>) {
+    fn fenced_in_ms(&self, node: NodeId, wait: &Wait) -> Option<u64> {
+        self.lease_left_ms(node, wait.fencing_since_ms?)
+    }
+
+    fn report(&mut self, ticket: u64, nodes: Vec<NodeWait>, due_ms: u64) {
         let now_ms = self.now_ms;
         let Some(wait) = self.waits.0.get_mut(&ticket) else { return };
         wait.looked_ms = now_ms;
+        wait.due_ms = due_ms;
         let who = |nodes: &[NodeWait]| -> Vec<(NodeId, bool)> {
             nodes.iter().map(|node| (node.node, node.reached)).collect()
         };
@@ -310,8 +373,13 @@ impl<P> Replication<P> {
         let everybody: BTreeSet<NodeId> =
             first.iter().chain(newest).flat_map(|group| group.nodes.iter().copied()).collect();
         let nodes: Vec<_> = everybody.iter().map(|node| self.node_wait(*node, request)).collect();
-        let reached: BTreeSet<NodeId> =
-            nodes.iter().filter(|node| node.reached).map(|node| node.node).collect();
+        let is_fenced =
+            |node: &NodeWait| !node.reached && self.fenced_in_ms(node.node, wait) == Some(0);
+        let reached: BTreeSet<NodeId> = nodes
+            .iter()
+            .filter(|node| node.reached || is_fenced(node))
+            .map(|node| node.node)
+            .collect();
         let mut awaited = BTreeSet::<NodeId>::new();
         for Group { nodes, needed } in first.iter().chain(newest) {
             let there = nodes.iter().filter(|node| reached.contains(node)).count();
@@ -331,7 +399,7 @@ impl<P> Replication<P> {
             awaited.extend(absent());
         }
         if awaited.is_empty() {
-            return Standing::There;
+            return Standing::There { fenced: nodes.into_iter().filter(is_fenced).collect() };
         }
         let missing = nodes.iter().filter(|node| awaited.contains(&node.node)).cloned().collect();
         Standing::NotYet { nodes, missing }

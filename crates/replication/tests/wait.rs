@@ -321,6 +321,7 @@ mod tests {
     fn text(effects: &[Effect<()>]) -> String {
         match outcome(effects) {
             Some(Outcome::Propagated) => "propagated".to_owned(),
+            Some(Outcome::PropagatedWithFenced { fenced }) => format!("fenced: {fenced:?}"),
             Some(Outcome::Unsatisfiable { reason }) => format!("never: {reason}"),
             Some(Outcome::TimedOut { missing }) => {
                 assert!(missing.iter().all(|node| !node.reached && !node.why.is_empty()));

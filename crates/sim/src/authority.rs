@@ -81,6 +81,10 @@ impl Authority {
         self.newest.barrier().number > before
     }
 
+    pub(crate) fn set_lease(&mut self, lease: v1::Lease) {
+        self.propose(Command::SetLease(lease));
+    }
+
     pub(crate) fn claim(&mut self, claim: v1::ClaimNames) {
         self.propose(Command::ClaimNames(claim));
     }

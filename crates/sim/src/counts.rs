@@ -27,6 +27,8 @@ counts! {
     acknowledged,
     /// Waits that said yes.
     propagated,
+    /// Replicas that waits reported as fenced.
+    fenced,
     /// Transactions that were applied, on all nodes together.
     applied,
     /// Machines that died.

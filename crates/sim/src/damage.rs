@@ -28,7 +28,8 @@ impl World {
     /// right again.
     pub(crate) fn suffer(&mut self, damage: Damage) -> Result<(), Violation> {
         let Damage { at, random, steps } = damage;
-        let view = View { hosts: &self.hosts, control: self.authority.newest() };
+        let view =
+            View { hosts: &self.hosts, control: self.authority.newest(), now_ms: self.now_ms };
         let members: Vec<_> = view.present().map(|(at, _)| at).collect();
         let writers = view.present().filter(|(_, host)| host.role == Role::Writer).count();
         if members.len() < 3 || writers < 2 {

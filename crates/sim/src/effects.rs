@@ -91,6 +91,7 @@ impl World {
         self.tell(&Fact::Answered { at, ticket, token: None });
         let Some(wait) = self.waits.remove(&ticket) else { return };
         self.counts.propagated += u64::from(*outcome == WaitOutcome::Propagated);
+        self.counts.fenced += outcome.fenced().len() as u64;
         let clock_ms = self.hosts[at].clock(self.now_ms).ms();
         self.tell(&Fact::WaitEnded { wait: &wait, clock_ms, outcome });
     }

@@ -157,6 +157,8 @@ pub struct View<'a> {
     pub hosts: &'a [Host],
     /// The control plane's newest state.
     pub control: &'a ControlState,
+    /// The simulation's true time.
+    pub now_ms: u64,
 }
 
 impl<'a> View<'a> {

@@ -102,7 +102,8 @@ impl History {
                 format!("batch {}", dots.collect::<Vec<_>>().join(" "))
             }
             F::Heartbeat(heartbeat) => {
-                let mut news = v1::Heartbeat { hlc: 0, ..heartbeat.clone() };
+                let mut news =
+                    v1::Heartbeat { hlc: 0, probe_ms: 0, echo_ms: 0, ..heartbeat.clone() };
                 news.progress.iter_mut().for_each(|told| told.silent_ms = None);
                 if self.told.get(&(from, to)) == Some(&news) {
                     return None;

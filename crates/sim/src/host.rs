@@ -13,7 +13,7 @@ use std::{
 
 use crdt::{NodeId, VersionVector};
 use model::Timestamp;
-use node::{ControlState, Input, Joining, Node, ReplayError, Role};
+use node::{ControlState, FreshnessLimits, Input, Joining, Node, ReplayError, Role};
 
 use crate::{disk::Disk, plan::DAY_MS, release::Release};
 
@@ -127,9 +127,10 @@ impl Host {
         Ok(node)
     }
 
-    pub(crate) fn start(&mut self, now_ms: u64) -> Result<(), String> {
+    pub(crate) fn start(&mut self, now_ms: u64, limits: FreshnessLimits) -> Result<(), String> {
         self.disk.verify().map_err(|error| error.to_string())?;
-        self.node = Some(self.replayed().map_err(|error| error.to_string())?);
+        let node = self.replayed().map_err(|error| error.to_string())?;
+        self.node.insert(node).set_freshness_limits(limits);
         self.run += 1;
         self.shown_ms = self.wall(now_ms).ms();
         self.shown_at_ms = now_ms;
@@ -175,10 +176,19 @@ impl Host {
 
     /// What this host's process takes for the time.
     pub(crate) fn clock(&mut self, now_ms: u64) -> Timestamp {
-        let steady_ms = self.shown_ms + (now_ms - self.shown_at_ms);
-        self.shown_ms = steady_ms.max(self.wall(now_ms).ms());
+        self.shown_ms = self.peek_clock(now_ms).ms();
         self.shown_at_ms = now_ms;
         Timestamp::from_ms(self.shown_ms)
+    }
+
+    fn peek_clock(&self, now_ms: u64) -> Timestamp {
+        Timestamp::from_ms(self.shown_ms + (now_ms - self.shown_at_ms)).max(self.wall(now_ms))
+    }
+
+    /// Whether the node would answer a check at this moment.
+    pub(crate) fn answers_checks(&self, now_ms: u64) -> bool {
+        let now = self.peek_clock(now_ms);
+        self.node.as_ref().is_some_and(|node| node.serves() && node.check_freshness(now).is_ok())
     }
 
     pub(crate) fn set_clock(&mut self, ahead_ms: u64) {

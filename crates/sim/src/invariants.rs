@@ -19,6 +19,7 @@ mod early;
 mod features;
 mod fenced;
 mod fetched;
+mod leases;
 mod mended;
 mod names;
 mod records;
@@ -59,6 +60,7 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         Box::new(features::Features::default()),
         Box::new(fenced::Fenced),
         Box::new(fetched::Fetched),
+        Box::new(leases::Leases::default()),
         Box::new(mended::Mended),
         Box::new(names::Names::default()),
         Box::new(records::Records),

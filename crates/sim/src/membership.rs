@@ -73,6 +73,7 @@ impl World {
                 self.tell_control(at, newest);
             }
             self.announce(at);
+            self.propose_lease(at);
             self.propose_names(at, ClaimScope::Of(self.hosts[at].id));
             if leader == at {
                 self.activate(at);
@@ -105,6 +106,14 @@ impl World {
                 self.handle(at, Input::LevelTold);
             }
             self.tell_control(at, self.authority.count() - 1);
+        }
+    }
+
+    /// Proposes a replica's next lease terms. The proposal may arrive after a restart.
+    fn propose_lease(&mut self, at: usize) {
+        if let Some(lease) = self.hosts[at].node.as_ref().and_then(Node::lease_to_propose) {
+            let after_ms = if self.rng.percent(20) { self.rng.below(3_000) } else { 1 };
+            self.later(after_ms, Event::Lease(lease));
         }
     }
 

@@ -31,6 +31,9 @@ pub struct Setting {
     pub churn: bool,
     /// What all run in the beginning.
     pub release: Release,
+    /// Whether read replicas have serving leases. Each start draws a new duration.
+    #[serde(default)]
+    pub leases: bool,
 }
 
 /// A step: what happens to hosts, which are counted from 0; a number beyond counts round.
@@ -188,6 +191,7 @@ impl Plan {
             flush_ms: (1, 1 + rng.below(30)),
             churn: rng.percent(60),
             release: Release::Newer,
+            leases: seed.is_multiple_of(4),
         };
         let length_ms = rng.between(5_000, 40_000);
         let count = rng.between(20, 160);
@@ -207,6 +211,12 @@ impl Plan {
         if let Some(upgrade) = upgrade(seed, length_ms) {
             setting.release = Release::Older;
             steps.extend(upgrade);
+        }
+        if setting.leases {
+            setting.replicas = setting.replicas.max(1);
+            for _ in 0..4 {
+                steps.extend(isolation(&mut rng, &setting, length_ms));
+            }
         }
         steps.sort_by_key(|(at_ms, _)| *at_ms);
         Self { seed, setting, steps, damage: Damage::of(seed) }
@@ -231,6 +241,21 @@ fn busy(planned: Steps, rng: &mut Rng) -> Steps {
         }
         steps.push((at_ms, step));
     }
+    steps
+}
+
+/// Cuts a replica off, writes and waits. The waiting host's clock jumps meanwhile.
+fn isolation(rng: &mut Rng, setting: &Setting, length_ms: u64) -> Steps {
+    let (at, replica) = (rng.index(setting.writers), setting.writers + rng.index(setting.replicas));
+    let mended_ms = rng.below(length_ms);
+    let cut_ms = mended_ms + 2_500;
+    let mut steps = vec![(mended_ms, Step::Mend), (cut_ms, Step::Split { sides: 1 << replica })];
+    for _ in 0..8 {
+        steps.push((cut_ms + 1, Step::Call { at, call: Call::some(rng) }));
+        steps.push((cut_ms + 70, Step::Wait { at, random: rng.number(), for_ms: 8_000 }));
+    }
+    let jump = Step::SetClock { at, ahead_ms: rng.below(2 * DAY_MS) };
+    steps.push((cut_ms + rng.below(2_000), jump));
     steps
 }
 

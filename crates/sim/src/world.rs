@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crdt::{Dot, NodeId};
-use node::{ControlState, Effect, Input, Node, Role, Scope, Stage};
+use node::{ControlState, Effect, FreshnessLimits, Input, Node, Role, Scope, Stage};
 use wire::v1;
 
 use crate::{
@@ -41,6 +41,7 @@ pub(crate) enum Event {
     Sync { at: usize },
     File { at: usize, run: u64, effect: Box<Effect> },
     Claim(v1::ClaimNames),
+    Lease(v1::Lease),
     Dial { at: usize },
     Deliver { from: usize, to: usize },
     Late { from: usize, to: usize, session: u64, frame: v1::Frame },
@@ -56,6 +57,8 @@ pub struct World {
     pub(crate) log_bytes_max: u64,
     events: BTreeMap<(u64, u64), Event>,
     decided: u64,
+    /// Draws the lease for each start of a host; `None` in a cluster without leases.
+    lease_rng: Option<Rng>,
     pub(crate) hosts: Vec<Host>,
     pub(crate) authority: Authority,
     pub(crate) network: Network,
@@ -81,6 +84,7 @@ impl World {
             log_bytes_max: [0, 6_000, u64::MAX][(plan.seed % 3) as usize],
             events: BTreeMap::new(),
             decided: 0,
+            lease_rng: plan.setting.leases.then(|| Rng::new(plan.seed)),
             hosts: Vec::new(),
             authority: Authority::new(plan.setting.release),
             network: Network::default(),
@@ -171,7 +175,8 @@ impl World {
     /// name is, and nothing is pending: no stream either that only one end knows to be dead. The
     /// other end gives it up after a while, and opens one in its place.
     fn is_calm(&self) -> bool {
-        let view = View { hosts: &self.hosts, control: self.authority.newest() };
+        let view =
+            View { hosts: &self.hosts, control: self.authority.newest(), now_ms: self.now_ms };
         let mut vectors = BTreeSet::new();
         let settled = view.present().all(|(_, host)| {
             vectors.insert(host.on_disk.to_string());
@@ -228,6 +233,7 @@ impl World {
                 self.counts.claims += claim.claims.len() as u64;
                 self.authority.claim(claim);
             }
+            Event::Lease(lease) => self.authority.set_lease(lease),
             Event::Dial { at } => {
                 self.dial(at);
                 let pause_ms = self.rng.between(50, 2_000);
@@ -311,7 +317,11 @@ impl World {
         if host.node.is_some() || host.retired {
             return;
         }
-        if let Err(why) = host.start(now_ms) {
+        // A lease must outlast a probe's round trip and a flush.
+        let shortest_ms = 500 + 4 * (self.setting.delay_ms.1 + self.setting.flush_ms.1);
+        let factor = self.lease_rng.as_mut().map_or(0, |rng| [0, 1, 1, 1, 3][rng.index(5)]);
+        let limits = FreshnessLimits { max_staleness_ms: 0, lease_ms: factor * shortest_ms };
+        if let Err(why) = host.start(now_ms, limits) {
             return self.tell(&Fact::Unusable { at, why: &why });
         }
         self.tell(&Fact::Started { at });
@@ -369,6 +379,7 @@ impl World {
         let host = &mut self.hosts[at];
         let clock = host.clock(now_ms);
         let Some(node) = &mut host.node else { return };
+        node.set_monotonic_ms(now_ms);
         let effects = node.handle(clock, input);
         for (node, seq) in &node.vector().dots {
             crdt::advance(&mut host.received, Dot::new(*node, *seq));
@@ -403,7 +414,8 @@ impl World {
         if self.violation.is_some() {
             return;
         }
-        let view = View { hosts: &self.hosts, control: self.authority.newest() };
+        let view =
+            View { hosts: &self.hosts, control: self.authority.newest(), now_ms: self.now_ms };
         for invariant in &mut self.invariants {
             if let Err(what) = invariant.see(view, fact) {
                 let (invariant, at_ms) = (invariant.name(), self.now_ms);

@@ -13,9 +13,9 @@ fn every_seed_keeps_every_promise() {
         assert_eq!(done.outcome, Ok(()), "cargo run --release -p sim -- --seed {seed}");
         total += done.counts;
     }
-    let Counts { acknowledged, propagated, applied: _, .. } = total;
+    let Counts { acknowledged, propagated, fenced, .. } = total;
     let Counts { crashes, torn, installed, outdated, .. } = total;
-    assert!(acknowledged > 400 && propagated > 75, "{total:?}");
+    assert!(acknowledged > 400 && propagated > 75 && fenced > 0, "{total:?}");
     assert!(crashes > 75 && torn > 10, "{total:?}");
     assert!(installed > 30 && outdated > 10, "{total:?}");
     let Counts { joined, removed, barriers, claims, .. } = total;

@@ -58,6 +58,7 @@ impl ControlState {
             names,
             barrier,
             feature_level,
+            leases,
         } = self;
         v1::ControlState {
             cluster_id: cluster_id.clone(),
@@ -88,6 +89,7 @@ impl ControlState {
             names: Some(name::to_message(names)),
             barrier: barrier::to_message(barrier),
             feature_level: *feature_level,
+            leases: leases.values().copied().collect(),
         }
     }
 
@@ -153,6 +155,7 @@ impl ControlState {
             names: names.into(),
             barrier: barrier::from_message(message.barrier.as_ref()).ok_or(Field("barrier"))?,
             feature_level: message.feature_level,
+            leases: message.leases.iter().map(|lease| (NodeId(lease.node), *lease)).collect(),
         })
     }
 }

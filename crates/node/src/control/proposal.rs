@@ -58,6 +58,7 @@ pub fn may_propose(
         // A read replica may leave by itself.
         Command::RemoveNode(remove) => own(remove.node).or(writer),
         Command::UpdateNode(update) => own(update.node),
+        Command::SetLease(lease) => own(lease.node),
         Command::KeepNode(keep) => writer.and_then(|()| own(keep.node)),
         Command::ClaimNames(claim) => writer.and_then(|()| own(claim.node)),
         Command::AdvanceBarrier(_)

@@ -87,6 +87,7 @@ impl ControlState {
         (self.ca_certificate, self.ca_key) = (ca_certificate, Some(ca_key));
         self.key_ring.token_mac_key = token_mac_key.to_vec();
         self.join_tokens.clear();
+        self.leases.clear();
         self.answers = Answers::default();
         // A peer's snapshot can be ahead of Raft, and a state ignores barrier numbers it has seen.
         self.barrier.number = self.barrier.number.max(data.collected);

@@ -189,6 +189,7 @@ impl ControlState {
         if self.roster.contains_key(&node) && last_writer {
             return Err(ControlRefusal::LastWriter);
         }
+        self.leases.remove(&node);
         self.change(node, |entry| entry.state = NodeState::Removed)
     }
 

@@ -66,6 +66,8 @@ const REQUEST_ID: &str = "x-amzn-requestid";
 pub const TOKEN: &str = "x-writ-consistency-token";
 /// The ids of the open conflicts about what an answer shows, with commas between them.
 const CONTESTED: &str = "x-writ-contested";
+/// Lists the read replicas that a wait reported as fenced.
+const FENCED: &str = "x-writ-fenced";
 
 /// Names the action of a request that is JSON.
 const TARGET: &str = "x-amz-target";
@@ -286,7 +288,7 @@ impl Handler for AwsHttp {
         let span = tracing::info_span!("aws", request_id, action = Empty, code = Empty);
         crate::observability::traces::continue_trace(&span, request.headers());
         let answer = self.answer(client, request, &request_id).instrument(span.clone()).await;
-        let Answer { body, content_type, status, token, action, code, contested } = answer;
+        let Answer { body, content_type, status, token, action, code, contested, fenced } = answer;
         span.record("action", action).record("code", code);
         let labels = metrics::Request { api: "aws", op: action, code };
         self.core.metrics().answered(labels, started.elapsed());
@@ -298,8 +300,10 @@ impl Handler for AwsHttp {
         headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(content_type));
         let contested: Vec<String> = contested.iter().map(ToString::to_string).collect();
         let contested = (!contested.is_empty()).then(|| (CONTESTED, contested.join(",")));
-        for (name, value) in [(REQUEST_ID, request_id), (TOKEN, token)].into_iter().chain(contested)
-        {
+        let fenced: Vec<String> = fenced.iter().map(ToString::to_string).collect();
+        let fenced = (!fenced.is_empty()).then(|| (FENCED, fenced.join(",")));
+        let always = [(REQUEST_ID, request_id), (TOKEN, token)];
+        for (name, value) in always.into_iter().chain(contested).chain(fenced) {
             if let Ok(value) = HeaderValue::try_from(value) {
                 headers.insert(name, value);
             }

@@ -10,13 +10,12 @@ use identity::{
     Error, Identity, Reply, RequestContext,
     sts::{federation::Unsigned, saml_assertion, web_identity},
 };
-use node::Node;
 
 pub use super::refusal::NoSession;
 use crate::{
     authn::oidc::{TrustError, Verifier},
     config::WebIdentity,
-    engine::handle::{Core, NoAnswer},
+    engine::handle::Core,
     runtime::{clock, random},
 };
 
@@ -53,9 +52,7 @@ pub async fn answer(
     request: &RequestContext,
     call: &Federated,
 ) -> Result<(Reply, String), NoSession> {
-    if !core.peek(Node::serves)? {
-        return Err(NoAnswer::NotServing.into());
-    }
+    core.peek(|node| core.check_serving(node))??;
     match call {
         Federated::WebIdentity(call) => {
             let token = federation.verifier.verify(core, call).await?;

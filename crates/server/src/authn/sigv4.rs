@@ -175,10 +175,8 @@ impl Authenticator {
     }
 
     fn peek_serving<T>(&self, read: impl FnOnce(&Node) -> T) -> Result<T, NoAnswer> {
-        self.cluster
-            .core
-            .peek(|node| node.serves().then(|| read(node)))?
-            .ok_or(NoAnswer::NotServing)
+        let core = &self.cluster.core;
+        core.peek(|node| core.check_serving(node).map(|()| read(node)))?
     }
 
     async fn verify(&self, signed: &SignedRequest) -> Result<Caller, Unauthenticated> {

@@ -74,12 +74,12 @@ impl Cluster {
         member(&self.core, &self.local, fingerprint)
     }
 
-    /// Whether this node is a serving member: joined, caught up and not removed.
+    /// Whether this node may answer clients ([`Core::check_serving`]).
     ///
     /// # Errors
     /// When the node is stopping.
     pub fn serves(&self) -> Result<bool, Stopping> {
-        self.core.peek(Node::serves)
+        self.core.peek(|node| self.core.check_serving(node).is_ok())
     }
 
     /// How to reach another node.

@@ -125,6 +125,7 @@ async fn serve(
 ) -> Result<(), ServerError> {
     let Ready { home, store, ahead: _, kek, init } = ready;
     let metrics = probes.metrics.clone();
+    node.set_freshness_limits(config.checks.freshness_limits());
     node.set_quotas(config.quotas().unwrap_or_default());
     let (core, task) = handle::new(node, store.handle(), Arc::clone(&metrics));
     let mut panics = panics::watch();

@@ -117,6 +117,14 @@ pub struct Flags {
     /// The size of the cache of compiled policies, in bytes.
     #[arg(long, env = "WRIT_CHECKS_PREPARED_BYTES_MAX")]
     pub checks_prepared_bytes_max: Option<u64>,
+    /// Refuse checks and report not ready unless the node has caught up with half of the writers
+    /// within this many milliseconds: at least 100, or 0 for no bound.
+    #[arg(long, env = "WRIT_CHECKS_MAX_STALENESS_MS")]
+    pub checks_max_staleness_ms: Option<u64>,
+    /// A read replica's serving lease, from 500 to 60000 milliseconds, or 0 for none. A cut-off
+    /// replica stops serving after this time, and waits report it as fenced. Writers ignore it.
+    #[arg(long, env = "WRIT_CHECKS_LEASE_MS")]
+    pub checks_lease_ms: Option<u64>,
     /// OpenID Connect issuers whose JSON Web Key Set the node reads from a file instead of fetching
     /// it, each as `https://ISSUER=FILE`.
     #[arg(long, env = "WRIT_WEB_IDENTITY_KEY_FILES", value_delimiter = ',')]
@@ -205,6 +213,8 @@ impl Config {
         set(&mut self.snapshots.log_bytes_max, flags.snapshot_log_bytes_max);
         set(&mut self.snapshots.check_every_s, flags.snapshot_check_every_s);
         set(&mut self.checks.prepared_bytes_max, flags.checks_prepared_bytes_max);
+        set(&mut self.checks.max_staleness_ms, flags.checks_max_staleness_ms);
+        set(&mut self.checks.lease_ms, flags.checks_lease_ms);
         let web_identity = &mut self.web_identity;
         if !flags.web_identity_key_files.is_empty() {
             web_identity.key_files = flags.web_identity_key_files;

@@ -160,11 +160,21 @@ impl Default for Snapshots {
 pub struct Checks {
     /// Policies of principals that were asked about are kept prepared, up to so many bytes.
     pub prepared_bytes_max: u64,
+    /// The staleness beyond which the node refuses checks; 0 means no bound.
+    pub max_staleness_ms: u64,
+    /// The duration of a read replica's serving lease; 0 means no lease.
+    pub lease_ms: u64,
 }
 
 impl Default for Checks {
     fn default() -> Self {
-        Self { prepared_bytes_max: 256 << 20 }
+        Self { prepared_bytes_max: 256 << 20, max_staleness_ms: 0, lease_ms: 0 }
+    }
+}
+
+impl Checks {
+    pub(crate) fn freshness_limits(&self) -> node::FreshnessLimits {
+        node::FreshnessLimits { max_staleness_ms: self.max_staleness_ms, lease_ms: self.lease_ms }
     }
 }
 
@@ -358,6 +368,10 @@ impl Config {
             rule
         } else if self.snapshots.every_records == 0 || self.snapshots.every_bytes == 0 {
             "`snapshots.every_records` and `snapshots.every_bytes` are at least 1"
+        } else if !matches!(self.checks.max_staleness_ms, 0 | 100..=604_800_000) {
+            "`checks.max_staleness_ms` is 0 (no bound) or from 100 to 604800000"
+        } else if !matches!(self.checks.lease_ms, 0 | 500..=60_000) {
+            "`checks.lease_ms` is 0 (no lease) or from 500 to 60000"
         } else if self.snapshots.check_every_s == 0 {
             "`snapshots.check_every_s` is at least 1"
         } else if !self.audit.are_possible() {

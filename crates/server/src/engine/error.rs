@@ -44,6 +44,9 @@ pub enum NoAnswer {
     /// Its state may lack what waits have vouched for, or be wrong ([`node::Node::serves`]).
     #[error("this node is not serving: it is joining, under repair, outdated or removed")]
     NotServing,
+    /// The node is past its staleness bound, or has no serving lease.
+    #[error(transparent)]
+    Stale(#[from] node::Stale),
     /// The node does not answer any more.
     #[error(transparent)]
     Stopping(#[from] Stopping),

@@ -11,6 +11,7 @@
 //! Start reading at [`Task::run`].
 
 mod files;
+mod freshness;
 mod journal;
 mod task;
 
@@ -291,8 +292,8 @@ impl Core {
     /// # Errors
     /// When the node does not serve in the state that would be read.
     pub fn look_to_answer<T>(&self, read: impl FnOnce(&Node) -> T) -> Result<(T, Seen), NoAnswer> {
-        let (value, seen) = self.look(|node| node.serves().then(|| read(node)))?;
-        Ok((value.ok_or(NoAnswer::NotServing)?, seen))
+        let (value, seen) = self.look(|node| self.check_serving(node).map(|()| read(node)))?;
+        Ok((value?, seen))
     }
 
     /// As [`Self::read`], for the same.
@@ -485,6 +486,7 @@ impl Core {
             let conflicts = node.identity().conflict_counts();
             let provisional = node.identity().provisional_names();
             let staleness_ms = node.staleness_ms(self.now());
+            metrics.stale.set(u64::from(self.check_freshness(node).is_err()));
             metrics.mending.set(u64::from(node.is_mending()));
             metrics.mended.set(node.mended_slots());
             (node.applied_lsn(), node.unstable(), staleness_ms, conflicts, provisional)

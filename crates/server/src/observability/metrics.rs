@@ -106,6 +106,8 @@ pub struct Metrics {
     pub names_provisional: Count,
     /// Seconds that checks here may be behind.
     pub staleness: Seconds,
+    /// 1 while the node is past its staleness bound or has no serving lease.
+    pub stale: Count,
     /// Seconds from asking until a change had propagated.
     pub propagation: Histogram,
     /// Waits, by how they ended.
@@ -202,6 +204,7 @@ impl Default for Metrics {
             conflicts: Family::default(),
             names_provisional: Count::default(),
             staleness: Gauge::default(),
+            stale: Gauge::default(),
             propagation: seconds(),
             waits: Family::default(),
             waits_open: Gauge::default(),
@@ -263,6 +266,7 @@ impl Metrics {
         let provisional = "Names that are not yet confirmed or lost";
         add(r, "names_provisional", provisional, &self.names_provisional);
         add(r, "staleness_seconds", "How far checks may be behind", &self.staleness);
+        add(r, "stale", "Whether checks are refused as too stale", &self.stale);
         add(r, "propagation_seconds", "Time to propagate", &self.propagation);
         add(r, "wait_outcomes", "How waits ended", &self.waits);
         add(r, "waits_open", "Waits under way", &self.waits_open);

@@ -8,7 +8,7 @@
 
 use std::{
     sync::{Mutex, PoisonError},
-    time::{Instant, SystemTime},
+    time::{Duration, Instant, SystemTime},
 };
 
 use model::Timestamp;
@@ -27,6 +27,7 @@ type Source = Box<dyn Fn() -> (Timestamp, Instant) + Send + Sync>;
 pub struct Clock {
     source: Source,
     shown: Mutex<Shown>,
+    started: Instant,
 }
 
 #[derive(Clone, Copy)]
@@ -45,12 +46,18 @@ impl Clock {
     /// Starts with the time that `source` tells.
     pub(crate) fn of(source: Source) -> Self {
         let (time, at) = source();
-        Self { source, shown: Mutex::new(Shown { time, at }) }
+        Self { source, shown: Mutex::new(Shown { time, at }), started: at }
     }
 
     /// What the wall clock says, also after it was set back.
     pub fn wall(&self) -> Timestamp {
         (self.source)().0
+    }
+
+    /// Returns the milliseconds since the start. Unlike [`Self::now`], it never jumps forwards.
+    pub fn monotonic_ms(&self) -> u64 {
+        let elapsed = (self.source)().1.saturating_duration_since(self.started);
+        u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX)
     }
 
     /// The time.
@@ -69,17 +76,15 @@ impl Shown {
         let elapsed = at.saturating_duration_since(self.at).as_millis();
         let elapsed = u64::try_from(elapsed).unwrap_or(u64::MAX);
         let steady = self.time.plus_ms(elapsed);
-        if elapsed > 0 || wall > steady {
-            // Below a millisecond `at` stays, so that short calls add up.
-            self.at = at;
-            self.time = steady.max(wall);
-        }
+        // INVARIANT: fractions of a millisecond carry over. A slow clock would extend a lease.
+        self.at = if wall > steady { at } else { self.at + Duration::from_millis(elapsed) };
+        self.time = steady.max(wall);
     }
 }
 
 #[cfg(test)]
 pub(crate) mod tests {
-    use std::{sync::Arc, time::Duration};
+    use std::sync::Arc;
 
     use super::*;
 
@@ -105,6 +110,16 @@ pub(crate) mod tests {
                 (Timestamp::from_ms(wall_ms), at)
             }))
         }
+    }
+
+    #[test]
+    fn it_keeps_its_rate_while_the_wall_clock_is_behind() {
+        let start = Instant::now();
+        let mut shown = Shown { time: Timestamp::from_ms(9_000), at: start };
+        for step in 1..=100 {
+            shown.advance(Timestamp::from_ms(0), start + Duration::from_micros(1_900) * step);
+        }
+        assert_eq!(shown.time.ms(), 9_190);
     }
 
     #[test]

@@ -124,6 +124,8 @@ pub struct Answer {
     pub code: &'static str,
     /// Open conflicts about what it shows: of a contested value it has one side.
     pub contested: Vec<ConflictId>,
+    /// The read replicas that the call's wait reported as fenced.
+    pub fenced: Vec<crdt::NodeId>,
 }
 
 /// A reply, the token of the state that it is from, and the conflicts about what it shows.
@@ -131,11 +133,12 @@ struct Done {
     reply: Reply,
     token: String,
     contested: Vec<ConflictId>,
+    fenced: Vec<crdt::NodeId>,
 }
 
 impl From<(Reply, String)> for Done {
     fn from((reply, token): (Reply, String)) -> Self {
-        Self { reply, token, contested: Vec::new() }
+        Self { reply, token, contested: Vec::new(), fenced: Vec::new() }
     }
 }
 
@@ -212,10 +215,11 @@ async fn recorded(dispatcher: Arc<Dispatcher>, request: Request, _held: impl Sen
     let converted = result.as_ref().ok().filter(|_| format.converts(service));
     let converted = converted.map(|done| aws_api::render_json(action, &done.reply, &request_id));
     let (answer, error) = match result {
-        Ok(Done { reply, token, contested }) => {
+        Ok(Done { reply, token, contested, fenced }) => {
             let body = aws_api::render(service, action, &reply, &request_id);
             let (content_type, status) = (format.content_type(service), 200);
-            (Answer { body, content_type, status, token, action, code: "ok", contested }, None)
+            let code = "ok";
+            (Answer { body, content_type, status, token, action, code, contested, fenced }, None)
         }
         Err(Refused { error, token }) => (
             refused(dispatcher, service, format, action, &error, token, &request_id).await,
@@ -258,7 +262,16 @@ async fn refused(
     let body = format.error_response(service, error, request_id);
     let content_type = format.content_type(service);
     let (status, code) = (error.status, error.code);
-    Answer { body, content_type, status, token, action, code, contested: Vec::new() }
+    Answer {
+        body,
+        content_type,
+        status,
+        token,
+        action,
+        code,
+        contested: Vec::new(),
+        fenced: Vec::new(),
+    }
 }
 
 async fn carry_out(dispatcher: &Dispatcher, request: Request, call: Call) -> Result<Done, Refused> {
@@ -317,9 +330,10 @@ async fn write_and_wait(
     visible.iter().try_for_each(|scope| until::can_propagate(cluster, scope))?;
     let call = (caller.clone(), request.context.clone(), request.request_id.clone());
     let (reply, token) = write(dispatcher, request, caller, command).await?;
+    let mut fenced = Vec::new();
     let waited = async {
         if let Some(scope) = visible {
-            until::propagated(cluster, scope, &token).await?;
+            fenced = until::propagated(cluster, scope, &token).await?;
         }
         if confirmed { until::confirmed(cluster, &token).await } else { Ok(()) }
     };
@@ -327,7 +341,7 @@ async fn write_and_wait(
         withdraw::withdraw(cluster, call, &reply, &mut refused).await;
         return Err(refused);
     }
-    Ok((reply, token).into())
+    Ok(Done { reply, token, contested: Vec::new(), fenced })
 }
 
 /// Waits until this node has what a token stands for.
@@ -379,7 +393,7 @@ async fn answer(
     let reply =
         reply.and_then(|reply| with_report(dispatcher, caller.account, reply)).and_then(signed);
     match reply {
-        Ok(reply) => Ok(Done { reply, token, contested }),
+        Ok(reply) => Ok(Done { reply, token, contested, fenced: Vec::new() }),
         Err(error) => Err(Refused { error, token: Some(token) }),
     }
 }
@@ -561,6 +575,7 @@ fn command_error(error: &CommandError) -> ApiError {
 pub fn outcome_name(outcome: &WaitOutcome) -> &'static str {
     match outcome {
         WaitOutcome::Propagated => "propagated",
+        WaitOutcome::PropagatedWithFenced { .. } => "propagated_with_fenced",
         WaitOutcome::TimedOut { .. } => "timed_out",
         WaitOutcome::Unsatisfiable { .. } => "unsatisfiable",
     }

@@ -3,7 +3,7 @@
 //! **Must not know:** how a node comes to serve.
 
 use crdt::{Dot, VersionVector, advance, dominates};
-use node::{Scope, Stage, WaitOutcome};
+use node::{Scope, Stage};
 
 use super::Invariant;
 use crate::fact::{Fact, View};
@@ -18,7 +18,8 @@ impl Invariant for Begins {
     }
 
     fn see(&mut self, view: View<'_>, fact: &Fact<'_>) -> Result<(), String> {
-        if let Fact::WaitEnded { wait, outcome: WaitOutcome::Propagated, .. } = fact
+        if let Fact::WaitEnded { wait, outcome, .. } = fact
+            && outcome.is_success()
             && matches!(wait.scope, Scope::All | Scope::Serving)
             && wait.stage == Stage::Visible
         {
@@ -29,7 +30,7 @@ impl Invariant for Begins {
         if let Fact::Handled { at } = fact
             && view.present().any(|(host, _)| host == *at)
             && let Some(node) = &view.hosts[*at].node
-            && node.serves()
+            && view.hosts[*at].answers_checks(view.now_ms)
             && !dominates(node.vector(), &self.0)
         {
             return Err(format!("host {at} serves without all of {}", self.0));

@@ -92,7 +92,7 @@ impl Names {
         Ok(())
     }
 
-    fn ask_all(&mut self, View { hosts, control }: View<'_>) {
+    fn ask_all(&mut self, View { hosts, control, .. }: View<'_>) {
         self.asked.clear();
         for (at, host) in hosts.iter().enumerate() {
             match &host.node {

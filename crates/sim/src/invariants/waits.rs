@@ -9,7 +9,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crdt::{Dot, NodeId, VersionVector, covers, dominates};
-use node::{NodeState, Role, RosterEntry, Scope, Stage, WaitOutcome};
+use node::{NodeState, NodeWait, Role, RosterEntry, Scope, Stage, WaitOutcome};
 
 use super::Invariant;
 use crate::{
@@ -42,7 +42,12 @@ impl Invariant for Waits {
         }
         let Fact::WaitEnded { wait, clock_ms, outcome } = fact else { return Ok(()) };
         match outcome {
-            WaitOutcome::Propagated => self.propagated(view, wait),
+            WaitOutcome::PropagatedWithFenced { .. } if wait.stage != Stage::Visible => {
+                Err(format!("{wait:?} counted a fenced replica as a copy"))
+            }
+            WaitOutcome::Propagated | WaitOutcome::PropagatedWithFenced { .. } => {
+                self.propagated(view, wait, outcome.fenced())
+            }
             WaitOutcome::TimedOut { .. } if *clock_ms < wait.deadline_ms => {
                 Err(format!("{wait:?} was given up too soon"))
             }
@@ -73,7 +78,7 @@ fn may_never_be(view: View<'_>, wait: &Wait) -> bool {
 }
 
 impl Waits {
-    fn propagated(&self, view: View<'_>, wait: &Wait) -> Result<(), String> {
+    fn propagated(&self, view: View<'_>, wait: &Wait, fenced: &[NodeWait]) -> Result<(), String> {
         let Some(node) = &view.hosts[wait.at].node else { return Ok(()) };
         let newest = node.control();
         let still =
@@ -82,6 +87,7 @@ impl Waits {
         for control in [&wait.control, newest] {
             let members: Vec<_> = control.present().filter(|entry| still(entry.node)).collect();
             if let Some(missing) = self.missing(view, wait, &members, changed && control != newest)
+                && !missing.iter().all(|id| fenced.iter().any(|node| node.node == *id))
             {
                 return Err(format!("{wait:?} said yes for {missing:?}"));
             }

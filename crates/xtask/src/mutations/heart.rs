@@ -395,8 +395,8 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "who has ceased to serve answers a call that came before",
         file: "crates/server/src/engine/handle.rs",
-        from: "node.serves().then(|| read(node))",
-        to: "Some(read(node))",
+        from: "self.check_serving(node).map(|()| read(node))",
+        to: "Ok::<_, NoAnswer>(read(node))",
         caught_by: "-p server --lib who_has_ceased_to_serve",
     },
 ];

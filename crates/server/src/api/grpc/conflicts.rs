@@ -204,7 +204,7 @@ async fn report(
         let heard = tokio::select! {
             heard = news.recv() => heard,
             // Silence would pass for there being no conflicts.
-            Ok(()) = guard.cluster.core.until(|node| !node.serves()) => {
+            Ok(()) = guard.cluster.core.until(|node| guard.cluster.core.check_serving(node).is_err()) => {
                 let _gone = events.send(Err(no_answer(NoAnswer::NotServing))).await;
                 return;
             }

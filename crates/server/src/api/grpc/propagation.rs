@@ -270,7 +270,7 @@ async fn outcome(
     let metrics = guard.cluster.core.metrics();
     let result = outcome_name(&outcome);
     metrics.waits.get_or_create(&metrics::Outcome { result }).inc();
-    if outcome == WaitOutcome::Propagated {
+    if outcome.is_success() {
         metrics.propagation.observe(started.elapsed().as_secs_f64());
     }
     let mut outcome = wire_outcome(outcome);
@@ -310,9 +310,11 @@ async fn end(
         }
     };
     match (outcome, names) {
-        (WaitOutcome::Propagated, Some(names)) => {
+        (outcome, Some(names)) if outcome.is_success() => {
             let left = deadline.saturating_duration_since(Instant::now());
-            name_claims::decided(&guard.cluster, &names, left).await.map(names_outcome)
+            let verdict = name_claims::decided(&guard.cluster, &names, left).await?;
+            let (of_names, reason) = names_outcome(verdict);
+            Ok((if of_names.is_success() { outcome } else { of_names }, reason))
         }
         (outcome, _) => Ok((outcome, String::new())),
     }
@@ -355,13 +357,16 @@ fn node_wait(wait: &NodeWait) -> v1::NodeWait {
 }
 
 fn wire_outcome(outcome: WaitOutcome) -> v1::WaitOutcome {
+    let fenced = outcome.fenced().iter().map(node_wait).collect();
     let (result, missing, reason) = match outcome {
-        WaitOutcome::Propagated => (WireResult::Propagated, Vec::new(), String::new()),
+        WaitOutcome::Propagated | WaitOutcome::PropagatedWithFenced { .. } => {
+            (WireResult::Propagated, Vec::new(), String::new())
+        }
         WaitOutcome::TimedOut { missing } => (WireResult::TimedOut, missing, String::new()),
         WaitOutcome::Unsatisfiable { reason } => (WireResult::Unsatisfiable, Vec::new(), reason),
     };
     let missing = missing.iter().map(node_wait).collect();
-    v1::WaitOutcome { result: result.into(), missing, reason, ..v1::WaitOutcome::default() }
+    v1::WaitOutcome { result: result.into(), missing, reason, fenced, ..v1::WaitOutcome::default() }
 }
 
 #[cfg(test)]

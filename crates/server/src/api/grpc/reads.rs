@@ -71,7 +71,8 @@ impl ReadCalls {
 }
 
 fn reply(answer: Answer) -> v1::QueryReply {
-    let Answer { body, content_type: _, status, token, action: _, code: _, contested } = answer;
+    let Answer { body, content_type: _, status, token, action: _, code: _, contested, fenced: _ } =
+        answer;
     v1::QueryReply {
         status: u32::from(status),
         xml: body.into_bytes(),
@@ -129,6 +130,7 @@ mod tests {
             action: "GetUser",
             code: "ok",
             contested: vec![id.parse().unwrap()],
+            fenced: Vec::new(),
         };
         assert_eq!(reply(answer).contested, [id]);
     }

@@ -47,7 +47,18 @@ pub(crate) fn conditions(
         Condition { name: "member", missing: member },
         Condition { name: "state", missing: state },
         Condition { name: "audit", missing: missing(failing, "audit journal writes fail") },
+        Condition { name: "freshness", missing: why_stale(cluster) },
     ]
+}
+
+fn why_stale(cluster: &Cluster) -> Option<String> {
+    let why = cluster.core.peek(|node| {
+        if node.is_lease_unrecorded() {
+            return Some("the control plane has not recorded the serving lease yet".to_owned());
+        }
+        cluster.core.check_freshness(node).err().map(|stale| stale.to_string())
+    });
+    why.unwrap_or_else(|stopping| Some(stopping.to_string()))
 }
 
 pub(crate) fn refresh_gauges(cluster: &Cluster, store: &StoreHandle) {

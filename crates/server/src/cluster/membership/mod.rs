@@ -3,6 +3,7 @@
 pub mod activation;
 pub mod drain;
 pub mod fence;
+pub mod lease;
 pub mod peer_reported;
 pub mod removal;
 pub mod replacement;

@@ -10,7 +10,7 @@ use super::ServerError;
 use crate::{
     cluster::{
         Cluster, backup, gc_barrier,
-        membership::{activation, drain, fence, removal, replacement},
+        membership::{activation, drain, fence, lease, removal, replacement},
         name_claims, streams,
     },
     config::{Config, Role},
@@ -38,6 +38,7 @@ pub(super) fn spawn(
     tasks.spawn("stability", done(gc_barrier::agree(Arc::clone(cluster), stop.clone())));
     tasks.spawn("staying", done(drain::stay(Arc::clone(cluster), stop.clone())));
     tasks.spawn("names", done(name_claims::claim(Arc::clone(cluster), stop.clone())));
+    tasks.spawn("lease", done(lease::record(Arc::clone(cluster), stop.clone())));
     let addresses = (config.grpc_address(), config.aws_address());
     tasks.spawn(
         "announcement",

@@ -350,6 +350,7 @@ impl Task {
         let (id, durable_lsn, is_awaited) = {
             let shared = Arc::clone(&self.shared);
             let mut node = shared.node.write().unwrap_or_else(PoisonError::into_inner);
+            node.set_monotonic_ms(shared.clock.monotonic_ms());
             for input in inputs {
                 effects.extend(node.handle(now, input));
             }

@@ -40,7 +40,7 @@ pub(super) async fn everywhere(
         return answered;
     };
     let (why, nodes) = match wait(cluster, Scope::Serving, token, READ_PROPAGATES_WITHIN).await? {
-        Ok(()) => return answered,
+        Ok(fenced) => return answered.map(|done| Done { fenced, ..done }),
         Err(Missing { why, nodes }) => (why, nodes),
     };
     let entity = answered.as_ref().ok().and_then(|done| done.reply.entity());
@@ -63,14 +63,14 @@ pub(super) fn can_propagate(cluster: &Cluster, scope: &Scope) -> Result<(), Refu
     Err(ApiError::invalid_input(message).into())
 }
 
-/// Waits until a write is where it should be.
+/// Waits until a write is visible in a scope, and returns the fenced replicas.
 pub(super) async fn propagated(
     cluster: &Cluster,
     scope: Scope,
     token: &str,
-) -> Result<(), Refused> {
+) -> Result<Vec<NodeId>, Refused> {
     let why = match wait(cluster, scope, token, PROPAGATE_WITHIN).await {
-        Ok(Ok(())) => return Ok(()),
+        Ok(Ok(fenced)) => return Ok(fenced),
         Ok(Err(missing)) => missing.why,
         // INVARIANT: a write that was made never gets a 5xx, because SDKs would repeat it.
         Err(refused) => refused.error.message,
@@ -91,13 +91,13 @@ struct Missing {
     nodes: Vec<NodeId>,
 }
 
-/// Waits until a state is visible in a scope.
+/// Waits until a state is visible in a scope, and returns the fenced replicas.
 async fn wait(
     cluster: &Cluster,
     scope: Scope,
     token: &str,
     timeout: Duration,
-) -> Result<Result<(), Missing>, Refused> {
+) -> Result<Result<Vec<NodeId>, Missing>, Refused> {
     let started = Instant::now();
     let vector = cluster.core.peek(|node| node.open_token(token))?;
     let vector = vector.map_err(|error| ApiError::service_unavailable(error.to_string()))?;
@@ -108,9 +108,9 @@ async fn wait(
     let result = outcome_name(&outcome);
     metrics.waits.get_or_create(&metrics::Outcome { result }).inc();
     Ok(match outcome {
-        WaitOutcome::Propagated => {
+        WaitOutcome::Propagated | WaitOutcome::PropagatedWithFenced { .. } => {
             metrics.propagation.observe(started.elapsed().as_secs_f64());
-            Ok(())
+            Ok(outcome.fenced().iter().map(|node| node.node).collect())
         }
         WaitOutcome::TimedOut { missing } => {
             let why = missing.iter().map(|node| format!("node {}: {}", node.node, node.why));

@@ -1,0 +1,106 @@
+//! Freshness probes: a node proves how recently it had every write that the writers had.
+//!
+//! The node puts its clock reading in a heartbeat. A writer echoes the reading beside its own
+//! version vector. Once that vector is durable here, the node is as fresh as the reading.
+//!
+//! **Invariants.** A proof dates from the sending of the probe, so a delayed reply proves only an
+//! old state. No clock is compared with another node's. Proofs do not survive a restart.
+//!
+//! **Must not know:** which requests a stale node refuses.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use crdt::{VersionVector, dominates};
+
+use crate::{NodeId, Progress, Replication};
+
+/// The longest time between probes. It is below the idle interval, so probes and their replies
+/// replace the idle heartbeats.
+const PROBE_MS_MAX: u64 = 180;
+/// The most replies per writer that wait for their transactions to arrive.
+const PENDING_MAX: usize = 64;
+
+#[derive(Debug, Default)]
+pub(crate) struct Freshness {
+    /// The time of the newest probe; 0 for none.
+    pub(crate) probe_ms: u64,
+    every_ms: Option<u64>,
+    pending: BTreeMap<NodeId, VecDeque<(Proof, VersionVector)>>,
+    proven: BTreeMap<NodeId, Proof>,
+    quorum: Option<Proof>,
+}
+
+/// A node has every write that certain writers had at some moment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Proof {
+    /// The moment is no earlier than this, on the node's own clock.
+    pub at_ms: u64,
+    /// The writers' rosters had at least this epoch.
+    pub epoch: u64,
+}
+
+impl Freshness {
+    pub(crate) fn due_ms(&self) -> Option<u64> {
+        self.every_ms.map(|every_ms| self.probe_ms.saturating_add(every_ms))
+    }
+}
+
+impl<P> Replication<P> {
+    /// Probes often enough to prove this bound; `None` stops the probes.
+    pub fn set_freshness_bound(&mut self, bound_ms: Option<u64>) {
+        self.freshness.every_ms = bound_ms.map(|bound_ms| (bound_ms / 4).clamp(1, PROBE_MS_MAX));
+    }
+
+    /// Returns the newest proof that covers at least half of the active writers, and therefore a
+    /// member of every majority. A writer counts itself as always fresh.
+    pub fn freshness(&self) -> Option<Proof> {
+        self.freshness.quorum
+    }
+
+    pub(crate) fn probe(&mut self) {
+        self.freshness.probe_ms = self.now_ms;
+        for writer in self.origins.clone() {
+            self.send_heartbeat(writer);
+        }
+    }
+
+    /// Records that `peer` had `progress` after it received the probe of `at_ms`.
+    pub(crate) fn echoed(&mut self, peer: NodeId, at_ms: u64, progress: &Progress) {
+        if at_ms > self.freshness.probe_ms || !self.roster.is_origin(peer) {
+            return;
+        }
+        let pending = self.freshness.pending.entry(peer).or_default();
+        pending.truncate(PENDING_MAX - 1);
+        pending.push_back((Proof { at_ms, epoch: progress.epoch }, progress.durable.clone()));
+        self.confirm_freshness();
+    }
+
+    /// Accepts the replies whose transactions have become durable.
+    pub(crate) fn confirm_freshness(&mut self) {
+        if self.freshness.every_ms.is_none() {
+            return;
+        }
+        for (writer, pending) in &mut self.freshness.pending {
+            // A newer roster may have writers that this node would leave out of the quorum.
+            let is_met = |(proof, vector): &mut (Proof, VersionVector)| {
+                proof.epoch <= self.roster.epoch && dominates(self.log.durable(), vector)
+            };
+            while let Some((proof, _)) = pending.pop_front_if(is_met) {
+                self.freshness.proven.insert(*writer, proof);
+            }
+        }
+        self.freshness.quorum = self.quorum_proof();
+    }
+
+    fn quorum_proof(&self) -> Option<Proof> {
+        let own = Proof { at_ms: u64::MAX, epoch: self.roster.epoch };
+        let proof = |writer| {
+            if writer == self.me { Some(own) } else { self.freshness.proven.get(&writer).copied() }
+        };
+        let mut proofs: Vec<Proof> = self.active_writers().filter_map(proof).collect();
+        proofs.sort_by_key(|proof| std::cmp::Reverse(proof.at_ms));
+        let quorum = proofs.get(..self.active_writers().count().div_ceil(2))?;
+        let epoch = quorum.iter().map(|proof| proof.epoch).min()?;
+        Some(Proof { at_ms: quorum.last()?.at_ms, epoch })
+    }
+}

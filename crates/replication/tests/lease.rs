@@ -1,0 +1,136 @@
+//! Freshness proofs at a replica, and waits that report it as fenced.
+
+#[cfg(test)]
+mod tests {
+    use crdt::{Dot, NodeId, VersionVector};
+    use replication::{
+        Effect, Frame, Heartbeat, Hello, Item, Lease, Leases, Member, MemberState, Progress,
+        Replication, Role, Roster, Scope, Stage, WaitRequest,
+    };
+
+    const REPLICA: u32 = 4;
+    const EPOCH: u64 = 5;
+
+    type Machine = Replication<()>;
+
+    #[test]
+    fn a_late_reply_proves_only_the_time_of_its_probe() {
+        let mut replica = probing_replica();
+        report(&mut replica, 1, echo(1, 0, EPOCH));
+        assert_eq!(proven_ms(&replica), None, "one writer of three is no quorum");
+        report(&mut replica, 2, echo(2, 0, EPOCH));
+        assert_eq!(proven_ms(&replica), Some(1_000));
+    }
+
+    #[test]
+    fn a_reply_counts_once_its_writes_are_durable() {
+        let mut replica = probing_replica();
+        report(&mut replica, 1, echo(1, 1, EPOCH));
+        report(&mut replica, 2, echo(2, 0, EPOCH));
+        let (dot, deps) = (Dot::new(NodeId(1), 1), VersionVector::new());
+        let item = Item { dot, deps, bytes: (*b"x").into(), payload: () };
+        replica.frame(4_000, NodeId(1), 1, Frame::Batch(vec![item]));
+        assert_eq!(proven_ms(&replica), None);
+        replica.persisted(4_000, 1);
+        assert_eq!(proven_ms(&replica), Some(1_000));
+    }
+
+    #[test]
+    fn newcomers_unknown_rosters_and_unsent_probes_prove_nothing() {
+        for reply in [
+            Heartbeat { newcomer: true, ..echo(2, 0, EPOCH) },
+            Heartbeat { echo_ms: 1_001, ..echo(2, 0, EPOCH) },
+            echo(2, 0, EPOCH + 1),
+        ] {
+            let mut replica = probing_replica();
+            report(&mut replica, 1, echo(1, 0, EPOCH));
+            report(&mut replica, 2, reply);
+            assert_eq!(proven_ms(&replica), None);
+        }
+    }
+
+    #[test]
+    fn a_lease_is_timed_from_the_last_writer_on_the_monotonic_clock() {
+        let mut writer = waiting_writer(Stage::Visible, &[]);
+        report(&mut writer, 2, echo(2, 1, EPOCH));
+        writer.set_monotonic_ms(3_000);
+        report(&mut writer, 3, echo(3, 1, EPOCH));
+        assert!(!is_fenced_at(&mut writer, 4_019));
+        assert!(is_fenced_at(&mut writer, 4_020));
+    }
+
+    #[test]
+    fn a_fenced_replica_is_no_durable_copy() {
+        let mut writer = waiting_writer(Stage::Durable, &[3]);
+        report(&mut writer, 2, echo(2, 1, EPOCH));
+        assert!(!is_fenced_at(&mut writer, 9_000));
+    }
+
+    #[test]
+    fn a_replica_that_removed_writers_can_renew_is_not_fenced() {
+        let mut writer = waiting_writer(Stage::Visible, &[3]);
+        report(&mut writer, 2, echo(2, 1, EPOCH));
+        assert!(is_fenced_at(&mut writer, 9_000));
+        assert!(!is_fenced_at(&mut waiting_writer(Stage::Visible, &[2, 3]), 9_000));
+    }
+
+    /// Returns a node with streams to writers 1 to 3. The replica has a lease of one second.
+    fn machine(me: u32, removed: &[u32]) -> Machine {
+        let mut machine = Machine::new(NodeId(me), "c".into());
+        let changed = |node| (NodeId(node), if removed.contains(&node) { EPOCH } else { 1 });
+        let replicas = [(NodeId(REPLICA), Lease { duration_ms: 1_000, epoch: 2 })].into();
+        machine.set_leases(Leases { replicas, writer_epochs: (1..REPLICA).map(changed).collect() });
+        let member = |node| {
+            let role = if node == REPLICA { Role::Replica } else { Role::Writer };
+            let state =
+                if removed.contains(&node) { MemberState::Removed } else { MemberState::Active };
+            (NodeId(node), Member { role, state, region: String::new() })
+        };
+        machine
+            .set_roster(0, Roster { epoch: EPOCH, members: (1..=REPLICA).map(member).collect() });
+        for node in (1..REPLICA).map(NodeId) {
+            machine.peer_up(0, node, 1);
+            let hello = Hello { cluster_id: "c".into(), node, epoch: EPOCH };
+            machine.frame(0, node, 1, Frame::Hello(hello));
+        }
+        machine
+    }
+
+    fn probing_replica() -> Machine {
+        let mut replica = machine(REPLICA, &[]);
+        replica.set_freshness_bound(Some(1_000));
+        replica.tick(1_000);
+        replica
+    }
+
+    fn waiting_writer(stage: Stage, removed: &[u32]) -> Machine {
+        let mut writer = machine(1, removed);
+        writer.append(Dot::new(NodeId(1), 1), &VersionVector::new(), (*b"x").into());
+        writer.persisted(0, 1);
+        let (token, scope) = (writer.durable().clone(), Scope::node(NodeId(REPLICA)));
+        writer.wait(0, 1, WaitRequest { token, scope, stage, deadline_ms: u64::MAX });
+        writer
+    }
+
+    fn echo(writer: u32, seq: u64, epoch: u64) -> Heartbeat {
+        let durable = [Dot::new(NodeId(1), seq)].into_iter().collect();
+        let progress = vec![(NodeId(writer), Progress { durable, epoch, ..Progress::default() })];
+        Heartbeat { progress, echo_ms: 1_000, ..Heartbeat::default() }
+    }
+
+    fn report(machine: &mut Machine, from: u32, heartbeat: Heartbeat) {
+        machine.frame(4_000, NodeId(from), 1, Frame::Heartbeat(heartbeat));
+    }
+
+    fn proven_ms(machine: &Machine) -> Option<u64> {
+        machine.freshness().map(|proof| proof.at_ms)
+    }
+
+    /// Ticks with a wall clock that has jumped an hour ahead.
+    fn is_fenced_at(machine: &mut Machine, monotonic_ms: u64) -> bool {
+        machine.set_monotonic_ms(monotonic_ms);
+        machine.tick(3_600_000 + monotonic_ms).iter().any(|effect| {
+            matches!(effect, Effect::WaitOutcome { outcome, .. } if outcome.fenced().len() == 1)
+        })
+    }
+}

@@ -1,0 +1,46 @@
+//! Records a read replica's `checks.lease_ms` in Raft, so that waits can rely on it.
+//!
+//! **Must not know:** which steps change a lease safely ([`Node::lease_to_propose`]).
+
+use std::{sync::Arc, time::Duration};
+
+use node::Node;
+use wire::v1::control_command::Command;
+
+use crate::{
+    cluster::{Cluster, control},
+    engine::handle::Stopping,
+    runtime::shutdown::Stop,
+};
+
+/// The pause before the next look at the terms.
+const LOOK_EVERY: Duration = Duration::from_millis(200);
+/// The pause after a failed proposal.
+const RETRY_AFTER: Duration = Duration::from_secs(1);
+
+/// Keeps the recorded terms equal to the setting, until told to stop.
+pub async fn record(cluster: Arc<Cluster>, mut stop: Stop) {
+    tokio::select! {
+        () = stop.stopped() => {}
+        _stopping = propose_changes(&cluster) => stop.stopped().await,
+    }
+}
+
+async fn propose_changes(cluster: &Cluster) -> Result<(), Stopping> {
+    let mut accepted = None;
+    loop {
+        tokio::time::sleep(LOOK_EVERY).await;
+        let lease = cluster.core.peek(Node::lease_to_propose)?;
+        let Some(lease) = lease.filter(|_| lease != accepted) else { continue };
+        match control::propose_again(&cluster.control, Command::SetLease(lease)).await {
+            Ok(_) => {
+                tracing::info!(lease.promised_ms, lease.enforced_ms, "recorded the serving lease");
+                accepted = Some(lease);
+            }
+            Err(error) => {
+                tracing::warn!(%error, "cannot record the serving lease; retrying");
+                tokio::time::sleep(RETRY_AFTER).await;
+            }
+        }
+    }
+}
