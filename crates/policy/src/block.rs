@@ -176,6 +176,12 @@ impl Block {
         (start..end).zip(marks.iter().copied())
     }
 
+    /// Returns the position in the document of the statement that a row belongs to.
+    pub(crate) fn statement_of(&self, row: u32) -> Option<u32> {
+        let at = self.entries.partition_point(|entry| entry.rows.end <= row);
+        self.entries.get(at).map(|entry| entry.statement)
+    }
+
     /// Whether a row is about all actions on all resources, whatever else a request says.
     pub(crate) fn is_everything(&self, row: u32) -> bool {
         let Some(row) = self.rows.get(row as usize) else { return false };

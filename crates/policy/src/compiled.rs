@@ -8,9 +8,13 @@
 //!
 //! **Must not know:** who is asking, when policies change.
 
+mod extended;
+
 use std::iter;
 
 use model::fold;
+
+pub use self::extended::{Extended, RequestLayers};
 
 use crate::{
     DocumentKind, Effect, Layer, Layers, Request, ResourceLayer, Source, Verdict,
@@ -81,11 +85,9 @@ impl Compiled {
     }
 
     fn decide_within(&self, steps: u64, request: &Request<'_>) -> Verdict {
-        let mut buffer = [0; ACTION_BYTES];
-        match lower(request.action, &mut buffer) {
-            Some(action) => self.decide_folded(steps, action, request),
-            None => self.decide_folded(steps, fold(request.action).as_bytes(), request),
-        }
+        with_folded(request.action, |action| {
+            decide_folded(self.sets.iter(), steps, action, request)
+        })
     }
 
     /// A number that equal ones share, and others seldom. It holds in this process only.
@@ -109,61 +111,86 @@ impl Compiled {
         });
         size_of_val(&*self.sets) + own.sum::<usize>()
     }
+}
 
-    fn decide_folded(&self, steps: u64, action: &[u8], request: &Request<'_>) -> Verdict {
-        let budget = Budget::new(steps);
-        let asked = Asked::new(action, request, &budget);
-        // Who allows is asked on the way, so that each set is looked at once.
-        let (mut refusal, mut granted) = (None, None);
-        for (layer, policies) in &self.sets {
-            let open = refusal.is_none() && !is_spared(*layer, granted);
-            let wanted = if open { Wanted::All } else { Wanted::Denials };
-            let allows = match policies.scan(&asked, wanted) {
-                Answer::Denies if budget.is_exhausted() => break,
-                Answer::Denies => return Verdict::ExplicitDeny { layer: *layer },
+/// The sets of one decision, in evaluation order.
+trait Sets<'a>: Iterator<Item = &'a (Layer, Policies)> + Clone {}
+
+impl<'a, T: Iterator<Item = &'a (Layer, Policies)> + Clone> Sets<'a> for T {}
+
+/// Calls `decide` with the action in lower case.
+#[inline(always)]
+fn with_folded<T>(action: &str, decide: impl FnOnce(&[u8]) -> T) -> T {
+    let mut buffer = [0; ACTION_BYTES];
+    match lower(action, &mut buffer) {
+        Some(action) => decide(action),
+        None => decide(fold(action).as_bytes()),
+    }
+}
+
+fn decide_folded<'a>(
+    sets: impl Sets<'a>,
+    steps: u64,
+    action: &[u8],
+    request: &Request<'_>,
+) -> Verdict {
+    let budget = Budget::new(steps);
+    let asked = Asked::new(action, request, &budget);
+    // One pass finds both denies and allows.
+    let (mut refusal, mut granted) = (None, None);
+    for (layer, policies) in sets.clone() {
+        let open = refusal.is_none() && !is_spared(*layer, granted);
+        let wanted = if open { Wanted::All } else { Wanted::Denials };
+        let allows = match policies.scan(&asked, wanted) {
+            Answer::Denies if budget.is_exhausted() => break,
+            Answer::Denies => return Verdict::ExplicitDeny { layer: *layer },
+            Answer::Allows(allows) => allows,
+            Answer::Grants(grant) => {
+                granted = grant;
+                true
+            }
+        };
+        if open && !allows {
+            refusal = Some(Verdict::ImplicitDeny { layer: *layer });
+        }
+    }
+    if budget.is_exhausted() {
+        return decide_in_order(sets, steps, action, request);
+    }
+    refusal.unwrap_or(Verdict::Allow)
+}
+
+/// Looks for denies in all sets before it looks for allows, which needs the fewest steps.
+#[cold]
+fn decide_in_order<'a>(
+    sets: impl Sets<'a>,
+    steps: u64,
+    action: &[u8],
+    request: &Request<'_>,
+) -> Verdict {
+    let budget = Budget::new(steps);
+    let asked = Asked::new(action, request, &budget);
+    for (layer, policies) in sets.clone() {
+        if let Answer::Denies = policies.scan(&asked, Wanted::Denials) {
+            return Verdict::ExplicitDeny { layer: *layer };
+        }
+    }
+    let mut granted = None;
+    for (layer, policies) in sets {
+        let allows = is_spared(*layer, granted)
+            || match policies.scan(&asked, Wanted::All) {
+                Answer::Denies => false,
                 Answer::Allows(allows) => allows,
                 Answer::Grants(grant) => {
                     granted = grant;
                     true
                 }
             };
-            if open && !allows {
-                refusal = Some(Verdict::ImplicitDeny { layer: *layer });
-            }
+        if !allows || budget.is_exhausted() {
+            return Verdict::ImplicitDeny { layer: *layer };
         }
-        if budget.is_exhausted() {
-            return self.decide_in_order(steps, action, request);
-        }
-        refusal.unwrap_or(Verdict::Allow)
     }
-
-    /// Asks all who deny before any who allow: what is asked for nothing costs no steps.
-    #[cold]
-    fn decide_in_order(&self, steps: u64, action: &[u8], request: &Request<'_>) -> Verdict {
-        let budget = Budget::new(steps);
-        let asked = Asked::new(action, request, &budget);
-        for (layer, policies) in &self.sets {
-            if let Answer::Denies = policies.scan(&asked, Wanted::Denials) {
-                return Verdict::ExplicitDeny { layer: *layer };
-            }
-        }
-        let mut granted = None;
-        for (layer, policies) in &self.sets {
-            let allows = is_spared(*layer, granted)
-                || match policies.scan(&asked, Wanted::All) {
-                    Answer::Denies => false,
-                    Answer::Allows(allows) => allows,
-                    Answer::Grants(grant) => {
-                        granted = grant;
-                        true
-                    }
-                };
-            if !allows || budget.is_exhausted() {
-                return Verdict::ImplicitDeny { layer: *layer };
-            }
-        }
-        Verdict::Allow
-    }
+    Verdict::Allow
 }
 
 /// The parts of a layer, each of which must allow; without any it allows nothing.

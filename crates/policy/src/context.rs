@@ -54,6 +54,11 @@ impl Context {
         }
     }
 
+    /// Sets a key to a value taken from another context.
+    pub fn insert_value(&mut self, key: &str, value: ContextValue) {
+        self.set(fold(key), Some(value));
+    }
+
     fn set(&mut self, key: String, value: Option<ContextValue>) {
         match (self.place(&key), value) {
             (Ok(at), Some(value)) => {

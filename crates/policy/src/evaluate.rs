@@ -376,7 +376,7 @@ impl Source {
     }
 
     /// For each alternative its first statement that allows; none unless all have one.
-    fn allows<'a>(&'a self, request: &Request<'_>, budget: &Budget) -> Vec<Found<'a>> {
+    pub(crate) fn allows<'a>(&'a self, request: &Request<'_>, budget: &Budget) -> Vec<Found<'a>> {
         if !self.certain {
             return Vec::new();
         }

@@ -166,16 +166,56 @@ impl Index {
     fn denies_in(&self, at: usize, asked: &Asked<'_>, wanted: &mut Wanted) -> bool {
         let Some([section, after]) = self.sections.get(at..at + 2) else { return false };
         let open = after.first > section.first && (*wanted == Wanted::All || section.denies);
-        open && self.denies_among(section, after, asked, wanted)
+        let denies = |row, wanted: &mut Wanted| self.denies_at(row, asked, wanted);
+        open && self.any_candidate(section, after, asked, wanted, denies)
     }
 
-    /// [`Self::denies_in`] of a section with rows that matter, which end where the next begins.
-    fn denies_among(
+    /// Calls `found` with the document and position of each statement of `effect` that applies.
+    /// A statement with several rows can be reported several times.
+    pub(crate) fn matches(
+        &self,
+        asked: &Asked<'_>,
+        effect: Effect,
+        mut found: impl FnMut(&Block, u32),
+    ) {
+        let (denies, least) = match effect {
+            Effect::Allow => (0, Truth::True),
+            Effect::Deny => (DENIES, Truth::Unknown),
+        };
+        let mut visit = |row: usize, _: &mut Wanted| {
+            if let Some(row) = self.rows.get(row)
+                && row.verbs & DENIES == denies
+                && row.verbs & asked.verb != 0
+                && let Some((block, row)) = self.locate(*row)
+                && block.applies(row, asked, least)
+                && let Some(statement) = block.statement_of(row)
+            {
+                found(block, statement);
+            }
+            false
+        };
+        for at in self.section_of(asked).into_iter().chain([0]) {
+            if let Some([section, after]) = self.sections.get(at..at + 2) {
+                self.any_candidate(section, after, asked, &mut Wanted::All, &mut visit);
+            }
+        }
+    }
+
+    /// Returns a row's document, and its position there.
+    fn locate(&self, row: Row) -> Option<(&Block, u32)> {
+        let place = row.place();
+        let block = self.blocks.get((place >> self.row_bits) as usize)?;
+        Some((block, place & ((1 << self.row_bits) - 1)))
+    }
+
+    /// Visits the rows of a section that the resource does not rule out, until `visit` is true.
+    fn any_candidate(
         &self,
         section: &Section,
         after: &Section,
         asked: &Asked<'_>,
         wanted: &mut Wanted,
+        mut visit: impl FnMut(usize, &mut Wanted) -> bool,
     ) -> bool {
         let marks = self.marks.get(section.marks as usize..after.marks as usize);
         let marks = marks.unwrap_or_default();
@@ -193,10 +233,14 @@ impl Index {
             let (own, others) = numbers.split_at(usize::from(*count).min(numbers.len()));
             numbers = others;
             let denies = match colons.filter(|_| *place != Mark::NONE.place) {
-                None => (first..first + own.len()).any(|row| self.denies_at(row, asked, wanted)),
+                None => (first..first + own.len()).any(|row| visit(row, wanted)),
                 Some(colons) => colons.iter().any(|colon| {
                     let number = asked.marked.number_at(*colon, *place);
-                    number.is_some_and(|number| self.denies_as(number, own, first, asked, wanted))
+                    number.is_some_and(|number| {
+                        let from = own.partition_point(|other| *other < number);
+                        let mut marked = (from..).take_while(|at| own.get(*at) == Some(&number));
+                        marked.any(|at| visit(first + at, wanted))
+                    })
                 }),
             };
             if denies {
@@ -210,26 +254,6 @@ impl Index {
         false
     }
 
-    /// Whether one of a run's rows denies whose mark has this number.
-    #[inline]
-    fn denies_as(
-        &self,
-        number: u16,
-        run: &[u16],
-        first: usize,
-        asked: &Asked<'_>,
-        wanted: &mut Wanted,
-    ) -> bool {
-        let mut at = run.partition_point(|other| *other < number);
-        while run.get(at) == Some(&number) {
-            if self.denies_at(first + at, asked, wanted) {
-                return true;
-            }
-            at += 1;
-        }
-        false
-    }
-
     /// Whether a row denies; if it allows and that is wanted, only denials are from then on.
     // Few rows come to this: the search for them is faster without it inside.
     #[inline(never)]
@@ -239,10 +263,9 @@ impl Index {
         if row.verbs & asked.verb == 0 || (*wanted == Wanted::Denials && !denies) {
             return false;
         }
-        let place = row.place();
-        let Some(block) = self.blocks.get((place >> self.row_bits) as usize) else { return denies };
+        let Some((block, row)) = self.locate(*row) else { return denies };
         let least = if denies { Truth::Unknown } else { Truth::True };
-        let applies = block.applies(place & ((1 << self.row_bits) - 1), asked, least);
+        let applies = block.applies(row, asked, least);
         if applies && !denies {
             *wanted = Wanted::Denials;
         }

@@ -69,7 +69,7 @@ mod truth;
 
 pub use access::{Grant, examples, grants};
 pub use budget::DECISION_STEPS_MAX;
-pub use compiled::Compiled;
+pub use compiled::{Compiled, Extended, RequestLayers};
 pub use context::{Context, ContextValue};
 pub use document::{Document, DocumentKind};
 pub use error::{Flaw, ParseError, Position, Problem};

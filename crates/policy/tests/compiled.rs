@@ -8,7 +8,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use model::UniqueId;
 use policy::{
     CallerSession, Compiled, Context, Document, DocumentKind, Layer, Layers, Request,
-    ResourceLayer, Source, SourceLabel, TrustCaller, Verdict, evaluate,
+    RequestLayers, ResourceLayer, Source, SourceLabel, TrustCaller, Verdict, evaluate,
 };
 
 /// Decisions of an ordinary run.
@@ -117,6 +117,32 @@ const PRINCIPALS: [&str; 8] = [
     "AIDAAAAAAAAAAAAAAAAAB",
     "AROAAAAAAAAAAAAAAAOPS",
 ];
+
+#[test]
+fn request_layers_and_the_mentioned_keys_give_the_interpreters_statements() {
+    for seed in 1..=CASES / REQUESTS {
+        let mut random = Random(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1);
+        let layers = layers(&mut random);
+        let mut base = layers.clone();
+        let added = RequestLayers { session: base.session.take(), resource: base.resource.take() };
+        let compiled = Compiled::new(&base);
+        let extended = compiled.extended(&added);
+        let documents = layers.sources().flat_map(|source| &source.alternatives);
+        let keys: BTreeSet<_> = documents.flat_map(|one| one.context_keys().into_keys()).collect();
+        for _ in 0..REQUESTS {
+            let (context, mut mentioned) = (context(&mut random), Context::new());
+            for key in &keys {
+                if let Some(value) = context.get(key) {
+                    mentioned.insert_value(key, value.clone());
+                }
+            }
+            let (action, resource) = (random.pick(&ASKED_ACTIONS), random.pick(&ASKED_RESOURCES));
+            let request = Request { action, resource, context: &context };
+            let found = extended.decision(&base, &Request { context: &mentioned, ..request });
+            assert_eq!(found, evaluate(&layers, &request), "seed {seed}: {request:?}");
+        }
+    }
+}
 
 #[test]
 fn the_compiled_form_decides_as_the_interpreter_does() {
