@@ -17,9 +17,10 @@ use policy::{
 use crate::{
     Accounts, Caller, EntityType, Error, Identity, Prepared, Principal,
     authz::{
-        authorize::{allowed, find_arn},
-        effective::layers,
-        principal::{ISSUED, insert_principal, insert_time, is_for_proven, is_for_temporary},
+        authorize::find_arn,
+        principal::{ISSUED, insert_time, is_for_proven, is_for_temporary},
+        profile::Needed,
+        question::Question,
     },
     organizations::organization,
     sts::{
@@ -41,6 +42,18 @@ pub struct CheckRequest {
     pub resource: String,
     /// Condition keys. Those that are derived from the principal are not taken from here.
     pub context: Vec<(String, Vec<String>)>,
+}
+
+impl CheckRequest {
+    fn target(&self, identity: &Identity, accounts: &Accounts) -> Result<Asked, Error> {
+        let unknown =
+            || Error::NoSuchEntity { noun: EntityType::Principal, name: self.principal.clone() };
+        resolve(identity, accounts, &self.principal).ok_or_else(unknown)
+    }
+
+    fn question(&self, now: Timestamp) -> Question<'_> {
+        Question { context: &self.context, ..Question::new(&self.action, &self.resource, now) }
+    }
 }
 
 /// Decides whether a principal may do an action on a resource, by its identity policies.
@@ -69,7 +82,8 @@ pub fn check(
     now: Timestamp,
     request: &CheckRequest,
 ) -> Result<Decision, Error> {
-    by_layers(identity, accounts, now, request, |decision| decision, evaluate)
+    let target = request.target(identity, accounts)?;
+    Ok(request.question(now).interpret(identity, &target, |decision| decision, evaluate))
 }
 
 /// The verdict of [`check`], by policies that `prepared` gives of the principal: those of this
@@ -85,13 +99,19 @@ pub fn verdict(
     request: &CheckRequest,
     prepared: impl FnOnce(&Caller) -> Option<Arc<Prepared>>,
 ) -> Result<Verdict, Error> {
-    let bare = |decision: Decision| decision.verdict;
-    ask(identity, accounts, now, request, bare, |Asked { caller, session }, request| {
-        let decided = prepared(caller)?.decide(request);
-        Some(match (decided, session) {
-            (Verdict::Allow, Some(_)) => Verdict::ImplicitDeny { layer: Layer::Session },
-            (decided, _) => decided,
-        })
+    let Asked { caller, session } = &request.target(identity, accounts)?;
+    let CheckRequest { action, resource, context: given, .. } = request;
+    let mut context = context_of(identity, now, caller, session.as_ref(), given);
+    organization::insert_resource(&mut context, identity, resource, None);
+    if let Some(decision) = precluded(identity, caller, &context, action) {
+        return Ok(decision.verdict);
+    }
+    let request = Request { action, resource, context: &context };
+    Ok(match (prepared(caller).map(|prepared| prepared.decide(&request)), session) {
+        (Some(Verdict::Allow), Some(_)) => Verdict::ImplicitDeny { layer: Layer::Session },
+        (Some(decided), _) => decided,
+        (None, _) if caller.entity().is_none() => Verdict::Allow,
+        (None, _) => Verdict::ImplicitDeny { layer: Layer::Identity },
     })
 }
 
@@ -105,11 +125,12 @@ pub fn explain(
     now: Timestamp,
     request: &CheckRequest,
 ) -> Result<Explanation, Error> {
-    by_layers(identity, accounts, now, request, Explanation::bare, explain_own)
+    let target = request.target(identity, accounts)?;
+    Ok(request.question(now).interpret(identity, &target, Explanation::bare, explain_own))
 }
 
 /// What guard rails say is not the account's to read: nobody is told what would get past one.
-fn explain_own(layers: &Layers, request: &Request<'_>) -> Explanation {
+pub(crate) fn explain_own(layers: &Layers, request: &Request<'_>) -> Explanation {
     let mut explained = policy::explain(layers, request);
     if layers.guard_rails.is_some() {
         let own = Layers { guard_rails: None, ..layers.clone() };
@@ -124,51 +145,6 @@ fn explain_own(layers: &Layers, request: &Request<'_>) -> Explanation {
     explained
 }
 
-/// What `decide` makes of the principal's policies as they are.
-fn by_layers<T>(
-    identity: &Identity,
-    accounts: &Accounts,
-    now: Timestamp,
-    request: &CheckRequest,
-    bare: fn(Decision) -> T,
-    decide: fn(&Layers, &Request<'_>) -> T,
-) -> Result<T, Error> {
-    ask(identity, accounts, now, request, bare, |Asked { caller, session }, request| {
-        let mut layers = layers(identity, caller)?;
-        // A layer without a source allows nothing.
-        layers.session = session.is_some().then(Vec::new);
-        Some(decide(&layers, request))
-    })
-}
-
-/// What `decide` makes of a question, or `bare` of what no policy decides.
-fn ask<T>(
-    identity: &Identity,
-    accounts: &Accounts,
-    now: Timestamp,
-    request: &CheckRequest,
-    bare: fn(Decision) -> T,
-    decide: impl FnOnce(&Asked, &Request<'_>) -> Option<T>,
-) -> Result<T, Error> {
-    let CheckRequest { principal, action, resource, context: given } = request;
-    let asked = resolve(identity, accounts, principal).ok_or_else(|| Error::NoSuchEntity {
-        noun: EntityType::Principal,
-        name: principal.clone(),
-    })?;
-    let Asked { caller, session } = &asked;
-    let mut context = context_of(identity, now, caller, session.as_ref(), given);
-    organization::insert_resource(&mut context, identity, resource, None);
-    if let Some(decision) = precluded(identity, caller, &context, action) {
-        return Ok(bare(decision));
-    }
-    let decided = decide(&asked, &Request { action, resource, context: &context });
-    let undecided = || match caller.entity() {
-        None => allowed(),
-        Some(_) => implicit(Layer::Identity),
-    };
-    Ok(decided.unwrap_or_else(|| bare(undecided())))
-}
-
 /// The condition keys of a question about a principal.
 pub(crate) fn context_of(
     identity: &Identity,
@@ -177,29 +153,46 @@ pub(crate) fn context_of(
     session: Option<&SessionName>,
     given: &[(String, Vec<String>)],
 ) -> Context {
+    partial_context(identity, now, caller, session, given, Needed::ALL)
+}
+
+/// [`context_of`], without the keys that the policies do not mention.
+pub(crate) fn partial_context(
+    identity: &Identity,
+    now: Timestamp,
+    caller: &Caller,
+    session: Option<&SessionName>,
+    given: &[(String, Vec<String>)],
+    needed: Needed<'_>,
+) -> Context {
     let mut context = Context::new();
-    if let Principal::Role(_) = caller.principal {
+    if let Principal::Role(_) = caller.principal
+        && needed.groups.providers
+    {
         // The session may come from a built-in provider. Keys in `given` override these.
         built_in::KEY_PREFIXES.iter().for_each(|prefix| context.insert_unknown_under(prefix));
     }
-    insert_time(&mut context, now);
+    if needed.groups.time {
+        insert_time(&mut context, now);
+    }
     for (key, values) in given {
         if !is_derived(key) {
             context.insert_many(key, values.clone());
         }
     }
-    insert_principal(&mut context, identity, caller, now);
+    needed.insert_principal(&mut context, identity, caller, now);
     match caller.principal {
         Principal::Role(id) => {
             insert_session(&mut context, id, session, now);
-            // Whether an identity provider vouches for somebody, and what it says, is open as well.
-            for key in possible_keys(identity, caller.account) {
+            // The session may come from any identity provider of the account.
+            let keys = needed.groups.providers.then(|| possible_keys(identity, caller.account));
+            for key in keys.into_iter().flatten() {
                 if context.get(&key).is_none() {
                     context.insert_unknown(&key);
                 }
             }
         }
-        Principal::Root | Principal::User(_) if context.get(ISSUED).is_some() => {
+        Principal::Root | Principal::User(_) if has_issue_time(&context) => {
             second_factor::insert(&mut context, Presence::Absent, now);
         }
         Principal::Root | Principal::User(_) => {}
@@ -218,19 +211,36 @@ pub(crate) fn precluded(
     if caller.check_can_act(identity).is_err() {
         return Some(implicit(Layer::Identity));
     }
+    precluded_for_session(caller, context, action)
+}
+
+/// Denies an action that a session of `GetSessionToken` cannot call, if `context` describes one.
+pub(crate) fn precluded_for_session(
+    caller: &Caller,
+    context: &Context,
+    action: &str,
+) -> Option<Decision> {
     let temporary = match caller.principal {
-        Principal::Root | Principal::User(_) => context.get(ISSUED).is_some(),
+        Principal::Root | Principal::User(_) => has_issue_time(context),
         Principal::Role(_) => false,
     };
+    if !temporary {
+        return None;
+    }
     let proven = match context.get(second_factor::PRESENT) {
         Some(ContextValue::Known(values)) => *values == ["true"],
         Some(ContextValue::Unknown) | None => false,
     };
     let may = if proven { is_for_proven(action) } else { is_for_temporary(action) };
-    (temporary && !may).then(|| implicit(Layer::Session))
+    (!may).then(|| implicit(Layer::Session))
 }
 
-fn implicit(layer: Layer) -> Decision {
+/// Looks for `aws:TokenIssueTime` without the allocation of [`Context::get`].
+pub(crate) fn has_issue_time(context: &Context) -> bool {
+    context.iter().any(|(key, _)| key.eq_ignore_ascii_case(ISSUED))
+}
+
+pub(crate) fn implicit(layer: Layer) -> Decision {
     let verdict = Verdict::ImplicitDeny { layer };
     Decision { verdict, statements: Vec::new(), grant: None }
 }
@@ -261,7 +271,7 @@ fn insert_session(
 }
 
 /// Whether a condition key is the principal's, which the asker does not say.
-fn is_derived(key: &str) -> bool {
+pub(crate) fn is_derived(key: &str) -> bool {
     let key = fold(key);
     key.starts_with("aws:principal") || key == "aws:username" || key == "aws:userid"
 }

@@ -12,11 +12,14 @@ use std::{
 };
 
 use model::{AccountId, UniqueId};
-use policy::{Compiled, Request, Verdict};
+use policy::{Compiled, Layers, Request, Verdict};
 
 use crate::{
     Caller, Identity,
-    authz::effective::{PolicyRef, layers},
+    authz::{
+        effective::{PolicyRef, layers},
+        profile::Sources,
+    },
     iam::boundary,
     organizations::scp,
     state::{
@@ -29,7 +32,7 @@ use crate::{
 /// The policies of a user or role that acts without a session's policies, prepared.
 #[derive(Clone, Debug)]
 pub struct Prepared {
-    compiled: Arc<Compiled>,
+    pub(crate) compiled: Arc<Compiled>,
     /// What nobody else had when these were made.
     bytes: usize,
     at: u64,
@@ -55,14 +58,23 @@ impl Prepared {
         same: impl FnOnce(Compiled) -> Arc<Compiled>,
     ) -> Option<Self> {
         let alone = Caller { session: None, ..caller.clone() };
-        let layers = layers(identity, &alone)?;
+        Some(Self::of_layers(identity, caller, &layers(identity, &alone)?, same))
+    }
+
+    /// Compiles `layers`, which are the caller's policies without those of its session.
+    pub(crate) fn of_layers(
+        identity: &Identity,
+        caller: &Caller,
+        layers: &Layers,
+        same: impl FnOnce(Compiled) -> Arc<Compiled>,
+    ) -> Self {
         let documents = layers.sources().flat_map(|source| &source.alternatives);
         let documents_bytes: usize = documents.map(|document| document.first_bytes()).sum();
-        let (compiled, rests_on) = (same(Compiled::new(&layers)), rests_on(identity, caller));
+        let (compiled, rests_on) = (same(Compiled::new(layers)), rests_on(identity, caller));
         let own = if Arc::strong_count(&compiled) > 1 { 0 } else { compiled.own_bytes() };
         let edges = rests_on.as_deref().map_or(0, size_of_val);
         let bytes = size_of::<Self>() + own + documents_bytes + edges;
-        Some(Self { compiled, bytes, at: identity.changes().now(), rests_on })
+        Self { compiled, bytes, at: identity.changes().now(), rests_on }
     }
 
     /// Whether they may stand for more than one question.
@@ -91,26 +103,46 @@ impl Prepared {
 /// The sets of policies that principals have, each once: members of the same groups share theirs.
 #[derive(Debug, Default)]
 pub struct PolicySetInterner {
-    sets: BTreeMap<u64, Weak<Compiled>>,
-    /// How many there may be before those are forgotten that nobody has.
-    room: usize,
+    sets: Pool<Compiled>,
+    pub(crate) sources: Pool<Sources>,
 }
 
 impl PolicySetInterner {
     /// The set that equals this one, which it becomes if there is none.
     pub fn same(&mut self, made: Compiled) -> Arc<Compiled> {
         let number = made.number();
-        let known = self.sets.get(&number).and_then(Weak::upgrade);
-        if let Some(known) = known.filter(|known| **known == made) {
-            return known;
+        let known = self.sets.get(number).filter(|known| **known == made);
+        known.unwrap_or_else(|| self.sets.insert(number, made))
+    }
+}
+
+/// Shared values by hash. It does not keep them alive.
+#[derive(Debug)]
+pub(crate) struct Pool<T> {
+    values: BTreeMap<u64, Weak<T>>,
+    /// The size at which the pool drops its dead entries.
+    room: usize,
+}
+
+impl<T> Default for Pool<T> {
+    fn default() -> Self {
+        Self { values: BTreeMap::new(), room: 0 }
+    }
+}
+
+impl<T> Pool<T> {
+    pub(crate) fn get(&self, hash: u64) -> Option<Arc<T>> {
+        self.values.get(&hash)?.upgrade()
+    }
+
+    pub(crate) fn insert(&mut self, hash: u64, value: T) -> Arc<T> {
+        if self.values.len() >= self.room {
+            self.values.retain(|_, value| value.strong_count() > 0);
+            self.room = 2 * self.values.len() + 1;
         }
-        if self.sets.len() >= self.room {
-            self.sets.retain(|_, set| set.strong_count() > 0);
-            self.room = 2 * self.sets.len() + 1;
-        }
-        let made = Arc::new(made);
-        self.sets.insert(number, Arc::downgrade(&made));
-        made
+        let value = Arc::new(value);
+        self.values.insert(hash, Arc::downgrade(&value));
+        value
     }
 }
 
@@ -208,7 +240,7 @@ mod tests {
             sources.iter().take(10).map(|one| alike.same(compiled(&[one], None))).collect();
         for one in &sources {
             alike.same(compiled(&[one], None));
-            assert!(alike.sets.len() <= 2 * kept.len() + 1, "{}", alike.sets.len());
+            assert!(alike.sets.values.len() <= 2 * kept.len() + 1, "{}", alike.sets.values.len());
         }
         for (one, kept) in sources.iter().zip(&kept) {
             assert!(Arc::ptr_eq(kept, &alike.same(compiled(&[one], None))));

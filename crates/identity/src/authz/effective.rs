@@ -328,7 +328,11 @@ fn own_sources(
 
 /// The policies that were given when the session was made; `None` if there were none, which
 /// leaves a federated user without permissions.
-fn session_layer(identity: &Identity, caller: &Caller, session: &Session) -> Option<Vec<Source>> {
+pub(crate) fn session_layer(
+    identity: &Identity,
+    caller: &Caller,
+    session: &Session,
+) -> Option<Vec<Source>> {
     let Session { policies, policy_ids, delegation, .. } = session;
     if let Some(delegation) = delegation {
         return Some(vec![limit(identity, delegation)]);

@@ -8,4 +8,6 @@ pub(crate) mod check;
 pub(crate) mod compiled;
 pub(crate) mod effective;
 pub(crate) mod principal;
+pub(crate) mod profile;
+pub mod question;
 pub mod simulate;

@@ -6,7 +6,7 @@
 
 use std::{collections::VecDeque, fmt};
 
-use model::{Key, KeyRef, UniqueId};
+use model::{Key, KeyRef, UniqueId, UniqueIdKind};
 
 use crate::{
     NameKey,
@@ -16,15 +16,17 @@ use crate::{
     },
 };
 
-/// More tell more apart: of a set that rests on 60 of them, a write elsewhere touches one of its in
-/// one of 60 cases.
-const BUCKETS: usize = 4096;
+/// The size of the table in a state with few changes. Tests copy such states very often.
+const BUCKETS_MIN: usize = 1 << 12;
+/// The size after [`BUCKETS_MIN`] changes. Fewer entities then share a bucket, so a write
+/// invalidates fewer cache entries.
+const BUCKETS_MAX: usize = 1 << 18;
 /// The number of recent access key changes that are listed by id.
 const ACCESS_KEYS_MAX: usize = 4096;
 
 /// A place among [`Changes`]; several entities and names share one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Bucket(u16);
+pub(crate) struct Bucket(u32);
 
 /// When each bucket last changed.
 #[derive(Clone)]
@@ -39,7 +41,7 @@ pub(crate) struct Changes {
 
 impl Default for Changes {
     fn default() -> Self {
-        Self { now: 0, last: vec![0; BUCKETS].into(), since: 0, access_keys: VecDeque::new() }
+        Self { now: 0, last: vec![0; BUCKETS_MIN].into(), since: 0, access_keys: VecDeque::new() }
     }
 }
 
@@ -67,7 +69,7 @@ impl Changes {
     pub(crate) fn note_slot(&mut self, key: &[u8]) {
         let Some(entity) = Key::entity_part(key) else { return };
         if Key::tag_of(key) != Some(SERVICE_ACCESS.tag()) {
-            self.note(bucket(&[entity]));
+            self.note(of_entity_prefix(entity));
         }
         if Key::tag_of(key) == Some(ACCESS_KEY.tag())
             && let Ok(KeyRef { id, .. }) = KeyRef::from_bytes(key)
@@ -98,33 +100,50 @@ impl Changes {
 
     /// Whether any of these changed after a moment.
     pub(crate) fn any_after(&self, moment: u64, buckets: &[Bucket]) -> bool {
-        let changed = |bucket: &Bucket| {
-            self.last.get(usize::from(bucket.0)).is_none_or(|last| *last > moment)
-        };
-        moment < self.since || buckets.iter().any(changed)
+        let changed =
+            |bucket: &Bucket| self.last.get(self.place(*bucket)).is_none_or(|last| *last > moment);
+        moment < self.since || (moment != self.now && buckets.iter().any(changed))
     }
 
     fn note(&mut self, bucket: Bucket) {
         self.now += 1;
-        if let Some(last) = self.last.get_mut(usize::from(bucket.0)) {
+        if self.now > BUCKETS_MIN as u64 && self.last.len() == BUCKETS_MIN {
+            // Each new bucket inherits the last change of the bucket that it splits from.
+            self.last = self.last.repeat(BUCKETS_MAX / BUCKETS_MIN).into();
+        }
+        if let Some(last) = self.last.get_mut(self.place(bucket)) {
             *last = self.now;
         }
+    }
+
+    fn place(&self, bucket: Bucket) -> usize {
+        bucket.0 as usize & (self.last.len() - 1)
     }
 }
 
 /// Where changes of an entity are noted.
 pub(crate) fn of_entity(entity: Entity) -> Bucket {
-    bucket(&[&Key::entity_prefix(entity.account, entity.id)])
+    of_entity_prefix(&Key::entity_prefix(entity.account, entity.id))
+}
+
+fn of_entity_prefix(prefix: &[u8]) -> Bucket {
+    // The unique id follows the account number.
+    bucket(prefix.get(size_of::<u64>()..).unwrap_or_default(), &[prefix])
 }
 
 /// Where changes of a name are noted.
 pub(crate) fn of_name(NameKey { account, kind, fold }: &NameKey) -> Bucket {
-    bucket(&[&Key::account_prefix(*account), kind.prefix().as_bytes(), fold.as_bytes()])
+    let kind = kind.prefix().as_bytes();
+    bucket(kind, &[&Key::account_prefix(*account), kind, fold.as_bytes()])
 }
 
-/// Spreads well enough what nobody gains by crowding: who makes names that share a bucket makes
-/// others derive more often. The multiplier is FNV's.
-fn bucket(parts: &[&[u8]]) -> Bucket {
+/// Hashes `parts` with FNV's multiplier. A collision only causes a cache miss.
+///
+/// Groups and policies get the odd buckets. Many principals depend on each of them, so the more
+/// frequent writes to users, roles and keys must not touch those buckets.
+fn bucket(id: &[u8], parts: &[&[u8]]) -> Bucket {
+    let kinds = [UniqueIdKind::Group, UniqueIdKind::Policy];
+    let shared = kinds.iter().any(|kind| id.starts_with(kind.prefix().as_bytes()));
     let mix = |hash: u64, word: u64| {
         let mixed = (hash ^ word).wrapping_mul(0x0100_0000_01b3);
         mixed ^ (mixed >> 32)
@@ -135,7 +154,7 @@ fn bucket(parts: &[&[u8]]) -> Bucket {
         hash = words.iter().map(|word| u64::from_le_bytes(*word)).fold(hash, mix);
         hash = mix(hash, rest.iter().fold(0, |word, byte| word << 8 | u64::from(*byte)));
     }
-    Bucket(u16::try_from(hash % BUCKETS as u64).unwrap_or_default())
+    Bucket((mix(hash, 0) as u32) << 1 | u32::from(shared))
 }
 
 #[cfg(test)]
@@ -164,6 +183,16 @@ mod tests {
         let use_of = Key::new(other.account, other.id, SERVICE_ACCESS.tag(), "s3");
         changes.note_slot(&use_of.to_bytes());
         assert!(!changes.any_after(before, &[of_entity(other)]));
+    }
+
+    #[test]
+    fn a_change_stays_visible_when_the_table_grows() {
+        let mut changes = Changes::default();
+        changes.note(of_entity(entity(1)));
+        (0..BUCKETS_MIN).for_each(|_| changes.note(of_entity(entity(2))));
+        assert_eq!(changes.last.len(), BUCKETS_MAX);
+        assert!(changes.any_after(0, &[of_entity(entity(1))]));
+        assert!(!changes.any_after(1, &[of_entity(entity(1))]));
     }
 
     #[test]

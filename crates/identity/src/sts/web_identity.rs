@@ -202,7 +202,7 @@ fn check_hosts(
 
 /// What conditions see of a subject, after the provider's name and a colon. AWS: "Available keys
 /// for AWS OIDC federation".
-const SUBJECT_KEYS: [&str; 6] = ["aud", "oaud", "azp", "sub", "amr", EMAIL];
+pub(crate) const SUBJECT_KEYS: [&str; 6] = ["aud", "oaud", "azp", "sub", "amr", EMAIL];
 const EMAIL: &str = "email";
 
 /// The condition keys that a session of an account's role may have by a provider of this kind.

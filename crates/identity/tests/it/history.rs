@@ -42,6 +42,7 @@ use wire::{
 use crate::{
     parse::{Call, parse},
     parse_mfa::SEED,
+    profiles::Profiles,
 };
 
 pub(crate) const ACCOUNT: &str = "123456789012";
@@ -58,6 +59,7 @@ pub(crate) struct Replica {
     names: Arc<Names>,
     /// Policies of whoever was asked about: while they stand they say what the state says.
     prepared: BTreeMap<UniqueId, Arc<Prepared>>,
+    profiles: Profiles,
 }
 
 impl Replica {
@@ -238,7 +240,8 @@ impl History {
             context,
         };
         let now = self.now();
-        let Replica { identity, prepared, .. } = &mut self.replicas[node];
+        let Replica { identity, prepared, profiles, .. } = &mut self.replicas[node];
+        profiles.compare(identity, &self.accounts, now, &request);
         let of = |caller: &Caller| {
             let id = caller.unique_id();
             if !prepared.get(&id).is_some_and(|prepared| prepared.stands(identity)) {

@@ -45,6 +45,7 @@ mod parse_outbound;
 mod parse_providers;
 mod parse_services;
 mod passwords;
+mod profiles;
 mod race;
 mod races;
 mod role_templates;

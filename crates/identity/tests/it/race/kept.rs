@@ -1,12 +1,16 @@
 //! Policies that are kept prepared while a history's transactions arrive.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use identity::{Caller, CheckRequest, Identity, Prepared, check, verdict};
 use model::{Timestamp, UniqueId, UniqueIdKind};
 use policy::Verdict;
 
 use super::{nodes::Race, plan::Plan, world::World};
+use crate::profiles::Profiles;
 
 const ACTIONS: [&str; 3] = ["s3:GetObject", "s3:PutObject", "ec2:RunInstances"];
 
@@ -33,7 +37,14 @@ impl Came {
 /// Runs a history, and compares at one node after each transaction.
 pub(crate) fn run(world: &World, plan: &Plan, node: usize) -> Came {
     let race = world.race(plan);
-    let mut kept = UnstableSnapshot { world, plan, sets: BTreeMap::new(), came: Came::default() };
+    let mut kept = UnstableSnapshot {
+        world,
+        plan,
+        sets: BTreeMap::new(),
+        profiles: Profiles::default(),
+        arns: BTreeSet::new(),
+        came: Came::default(),
+    };
     let mut identity = race.before.clone();
     kept.compare(&race, &identity);
     let log = &race.logs[node];
@@ -57,16 +68,19 @@ struct UnstableSnapshot<'a> {
     world: &'a World,
     plan: &'a Plan,
     sets: BTreeMap<UniqueId, Arc<Prepared>>,
+    profiles: Profiles,
+    /// Every ARN that a principal has had.
+    arns: BTreeSet<String>,
     came: Came,
 }
 
 impl UnstableSnapshot<'_> {
     /// What stands once a snapshot of all was joined; that is forgotten again.
     fn compare_joined(&mut self, race: &Race, mut identity: Identity) {
-        let (sets, came) = (self.sets.clone(), self.came);
+        let (sets, profiles, came) = (self.sets.clone(), self.profiles.clone(), self.came);
         identity.join(race.merged.state().clone(), race.merged.keep().to_bytes()).unwrap();
         self.compare(race, &identity);
-        (self.sets, self.came) = (sets, came);
+        (self.sets, self.profiles, self.came) = (sets, profiles, came);
     }
 
     fn compare(&mut self, race: &Race, identity: &Identity) {
@@ -95,11 +109,22 @@ impl UnstableSnapshot<'_> {
             }
             let keep = |caller: &Caller| {
                 let prepared = prepare(caller)?;
+                self.arns.insert(caller.arn(identity).to_string());
                 self.sets.insert(*id, Arc::clone(&prepared));
                 Some(prepared)
             };
             let request = request(*id, "s3:GetObject");
             let _gone = verdict(identity, &self.world.accounts, now(), &request, keep);
+        }
+        for principal in self.sets.keys().map(UniqueId::to_string).chain(self.arns.clone()) {
+            for action in ACTIONS {
+                self.profiles.compare(
+                    identity,
+                    &self.world.accounts,
+                    now(),
+                    &request(&principal, action),
+                );
+            }
         }
     }
 
@@ -120,7 +145,7 @@ fn now() -> Timestamp {
     Timestamp::from_secs(1_800_000_000)
 }
 
-fn request(id: UniqueId, action: &str) -> CheckRequest {
+fn request(id: impl ToString, action: &str) -> CheckRequest {
     CheckRequest {
         principal: id.to_string(),
         action: action.to_owned(),

@@ -1,0 +1,203 @@
+//! All facts about one principal that a check needs, read once so that the node can cache them.
+//!
+//! **Invariants.** While [`Profile::is_current`] holds, a new profile for the same name would give
+//! the same decisions. A profile holds nothing of a credential or a session token.
+
+use std::{collections::BTreeSet, ops::DerefMut, sync::Arc};
+
+use model::{AccountId, Credential, SessionName, Timestamp, UniqueId};
+use policy::{Context, Layers, Source};
+
+use crate::{
+    Accounts, Caller, Identity, PolicySetInterner, Prepared, Principal,
+    authz::{
+        check::{Asked, resolve},
+        effective::layers,
+        principal::{FEDERATED_PROVIDER, insert_principal},
+    },
+    state::changes::{Bucket, of_name},
+    sts::web_identity::SUBJECT_KEYS,
+};
+
+/// An estimate of the heap memory of one condition key, and of one policy's label.
+const ENTRY_BYTES: usize = 192;
+
+/// A resolved principal with its compiled policies and its own condition keys.
+#[derive(Debug)]
+pub struct Profile {
+    account: AccountId,
+    principal: Principal,
+    session: Option<SessionName>,
+    pub(crate) can_act: bool,
+    /// `None` for a root user that no policy limits.
+    pub(crate) policies: Option<(Prepared, Arc<Sources>)>,
+    /// The principal's own condition keys that its policies mention.
+    pub(crate) keys: Context,
+    read_at: u64,
+    /// The buckets of the principal's names; `None` if another entity claims one of the names.
+    names: Option<Box<[Bucket]>>,
+    bytes: usize,
+}
+
+impl Profile {
+    /// Reads the principal with this ARN or unique id. `interner` is called only for short uses,
+    /// so it may take a lock.
+    pub fn new<I: DerefMut<Target = PolicySetInterner>>(
+        identity: &Identity,
+        accounts: &Accounts,
+        name: &str,
+        interner: impl Fn() -> I,
+    ) -> Option<Self> {
+        let Asked { caller, session } = resolve(identity, accounts, name)?;
+        let (mut keys, mut bytes) = (Context::new(), size_of::<Self>());
+        let policies = layers(identity, &caller).map(|layers| {
+            let prepared =
+                Prepared::of_layers(identity, &caller, &layers, |made| interner().same(made));
+            let hash = prepared.compiled.number();
+            let known = interner().sources.get(hash).filter(|known| known.is_of(&layers));
+            let sources = known.unwrap_or_else(|| {
+                bytes += layers.sources().count() * (size_of::<Source>() + ENTRY_BYTES);
+                let sources = Sources::new(layers);
+                interner().sources.insert(hash, sources)
+            });
+            keys = sources.principal_keys(identity, &caller);
+            bytes += prepared.bytes() + keys.iter().count() * ENTRY_BYTES;
+            (prepared, sources)
+        });
+        let names = caller.entity().map_or(Some(Vec::new()), |entity| identity.own_names(entity));
+        Some(Self {
+            account: caller.account,
+            principal: caller.principal,
+            session,
+            can_act: caller.check_can_act(identity).is_ok(),
+            policies,
+            keys,
+            read_at: identity.changes().now(),
+            names: names.map(|names| names.iter().map(of_name).collect()),
+            bytes,
+        })
+    }
+
+    /// Returns true if the profile still describes `identity`. It can be false too often, and it is
+    /// never true during a conflict about a name that the profile depends on.
+    pub fn is_current(&self, identity: &Identity) -> bool {
+        let changes = identity.changes();
+        let policies = match &self.policies {
+            Some((prepared, _)) => prepared.stands(identity),
+            // Any change could attach a service control policy.
+            None => changes.now() == self.read_at,
+        };
+        policies && self.names.as_ref().is_some_and(|names| !changes.any_after(self.read_at, names))
+    }
+
+    /// Returns the principal's account.
+    pub fn account(&self) -> AccountId {
+        self.account
+    }
+
+    /// Returns the principal's unique id.
+    pub fn unique_id(&self) -> UniqueId {
+        self.asked().caller.unique_id()
+    }
+
+    /// Estimates its memory. Shared parts count for the first profile that uses them.
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    pub(crate) fn asked(&self) -> Asked {
+        let Self { account, principal, .. } = *self;
+        let caller = Caller { account, principal, credential: Credential::Node(0), session: None };
+        Asked { caller, session: self.session.clone() }
+    }
+}
+
+/// The documents and labels behind compiled policies. Principals with equal policies share them.
+#[derive(Debug)]
+pub(crate) struct Sources {
+    pub(crate) layers: Layers,
+    pub(crate) groups: KeyGroups,
+    /// The condition keys that the documents mention, in lower case.
+    keys: BTreeSet<String>,
+}
+
+impl Sources {
+    fn new(layers: Layers) -> Self {
+        let documents = layers.sources().flat_map(|source| &source.alternatives);
+        let keys: BTreeSet<_> = documents.flat_map(|one| one.context_keys().into_keys()).collect();
+        let any = |test: fn(&str) -> bool| keys.iter().any(|key| test(key));
+        let groups = KeyGroups {
+            any: !keys.is_empty(),
+            time: any(|key| matches!(key, "aws:currenttime" | "aws:epochtime")),
+            resource: any(|key| key == "aws:resourceaccount" || key.starts_with("aws:resourceorg")),
+            providers: any(is_of_provider),
+        };
+        Self { layers, groups, keys }
+    }
+
+    /// Compares documents by address, because compiled policies refer to them by address.
+    fn is_of(&self, layers: &Layers) -> bool {
+        let [own, other] = [&self.layers, layers].map(|layers| {
+            layers.sources().flat_map(|source| &source.alternatives).map(Arc::as_ptr)
+        });
+        own.eq(other) && self.layers == *layers
+    }
+
+    fn principal_keys(&self, identity: &Identity, caller: &Caller) -> Context {
+        let (mut all, mut mentioned) = (Context::new(), Context::new());
+        if self.groups.any {
+            // Only a session's keys depend on the time.
+            insert_principal(&mut all, identity, caller, Timestamp::from_ms(0));
+        }
+        for (key, value) in all.iter().filter(|(key, _)| self.keys.contains(*key)) {
+            mentioned.insert_value(key, value.clone());
+        }
+        mentioned
+    }
+}
+
+/// Returns true if an identity provider could set the key. A provider's keys begin with its host
+/// name, which could even be `aws`.
+fn is_of_provider(key: &str) -> bool {
+    key.strip_prefix("aws:").is_none_or(|name| SUBJECT_KEYS.iter().any(|end| name.ends_with(end)))
+        || key.eq_ignore_ascii_case(FEDERATED_PROVIDER)
+}
+
+/// The groups of condition keys that policies mention. A check skips the other groups.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct KeyGroups {
+    pub(crate) any: bool,
+    pub(crate) time: bool,
+    pub(crate) resource: bool,
+    pub(crate) providers: bool,
+}
+
+/// The condition keys that one check must compute.
+#[derive(Clone, Copy)]
+pub(crate) struct Needed<'a> {
+    pub(crate) groups: KeyGroups,
+    /// The principal's own keys, if they are cached.
+    pub(crate) principal: Option<&'a Context>,
+}
+
+impl Needed<'_> {
+    pub(crate) const ALL: Self = Self {
+        groups: KeyGroups { any: true, time: true, resource: true, providers: true },
+        principal: None,
+    };
+
+    pub(crate) fn insert_principal(
+        self,
+        context: &mut Context,
+        identity: &Identity,
+        caller: &Caller,
+        now: Timestamp,
+    ) {
+        match self.principal.filter(|_| caller.session.is_none()) {
+            Some(keys) => {
+                keys.iter().for_each(|(key, value)| context.insert_value(key, value.clone()))
+            }
+            None => insert_principal(context, identity, caller, now),
+        }
+    }
+}

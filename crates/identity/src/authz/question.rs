@@ -1,0 +1,263 @@
+//! Decides an authorization check, for a named principal or for a verified credential.
+//!
+//! **Invariants.** The compiled path and the interpreter get the same layers, and the same value
+//! for every condition key that a policy mentions. The question cannot set a key that derives from
+//! the principal or from its credential.
+
+use std::sync::Arc;
+
+use model::{AccountId, Arn, Timestamp, fold};
+use policy::{
+    CallerSession, Context, Decision, Document, Explanation, Extended, Layer, Layers, Request,
+    RequestLayers, ResourceLayer, Source, SourceLabel, TrustCaller, Verdict, evaluate,
+};
+
+use crate::{
+    Caller, Identity, Principal, Profile, RequestContext,
+    authz::{
+        authorize::allowed,
+        check::{
+            Asked, explain_own, has_issue_time, implicit, is_derived, partial_context,
+            precluded_for_session,
+        },
+        effective::{everything, layers, session_layer},
+        principal::{insert_time, request_context},
+        profile::Needed,
+    },
+    organizations::organization,
+};
+
+/// The condition keys that only the credential can set, in lower case.
+const CREDENTIAL_KEYS: [&str; 6] = [
+    "aws:assumedroot",
+    "aws:federatedprovider",
+    "aws:multifactorauthage",
+    "aws:multifactorauthpresent",
+    "aws:sourceidentity",
+    "aws:tokenissuetime",
+];
+
+/// One check, apart from the principal's [`Profile`].
+#[derive(Clone, Copy, Debug)]
+pub struct Question<'a> {
+    /// The verified credential of the profile's principal. Without it, [`crate::check`] describes
+    /// the assumptions about the session.
+    pub credential: Option<&'a Caller>,
+    /// The connection, if the credential signed a call to this node.
+    pub connection: Option<&'a RequestContext>,
+    /// `service:Action`.
+    pub action: &'a str,
+    /// The resource's ARN.
+    pub resource: &'a str,
+    /// Condition keys.
+    pub context: &'a [(String, Vec<String>)],
+    /// The resource's account. With it, a principal of another account needs a resource policy.
+    pub owner: Option<AccountId>,
+    /// The resource's policy. Without an `owner`, the resource is in the principal's account.
+    pub resource_policy: Option<&'a Arc<Document>>,
+    /// The wall-clock time.
+    pub now: Timestamp,
+}
+
+impl<'a> Question<'a> {
+    /// Returns a question without a credential, condition keys or a resource policy.
+    pub fn new(action: &'a str, resource: &'a str, now: Timestamp) -> Self {
+        Self {
+            credential: None,
+            connection: None,
+            action,
+            resource,
+            context: &[],
+            owner: None,
+            resource_policy: None,
+            now,
+        }
+    }
+
+    /// Returns the verdict of the compiled policies.
+    pub fn verdict(&self, identity: &Identity, profile: &Profile) -> Verdict {
+        let decision = self.compiled(identity, profile, |policies, _, request| Decision {
+            verdict: policies.verdict(request),
+            statements: Vec::new(),
+            grant: None,
+        });
+        decision.verdict
+    }
+
+    /// Returns the verdict of the compiled policies, with the deciding statements.
+    pub fn decision(&self, identity: &Identity, profile: &Profile) -> Decision {
+        self.compiled(identity, profile, |policies, base, request| policies.decision(base, request))
+    }
+
+    /// Runs the interpreter on the current state, and explains its decision.
+    pub fn explain(&self, identity: &Identity, profile: &Profile) -> Explanation {
+        self.interpret(identity, &profile.asked(), Explanation::bare, explain_own)
+    }
+
+    fn compiled(
+        &self,
+        identity: &Identity,
+        profile: &Profile,
+        decide: impl FnOnce(&Extended<'_>, &Layers, &Request<'_>) -> Decision,
+    ) -> Decision {
+        let asked = profile.asked();
+        let Some((prepared, sources)) = &profile.policies else {
+            return self.interpret(identity, &asked, |decision| decision, evaluate);
+        };
+        if !profile.can_act {
+            return implicit(Layer::Identity);
+        }
+        let session = self.session_layer(identity, &asked);
+        let needed = match (&session, self.resource_policy) {
+            (None, None) => Needed { groups: sources.groups, principal: Some(&profile.keys) },
+            (Some(_), _) | (_, Some(_)) => Needed::ALL,
+        };
+        let context = &self.context(identity, &asked, needed);
+        if let Some(decision) = self.precluded(identity, &asked, context) {
+            return decision;
+        }
+        let added =
+            RequestLayers { session, resource: self.resource_layer(identity, &asked, context) };
+        let request = Request { action: self.action, resource: self.resource, context };
+        decide(&prepared.compiled.extended(&added), &sources.layers, &request)
+    }
+
+    /// Reads all layers and passes them to `decide`. `bare` wraps a decision that needs no policy.
+    pub(crate) fn interpret<T>(
+        &self,
+        identity: &Identity,
+        asked: &Asked,
+        bare: fn(Decision) -> T,
+        decide: fn(&Layers, &Request<'_>) -> T,
+    ) -> T {
+        if asked.caller.check_can_act(identity).is_err() {
+            return bare(implicit(Layer::Identity));
+        }
+        let context = &self.context(identity, asked, Needed::ALL);
+        if let Some(decision) = self.precluded(identity, asked, context) {
+            return bare(decision);
+        }
+        let session = self.session_layer(identity, asked);
+        let resource = self.resource_layer(identity, asked, context);
+        let base = match layers(identity, &asked.caller) {
+            Some(base) => base,
+            None if session.is_none() && resource.is_none() => return bare(allowed()),
+            None => Layers { identity: vec![everything()], ..Layers::default() },
+        };
+        let request = Request { action: self.action, resource: self.resource, context };
+        decide(&Layers { session, resource, ..base }, &request)
+    }
+
+    fn context(&self, identity: &Identity, asked: &Asked, needed: Needed<'_>) -> Context {
+        let Asked { caller, session } = asked;
+        let mut context = match self.credential {
+            None => {
+                partial_context(identity, self.now, caller, session.as_ref(), self.context, needed)
+            }
+            Some(caller) if needed.groups.any => self.credential_context(identity, caller, needed),
+            Some(_) => Context::new(),
+        };
+        if needed.groups.resource {
+            organization::insert_resource(&mut context, identity, self.resource, self.owner);
+        }
+        context
+    }
+
+    fn credential_context(
+        &self,
+        identity: &Identity,
+        caller: &Caller,
+        needed: Needed<'_>,
+    ) -> Context {
+        let mut context = Context::new();
+        if let Some(connection) = self.connection {
+            context = request_context(connection, self.now);
+        } else if needed.groups.time {
+            insert_time(&mut context, self.now);
+        }
+        for (key, values) in self.context {
+            if !is_derived(key) && !CREDENTIAL_KEYS.contains(&fold(key).as_str()) {
+                context.insert_many(key, values);
+            }
+        }
+        needed.insert_principal(&mut context, identity, caller, self.now);
+        context
+    }
+
+    /// Denies a revoked credential, and an action that the kind of session can never call.
+    fn precluded(&self, identity: &Identity, asked: &Asked, context: &Context) -> Option<Decision> {
+        let Some(caller) = self.credential else {
+            return precluded_for_session(&asked.caller, context, self.action);
+        };
+        if caller.check_can_act(identity).is_err() {
+            return Some(implicit(Layer::Identity));
+        }
+        caller.check_may_call(identity, self.action).is_err().then(|| implicit(Layer::Session))
+    }
+
+    fn session_layer(&self, identity: &Identity, asked: &Asked) -> Option<Vec<Source>> {
+        match self.credential {
+            Some(caller) => session_layer(identity, caller, caller.session.as_ref()?),
+            // The policies of a named session are unknown. An empty layer allows nothing.
+            None => asked.session.is_some().then(Vec::new),
+        }
+    }
+
+    fn resource_layer(
+        &self,
+        identity: &Identity,
+        asked: &Asked,
+        context: &Context,
+    ) -> Option<ResourceLayer> {
+        let caller = self.credential.unwrap_or(&asked.caller);
+        let (account, unique_id) = (caller.account, caller.unique_id());
+        let owner = self.owner.unwrap_or(account);
+        if owner == account && self.resource_policy.is_none() {
+            return None;
+        }
+        let own = caller.entity().map(|entity| identity.arns(entity)).unwrap_or_default();
+        let mut arns: Vec<String> = own.iter().map(Arn::to_string).collect();
+        arns.push(caller.arn(identity).to_string());
+        // An ARN without a binding can match a `Deny` but never an `Allow`.
+        let certain = if own.len() == 1 { arns.as_slice() } else { &[] };
+        let bindings = certain.iter().map(|arn| (arn.clone(), unique_id)).collect();
+        arns.extend(self.possible_sessions(asked, &own));
+        let is_temporary = matches!(caller.principal, Principal::Role(_))
+            || caller.session.is_some()
+            || has_issue_time(context);
+        let source = |document: &Arc<Document>| Source {
+            label: SourceLabel::Resource,
+            certain: true,
+            alternatives: vec![Arc::clone(document)],
+        };
+        Some(ResourceLayer {
+            sources: self.resource_policy.map(source).into_iter().collect(),
+            bindings,
+            caller: TrustCaller { account, arns, unique_id },
+            session: if is_temporary { CallerSession::Temporary } else { CallerSession::None },
+            owner,
+        })
+    }
+
+    /// Returns the session ARNs in the resource policy that could be the principal's.
+    fn possible_sessions(&self, asked: &Asked, role_arns: &[Arn]) -> Vec<String> {
+        let (Principal::Role(_), Some(document)) = (asked.caller.principal, self.resource_policy)
+        else {
+            return Vec::new();
+        };
+        let session = match self.credential {
+            Some(caller) => caller.session.as_ref().map(|session| session.name.as_str()),
+            None => asked.session.as_ref().map(|name| name.as_str()),
+        };
+        let mut found = Vec::new();
+        for role in role_arns.iter().filter_map(|arn| arn.resource().rsplit('/').next()) {
+            let prefix = format!("arn:aws:sts::{}:assumed-role/{role}/", asked.caller.account);
+            let matches = |arn: &&str| {
+                arn.strip_prefix(&prefix).is_some_and(|name| session.is_none_or(|own| own == name))
+            };
+            let named = document.principals().filter_map(policy::Principal::bindable_arn);
+            found.extend(named.filter(matches).map(str::to_owned));
+        }
+        found
+    }
+}
