@@ -1,6 +1,8 @@
 //! Generates the services of `/proto` around wire's messages, without an installed protoc.
 
-use std::error::Error;
+use std::{env, error::Error, fs, path::PathBuf};
+
+use protox::prost::Message as _;
 
 fn main() -> Result<(), Box<dyn Error>> {
     let root = "../../proto";
@@ -8,6 +10,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     let files = ["replication", "control", "api", "conflicts", "access", "backup", "api_keys"]
         .map(|name| format!("{root}/writ/v1/{name}.proto"));
     let descriptors = protox::compile(files, [root])?;
+    let out = PathBuf::from(env::var("OUT_DIR")?);
+    fs::write(out.join("descriptors.bin"), descriptors.encode_to_vec())?;
     tonic_prost_build::configure()
         .extern_path(".writ.v1", "::wire::v1")
         .compile_fds(descriptors)?;

@@ -29,6 +29,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         ".writ.v1.JoinRequest",
         ".writ.v1.KeyRing",
         ".writ.v1.SessionClaims",
+        ".writ.v1.SignedHttpRequest",
     ]);
     config.compile_fds(descriptors)?;
     Ok(())

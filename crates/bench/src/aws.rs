@@ -113,7 +113,7 @@ impl SignatureCheck {
     }
 }
 
-async fn open(host: &str) -> Result<SendRequest<Full<Bytes>>, Error> {
+pub(crate) async fn open(host: &str) -> Result<SendRequest<Full<Bytes>>, Error> {
     let stream = TcpStream::connect(host).await;
     let stream = stream.map_err(|error| Error::Io("connect to a node", error))?;
     stream.set_nodelay(true).map_err(|error| Error::Io("set up a connection", error))?;

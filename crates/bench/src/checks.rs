@@ -1,156 +1,208 @@
-//! Authorization checks at a read replica.
-//!
-//! **Must not know:** how a check is decided.
+//! Authorization checks at a read replica, beside a server that decides nothing and beside Cerbos.
 
-use std::time::Duration;
+mod cerbos;
+mod client;
+mod data;
 
-use wire::v1::CheckRequest;
+use std::time::{Duration, Instant};
 
+use tokio::time::interval;
+
+use self::{
+    cerbos::Cerbos,
+    client::{Protocol, Target},
+};
 use crate::{
+    Setting,
     aws::Aws,
-    cluster::{Cluster, Key},
+    cluster::Cluster,
     error::Error,
-    floor::BareServer,
-    grpc::Grpc,
+    floor::{BareHttp, BareServer},
     load::{Latencies, closed_loop},
-    report::{Measured, Row},
-    writes::make_users,
+    report::{Goal, Measured, Row},
 };
 
-const USERS: usize = 50;
-const GROUPS: usize = 5;
-/// Of each group. AWS: at most ten.
-const POLICIES: usize = 10;
-const STATEMENTS: usize = 10;
-const BATCH: u32 = 64;
-const CLIENTS: [usize; 3] = [1, 16, 64];
-const BATCH_CLIENTS: [usize; 2] = [1, 8];
+/// The principals that the rows ask about.
+pub(crate) const PRINCIPALS: u64 = 10_000;
+const HTTP: Load = Load { protocol: Protocol::Http, clients: 64, batch: 1, principals: PRINCIPALS };
+const BATCH: Load = Load { protocol: Protocol::Batch, clients: 8, batch: 64, ..HTTP };
+const LOADS: [Load; 7] = [
+    Load { protocol: Protocol::Unary, ..HTTP },
+    Load { protocol: Protocol::SignedUnary, ..HTTP },
+    HTTP,
+    Load { clients: 1, ..HTTP },
+    BATCH,
+    Load { protocol: Protocol::Stream, ..BATCH },
+    Load { protocol: Protocol::HttpBatch, ..BATCH },
+];
+const WRITES_PER_SECOND: u32 = 500;
+const WRITE_CLIENTS: u32 = 10;
 
-/// Measures single and batched checks, and the same calls of a server that decides nothing.
-pub(crate) async fn measure(cluster: &Cluster, row: Duration) -> Result<Measured, Error> {
-    let account = populate(cluster).await?;
-    let replica = cluster.replica();
+/// Measures each protocol. With more than [`PRINCIPALS`], it then grows the account and compares.
+pub(crate) async fn measure(
+    cluster: &Cluster,
+    setting: &Setting,
+    principals: u64,
+) -> Result<Measured, Error> {
+    let cerbos = Cerbos::install().await?;
+    let api_key = data::create_policies(cluster).await?;
+    data::create_users(cluster, 0..PRINCIPALS).await?;
+    let (writ, length) = (Target::replica(cluster, &api_key), setting.row);
+    let (grpc, http) = (BareServer::start()?, BareHttp::start().await?);
+    let bare = Target {
+        grpc: grpc.address.clone(),
+        ca_pem: grpc.ca_pem.clone(),
+        http: http.address.clone(),
+        ..writ.clone()
+    };
+    warm_up(cluster, &writ, PRINCIPALS).await?;
     let (mut floor, mut rows) = (Vec::new(), Vec::new());
-    for (batch, counts) in [(1, &CLIENTS[..]), (BATCH, &BATCH_CLIENTS[..])] {
-        for count in counts {
-            let (key, verdict_only) = (&cluster.key, false);
-            let run = Run { key, account: &account, count: *count, batch, verdict_only, row };
-            let what = format!("{count} clients, {batch} a call");
-            let bare = BareServer::start()?;
-            let latencies = run.measure(&bare.address, &bare.ca_pem).await?;
-            bare.stop().await?;
-            let least = Row::of_batches(format!("nothing, {what}"), &latencies, batch);
-            for verdict_only in [false, true] {
-                let run = Run { verdict_only, ..run };
-                let latencies = run.measure(replica.grpc(), &cluster.ca_pem).await?;
-                let told = if verdict_only { "verdicts" } else { "checks" };
-                let row = Row::of_batches(format!("{told}, {what}"), &latencies, batch);
-                rows.push(row.rate_against(&least).p50_against(least.p50_us()));
-            }
-            floor.push(least);
-        }
+    for load in LOADS {
+        let nothing = load.row("nothing", &bare, length).await?;
+        let row = load.row("checks", &writ, length).await?;
+        rows.push(row.rate_against(&nothing).p50_against(nothing.p50_us()));
+        floor.push(nothing);
+    }
+    grpc.stop().await?;
+    let peer = cerbos.start(&setting.place).await?;
+    let target = Target { http: peer.address.clone(), ..writ.clone() };
+    let served = Load { protocol: Protocol::Cerbos, ..HTTP }.row("peer", &target, length).await?;
+    drop(peer);
+    let full = HTTP.run(&writ, length).await?;
+    rows.push(Row::new("checks, HTTP, against Cerbos", &full).rate_against(&served));
+    floor.push(served);
+    rows.extend(half_load(cluster, &writ, full.per_second() / 2.0, length).await?);
+    if principals > PRINCIPALS {
+        rows.extend(grown(cluster, &writ, principals, length).await?);
     }
     Ok(Measured {
-        method: "signed gRPC over TLS to the read replica, one connection a client; 50 users whose \
-                 group has 10 policies of 10 statements, of which one allows; checks tell the \
-                 statements, verdicts do not; against the same calls of a server that decides \
-                 nothing and verifies no signature",
+        method: "default checks, with statements, at the read replica; one connection a client, \
+                 gRPC over TLS and plain HTTP/1.1, with an API key unless marked SigV4; 10,000 \
+                 users, each with 100 statements through a group, of which one allows; against a \
+                 server in the client's process that authenticates and decides nothing",
         floor,
         rows,
     })
 }
 
-/// Makes users and groups with a policy, and waits until all nodes have them. Returns the account.
-async fn populate(cluster: &Cluster) -> Result<String, Error> {
-    make_users(cluster, "user", USERS).await?;
-    let mut aws = Aws::connect(cluster.first(), &cluster.key).await?;
-    for policy in 0..POLICIES {
-        let made = format!("PolicyName=p{policy}&PolicyDocument={}", escape(&document(policy)));
-        aws.call("CreatePolicy", &made).await?;
+/// Asks about each principal once, and waits until the cluster has recorded these first uses.
+async fn warm_up(cluster: &Cluster, writ: &Target, principals: u64) -> Result<(), Error> {
+    let mut client = writ.connect(Load { principals, ..BATCH }, 0).await?;
+    for _ in 0..principals.div_ceil(BATCH.batch.into()) {
+        client.call().await?;
     }
-    for number in 0..GROUPS {
-        aws.call("CreateGroup", &format!("GroupName=group-{number}")).await?;
-        for policy in 0..POLICIES {
-            let arn = format!("arn:aws:iam::{}:policy/p{policy}", cluster.account_id);
-            let attached = format!("GroupName=group-{number}&PolicyArn={}", escape(&arn));
-            aws.call("AttachGroupPolicy", &attached).await?;
-        }
+    cluster.agree().await
+}
+
+/// Sends `rate` checks a second while writes to the same users replicate in.
+async fn half_load(
+    cluster: &Cluster,
+    writ: &Target,
+    rate: f64,
+    length: Duration,
+) -> Result<[Row; 2], Error> {
+    let (mut writers, mut clients) = (Vec::new(), Vec::new());
+    let write_pause = Duration::from_secs(1) * WRITE_CLIENTS / WRITES_PER_SECOND;
+    let pause = Duration::from_secs_f64(f64::from(HTTP.clients) / rate.max(1.0));
+    for number in 0..HTTP.clients {
+        clients.push((writ.connect(HTTP, number).await?, pause * number / HTTP.clients));
     }
-    let mut token = String::new();
-    for number in 0..USERS {
-        let member = format!("GroupName=group-{}&UserName=user-{number}", number % GROUPS);
-        token = aws.call("AddUserToGroup", &member).await?;
+    for number in 0..WRITE_CLIENTS {
+        let aws = Aws::connect(cluster.first(), &cluster.key).await?;
+        writers.push(((aws, u64::from(number)), write_pause * number / WRITE_CLIENTS));
     }
-    let first = cluster.first();
-    Grpc::connect(first.grpc(), &cluster.ca_pem, &cluster.key).await?.wait(token).await?;
-    Ok(cluster.account_id.clone())
+    let writes = paced(writers, write_pause, length, |(mut aws, number): (Aws, u64)| async move {
+        aws.tag(&format!("user-{}", number % PRINCIPALS), number).await?;
+        Ok((aws, number + u64::from(WRITE_CLIENTS)))
+    });
+    let checks =
+        paced(
+            clients,
+            pause,
+            length,
+            |mut client| async move { client.call().await.map(|()| client) },
+        );
+    let (writes, checks) = tokio::try_join!(writes, checks)?;
+    let goal = Goal { p50_us: None, p99_us: 2000 };
+    Ok([
+        Row::new("checks, HTTP, half load, during writes", &checks).with_goal(goal),
+        Row::new("those writes", &writes),
+    ])
 }
 
-/// A policy that allows one action on a bucket of each statement; the first on the one that is
-/// asked about.
-fn document(policy: usize) -> String {
-    let statement = |number: usize| {
-        let bucket = match policy * STATEMENTS + number {
-            0 => "bucket".to_owned(),
-            other => format!("other-{other}"),
-        };
-        format!(
-            r#"{{"Effect":"Allow","Action":"s3:GetObject","Resource":"arn:aws:s3:::{bucket}/*"}}"#
-        )
-    };
-    let statements: Vec<String> = (0..STATEMENTS).map(statement).collect();
-    format!(r#"{{"Version":"2012-10-17","Statement":[{}]}}"#, statements.join(","))
-}
-
-/// As a form's value.
-fn escape(text: &str) -> String {
-    text.bytes().map(|byte| format!("%{byte:02X}")).collect()
-}
-
-/// One row.
-#[derive(Clone, Copy)]
-struct Run<'a> {
-    key: &'a Key,
-    account: &'a str,
-    count: usize,
-    batch: u32,
-    verdict_only: bool,
-    row: Duration,
-}
-
-impl Run<'_> {
-    async fn measure(&self, address: &str, ca_pem: &str) -> Result<Latencies, Error> {
-        let mut clients = Vec::new();
-        for _ in 0..self.count {
-            clients.push(Grpc::connect(address, ca_pem, self.key).await?);
-        }
-        let (batch, account, alone) = (self.batch, self.account.to_owned(), self.verdict_only);
-        closed_loop(clients, self.row, move |mut client, number| {
-            let first = number * u64::from(batch);
-            let mut checks = (first..first + u64::from(batch)).map(|n| check(&account, n, alone));
-            let one = if batch == 1 { checks.next() } else { None };
-            let many: Vec<CheckRequest> = checks.collect();
-            async move {
-                match one {
-                    Some(one) => client.check(one).await?,
-                    None => client.checks(many).await?,
-                }
-                Ok(client)
+/// Each client calls once per `pause`, from its own offset. Latency counts from the send.
+async fn paced<C: Send + 'static, R: Future<Output = Result<C, Error>> + Send + 'static>(
+    clients: Vec<(C, Duration)>,
+    pause: Duration,
+    length: Duration,
+    call: fn(C) -> R,
+) -> Result<Latencies, Error> {
+    let (mut tasks, end) = (tokio::task::JoinSet::new(), Instant::now() + length);
+    for (mut client, offset) in clients {
+        tasks.spawn(async move {
+            let (mut ticks, mut samples) = (interval(pause), Vec::new());
+            ticks.reset_after(offset);
+            while Instant::now() < end {
+                ticks.tick().await;
+                let sent = Instant::now();
+                client = call(client).await?;
+                samples.push(sent.elapsed());
             }
-        })
-        .await
+            Ok(samples)
+        });
     }
+    let samples: Result<Vec<_>, Error> = tasks.join_all().await.into_iter().collect();
+    Ok(Latencies::new(samples?.concat(), length))
 }
 
-fn check(account: &str, number: u64, verdict_only: bool) -> CheckRequest {
-    CheckRequest {
-        principal: format!("arn:aws:iam::{account}:user/user-{}", number % USERS as u64),
-        action: "s3:GetObject".to_owned(),
-        resource: format!("arn:aws:s3:::bucket/object-{number}"),
-        context: Vec::new(),
-        consistency_token: String::new(),
-        wait_ms: 0,
-        explain: false,
-        verdict_only,
+/// Compares rates before and after the account grows to `principals` users.
+async fn grown(
+    cluster: &Cluster,
+    writ: &Target,
+    principals: u64,
+    length: Duration,
+) -> Result<Vec<Row>, Error> {
+    let before = [HTTP.row("", writ, length).await?, BATCH.row("", writ, length).await?];
+    data::create_users(cluster, PRINCIPALS..principals).await?;
+    let mut rows = Vec::new();
+    for asked in [PRINCIPALS, principals] {
+        warm_up(cluster, writ, asked).await?;
+        for (load, before) in [HTTP, BATCH].into_iter().zip(&before) {
+            let (load, name) =
+                (Load { principals: asked, ..load }, format!("{asked}/{principals}"));
+            rows.push(load.row(&name, writ, length).await?.rate_against(before));
+        }
+    }
+    Ok(rows)
+}
+
+/// The clients of one row.
+#[derive(Clone, Copy)]
+struct Load {
+    protocol: Protocol,
+    clients: u32,
+    /// Checks in one call, or in flight on one stream.
+    batch: u32,
+    principals: u64,
+}
+
+impl Load {
+    async fn row(self, name: &str, target: &Target, length: Duration) -> Result<Row, Error> {
+        let Self { protocol, clients, batch, .. } = self;
+        let name = format!("{name}, {}, {clients} clients x {batch}", protocol.name());
+        Ok(Row::of_batches(name, &self.run(target, length).await?, batch))
+    }
+
+    async fn run(self, target: &Target, length: Duration) -> Result<Latencies, Error> {
+        let mut clients = Vec::new();
+        for number in 0..self.clients {
+            clients.push(Box::new(target.connect(self, number).await?));
+        }
+        closed_loop(
+            clients,
+            length,
+            |mut client, _| async move { client.call().await.map(|()| client) },
+        )
+        .await
     }
 }

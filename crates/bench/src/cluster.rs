@@ -231,6 +231,7 @@ impl Cluster {
             .args(["--base-port", &base.to_string(), "--data-dir"])
             .arg(directory.path())
             .env(THREADS, shape.threads().to_string())
+            .env("WRIT_QUOTAS", "UsersPerAccount=5000000")
             .stdin(Stdio::null())
             .stdout(log)
             .stderr(twin)

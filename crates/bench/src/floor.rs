@@ -12,6 +12,9 @@ use std::{
     time::{Duration, Instant},
 };
 
+use http_body_util::BodyExt as _;
+use hyper::{body::Incoming, server::conn::http1, service::service_fn};
+use hyper_util::rt::TokioIo;
 use model::Secret;
 use rcgen::{
     BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair, PKCS_ECDSA_P256_SHA256,
@@ -20,8 +23,13 @@ use rpc::{
     tls::{self, ANY_NODE, Identity},
     v1::authorization_server::{Authorization, AuthorizationServer},
 };
-use tokio::{sync::oneshot, task::JoinHandle};
-use tonic::{Request, Response, Status, transport::server::TcpIncoming};
+use tokio::{
+    net::TcpListener,
+    sync::oneshot,
+    task::{JoinHandle, JoinSet},
+};
+use tokio_stream::StreamExt as _;
+use tonic::{Request, Response, Status, Streaming, transport::server::TcpIncoming};
 use wire::v1::{BatchCheckReply, BatchCheckRequest, CheckReply, CheckRequest, Verdict};
 
 use crate::{error::Error, load::Latencies};
@@ -66,6 +74,15 @@ struct Yes;
 
 #[tonic::async_trait]
 impl Authorization for Yes {
+    type StreamCheckStream = tonic::codegen::BoxStream<CheckReply>;
+
+    async fn stream_check(
+        &self,
+        request: Request<Streaming<CheckRequest>>,
+    ) -> Result<Response<Self::StreamCheckStream>, Status> {
+        Ok(Response::new(Box::pin(request.into_inner().map(|check| check.map(|_| yes())))))
+    }
+
     async fn check(&self, _: Request<CheckRequest>) -> Result<Response<CheckReply>, Status> {
         Ok(Response::new(yes()))
     }
@@ -125,4 +142,42 @@ impl BareServer {
         let _ = self.stop.send(());
         Ok(self.task.await??)
     }
+}
+
+/// An HTTP/1.1 server that parses each JSON check and allows it. Dropping it closes the port.
+pub(crate) struct BareHttp {
+    pub(crate) address: String,
+    _task: JoinSet<()>,
+}
+
+impl BareHttp {
+    pub(crate) async fn start() -> Result<Self, Error> {
+        let failed = |error| Error::Io("listen", error);
+        let listener = TcpListener::bind("127.0.0.1:0").await.map_err(failed)?;
+        let address = listener.local_addr().map_err(failed)?.to_string();
+        let mut task = JoinSet::new();
+        task.spawn(async move {
+            let mut connections = JoinSet::new();
+            while let Ok((stream, _)) = listener.accept().await {
+                let _closed = stream.set_nodelay(true);
+                connections.spawn(
+                    http1::Builder::new()
+                        .serve_connection(TokioIo::new(stream), service_fn(allow_all)),
+                );
+            }
+        });
+        Ok(Self { address, _task: task })
+    }
+}
+
+async fn allow_all(request: http::Request<Incoming>) -> Result<http::Response<String>, Error> {
+    #[derive(serde::Deserialize)]
+    struct Body {
+        checks: Option<Vec<serde::de::IgnoredAny>>,
+    }
+    const YES: &str = r#"{"allowed":true,"verdict":"allow"}"#;
+    let Body { checks } = serde_json::from_slice(&request.collect().await?.to_bytes())?;
+    let batch =
+        |checks: Vec<_>| format!(r#"{{"results":[{}]}}"#, vec![YES; checks.len()].join(","));
+    Ok(http::Response::new(checks.map_or_else(|| YES.to_owned(), batch)))
 }

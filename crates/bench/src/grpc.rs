@@ -8,9 +8,7 @@ use rpc::{
     v1::{authorization_client::AuthorizationClient, propagation_client::PropagationClient},
 };
 use tonic::transport::Channel;
-use wire::v1::{
-    BatchCheckRequest, CheckRequest, Verdict, WaitRequest, wait_event::Event, wait_outcome,
-};
+use wire::v1::{CheckRequest, Verdict, WaitRequest, wait_event::Event, wait_outcome};
 
 use crate::{cluster::Key, error::Error};
 
@@ -27,12 +25,6 @@ pub(crate) struct Grpc {
 impl Grpc {
     /// Connects to `host:port`.
     pub(crate) async fn connect(address: &str, ca_pem: &str, key: &Key) -> Result<Self, Error> {
-        let target = Target {
-            address: address.to_owned(),
-            trust: Trust::Ca(ca_pem.to_owned()),
-            name: ServerName::AnyNode,
-            identity: None,
-        };
         let signer = Signer {
             access_key_id: key.id.clone(),
             secret_access_key: key.secret.clone(),
@@ -40,7 +32,7 @@ impl Grpc {
             region: "us-east-1".to_owned(),
             authority: address.to_owned(),
         };
-        let channel = Signed::new(connect(&target).await?, signer);
+        let channel = Signed::new(channel(address, ca_pem).await?, signer);
         Ok(Self {
             authorization: AuthorizationClient::new(channel.clone()),
             propagation: PropagationClient::new(channel),
@@ -53,12 +45,6 @@ impl Grpc {
         allowed(reply.verdict())
     }
 
-    /// Many checks in one call, which must all allow.
-    pub(crate) async fn checks(&mut self, checks: Vec<CheckRequest>) -> Result<(), Error> {
-        let reply = self.authorization.batch_check(BatchCheckRequest { checks }).await?;
-        reply.into_inner().replies.iter().try_for_each(|reply| allowed(reply.verdict()))
-    }
-
     /// Waits until the node has applied what the token names. The verdict does not matter.
     pub(crate) async fn reach(&mut self, principal: &str, token: String) -> Result<(), Error> {
         let check = CheckRequest {
@@ -68,8 +54,7 @@ impl Grpc {
             context: Vec::new(),
             consistency_token: token,
             wait_ms: WAIT_MS,
-            explain: false,
-            verdict_only: false,
+            ..CheckRequest::default()
         };
         self.authorization.check(check).await?;
         Ok(())
@@ -99,7 +84,18 @@ impl Grpc {
     }
 }
 
-fn allowed(verdict: Verdict) -> Result<(), Error> {
+/// Opens a TLS connection to `host:port`.
+pub(crate) async fn channel(address: &str, ca_pem: &str) -> Result<Channel, Error> {
+    let target = Target {
+        address: address.to_owned(),
+        trust: Trust::Ca(ca_pem.to_owned()),
+        name: ServerName::AnyNode,
+        identity: None,
+    };
+    Ok(connect(&target).await?)
+}
+
+pub(crate) fn allowed(verdict: Verdict) -> Result<(), Error> {
     match verdict {
         Verdict::Allow => Ok(()),
         Verdict::Unspecified | Verdict::ExplicitDeny | Verdict::ImplicitDeny => {

@@ -115,6 +115,10 @@ struct Arguments {
     #[arg(long, default_value_t = 100_000)]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=5_000_000))]
     entities: u64,
+    /// Number of users to which `checks` grows the account, for further rows.
+    #[arg(long, default_value_t = checks::PRINCIPALS)]
+    #[arg(value_parser = clap::value_parser!(u64).range(checks::PRINCIPALS..=2_000_000))]
+    principals: u64,
 }
 
 fn main() -> ExitCode {
@@ -138,8 +142,17 @@ fn main() -> ExitCode {
 }
 
 async fn run(arguments: Arguments) -> Result<String, Error> {
-    let Arguments { benchmark, json, seconds, directory, users, transactions, entities, rounds } =
-        arguments;
+    let Arguments {
+        benchmark,
+        json,
+        seconds,
+        directory,
+        users,
+        transactions,
+        entities,
+        rounds,
+        ..
+    } = arguments;
     let place = match directory {
         Some(directory) => directory,
         None => cluster::beside_this_program()?,
@@ -171,8 +184,10 @@ async fn run(arguments: Arguments) -> Result<String, Error> {
         }
         Benchmark::Propagation => propagation::run(&setting).await?,
         Benchmark::Checks => {
-            let mut cluster = setting.start(THREE_AND_ONE).await?;
-            let measured = checks::measure(&cluster, setting.row).await;
+            // Four copies of a large account would not fit in one machine's memory.
+            let writers = if arguments.principals > checks::PRINCIPALS { 1 } else { 3 };
+            let mut cluster = setting.start(Shape { writers, ..THREE_AND_ONE }).await?;
+            let measured = checks::measure(&cluster, &setting, arguments.principals).await;
             setting.end("checks", &mut cluster, measured).await?
         }
     };

@@ -151,6 +151,12 @@ pub struct Check {
     /// Print the verdict without the matching statements, which is fastest.
     #[arg(long, conflicts_with = "explain")]
     pub verdict_only: bool,
+    /// A file with the resource's policy.
+    #[arg(long, value_name = "FILE")]
+    pub resource_policy: Option<PathBuf>,
+    /// The id of the account that owns the resource.
+    #[arg(long, value_name = "ACCOUNT")]
+    pub resource_account: Option<String>,
     /// Connection options.
     #[command(flatten)]
     pub common: Common,

@@ -16,6 +16,7 @@ use crate::{
     Environment, Exit, Output, arguments,
     exit::Error,
     session::{Prefer, Session, request},
+    text_file,
 };
 
 pub(crate) async fn run(
@@ -25,6 +26,14 @@ pub(crate) async fn run(
 ) -> Result<Exit, Error> {
     let arguments::Check { principal, action, resource, context, token, .. } = arguments;
     let arguments::Check { explain, verdict_only, common, .. } = arguments;
+    let resource_policy = arguments.resource_policy.map(|path| {
+        text_file::read(&path)
+            .map_err(|error| Error::Usage(format!("cannot read `{}`: {error}", path.display())))
+    });
+    let resource_policy = resource_policy.transpose()?;
+    if resource_policy.as_deref() == Some("") {
+        return Err(Error::Usage("the file of --resource-policy is empty".to_owned()));
+    }
     let session = Session::new(environment)?;
     let connection = session.connect_any(&common, Prefer::Replicas).await?;
     let message = CheckRequest {
@@ -36,6 +45,9 @@ pub(crate) async fn run(
         wait_ms: 0,
         explain,
         verdict_only,
+        resource_policy: resource_policy.unwrap_or_default(),
+        resource_account: arguments.resource_account.unwrap_or_default(),
+        request: None,
     };
     let reply = AuthorizationClient::new(connection).check(request(message)).await;
     let (text, exit) = render(&reply.map_err(Error::Refused)?.into_inner());

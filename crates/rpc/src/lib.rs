@@ -28,5 +28,8 @@ pub mod v1 {
     include!(concat!(env!("OUT_DIR"), "/writ.v1.rs"));
 }
 
+/// The encoded `FileDescriptorSet` of [`v1`], for server reflection.
+pub const DESCRIPTORS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin"));
+
 /// The longest message that is accepted, in bytes.
 pub const MESSAGE_BYTES_MAX: usize = 4 << 20;

@@ -1,4 +1,4 @@
-//! SigV4 in gRPC metadata: calls of operators and programs prove an access key.
+//! Caller authentication in gRPC metadata: a SigV4 signature, or a bearer API key.
 //!
 //! A signature covers the method's path, the server's authority and the SHA-256 of the framed
 //! message, and is good for 15 minutes: it proves nothing for another method, another message or
@@ -73,6 +73,13 @@ const SIGNED_SERVICES: [&str; 7] = [
     conflicts_server::SERVICE_NAME,
     propagation_server::SERVICE_NAME,
     reads_server::SERVICE_NAME,
+];
+
+/// The services that accept an API key.
+const BEARER_SERVICES: [&str; 3] = [
+    authorization_server::SERVICE_NAME,
+    propagation_server::SERVICE_NAME,
+    "envoy.service.auth.v3.Authorization",
 ];
 
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
@@ -190,6 +197,17 @@ pub trait Credentials: Send + Sync + 'static {
         &self,
         request: &SignedRequest,
     ) -> impl Future<Output = Result<Self::Caller, Status>> + Send;
+
+    /// Returns the owner of an API key. By default no key is valid.
+    ///
+    /// # Errors
+    /// `UNAUTHENTICATED`.
+    fn authenticate_bearer(
+        &self,
+        _key: &str,
+    ) -> impl Future<Output = Result<Self::Caller, Status>> + Send {
+        async { Err(Status::unauthenticated("this server accepts no API keys")) }
+    }
 }
 
 /// In a call's extensions: who signed it.
@@ -256,7 +274,10 @@ where
     }
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
-        if !request.headers().contains_key(AUTHORIZATION) {
+        // grpcurl sends its headers to the public health and reflection services too.
+        if !request.headers().contains_key(AUTHORIZATION)
+            || request.uri().path().starts_with("/grpc.")
+        {
             return Box::pin(self.inner.call(request));
         }
         let clone = self.inner.clone();
@@ -272,9 +293,24 @@ where
 }
 
 impl<C: Credentials> VerifyLayer<C> {
-    async fn verify(&self, request: Request<Body>) -> Result<Request<Body>, Status> {
+    async fn verify(&self, mut request: Request<Body>) -> Result<Request<Body>, Status> {
+        let Some(key) = bearer_key(request.headers()) else {
+            return Box::pin(self.verify_signature(request)).await;
+        };
+        if !is_among(&BEARER_SERVICES, request.uri().path()) {
+            return Err(Status::unauthenticated("this method does not accept an API key"));
+        }
+        let caller = self.credentials.authenticate_bearer(key).await?;
+        request.extensions_mut().insert(AuthenticatedBy(caller));
+        Ok(request)
+    }
+
+    async fn verify_signature(&self, request: Request<Body>) -> Result<Request<Body>, Status> {
         let path = request.uri().path();
-        if !is_signed_service(path) {
+        if path.ends_with("/StreamCheck") {
+            return Err(Status::unauthenticated("a stream cannot be signed: use an API key"));
+        }
+        if !is_among(&SIGNED_SERVICES, path) {
             return Err(Status::unauthenticated("this method requires a node certificate"));
         }
         let address = address(&request);
@@ -315,9 +351,15 @@ fn unread(error: BodyError) -> Status {
     }
 }
 
-fn is_signed_service(path: &str) -> bool {
+/// Returns the key of an `Authorization: Bearer KEY` header.
+pub fn bearer_key(headers: &http::HeaderMap) -> Option<&str> {
+    let (scheme, key) = headers.get(AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
+    scheme.eq_ignore_ascii_case("bearer").then(|| key.trim())
+}
+
+fn is_among(services: &[&str], path: &str) -> bool {
     let service = path.strip_prefix('/').and_then(|path| path.split_once('/'));
-    service.is_some_and(|(service, _)| SIGNED_SERVICES.contains(&service))
+    service.is_some_and(|(service, _)| services.contains(&service))
 }
 
 /// Headers as SigV4 sees them. HTTP/2 carries the host as `:authority`; one that stands beside a

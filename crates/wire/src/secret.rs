@@ -25,5 +25,6 @@ blank!(
     DeriveSigningKeyRequest,
     JoinRequest,
     KeyRing,
-    SessionClaims
+    SessionClaims,
+    SignedHttpRequest
 );

@@ -13,7 +13,7 @@ use policy::{
 };
 
 use crate::{
-    Caller, Identity, Principal, Profile, RequestContext,
+    Caller, Identity, Principal, Profile, RequestContext, ValidCaller,
     authz::{
         authorize::allowed,
         check::{
@@ -42,7 +42,7 @@ const CREDENTIAL_KEYS: [&str; 6] = [
 pub struct Question<'a> {
     /// The verified credential of the profile's principal. Without it, [`crate::check`] describes
     /// the assumptions about the session.
-    pub credential: Option<&'a Caller>,
+    pub credential: Option<&'a ValidCaller>,
     /// The connection, if the credential signed a call to this node.
     pub connection: Option<&'a RequestContext>,
     /// `service:Action`.
@@ -148,9 +148,13 @@ impl<'a> Question<'a> {
         decide(&Layers { session, resource, ..base }, &request)
     }
 
+    fn caller(&self) -> Option<&Caller> {
+        self.credential.map(ValidCaller::caller)
+    }
+
     fn context(&self, identity: &Identity, asked: &Asked, needed: Needed<'_>) -> Context {
         let Asked { caller, session } = asked;
-        let mut context = match self.credential {
+        let mut context = match self.caller() {
             None => {
                 partial_context(identity, self.now, caller, session.as_ref(), self.context, needed)
             }
@@ -184,19 +188,23 @@ impl<'a> Question<'a> {
         context
     }
 
-    /// Denies a revoked credential, and an action that the kind of session can never call.
+    /// Denies a credential that is not current, and an action that its session can never call.
     fn precluded(&self, identity: &Identity, asked: &Asked, context: &Context) -> Option<Decision> {
-        let Some(caller) = self.credential else {
+        let Some(credential) = self.credential else {
             return precluded_for_session(&asked.caller, context, self.action);
         };
-        if caller.check_can_act(identity).is_err() {
+        if !credential.is_current(identity, self.now) {
             return Some(implicit(Layer::Identity));
         }
-        caller.check_may_call(identity, self.action).is_err().then(|| implicit(Layer::Session))
+        credential
+            .caller()
+            .check_may_call(identity, self.action)
+            .is_err()
+            .then(|| implicit(Layer::Session))
     }
 
     fn session_layer(&self, identity: &Identity, asked: &Asked) -> Option<Vec<Source>> {
-        match self.credential {
+        match self.caller() {
             Some(caller) => session_layer(identity, caller, caller.session.as_ref()?),
             // The policies of a named session are unknown. An empty layer allows nothing.
             None => asked.session.is_some().then(Vec::new),
@@ -209,7 +217,7 @@ impl<'a> Question<'a> {
         asked: &Asked,
         context: &Context,
     ) -> Option<ResourceLayer> {
-        let caller = self.credential.unwrap_or(&asked.caller);
+        let caller = self.caller().unwrap_or(&asked.caller);
         let (account, unique_id) = (caller.account, caller.unique_id());
         let owner = self.owner.unwrap_or(account);
         if owner == account && self.resource_policy.is_none() {
@@ -245,7 +253,7 @@ impl<'a> Question<'a> {
         else {
             return Vec::new();
         };
-        let session = match self.credential {
+        let session = match self.caller() {
             Some(caller) => caller.session.as_ref().map(|session| session.name.as_str()),
             None => asked.session.as_ref().map(|name| name.as_str()),
         };

@@ -343,7 +343,7 @@ fn check_scope(scope: &str, form: &Form) -> Result<(), AuthError> {
 }
 
 /// A request's head as it was signed.
-fn as_signed<'a>(parts: &'a Parts, headers: &'a [(String, Vec<u8>)]) -> HttpRequest<'a> {
+pub(super) fn as_signed<'a>(parts: &'a Parts, headers: &'a [(String, Vec<u8>)]) -> HttpRequest<'a> {
     HttpRequest {
         method: parts.method.as_str(),
         path: parts.uri.path(),
@@ -366,7 +366,7 @@ fn reply_format(parts: &Parts) -> Format {
     Format::of_accept(text(parts, header::ACCEPT.as_str()).unwrap_or_default())
 }
 
-fn body_error(error: BodyError, limits: BodyLimits) -> ApiError {
+pub(super) fn body_error(error: BodyError, limits: BodyLimits) -> ApiError {
     let (bytes_max, seconds) = (limits.bytes_max, limits.within.as_secs());
     let (code, status, message) = match error {
         BodyError::TooLarge => (
@@ -395,7 +395,7 @@ fn text<'a>(parts: &'a Parts, name: &str) -> Option<&'a str> {
 }
 
 /// The consistency tokens of a request: the header may be repeated, and hold several.
-fn tokens(parts: &Parts) -> Option<String> {
+pub(super) fn tokens(parts: &Parts) -> Option<String> {
     // What is no text is no token: it is refused as one, not passed over.
     let values = parts.headers.get_all(TOKEN).iter();
     let values = values.map(|value| String::from_utf8_lossy(value.as_bytes()));
@@ -405,7 +405,7 @@ fn tokens(parts: &Parts) -> Option<String> {
     (!tokens.is_empty()).then_some(tokens)
 }
 
-fn signable_headers(parts: &Parts) -> Vec<(String, Vec<u8>)> {
+pub(super) fn signable_headers(parts: &Parts) -> Vec<(String, Vec<u8>)> {
     let headers = parts.headers.iter();
     headers.map(|(name, value)| (name.as_str().to_owned(), value.as_bytes().to_vec())).collect()
 }

@@ -14,10 +14,12 @@ mod api_keys;
 mod authorization;
 mod backup;
 mod changes;
+pub(crate) mod check_messages;
 mod cluster;
 mod conflicts;
 pub(crate) mod discovery;
 mod explanation;
+mod health;
 mod in_time;
 mod join;
 mod listener;
@@ -49,7 +51,7 @@ pub use self::{
 };
 use crate::{
     audit::Audit,
-    authz,
+    authz::{self, check::Requester},
     cluster::Cluster,
     engine::handle::{NoAnswer, NotReached, Stopping},
     observability::metrics,
@@ -74,14 +76,6 @@ impl Guard {
     ) -> Self {
         Self { cluster, audit, service_uses }
     }
-}
-
-/// The authenticated sender of a call.
-enum Requester {
-    /// Somebody with an access key.
-    Caller(Box<Caller>, RequestContext),
-    /// Whoever holds this writer's own certificate: its operator.
-    Own,
 }
 
 /// Who makes a call; other nodes have no business here.
@@ -244,7 +238,11 @@ async fn counted<T>(
     call: impl Future<Output = Result<T, Status>>,
 ) -> Result<Response<T>, Status> {
     let started = Instant::now();
-    let span = tracing::info_span!("grpc", op, code = tracing::field::Empty);
+    let span = if op != "Check" || crate::observability::traces::is_exported() {
+        tracing::info_span!("grpc", op, code = tracing::field::Empty)
+    } else {
+        tracing::Span::none()
+    };
     let result = call.instrument(span.clone()).await;
     let code = result.as_ref().map_or_else(|status| code_name(status.code()), |_| "ok");
     span.record("code", code);

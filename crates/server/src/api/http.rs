@@ -7,6 +7,7 @@ use hyper::body::Incoming;
 
 use super::{
     aws::AwsHttp,
+    checks::{self, ChecksHttp},
     console::Console,
     listener::{Client, Handler},
 };
@@ -16,6 +17,7 @@ pub(crate) struct Routes {
     /// Answers every path that has no handler of its own.
     pub(crate) aws: AwsHttp,
     pub(crate) console: Console,
+    pub(crate) checks: ChecksHttp,
 }
 
 impl Handler for Routes {
@@ -23,6 +25,9 @@ impl Handler for Routes {
     async fn handle(&self, client: Client, request: Request<Incoming>) -> Response<Full<Bytes>> {
         if Console::serves(request.uri().path()) {
             return Box::pin(self.console.handle(client, request)).await;
+        }
+        if request.uri().path().starts_with(checks::PREFIX) {
+            return Box::pin(self.checks.handle(client, request)).await;
         }
         Box::pin(self.aws.handle(client, request)).await
     }

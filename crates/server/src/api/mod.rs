@@ -2,6 +2,8 @@
 //! `authz`, and encodes the reply.
 
 pub mod aws;
+pub(crate) mod callers;
+pub(crate) mod checks;
 pub mod console;
 pub mod grpc;
 pub(crate) mod http;

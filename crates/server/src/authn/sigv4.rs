@@ -242,6 +242,14 @@ impl Authenticator {
 impl rpc::sigv4::Credentials for Authenticator {
     type Caller = (Caller, String);
 
+    async fn authenticate_bearer(&self, key: &str) -> Result<Self::Caller, Status> {
+        match Self::authenticate_bearer(self, key).await {
+            Ok(caller) => Ok((caller, String::new())),
+            Err(Unauthenticated::NoAnswer(error)) => Err(Status::unavailable(error.to_string())),
+            Err(error) => Err(Status::unauthenticated(error.to_string())),
+        }
+    }
+
     /// The caller, and the region that it signed for.
     async fn authenticate(&self, request: &SignedRequest) -> Result<Self::Caller, Status> {
         match Self::authenticate(self, request).await {

@@ -1,47 +1,49 @@
-//! Decides one authorization check.
+//! Decides one check against the node's state.
 //!
-//! **Invariants.** A caller learns nothing about principals of other accounts, not even whether
-//! they exist.
+//! **Invariants.** For a principal of another account, the requester gets a verdict at most, and
+//! never a statement. A resource of unknown ownership belongs to the requester's account, so a
+//! principal of another account needs a resource policy.
 
 use std::sync::Arc;
 
+use aws_api::ApiError;
 use identity::{
-    Accounts, Caller, CheckRequest, EntityType, Error, Identity,
+    Caller, EntityType, Error, Profile, ValidCaller, authz::question::Question,
     reports::service_access::ServiceUse,
 };
-use model::AccountId;
+use model::{AccountId, Timestamp, UniqueId};
 use node::Node;
-use policy::{Decision, Explanation, Verdict};
+use policy::{Document, Verdict};
+use quick_cache::sync::Cache;
 
-use super::policy_cache::PolicyCache;
-use crate::{
-    runtime::clock,
-    usage::{region::is_region, service_uses::ServiceUses},
+use super::{
+    check::{Answer, Check, Decided, Detail, Refusal, Requester},
+    limits::BadField,
+    policy_cache::PolicyCache,
 };
+use crate::usage::{region::is_region, service_uses::ServiceUses};
 
-/// The level of detail that the caller wants.
+const CREDENTIALS_MAX: usize = 10_000;
+
+/// A check's subject, after the node has verified any signature.
 #[derive(Clone, Copy)]
-pub enum Detail {
-    /// The verdict alone, from compiled policies.
-    Verdict,
-    /// The verdict and the deciding statements.
-    Statements,
-    /// A full explanation. It does not count as a use of the service.
-    Explanation,
+pub(super) enum Identified<'a> {
+    Named(&'a str),
+    Credential(&'a Caller),
 }
 
-/// The result of a check, at the requested [`Detail`].
-pub enum Decided {
-    /// The verdict alone.
-    Verdict(Verdict),
-    /// The verdict and the deciding statements.
-    Statements(Decision),
-    /// A full explanation.
-    Explanation(Box<Explanation>),
+/// The inputs that the checks of one call share.
+#[derive(Clone, Copy)]
+pub(super) struct Call<'a> {
+    pub(super) node: &'a Node,
+    pub(super) requester: &'a Requester,
+    pub(super) now: Timestamp,
 }
 
 /// Decides checks and records the use of services.
 pub struct Checker {
+    /// The last validated long-term credential of each principal.
+    credentials: Cache<UniqueId, Arc<ValidCaller>>,
     cache: PolicyCache,
     service_uses: Arc<ServiceUses>,
 }
@@ -49,60 +51,157 @@ pub struct Checker {
 impl Checker {
     /// Returns a checker that keeps compiled policies in `cache`.
     pub fn new(cache: PolicyCache, service_uses: Arc<ServiceUses>) -> Self {
-        Self { cache, service_uses }
+        Self { credentials: Cache::new(CREDENTIALS_MAX), cache, service_uses }
     }
 
-    /// Decides a check for a caller of `account`; `None` is the operator, with all accounts.
-    /// The listener must hold the reply until the state of `node` is durable.
-    ///
-    /// # Errors
-    /// When the request is invalid, or the caller's account has no such principal.
-    pub fn decide(
+    /// Authorizes the requester itself for a `writ:` action.
+    pub(super) fn authorize(
         &self,
-        node: &Node,
-        account: Option<AccountId>,
-        request: &CheckRequest,
-        detail: Detail,
-    ) -> Result<Decided, Error> {
-        let (identity, accounts, now) = (node.identity(), node.accounts(), clock::wall());
-        if let Some(account) = account
-            && identity::principal_account(identity, accounts, &request.principal)
-                .is_some_and(|owner| owner != account)
+        call: Call<'_>,
+        action: &str,
+        resource: &str,
+    ) -> Result<(), Refusal> {
+        let Call { node, requester, now } = call;
+        let Requester::Caller(caller, connection) = requester else { return Ok(()) };
+        self.service_uses.called(caller, action, &connection.region);
+        let credential = self.validate(call, caller).map_err(Refusal::Denied)?;
+        let question = Question {
+            credential: Some(&credential),
+            connection: Some(connection),
+            owner: Some(caller.account),
+            ..Question::new(action, resource, now)
+        };
+        let profile = self.profile(node, Identified::Credential(caller));
+        if profile
+            .is_some_and(|profile| question.verdict(node.identity(), &profile) == Verdict::Allow)
         {
-            let name = request.principal.clone();
-            return Err(Error::NoSuchEntity { noun: EntityType::Principal, name });
+            return Ok(());
         }
-        match detail {
-            Detail::Verdict => {
-                self.record_use(identity, accounts, request);
-                let compiled = |caller: &Caller| self.cache.of(identity, caller);
-                identity::verdict(identity, accounts, now, request, compiled).map(Decided::Verdict)
-            }
-            Detail::Statements => {
-                self.record_use(identity, accounts, request);
-                identity::check(identity, accounts, now, request).map(Decided::Statements)
-            }
+        // The interpreter writes the message of a denial.
+        super::authorize(node, caller, connection, action, resource, now)
+            .map_err(|error| Refusal::Denied(aws_api::error_of(&error)))
+    }
+
+    /// Validates a check's resource account, and parses its resource policy.
+    pub(super) fn resource_policy(&self, check: &Check) -> Result<Option<Arc<Document>>, BadField> {
+        if let Some(given) = check.resource_account
+            && let Some(named) = account_in(&check.resource)
+            && named != given
+        {
+            let problem = format!("differs from the account {named} in `resource`");
+            return Err(BadField { field: "resource_account", problem });
+        }
+        let parsed = check.resource_policy.as_ref().map(|text| self.cache.resource_policy(text));
+        parsed.transpose().map_err(|error| BadField {
+            field: "resource_policy",
+            problem: format!("is not valid: {}", error.detail()),
+        })
+    }
+
+    pub(super) fn decide(
+        &self,
+        call: Call<'_>,
+        subject: Identified<'_>,
+        check: &Check,
+        resource_policy: Option<&Arc<Document>>,
+    ) -> Answer {
+        let Call { node, requester, now } = call;
+        let (identity, account) = (node.identity(), requester.account());
+        let credential = match subject {
+            Identified::Named(_) => None,
+            Identified::Credential(caller) => match self.validate(call, caller) {
+                Ok(valid) => Some(valid),
+                Err(error) => return Answer::unidentified(error),
+            },
+        };
+        let credential = credential.as_deref();
+        // A check with none of these fields asks about identity policies alone.
+        let has_owner =
+            credential.is_some() || resource_policy.is_some() || check.resource_account.is_some();
+        let owner = has_owner
+            .then(|| check.resource_account.or_else(|| account_in(&check.resource)).or(account))
+            .flatten();
+        let is_own = |profile: &Profile| account.is_none_or(|own| own == profile.account());
+        // Other accounts could probe each other's users and policies by name.
+        let is_visible = |profile: &Arc<Profile>| {
+            is_own(profile)
+                || credential.is_some()
+                || (has_owner && account == node.control().first_account())
+        };
+        let Some(profile) = self.profile(node, subject).filter(is_visible) else {
+            return unknown(subject);
+        };
+        let question = Question {
+            credential,
+            context: &check.context,
+            owner,
+            resource_policy,
+            ..Question::new(&check.action, &check.resource, now)
+        };
+        if check.detail != Detail::Explanation {
+            self.record_use(&profile, check, now);
+        }
+        let decided = match if is_own(&profile) { check.detail } else { Detail::Verdict } {
+            Detail::Verdict => Decided::Verdict(question.verdict(identity, &profile)),
+            Detail::Statements => Decided::Statements(question.decision(identity, &profile)),
             Detail::Explanation => {
-                let explanation = identity::explain(identity, accounts, now, request)?;
-                Ok(Decided::Explanation(Box::new(explanation)))
+                Decided::Explanation(Box::new(question.explain(identity, &profile)))
+            }
+        };
+        Answer {
+            decided,
+            principal: credential.map(|valid| valid.caller().arn(identity).to_string()),
+        }
+    }
+
+    /// Confirms that a credential has not expired or been revoked since its verification.
+    fn validate(&self, call: Call<'_>, caller: &Caller) -> Result<Arc<ValidCaller>, ApiError> {
+        let (identity, id) = (call.node.identity(), caller.unique_id());
+        let cached = self.credentials.get(&id).filter(|valid| valid.caller() == caller);
+        if let Some(valid) = cached.filter(|valid| valid.is_current(identity, call.now)) {
+            return Ok(valid);
+        }
+        let valid = ValidCaller::new(identity, caller.clone(), call.now).map(Arc::new);
+        let valid = valid.ok_or_else(|| aws_api::error_of(&Error::InvalidClientTokenId))?;
+        if caller.session.is_none() {
+            self.credentials.insert(id, Arc::clone(&valid));
+        }
+        Ok(valid)
+    }
+
+    fn profile(&self, node: &Node, subject: Identified<'_>) -> Option<Arc<Profile>> {
+        let find = |name: &str| self.cache.profile(node.identity(), node.accounts(), name);
+        match subject {
+            Identified::Named(name) => find(name),
+            Identified::Credential(caller) => {
+                find(caller.unique_id().as_str()).filter(|found| found.account() == caller.account)
             }
         }
     }
 
     /// Records that the principal tried to use a service, allowed or not.
-    fn record_use(&self, identity: &Identity, accounts: &Accounts, request: &CheckRequest) {
-        let CheckRequest { principal, action, resource: _, context } = request;
-        let (uses, at) = (&self.service_uses, clock::wall());
-        if !uses.is_news(principal, action, at) {
+    fn record_use(&self, profile: &Profile, check: &Check, at: Timestamp) {
+        let (principal, Check { action, context, .. }) = (profile.unique_id(), check);
+        if !self.service_uses.is_news(principal.as_str(), action, at) {
             return;
         }
-        let Some((account, principal)) = identity::principal_id(identity, accounts, principal)
-        else {
-            return;
-        };
-        let said = context.iter().find(|(key, _)| key.eq_ignore_ascii_case("aws:RequestedRegion"));
-        let region = said.and_then(|(_, values)| values.first()).filter(|text| is_region(text));
+        let given = context.iter().find(|(key, _)| key.eq_ignore_ascii_case("aws:RequestedRegion"));
+        let region = given.and_then(|(_, values)| values.first()).filter(|text| is_region(text));
         let (action, region) = (action.clone(), region.cloned().unwrap_or_default());
-        uses.saw((account, ServiceUse { principal, action, region, at }));
+        self.service_uses.saw((profile.account(), ServiceUse { principal, action, region, at }));
     }
+}
+
+/// Returns the account that a resource's ARN names.
+fn account_in(resource: &str) -> Option<AccountId> {
+    resource.strip_prefix("arn:")?.split(':').nth(3)?.parse().ok()
+}
+
+fn unknown(subject: Identified<'_>) -> Answer {
+    Answer::unidentified(aws_api::error_of(&match subject {
+        Identified::Named(name) => {
+            Error::NoSuchEntity { noun: EntityType::Principal, name: name.to_owned() }
+        }
+        Identified::Credential(_) => Error::InvalidClientTokenId,
+    }))
 }

@@ -1,6 +1,9 @@
 //! Authorization checks, independent of the protocol that carries them.
 
+pub mod check;
 pub mod checker;
+pub mod checks;
+pub(crate) mod limits;
 pub mod policy_cache;
 
 use identity::{Caller, Ctx, RequestContext};

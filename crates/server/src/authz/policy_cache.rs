@@ -1,65 +1,100 @@
-//! The policies of principals that were asked about, prepared, as many as there is room for.
+//! Caches principals with their compiled policies, and parsed resource policies.
 //!
-//! **Invariants.** What is given stands for the state that it is asked of. All that is kept takes
-//! up no more than its room, in which what several share counts for the first of them.
-//!
-//! **Must not know:** what is asked, what makes policies fall.
+//! **Invariants.** A returned profile describes the state that the caller passed in. The cache
+//! holds no verdicts.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
-use identity::{Caller, Identity, PolicySetInterner, Prepared, PreparedOf};
+use identity::{Accounts, Caller, Identity, PolicySetInterner, Prepared, Profile};
+use policy::{Document, DocumentKind, ParseError};
+use prometheus_client::metrics::counter::Counter;
 use quick_cache::{Weighter, sync::Cache};
 
 use crate::observability::metrics::{Metrics, Outcome};
 
-/// A guess, by which room for the table is made: principals with many policies.
+/// The expected size of an entry, from which the cache sizes its table.
 const BYTES_EACH: u64 = 2048;
+/// The memory of an entry in the cache's own tables.
+const SLOT_BYTES: usize = 64;
+/// The memory for resource policies.
+const DOCUMENT_BYTES_MAX: u64 = 32 << 20;
+/// An estimate of a parsed and compiled document's size, as a multiple of its text.
+const DOCUMENT_GROWTH: u64 = 12;
 
-/// Keeps prepared policies.
+/// The cache.
 pub struct PolicyCache {
-    sets: Cache<PreparedOf, Arc<Prepared>, Bytes>,
-    alike: Mutex<PolicySetInterner>,
+    profiles: Cache<String, Arc<Profile>, Bytes>,
+    documents: Cache<String, Arc<Document>, Bytes>,
+    interner: Mutex<PolicySetInterner>,
+    hits: Counter,
     metrics: Arc<Metrics>,
 }
 
 #[derive(Clone)]
 struct Bytes;
 
-impl Weighter<PreparedOf, Arc<Prepared>> for Bytes {
-    fn weight(&self, _: &PreparedOf, prepared: &Arc<Prepared>) -> u64 {
-        (size_of::<PreparedOf>() + prepared.bytes()) as u64
+impl Weighter<String, Arc<Profile>> for Bytes {
+    fn weight(&self, name: &String, profile: &Arc<Profile>) -> u64 {
+        (SLOT_BYTES + name.len() + profile.bytes()) as u64
+    }
+}
+
+impl Weighter<String, Arc<Document>> for Bytes {
+    fn weight(&self, text: &String, _: &Arc<Document>) -> u64 {
+        text.len() as u64 * DOCUMENT_GROWTH
     }
 }
 
 impl PolicyCache {
-    /// Keeps up to so many bytes of them.
+    /// Returns a cache that holds up to `bytes_max` of profiles.
     pub fn new(bytes_max: u64, metrics: Arc<Metrics>) -> Self {
-        let items = usize::try_from(bytes_max / BYTES_EACH).unwrap_or(usize::MAX);
+        let items = |bytes| usize::try_from(bytes / BYTES_EACH).unwrap_or(usize::MAX);
         Self {
-            sets: Cache::with_weighter(items, bytes_max, Bytes),
-            alike: Mutex::default(),
+            profiles: Cache::with_weighter(items(bytes_max), bytes_max, Bytes),
+            documents: Cache::with_weighter(items(DOCUMENT_BYTES_MAX), DOCUMENT_BYTES_MAX, Bytes),
+            interner: Mutex::default(),
+            hits: metrics.prepared.get_or_create_owned(&Outcome { result: "kept" }),
             metrics,
         }
     }
 
-    /// Those of a principal; of a root user that no guard rail binds there are none.
-    pub fn of(&self, identity: &Identity, caller: &Caller) -> Option<Arc<Prepared>> {
-        let whose = (caller.account, caller.unique_id());
-        let kept = self.sets.get(&whose).filter(|kept| kept.stands(identity));
-        let count = |result| self.metrics.prepared.get_or_create(&Outcome { result }).inc();
-        if kept.is_some() {
-            count("kept");
-            return kept;
+    /// Returns the principal with this ARN or unique id, if it exists.
+    pub fn profile(
+        &self,
+        identity: &Identity,
+        accounts: &Accounts,
+        name: &str,
+    ) -> Option<Arc<Profile>> {
+        if let Some(cached) = self.profiles.get(name).filter(|one| one.is_current(identity)) {
+            self.hits.inc();
+            return Some(cached);
         }
-        let same = |made| self.alike.lock().unwrap_or_else(PoisonError::into_inner).same(made);
-        let made = Arc::new(Prepared::among(identity, caller, same)?);
-        if made.is_worth_keeping() {
-            count("made");
-            self.sets.insert(whose, Arc::clone(&made));
+        let interner = || self.interner.lock().unwrap_or_else(PoisonError::into_inner);
+        let profile = Arc::new(Profile::new(identity, accounts, name, interner)?);
+        let result = if profile.is_current(identity) {
+            self.profiles.insert(name.to_owned(), Arc::clone(&profile));
+            "made"
         } else {
-            count("contested");
-        }
-        Some(made)
+            "contested"
+        };
+        self.metrics.prepared.get_or_create(&Outcome { result }).inc();
+        Some(profile)
+    }
+
+    /// Parses a resource policy.
+    ///
+    /// # Errors
+    /// When the text is not a valid resource policy.
+    pub fn resource_policy(&self, text: &str) -> Result<Arc<Document>, ParseError> {
+        self.documents.get_or_insert_with(text, || {
+            Document::parse(text, DocumentKind::Resource).map(Arc::new)
+        })
+    }
+
+    // A method of release 0.1.0.
+    #[doc(hidden)]
+    pub fn of(&self, identity: &Identity, caller: &Caller) -> Option<Arc<Prepared>> {
+        Prepared::new(identity, caller).map(Arc::new)
     }
 }
 

@@ -8,6 +8,7 @@ mod background;
 mod error;
 mod listeners;
 mod probes;
+mod services;
 
 use std::{pin::pin, sync::Arc, time::Duration};
 
@@ -18,8 +19,9 @@ use wire::v1::{self, control_command::Command};
 
 pub use self::error::ServerError;
 use self::{
-    listeners::{Listeners, Started},
+    listeners::Listeners,
     probes::{Phase, Probes},
+    services::Started,
 };
 use crate::{
     api::grpc::discovery::serve_empty,
@@ -143,12 +145,11 @@ async fn serve(
         cluster: cluster.clone(),
         audit: audit.clone(),
         kek,
-        federation,
         discovery,
         metrics,
         store: store.handle(),
     };
-    let clients = listeners.spawn(&mut tasks, started, config, &stop);
+    let clients = listeners.spawn(&mut tasks, started, federation, config, &stop);
     probes.enter(running);
     trail.keep(&mut tasks, &stop);
     let mut core_ended = None;

@@ -36,6 +36,11 @@ const HEADER_BYTES_MAX: usize = 512;
 /// Set at start-up if tracing is on.
 pub(super) static TRACER: OnceLock<SdkTracer> = OnceLock::new();
 
+/// Returns true if the node exports traces. Otherwise a check opens no span, to save its cost.
+pub(crate) fn is_exported() -> bool {
+    TRACER.get().is_some()
+}
+
 /// Makes `span` a child of the caller's span. Call this before entering `span`.
 pub(crate) fn continue_trace(span: &tracing::Span, headers: &HeaderMap) {
     if TRACER.get().is_some() {

@@ -18,9 +18,8 @@ use tonic::{Request, Response, Status};
 use wire::v1::{self, compare_access_request::Change, version_change::To};
 
 use super::{
-    Guard, Requester,
-    authorization::{self, question_limits},
-    counted, read_own, refused, too_long, who,
+    Guard, Requester, authorization::question_limits, check_messages, counted, read_own, refused,
+    too_long, who,
 };
 use crate::runtime::clock;
 
@@ -53,7 +52,7 @@ impl AccessQuestions {
     ) -> Result<v1::WhoCanReply, Status> {
         let v1::WhoCanRequest { action, resource, context, max_items, marker, consistency_token } =
             message;
-        question_limits("", "", &action, &resource, &context)?;
+        question_limits("", &action, &resource, &context)?;
         let (context, page) = (pairs(context), page(max_items, marker)?);
         let question = WhoCan { action, resource, context, page };
         let read = |node: &Node, account| {
@@ -64,7 +63,7 @@ impl AccessQuestions {
         let holder = |Holder { arn, unique_id, statements }| v1::AccessHolder {
             principal: arn.to_string(),
             unique_id: unique_id.to_string(),
-            statements: statements.into_iter().map(authorization::statement).collect(),
+            statements: statements.into_iter().map(check_messages::statement).collect(),
         };
         Ok(v1::WhoCanReply {
             holders: listing.items.into_iter().map(holder).collect(),
@@ -79,7 +78,7 @@ impl AccessQuestions {
         message: v1::WhatCanRequest,
     ) -> Result<v1::WhatCanReply, Status> {
         let v1::WhatCanRequest { principal, context, consistency_token } = message;
-        question_limits("", &principal, "", "", &context)?;
+        question_limits(&principal, "", "", &context)?;
         let context = pairs(context);
         let read = |node: &Node, account: AccountId| {
             let (identity, accounts) = (node.identity(), node.accounts());
@@ -114,7 +113,7 @@ impl AccessQuestions {
     ) -> Result<v1::CompareAccessReply, Status> {
         let v1::CompareAccessRequest { change, context, max_items, marker, consistency_token } =
             message;
-        question_limits("", "", "", "", &context)?;
+        question_limits("", "", "", &context)?;
         let change = policy_change(change)?;
         let (context, page) = (pairs(context), page(max_items, marker)?);
         let question = CompareAccess { change, context, page };
@@ -128,8 +127,8 @@ impl AccessQuestions {
             principal: one.principal.to_string(),
             action: one.action,
             resource: one.resource,
-            before: authorization::verdict(one.before).into(),
-            after: authorization::verdict(one.after).into(),
+            before: check_messages::verdict(one.before).into(),
+            after: check_messages::verdict(one.after).into(),
         };
         Ok(v1::CompareAccessReply {
             differences: listing.items.into_iter().map(difference).collect(),
@@ -206,10 +205,10 @@ fn grant(grant: policy::Grant) -> v1::AccessGrant {
         resources,
         all_resources_but,
         condition_keys,
-        statement: Some(authorization::statement(statement)),
+        statement: Some(check_messages::statement(statement)),
         contested: !certain,
-        verdict: authorization::verdict(verdict).into(),
-        denials: denials.into_iter().map(authorization::statement).collect(),
+        verdict: check_messages::verdict(verdict).into(),
+        denials: denials.into_iter().map(check_messages::statement).collect(),
     }
 }
 

@@ -2,18 +2,22 @@
 //!
 //! **Must not know:** how decisions are made.
 
-use identity::CheckRequest;
 use policy::{
     Change, ContextValue, Explanation, NearMiss, Outcome, Position, Step, denial_message,
 };
 use wire::v1;
 
-use super::authorization::{policy_name, statement};
+use super::check_messages::{policy_name, statement};
+use crate::authz::check::Check;
 
 /// The message of an explanation, without the decision's statements.
-pub(super) fn message(request: &CheckRequest, explanation: &Explanation) -> v1::Explanation {
+pub(super) fn message(
+    principal: &str,
+    check: &Check,
+    explanation: &Explanation,
+) -> v1::Explanation {
     let Explanation { decision, positions, chain, near_misses, .. } = explanation;
-    let CheckRequest { principal, action, resource, context: _ } = request;
+    let Check { action, resource, .. } = check;
     let denial = if decision.is_allowed() {
         String::new()
     } else {

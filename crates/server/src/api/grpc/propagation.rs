@@ -69,6 +69,19 @@ impl Propagations {
         authorize(&self.guard, who, WAIT, Concern::Account).await
     }
 
+    /// Runs a wait without progress events, for the HTTP API.
+    pub(crate) async fn wait(
+        &self,
+        requester: &Requester,
+        request: &v1::WaitRequest,
+    ) -> Result<v1::WaitOutcome, Status> {
+        self.authorize_wait(requester, &request.consistency_token).await?;
+        let begun = self.begin(request, requester).await?;
+        let (closed, _) = mpsc::channel(1);
+        let ended = self.guard.cluster.core.unless_closing(outcome(&self.guard, begun, &closed));
+        ended.await.flatten().map_err(stopping)
+    }
+
     async fn begin(&self, request: &v1::WaitRequest, who: &Requester) -> Result<Begun, Status> {
         let scope = node::parse_scope(&request.scope)
             .map_err(|error| Status::invalid_argument(error.to_string()))?;

@@ -22,7 +22,7 @@ use super::{
 };
 use crate::{
     authn::sigv4::Authenticator,
-    authz::checker::Checker,
+    authz::checks::Checks,
     cluster::{backup, discovery::Discovery, raft_peers, streams::Streams},
     crypto::{pki::KeyEncryptionKey, server_certificate::ServerCertificate},
     observability::metrics::Listener,
@@ -33,13 +33,16 @@ use crate::{
 /// The time that calls get to finish at shutdown.
 const DRAIN_WITHIN: Duration = Duration::from_secs(2);
 
+/// The longest message for health and reflection, which need no authentication.
+const PUBLIC_BYTES_MAX: usize = 4096;
+
 /// The dependencies of the gRPC services. Each service receives only its own.
 pub(crate) struct Router {
     pub(crate) guard: Arc<Guard>,
     pub(crate) peer: Peers,
     pub(crate) authenticator: Arc<Authenticator>,
     pub(crate) dispatcher: Arc<Dispatcher>,
-    pub(crate) checker: Arc<Checker>,
+    pub(crate) checks: Arc<Checks>,
     pub(crate) tls: Option<Arc<ServerCertificate>>,
     pub(crate) discovery: Option<Arc<Discovery>>,
     pub(crate) kek: Option<Arc<KeyEncryptionKey>>,
@@ -53,7 +56,7 @@ pub(crate) async fn serve(
     connections_max: usize,
     mut stop: Stop,
 ) -> Result<(), Error> {
-    let Router { guard, peer, authenticator, dispatcher, checker, tls, discovery, kek, backups } =
+    let Router { guard, peer, authenticator, dispatcher, checks, tls, discovery, kek, backups } =
         router;
     let cluster = &guard.cluster;
     let peers = raft_peers(cluster);
@@ -61,6 +64,10 @@ pub(crate) async fn serve(
     let replication = ReplicationServer::new(Streams::new(Arc::clone(cluster), stop.clone()))
         .max_decoding_message_size(MESSAGE_BYTES_MAX)
         .max_encoding_message_size(MESSAGE_BYTES_MAX);
+    let (reporter, health) = tonic_health::server::health_reporter();
+    let valid = "the build generated the descriptors";
+    let (current, older) =
+        (reflection().build_v1().expect(valid), reflection().build_v1alpha().expect(valid));
     let router = rpc::tls::server(&cluster.local.identity, &cluster.local.ca_pem)?
         .layer(crate::observability::traces::grpc_layer())
         .layer(VerifyLayer::new(authenticator))
@@ -68,9 +75,12 @@ pub(crate) async fn serve(
         .add_service(known(replication))
         .add_service(known(PeerServer::new(peer)))
         .add_service(known(super::api_keys::server(own(), dispatcher.clone())))
+        .add_service(health.max_decoding_message_size(PUBLIC_BYTES_MAX))
+        .add_service(current.max_decoding_message_size(PUBLIC_BYTES_MAX))
+        .add_service(older.max_decoding_message_size(PUBLIC_BYTES_MAX))
         .add_service(Joins::server(own(), kek, discovery.clone()))
         .add_service(super::discovery::server(discovery))
-        .add_service(known(AuthorizationServer::new(Authorizations::new(own(), checker))))
+        .add_service(known(AuthorizationServer::new(Authorizations::new(own(), checks))))
         .add_service(known(AccessServer::new(AccessQuestions::new(own()))))
         .add_service(known(PropagationServer::new(Propagations::new(own()))))
         .add_service(known(ClusterServer::new(Clusters::new(own(), tls))))
@@ -92,8 +102,16 @@ pub(crate) async fn serve(
         tokio::time::sleep(DRAIN_WITHIN).await;
     };
     tokio::select! {
-    served = served => served,
+    biased;
+        () = super::health::report(&cluster.core, reporter) => Ok(()),
+        served = served => served,
     () = cut => Ok(()), }
+}
+
+fn reflection() -> tonic_reflection::server::Builder<'static> {
+    tonic_reflection::server::Builder::configure()
+        .register_encoded_file_descriptor_set(rpc::DESCRIPTORS)
+        .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
 }
 
 type Admission = fn(Request<()>) -> Result<Request<()>, Status>;

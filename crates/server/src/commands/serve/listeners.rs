@@ -2,60 +2,36 @@
 
 use std::{sync::Arc, time::Duration};
 
-use store::StoreHandle;
 use tokio::{
     net::TcpListener,
     task::{JoinError, JoinHandle},
 };
 
-use super::{ServerError, background::done, probes::Probes};
+use super::{
+    ServerError,
+    background::done,
+    probes::Probes,
+    services::{Services, Started},
+};
 use crate::{
     api::{
-        aws::AwsHttp,
-        console::{self, Console},
-        grpc::{
-            Guard, Peers,
-            router::{self, Router},
-        },
-        http::Routes,
+        grpc::router,
         listener::{self, Limits, Proxies, Transport},
     },
-    audit::Audit,
-    authn::{
-        federation::Federation,
-        sigv4::{Authenticator, day_keys},
-    },
-    authz::{checker::Checker, policy_cache::PolicyCache},
-    cluster::{Cluster, backup, discovery::Discovery},
-    config::{Config, Role},
-    crypto::{pki::KeyEncryptionKey, server_certificate::ServerCertificate},
+    authn::federation::Federation,
+    config::Config,
+    crypto::server_certificate::ServerCertificate,
     engine::handle::Core,
-    observability::metrics::{Listener, Metrics},
+    observability::metrics::Listener,
     runtime::{
         descriptors::{self, Budget},
         shutdown::{self, Stop, Stopper},
         supervisor::Supervisor,
     },
-    service::dispatch::Dispatcher,
-    usage::{
-        key_uses,
-        service_uses::{self, ServiceUses},
-    },
 };
 
 /// The time that waiting calls get to succeed at shutdown, before the node ends their waits.
 const GRACE: Duration = Duration::from_secs(3);
-
-/// The results of start-up from which the services are built.
-pub(super) struct Started {
-    pub(super) cluster: Arc<Cluster>,
-    pub(super) audit: Option<Arc<Audit>>,
-    pub(super) kek: Option<Arc<KeyEncryptionKey>>,
-    pub(super) federation: Federation,
-    pub(super) discovery: Option<Arc<Discovery>>,
-    pub(super) metrics: Arc<Metrics>,
-    pub(super) store: StoreHandle,
-}
 
 pub(super) struct Listeners {
     aws: TcpListener,
@@ -91,38 +67,12 @@ impl Listeners {
         self,
         tasks: &mut Supervisor<ServerError>,
         started: Started,
+        federation: Federation,
         config: &Config,
         stop: &Stop,
     ) -> Clients {
-        let Started { cluster, audit, kek, federation, discovery, metrics, store } = started;
-        let (keys, services) = (Arc::new(key_uses::uses()), Arc::new(ServiceUses::default()));
-        tasks.spawn("key uses", done(key_uses::note(cluster.clone(), keys.clone(), stop.clone())));
-        let recorded = service_uses::note(cluster.clone(), services.clone(), stop.clone());
-        tasks.spawn("service uses", done(recorded));
-        let authenticator = Arc::new(Authenticator::new(cluster.clone(), keys.clone()));
-        if config.node.role == Role::Replica {
-            let keys_max = config.signing_keys.keys_max;
-            tasks.spawn(
-                "day keys",
-                done(day_keys::prefetch(authenticator.clone(), keys_max, stop.clone())),
-            );
-        }
-        let dispatcher =
-            Arc::new(Dispatcher::new(cluster.clone(), audit.clone(), services.clone(), federation));
-        let cache = PolicyCache::new(config.checks.prepared_bytes_max, metrics.clone());
-        let source = |kek| backup::Source { cluster: cluster.clone(), store: store.clone(), kek };
-        let guard = Arc::new(Guard::new(cluster.clone(), audit.clone(), services.clone()));
-        let router = Router {
-            peer: Peers::new(guard.clone(), keys, config.signing_keys.offline_hours),
-            guard,
-            authenticator: authenticator.clone(),
-            dispatcher: dispatcher.clone(),
-            checker: Arc::new(Checker::new(cache, services)),
-            tls: self.transport.certificate.clone(),
-            discovery,
-            backups: kek.clone().map(source),
-            kek,
-        };
+        let services = Services::start(tasks, started, federation, config, stop);
+        let router = services.grpc(config, self.transport.certificate.clone());
         let grpc = router::serve(self.grpc, router, self.budget.grpc, stop.clone());
         tasks.spawn("gRPC listener", async { grpc.await.map_err(ServerError::Grpc) });
 
@@ -130,24 +80,11 @@ impl Listeners {
             tasks.spawn("TLS certificate", done(certificate.watch(stop.clone())));
         }
         let limits = http_limits(config, self.budget.aws);
-        let open = |listener| metrics.connections.get_or_create_owned(&Listener { listener });
-        let console = console::Services {
-            cluster: cluster.clone(),
-            dispatcher: dispatcher.clone(),
-            audit: audit.clone(),
-        };
-        let console = Console::new(console, limits);
-        let aws =
-            AwsHttp::new(cluster.core.clone(), dispatcher, audit.clone(), authenticator, limits);
+        let connections = &services.started.metrics.connections;
+        let open = connections.get_or_create_owned(&Listener { listener: "aws" });
+        let routes = Arc::new(services.http(limits));
         let (stopper, stop) = shutdown::pair();
-        let aws = listener::serve_over(
-            self.transport,
-            self.aws,
-            Arc::new(Routes { aws, console }),
-            limits,
-            open("aws"),
-            stop,
-        );
+        let aws = listener::serve_over(self.transport, self.aws, routes, limits, open, stop);
         Clients { stopper, task: tokio::spawn(aws) }
     }
 }

@@ -1,0 +1,134 @@
+//! Converts checks and their answers from and to protobuf messages.
+
+use aws_api::sigv4::ClientRequest;
+use policy::{Effect, MatchedStatement, SourceLabel, Verdict};
+use wire::v1;
+
+use super::explanation;
+use crate::authz::{
+    check::{Answer, Check, Decided, Detail, Refusal, Subject},
+    limits::{self, BadField},
+};
+
+/// Converts the checks of one call with `convert`. An error names the invalid check.
+pub(crate) fn all<T>(
+    items: Vec<T>,
+    convert: impl Fn(T) -> Result<Check, BadField>,
+) -> Result<Vec<Check>, Refusal> {
+    let count = items.len();
+    limits::check_count(count)?;
+    let mut checks = Vec::with_capacity(count);
+    for (at, item) in items.into_iter().enumerate() {
+        checks.push(convert(item).map_err(|bad| bad.at(at, count))?);
+    }
+    Ok(checks)
+}
+
+pub(crate) fn check(message: v1::CheckRequest) -> Result<Check, BadField> {
+    let v1::CheckRequest {
+        principal,
+        action,
+        resource,
+        context,
+        consistency_token,
+        wait_ms,
+        explain,
+        verdict_only,
+        resource_policy,
+        resource_account,
+        request,
+    } = message;
+    let bad = |field, problem: &str| BadField { field, problem: problem.to_owned() };
+    let detail = match (explain, verdict_only) {
+        (true, true) => return Err(bad("explain", "and `verdict_only` exclude each other")),
+        (true, false) => Detail::Explanation,
+        (false, true) => Detail::Verdict,
+        (false, false) => Detail::Statements,
+    };
+    let subject = match request {
+        None => Subject::Named(principal),
+        Some(request) if principal.is_empty() => Subject::Signed(Box::new(signed(request))),
+        Some(_) => return Err(bad("principal", "and `request` exclude each other")),
+    };
+    let account = present(resource_account).map(|text| text.parse()).transpose();
+    Ok(Check {
+        subject,
+        action,
+        resource,
+        context: context.into_iter().map(|entry| (entry.key, entry.values)).collect(),
+        resource_policy: present(resource_policy),
+        resource_account: account.map_err(|_| bad("resource_account", "must be 12 digits"))?,
+        consistency_token,
+        wait_ms,
+        detail,
+    })
+}
+
+fn signed(request: v1::SignedHttpRequest) -> ClientRequest {
+    let v1::SignedHttpRequest { method, url, headers, body_sha256 } = request;
+    let headers = headers.into_iter().map(|header| (header.name, header.value)).collect();
+    ClientRequest { method, url, headers, body_sha256: present(body_sha256) }
+}
+
+fn present(text: String) -> Option<String> {
+    (!text.is_empty()).then_some(text)
+}
+
+/// Returns the reply without its token and staleness.
+pub(crate) fn reply(check: &Check, answer: Answer) -> v1::CheckReply {
+    let mut reply = v1::CheckReply {
+        verdict: verdict(answer.verdict()).into(),
+        principal: answer.principal.unwrap_or_default(),
+        ..Default::default()
+    };
+    let statements = match answer.decided {
+        Decided::Verdict(_) => return reply,
+        Decided::Unidentified(error) => {
+            return v1::CheckReply {
+                error_code: error.code.to_owned(),
+                error_message: error.message,
+                ..reply
+            };
+        }
+        Decided::Statements(decision) => decision.statements,
+        Decided::Explanation(explained) => {
+            let principal = match &check.subject {
+                Subject::Named(name) => name,
+                Subject::Verified(_) | Subject::Signed(_) => &reply.principal,
+            };
+            reply.explanation = Some(explanation::message(principal, check, &explained));
+            explained.decision.statements
+        }
+    };
+    reply.statements = statements.into_iter().map(statement).collect();
+    reply
+}
+
+pub(super) fn verdict(verdict: Verdict) -> v1::Verdict {
+    match verdict {
+        Verdict::Allow => v1::Verdict::Allow,
+        Verdict::ExplicitDeny { .. } => v1::Verdict::ExplicitDeny,
+        Verdict::ImplicitDeny { .. } => v1::Verdict::ImplicitDeny,
+    }
+}
+
+pub(super) fn policy_name(label: SourceLabel) -> String {
+    match label {
+        SourceLabel::Managed { arn } => arn,
+        SourceLabel::Inline { owner_arn, name } => format!("{owner_arn}/inline/{name}"),
+        SourceLabel::Session => "session".to_owned(),
+        SourceLabel::Trust => "trust".to_owned(),
+        SourceLabel::Resource => "resource".to_owned(),
+        SourceLabel::Input { name } => name,
+    }
+}
+
+pub(super) fn statement(statement: MatchedStatement) -> v1::Statement {
+    let MatchedStatement { label, sid, index, effect } = statement;
+    v1::Statement {
+        policy: policy_name(label),
+        sid: sid.unwrap_or_default(),
+        index: u32::try_from(index).unwrap_or(u32::MAX),
+        allows: effect == Effect::Allow,
+    }
+}

@@ -1,0 +1,199 @@
+//! The request and the result of an authorization check, shared by all protocols.
+
+use aws_api::{ApiError, sigv4::ClientRequest};
+use identity::{Caller, RequestContext};
+use model::AccountId;
+use policy::{Decision, Explanation, Layer, Verdict};
+use thiserror::Error;
+
+use crate::engine::handle::{NoAnswer, NotReached, Stopping};
+
+/// The authenticated sender of a call.
+pub enum Requester {
+    /// A principal with an access key, a session or an API key.
+    Caller(Box<Caller>, RequestContext),
+    /// The operator, with this writer's own certificate.
+    Own,
+}
+
+impl Requester {
+    /// Returns the caller's account; `None` for the operator.
+    pub fn account(&self) -> Option<AccountId> {
+        match self {
+            Self::Caller(caller, _) => Some(caller.account),
+            Self::Own => None,
+        }
+    }
+}
+
+/// The principal that a check is about.
+#[derive(Clone)]
+pub enum Subject {
+    /// An ARN or a unique id.
+    Named(String),
+    /// A credential that the node has verified.
+    Verified(Box<Caller>),
+    /// The signer of a request that the node must verify.
+    Signed(Box<ClientRequest>),
+}
+
+/// One authorization check.
+#[derive(Clone)]
+pub struct Check {
+    /// The principal.
+    pub subject: Subject,
+    /// `service:Action`.
+    pub action: String,
+    /// The resource's ARN.
+    pub resource: String,
+    /// Condition keys.
+    pub context: Vec<(String, Vec<String>)>,
+    /// The resource's policy, as JSON.
+    pub resource_policy: Option<String>,
+    /// The account that owns the resource.
+    pub resource_account: Option<AccountId>,
+    /// Consistency tokens, separated by commas; may be empty.
+    pub consistency_token: String,
+    /// The time that the node may wait for the tokens; 0 selects the default.
+    pub wait_ms: u32,
+    /// The level of detail.
+    pub detail: Detail,
+}
+
+impl Check {
+    /// Returns a check for the verdict alone, with no optional field set.
+    pub fn new(subject: Subject, action: String, resource: String) -> Self {
+        Self {
+            subject,
+            action,
+            resource,
+            context: Vec::new(),
+            resource_policy: None,
+            resource_account: None,
+            consistency_token: String::new(),
+            wait_ms: 0,
+            detail: Detail::Verdict,
+        }
+    }
+}
+
+/// The level of detail that the caller wants.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Detail {
+    /// The verdict alone.
+    Verdict,
+    /// The verdict and the deciding statements.
+    Statements,
+    /// The interpreter's explanation. It does not count as a use of the service.
+    Explanation,
+}
+
+/// The result of a check, at the requested [`Detail`].
+#[derive(Debug)]
+pub enum Decided {
+    /// The verdict alone.
+    Verdict(Verdict),
+    /// The verdict and the deciding statements.
+    Statements(Decision),
+    /// A full explanation.
+    Explanation(Box<Explanation>),
+    /// A deny, because the principal is unknown or the signature is invalid.
+    Unidentified(Box<ApiError>),
+}
+
+/// The answer to one check.
+#[derive(Debug)]
+pub struct Answer {
+    /// The result.
+    pub decided: Decided,
+    /// The ARN of a verified credential; `None` for a named principal.
+    pub principal: Option<String>,
+}
+
+impl Answer {
+    pub(super) fn unidentified(error: ApiError) -> Self {
+        Self { decided: Decided::Unidentified(Box::new(error)), principal: None }
+    }
+
+    /// Returns the verdict.
+    pub fn verdict(&self) -> Verdict {
+        match &self.decided {
+            Decided::Verdict(verdict) => *verdict,
+            Decided::Statements(decision) => decision.verdict,
+            Decided::Explanation(explanation) => explanation.decision.verdict,
+            Decided::Unidentified(_) => Verdict::ImplicitDeny { layer: Layer::Identity },
+        }
+    }
+
+    /// Returns true if the verdict is an allow.
+    pub fn is_allowed(&self) -> bool {
+        self.verdict() == Verdict::Allow
+    }
+
+    /// Returns the verdict's name in replies, metrics and the decision log.
+    pub fn verdict_name(&self) -> &'static str {
+        match self.verdict() {
+            Verdict::Allow => "allow",
+            Verdict::ExplicitDeny { .. } => "explicit_deny",
+            Verdict::ImplicitDeny { .. } => "implicit_deny",
+        }
+    }
+}
+
+/// A value, with the durable state that the node read it from.
+#[derive(Debug)]
+pub struct Served<T> {
+    /// The value.
+    pub value: T,
+    /// The state's consistency token.
+    pub consistency_token: String,
+    /// The node's staleness at the time of the read.
+    pub staleness_ms: u64,
+}
+
+/// The reason why a whole call got no answer.
+#[derive(Debug, Error)]
+pub enum Refusal {
+    /// A field is malformed or over its limit. The message names the field.
+    #[error("{0}")]
+    Invalid(String),
+    /// The requester's policies do not allow the call.
+    #[error("{}", .0.message)]
+    Denied(ApiError),
+    /// The node is stale, behind a token, not serving or stopping. Another node may answer.
+    #[error("{0}")]
+    Unavailable(String),
+}
+
+impl From<NoAnswer> for Refusal {
+    fn from(error: NoAnswer) -> Self {
+        Self::Unavailable(error.to_string())
+    }
+}
+
+impl From<Stopping> for Refusal {
+    fn from(error: Stopping) -> Self {
+        Self::Unavailable(error.to_string())
+    }
+}
+
+impl From<NotReached> for Refusal {
+    fn from(error: NotReached) -> Self {
+        match error {
+            NotReached::Token(error) => Self::Invalid(format!("`consistency_token`: {error}")),
+            NotReached::Behind { .. } | NotReached::Stopping(_) => {
+                Self::Unavailable(error.to_string())
+            }
+        }
+    }
+}
+
+impl From<Refusal> for ApiError {
+    fn from(refusal: Refusal) -> Self {
+        match refusal {
+            Refusal::Invalid(message) => Self::invalid_input(message),
+            Refusal::Denied(error) => error,
+            Refusal::Unavailable(message) => Self::service_unavailable(message),
+        }
+    }
+}

@@ -1,0 +1,235 @@
+//! The one decision path. Every protocol passes its checks to [`Checks::decide`].
+//!
+//! **Invariants.** Under the same read lock as each decision, the node confirms that it is serving
+//! and fresh and that the requester is authorized. No answer or refusal leaves before the state
+//! behind it is durable.
+
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use aws_api::{ApiError, Fault, sigv4::ClientRequest};
+use identity::Caller;
+use node::Node;
+use policy::Document;
+
+pub use super::check::{Answer, Check, Decided, Detail, Refusal, Requester, Served, Subject};
+use super::{
+    checker::{Call, Checker, Identified},
+    limits,
+};
+use crate::{
+    authn::sigv4::Authenticator, cluster::Cluster, engine::handle::Core,
+    observability::metrics::Outcome, runtime::clock,
+};
+
+/// The action that a requester needs.
+pub const CHECK: &str = "writ:Check";
+/// An explanation quotes policies and tags, so it needs this action too.
+const EXPLAIN: &str = "writ:GetExplanation";
+/// The default time to wait for a consistency token.
+const WAIT: Duration = Duration::from_secs(5);
+const WAIT_MAX: Duration = Duration::from_secs(60);
+/// A batch releases the read lock after about this long, so that writes can be applied.
+const SLICE: Duration = Duration::from_micros(500);
+
+/// Answers authorization checks.
+pub struct Checks {
+    core: Core,
+    cluster_arn: String,
+    authenticator: Arc<Authenticator>,
+    checker: Checker,
+}
+
+/// A check with the results of the slow steps, which run outside the read lock.
+struct Ready<'a> {
+    check: &'a Check,
+    subject: Resolved<'a>,
+    resource_policy: Option<Arc<Document>>,
+}
+
+enum Resolved<'a> {
+    Given(Identified<'a>),
+    Signer(Box<Result<Caller, ApiError>>),
+}
+
+impl Checks {
+    /// Returns the decision path of a node.
+    pub fn new(cluster: &Cluster, authenticator: Arc<Authenticator>, checker: Checker) -> Self {
+        Self {
+            core: cluster.core.clone(),
+            cluster_arn: cluster.cluster_arn(),
+            authenticator,
+            checker,
+        }
+    }
+
+    /// Returns one answer for each check, in order. The token covers every state that they read.
+    ///
+    /// # Errors
+    /// When any check is invalid, the requester lacks permission, or the node must not answer.
+    pub async fn decide(
+        &self,
+        requester: &Requester,
+        checks: &[Check],
+    ) -> Result<Served<Vec<Answer>>, Refusal> {
+        limits::check_all(checks)?;
+        if checks.iter().any(|check| !check.consistency_token.is_empty()) {
+            Box::pin(self.reach(checks)).await?;
+        }
+        let mut pending = self.prepare(requester, checks).await?.into_iter();
+        let explains = checks.iter().any(|check| check.detail == Detail::Explanation);
+        let actions: &[&str] = if explains { &[CHECK, EXPLAIN] } else { &[CHECK] };
+        let mut answers = Vec::with_capacity(checks.len());
+        let (served, lsn) = loop {
+            let slice = |call: Call<'_>| self.decide_slice(call, &mut pending, &mut answers);
+            let (served, lsn) = self.look(requester, actions, slice)?;
+            if served.is_err() || pending.len() == 0 {
+                break (served, lsn);
+            }
+            tokio::task::yield_now().await;
+        };
+        self.core.durable(lsn).await?;
+        let Served { value: (), consistency_token, staleness_ms } = served?;
+        for equal in answers.chunk_by(|one, next| one.verdict() == next.verdict()) {
+            let result = Outcome { result: equal[0].verdict_name() };
+            self.core.metrics().decisions.get_or_create(&result).inc_by(equal.len() as u64);
+        }
+        Ok(Served { value: answers, consistency_token, staleness_ms })
+    }
+
+    /// Verifies a client's signed request. The inner error is for that client. The signer can be a
+    /// principal of any account.
+    ///
+    /// # Errors
+    /// As [`Self::decide`].
+    pub async fn verify(
+        &self,
+        requester: &Requester,
+        request: &ClientRequest,
+    ) -> Result<Result<Caller, ApiError>, Refusal> {
+        limits::check_request(request)?;
+        self.read(requester, CHECK, |_| ()).await?;
+        self.signer(request).await
+    }
+
+    /// Reads the state for a requester with permission for `action`.
+    ///
+    /// # Errors
+    /// When the requester lacks the permission, or the node must not answer.
+    pub async fn read<T>(
+        &self,
+        requester: &Requester,
+        action: &str,
+        read: impl FnOnce(&Node) -> T,
+    ) -> Result<Served<T>, Refusal> {
+        let (served, lsn) = self.look(requester, &[action], |call| read(call.node))?;
+        self.core.durable(lsn).await?;
+        served
+    }
+
+    /// Waits for the checks' tokens. They may cover the requester's own permission.
+    async fn reach(&self, checks: &[Check]) -> Result<(), Refusal> {
+        let mut reached = "";
+        for Check { consistency_token, wait_ms, .. } in checks {
+            if !consistency_token.is_empty() && consistency_token != reached {
+                let limit = match wait_ms {
+                    0 => WAIT,
+                    ms => Duration::from_millis(u64::from(*ms)).min(WAIT_MAX),
+                };
+                self.core.reached(consistency_token, limit).await?;
+                reached = consistency_token;
+            }
+        }
+        Ok(())
+    }
+
+    async fn prepare<'a>(
+        &self,
+        requester: &Requester,
+        checks: &'a [Check],
+    ) -> Result<Vec<Ready<'a>>, Refusal> {
+        let is_costly = |check: &Check| {
+            check.resource_policy.is_some() || matches!(check.subject, Subject::Signed(_))
+        };
+        if checks.iter().any(is_costly) {
+            self.read(requester, CHECK, |_| ()).await?;
+        }
+        let mut ready = Vec::with_capacity(checks.len());
+        for (at, check) in checks.iter().enumerate() {
+            let resource_policy =
+                self.checker.resource_policy(check).map_err(|bad| bad.at(at, checks.len()))?;
+            let subject = match &check.subject {
+                Subject::Named(name) => Resolved::Given(Identified::Named(name)),
+                Subject::Verified(caller) => Resolved::Given(Identified::Credential(caller)),
+                Subject::Signed(request) => {
+                    Resolved::Signer(Box::new(Box::pin(self.signer(request)).await?))
+                }
+            };
+            ready.push(Ready { check, subject, resource_policy });
+            if is_costly(check) {
+                tokio::task::consume_budget().await;
+            }
+        }
+        Ok(ready)
+    }
+
+    async fn signer(&self, request: &ClientRequest) -> Result<Result<Caller, ApiError>, Refusal> {
+        let signed = match request.parse() {
+            Ok(signed) => signed,
+            Err(error) => return Ok(Err(error.into())),
+        };
+        match self.authenticator.authenticate(&signed).await.map_err(ApiError::from) {
+            Err(error) if error.fault == Fault::Receiver => {
+                Err(Refusal::Unavailable(error.message))
+            }
+            signer => Ok(signer),
+        }
+    }
+
+    /// Reads under one lock. The caller must hold the result until the returned lsn is durable.
+    fn look<T>(
+        &self,
+        requester: &Requester,
+        actions: &[&str],
+        read: impl FnOnce(Call<'_>) -> T,
+    ) -> Result<(Result<Served<T>, Refusal>, u64), Refusal> {
+        let (result, seen) = self.core.look_to_answer(|node| {
+            let staleness_ms = self.core.check_freshness(node)?;
+            let call = Call { node, requester, now: clock::wall() };
+            for action in actions {
+                self.checker.authorize(call, action, &self.cluster_arn)?;
+            }
+            Ok((read(call), staleness_ms))
+        })?;
+        let served =
+            |(value, staleness_ms)| Served { value, consistency_token: seen.token, staleness_ms };
+        Ok((result.map(served), seen.lsn))
+    }
+
+    fn decide_slice<'a>(
+        &self,
+        call: Call<'_>,
+        pending: impl Iterator<Item = Ready<'a>>,
+        answers: &mut Vec<Answer>,
+    ) {
+        let end = Instant::now() + SLICE;
+        for Ready { check, subject, resource_policy } in pending {
+            let decide = |subject: Identified<'_>| {
+                self.checker.decide(call, subject, check, resource_policy.as_ref())
+            };
+            answers.push(match subject {
+                Resolved::Given(subject) => decide(subject),
+                Resolved::Signer(signer) => match *signer {
+                    Ok(caller) => decide(Identified::Credential(&caller)),
+                    Err(error) => Answer::unidentified(error),
+                },
+            });
+            // Reading the clock costs a tenth of a cached decision.
+            if answers.len().is_multiple_of(4) && Instant::now() >= end {
+                break;
+            }
+        }
+    }
+}

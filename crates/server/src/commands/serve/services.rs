@@ -1,0 +1,133 @@
+//! Builds the services that the listeners share, and each listener's handlers.
+
+use std::sync::Arc;
+
+use store::StoreHandle;
+
+use super::{ServerError, background::done};
+use crate::{
+    api::{
+        aws::AwsHttp,
+        callers::Callers,
+        checks::ChecksHttp,
+        console::{self, Console},
+        grpc::{Guard, Peers, Propagations, router::Router},
+        http::Routes,
+        listener::Limits,
+    },
+    audit::Audit,
+    authn::{
+        federation::Federation,
+        sigv4::{Authenticator, day_keys},
+    },
+    authz::{checker::Checker, checks::Checks, policy_cache::PolicyCache},
+    cluster::{Cluster, backup, discovery::Discovery},
+    config::{Config, Role},
+    crypto::{pki::KeyEncryptionKey, server_certificate::ServerCertificate},
+    observability::metrics::Metrics,
+    runtime::{shutdown::Stop, supervisor::Supervisor},
+    service::dispatch::Dispatcher,
+    usage::{
+        key_uses::{self, KeyUses},
+        service_uses::{self, ServiceUses},
+    },
+};
+
+/// The results of start-up from which the services are built.
+pub(super) struct Started {
+    pub(super) cluster: Arc<Cluster>,
+    pub(super) audit: Option<Arc<Audit>>,
+    pub(super) kek: Option<Arc<KeyEncryptionKey>>,
+    pub(super) discovery: Option<Arc<Discovery>>,
+    pub(super) metrics: Arc<Metrics>,
+    pub(super) store: StoreHandle,
+}
+
+pub(super) struct Services {
+    pub(super) started: Started,
+    keys: Arc<KeyUses>,
+    authenticator: Arc<Authenticator>,
+    dispatcher: Arc<Dispatcher>,
+    guard: Arc<Guard>,
+    checks: Arc<Checks>,
+}
+
+impl Services {
+    /// Builds the services and starts their background tasks.
+    pub(super) fn start(
+        tasks: &mut Supervisor<ServerError>,
+        started: Started,
+        federation: Federation,
+        config: &Config,
+        stop: &Stop,
+    ) -> Self {
+        let Started { cluster, audit, metrics, .. } = &started;
+        let (keys, services) = (Arc::new(key_uses::uses()), Arc::new(ServiceUses::default()));
+        tasks.spawn("key uses", done(key_uses::note(cluster.clone(), keys.clone(), stop.clone())));
+        let recorded = service_uses::note(cluster.clone(), services.clone(), stop.clone());
+        tasks.spawn("service uses", done(recorded));
+        let authenticator = Arc::new(Authenticator::new(cluster.clone(), keys.clone()));
+        if config.node.role == Role::Replica {
+            let keys_max = config.signing_keys.keys_max;
+            tasks.spawn(
+                "day keys",
+                done(day_keys::prefetch(authenticator.clone(), keys_max, stop.clone())),
+            );
+        }
+        let dispatcher =
+            Arc::new(Dispatcher::new(cluster.clone(), audit.clone(), services.clone(), federation));
+        let cache = PolicyCache::new(config.checks.prepared_bytes_max, metrics.clone());
+        let guard = Arc::new(Guard::new(cluster.clone(), audit.clone(), services.clone()));
+        let checks =
+            Arc::new(Checks::new(cluster, authenticator.clone(), Checker::new(cache, services)));
+        Self { started, keys, authenticator, dispatcher, guard, checks }
+    }
+
+    pub(super) fn grpc(&self, config: &Config, tls: Option<Arc<ServerCertificate>>) -> Router {
+        let Started { cluster, kek, discovery, store, .. } = &self.started;
+        let source = |kek| backup::Source { cluster: cluster.clone(), store: store.clone(), kek };
+        Router {
+            peer: Peers::new(
+                self.guard.clone(),
+                self.keys.clone(),
+                config.signing_keys.offline_hours,
+            ),
+            guard: self.guard.clone(),
+            authenticator: self.authenticator.clone(),
+            dispatcher: self.dispatcher.clone(),
+            checks: self.checks.clone(),
+            tls,
+            discovery: discovery.clone(),
+            backups: kek.clone().map(source),
+            kek: kek.clone(),
+        }
+    }
+
+    pub(super) fn http(&self, limits: Limits) -> Routes {
+        let Self { authenticator, dispatcher, guard, checks, .. } = self;
+        let Started { cluster, audit, metrics, .. } = &self.started;
+        let core = &cluster.core;
+        let callers = Arc::new(Callers::new(core.clone(), authenticator.clone(), limits.bodies));
+        let console = console::Services {
+            cluster: cluster.clone(),
+            dispatcher: dispatcher.clone(),
+            audit: audit.clone(),
+        };
+        Routes {
+            aws: AwsHttp::new(
+                core.clone(),
+                dispatcher.clone(),
+                audit.clone(),
+                authenticator.clone(),
+                limits,
+            ),
+            console: Console::new(console, limits),
+            checks: ChecksHttp {
+                callers,
+                checks: checks.clone(),
+                waits: Propagations::new(guard.clone()),
+                metrics: metrics.clone(),
+            },
+        }
+    }
+}
