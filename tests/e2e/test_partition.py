@@ -396,6 +396,21 @@ def test_a_minority_decides_nothing_that_needs_one_answer_and_still_takes_writes
     assert aliases == ["by-the-majority"]
 
 
+def test_a_node_that_missed_an_alias_does_not_deny_its_existence(deployment):
+    def delete(number, alias):
+        with pytest.raises(ClientError) as refused:
+            deployment.iam(number, lambda iam: iam.delete_account_alias(AccountAlias=alias))
+        return refused.value.response["Error"]
+
+    deployment.network.cut_off(3)
+    eventually(lambda: set_alias(deployment, 1, "missed") is None, QUORUM_SECONDS, "a leader")
+    unknown = delete(1, "unknown")
+    assert unknown["Code"] == "NoSuchEntity" and "unknown" in unknown["Message"]
+    assert delete(3, "missed")["Code"] == "ServiceUnavailable"
+    deployment.network.heal()
+    deployment.wait()
+
+
 def test_what_both_sides_changed_is_one_conflict_everywhere_until_it_is_settled(deployment):
     arn = f"arn:aws:iam::{ACCOUNT}:policy/contested"
     edge = {"UserName": "contested", "PolicyArn": arn}

@@ -1,8 +1,8 @@
 //! The account as a whole: its alias, its summary, everything in it. AWS: `CreateAccountAlias`,
 //! `GetAccountSummary`, `GetAccountAuthorizationDetails` and their kin.
 //!
-//! **Invariants.** An alias is unique among all accounts, so the control plane decides; what is
-//! checked here only spares it hopeless proposals.
+//! **Invariants.** An alias is unique among all accounts, so the control plane decides each change.
+//! That includes refusals, because this node's copy of the aliases may be stale.
 //!
 //! **Must not know:** how the control plane decides.
 
@@ -12,7 +12,7 @@ use model::{AccountAlias, Constraint, GroupName, UniqueId, UniqueIdKind};
 use wire::v1;
 
 use crate::{
-    ControlChange, Ctx, EntityType, Error, Identity, Listing, Outcome, Page, Quota, Reply,
+    ControlChange, Ctx, Error, Identity, Listing, Outcome, Page, Quota, Reply,
     authz::{authorize::demand, effective::PolicyRef},
     credentials::{login_profile, mfa_device, signing_certificate},
     iam::{
@@ -193,13 +193,6 @@ pub(crate) fn create_alias(
 ) -> Result<Outcome, Error> {
     demand(identity, ctx, "iam:CreateAccountAlias", "*", &Vec::new())?;
     let account = ctx.caller.account;
-    let taken = |(other, info): (&_, &crate::AccountInfo)| {
-        *other != account && info.alias.as_ref() == Some(alias)
-    };
-    if ctx.accounts.0.iter().any(taken) {
-        let (noun, name) = (EntityType::AccountAlias, alias.to_string());
-        return Err(Error::EntityAlreadyExists { noun, name });
-    }
     // AWS: a new alias replaces the old one.
     let change = ControlChange::SetAlias { account, alias: alias.clone() };
     Ok(Outcome::Control { change, reply: Reply::Done })
@@ -212,10 +205,6 @@ pub(crate) fn delete_alias(
 ) -> Result<Outcome, Error> {
     demand(identity, ctx, "iam:DeleteAccountAlias", "*", &Vec::new())?;
     let account = ctx.caller.account;
-    if own_alias(ctx) != Some(alias) {
-        let (noun, name) = (EntityType::AccountAlias, alias.to_string());
-        return Err(Error::NoSuchEntity { noun, name });
-    }
     let change = ControlChange::RemoveAlias { account, alias: alias.clone() };
     Ok(Outcome::Control { change, reply: Reply::Done })
 }

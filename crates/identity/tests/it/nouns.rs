@@ -458,9 +458,7 @@ fn the_account_has_one_alias_and_a_summary() {
     check_history(
         "root CreateAccountAlias acme
         root ListAccountAliases
-        root@222222222222 CreateAccountAlias acme
         root CreateAccountAlias acme2
-        root DeleteAccountAlias acme
         root DeleteAccountAlias acme2
         root ListAccountAliases
         quiet root CreateUser bob
@@ -473,12 +471,8 @@ fn the_account_has_one_alias_and_a_summary() {
                 done
             root ListAccountAliases
                 ListAccountAliases(Listing { items: [AccountAlias("acme")], next: None })
-            root@222222222222 CreateAccountAlias acme
-                EntityAlreadyExists { noun: AccountAlias, name: "acme" }
             root CreateAccountAlias acme2
                 done
-            root DeleteAccountAlias acme
-                NoSuchEntity { noun: AccountAlias, name: "acme" }
             root DeleteAccountAlias acme2
                 done
             root ListAccountAliases

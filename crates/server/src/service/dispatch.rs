@@ -475,7 +475,7 @@ async fn write(
             let command = control::change_command(&change);
             control::propose(&dispatcher.cluster.control, command)
                 .await
-                .map_err(|error| command_error(&error))?;
+                .map_err(|error| command_error(&error, &change))?;
             let ((), token) = dispatcher.cluster.core.read(|_| ()).await?;
             Ok((reply, token))
         }
@@ -552,13 +552,16 @@ fn refusal_error(refusal: &Refusal, scheme: &str) -> ApiError {
     }
 }
 
-fn command_error(error: &CommandError) -> ApiError {
+fn command_error(error: &CommandError, change: &identity::ControlChange) -> ApiError {
+    use identity::ControlChange::{RemoveAlias, SetAlias};
+    let (SetAlias { alias, .. } | RemoveAlias { alias, .. }) = change;
+    let (noun, name) = (identity::EntityType::AccountAlias, alias.to_string());
     match error {
         CommandError::Refused(ControlRefusal::AliasTaken) => {
-            ApiError::entity_already_exists("The account alias already exists.")
+            aws_api::error_of(&identity::Error::EntityAlreadyExists { noun, name })
         }
         CommandError::Refused(ControlRefusal::AliasUnknown) => {
-            ApiError::no_such_entity("The account alias does not exist.")
+            aws_api::error_of(&identity::Error::NoSuchEntity { noun, name })
         }
         CommandError::Refused(_) => ApiError::invalid_input(error.to_string()),
         CommandError::Unanswered(
