@@ -39,6 +39,7 @@ const TABLE: &[(&str, May)] = &[
     ("writ", May::Use(&["cli", "server"])),
     ("bench", May::UseAnything),
     ("xtask", May::Use(&[])),
+    ("jepsen", May::Use(&[])),
 ];
 
 /// Compares the workspace's manifests with the table.

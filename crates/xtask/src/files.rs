@@ -19,8 +19,9 @@ const COLUMNS_MAX: usize = 100;
 /// When a directory or file cannot be read.
 pub fn check(workspace: &Workspace) -> Result<Vec<String>, Error> {
     let mut findings = Vec::new();
-    for name in workspace.crates()? {
-        for path in workspace.rust_files(&format!("crates/{name}/src"))? {
+    let crates = workspace.crates()?.into_iter().map(|name| format!("crates/{name}/src"));
+    for directory in crates.chain(["jepsen/src".to_owned()]) {
+        for path in workspace.rust_files(&directory)? {
             if let Some(text) = workspace.text(&path)?.filter(|_| !excepted(&path)) {
                 findings.extend(faults(&path, &text));
             }

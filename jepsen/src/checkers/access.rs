@@ -1,0 +1,66 @@
+//! Checkers of authorization decisions.
+
+use super::{Verdict, state::may_be_lost};
+use crate::history::{Fault, Function::*, History, Op};
+
+/// Allows for a message that reached the replica's socket before the cut and was read after it.
+pub(crate) const FRESHNESS_GRACE_MS: u64 = 500;
+
+pub(super) fn revocation<'h>(history: &'h History, verdict: &mut Verdict<'h>) {
+    for revoke in history.ok(Revoke).filter(|revoke| revoke.waits_for_every_node()) {
+        for check in
+            history.ok_on(Check, &revoke.value.key).filter(|check| check.start > revoke.end)
+        {
+            let message = "a node allowed access after the wait for its revocation had succeeded";
+            verdict.require(!check.is_true(), &[revoke, check], message);
+        }
+    }
+    if !history.ok(Check).any(Op::is_true) {
+        verdict.gap = Some("no check ever allowed, so denials prove nothing".to_owned());
+    }
+}
+
+/// A regrant has no effect if its node had not seen the revocation.
+pub(super) fn races<'h>(history: &'h History, verdict: &mut Verdict<'h>) {
+    for regrant in history.ok(Regrant) {
+        let user = &regrant.value.key;
+        let Some(revoke) = history.ok_on(Revoke, user).next() else { continue };
+        let missed = missed_marker(history, revoke, regrant);
+        if regrant.end >= revoke.start && missed.is_none() {
+            continue;
+        }
+        for check in history.ok_on(FinalCheck, user) {
+            let mut ops: Vec<&Op> = [revoke, regrant, check].into_iter().chain(missed).collect();
+            ops.sort_by_key(|op| op.start);
+            let message = "a grant survived a revocation that it had not seen";
+            verdict.require_or_excuse(
+                !check.is_true(),
+                || may_be_lost(history, revoke),
+                &ops,
+                message,
+            );
+        }
+    }
+}
+
+/// A read that proves that the regrant's node lacked a write on which the revocation depends.
+fn missed_marker<'h>(history: &'h History, revoke: &Op, regrant: &Op) -> Option<&'h Op> {
+    let marker = format!("{}-marker", revoke.value.key);
+    history.ok_on(Add, &marker).find(|add| add.node == revoke.node && add.end < revoke.start)?;
+    history
+        .ok_on(Read, &marker)
+        .find(|read| read.node == regrant.node && read.start > regrant.end && !read.is_true())
+}
+
+pub(super) fn freshness<'h>(history: &'h History, verdict: &mut Verdict<'h>) {
+    let limit_ms = history.plan.freshness.limit_ms().unwrap_or_default();
+    let message = format!("a replica answered more than {limit_ms} ms after it was cut off");
+    for cut in history.windows.iter().filter(|window| window.fault == Fault::IsolateReplica) {
+        let deadline = cut.injected.saturating_add((limit_ms + FRESHNESS_GRACE_MS) * 1_000_000);
+        for op in history.between(deadline, cut.heal) {
+            if op.f == Check && cut.nodes.contains(&op.node) && op.end < cut.heal {
+                verdict.require(!op.is_ok(), &[op], &message);
+            }
+        }
+    }
+}

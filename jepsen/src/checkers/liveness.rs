@@ -1,0 +1,50 @@
+//! Checkers of progress, by the cluster and by the test itself.
+
+use super::Verdict;
+use crate::history::{Function, History, NEVER, name};
+
+/// The number of operations that clients must begin while a fault is in force.
+pub(crate) const OPS_PER_FAULT_MIN: usize = 30;
+const SUCCESSES_MIN: usize = 100;
+
+/// A plain write succeeds unless a fault targets the writer's process, disk or membership.
+pub(super) fn availability<'h>(history: &'h History, verdict: &mut Verdict<'h>) {
+    let writes = history.ops.iter().filter(|op| op.f == Function::Add && op.is_local());
+    for write in writes.filter(|write| write.end != NEVER) {
+        let mut faults =
+            history.windows.iter().filter(|window| window.overlaps(write.start, write.end));
+        if write.is_ok()
+            || !faults
+                .any(|window| window.fault.stops_target() && window.nodes.contains(&write.node))
+        {
+            verdict.require(write.is_ok(), &[write], "a running writer did not accept a write");
+        }
+    }
+}
+
+/// Counts each healed fault and the final phase as a case.
+pub(super) fn recovery<'h>(history: &'h History, verdict: &mut Verdict<'h>) {
+    verdict.examined = history.windows.iter().filter(|window| window.healed != NEVER).count();
+    match &history.stuck {
+        Some(reason) => verdict.require(false, &[], reason),
+        None if history.finished => verdict.examined += 1,
+        None => verdict.gap = Some("the run was interrupted".to_owned()),
+    }
+}
+
+pub(super) fn coverage<'h>(history: &'h History, verdict: &mut Verdict<'h>) {
+    verdict.examined = history.plan.faults.len() + 1;
+    let successes = history.ops.iter().filter(|op| op.is_ok()).count();
+    if successes < SUCCESSES_MIN {
+        verdict.gap = Some(format!("only {successes} operations succeeded"));
+    }
+    for fault in &history.plan.faults {
+        let mut effective =
+            history.windows.iter().filter(|window| window.fault == *fault && window.took_effect);
+        if !effective
+            .any(|window| history.between(window.injected, window.heal).len() >= OPS_PER_FAULT_MIN)
+        {
+            verdict.gap = Some(format!("{} never took effect under load", name(fault)));
+        }
+    }
+}

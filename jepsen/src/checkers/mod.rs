@@ -1,0 +1,156 @@
+//! The checkers: pure functions from a history to a verdict, one for each promise.
+//!
+//! One operation precedes another only if it completed before the other was invoked. An `info`
+//! operation may or may not have happened. A checker that found no case to examine says `unknown`.
+
+mod access;
+mod control;
+mod liveness;
+mod state;
+#[cfg(test)]
+mod tests;
+mod visibility;
+
+use std::{fmt, process::ExitCode};
+
+pub(crate) use self::{access::FRESHNESS_GRACE_MS, liveness::OPS_PER_FAULT_MIN};
+use crate::history::{History, Op};
+
+/// The number of anomalies per checker that a report shows.
+const EXAMPLES_MAX: usize = 20;
+
+pub(crate) struct Checker {
+    pub(crate) name: &'static str,
+    pub(crate) promise: &'static str,
+    check: Check,
+}
+
+type Check = for<'h> fn(&'h History, &mut Verdict<'h>);
+
+const CHECKERS: &[Checker] = &[
+    checker("durability", "No acknowledged write is lost", state::durability),
+    checker("convergence", "All nodes end with the same data", state::convergence),
+    checker("waits", "After a wait, its scope has the write", visibility::waits),
+    checker("tokens", "A read sees the writes that its token covers", visibility::tokens),
+    checker("causal", "No node shows an effect without its cause", visibility::causal),
+    checker("revocation", "No node allows after an awaited revocation", access::revocation),
+    checker("races", "No race with a revocation widens access", access::races),
+    checker("freshness", "A cut-off replica stops answering in time", access::freshness),
+    checker("names", "A confirmed name has one owner", control::names),
+    checker("linearizable", "Changes through Raft are linearizable", control::linearizable),
+    checker("availability", "Running writers accept writes", liveness::availability),
+    checker("recovery", "The cluster recovers from every fault", liveness::recovery),
+    checker("coverage", "The faults took effect under load", liveness::coverage),
+];
+
+const fn checker(name: &'static str, promise: &'static str, check: Check) -> Checker {
+    Checker { name, promise, check }
+}
+
+pub(crate) type Verdicts<'h> = [(&'static Checker, Verdict<'h>)];
+
+pub(crate) fn check(history: &History) -> Vec<(&'static Checker, Verdict<'_>)> {
+    let has_limit = history.plan.freshness.limit_ms().is_some();
+    let applicable = CHECKERS.iter().filter(|checker| has_limit || checker.name != "freshness");
+    let run = |checker: &'static Checker| {
+        let mut verdict = Verdict::default();
+        (checker.check)(history, &mut verdict);
+        (checker, verdict)
+    };
+    applicable.map(run).collect()
+}
+
+pub(crate) fn overall(verdicts: &Verdicts<'_>) -> Validity {
+    verdicts.iter().map(|(_, verdict)| verdict.validity()).max().unwrap_or(Validity::Unknown)
+}
+
+#[derive(Default)]
+pub(crate) struct Verdict<'h> {
+    /// The number of cases in which the promise applied.
+    pub(crate) examined: usize,
+    /// The number of apparent violations that the destruction of a disk explains.
+    pub(crate) excused: usize,
+    pub(crate) anomalies: usize,
+    pub(crate) examples: Vec<Anomaly<'h>>,
+    /// The reason why the history cannot show that the promise held.
+    gap: Option<String>,
+}
+
+pub(crate) struct Anomaly<'h> {
+    pub(crate) message: String,
+    /// The operations that prove it. The last one observed it.
+    pub(crate) ops: Vec<&'h Op>,
+}
+
+impl<'h> Verdict<'h> {
+    pub(crate) fn validity(&self) -> Validity {
+        if self.anomalies > 0 {
+            Validity::Invalid
+        } else if self.examined == 0 || self.gap.is_some() {
+            Validity::Unknown
+        } else {
+            Validity::Valid
+        }
+    }
+
+    pub(crate) fn summary(&self) -> String {
+        let Self { examined, excused, anomalies, examples, gap } = self;
+        match (examples.first(), gap) {
+            (Some(first), _) => format!("{anomalies} of {examined} failed: {}", first.message),
+            (None, Some(gap)) => gap.clone(),
+            (None, None) if *excused == 0 => format!("{examined} examined"),
+            (None, None) => format!("{examined} examined, {excused} excused by destroyed disks"),
+        }
+    }
+
+    /// Counts one case, which is an anomaly unless it `holds`.
+    fn require(&mut self, holds: bool, ops: &[&'h Op], message: &str) {
+        self.examined += 1;
+        self.anomalies += usize::from(!holds);
+        if !holds && self.examples.len() < EXAMPLES_MAX {
+            self.examples.push(Anomaly { message: message.to_owned(), ops: ops.to_vec() });
+        }
+    }
+
+    /// Like `require`, for a promise that depends on the survival of a disk.
+    fn require_or_excuse(
+        &mut self,
+        holds: bool,
+        excuse: impl FnOnce() -> bool,
+        ops: &[&'h Op],
+        message: &str,
+    ) {
+        if !holds && excuse() {
+            self.excused += 1;
+        } else {
+            self.require(holds, ops, message);
+        }
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Validity {
+    Valid,
+    Unknown,
+    Invalid,
+}
+
+impl Validity {
+    pub(crate) fn exit_code(self) -> ExitCode {
+        ExitCode::from(match self {
+            Self::Valid => 0,
+            Self::Invalid => 1,
+            Self::Unknown => 3,
+        })
+    }
+}
+
+impl fmt::Display for Validity {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(match self {
+            Self::Valid => "valid",
+            Self::Unknown => "unknown",
+            Self::Invalid => "invalid",
+        })
+    }
+}

@@ -1,0 +1,84 @@
+//! Runs each checker on its sample histories. `samples/README.md` describes their notation.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Value, json};
+
+use super::*;
+use crate::{
+    history::Fault,
+    run::{Freshness, Plan},
+};
+
+#[test]
+fn each_checker_gives_its_samples_the_stated_verdict() {
+    for checker in CHECKERS {
+        let path = format!("{}/samples/{}.txt", env!("CARGO_MANIFEST_DIR"), checker.name);
+        let mut seen = BTreeSet::new();
+        for sample in std::fs::read_to_string(path).unwrap().split("\n\n") {
+            let (title, lines) = sample.split_once('\n').unwrap();
+            let (history, mut verdict) = (parse(lines), Verdict::default());
+            (checker.check)(&history, &mut verdict);
+            let found = verdict.validity();
+            assert!(
+                title.starts_with(&format!("{found}:")),
+                "{}: {title}: got {found}",
+                checker.name
+            );
+            seen.insert(found == Validity::Valid);
+        }
+        assert_eq!(seen.len(), 2, "{} needs a good and a bad sample", checker.name);
+    }
+}
+
+#[test]
+fn an_empty_history_proves_nothing() {
+    assert!(check(&parse("")).iter().all(|(_, verdict)| verdict.validity() == Validity::Unknown));
+}
+
+fn parse(lines: &str) -> History {
+    let mut events: Vec<Value> = Vec::new();
+    for line in lines.lines() {
+        let words: Vec<&str> = line.split_whitespace().collect();
+        let (start, end) = words[0].split_once('-').unwrap();
+        let nodes: Vec<u32> = words[1].chars().filter_map(|digit| digit.to_digit(10)).collect();
+        let mut value = json!({});
+        for (name, text) in words[4..].iter().map(|word| word.split_once('=').unwrap()) {
+            value[name] = serde_json::from_str(text).unwrap_or(json!(text));
+        }
+        let event =
+            |time: &str, status: &str, process: Value, f: &str, node: u32, value: &Value| {
+                let time = time.parse::<u64>().unwrap() * 1_000_000_000;
+                json!({
+                    "index": process.as_u64().unwrap_or(0), "time": time, "type": status,
+                    "process": process, "f": f, "node": node, "value": value,
+                })
+            };
+        match (words[2], words[3]) {
+            ("fault", fault) => {
+                let value = json!({"fault": fault, "nodes": nodes, "result": value["result"]});
+                for (time, f) in
+                    [(start, "inject"), (start, "injected"), (end, "heal"), (end, "healed")]
+                {
+                    events.push(event(time, "info", json!("nemesis"), f, 0, &value));
+                }
+            }
+            ("run", f) => events.push(event(end, "info", json!("nemesis"), f, 0, &value)),
+            (status, f) => {
+                for node in nodes.repeat(value["times"].as_u64().unwrap_or(1) as usize) {
+                    let process = events.len();
+                    events.push(event(start, "invoke", json!(process), f, node, &value));
+                    events.push(event(end, status, json!(process), f, node, &value));
+                }
+            }
+        }
+    }
+    events.sort_by_key(|event| event["time"].as_u64());
+    let (faults, freshness) = ([Fault::Pause].into(), Freshness::LeaseMs(3000));
+    let mut history =
+        History::new(Plan { writers: 3, replicas: 1, faults, freshness, ..Plan::default() });
+    for event in events {
+        history.push(serde_json::from_value(event).unwrap()).unwrap();
+    }
+    history
+}

@@ -1,0 +1,160 @@
+//! An HTTP client for Writ's public interfaces. It never repeats a request.
+
+pub(crate) mod sigv4;
+
+use std::{fmt, net::SocketAddr, time::Duration};
+
+use bytes::Bytes;
+use http_body_util::{BodyExt as _, Full};
+use hyper_util::{
+    client::legacy::{self, connect::HttpConnector},
+    rt::TokioExecutor,
+};
+
+use self::sigv4::AccessKey;
+use crate::history::Status;
+
+const TOKEN_HEADER: &str = "x-writ-consistency-token";
+/// A longer silence makes an operation indeterminate.
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+#[derive(Clone, Default)]
+pub(crate) struct Request {
+    service: &'static str,
+    body: String,
+    pub(crate) path: String,
+    pub(crate) token: String,
+    /// Signs the request in place of the root user's key.
+    pub(crate) key: Option<AccessKey>,
+}
+
+impl Request {
+    pub(crate) fn iam(action: &str, parameters: &[(&str, &str)]) -> Self {
+        let mut form = form_urlencoded::Serializer::new(String::new());
+        form.extend_pairs([("Action", action), ("Version", "2010-05-08")]);
+        let body = form.extend_pairs(parameters).finish();
+        Self { service: "iam", body, path: "/".to_owned(), ..Self::default() }
+    }
+
+    pub(crate) fn json(path: &str, body: &serde_json::Value) -> Self {
+        Self { service: "writ", body: body.to_string(), path: path.to_owned(), ..Self::default() }
+    }
+}
+
+pub(crate) struct Reply {
+    pub(crate) status: http::StatusCode,
+    pub(crate) body: String,
+    headers: http::HeaderMap,
+}
+
+impl Reply {
+    pub(crate) fn header(&self, name: &str) -> &str {
+        self.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
+    }
+
+    pub(crate) fn token(&self) -> String {
+        self.header(TOKEN_HEADER).to_owned()
+    }
+
+    /// The contents of the XML elements with this name, which must not nest.
+    pub(crate) fn elements(&self, name: &str) -> Vec<&str> {
+        let (open, close) = (format!("<{name}>"), format!("</{name}>"));
+        self.body.split(&open).skip(1).filter_map(|rest| Some(rest.split_once(&close)?.0)).collect()
+    }
+
+    pub(crate) fn element(&self, name: &str) -> &str {
+        self.elements(name).first().copied().unwrap_or_default()
+    }
+
+    /// Classifies an error reply. Only a 4xx that precedes the write is a definite failure.
+    pub(crate) fn success(&self) -> Result<&Self, Failure> {
+        if self.status.is_success() {
+            return Ok(self);
+        }
+        let code = self.element("Code");
+        let written = matches!(code, "PropagationTimeout" | "NameLost" | "NameNotConfirmed");
+        let status =
+            if self.status.is_client_error() && !written { Status::Fail } else { Status::Info };
+        let message = if code.is_empty() { &self.body } else { self.element("Message") };
+        Err(Failure { status, reason: format!("{} {code}: {message:.300}", self.status.as_u16()) })
+    }
+
+    /// Returns true for a success, and false for the error `code`.
+    pub(crate) fn true_unless(&self, code: &str) -> Result<bool, Failure> {
+        if self.element("Code") == code { Ok(false) } else { self.success().map(|_| true) }
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct Failure {
+    pub(crate) status: Status,
+    pub(crate) reason: String,
+}
+
+impl Failure {
+    pub(crate) fn indeterminate(reason: impl fmt::Display) -> Self {
+        Self { status: Status::Info, reason: format!("{reason:#}") }
+    }
+}
+
+impl fmt::Display for Failure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.reason)
+    }
+}
+
+impl std::error::Error for Failure {}
+
+pub(crate) struct Client(legacy::Client<HttpConnector, Full<Bytes>>);
+
+impl Client {
+    pub(crate) fn new() -> Self {
+        let mut connector = HttpConnector::new();
+        connector.set_nodelay(true);
+        let mut builder = legacy::Client::builder(TokioExecutor::new());
+        // A node closes a connection that stays unused for 10 seconds.
+        Self(builder.pool_idle_timeout(Duration::from_secs(3)).build(connector))
+    }
+
+    pub(crate) async fn post(
+        &self,
+        address: SocketAddr,
+        request: &Request,
+        root: &AccessKey,
+    ) -> Result<Reply, Failure> {
+        let Request { service, body, path, token, key } = request;
+        let format = if *service == "writ" { "json" } else { "x-www-form-urlencoded" };
+        let mut head = http::Request::post(format!("http://{address}{path}"))
+            .header("content-type", format!("application/{format}"));
+        for (name, value) in
+            key.as_ref().unwrap_or(root).sign(service, &address.to_string(), path, body)
+        {
+            head = head.header(name, value);
+        }
+        if !token.is_empty() {
+            head = head.header(TOKEN_HEADER, token);
+        }
+        self.send(head, body.clone()).await
+    }
+
+    pub(crate) async fn get(&self, address: SocketAddr, path: &str) -> Result<Reply, Failure> {
+        self.send(http::Request::get(format!("http://{address}{path}")), String::new()).await
+    }
+
+    async fn send(&self, head: http::request::Builder, body: String) -> Result<Reply, Failure> {
+        let request = head.body(Full::from(body)).map_err(Failure::indeterminate)?;
+        let exchange = async {
+            let response = self.0.request(request).await.map_err(|error| Failure {
+                status: if error.is_connect() { Status::Fail } else { Status::Info },
+                reason: anyhow::Error::from(error).root_cause().to_string(),
+            })?;
+            let (head, body) = response.into_parts();
+            let body = body.collect().await.map_err(Failure::indeterminate)?.to_bytes();
+            let body = String::from_utf8_lossy(&body).into_owned();
+            Ok(Reply { status: head.status, body, headers: head.headers })
+        };
+        tokio::time::timeout(TIMEOUT, exchange)
+            .await
+            .map_err(|_| Failure::indeterminate("timeout"))?
+    }
+}

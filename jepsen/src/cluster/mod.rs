@@ -1,0 +1,240 @@
+//! A cluster of real `writ` processes, which forms itself from seeds.
+
+mod disk;
+pub(crate) mod network;
+mod node;
+mod proxy;
+
+use std::{cell::OnceCell, fs, path::Path, process::Stdio};
+
+use anyhow::{Context as _, Result, ensure};
+use tokio::process::Command;
+
+pub(crate) use self::node::{Node, Role};
+use self::{disk::Disk, network::Network};
+use crate::{
+    client::{Client, Failure, Reply, Request, sigv4::AccessKey},
+    history::{Fault, Host},
+    run::Freshness,
+    sandbox::Job,
+    system::{self, retry},
+};
+
+pub(crate) const ACCOUNT: &str = "123456789012";
+
+pub(crate) struct Cluster<'a> {
+    /// The writers, then the replicas, then a spare of each role if the scenario adds nodes.
+    pub(crate) nodes: Vec<Node>,
+    pub(crate) network: Network,
+    job: &'a Job,
+    client: Client,
+    root: OnceCell<AccessKey>,
+}
+
+impl<'a> Cluster<'a> {
+    /// Creates the hosts, without starting a node.
+    pub(crate) async fn prepare(job: &'a Job) -> Result<Self> {
+        let plan = &job.plan;
+        let mut roles = vec![Role::Writer; plan.writers.into()];
+        roles.extend(vec![Role::Replica; plan.replicas.into()]);
+        if plan.faults.contains(&Fault::AddNode) {
+            roles.extend([Role::Writer, Role::Replica]);
+        }
+        let network = Network::create(job, roles.len().try_into()?).await?;
+        let mut nodes = Vec::new();
+        for (host, role) in (1..).zip(roles) {
+            let disk = Disk::create(format!("{}/n{host}", job.scratch))?;
+            if plan.faults.iter().any(|fault| fault.needs_loop_device()) {
+                disk.format().await?;
+            }
+            let in_rotation = plan.hosts().contains(&host).into();
+            let node = Node { host, role, disk, in_rotation, process: None.into() };
+            node.set_clock(0)?;
+            nodes.push(node);
+        }
+        Ok(Self { nodes, network, job, client: Client::new(), root: OnceCell::new() })
+    }
+
+    /// Starts the nodes and creates the first account.
+    pub(crate) async fn form(&self) -> Result<()> {
+        for secret in ["kek", "bootstrap"] {
+            system::output(self.writ(0).args(["secret", secret])).await?;
+        }
+        for host in self.job.plan.hosts() {
+            self.start(host)?;
+        }
+        self.await_ready().await?;
+        let data = self.node(1).disk.data();
+        let ca = system::output(self.writ(0).args(["node", "ca", &data])).await?;
+        let grpc = self.network.subnet.grpc(1);
+        let node = format!("{{ id = 1, role = 'writer', region = 'n1', grpc = '{grpc}' }}");
+        let context = format!("ca_pem = '''{ca}'''\nnodes = [{node}]\n");
+        fs::write(format!("{}/context.toml", self.job.scratch), context)?;
+        let arguments = ["account", "create", ACCOUNT, "--as-node", &data];
+        let key =
+            parse_key(&retry("an account", async || self.operate(1, &arguments).await).await?)?;
+        self.root.get_or_init(|| key);
+        Ok(())
+    }
+
+    pub(crate) fn node(&self, host: Host) -> &Node {
+        &self.nodes[usize::from(host) - 1]
+    }
+
+    /// The hosts that clients call.
+    pub(crate) fn hosts(&self) -> Vec<Host> {
+        self.nodes.iter().filter(|node| node.in_rotation.get()).map(|node| node.host).collect()
+    }
+
+    pub(crate) fn writers(&self) -> Vec<Host> {
+        self.hosts().into_iter().filter(|host| self.node(*host).role == Role::Writer).collect()
+    }
+
+    pub(crate) fn start(&self, host: Host) -> Result<()> {
+        let (node, subnet, plan) = (self.node(host), self.network.subnet, &self.job.plan);
+        let mut command = self.writ(host);
+        command.args(["server", "--data-dir", &node.disk.data()]).args([
+            format!("--region=n{host}"),
+            format!("--listen-aws={}", subnet.aws(host)),
+            format!("--listen-grpc={}", subnet.grpc(host)),
+            format!("--listen-ops={}", subnet.ops(host)),
+            format!("--advertise-grpc={}", self.network.advertised(host)),
+        ]);
+        for seed in 1..=plan.writers {
+            command.arg(format!("--bootstrap-seeds={}", self.network.advertised(seed)));
+        }
+        command.args([
+            if node.role == Role::Writer { "--kek-file=kek" } else { "--role=replica" },
+            "--bootstrap-secret-file=bootstrap",
+            "--quotas=UsersPerAccount=100000000",
+            "--audit-bytes-max=268435456",
+            // Frequent snapshots give faults a chance to interrupt one.
+            "--snapshot-every-records=2000",
+        ]);
+        command.args(match plan.freshness {
+            Freshness::Unbounded => None,
+            Freshness::LeaseMs(ms) => {
+                (node.role == Role::Replica).then(|| format!("--checks-lease-ms={ms}"))
+            }
+            Freshness::MaxStalenessMs(ms) => {
+                (node.role == Role::Replica).then(|| format!("--checks-max-staleness-ms={ms}"))
+            }
+        });
+        if plan.faults.contains(&Fault::ClockJump) {
+            command.env("LD_PRELOAD", libfaketime()?);
+            command.env("FAKETIME_TIMESTAMP_FILE", node.disk.beside("clock"));
+            for flag in ["FAKETIME_CACHE_DURATION", "FAKETIME_DONT_FAKE_MONOTONIC", "NO_FAKE_STAT"]
+            {
+                command.env(flag, "1");
+            }
+        }
+        let log = self.job.out.join(format!("n{host}.log"));
+        let log = fs::File::options().create(true).append(true).open(log)?;
+        command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
+        let child = command.kill_on_drop(true).spawn().context("cannot start a node")?;
+        self.network.register(host, child.id().context("a new process has no id")?);
+        node.process.replace(Some(child));
+        Ok(())
+    }
+
+    pub(crate) async fn send(&self, host: Host, request: &Request) -> Result<Reply, Failure> {
+        let root = self.root.get().expect("`form` runs before any client");
+        self.client.post(self.network.subnet.aws(host), request, root).await
+    }
+
+    /// Requests a path from a node's operations listener.
+    pub(crate) async fn ops(&self, host: Host, path: &str) -> Result<Reply, Failure> {
+        self.client.get(self.network.subnet.ops(host), path).await
+    }
+
+    pub(crate) async fn is_ready(&self, host: Host) -> bool {
+        self.ops(host, "/readyz").await.is_ok_and(|reply| reply.status.is_success())
+    }
+
+    /// The sum of all series of these metrics.
+    pub(crate) async fn metrics(&self, host: Host, names: &[&str]) -> Result<f64, Failure> {
+        let metrics = self.ops(host, "/metrics").await?.body;
+        let series = metrics
+            .lines()
+            .filter(|line| line.split([' ', '{']).take(1).any(|name| names.contains(&name)));
+        Ok(series.filter_map(|line| line.rsplit(' ').next()?.parse::<f64>().ok()).sum())
+    }
+
+    /// Waits until every node is ready and every writer votes. Fails at once if a node has exited.
+    pub(crate) async fn await_ready(&self) -> Result<()> {
+        let plan = &self.job.plan;
+        for host in plan.hosts() {
+            let exited = || plan.hosts().find(|host| !self.node(*host).is_running());
+            let ready = async || {
+                if exited().is_none() {
+                    self.ops(host, "/readyz?verbose").await?.success()?;
+                    let voters = self.metrics(host, &["writ_raft_voters"]).await?;
+                    ensure!(voters == f64::from(plan.writers), "it knows {voters} Raft voters");
+                }
+                Ok(())
+            };
+            retry(&format!("n{host} to be ready"), ready).await?;
+            if let Some(host) = exited() {
+                let log = fs::read_to_string(self.job.out.join(format!("n{host}.log")))?;
+                let error = log.lines().rfind(|line| line.to_lowercase().contains("error"));
+                anyhow::bail!("n{host} exited; its last error: {}", error.unwrap_or("none"));
+            }
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn create_account(&self, host: Host, id: &str) -> Result<AccessKey> {
+        parse_key(&self.operate(host, &["account", "create", id]).await?)
+    }
+
+    /// The id of the member on `host`, according to the node on `via`.
+    pub(crate) async fn member_id(&self, via: Host, host: Host) -> Result<Option<u64>> {
+        let status = self.operate(via, &["status", "-o", "json"]).await?;
+        let status: serde_json::Value = serde_json::from_str(&status)?;
+        let (mut members, region) =
+            (status["nodes"].as_array().into_iter().flatten(), format!("n{host}"));
+        let member = members.find(|node| node["region"] == region && node["state"] != "removed");
+        Ok(member.and_then(|node| node["node"].as_u64()))
+    }
+
+    /// Runs an operator command against one node.
+    pub(crate) async fn operate(&self, host: Host, arguments: &[&str]) -> Result<String> {
+        let mut command = self.writ(0);
+        command.args(arguments).arg(format!("--endpoint={}", self.network.subnet.grpc(host)));
+        command.env("WRIT_CONTEXT_FILE", "context.toml");
+        if let Some(AccessKey { id, secret }) = self.root.get() {
+            command.env("AWS_ACCESS_KEY_ID", id).env("AWS_SECRET_ACCESS_KEY", secret);
+        }
+        system::output(&mut command).await
+    }
+
+    /// The user's settings, credentials and collectors must not reach the cluster under test.
+    fn writ(&self, host: Host) -> Command {
+        let mut command = self.network.command(host, &self.job.binary);
+        command.current_dir(&self.job.scratch).env_clear().env("HOME", &self.job.scratch);
+        for name in ["PATH", "WRIT_LOG", "RUST_BACKTRACE", "TOKIO_WORKER_THREADS", "PLANTED_BUG"] {
+            command.envs(std::env::var_os(name).map(|value| (name, value)));
+        }
+        command
+    }
+}
+
+pub(crate) fn libfaketime() -> Result<String> {
+    let debian = format!("lib/{}-linux-gnu", std::env::consts::ARCH);
+    [debian.as_str(), "lib64", "lib", "local/lib"]
+        .map(|folder| format!("/usr/{folder}/faketime/libfaketimeMT.so.1"))
+        .into_iter()
+        .find(|path| Path::new(path).exists())
+        .context("clock jumps need libfaketime; install the package faketime")
+}
+
+fn parse_key(printed: &str) -> Result<AccessKey> {
+    let variable = |prefix| {
+        let value = printed.lines().find_map(|line| line.strip_prefix(prefix));
+        value.map(str::to_owned).context("`writ account create` printed no access key")
+    };
+    Ok(AccessKey {
+        id: variable("AWS_ACCESS_KEY_ID=")?,
+        secret: variable("AWS_SECRET_ACCESS_KEY=")?,
+    })
+}

@@ -1,0 +1,183 @@
+//! The network between the nodes. Faults never affect the links between clients and nodes.
+//!
+//! With root, each node has a network namespace with its own firewall, on a bridge in the sandbox.
+//! Without root, each node has a loopback address. Nodes connect through the proxy if there is no
+//! firewall or the scenario needs delay.
+
+use std::{
+    collections::BTreeMap,
+    ffi::OsStr,
+    net::SocketAddr,
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
+
+use anyhow::{Context as _, Result};
+use tokio::{net::TcpListener, process::Command, task::JoinSet};
+
+use super::proxy::Proxy;
+use crate::{
+    history::{Fault, Host},
+    sandbox::Job,
+    system,
+};
+
+/// The damaged links, by sender and receiver.
+pub(crate) type Links = BTreeMap<(Host, Host), Damage>;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Damage {
+    Drop,
+    Reset,
+    LossPercent(u8),
+    Delay(Duration),
+}
+
+#[derive(Clone, Copy)]
+pub(crate) struct Subnet([u8; 3]);
+
+impl Subnet {
+    pub(crate) fn aws(self, host: Host) -> SocketAddr {
+        self.address(host, 7900)
+    }
+
+    pub(crate) fn grpc(self, host: Host) -> SocketAddr {
+        self.address(host, 7901)
+    }
+
+    pub(crate) fn ops(self, host: Host) -> SocketAddr {
+        self.address(host, 7902)
+    }
+
+    pub(super) fn proxy(self, host: Host) -> SocketAddr {
+        self.address(100 + host, 7901)
+    }
+
+    fn address(self, last: u8, port: u16) -> SocketAddr {
+        let [a, b, c] = self.0;
+        ([a, b, c, last], port).into()
+    }
+}
+
+pub(crate) struct Network {
+    pub(crate) subnet: Subnet,
+    /// The file that holds each host's namespace. Empty without root.
+    namespaces: BTreeMap<Host, String>,
+    proxy: Arc<Proxy>,
+    listeners: JoinSet<()>,
+}
+
+impl Network {
+    pub(super) async fn create(job: &Job, hosts: Host) -> Result<Self> {
+        let loopback = [127, fastrand::u8(1..255), fastrand::u8(..)];
+        let subnet = Subnet(if job.plan.namespaces { [10, 77, 0] } else { loopback });
+        let mut network = Self {
+            subnet,
+            namespaces: BTreeMap::new(),
+            proxy: Arc::default(),
+            listeners: JoinSet::new(),
+        };
+        if job.plan.namespaces {
+            let address = subnet.address(254, 0).ip();
+            network.ip(0, "link set lo up").await?;
+            // By default a bridge changes its hardware address as ports are added.
+            network.ip(0, "link add switch up address 02:00:00:00:00:01 type bridge").await?;
+            network.ip(0, &format!("address add {address}/24 dev switch")).await?;
+        }
+        for host in 1..=hosts {
+            if job.plan.namespaces {
+                network.add_namespace(host, format!("{}/n{host}.net", job.scratch)).await?;
+            } else {
+                // Clients must never reach a server that the run did not start.
+                for address in [subnet.aws(host), subnet.grpc(host), subnet.ops(host)] {
+                    listen(address).await?;
+                }
+            }
+            if !job.plan.namespaces || job.plan.faults.contains(&Fault::Delay) {
+                let listener = listen(subnet.proxy(host)).await?;
+                network.listeners.spawn(Arc::clone(&network.proxy).serve(listener, subnet, host));
+            }
+        }
+        Ok(network)
+    }
+
+    /// The address at which other nodes reach a host.
+    pub(super) fn advertised(&self, host: Host) -> SocketAddr {
+        if self.listeners.is_empty() { self.subnet.grpc(host) } else { self.subnet.proxy(host) }
+    }
+
+    /// A command that runs on a host. Host 0 is the worker's own namespace.
+    pub(super) fn command(&self, host: Host, program: impl AsRef<OsStr>) -> Command {
+        let Some(file) = self.namespaces.get(&host) else { return Command::new(program) };
+        let mut command = Command::new("nsenter");
+        command.arg(format!("--net={file}")).arg(program);
+        command
+    }
+
+    pub(super) fn register(&self, host: Host, pid: u32) {
+        self.proxy.pids.lock().expect("no holder of the lock panics").insert(host, pid);
+    }
+
+    /// Damages these links and repairs all others.
+    pub(crate) async fn set(&self, mut links: Links) -> Result<()> {
+        let firewalls = self.namespaces.keys().map(async |host| {
+            system::output(self.command(*host, "nft").arg(self.rules(*host, &links))).await
+        });
+        futures_util::future::try_join_all(firewalls).await?;
+        links.retain(|_, damage| self.namespaces.is_empty() || matches!(damage, Damage::Delay(_)));
+        self.proxy.hits.store(0, Ordering::Relaxed);
+        self.proxy.links.send_replace(links);
+        Ok(())
+    }
+
+    /// Whether the damage has affected any traffic since the last `set`.
+    pub(crate) async fn was_hit(&self) -> bool {
+        for host in self.namespaces.keys() {
+            let rules = system::output(self.command(*host, "nft").arg("list table faults")).await;
+            let rules = rules.unwrap_or_default();
+            if rules.split("counter packets ").skip(1).any(|count| !count.starts_with('0')) {
+                return true;
+            }
+        }
+        self.proxy.hits.load(Ordering::Relaxed) > 0
+    }
+
+    fn rules(&self, host: Host, links: &Links) -> String {
+        let mut rules = "add table faults; flush table faults; \
+                         add chain faults input { type filter hook input priority 0; }"
+            .to_owned();
+        for ((from, _), damage) in links.iter().filter(|((_, to), _)| *to == host) {
+            let action = match damage {
+                Damage::Drop => "counter drop".to_owned(),
+                Damage::Reset => "tcp flags & rst == 0 counter reject with tcp reset".to_owned(),
+                Damage::LossPercent(loss) => format!("numgen random mod 100 < {loss} counter drop"),
+                Damage::Delay(_) => continue,
+            };
+            for source in [self.subnet.grpc(*from), self.subnet.proxy(*from)] {
+                rules += &format!("; add rule faults input ip saddr {} {action}", source.ip());
+            }
+        }
+        rules
+    }
+
+    async fn add_namespace(&mut self, host: Host, file: String) -> Result<()> {
+        std::fs::write(&file, "")?;
+        system::run("unshare", &[&format!("--net={file}"), "true"]).await?;
+        let link = format!("link add n{host} up master switch type veth peer name eth0 netns");
+        system::output(Command::new("ip").args(link.split(' ')).arg(&file)).await?;
+        self.namespaces.insert(host, file);
+        let (own, proxy) = (self.subnet.grpc(host).ip(), self.subnet.proxy(host).ip());
+        self.ip(0, &format!("address add {proxy}/24 dev switch")).await?;
+        self.ip(host, &format!("address add {own}/24 dev eth0")).await?;
+        self.ip(host, "link set eth0 up").await?;
+        self.ip(host, "link set lo up").await
+    }
+
+    async fn ip(&self, host: Host, arguments: &str) -> Result<()> {
+        system::output(self.command(host, "ip").args(arguments.split(' '))).await.map(drop)
+    }
+}
+
+async fn listen(address: SocketAddr) -> Result<TcpListener> {
+    TcpListener::bind(address).await.with_context(|| format!("cannot listen on {address}"))
+}

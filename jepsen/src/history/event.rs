@@ -1,0 +1,131 @@
+//! One line of `history.jsonl`, in Jepsen's format.
+
+use serde::{Deserialize, Serialize};
+
+use super::Fault;
+
+/// A host, counted from 1. It keeps its number when Writ gives its node a new id.
+pub(crate) type Host = u8;
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Event {
+    pub(crate) index: u64,
+    #[serde(rename = "type")]
+    pub(crate) status: Status,
+    pub(crate) process: Process,
+    pub(crate) f: Function,
+    pub(crate) value: Value,
+    /// Nanoseconds since the start, on the harness's monotonic clock.
+    pub(crate) time: u64,
+    /// 0 for an event that concerns no single node.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) node: Host,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) error: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Status {
+    Invoke,
+    Ok,
+    /// The operation certainly had no effect.
+    Fail,
+    /// The operation may have had an effect, or may have one later.
+    Info,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Process {
+    Nemesis,
+    #[serde(untagged)]
+    Client(u64),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Function {
+    /// Creates the user `key`. No key is added twice.
+    Add,
+    /// Deletes the user `key`.
+    Remove,
+    /// Tests whether the user `key` exists.
+    Read,
+    /// Gives the user `key` access, by the method in `text`.
+    Grant,
+    /// Takes that access away. The call carries the grant's token.
+    Revoke,
+    /// Gives the access again, racing the revocation.
+    Regrant,
+    /// Tests whether the user `key` has the access.
+    Check,
+    /// Creates a user with the contested name `key` through `/~confirmed/`. `text` is its id.
+    Claim,
+    /// Sets the alias of the account `key` to `text`.
+    SetAlias,
+    /// Deletes the alias of the account `key` if it equals `text`.
+    DeleteAlias,
+    /// Waits until every node has the writes that the writers have.
+    Converge,
+    /// Tests whether a node reports a digest mismatch, or has repaired one.
+    Diverged,
+    /// Lists all users in `keys`, with a digest of the account's contents in `text`.
+    FinalRead,
+    /// A `Check` after convergence.
+    FinalCheck,
+    /// Reads the id of the user `key` into `text`, after convergence.
+    FinalOwner,
+    /// The nemesis begins to inject a fault.
+    Inject,
+    /// The fault is in place.
+    Injected,
+    /// The nemesis begins to heal. `result` says whether it saw the fault take effect.
+    Heal,
+    /// The fault's targets serve again.
+    Healed,
+    /// The cluster did not recover, for the reason in `text`.
+    Stuck,
+    /// The run reached its end.
+    Finish,
+}
+
+impl Function {
+    pub(crate) fn is_write(self) -> bool {
+        use Function::*;
+        matches!(self, Add | Remove | Grant | Revoke | Regrant | Claim | SetAlias | DeleteAlias)
+    }
+}
+
+/// An operation's arguments and results. [`Function`] says which fields apply.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Value {
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) key: String,
+    /// The request's path prefix, such as `all` for `/~all/`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) prefix: String,
+    /// The request carried a consistency token that covers the creation of this user.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) after: String,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) text: String,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) result: Option<bool>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) keys: Vec<String>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) fault: Option<Fault>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) nodes: Vec<Host>,
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}
+
+/// Returns the name that an enum variant has in the history.
+pub(crate) fn name(variant: impl Serialize) -> String {
+    serde_json::json!(variant).as_str().unwrap_or_default().to_owned()
+}

@@ -1,0 +1,173 @@
+//! Runs a real Writ cluster under injected faults, and checks the recorded history.
+//!
+//! `sandbox` isolates a run. Inside it, `run` starts a `cluster` and drives `workloads` and
+//! `nemeses`, which record a `history`. Afterwards `checkers` and `report` read only that history.
+//! The crate uses no product crate, so a bug in Writ cannot hide itself from a checker.
+
+mod checkers;
+mod client;
+mod cluster;
+mod history;
+mod nemeses;
+mod report;
+mod run;
+mod sandbox;
+mod scenarios;
+mod system;
+mod workloads;
+
+use std::{
+    io::Write as _,
+    path::{Path, PathBuf},
+    process::ExitCode,
+};
+
+use anyhow::{Context as _, Result, ensure};
+use clap::{Args, Parser, value_parser};
+
+use crate::{
+    checkers::Validity,
+    run::Plan,
+    scenarios::{SCENARIOS, Scenario},
+};
+
+/// Tests a real Writ cluster under injected faults.
+///
+/// Exit status: 0 valid, 1 anomaly found, 2 could not run, 3 inconclusive, 130 interrupted.
+#[derive(Parser)]
+#[command(name = "jepsen")]
+enum Command {
+    /// Run a scenario and check its history
+    Run(RunArgs),
+    /// List the scenarios
+    List,
+    /// Check a saved history again, without a cluster
+    Check {
+        /// The output directory of a run
+        dir: PathBuf,
+    },
+    #[command(hide = true)]
+    Worker { job: String },
+}
+
+#[derive(Args)]
+struct RunArgs {
+    /// A name from `jepsen list`
+    #[arg(long, required_unless_present = "all", conflicts_with = "all")]
+    scenario: Option<String>,
+    /// Run every scenario, each in a subdirectory of --out
+    #[arg(long)]
+    all: bool,
+    /// The cluster's size. Up to 6 nodes have 3 writers, more have 5. The rest are read replicas
+    #[arg(long, default_value_t = 5, value_parser = value_parser!(u8).range(4..=15))]
+    nodes: u8,
+    /// Seconds of load. The run continues until each of the scenario's faults has occurred
+    #[arg(long, default_value_t = 60, value_parser = value_parser!(u64).range(1..=86_400))]
+    time: u64,
+    /// The approximate limit on client operations per second
+    #[arg(long, default_value_t = 300, value_parser = value_parser!(u32).range(20..=100_000))]
+    rate: u32,
+    /// Selects the faults' order, targets and durations [default: random]
+    #[arg(long)]
+    seed: Option<u64>,
+    /// A new or empty directory for the results [default: target/jepsen/SCENARIO-SEED]
+    #[arg(long)]
+    out: Option<PathBuf>,
+    /// The `writ` binary to test [default: the one beside this program]
+    #[arg(long, env = "WRIT_BIN")]
+    binary: Option<PathBuf>,
+    /// Use loopback addresses and a proxy even if namespaces are available
+    #[arg(long)]
+    loopback: bool,
+}
+
+fn main() -> ExitCode {
+    let outcome = match Command::parse() {
+        Command::Run(arguments) => run_scenarios(&arguments),
+        Command::List => Ok(list()),
+        Command::Check { dir } => check(&dir).map(Validity::exit_code),
+        Command::Worker { job } => sandbox::work(&job).map(|()| ExitCode::SUCCESS),
+    };
+    outcome.unwrap_or_else(|error| {
+        let _ = writeln!(std::io::stderr(), "error: {error:#}");
+        ExitCode::from(if error.is::<sandbox::Interrupted>() { 130 } else { 2 })
+    })
+}
+
+fn list() -> ExitCode {
+    for scenario in SCENARIOS {
+        let root = if scenario.needs_root() { " (needs root)" } else { "" };
+        say(&format!("{:<17}{}{root}", scenario.name, scenario.summary));
+    }
+    ExitCode::SUCCESS
+}
+
+#[tokio::main(flavor = "current_thread")]
+async fn run_scenarios(arguments: &RunArgs) -> Result<ExitCode> {
+    let name = arguments.scenario.as_deref();
+    let selected = name.map(Scenario::named).transpose()?.map_or(SCENARIOS, std::slice::from_ref);
+    let beside = std::env::current_exe()?.with_file_name("writ");
+    let binary = arguments.binary.as_ref().unwrap_or(&beside);
+    let binary = binary.canonicalize().with_context(|| {
+        format!("cannot find {binary:?}; run `cargo build --release` or pass --binary")
+    })?;
+    let seed = arguments.seed.unwrap_or_else(|| fastrand::u64(..1_000_000));
+    let default = format!("target/jepsen/{}-{seed}", name.unwrap_or("all"));
+    let out = std::path::absolute(arguments.out.clone().unwrap_or(default.into()))?;
+    let occupied = out.read_dir().is_ok_and(|mut entries| entries.next().is_some());
+    ensure!(!occupied, "{out:?} is not empty; choose another --out");
+
+    let namespaces = !arguments.loopback && sandbox::has_namespaces().await;
+    let skips = |scenario: &Scenario| arguments.all && scenario.needs_root() && !namespaces;
+    for scenario in selected.iter().filter(|scenario| !skips(scenario)) {
+        sandbox::check_requirements(scenario, namespaces)?;
+    }
+    let version = system::run(&binary, &["--version"]).await?.trim().to_owned();
+    let mut supervisor = sandbox::Supervisor::new()?;
+    let mut worst = Validity::Valid;
+    for scenario in selected {
+        if skips(scenario) {
+            say(&format!("{}: skipped, because it needs root", scenario.name));
+            continue;
+        }
+        let writers = if arguments.nodes < 7 { 3 } else { 5 };
+        let plan = Plan {
+            scenario: scenario.name.to_owned(),
+            version: version.clone(),
+            writers,
+            replicas: arguments.nodes - writers,
+            time_s: arguments.time,
+            rate: arguments.rate,
+            seed,
+            namespaces,
+            faults: scenario.faults().collect(),
+            freshness: scenario.freshness,
+        };
+        say(&format!("{}: {plan}", scenario.name));
+        let out = if arguments.all { out.join(scenario.name) } else { out.clone() };
+        supervisor.run(plan, &binary, &out).await?;
+        worst = worst.max(check(&out)?);
+    }
+    if arguments.all {
+        say(&format!("all scenarios that ran: {worst}"));
+    }
+    Ok(worst.exit_code())
+}
+
+fn check(directory: &Path) -> Result<Validity> {
+    let history = history::History::load(directory)?;
+    let verdicts = checkers::check(&history);
+    report::write(directory, &history, &verdicts)?;
+    for (checker, verdict) in &verdicts {
+        say(&format!("  {:<15}{:<9}{}", checker.name, verdict.validity(), verdict.summary()));
+    }
+    let validity = checkers::overall(&verdicts);
+    let report = directory.join("report.html");
+    say(&format!("{}: {validity}; see {}", history.plan.scenario, report.display()));
+    Ok(validity)
+}
+
+/// Prints a line. A closed pipe must not abort the run.
+fn say(line: &str) {
+    let _ = writeln!(std::io::stdout(), "{line}");
+}

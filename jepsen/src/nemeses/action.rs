@@ -1,0 +1,100 @@
+//! Turns a kind of fault into a concrete action with targets, using only the seeded generator.
+
+use std::time::Duration;
+
+use fastrand::Rng;
+
+use super::partition::Shape;
+use crate::{
+    cluster::network::{Damage, Links},
+    history::{Fault, Host},
+    run::Plan,
+};
+
+pub(super) enum Action {
+    Network(Links),
+    Kill,
+    Terminate,
+    Pause,
+    Clock {
+        offset_s: i64,
+    },
+    PowerLoss,
+    FullDisk,
+    FsyncError,
+    BitFlip {
+        seed: u64,
+    },
+    DiskLoss,
+    StaleCopy,
+    /// `via` is a writer on the majority side of the partition.
+    Add {
+        via: Host,
+    },
+    Remove {
+        via: Host,
+    },
+}
+
+/// Chooses the action and its targets. `order` is a permutation of the hosts that the faults of a
+/// step share, so the node that one fault isolates is the node that the next one removes.
+pub(super) fn choose(
+    fault: Fault,
+    plan: &Plan,
+    order: &[Host],
+    rng: &mut Rng,
+) -> (Action, Vec<Host>) {
+    let (writers, replicas): (Vec<Host>, Vec<Host>) =
+        order.iter().partition(|host| **host <= plan.writers);
+    let (first, writer, all) = (vec![order[0]], vec![writers[0]], order.to_vec());
+    // With the writers first, each half gets a writer.
+    let by_role = [writers.clone(), replicas.clone()].concat();
+    let spare = plan.hosts().end() + 1;
+    let isolate = |host: Host, shape: Shape, damage| {
+        let mut hosts: Vec<Host> = plan.hosts().collect();
+        if plan.faults.contains(&Fault::AddNode) {
+            hosts.extend([spare, spare + 1]);
+        }
+        hosts.sort_by_key(|other| *other != host);
+        (Action::Network(shape.links(&hosts, damage)), vec![host])
+    };
+    let split = |hosts: &[Host], shape: Shape, damage| {
+        (Action::Network(shape.links(hosts, damage)), hosts.to_vec())
+    };
+    match fault {
+        Fault::DropHalves => split(&by_role, Shape::Halves, Damage::Drop),
+        Fault::DropOne => isolate(order[0], Shape::One, Damage::Drop),
+        Fault::DropRing => split(order, Shape::Ring, Damage::Drop),
+        Fault::DropBridge => split(order, Shape::Bridge, Damage::Drop),
+        Fault::DropOneWay => isolate(order[0], Shape::OneWay, Damage::Drop),
+        Fault::ResetHalves => split(&by_role, Shape::Halves, Damage::Reset),
+        Fault::ResetOne => isolate(order[0], Shape::One, Damage::Reset),
+        Fault::ResetRing => split(order, Shape::Ring, Damage::Reset),
+        Fault::ResetBridge => split(order, Shape::Bridge, Damage::Reset),
+        Fault::IsolateReplica => isolate(replicas[0], Shape::One, Damage::Drop),
+        Fault::Delay => {
+            split(order, Shape::All, Damage::Delay(Duration::from_millis(rng.u64(20..=150))))
+        }
+        Fault::PacketLoss => split(order, Shape::All, Damage::LossPercent(rng.u8(10..=40))),
+        Fault::KillOne => (Action::Kill, first),
+        Fault::KillMajority => (Action::Kill, writers[..=writers.len() / 2].to_vec()),
+        Fault::KillAll => (Action::Kill, all),
+        Fault::Pause => (Action::Pause, first),
+        Fault::Restart => (Action::Terminate, first),
+        Fault::ClockJump => {
+            // A node refuses signatures that are more than 15 minutes from its clock.
+            let offset_s = rng.i64(60..=600) * if rng.bool() { 1 } else { -1 };
+            (Action::Clock { offset_s }, vec![writers[0], replicas[0]])
+        }
+        Fault::PowerLossOne => (Action::PowerLoss, writer),
+        Fault::PowerLossAll => (Action::PowerLoss, all),
+        Fault::FullDisk => (Action::FullDisk, writer),
+        Fault::FsyncError => (Action::FsyncError, first),
+        Fault::BitFlip => (Action::BitFlip { seed: rng.u64(..) }, first),
+        Fault::DiskLoss => (Action::DiskLoss, first),
+        Fault::StaleWriter => (Action::StaleCopy, writer),
+        Fault::StaleReplica => (Action::StaleCopy, vec![replicas[0]]),
+        Fault::AddNode => (Action::Add { via: writers[1] }, vec![spare + rng.u8(..2)]),
+        Fault::RemoveNode => (Action::Remove { via: writers[1] }, first),
+    }
+}

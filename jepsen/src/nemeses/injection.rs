@@ -1,0 +1,221 @@
+//! One fault's life: injection, evidence of its effect, and healing.
+
+use std::time::{Duration, SystemTime};
+
+use anyhow::Result;
+use futures_util::future::try_join_all;
+use rustix::process::Signal;
+use tokio::{process::Child, time::timeout};
+
+use super::{action::Action, partition, storage};
+use crate::{
+    cluster::{Node, Role, network::Links},
+    history::{Fault, Function, Host, Value},
+    run::{Run, Stuck},
+    system::{poll, retry},
+    workloads::Call,
+};
+
+/// The longest wait for evidence that a fault has an effect.
+const EVIDENCE_WITHIN: Duration = Duration::from_secs(30);
+
+pub(super) struct Injection<'a> {
+    run: &'a Run<'a>,
+    pub(super) fault: Fault,
+    pub(super) targets: Vec<Host>,
+    action: Action,
+    detail: String,
+    lost_unsynced_data: bool,
+    strace: Option<Child>,
+}
+
+impl<'a> Injection<'a> {
+    pub(super) async fn start(
+        run: &'a Run<'a>,
+        fault: Fault,
+        action: Action,
+        mut targets: Vec<Host>,
+    ) -> Result<Self> {
+        targets.sort_unstable();
+        let detail = String::new();
+        let mut this =
+            Self { run, fault, targets, action, detail, lost_unsynced_data: false, strace: None };
+        this.record(Function::Inject, None);
+        this.inject().await?;
+        this.record(Function::Injected, None);
+        crate::say(
+            format!("  {} {:?} {}", crate::history::name(fault), this.targets, this.detail)
+                .trim_end(),
+        );
+        Ok(this)
+    }
+
+    /// Ends the fault, and returns whether it had taken effect.
+    pub(super) async fn end(&mut self) -> Result<bool> {
+        let took_effect = poll(EVIDENCE_WITHIN, async || self.has_effect().await).await;
+        self.record(Function::Heal, Some(took_effect));
+        self.heal().await?;
+        Ok(took_effect)
+    }
+
+    /// Removes an added node. This waits until the step's partition has healed, because the node
+    /// may need every member to finish joining.
+    pub(super) async fn retire_spare(&self) -> Result<()> {
+        let Action::Add { via } = self.action else { return Ok(()) };
+        super::settle(self.run).await?;
+        self.remove(via).await?;
+        self.target().stop(Signal::KILL).await?;
+        self.target().disk.wipe().await
+    }
+
+    pub(super) fn record(&self, f: Function, result: Option<bool>) {
+        let (fault, nodes, text) = (Some(self.fault), self.targets.clone(), self.detail.clone());
+        self.run
+            .recorder
+            .borrow_mut()
+            .nemesis(f, Value { fault, nodes, text, result, ..Value::default() });
+    }
+
+    async fn inject(&mut self) -> Result<()> {
+        let (cluster, node) = (self.run.cluster, self.target());
+        match &self.action {
+            Action::Network(links) => {
+                let damage = links.values().next().expect("every shape affects a link");
+                self.detail = format!("{damage:?} on {}", partition::describe(links));
+                cluster.network.set(links.clone()).await?;
+            }
+            Action::Kill => self.kill().await?,
+            Action::Terminate => node.stop(Signal::TERM).await.map_err(Stuck::wrap)?,
+            Action::Pause => node.signal(Signal::STOP),
+            Action::Clock { offset_s } => {
+                self.detail = format!("{offset_s:+} s");
+                self.nodes().try_for_each(|node| node.set_clock(*offset_s))?;
+            }
+            Action::PowerLoss => self.cut_power().await?,
+            Action::FullDisk => node.disk.fill().await?,
+            Action::FsyncError => self.strace = Some(storage::fail_fsync(node)?),
+            Action::BitFlip { seed } => {
+                self.kill().await?;
+                self.detail = storage::flip_bit(node, &mut fastrand::Rng::with_seed(*seed)).await?;
+                cluster.start(node.host)?;
+            }
+            Action::DiskLoss => {
+                self.kill().await?;
+                node.disk.wipe().await?;
+            }
+            Action::StaleCopy => storage::roll_back(self.run, node).await?,
+            Action::Add { .. } => {
+                node.in_rotation.set(true);
+                cluster.start(node.host)?;
+            }
+            Action::Remove { via } => self.remove(*via).await?,
+        }
+        Ok(())
+    }
+
+    async fn has_effect(&self) -> bool {
+        let (run, cluster, node) = (self.run, self.run.cluster, self.target());
+        let probe = || cluster.ops(node.host, "/livez");
+        match &self.action {
+            Action::Network(_) => cluster.network.was_hit().await,
+            Action::Kill | Action::Terminate | Action::DiskLoss => probe().await.is_err(),
+            Action::Pause => timeout(Duration::from_millis(500), probe()).await.is_err(),
+            Action::Clock { offset_s } => probe().await.is_ok_and(|reply| {
+                let now = SystemTime::now();
+                let date = httpdate::parse_http_date(reply.header("date")).unwrap_or(now);
+                let skew = date.duration_since(now).unwrap_or_else(|behind| behind.duration());
+                skew.as_secs() > offset_s.unsigned_abs() / 2
+            }),
+            Action::PowerLoss => self.lost_unsynced_data,
+            Action::FullDisk => Call::add(&run.unique("probe")).send(run, node.host).await.is_err(),
+            Action::FsyncError => storage::fsync_failed(node),
+            // A rolled-back writer must notice, and stop for good.
+            Action::StaleCopy if node.role == Role::Writer => {
+                !node.is_running()
+                    || cluster
+                        .metrics(node.host, &["writ_alarms_total"])
+                        .await
+                        .is_ok_and(|alarms| alarms > 0.0)
+            }
+            // The node has read the altered files, and has refused or accepted them.
+            Action::BitFlip { .. } | Action::StaleCopy => {
+                !node.is_running() || cluster.is_ready(node.host).await
+            }
+            Action::Add { via } => matches!(cluster.member_id(*via, node.host).await, Ok(Some(_))),
+            Action::Remove { via } => matches!(cluster.member_id(*via, node.host).await, Ok(None)),
+        }
+    }
+
+    async fn heal(&mut self) -> Result<()> {
+        let (cluster, node) = (self.run.cluster, self.target());
+        match &self.action {
+            Action::Network(_) => cluster.network.set(Links::new()).await?,
+            Action::Pause => node.signal(Signal::CONT),
+            Action::Clock { .. } => self.nodes().try_for_each(|node| node.set_clock(0))?,
+            Action::Kill | Action::Terminate | Action::PowerLoss | Action::DiskLoss => {
+                self.restart()?
+            }
+            Action::FullDisk => {
+                self.kill().await?;
+                node.disk.free().await?;
+                self.restart()?;
+            }
+            Action::FsyncError => {
+                self.cut_power().await?;
+                self.strace = None;
+                self.restart()?;
+            }
+            Action::StaleCopy if node.role == Role::Replica => {
+                self.run.converge_at(&[node.host]).await.map_err(Stuck::wrap)?;
+                node.in_rotation.set(true);
+            }
+            // A node that accepted a flipped bit is replaced too, because it may find it later.
+            Action::BitFlip { .. } | Action::StaleCopy | Action::Remove { .. } => {
+                self.kill().await?;
+                node.disk.wipe().await?;
+                node.in_rotation.set(true);
+                self.restart()?;
+            }
+            Action::Add { .. } => {}
+        }
+        Ok(())
+    }
+
+    async fn cut_power(&mut self) -> Result<()> {
+        // A machine without power cannot react to its disk's errors.
+        self.nodes().for_each(|node| node.signal(Signal::STOP));
+        try_join_all(self.nodes().map(|node| node.disk.cut_power())).await?;
+        self.kill().await?;
+        let lost = try_join_all(self.nodes().map(|node| node.disk.restore_power())).await?;
+        self.lost_unsynced_data = lost.contains(&true);
+        Ok(())
+    }
+
+    async fn remove(&self, via: Host) -> Result<()> {
+        let (cluster, node) = (self.run.cluster, self.target());
+        node.in_rotation.set(false);
+        let attempt = async || {
+            if let Some(id) = cluster.member_id(via, node.host).await? {
+                cluster.operate(via, &["node", "remove", &id.to_string()]).await?;
+            }
+            Ok(())
+        };
+        retry(&format!("the removal of n{}", node.host), attempt).await.map_err(Stuck::wrap)
+    }
+
+    async fn kill(&self) -> Result<()> {
+        try_join_all(self.nodes().map(|node| node.stop(Signal::KILL))).await.map(drop)
+    }
+
+    fn restart(&self) -> Result<()> {
+        self.targets.iter().try_for_each(|host| self.run.cluster.start(*host))
+    }
+
+    fn nodes(&self) -> impl Iterator<Item = &Node> {
+        self.targets.iter().map(|host| self.run.cluster.node(*host))
+    }
+
+    fn target(&self) -> &'a Node {
+        self.run.cluster.node(self.targets[0])
+    }
+}

@@ -1,0 +1,146 @@
+//! The fault schedule. Each step injects faults, holds them under load, heals them, and waits for
+//! the cluster to recover.
+//!
+//! A step lasts until its conditions are met, so a slow machine makes a run longer but not thinner.
+
+mod action;
+mod injection;
+mod partition;
+mod storage;
+
+use std::time::Duration;
+
+use anyhow::Result;
+use fastrand::Rng;
+use futures_util::future::{join_all, try_join_all};
+use tokio::time::{Instant, sleep, sleep_until};
+
+use self::injection::Injection;
+use crate::{
+    checkers::{FRESHNESS_GRACE_MS, OPS_PER_FAULT_MIN},
+    history::{Fault, Function, Host},
+    run::{Freshness, Run, Stuck},
+    scenarios::Scenario,
+    system::{PATIENCE, poll, retry},
+    workloads::{Call, Workloads},
+};
+
+/// A step whose fault had no effect is tried this many times in all.
+const ATTEMPTS_MAX: usize = 3;
+
+/// Runs the scenario's steps in random order, each at least once, until the time is up.
+pub(crate) async fn run(run: &Run<'_>, workloads: &Workloads<'_>) -> Result<()> {
+    let end = Instant::now() + Duration::from_secs(run.plan.time_s);
+    let mut steps = Scenario::named(&run.plan.scenario)?.steps.to_vec();
+    let mut nemesis = Nemesis { run, workloads, rng: Rng::with_seed(run.plan.seed) };
+    if steps.is_empty() {
+        sleep_until(end).await;
+    }
+    let count = steps.len();
+    for number in (0..).take_while(|number| *number < count || Instant::now() < end) {
+        let position = number % count;
+        if position == 0 {
+            nemesis.rng.shuffle(&mut steps);
+        }
+        let mut order: Vec<Host> = run.plan.hosts().collect();
+        nemesis.rng.shuffle(&mut order);
+        let turns = if steps[position] == [Fault::Restart] { order.len() } else { 1 };
+        for _ in 0..turns {
+            for _ in 0..ATTEMPTS_MAX {
+                if nemesis.step(steps[position], &order).await? {
+                    break;
+                }
+            }
+            order.rotate_left(1);
+        }
+    }
+    Ok(())
+}
+
+struct Nemesis<'a> {
+    run: &'a Run<'a>,
+    workloads: &'a Workloads<'a>,
+    rng: Rng,
+}
+
+impl Nemesis<'_> {
+    /// Returns whether every fault took effect.
+    async fn step(&mut self, faults: &[Fault], order: &[Host]) -> Result<bool> {
+        let run = self.run;
+        sleep(Duration::from_millis(self.rng.u64(500..1500))).await;
+        run.cluster.await_ready().await.map_err(Stuck::wrap)?;
+        run.read_divergence().await;
+        if faults.iter().any(|fault| fault.destroys_data()) {
+            run.sync_raft().await.map_err(Stuck::wrap)?;
+            settle(run).await?;
+        }
+        let mut active = Vec::new();
+        for fault in faults {
+            let (action, targets) = action::choose(*fault, run.plan, order, &mut self.rng);
+            active.push(Injection::start(run, *fault, action, targets).await?);
+            self.hold(&active).await;
+            if *fault == Fault::IsolateReplica {
+                self.outlast_freshness(active[0].targets[0]).await?;
+            }
+        }
+        let mut took_effect = true;
+        for injection in active.iter_mut().rev() {
+            took_effect &= injection.end().await?;
+        }
+        for injection in &active {
+            injection.retire_spare().await?;
+        }
+        tokio::try_join!(run.cluster.await_ready(), run.converge()).map_err(Stuck::wrap)?;
+        active.iter().for_each(|injection| injection.record(Function::Healed, None));
+        run.recorder.borrow_mut().flush()?;
+        Ok(took_effect)
+    }
+
+    async fn hold(&mut self, active: &[Injection<'_>]) {
+        let run = self.run;
+        let invoked = || run.recorder.borrow().invoked;
+        let enough = invoked() + OPS_PER_FAULT_MIN;
+        // Longer runs include faults that outlast Writ's connection and request timeouts.
+        let is_long = run.plan.time_s >= 60 && self.rng.u8(..5) == 0;
+        let longest_ms = match (active[0].fault, is_long) {
+            (Fault::Restart, _) => 1000,
+            (_, true) => 16_000,
+            (_, false) => 4000,
+        };
+        sleep(Duration::from_millis(self.rng.u64(longest_ms / 2..longest_ms))).await;
+        // The fault stays until these writes return. A writer that blocks until the network heals
+        // therefore times out.
+        let stopping = || active.iter().filter(|injection| injection.fault.stops_target());
+        let mut live = run.cluster.writers();
+        live.retain(|host| !stopping().any(|injection| injection.targets.contains(host)));
+        let probe = async |host| Call::add(&run.unique("probe")).send(run, host).await;
+        join_all(live.into_iter().map(probe)).await;
+        poll(PATIENCE, async || invoked() >= enough).await;
+    }
+
+    /// Keeps a replica cut off past its limit. With leases, a revocation must complete meanwhile.
+    async fn outlast_freshness(&self, replica: Host) -> Result<()> {
+        let freshness = self.run.plan.freshness;
+        let limit = Duration::from_millis(freshness.limit_ms().unwrap_or(0) + FRESHNESS_GRACE_MS);
+        let expired = Instant::now() + limit;
+        if let Freshness::LeaseMs(_) = freshness {
+            let revoke = async || self.workloads.revocation_round().await;
+            retry("a revocation past a cut-off replica", revoke).await.map_err(Stuck::wrap)?;
+        }
+        sleep_until(expired).await;
+        let _ = self.workloads.recheck(replica).await;
+        Ok(())
+    }
+}
+
+/// Makes a write at each writer and waits for it everywhere. Earlier writes must then survive the
+/// loss of any disk.
+async fn settle(run: &Run<'_>) -> Result<()> {
+    let writes = run.cluster.writers().into_iter().map(async |host| {
+        let write =
+            async || Ok(Call::add(&run.unique("probe")).prefix("all").send(run, host).await?);
+        retry(&format!("a write at n{host} to reach all nodes"), write).await
+    });
+    try_join_all(writes).await.map_err(Stuck::wrap)?;
+    run.converge().await.map_err(Stuck::wrap)
+}

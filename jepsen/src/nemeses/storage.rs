@@ -1,0 +1,65 @@
+//! Faults that alter a node's files or its system calls.
+
+use std::{fs, process::Stdio};
+
+use anyhow::{Context as _, Result};
+use fastrand::Rng;
+use rustix::process::Signal;
+use tokio::process::{Child, Command};
+
+use crate::{
+    cluster::Node,
+    run::{Run, Stuck},
+    system,
+};
+
+/// Flips one bit in a stopped node's journal, database or snapshot, and returns the position.
+pub(super) async fn flip_bit(node: &Node, rng: &mut Rng) -> Result<String> {
+    let data = node.disk.data();
+    let filter =
+        [&data, "-name", "audit", "-prune", "-o", "-type", "f", "-size", "+4k", "-printf", "%P\\n"];
+    let found = system::run("find", &filter).await?;
+    let mut files: Vec<&str> = found.lines().collect();
+    files.sort_unstable();
+    let file = rng.choice(files).context("the store has no files")?;
+    let path = format!("{data}/{file}");
+    let mut bytes = tokio::fs::read(&path).await?;
+    // Zeros are mostly preallocated space, where a flip would test nothing.
+    let from = rng.usize(..bytes.len());
+    let offset = (from..bytes.len()).chain(0..from).find(|at| bytes[*at] != 0).unwrap_or(from);
+    bytes[offset] ^= 1 << rng.u8(..8);
+    tokio::fs::write(&path, bytes).await?;
+    Ok(format!("byte {offset} of {file}"))
+}
+
+/// Attaches strace, which makes each fsync of the node fail with EIO.
+pub(super) fn fail_fsync(node: &Node) -> Result<Child> {
+    let pid = node.pid().with_context(|| format!("n{} exited", node.host)).map_err(Stuck::wrap)?;
+    let mut strace = Command::new("strace");
+    strace.args(["-f", "-e", "trace=fsync,fdatasync", "-e", "inject=fsync,fdatasync:error=EIO"]);
+    strace.arg("-p").arg(pid.as_raw_nonzero().to_string());
+    strace.stdin(Stdio::null()).stderr(fs::File::create(node.disk.beside("strace"))?);
+    Ok(strace.kill_on_drop(true).spawn()?)
+}
+
+pub(super) fn fsync_failed(node: &Node) -> bool {
+    fs::read_to_string(node.disk.beside("strace")).is_ok_and(|log| log.contains("INJECTED"))
+}
+
+/// Copies a node's directory, lets the node move on, and restarts it from the copy.
+pub(super) async fn roll_back(run: &Run<'_>, node: &Node) -> Result<()> {
+    let (data, copy) = (node.disk.data(), format!("{}.old", node.disk.data()));
+    node.stop(Signal::KILL).await?;
+    system::run("cp", &["-a", &data, &copy]).await?;
+    // A later power loss must not damage the copy.
+    system::run("find", &[&copy, "-exec", "sync", "{}", "+"]).await?;
+    run.cluster.start(node.host)?;
+    super::settle(run).await?;
+    node.in_rotation.set(false);
+    node.stop(Signal::KILL).await?;
+    // Raft assumes that voters do not forget. The other voters must first have every entry.
+    run.sync_raft().await.map_err(Stuck::wrap)?;
+    node.disk.wipe().await?;
+    fs::rename(copy, &data)?;
+    run.cluster.start(node.host)
+}

@@ -1,0 +1,208 @@
+//! The phases of a run: form a cluster, apply load and faults, heal, and read the final state.
+
+use std::{
+    cell::{Cell, RefCell},
+    fmt,
+    ops::RangeInclusive,
+};
+
+use anyhow::{Result, ensure};
+use futures_util::future::try_join_all;
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    client::{Failure, Reply, Request},
+    cluster::Cluster,
+    history::{Fault, Function, Host, Recorder, Status, Value},
+    nemeses,
+    sandbox::Job,
+    system::retry,
+    workloads::Workloads,
+};
+
+/// The parameters of a run, saved as `plan.json`.
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct Plan {
+    pub(crate) scenario: String,
+    pub(crate) version: String,
+    pub(crate) writers: Host,
+    pub(crate) replicas: Host,
+    pub(crate) time_s: u64,
+    pub(crate) rate: u32,
+    pub(crate) seed: u64,
+    pub(crate) namespaces: bool,
+    /// The faults that must take effect.
+    pub(crate) faults: std::collections::BTreeSet<Fault>,
+    pub(crate) freshness: Freshness,
+}
+
+/// The setting that stops a cut-off replica from answering.
+#[derive(Clone, Copy, Default, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Freshness {
+    #[default]
+    Unbounded,
+    LeaseMs(u32),
+    MaxStalenessMs(u32),
+}
+
+impl Freshness {
+    pub(crate) fn limit_ms(self) -> Option<u64> {
+        match self {
+            Self::Unbounded => None,
+            Self::LeaseMs(ms) | Self::MaxStalenessMs(ms) => Some(ms.into()),
+        }
+    }
+}
+
+impl Plan {
+    /// The permanent hosts. The writers come first.
+    pub(crate) fn hosts(&self) -> RangeInclusive<Host> {
+        1..=self.writers.saturating_add(self.replicas)
+    }
+}
+
+impl fmt::Display for Plan {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { version, writers, replicas, seed, .. } = self;
+        let network = if self.namespaces { "network namespaces" } else { "loopback with a proxy" };
+        write!(f, "{version}, {writers} writers, {replicas} replicas, {network}, seed {seed}")
+    }
+}
+
+/// The state that workloads and nemeses share. They all run on one thread.
+pub(crate) struct Run<'a> {
+    pub(crate) plan: &'a Plan,
+    pub(crate) cluster: &'a Cluster<'a>,
+    pub(crate) recorder: RefCell<Recorder>,
+    serial: Cell<u64>,
+}
+
+pub(crate) async fn run(job: &Job, cluster: &Cluster<'_>) -> Result<()> {
+    cluster.form().await?;
+    let recorder = Recorder::create(&job.out)?.into();
+    let run = Run { plan: &job.plan, cluster, recorder, serial: Cell::new(0) };
+    fastrand::seed(!job.plan.seed);
+    let workloads = Workloads::prepare(&run).await?;
+    let faults = async {
+        let outcome = nemeses::run(&run, &workloads).await;
+        workloads.stop();
+        outcome
+    };
+    let ((), outcome) = tokio::join!(workloads.drive(), faults);
+    let outcome = match outcome {
+        Ok(()) => workloads.finish().await.map_err(Stuck::wrap),
+        Err(error) => Err(error),
+    };
+    run.read_divergence().await;
+    let mut recorder = run.recorder.borrow_mut();
+    match outcome {
+        Ok(()) => recorder.nemesis(Function::Finish, Value::default()),
+        Err(error) => {
+            let Stuck(text) = error.downcast()?;
+            recorder.nemesis(Function::Stuck, Value { text, ..Value::default() });
+        }
+    }
+    Ok(recorder.flush()?)
+}
+
+/// A failure of the cluster, which is a finding. Any other error is a failure of the harness.
+#[derive(Debug)]
+pub(crate) struct Stuck(String);
+
+impl Stuck {
+    pub(crate) fn wrap(error: anyhow::Error) -> anyhow::Error {
+        anyhow::Error::msg(Self(format!("{error:#}")))
+    }
+}
+
+impl fmt::Display for Stuck {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+impl Run<'_> {
+    /// Returns a number that is unique in this run.
+    pub(crate) fn serial(&self) -> u64 {
+        self.serial.replace(self.serial.get() + 1)
+    }
+
+    pub(crate) fn unique(&self, stem: &str) -> String {
+        format!("{stem}-{}", self.serial())
+    }
+
+    /// Records `perform` as one operation. It stores its results in the value.
+    pub(crate) async fn record<T>(
+        &self,
+        host: Host,
+        f: Function,
+        value: Value,
+        perform: impl AsyncFnOnce(&mut Value) -> Result<T, Failure>,
+    ) -> Result<(Value, T), Failure> {
+        let mut event = self.recorder.borrow_mut().invoke(host, f, value);
+        let outcome = perform(&mut event.value).await;
+        event.status = outcome.as_ref().map_or_else(|failure| failure.status, |_| Status::Ok);
+        event.error = outcome.as_ref().err().map(Failure::to_string);
+        let value = self.recorder.borrow_mut().complete(event);
+        Ok((value, outcome?))
+    }
+
+    /// Sends a request that is not part of the history, and requires a success.
+    pub(crate) async fn send(&self, host: Host, request: &Request) -> Result<Reply, Failure> {
+        let reply = self.cluster.send(host, request).await?;
+        reply.success()?;
+        Ok(reply)
+    }
+
+    /// Waits until every node has the writes that the writers have at this moment.
+    pub(crate) async fn converge(&self) -> Result<()> {
+        self.converge_at(&self.cluster.hosts()).await
+    }
+
+    pub(crate) async fn converge_at(&self, hosts: &[Host]) -> Result<()> {
+        let read = async |host: Host, token: &str| {
+            let mut request = Request::iam("ListAccountAliases", &[]);
+            token.clone_into(&mut request.token);
+            let attempt = async || Ok(self.send(host, &request).await?.token());
+            retry(&format!("n{host} to catch up"), attempt).await.map_err(Failure::indeterminate)
+        };
+        let perform = async |_: &mut Value| {
+            let writers = self.cluster.writers().into_iter();
+            let tokens = try_join_all(writers.map(|host| read(host, ""))).await?.join(",");
+            try_join_all(hosts.iter().map(|host| read(*host, &tokens))).await
+        };
+        self.record(0, Function::Converge, Value::default(), perform).await?;
+        Ok(())
+    }
+
+    /// Records each node's own digest comparison. Automatic repair would otherwise hide a
+    /// divergence from the final reads.
+    pub(crate) async fn read_divergence(&self) {
+        for host in self.plan.hosts() {
+            let perform = async |value: &mut Value| {
+                let names = ["writ_replication_diverged", "writ_state_mended_slots"];
+                value.result = Some(self.cluster.metrics(host, &names).await? > 0.0);
+                Ok(())
+            };
+            let _ = self.record(host, Function::Diverged, Value::default(), perform).await;
+        }
+    }
+
+    /// Commits a Raft entry and waits until every node in rotation has applied it.
+    pub(crate) async fn sync_raft(&self) -> Result<()> {
+        let alias = self.unique("barrier");
+        let set = Request::iam("CreateAccountAlias", &[("AccountAlias", &alias)]);
+        retry("a Raft commit", async || Ok(self.send(self.cluster.writers()[0], &set).await?))
+            .await?;
+        for host in self.cluster.hosts() {
+            let applied = async || {
+                let reply = self.send(host, &Request::iam("ListAccountAliases", &[])).await?;
+                ensure!(reply.element("member") == alias, "it shows an older alias");
+                Ok(())
+            };
+            retry(&format!("n{host} to apply a Raft entry"), applied).await?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,126 @@
+//! The scenarios. They differ in faults and node settings; each runs every workload.
+
+use anyhow::{Context as _, Result};
+
+use crate::{
+    history::Fault::{self, *},
+    run::Freshness,
+};
+
+pub(crate) struct Scenario {
+    pub(crate) name: &'static str,
+    pub(crate) summary: &'static str,
+    /// The faults of one step overlap. A step has at most one network fault, which comes first.
+    pub(crate) steps: &'static [&'static [Fault]],
+    pub(crate) freshness: Freshness,
+}
+
+const LEASES: Freshness = Freshness::LeaseMs(3000);
+
+pub(crate) const SCENARIOS: &[Scenario] = &[
+    Scenario::new("steady", "No faults", &[]),
+    Scenario::new(
+        "partitions",
+        "Halves, one node, ring, bridge and one-way partitions that drop packets",
+        &[&[DropHalves], &[DropOne], &[DropRing], &[DropBridge], &[DropOneWay]],
+    ),
+    Scenario::new(
+        "resets",
+        "Halves, one node, ring and bridge partitions that reset connections",
+        &[&[ResetHalves], &[ResetOne], &[ResetRing], &[ResetBridge]],
+    ),
+    Scenario::new("delay", "20 to 150 ms of delay in each direction", &[&[Delay]]),
+    Scenario::new("packet-loss", "10 to 40% packet loss", &[&[PacketLoss]]),
+    Scenario::new(
+        "kill",
+        "SIGKILL for one node, a majority of writers, or all nodes",
+        &[&[KillOne], &[KillMajority], &[KillAll]],
+    ),
+    Scenario::new("pause", "SIGSTOP for one node", &[&[Pause]]),
+    Scenario::new(
+        "clock",
+        "Clock jumps of up to 10 minutes, also during a partition",
+        &[&[ClockJump], &[DropHalves, ClockJump]],
+    ),
+    Scenario::new(
+        "power-loss",
+        "Loss of unsynced data on one writer or on all nodes",
+        &[&[DropHalves, PowerLossOne], &[PowerLossAll]],
+    ),
+    Scenario::new("full-disk", "A writer's disk fills up", &[&[FullDisk]]),
+    Scenario::new("fsync-errors", "fsync fails, then the node loses power", &[&[FsyncError]]),
+    Scenario::new("bit-flips", "A node restarts with a flipped bit in its store", &[&[BitFlip]]),
+    Scenario::new("disk-loss", "A node restarts with an empty disk", &[&[DiskLoss]]),
+    Scenario::new(
+        "stale-copy",
+        "A writer or a replica restarts from an old copy of its directory",
+        &[&[StaleWriter], &[StaleReplica]],
+    ),
+    Scenario::new(
+        "membership",
+        "Nodes join and are removed during a partition",
+        &[&[DropOne, AddNode], &[DropOne, RemoveNode]],
+    ),
+    Scenario::new("rolling-restart", "SIGTERM and restart for each node in turn", &[&[Restart]]),
+    Scenario::new("leases", "A replica with a serving lease is cut off", &[&[IsolateReplica]])
+        .with(LEASES),
+    Scenario::new("staleness", "A replica with a staleness limit is cut off", &[&[IsolateReplica]])
+        .with(Freshness::MaxStalenessMs(3000)),
+    Scenario::new("mixed", "Every fault, some overlapping, with leases", MIXED).with(LEASES),
+];
+
+const MIXED: &[&[Fault]] = &[
+    &[DropHalves, ClockJump],
+    &[DropHalves, PowerLossOne],
+    &[DropOne, AddNode],
+    &[DropOne, RemoveNode],
+    &[DropRing],
+    &[DropBridge, KillOne],
+    &[DropOneWay],
+    &[ResetHalves],
+    &[ResetOne],
+    &[ResetRing],
+    &[ResetBridge],
+    &[IsolateReplica],
+    &[IsolateReplica, ClockJump],
+    &[Delay, Pause],
+    &[PacketLoss],
+    &[KillMajority],
+    &[KillAll],
+    &[PowerLossAll],
+    &[FullDisk],
+    &[FsyncError],
+    &[BitFlip],
+    &[DiskLoss],
+    &[StaleWriter],
+    &[StaleReplica],
+    &[Restart],
+];
+
+impl Scenario {
+    pub(crate) fn named(name: &str) -> Result<&'static Self> {
+        let found = SCENARIOS.iter().find(|scenario| scenario.name == name);
+        found.with_context(|| format!("unknown scenario `{name}`; see `jepsen list`"))
+    }
+
+    pub(crate) fn faults(&self) -> impl Iterator<Item = Fault> {
+        self.steps.iter().copied().flatten().copied()
+    }
+
+    pub(crate) fn needs_root(&self) -> bool {
+        self.faults()
+            .any(|fault| fault.needs_loop_device() || matches!(fault, PacketLoss | ClockJump))
+    }
+
+    const fn new(
+        name: &'static str,
+        summary: &'static str,
+        steps: &'static [&'static [Fault]],
+    ) -> Self {
+        Self { name, summary, steps, freshness: Freshness::Unbounded }
+    }
+
+    const fn with(self, freshness: Freshness) -> Self {
+        Self { freshness, ..self }
+    }
+}

@@ -1,0 +1,93 @@
+//! Builds one client request, sends it and records it as an operation.
+
+use crate::{
+    client::{Failure, Reply, Request},
+    history::{Function, Host, Status, Value},
+    run::Run,
+};
+
+#[derive(Clone)]
+pub(crate) struct Call {
+    pub(super) f: Function,
+    pub(super) request: Request,
+    value: Value,
+}
+
+/// A successful call.
+#[derive(Clone)]
+pub(crate) struct Done {
+    pub(super) key: String,
+    pub(super) token: String,
+    pub(super) is_true: bool,
+}
+
+impl Call {
+    pub(super) fn new(f: Function, key: &str, request: Request) -> Self {
+        Self { f, request, value: Value { key: key.to_owned(), ..Value::default() } }
+    }
+
+    /// An IAM action whose only parameter is the user's name.
+    pub(super) fn on_user(f: Function, action: &str, user: &str) -> Self {
+        Self::new(f, user, Request::iam(action, &[("UserName", user)]))
+    }
+
+    pub(crate) fn add(user: &str) -> Self {
+        Self::on_user(Function::Add, "CreateUser", user)
+    }
+
+    pub(super) fn read(user: &str) -> Self {
+        Self::on_user(Function::Read, "GetUser", user)
+    }
+
+    pub(crate) fn prefix(mut self, prefix: &str) -> Self {
+        self.request.path = format!("/~{prefix}/");
+        prefix.clone_into(&mut self.value.prefix);
+        self
+    }
+
+    /// Sends the token of a call that created, changed or found a user.
+    pub(super) fn after(mut self, earlier: &Done) -> Self {
+        self.request.token.clone_from(&earlier.token);
+        self.value.after.clone_from(&earlier.key);
+        self
+    }
+
+    pub(super) fn text(mut self, text: &str) -> Self {
+        text.clone_into(&mut self.value.text);
+        self
+    }
+
+    pub(crate) async fn send(&self, run: &Run<'_>, host: Host) -> Result<Done, Failure> {
+        if !run.cluster.node(host).in_rotation.get() {
+            return Err(Failure { status: Status::Fail, reason: "out of rotation".to_owned() });
+        }
+        let perform = async |value: &mut Value| {
+            let reply = run.cluster.send(host, &self.request).await?;
+            self.interpret(&reply, value).map(|()| reply.token())
+        };
+        let (value, token) =
+            Box::pin(run.record(host, self.f, self.value.clone(), perform)).await?;
+        Ok(Done { key: value.key, token, is_true: value.result == Some(true) })
+    }
+
+    /// Sends the call to all nodes at once, and fails unless each answers.
+    pub(super) async fn send_to_all(&self, run: &Run<'_>) -> Result<Vec<Done>, Failure> {
+        let calls = run.cluster.hosts().into_iter().map(|host| self.send(run, host));
+        futures_util::future::join_all(calls).await.into_iter().collect()
+    }
+
+    fn interpret(&self, reply: &Reply, value: &mut Value) -> Result<(), Failure> {
+        use Function::*;
+        if matches!(self.f, Read | FinalOwner | DeleteAlias) {
+            value.result = Some(reply.true_unless("NoSuchEntity")?);
+        } else if matches!(self.f, Check | FinalCheck) {
+            value.result = Some(super::access::is_allowed(&self.request, reply)?);
+        } else {
+            reply.success()?;
+        }
+        if matches!(self.f, Claim | FinalOwner) {
+            reply.element("UserId").clone_into(&mut value.text);
+        }
+        Ok(())
+    }
+}
