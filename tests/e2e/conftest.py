@@ -52,6 +52,7 @@ TOKEN_HEADER = "x-writ-consistency-token"
 # The slowest files, longest first, as `./test --durations=0` measures them.
 SLOWEST_FILES = [
     "test_partition.py",
+    "test_jepsen.py",
     "test_long_links.py",
     "test_seeds.py",
     "test_lifecycle.py",
