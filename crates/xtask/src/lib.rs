@@ -15,6 +15,7 @@ pub mod lints;
 pub mod mutate;
 mod mutations;
 pub mod nouns;
+pub mod plant;
 pub mod purity;
 pub mod words;
 pub mod workspace;

@@ -12,12 +12,14 @@ use xtask::Workspace;
 const USAGE: &str = "\
 usage: cargo xtask tidy           check crate edges, purity, files, words and nouns
        cargo xtask mutate [WORD]  break a copy in known ways, of which the name holds WORD, and see
-                                  whether the tests notice; takes some minutes";
+                                  whether the tests notice; takes some minutes
+       cargo xtask plant          make the copy that `jepsen/planted-bugs` builds";
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     match arguments.iter().map(String::as_str).collect::<Vec<_>>().as_slice() {
         ["tidy"] => tidy(),
+        ["plant"] => plant(),
         ["mutate"] => mutate(""),
         ["mutate", word] => mutate(word),
         ["help" | "--help" | "-h"] => say(&[USAGE.to_owned()], ExitCode::SUCCESS),
@@ -30,6 +32,16 @@ fn tidy() -> ExitCode {
         Ok(findings) if findings.is_empty() => ExitCode::SUCCESS,
         Ok(findings) => say(&findings, ExitCode::from(1)),
         Err(error) => say(&[error.to_string()], ExitCode::from(2)),
+    }
+}
+
+fn plant() -> ExitCode {
+    match xtask::plant::run(&Workspace::here()) {
+        Ok(bugs) => say(&bugs, ExitCode::SUCCESS),
+        Err(error) => {
+            let _ = writeln!(std::io::stderr(), "{error}");
+            ExitCode::from(2)
+        }
     }
 }
 

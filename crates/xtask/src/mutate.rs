@@ -111,14 +111,14 @@ impl fmt::Display for Outcome {
 }
 
 /// A copy of the checkout.
-struct Copy {
+pub(crate) struct Copy {
     root: PathBuf,
     target: PathBuf,
 }
 
 impl Copy {
     /// Copies every tracked file; what a former copy left behind goes first.
-    fn of(workspace: &Workspace) -> Result<Self, Error> {
+    pub(crate) fn of(workspace: &Workspace) -> Result<Self, Error> {
         let target = std::env::var_os("CARGO_TARGET_DIR")
             .map_or_else(|| workspace.root().join("target"), |path| workspace.root().join(path));
         let below = target.join("mutate");
@@ -146,7 +146,7 @@ impl Copy {
         outcome.map(Some)
     }
 
-    fn write(&self, path: &str, text: &str) -> Result<(), Error> {
+    pub(crate) fn write(&self, path: &str, text: &str) -> Result<(), Error> {
         let path = self.root.join(path);
         fs::write(&path, text).map_err(|source| fault(&path, source))
     }

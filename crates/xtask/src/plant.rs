@@ -1,0 +1,167 @@
+//! Plants bugs in a copy of the source, to prove that the `jepsen` checkers can fail.
+//!
+//! The environment variable `PLANTED_BUG` switches one bug on, so one build serves all of them.
+//! `jepsen/planted-bugs` builds the copy and runs the scenarios.
+//!
+//! **Invariants.** The checkout is only read, so no shipped binary contains a planted bug.
+
+use std::collections::BTreeMap;
+
+use crate::{
+    mutate::Copy,
+    workspace::{Error, Workspace},
+};
+
+struct Bug {
+    name: &'static str,
+    scenario: &'static str,
+    /// The checker that must report an anomaly.
+    checker: &'static str,
+    /// A file, an expression that occurs in it once, and the faulty expression.
+    edits: &'static [(&'static str, &'static str, &'static str)],
+}
+
+const DISPATCH: &str = "crates/server/src/service/dispatch.rs";
+
+const BUGS: &[Bug] = &[
+    Bug {
+        name: "reply-before-sync",
+        scenario: "power-loss",
+        checker: "durability",
+        edits: &[("crates/store/src/journal.rs", "written.and_then(|()| self.sync())", "written")],
+    },
+    Bug {
+        name: "wait-skips-a-node",
+        scenario: "partitions",
+        checker: "waits",
+        edits: &[(
+            "crates/replication/src/scope.rs",
+            "Self { needed: nodes.len(), nodes }",
+            "Self { needed: nodes.len().max(2) - 1, nodes }",
+        )],
+    },
+    Bug {
+        name: "add-wins-membership",
+        scenario: "partitions",
+        checker: "races",
+        edits: &[(
+            "crates/identity/src/authz/effective.rs",
+            "edge.must().is_some() && identity.can_act(group)",
+            "edge.is_possible() && identity.can_act(group)",
+        )],
+    },
+    Bug {
+        name: "lease-never-expires",
+        scenario: "leases",
+        checker: "freshness",
+        edits: &[("crates/node/src/freshness.rs", "age_ms < lease_ms", "true")],
+    },
+    Bug {
+        name: "token-ignored",
+        scenario: "delay",
+        checker: "tokens",
+        edits: &[(
+            DISPATCH,
+            "core.reached(token, REACH_WITHIN).await.map_err(not_reached)",
+            "Ok(())",
+        )],
+    },
+    Bug {
+        name: "dependencies-ignored",
+        scenario: "partitions",
+        checker: "causal",
+        edits: &[
+            (
+                "crates/crdt/src/state.rs",
+                "dot.counter - 1 != applied || !dominates(&self.vector, deps)",
+                "dot.counter - 1 != applied",
+            ),
+            (
+                "crates/replication/src/log.rs",
+                "crdt::dominates(&self.applied, deps)",
+                "deps.get(&dot.actor) <= self.applied.get(&dot.actor)",
+            ),
+        ],
+    },
+    Bug {
+        name: "last-arrival-wins",
+        scenario: "delay",
+        checker: "convergence",
+        edits: &[("crates/crdt/src/state.rs", "covers(deps, &old.dot) || old.dot == dot", "true")],
+    },
+    Bug {
+        name: "inactive-key-works",
+        scenario: "steady",
+        checker: "revocation",
+        edits: &[(
+            "crates/identity/src/credentials/credential.rs",
+            "record.must().is_some() && active && can_act",
+            "record.must().is_some() && can_act",
+        )],
+    },
+    Bug {
+        name: "lost-name-confirmed",
+        scenario: "delay",
+        checker: "names",
+        edits: &[("crates/identity/src/merge/name_claims/verdict.rs", "lost.is_empty()", "true")],
+    },
+    Bug {
+        name: "alias-delete-unchecked",
+        scenario: "steady",
+        checker: "linearizable",
+        edits: &[(
+            "crates/node/src/control/account.rs",
+            "account.alias.as_ref().is_none_or(|known| known.as_str() != alias)",
+            "false",
+        )],
+    },
+    Bug {
+        name: "writes-need-all-writers",
+        scenario: "kill",
+        checker: "availability",
+        edits: &[(
+            DISPATCH,
+            "request.until.latest",
+            "request.until.latest || matches!(call, Call::Command(_))",
+        )],
+    },
+];
+
+/// Copies the checkout to `mutate/tree` in the target directory, and plants every bug there.
+/// Returns a line for each bug, with its name, scenario and checker.
+///
+/// # Errors
+/// When the copy cannot be made, or an edit does not match the source.
+pub fn run(workspace: &Workspace) -> Result<Vec<String>, Error> {
+    let copy = Copy::of(workspace)?;
+    for (file, text) in edited_files(workspace)? {
+        copy.write(file, &text)?;
+    }
+    Ok(BUGS.iter().map(|bug| [bug.name, bug.scenario, bug.checker].join(" ")).collect())
+}
+
+fn edited_files(workspace: &Workspace) -> Result<BTreeMap<&'static str, String>, Error> {
+    let mut files = BTreeMap::new();
+    for bug in BUGS {
+        let is_on =
+            format!("std::env::var(\"PLANTED_BUG\").is_ok_and(|bug| bug == {:?})", bug.name);
+        for (file, correct, faulty) in bug.edits {
+            let text = files.entry(*file).or_insert(workspace.text(file)?.unwrap_or_default());
+            if text.matches(correct).count() != 1 {
+                let source = std::io::Error::other(format!("`{correct}` must occur once"));
+                return Err(Error::Write { path: (*file).to_owned(), source });
+            }
+            let choice = format!("if {is_on} {{ {faulty} }} else {{ {correct} }}");
+            *text = text.replace(correct, &format!("std::convert::identity({choice})"));
+        }
+    }
+    Ok(files)
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn every_bug_can_be_planted() {
+        super::edited_files(&crate::Workspace::here()).unwrap();
+    }
+}
