@@ -4,7 +4,7 @@ use super::{Verdict, state::may_be_lost};
 use crate::history::{Function::*, History, Op};
 
 pub(super) fn waits<'h>(history: &'h History, verdict: &mut Verdict<'h>) {
-    let found = history.ok(Read).filter(|read| read.is_true());
+    let found = history.ok(Read).chain(history.ok(Wait)).filter(|op| op.is_true());
     for wait in history.ok(Add).chain(found).filter(|op| op.is_wait()) {
         let later = reads_after(history, wait, &wait.value.key);
         if wait.value.prefix == "quorum" {

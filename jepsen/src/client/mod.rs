@@ -79,6 +79,13 @@ impl Reply {
         Err(Failure { status, reason: format!("{} {code}: {message:.300}", self.status.as_u16()) })
     }
 
+    /// Reads a Boolean field of a JSON reply.
+    pub(crate) fn flag(&self, name: &str) -> Result<bool, Failure> {
+        let body: serde_json::Value =
+            serde_json::from_str(&self.success()?.body).unwrap_or_default();
+        body[name].as_bool().ok_or_else(|| Failure::indeterminate(format!("no field `{name}`")))
+    }
+
     /// Returns true for a success, and false for the error `code`.
     pub(crate) fn true_unless(&self, code: &str) -> Result<bool, Failure> {
         if self.element("Code") == code { Ok(false) } else { self.success().map(|_| true) }

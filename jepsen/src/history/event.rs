@@ -52,6 +52,8 @@ pub(crate) enum Function {
     Remove,
     /// Tests whether the user `key` exists.
     Read,
+    /// Calls `/v1/wait` with the token of the user `key`, for the stage in `text`.
+    Wait,
     /// Gives the user `key` access, by the method in `text`.
     Grant,
     /// Takes that access away. The call carries the grant's token.
@@ -103,7 +105,7 @@ impl Function {
 pub(crate) struct Value {
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) key: String,
-    /// The request's path prefix, such as `all` for `/~all/`.
+    /// The request's path prefix, such as `all` for `/~all/`, or the scope of a `Wait`.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) prefix: String,
     /// The request carried a consistency token that covers the creation of this user.

@@ -25,8 +25,8 @@ pub(super) async fn flip_bit(node: &Node, rng: &mut Rng) -> Result<String> {
     let path = format!("{data}/{file}");
     let mut bytes = tokio::fs::read(&path).await?;
     // Zeros are mostly preallocated space, where a flip would test nothing.
-    let from = rng.usize(..bytes.len());
-    let offset = (from..bytes.len()).chain(0..from).find(|at| bytes[*at] != 0).unwrap_or(from);
+    let mut offsets = std::iter::repeat_with(|| rng.usize(..bytes.len())).take(100_000);
+    let offset = offsets.find(|offset| bytes[*offset] != 0).unwrap_or(0);
     bytes[offset] ^= 1 << rng.u8(..8);
     tokio::fs::write(&path, bytes).await?;
     Ok(format!("byte {offset} of {file}"))

@@ -16,7 +16,7 @@ const WIDTH: f64 = 960.0;
 const ROW: f64 = 16.0;
 const PLOT: f64 = 100.0;
 const BUCKETS_MAX: u64 = 240;
-const BUCKET_NS_MIN: u64 = 250_000_000;
+const OPS_PER_BUCKET: u64 = 100;
 /// The labels of the logarithmic axis, from the bottom.
 const DECADES: [&str; 7] = ["0.1 ms", "1 ms", "10 ms", "100 ms", "1 s", "10 s", "100 s"];
 
@@ -24,7 +24,8 @@ const DECADES: [&str; 7] = ["0.1 ms", "1 ms", "10 ms", "100 ms", "1 s", "10 s", 
 type Series<'a> = (&'a str, &'a str, &'a dyn Fn(&[Op]) -> Option<f64>);
 
 pub(super) fn draw(history: &History, verdicts: &Verdicts<'_>) -> Result<String, fmt::Error> {
-    let bucket_ns = history.end.div_ceil(BUCKETS_MAX).max(BUCKET_NS_MIN);
+    let count = (history.ops.len() as u64 / OPS_PER_BUCKET).clamp(20, BUCKETS_MAX);
+    let bucket_ns = history.end.div_ceil(count).max(1);
     let starts = (0..history.end.div_ceil(bucket_ns).max(1)).map(|bucket| bucket * bucket_ns);
     let buckets =
         starts.map(|start| history.between(start, start.saturating_add(bucket_ns))).collect();
@@ -35,6 +36,7 @@ pub(super) fn draw(history: &History, verdicts: &Verdicts<'_>) -> Result<String,
     chart.throughput()?;
     let write = |op: &Op| op.is_local() && op.f == Function::Add;
     let check = |op: &Op| op.f == Function::Check;
+    let wait = |op: &Op| op.waits_for_every_node() && op.value.result != Some(false);
     chart.plot(
         "Latency",
         &DECADES,
@@ -49,8 +51,8 @@ pub(super) fn draw(history: &History, verdicts: &Verdicts<'_>) -> Result<String,
         "Propagation delay (successful waits for all nodes)",
         &DECADES,
         &[
-            ("median", "first", &|ops| latency(ops, Op::waits_for_every_node, 50)),
-            ("maximum", "first faint", &|ops| latency(ops, Op::waits_for_every_node, 100)),
+            ("median", "first", &|ops| latency(ops, wait, 50)),
+            ("maximum", "first faint", &|ops| latency(ops, wait, 100)),
         ],
     )?;
     chart.time_axis()?;
@@ -125,8 +127,12 @@ impl Chart<'_> {
     }
 
     fn availability(&mut self) -> fmt::Result {
-        let legend =
-            [("all succeeded", "up"), ("some failed", "unknown"), ("all failed", "invalid")];
+        let legend = [
+            ("all succeeded", "up"),
+            ("some failed", "unknown"),
+            ("all failed", "invalid"),
+            ("no calls", "band"),
+        ];
         self.heading("Availability (calls that need one node)", &legend)?;
         let plan = &self.history.plan;
         for host in plan.hosts() {

@@ -197,8 +197,7 @@ pub(super) fn is_allowed(request: &Request, reply: &Reply) -> Result<bool, Failu
     if request.path == "/" {
         return Ok(reply.true_unless("NoSuchEntity")? && reply.element("EvalDecision") == "allowed");
     }
-    let body: serde_json::Value = serde_json::from_str(&reply.success()?.body).unwrap_or_default();
-    body["allowed"].as_bool().ok_or_else(|| Failure::indeterminate("the reply has no decision"))
+    reply.flag("allowed")
 }
 
 fn http_check(user: &str) -> Request {

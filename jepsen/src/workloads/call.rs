@@ -1,5 +1,7 @@
 //! Builds one client request, sends it and records it as an operation.
 
+use serde_json::json;
+
 use crate::{
     client::{Failure, Reply, Request},
     history::{Function, Host, Status, Value},
@@ -37,6 +39,13 @@ impl Call {
 
     pub(super) fn read(user: &str) -> Self {
         Self::on_user(Function::Read, "GetUser", user)
+    }
+
+    pub(super) fn wait(write: &Done, scope: &str, stage: &str) -> Self {
+        let body = json!({"consistency_token": write.token, "scope": scope, "stage": stage});
+        let mut call = Self::new(Function::Wait, &write.key, Request::json("/v1/wait", &body));
+        scope.clone_into(&mut call.value.prefix);
+        call.text(stage)
     }
 
     pub(crate) fn prefix(mut self, prefix: &str) -> Self {
@@ -82,6 +91,8 @@ impl Call {
             value.result = Some(reply.true_unless("NoSuchEntity")?);
         } else if matches!(self.f, Check | FinalCheck) {
             value.result = Some(super::access::is_allowed(&self.request, reply)?);
+        } else if self.f == Wait {
+            value.result = Some(reply.flag("propagated")?);
         } else {
             reply.success()?;
         }

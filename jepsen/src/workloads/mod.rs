@@ -51,7 +51,7 @@ const BURST: Duration = Duration::from_millis(200);
 pub(crate) struct Workloads<'a> {
     run: &'a Run<'a>,
     stopped: watch::Sender<bool>,
-    /// Whether the binary serves `/v1/check`. Release 0.1.0 does not.
+    /// Whether the binary serves `/v1/check` and `/v1/wait`. Release 0.1.0 does not.
     has_check_api: bool,
     last_added: RefCell<String>,
     last_awaited: RefCell<String>,

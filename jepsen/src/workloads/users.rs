@@ -43,6 +43,12 @@ impl Workloads<'_> {
                 let found = read.clone().prefix("propagated").send(run, writer).await?;
                 ensure!(found.is_true, "the user has not propagated");
             }
+            scope if self.has_check_api && fastrand::u8(..3) == 0 => {
+                let stage =
+                    if scope == "quorum" && fastrand::bool() { "stable" } else { "visible" };
+                let wait = Call::wait(&add.send(run, writer).await?, scope, stage);
+                ensure!(wait.send(run, self.any_host()).await?.is_true, "the wait timed out");
+            }
             scope => drop(add.prefix(scope).send(run, writer).await?),
         }
         let previous = self.last_awaited.replace(user);
