@@ -14,12 +14,17 @@ fn main() -> Result<(), Box<dyn Error>> {
         "access",
         "backup",
         "api_keys",
+        "console",
     ]
     .map(|name| format!("{root}/writ/v1/{name}.proto"));
     let descriptors = protox::compile(files, [root])?;
     let mut config = prost_build::Config::new();
     // Fields that hold secrets must not show in Debug output.
     config.skip_debug([
+        ".writ.v1.ConsoleRequest",
+        ".writ.v1.ConsoleResponse",
+        ".writ.v1.CreateRootLinkReply",
+        ".writ.v1.OidcFlow",
         ".writ.v1.CreateAccountReply",
         ".writ.v1.CreateApiKeyReply",
         ".writ.v1.CreateJoinTokenReply",

@@ -186,6 +186,7 @@ fn has_result(action: &str, reply: &Reply) -> bool {
 fn write(xml: &mut Xml, reply: &Reply) {
     match reply {
         Reply::Done
+        | Reply::ConsoleLogin(_)
         // Organizations answers in JSON.
         | Reply::DescribeOrganization(_)
         | Reply::ListRoots(_)

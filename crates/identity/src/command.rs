@@ -13,6 +13,7 @@ use model::{
 use crate::{
     Ctx, Error, Identity, ListByPath, Listing, Organization, Rename,
     authz::{authorization_message, simulate},
+    console,
     credentials::{
         access_key, login_profile, mfa_device as mfa, password_policy, server_certificate,
         service_credential, signing_certificate, ssh_public_key,
@@ -204,6 +205,8 @@ macro_rules! queries {
             EnableOutboundWebIdentityFederation(String),
             /// AWS: `AcquireRole`.
             AcquireRole(role::Role),
+            /// A step of a console sign-in.
+            ConsoleLogin(console::login::Attempt),
             $(
                 #[doc = concat!("AWS: `", stringify!($name), "`.")]
                 $name($reply),
@@ -368,6 +371,10 @@ commands! {
     TagGuardRail(tag::AddTags<String>) => scp::add_tags;
     UntagGuardRail(tag::RemoveTags<String>) => scp::remove_tags;
     ResolveConflict(conflict::Resolve) => conflict::resolve;
+    ConsoleLogin(console::login::Login) => console::login::login;
+    ConsoleLogout(console::session::SignOut) => console::session::sign_out;
+    SetRootPassword(console::root::SetRootPassword) => console::root::set_password;
+    RegisterPasskey(console::passkey::RegisterPasskey) => console::passkey::register;
     NoteKeyUse(key_use::NoteKeyUse) => key_use::note;
     CreateServiceLinkedRole(linked::CreateServiceLinkedRole) => linked::create;
     DeleteServiceLinkedRole(linked::DeleteServiceLinkedRole) => linked::delete;

@@ -16,6 +16,7 @@
 pub mod authz;
 mod command;
 mod compat;
+pub mod console;
 pub mod credentials;
 mod error;
 pub mod iam;

@@ -17,6 +17,10 @@ macro_rules! blank {
 }
 
 blank!(
+    ConsoleRequest,
+    ConsoleResponse,
+    CreateRootLinkReply,
+    OidcFlow,
     CreateAccountReply,
     CreateApiKeyReply,
     CreateJoinTokenReply,

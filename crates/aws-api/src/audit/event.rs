@@ -9,6 +9,7 @@
 mod elements;
 mod members;
 mod parameters;
+mod sign_in;
 
 use std::collections::BTreeMap;
 

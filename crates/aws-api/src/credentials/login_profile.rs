@@ -26,11 +26,9 @@ use crate::{
 };
 
 pub(crate) const ACTIONS: &[Action] = &[
-    Action::new("CreateLoginProfile", create)
-        .but("no password sign-in yet: `PasswordResetRequired` is only stored and returned"),
+    Action::new("CreateLoginProfile", create),
     Action::new("GetLoginProfile", |p| one(p).map(Query::GetLoginProfile).map(Call::Query)),
-    Action::new("UpdateLoginProfile", update)
-        .but("no password sign-in yet: `PasswordResetRequired` is only stored and returned"),
+    Action::new("UpdateLoginProfile", update).but("ends the user's console sessions"),
     Action::new("DeleteLoginProfile", |p| {
         one(p).map(Command::DeleteLoginProfile).map(Call::Command)
     }),

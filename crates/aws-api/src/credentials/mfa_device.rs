@@ -41,7 +41,7 @@ const MODULE_PIXELS: usize = 4;
 const QUIET_MODULES: usize = 4;
 
 pub(crate) const ACTIONS: &[Action] = &[
-    Action::new("CreateVirtualMFADevice", create).but("passkeys are not supported"),
+    Action::new("CreateVirtualMFADevice", create),
     Action::new("EnableMFADevice", |p| {
         two_codes(p).map(Command::EnableMFADevice).map(Call::Command)
     }),

@@ -14,6 +14,7 @@ use wire::v1;
 
 use crate::{
     Error, Identity, KeyRing,
+    console::session::ConsoleSession,
     credentials::{api_key, credential::find_key},
     iam::tag::Tag,
     organizations::organization,
@@ -73,6 +74,8 @@ pub struct Session {
     pub delegation: Option<Box<Delegation>>,
     /// What a session of `AssumeRoot` is for.
     pub task: Option<Box<RootTask>>,
+    /// The sign-in behind a session of the web console.
+    pub console: Option<Box<ConsoleSession>>,
 }
 
 /// What an identity provider says of whom it vouches for.
@@ -223,7 +226,8 @@ impl Caller {
         let principal = self.entity().is_none_or(|entity| identity.can_act(entity));
         let stands =
             self.is_approved(identity) && self.task().is_none_or(|task| task.stands(identity));
-        if principal && stands && self.has_usable_key(identity) {
+        let signed_in = self.console().is_none_or(|console| console.is_valid(identity));
+        if principal && stands && signed_in && self.has_usable_key(identity) {
             Ok(())
         } else {
             Err(Error::InvalidClientTokenId)
@@ -264,6 +268,9 @@ impl Caller {
     /// MFA, and of STS only `AssumeRole` and `GetCallerIdentity`. "Permissions for
     /// GetFederationToken": not `AssumeRole` either. A delegate delegates nothing further.
     pub(crate) fn check_may_call(&self, identity: &Identity, action: &str) -> Result<(), Error> {
+        if let Some(console) = self.console() {
+            return console.check_may_call(action);
+        }
         if self.session.as_ref().is_some_and(|session| session.delegation.is_some()) {
             let may = is_for_delegates(action);
             return if may { Ok(()) } else { Err(cannot_call(action, "GetDelegatedAccessToken")) };

@@ -21,6 +21,7 @@ use wire::{Message, v1};
 use crate::{
     Caller, Identity, Principal, Session,
     authz::principal::{FEDERATED_PROVIDER, Federation},
+    console,
     credentials::access_key::Status,
     iam::tag::Tag,
     state::{
@@ -318,6 +319,7 @@ impl Origin {
             Principal::Root | Principal::User(_) if !claims.session_name.is_empty() => {
                 Some(claims.federation_key.parse().ok()?)
             }
+            Principal::Root | Principal::User(_) if parent == console::session::PARENT => None,
             Principal::Root | Principal::User(_) => Some(parent.parse().ok()?),
             Principal::Role(_) => None,
         };
@@ -330,7 +332,7 @@ impl Origin {
     }
 }
 
-fn read_claims(claims: &v1::SessionClaims) -> Option<Caller> {
+pub(crate) fn read_claims(claims: &v1::SessionClaims) -> Option<Caller> {
     let account = AccountId::from_number(claims.account)?;
     let id: UniqueId = claims.principal.parse().ok()?;
     let principal = match id.kind()? {
@@ -394,6 +396,7 @@ fn read_claims(claims: &v1::SessionClaims) -> Option<Caller> {
         federation,
         delegation,
         task,
+        console: None,
     };
     let key = claims.access_key_id.parse().ok()?;
     let credential = Credential::Session { key, issued };

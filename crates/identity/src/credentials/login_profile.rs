@@ -117,7 +117,7 @@ impl Command {
             return named(&update.user);
         }
         if let Self::ChangePassword(_) = self {
-            return own;
+            return Some(caller.unique_id());
         }
         None
     }
@@ -178,7 +178,7 @@ fn profile(identity: &Identity, user: Entity) -> Result<v1::LoginProfile, Error>
 }
 
 /// Writes the password of a user, once it satisfies the account's policy.
-fn set_password(
+pub(crate) fn set_password(
     writes: &mut Writes,
     identity: &Identity,
     ctx: &Ctx<'_>,
@@ -216,6 +216,7 @@ fn set_password(
         created_ms: changed_ms,
         changed_ms,
         reset_required: false,
+        email: String::new(),
         hash: Some(seal("password-nonce")?),
     })
 }
@@ -333,6 +334,7 @@ pub(crate) fn change_password(
     let mut writes = Writes::new(user.account);
     let after = v1::LoginProfile {
         created_ms: before.created_ms,
+        email: before.email,
         ..set_password(&mut writes, identity, ctx, user, new)?
     };
     put(&mut writes, identity, user, &after);
@@ -344,6 +346,9 @@ pub(crate) fn change_password(
 /// passwords".
 fn permit_change(identity: &Identity, ctx: &Ctx<'_>) -> Result<Entity, Error> {
     const ACTION: &str = "iam:ChangePassword";
+    if ctx.caller.principal == Principal::Root && ctx.caller.console().is_some() {
+        return user_credential::owner(identity, ctx, ACTION, None);
+    }
     let Principal::User(id) = ctx.caller.principal else { return Err(Error::OnlyUsers) };
     ctx.caller.check_can_act(identity)?;
     ctx.caller.check_may_call(identity, ACTION)?;

@@ -20,6 +20,7 @@ use crate::{
     Ctx, EntityType, Error, Identity, Listing, MfaRefusal, Obstacle, Outcome, Page, Principal,
     Quota, Reply,
     authz::authorize::{Extra, demand, demand_entity, request_tags, tag_keys},
+    console::passkey::is_passkey,
     credentials::{
         totp,
         user_credential::{check_owner, owner, owner_name},
@@ -232,7 +233,7 @@ pub(crate) fn counts(identity: &Identity, account: AccountId) -> (usize, usize) 
 }
 
 /// Of several counters that of the greatest step.
-fn counter(identity: &Identity, device: Entity) -> v1::MfaCounter {
+pub(crate) fn counter(identity: &Identity, device: Entity) -> v1::MfaCounter {
     let counter = identity.read(&MFA_COUNTER, device);
     counter.may().copied().max_by_key(|counter| counter.last_step).unwrap_or_default()
 }
@@ -341,7 +342,7 @@ pub(crate) fn create(
     let mut seed = vec![0; SEED_BYTES];
     ctx.entropy.fill("mfa-seed", &mut seed);
     let sealed = ctx.keys.seal(&seed_aad(device), &seed, ctx.entropy, "mfa-seed-nonce");
-    let sealed = v1::MfaSeed { seed: Some(sealed.ok_or(Error::NoDataKey)?) };
+    let sealed = v1::MfaSeed { seed: Some(sealed.ok_or(Error::NoDataKey)?), passkey: None };
     let mut writes = Writes::new(account);
     entity::create(&mut writes, device.id, ctx.now, name.as_str(), path.as_str());
     writes.put(&MFA_SEED, device.id, &sealed);
@@ -425,8 +426,16 @@ pub(crate) fn deactivate(
         }
     }
     let mut writes = Writes::new(account);
-    writes.remove_of(&MFA_OWNER, device.id, "");
+    remove_owner(&mut writes, identity, device);
     Ok(Outcome::written(writes, Reply::Done))
+}
+
+/// Deactivates a device. A passkey cannot be enabled again, so this deletes it.
+pub(crate) fn remove_owner(writes: &mut Writes, identity: &Identity, device: Entity) {
+    if is_passkey(identity, device) {
+        writes.remove_entity(identity, device.id);
+    }
+    writes.remove_of(&MFA_OWNER, device.id, "");
 }
 
 pub(crate) fn delete(
@@ -490,6 +499,7 @@ pub(crate) fn list_virtual(
     let is_wanted = |device: &Entity| {
         let assigned = identity.read(&MFA_OWNER, *device).is_possible();
         match status {
+            _ if is_passkey(identity, *device) => false,
             AssignmentStatus::Assigned => assigned,
             AssignmentStatus::Unassigned => !assigned,
             AssignmentStatus::Any => true,

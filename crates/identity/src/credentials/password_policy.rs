@@ -95,6 +95,11 @@ impl Rules {
         !self.default && self.own.as_ref().is_some_and(|policy| policy.allow_users_to_change)
     }
 
+    /// Whether only an administrator can replace an expired password.
+    pub(crate) fn has_hard_expiry(&self) -> bool {
+        self.own.as_ref().is_some_and(|policy| policy.hard_expiry)
+    }
+
     /// After how many days a password has to be changed.
     pub(crate) fn max_age_days(&self) -> Option<u32> {
         self.own.as_ref().and_then(|policy| policy.max_age_days)

@@ -64,7 +64,9 @@ fn dependencies(identity: &Identity, caller: &Caller) -> Option<Vec<Bucket>> {
         // An API key is a field of its user.
         (Credential::ApiKey { .. }, None) => None,
         (Credential::Session { .. }, Some(session))
-            if session.delegation.is_none() && session.task.is_none() =>
+            if session.delegation.is_none()
+                && session.task.is_none()
+                && session.console.is_none() =>
         {
             session.parent_key
         }

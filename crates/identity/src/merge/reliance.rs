@@ -64,6 +64,10 @@ pub(crate) const IS_FREE: &str = "free ";
 /// Before an account's number and a unique id: the same where it rests on the right of that user,
 /// role or identity provider to assume the role that the author acts as.
 pub(crate) const RIGHTS_IN: &str = "rights in ";
+/// Precedes a unique id: the author's console session depends on that principal's login profile.
+pub(crate) const SIGNED_IN_BY_PASSWORD: &str = "password of ";
+/// Precedes a unique id and a qualifier: that sign-out would end the author's console session.
+pub(crate) const SIGNED_IN: &str = "signed in ";
 
 /// What can be called otherwise, or moved: all else keeps its name and path.
 const RENAMED: [UniqueIdKind; 3] =
@@ -109,6 +113,8 @@ pub(crate) fn tell(
         assumers.map(|(account, id)| said(author, &format!("{RIGHTS_IN}{account} {id}")));
     let given = given.map(|policy| said(policy, THE_WHOLE));
     let mut relied: Vec<Write> = given.chain(assumers).collect();
+    let sign_in = ctx.caller.console().into_iter().flat_map(|console| console.relied_on());
+    relied.extend(sign_in.map(|part| said(author, &part)));
     let layers = layers(identity, ctx.caller);
     let changed = layers.iter().flat_map(|layers| {
         changed(identity, writes).into_iter().map(move |entity| (layers, entity))

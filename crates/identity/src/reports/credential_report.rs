@@ -13,6 +13,7 @@ use model::{Timestamp, UniqueId, UniqueIdKind};
 use crate::{
     Ctx, Error, Identity,
     authz::authorize::{Extra, demand},
+    console::login::last_sign_in,
     credentials::{
         access_key::{self, Status},
         mfa_device,
@@ -142,7 +143,8 @@ fn user(identity: &Identity, user: Entity, max_age_days: Option<u32>) -> Vec<Str
         Some(password) => {
             let changed = Timestamp::from_ms(password.changed_ms);
             let next = max_age_days.map(|days| changed.plus_ms(u64::from(days) * MS_PER_DAY));
-            ["true".to_owned(), UNKNOWN.to_owned(), date(Some(changed)), date(next)]
+            let used = last_sign_in(identity, user).map_or(UNKNOWN.to_owned(), |at| date(Some(at)));
+            ["true".to_owned(), used, date(Some(changed)), date(next)]
         }
         None => ["false", NONE, NONE, NONE].map(str::to_owned),
     });

@@ -12,7 +12,7 @@ use crate::{
     NameKey,
     state::{
         entity::Entity,
-        field::{ACCESS_KEY, SERVICE_ACCESS},
+        field::{ACCESS_KEY, SERVICE_ACCESS, SIGN_IN_FAILURES},
     },
 };
 
@@ -64,11 +64,10 @@ impl Changes {
         self.now
     }
 
-    /// Notes that a slot changed. One that is not of an entity nobody reads, and what was used
-    /// nobody decides by.
+    /// Notes that a slot changed. No decision depends on usage records or failed sign-ins.
     pub(crate) fn note_slot(&mut self, key: &[u8]) {
         let Some(entity) = Key::entity_part(key) else { return };
-        if Key::tag_of(key) != Some(SERVICE_ACCESS.tag()) {
+        if ![Some(SERVICE_ACCESS.tag()), Some(SIGN_IN_FAILURES.tag())].contains(&Key::tag_of(key)) {
             self.note(of_entity_prefix(entity));
         }
         if Key::tag_of(key) == Some(ACCESS_KEY.tag())

@@ -26,7 +26,7 @@
 //! | 42 | service-specific credential | user | its id | does not authenticate |
 //! | 43 | credential's status | user, root user | the credential's id | does not authenticate |
 //! | 44 | certificate | server certificate | | shown, no more |
-//! | 50 | seed | MFA device | | no code is right |
+//! | 50 | seed or passkey | MFA device | | does not authenticate |
 //! | 51 | for whom it is enabled | MFA device | | for nobody; sessions may have their factor |
 //! | 52 | counter | MFA device | | that of the greatest step |
 //! | 53 | last use | access key | | the last |
@@ -55,6 +55,10 @@
 //! | 126 | guard rail's tag | organization | its id, folded key | a condition on it is unknown |
 //! | 100 | property | root user | its name | its default |
 //! | 101 | template that it was made from | role | | shown, no more |
+//! | 140 | console sign-out | user, role, root user | session or person | the greatest |
+//! | 141 | failed sign-ins | user, root user | node | those of all sides |
+//! | 142 | used sign-in proof | user, role, root user, provider | its hash | used |
+//! | 143 | last sign-in | user, root user | | the last |
 //!
 //! Entities are users, groups, roles, instance profiles, server certificates, virtual MFA devices,
 //! identity providers, delegation requests
@@ -83,6 +87,10 @@ pub const FEATURE_LEVEL: u32 = 2;
 /// The fields added after level 1, each with the level that introduced it.
 const SINCE: &[(u16, u32)] = &[
     // Level 2.
+    (SIGN_OUT.tag(), 2),
+    (SIGN_IN_FAILURES.tag(), 2),
+    (USED_PROOF.tag(), 2),
+    (LAST_SIGN_IN.tag(), 2),
 ];
 
 /// What a version knows of fields. The default is this version; a simulator of upgrades has others.
@@ -205,6 +213,10 @@ pub(crate) const GUARD_RAIL_TAG: Field<v1::Tag> = Field::new(126);
 /// Of an account.
 pub(crate) const ACCOUNT_PROPERTY: Field<v1::Text> = Field::new(100);
 pub(crate) const ROLE_SOURCE: Field<v1::RoleSource> = Field::new(101);
+pub(crate) const SIGN_OUT: Field<v1::Number> = Field::new(140);
+pub(crate) const SIGN_IN_FAILURES: Field<v1::SignInFailures> = Field::new(141);
+pub(crate) const USED_PROOF: Field<v1::Number> = Field::new(142);
+pub(crate) const LAST_SIGN_IN: Field<v1::Number> = Field::new(143);
 
 #[cfg(test)]
 mod tests {
@@ -276,5 +288,8 @@ mod tests {
         assert!(organization.into_iter().eq(80..=84));
         assert_eq!(GUARD_RAIL_TAG.tag(), 126);
         assert_eq!([ACCOUNT_PROPERTY.tag(), ROLE_SOURCE.tag()], [100, 101]);
+        let console =
+            [SIGN_OUT.tag(), SIGN_IN_FAILURES.tag(), USED_PROOF.tag(), LAST_SIGN_IN.tag()];
+        assert!(console.into_iter().eq(140..=143));
     }
 }

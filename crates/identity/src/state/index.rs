@@ -27,9 +27,9 @@ use crate::{
         field::{
             ACCESS_KEY, ACCOUNT_ACCESS, ATTACHMENT, BOUNDARY, DELEGATED_POLICY, DELEGATION_CHANGED,
             DELEGATION_DECISION, DELEGATION_TOKEN, GUARD_RAIL, HEAD, INLINE_POLICY,
-            INSTANCE_PROFILE_ROLE, KEY_USE, MEMBERSHIP, MFA_COUNTER, MFA_OWNER, NAME,
-            POLICY_VERSION, ROLE_DELETION, ROLE_SOURCE, SERVICE_ACCESS, TRUST_POLICY,
-            USED_PASSWORD,
+            INSTANCE_PROFILE_ROLE, KEY_USE, LAST_SIGN_IN, MEMBERSHIP, MFA_COUNTER, MFA_OWNER, NAME,
+            POLICY_VERSION, ROLE_DELETION, ROLE_SOURCE, SERVICE_ACCESS, SIGN_IN_FAILURES, SIGN_OUT,
+            TRUST_POLICY, USED_PASSWORD, USED_PROOF,
         },
         read::read,
         small_set::{SmallSet, take},
@@ -411,9 +411,8 @@ pub(crate) fn differ(siblings: &[Sibling<Meta>]) -> bool {
     others.iter().any(|other| other.value != first.value)
 }
 
-/// Whether people should know that the sides of a slot differ. A password that was used was used,
-/// whoever forgot it meanwhile, and so was a code, or a key; a token that was sent was sent, and a
-/// role was made from what it was made from.
+/// Whether a slot belongs in the conflict inbox. Fields that record past events never do: all their
+/// sides count, so an operator has nothing to choose.
 fn is_contested(key: &KeyRef<'_>, siblings: &[Sibling<Meta>]) -> bool {
     let facts = [
         USED_PASSWORD.tag(),
@@ -425,6 +424,10 @@ fn is_contested(key: &KeyRef<'_>, siblings: &[Sibling<Meta>]) -> bool {
         DELEGATION_TOKEN.tag(),
         DELEGATION_CHANGED.tag(),
         ROLE_SOURCE.tag(),
+        SIGN_OUT.tag(),
+        SIGN_IN_FAILURES.tag(),
+        USED_PROOF.tag(),
+        LAST_SIGN_IN.tag(),
     ];
     differ(siblings) && !facts.contains(&key.tag)
 }

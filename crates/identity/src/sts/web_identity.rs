@@ -175,7 +175,7 @@ fn find_provider(
 /// Refuses keys that came by a host that nobody vouches for. AWS: thumbprints do for hosts that no
 /// trusted authority does, and are not looked at for others. Each side of them must; a list that
 /// nobody can read does for none.
-fn check_hosts(
+pub(crate) fn check_hosts(
     identity: &Identity,
     provider: Entity,
     source: &KeySource,

@@ -389,6 +389,7 @@ impl History {
                     expires: self.now().plus_ms(1),
                     source_identity: String::new(),
                     second_factor: None,
+                    console: None,
                     federation: None,
                     delegation: None,
                     task: None,

@@ -13,6 +13,7 @@ mod boundaries;
 mod chains;
 mod collect;
 mod conflicts;
+mod console;
 mod credential_reports;
 mod delegation;
 mod delegation_races;

@@ -208,6 +208,14 @@ fn known() -> impl Iterator<Item = Plan> {
 }
 
 #[test]
+fn no_race_with_the_end_of_a_console_session_widens() {
+    let world = World::new();
+    for plan in (0..HISTORIES).map(Plan::with_console) {
+        assert!(run(&world, &plan).0.widened == 0, "{:?}", failure(&world, &plan));
+    }
+}
+
+#[test]
 fn histories_that_once_widened_do_not() {
     let world = World::new();
     for plan in known() {

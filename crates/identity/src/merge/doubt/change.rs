@@ -13,8 +13,8 @@ use wire::{Message, v1};
 use crate::{
     credentials::{access_key::Status, api_key},
     merge::reliance::{
-        EXISTS, IS_FREE, IS_THERE, ITS_PASSWORD, PASSWORD_RULES, RIGHTS_IN, SAYS, STAYS, TAGS_OF,
-        THE_WHOLE, WAS_MADE, WHAT_WAS_CLEARED,
+        EXISTS, IS_FREE, IS_THERE, ITS_PASSWORD, PASSWORD_RULES, RIGHTS_IN, SAYS, SIGNED_IN,
+        SIGNED_IN_BY_PASSWORD, STAYS, TAGS_OF, THE_WHOLE, WAS_MADE, WHAT_WAS_CLEARED,
     },
     organizations::organization::whole,
     state::field::{
@@ -23,7 +23,7 @@ use crate::{
         GUARD_RAIL_TAG, HEAD, INLINE_POLICY, LOGIN_PROFILE, MAX_SESSION_DURATION, MEMBERSHIP,
         MFA_OWNER, NAME, OIDC_CLIENT_ID, OIDC_THUMBPRINTS, PASSWORD_POLICY, PATH, POLICY_VERSION,
         ROOT_FEATURE, SAML_ENCRYPTION, SAML_METADATA, SAML_PRIVATE_KEY, SERVICE_CREDENTIAL,
-        SIGNING_CERTIFICATE, SSH_PUBLIC_KEY, TAG, TRUST_POLICY,
+        SIGN_OUT, SIGNING_CERTIFICATE, SSH_PUBLIC_KEY, TAG, TRUST_POLICY,
     },
 };
 
@@ -77,7 +77,9 @@ pub(super) fn changes(
 ) -> impl Iterator<Item = (UniqueId, Change)> {
     let redescribes = if is_made { Change::Gives } else { Change::MayTake };
     let description = redescribed(key, found).and_then(description).map(|id| (id, redescribes));
-    let change = change(key, value, found).into_iter();
+    let change = change(key, value, found);
+    let ended = change.and_then(|(id, _)| password_sessions(id)).or_else(|| signed_out(key, value));
+    let change = change.into_iter().chain(ended.map(|id| (id, Change::MayTake)));
     let named = named(key, value, found).map(|id| (id, Change::MayTake));
     let cleared = cleared_by(key, value, found).into_iter().flatten().flatten();
     let gives = cleared.chain(made_by(key, value, found)).map(|id| (id, Change::Gives));
@@ -109,6 +111,12 @@ pub(super) fn relied_on(
 fn stands_for((account, id): (AccountId, UniqueId), part: &str) -> Option<UniqueId> {
     if let Some(text) = part.strip_prefix(IS_FREE) {
         return name(account, id, text);
+    }
+    if let Some(owner) = part.strip_prefix(SIGNED_IN_BY_PASSWORD) {
+        return password_sessions(password(owner.parse().ok()?)?);
+    }
+    if let Some(sign_out) = part.strip_prefix(SIGNED_IN) {
+        return hashed('O', sign_out);
     }
     if let Some(qualifier) = part.strip_prefix(WAS_MADE) {
         return made(account, id, qualifier);
@@ -195,6 +203,18 @@ fn description(id: UniqueId) -> Option<UniqueId> {
 /// What stands for the password that a user has.
 fn password(id: UniqueId) -> Option<UniqueId> {
     part(b'P', id)
+}
+
+/// Maps the marker of a password to the marker of the console sessions that end when it changes.
+pub(super) fn password_sessions(marker: UniqueId) -> Option<UniqueId> {
+    if marker.as_str().starts_with('P') { part(b'L', marker) } else { None }
+}
+
+/// Returns the marker of the console sessions that a write signs out.
+fn signed_out(key: &[u8], value: Option<&[u8]>) -> Option<UniqueId> {
+    value.filter(|_| Key::tag_of(key) == Some(SIGN_OUT.tag()))?;
+    let KeyRef { id, qualifier, .. } = KeyRef::from_bytes(key).ok()?;
+    hashed('O', &format!("{id} {qualifier}"))
 }
 
 /// What stands for the password policy of a root user's account.

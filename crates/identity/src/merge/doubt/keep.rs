@@ -232,10 +232,17 @@ impl Doubts {
         let changes = changes.into_iter().map(|v1::unsettled::Change { id: text, may_take }| {
             Ok((id(&text)?, if may_take { Change::MayTake } else { Change::Gives }))
         });
+        let mut changes = changes.collect::<Result<Vec<_>, UnstableSnapshotError>>()?;
+        // A snapshot of feature level 1 lacks this marker, and all nodes must doubt alike.
+        if let Some(id) = changes.iter().find_map(|(id, _)| super::change::password_sessions(*id))
+            && let Err(at) = changes.binary_search_by_key(&id, |(id, _)| *id)
+        {
+            changes.insert(at, (id, Change::MayTake));
+        }
         let transaction = Unsettled {
             keys: Keys::new(keys.iter().map(Vec::as_slice)),
             rests,
-            changes: changes.collect::<Result<_, UnstableSnapshotError>>()?,
+            changes,
             leads: leads
                 .into_iter()
                 .map(|dot| read_name(Some(dot)))

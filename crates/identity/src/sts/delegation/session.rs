@@ -106,7 +106,13 @@ pub(super) fn approval(
         federation,
         delegation,
         task,
+        console,
     } = session;
+    // The approval could not end with the sign-in, as it ends with an access key.
+    if console.is_some() {
+        let message = "A console session cannot accept a delegation request";
+        return Err(Error::AccessDenied { message: message.to_owned().into() });
+    }
     let is_limited = !policies.is_empty() || !policy_ids.is_empty();
     if is_limited || delegation.is_some() || task.is_some() {
         let message = "A session with session policies cannot accept a delegation request";

@@ -6,7 +6,7 @@
 //!
 //! **Must not know:** signatures, who is trusted.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use model::{Arn, SessionName, TagKey, Timestamp};
 use uppsala::{Document, NodeId, Parser};
@@ -74,6 +74,7 @@ const CONDITION_KEYS: &[(&str, &str)] = &[
 /// ([`super::VerifiedAssertion`]).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Assertion {
+    id: String,
     pub(super) issuer: String,
     pub(super) subject: String,
     pub(super) recipient: String,
@@ -169,6 +170,7 @@ impl Assertion {
         let begins = [confirmation.moment("NotBefore")?, conditions.moment("NotBefore")?];
         let issuer = required(assertion.one("Issuer")?.text(), "Issuer")?;
         Ok(Self {
+            id: assertion.attribute("ID").unwrap_or_default().to_owned(),
             issuer: issuer.trim().to_owned(),
             subject: required(name.text().filter(fits), "NameID")?,
             format: required(Some(format).filter(fits), "Format")?,
@@ -180,6 +182,24 @@ impl Assertion {
             session_ends: session_ends(assertion)?,
             attributes: attributes(assertion)?,
         })
+    }
+
+    /// Identifies the assertion, regardless of the response around it.
+    pub fn replay_key(&self) -> String {
+        format!("{} {} {}", self.id, self.issued.ms(), self.subject)
+    }
+
+    /// Returns the distinct roles that the assertion offers with this provider.
+    pub fn roles(&self, provider: &super::SamlProviderArn) -> Vec<Arn> {
+        let provider = provider.arn().as_str();
+        let values = self.values("Role").ok().flatten().unwrap_or_default();
+        let roles = values.iter().filter_map(|value| {
+            let (one, other) =
+                value.split_once(',').map(|(one, other)| (one.trim(), other.trim()))?;
+            if one == provider { Some(other) } else { (other == provider).then_some(one) }
+        });
+        let roles: BTreeSet<&str> = roles.collect();
+        roles.into_iter().filter_map(|role| role.parse().ok()).collect()
     }
 
     /// The format of the subject's name as AWS tells it.

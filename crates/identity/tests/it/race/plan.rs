@@ -40,6 +40,22 @@ impl Plan {
         plan
     }
 
+    /// The plan of a seed, in which console sessions make many calls while others revoke them.
+    pub(crate) fn with_console(seed: u64) -> Self {
+        let (mut plan, mut rng) = (Self::random(seed), Rng(!seed));
+        plan.setup.push("PutUserPolicy ann admin allow:iam:*".to_owned());
+        for step in &mut plan.steps {
+            let Step::Call(_, call) = step else { continue };
+            let tab = rng.below(2);
+            match rng.below(8) {
+                0 => *call = rng.of(CONSOLE_REVOCATIONS).to_owned(),
+                1..6 => *call = format!("tab{tab}!{call}"),
+                _ => {}
+            }
+        }
+        plan
+    }
+
     /// The plan of a seed.
     pub(crate) fn random(seed: u64) -> Self {
         let mut rng = Rng(seed);
@@ -445,6 +461,17 @@ const PASSWORD_CALLS: &[&str] = &[
     "DeleteAccountPasswordPolicy -",
     "PutUserPolicy ann self allow:iam:ChangePassword",
     "DeleteUserPolicy ann self",
+];
+
+/// The calls that end console sessions of `ann`.
+const CONSOLE_REVOCATIONS: &[&str] = &[
+    "tab0!ConsoleLogout here",
+    "tab1!ConsoleLogout here",
+    "tab1!ConsoleLogout everywhere",
+    "tab0!ChangePassword Correct1horse Paper3clip",
+    "UpdateLoginProfile ann Battery2staple",
+    "UpdateLoginProfile ann - reset",
+    "DeleteLoginProfile ann",
 ];
 
 /// What changes which role machines are given.

@@ -9,7 +9,9 @@ use std::{
 use crdt::{Barrier, Dot, Hlc, NodeId};
 use identity::{
     AccountInfo, Accounts, Caller, Command, Ctx, EntityType, Identity, KeyRing, Organization,
-    Outcome, Password, Query, Reply, RequestContext, authenticate_key, execute,
+    Outcome, Password, Query, Reply, RequestContext, authenticate_key,
+    console::{login, session},
+    execute,
     iam::{role_template::TemplateRefusal, service_linked_role::LinkedRoleFault},
     open_session, query,
     sts::{
@@ -27,6 +29,7 @@ use super::{
     words::{Names, Word, expand, note_names},
 };
 use crate::{
+    console::{LIMITS, password},
     history::{ACCOUNT, BEGIN_SECS, made_key, root},
     parse::{Call, parse},
     saml_assertions, web_identity as tokens,
@@ -128,6 +131,8 @@ pub(crate) struct World {
     /// The sessions of [`ACTING`]. Each of their calls stands for assuming the role, and then
     /// calling.
     acting: Vec<Caller>,
+    /// Two console sessions of `ann`, which call as `tab0` and `tab1`.
+    tabs: Vec<Caller>,
     /// What the SAML provider `idp` says of somebody, signed with its first key.
     assertion: VerifiedAssertion,
     /// By owner: passwords as calls bring them, and with their hashes.
@@ -150,6 +155,7 @@ impl World {
             made_keys: Vec::new(),
             proven: root(account),
             acting: Vec::new(),
+            tabs: Vec::new(),
             assertion: VerifiedAssertion {
                 assertion: assertion(),
                 key: Vec::new(),
@@ -176,7 +182,24 @@ impl World {
         (world.base, world.names) = (base, names);
         let acting = (0..ACTING.len()).map(|at| world.act(&world.base, at).unwrap());
         world.acting = acting.collect();
+        world.tabs = vec![world.sign_in(0), world.sign_in(1)];
         world
+    }
+
+    fn sign_in(&self, moment: u64) -> Caller {
+        let (node, entropy) = (root(self.root.account), entropy(moment));
+        let ctx = self.ctx(&node, moment, &entropy);
+        let ann = self.find(&self.base, "User", "ann");
+        let proof = login::Proof::Password(ann, password("Correct1horse"));
+        let command = Command::ConsoleLogin(login::Login { proof, limits: LIMITS });
+        let Ok(Outcome::Write { reply, .. }) = execute(&self.base, &ctx, &command) else {
+            panic!("refused")
+        };
+        let Reply::ConsoleLogin(login::Attempt::SignedIn(cookie)) = reply else {
+            panic!("{reply:?}")
+        };
+        let sealing = (ctx.now, &entropy, &self.keys);
+        session::open(&self.base, sealing, &LIMITS, cookie.expose()).unwrap().caller
     }
 
     fn prove(&self, base: &mut Identity, names: &mut Names) -> Caller {
@@ -287,6 +310,9 @@ impl World {
         }
         if name == "boss" {
             return (root(MANAGEMENT.parse().unwrap()), call);
+        }
+        if let Some(number) = name.strip_prefix("tab") {
+            return (self.tabs[number.parse::<usize>().unwrap()].clone(), call);
         }
         if name == "fac" {
             return (self.proven.clone(), call);

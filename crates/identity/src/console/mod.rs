@@ -1,0 +1,111 @@
+//! Sign-in to the web console: passwords, second factors, lockout and sessions.
+//!
+//! **Invariants.** Each sealed token is bound to one purpose, so no node of any release accepts one
+//! as an STS session token. Every sign-in writes a field of feature level 2, so no console session
+//! exists while an older node is a member.
+//!
+//! **Must not know:** HTTP, pages, signature algorithms.
+
+pub mod federated;
+mod lockout;
+pub mod login;
+pub mod passkey;
+pub mod root;
+pub mod session;
+
+use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
+use model::{Credential, Entropy, Secret, Timestamp};
+use sha2::{Digest as _, Sha256};
+use wire::{Message, v1};
+
+use crate::{
+    Ctx, Error, Identity, KeyRing,
+    state::{Writes, entity::Entity, field::Field},
+};
+
+/// The longest session that a node may be configured to issue, in seconds.
+pub const SESSION_SECS_MAX: u64 = 12 * 3600;
+/// How long records of sign-outs and used proofs stay: the longest session, plus clock skew.
+const RETAIN_MS: u64 = 48 * 3_600_000;
+/// The expired records that one transaction removes.
+const PRUNED_MAX: usize = 32;
+
+/// A node's sign-in settings.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Limits {
+    /// A session ends after this long without a request.
+    pub idle_ms: u64,
+    /// A session ends this long after sign-in.
+    pub session_ms: u64,
+    /// The number of failures that locks a user.
+    pub lockout_failures: usize,
+    /// The period in which failures count, and the length of a lockout.
+    pub lockout_ms: u64,
+}
+
+/// The use for which a token is sealed.
+#[derive(Clone, Copy)]
+enum Purpose {
+    Session,
+    SecondFactor,
+    RootLink,
+    OidcFlow,
+}
+
+impl Purpose {
+    fn aad(self) -> &'static str {
+        match self {
+            Self::Session => "console|session",
+            Self::SecondFactor => "console|second_factor",
+            Self::RootLink => "console|root_link",
+            Self::OidcFlow => "console|oidc_flow",
+        }
+    }
+
+    fn seal(
+        self,
+        keys: &KeyRing,
+        entropy: &Entropy,
+        message: &impl Message,
+    ) -> Result<Secret<String>, Error> {
+        let sealed = keys.seal(self.aad(), &message.encode_to_vec(), entropy, self.aad());
+        Ok(Secret::new(URL_SAFE_NO_PAD.encode(sealed.ok_or(Error::NoDataKey)?.encode_to_vec())))
+    }
+
+    fn open<M: Message + Default>(self, keys: &KeyRing, token: &str) -> Option<M> {
+        let sealed = v1::Sealed::decode(URL_SAFE_NO_PAD.decode(token).ok()?.as_slice()).ok()?;
+        M::decode(keys.open(self.aad(), &sealed)?.expose().as_slice()).ok()
+    }
+}
+
+fn refusal(message: impl Into<String>) -> Error {
+    Error::AccessDenied { message: message.into().into() }
+}
+
+/// Returns the id of the calling node. Nodes run the commands that have no signed-in caller yet.
+fn calling_node(ctx: &Ctx<'_>) -> Result<u32, Error> {
+    let Credential::Node(node) = ctx.caller.credential else {
+        return Err(refusal("Only a node can run this step of a sign-in."));
+    };
+    Ok(node)
+}
+
+/// Hashes a text of any length into a qualifier.
+fn fingerprint(text: &str) -> String {
+    URL_SAFE_NO_PAD.encode(Sha256::digest(text))
+}
+
+/// Removes an owner's expired records. Each record's value is the time at which it was written.
+fn prune(
+    writes: &mut Writes,
+    identity: &Identity,
+    field: &Field<v1::Number>,
+    owner: Entity,
+    now: Timestamp,
+) {
+    let is_expired = |at: &v1::Number| now.ms().saturating_sub(at.number) > RETAIN_MS;
+    let records = identity.read_all(field, owner).into_iter();
+    for (qualifier, _) in records.filter(|(_, read)| read.may().all(is_expired)).take(PRUNED_MAX) {
+        writes.remove_of(field, owner.id, &qualifier);
+    }
+}

@@ -1,0 +1,106 @@
+//! Passkeys: MFA devices that hold a WebAuthn public key in place of a TOTP seed.
+//!
+//! **Invariants.** A passkey uses the fields of an MFA device, so the same quota, conflict rules
+//! and revocation apply. It is enabled at creation, and deactivating it deletes it.
+
+use model::{UniqueId, UniqueIdKind, UserName};
+use wire::v1;
+
+use super::refusal;
+use crate::{
+    Caller, Ctx, Error, Identity, Outcome, Quota, Reply,
+    credentials::{mfa_device, user_credential},
+    state::{
+        Writes,
+        entity::{self, Entity},
+        field::{MFA_COUNTER, MFA_OWNER, MFA_SEED},
+    },
+};
+
+/// The path in a passkey's serial number.
+pub const PATH: &str = "/passkey/";
+
+/// A usable passkey.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Passkey {
+    /// The MFA device.
+    pub device: UniqueId,
+    /// The WebAuthn credential.
+    pub credential: v1::Passkey,
+}
+
+/// An assertion whose signature, challenge and origin the shell verified.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct VerifiedPasskey {
+    /// The MFA device.
+    pub device: UniqueId,
+    /// The authenticator's signature counter.
+    pub sign_count: u32,
+}
+
+/// Adds a passkey for the caller. Requires `iam:EnableMFADevice`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RegisterPasskey {
+    /// A label, with the syntax of a user name. The device's name adds a random suffix.
+    pub label: UserName,
+    /// The WebAuthn credential.
+    pub credential: v1::Passkey,
+    /// The authenticator's signature counter.
+    pub sign_count: u32,
+}
+
+/// Returns the caller's uncontested passkeys.
+pub fn usable(identity: &Identity, caller: &Caller) -> Vec<Passkey> {
+    let owner = Entity { account: caller.account, id: caller.unique_id() };
+    mfa_device::of(identity, owner)
+        .filter(|device| mfa_device::enabled_for(identity, *device) == Some(owner.id))
+        .filter_map(|device| {
+            let credential = identity.read(&MFA_SEED, device).must()?.passkey.clone()?;
+            Some(Passkey { device: device.id, credential })
+        })
+        .collect()
+}
+
+pub(crate) fn is_passkey(identity: &Identity, device: Entity) -> bool {
+    identity.read(&MFA_SEED, device).may().any(|side| side.passkey.is_some())
+}
+
+pub(crate) fn register(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    RegisterPasskey { label, credential, sign_count }: &RegisterPasskey,
+) -> Result<Outcome, Error> {
+    const KIND: UniqueIdKind = UniqueIdKind::MfaDevice;
+    let owner = user_credential::owner(identity, ctx, "iam:EnableMFADevice", None)?;
+    // INVARIANT: a console session implies feature level 2, which passkeys need.
+    ctx.caller.console().ok_or_else(|| refusal("Only a console session can add a passkey."))?;
+    user_credential::check_owner(identity, owner)?;
+    if usable(identity, ctx.caller).iter().any(|other| other.credential.id == credential.id) {
+        return Err(refusal("This passkey is already registered."));
+    }
+    Quota::MfaDevicesPerUser.allow(mfa_device::of(identity, owner).count() + 1)?;
+    identity.allow(Quota::MfaDevicesPerAccount, identity.count(owner.account, KIND) + 1)?;
+    let id = UniqueId::generate(KIND, ctx.entropy, "mfa-device-id");
+    let name = format!("{label}-{}", ctx.entropy.text("passkey-name", UniqueId::BASE32, 12));
+    let mut writes = Writes::new(owner.account);
+    entity::create(&mut writes, id, ctx.now, &name, PATH);
+    writes.put(&MFA_SEED, id, &v1::MfaSeed { seed: None, passkey: Some(credential.clone()) });
+    writes.put(&MFA_OWNER, id, &v1::Text { text: owner.id.to_string() });
+    let (last_step, enabled_ms) = (u64::from(*sign_count), ctx.now.ms());
+    writes.put(&MFA_COUNTER, id, &v1::MfaCounter { last_step, drift: 0, enabled_ms });
+    writes.reassert_head(identity, owner.id);
+    Ok(Outcome::written(writes, Reply::Done))
+}
+
+/// Returns the device's next counter if it accepts the assertion. A counter that fails to grow
+/// indicates a cloned authenticator, but synced passkeys always report 0 (WebAuthn, 6.1.1).
+pub(super) fn advance(
+    identity: &Identity,
+    device: Entity,
+    verified: &VerifiedPasskey,
+) -> Option<v1::MfaCounter> {
+    identity.read(&MFA_SEED, device).must().filter(|_| device.id == verified.device)?;
+    let (before, last_step) = (mfa_device::counter(identity, device), verified.sign_count.into());
+    let is_fresh = last_step > before.last_step || before.last_step == 0;
+    is_fresh.then_some(v1::MfaCounter { last_step, ..before })
+}

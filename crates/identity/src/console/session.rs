@@ -1,0 +1,326 @@
+//! Console sessions: the cookie, switching roles and signing out.
+//!
+//! **Invariants.** A session lives in its sealed cookie, and the state holds only revocations. It
+//! is valid while its principal can act, its login profile is unchanged and uncontested, and no
+//! side of a sign-out covers it. Its writes name these facts, so a concurrent revocation doubts
+//! them.
+
+use model::{AccountId, Entropy, Secret, Timestamp, UniqueId, UniqueIdKind};
+use sha2::{Digest as _, Sha256};
+use wire::{Message as _, v1};
+
+use super::{Limits, Purpose, fingerprint, prune, refusal};
+use crate::{
+    Caller, Ctx, Error, Identity, KeyRing, Outcome, Password, Reply,
+    credentials::{credential::read_claims, password, password_policy::Rules},
+    merge::reliance::{SIGNED_IN, SIGNED_IN_BY_PASSWORD},
+    open_claims,
+    state::{
+        Writes,
+        entity::Entity,
+        field::{LOGIN_PROFILE, SIGN_OUT},
+    },
+};
+
+/// The `parent_key` of a password session, which depends on no access key.
+pub(crate) const PARENT: &str = "console";
+/// Browsers drop a cookie whose name and value exceed 4096 bytes.
+const COOKIE_BYTES_MAX: usize = 4000;
+const DAY_MS: u64 = 86_400_000;
+/// AWS warns for this many days before a password expires.
+const WARNING_DAYS: u64 = 15;
+
+/// The sign-in on which a console caller depends, also after it switches roles.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ConsoleSession {
+    owner: Entity,
+    id: String,
+    /// The qualifier of the sign-out that ends all sessions of this person.
+    everywhere: String,
+    generation: u64,
+    password_stamp: Vec<u8>,
+    /// The identity provider of a federated sign-in.
+    providers: Vec<(AccountId, UniqueId)>,
+    must_change_password: bool,
+}
+
+/// A valid session.
+#[derive(Clone, Debug)]
+pub struct SignedIn {
+    /// The principal as which the session acts.
+    pub caller: Caller,
+    /// The principal that signed in. It differs from `caller` after a role switch.
+    pub original: Caller,
+    /// A random id, which changes with the acting principal.
+    pub session_id: String,
+    /// The acting principal's display name.
+    pub name: String,
+    /// The display name of `original`, after a role switch.
+    pub switched_from: Option<String>,
+    /// If true, the session can only change its password.
+    pub must_change_password: bool,
+    /// Set during the last days before the password expires.
+    pub password_expires_in_days: Option<u64>,
+    /// A replacement cookie that restarts the idle time-out, if one is due.
+    pub renewed_cookie: Option<Secret<String>>,
+    cookie: v1::ConsoleCookie,
+}
+
+/// The sessions that a sign-out ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SignOut {
+    /// The caller's session.
+    ThisSession,
+    /// All console sessions of the caller's user or federated subject.
+    Everywhere,
+}
+
+/// Opens a session cookie. Returns `None` if it is forged, timed out or revoked.
+pub fn open(
+    identity: &Identity,
+    (now, entropy, keys): (Timestamp, &Entropy, &KeyRing),
+    limits: &Limits,
+    cookie: &str,
+) -> Option<SignedIn> {
+    let mut cookie: v1::ConsoleCookie = Purpose::Session.open(keys, cookie)?;
+    let idle_ms = now.ms().saturating_sub(cookie.active_ms);
+    if idle_ms >= limits.idle_ms {
+        return None;
+    }
+    cookie.active_ms = now.ms();
+    let original = caller(identity, &cookie, cookie.signed_in.as_ref()?, now)?;
+    let acting = cookie.switched.as_ref().or(cookie.signed_in.as_ref())?;
+    let caller = caller(identity, &cookie, acting, now)?;
+    let expires = original.entity().and_then(|user| password_expiry(identity, user));
+    let days = expires.map(|at| at.ms().saturating_sub(now.ms()).div_ceil(DAY_MS));
+    let is_due = idle_ms >= limits.idle_ms / 30;
+    Some(SignedIn {
+        session_id: format!("{}{}", cookie.id, acting.access_key_id),
+        name: display_name(identity, &caller),
+        switched_from: cookie.switched.as_ref().map(|_| display_name(identity, &original)),
+        must_change_password: cookie.must_change_password,
+        password_expires_in_days: days.filter(|days| *days <= WARNING_DAYS),
+        renewed_cookie: is_due.then(|| seal(keys, entropy, &cookie).ok()).flatten(),
+        caller,
+        original,
+        cookie,
+    })
+}
+
+impl SignedIn {
+    /// Returns a cookie that acts as a role. The token is from `AssumeRole` by `original`.
+    ///
+    /// # Errors
+    /// When the credentials are invalid or too large for a cookie.
+    pub fn switch_role(
+        &self,
+        (now, entropy, keys): (Timestamp, &Entropy, &KeyRing),
+        token: &str,
+        key_id: &str,
+    ) -> Result<Secret<String>, Error> {
+        let switched = Some(role_claims(keys, token, key_id, now)?);
+        seal(keys, entropy, &v1::ConsoleCookie { switched, ..self.cookie.clone() })
+    }
+
+    /// Returns a cookie that acts as `original`.
+    ///
+    /// # Errors
+    /// When the node has no data key.
+    pub fn switch_back(&self, keys: &KeyRing, entropy: &Entropy) -> Result<Secret<String>, Error> {
+        seal(keys, entropy, &v1::ConsoleCookie { switched: None, ..self.cookie.clone() })
+    }
+
+    /// Returns a cookie that continues this session after it changed its password to `new`.
+    /// Returns `None` if another call has replaced that password already.
+    pub fn with_password(
+        &self,
+        identity: &Identity,
+        (keys, entropy): (&KeyRing, &Entropy),
+        new: &Password,
+    ) -> Option<Secret<String>> {
+        let owner = self.original.console()?.owner;
+        let profile = matching_profile(identity, keys, owner, new)?;
+        let cookie = v1::ConsoleCookie {
+            password_stamp: stamp(&profile),
+            must_change_password: profile.reset_required,
+            ..self.cookie.clone()
+        };
+        seal(keys, entropy, &cookie).ok()
+    }
+}
+
+impl Caller {
+    pub(crate) fn console(&self) -> Option<&ConsoleSession> {
+        self.session.as_ref()?.console.as_deref()
+    }
+}
+
+impl ConsoleSession {
+    fn of(cookie: &v1::ConsoleCookie) -> Option<Self> {
+        let claims = cookie.signed_in.as_ref()?;
+        let caller = read_claims(claims)?;
+        Some(Self {
+            owner: Entity { account: caller.account, id: caller.unique_id() },
+            id: cookie.id.clone(),
+            everywhere: everywhere(claims),
+            generation: cookie.generation,
+            password_stamp: cookie.password_stamp.clone(),
+            providers: caller.session?.assumers,
+            must_change_password: cookie.must_change_password,
+        })
+    }
+
+    /// Whether the sign-in is unrevoked.
+    pub(crate) fn is_valid(&self, identity: &Identity) -> bool {
+        let has_password = self.owner.id.kind() == Some(UniqueIdKind::Role)
+            || identity
+                .read(&LOGIN_PROFILE, self.owner)
+                .must()
+                .is_some_and(|profile| stamp(profile) == self.password_stamp);
+        has_password
+            && can_sign_in(identity, self.owner)
+            && self.providers.iter().all(|&(account, id)| identity.can_act(Entity { account, id }))
+            && !identity.read_of(&SIGN_OUT, self.owner, &self.id).is_possible()
+            && generation(identity, self.owner, &self.everywhere) <= self.generation
+    }
+
+    /// Limits a session whose password must change. Policies alone limit all other sessions.
+    pub(crate) fn check_may_call(&self, action: &str) -> Result<(), Error> {
+        let is_needed = matches!(action, "iam:ChangePassword" | "iam:GetAccountPasswordPolicy");
+        if self.must_change_password && !is_needed {
+            return Err(refusal(format!("Change your password before you call {action}")));
+        }
+        Ok(())
+    }
+
+    /// The qualifiers with which a write records that it relied on this sign-in.
+    pub(crate) fn relied_on(&self) -> [String; 3] {
+        let owner = self.owner.id;
+        [
+            format!("{SIGNED_IN_BY_PASSWORD}{owner}"),
+            format!("{SIGNED_IN}{owner} {}", self.id),
+            format!("{SIGNED_IN}{owner} {}", self.everywhere),
+        ]
+    }
+}
+
+/// Signing out needs no permission.
+pub(crate) fn sign_out(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    scope: &SignOut,
+) -> Result<Outcome, Error> {
+    ctx.caller.check_can_act(identity)?;
+    let session = ctx.caller.console().filter(|own| own.owner.id == ctx.caller.unique_id());
+    let session = session.ok_or_else(|| refusal("Only a console session can sign out."))?;
+    let qualifier = match scope {
+        SignOut::ThisSession => &session.id,
+        SignOut::Everywhere => &session.everywhere,
+    };
+    let mut writes = Writes::new(session.owner.account);
+    prune(&mut writes, identity, &SIGN_OUT, session.owner, ctx.now);
+    // The caller's generation is at least the stored one, so the value grows with any clock.
+    let number = ctx.now.ms().max(session.generation.saturating_add(1));
+    writes.put_of(&SIGN_OUT, session.owner.id, qualifier, &v1::Number { number });
+    Ok(Outcome::written(writes, Reply::Done))
+}
+
+/// Starts a cookie with a new id.
+pub(super) fn begin(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    owner: Entity,
+    claims: v1::SessionClaims,
+) -> v1::ConsoleCookie {
+    v1::ConsoleCookie {
+        id: ctx.entropy.text("console-session-id", UniqueId::BASE32, 32),
+        generation: generation(identity, owner, &everywhere(&claims)),
+        signed_in: Some(claims),
+        active_ms: ctx.now.ms(),
+        ..Default::default()
+    }
+}
+
+pub(super) fn seal(
+    keys: &KeyRing,
+    entropy: &Entropy,
+    cookie: &v1::ConsoleCookie,
+) -> Result<Secret<String>, Error> {
+    let sealed = Purpose::Session.seal(keys, entropy, cookie)?;
+    if sealed.expose().len() > COOKIE_BYTES_MAX {
+        return Err(refusal(format!(
+            "The session exceeds the cookie limit of {COOKIE_BYTES_MAX} bytes. Send fewer tags."
+        )));
+    }
+    Ok(sealed)
+}
+
+/// Returns the caller for one of a cookie's claims, if it can act.
+pub(super) fn caller(
+    identity: &Identity,
+    cookie: &v1::ConsoleCookie,
+    claims: &v1::SessionClaims,
+    now: Timestamp,
+) -> Option<Caller> {
+    let mut caller = read_claims(claims).filter(|_| now.ms() < claims.expires_ms)?;
+    caller.session.as_mut()?.console = Some(Box::new(ConsoleSession::of(cookie)?));
+    caller.check_can_act(identity).ok().map(|()| caller)
+}
+
+pub(super) fn role_claims(
+    keys: &KeyRing,
+    token: &str,
+    key_id: &str,
+    now: Timestamp,
+) -> Result<v1::SessionClaims, Error> {
+    let claims = open_claims(keys, token, key_id, now);
+    let claims = claims.map_err(|_| Error::InvalidClientTokenId)?;
+    Ok(v1::SessionClaims { secret_access_key: Vec::new(), ..claims })
+}
+
+pub(super) fn can_sign_in(identity: &Identity, owner: Entity) -> bool {
+    owner.id == UniqueId::root(owner.account) || identity.can_act(owner)
+}
+
+/// Returns the owner's login profile if it is uncontested and has this password.
+pub(super) fn matching_profile(
+    identity: &Identity,
+    keys: &KeyRing,
+    owner: Entity,
+    password: &Password,
+) -> Option<v1::LoginProfile> {
+    let profile = identity.read(&LOGIN_PROFILE, owner).must()?.clone();
+    let hash = password.hash(owner.id);
+    password::is(keys, (owner.account, owner.id), profile.hash.as_ref(), &hash).then_some(profile)
+}
+
+/// Identifies one version of a login profile. It hashes ciphertext, so it reveals no password.
+pub(super) fn stamp(profile: &v1::LoginProfile) -> Vec<u8> {
+    Sha256::digest(profile.encode_to_vec()).to_vec()
+}
+
+/// Returns when a user's password expires. AWS: the root user's password never does.
+pub(super) fn password_expiry(identity: &Identity, user: Entity) -> Option<Timestamp> {
+    let days = Rules::of(identity, user.account).max_age_days()?;
+    let changed = Timestamp::from_ms(identity.read(&LOGIN_PROFILE, user).must()?.changed_ms);
+    (user.id.kind() == Some(UniqueIdKind::User)).then(|| changed.plus_ms(u64::from(days) * DAY_MS))
+}
+
+/// Federated subjects share their role, so the provider and session name distinguish them.
+fn everywhere(claims: &v1::SessionClaims) -> String {
+    fingerprint(&format!("{} {}", claims.assumed_by, claims.session_name))
+}
+
+fn generation(identity: &Identity, owner: Entity, everywhere: &str) -> u64 {
+    let sides = identity.read_of(&SIGN_OUT, owner, everywhere);
+    sides.may().map(|side| side.number).max().unwrap_or(0)
+}
+
+fn display_name(identity: &Identity, caller: &Caller) -> String {
+    let Some(entity) = caller.entity() else { return "Root user".to_owned() };
+    let name = identity.face(entity).name;
+    match caller.session.as_ref().filter(|session| !session.name.is_empty()) {
+        Some(session) => format!("{name}/{}", session.name),
+        None => name,
+    }
+}
