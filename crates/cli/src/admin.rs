@@ -5,7 +5,10 @@
 //! **Must not know:** what a node does with it.
 
 use http::{Request, Response};
-use rpc::v1::{cluster_client::ClusterClient, propagation_client::PropagationClient};
+use rpc::v1::{
+    cluster_client::ClusterClient, console_client::ConsoleClient,
+    propagation_client::PropagationClient,
+};
 use tonic::body::Body;
 use tower::{ServiceExt as _, util::BoxCloneService};
 use wire::v1::{self, compare_tokens_reply::Order};
@@ -101,7 +104,14 @@ pub(crate) async fn account(
     environment: &Environment,
     output: &mut Output<'_>,
 ) -> Result<Exit, Error> {
-    let arguments::Account::Create { account_id, admin } = command;
+    let (account_id, admin) = match command {
+        arguments::Account::Create { account_id, admin } => (account_id, admin),
+        arguments::Account::RootLink { account_id, reset_mfa, admin } => {
+            let message =
+                v1::CreateRootLinkRequest { account_id: account_id.to_string(), reset_mfa };
+            return root_link(message, &admin, environment, output).await;
+        }
+    };
     let message = v1::CreateAccountRequest { account_id: account_id.to_string() };
     let reply = client(&admin, environment, None).await?.create_account(request(message)).await;
     let reply = reply.map_err(Error::Refused)?.into_inner();
@@ -109,6 +119,21 @@ pub(crate) async fn account(
         "AWS_ACCESS_KEY_ID={}\nAWS_SECRET_ACCESS_KEY={}\n",
         reply.access_key_id, reply.secret_access_key
     ))?;
+    Ok(Exit::Ok)
+}
+
+async fn root_link(
+    message: v1::CreateRootLinkRequest,
+    admin: &Admin,
+    environment: &Environment,
+    output: &mut Output<'_>,
+) -> Result<Exit, Error> {
+    let mut client = ConsoleClient::new(caller(admin, environment, None).await?);
+    let link =
+        client.create_root_link(request(message)).await.map_err(Error::Refused)?.into_inner();
+    output.result(&format!("{}\n", link.url))?;
+    let expires = model::Timestamp::from_ms(link.expires_ms);
+    output.progress(&format!("the link works once, until {expires}\n"))?;
     Ok(Exit::Ok)
 }
 

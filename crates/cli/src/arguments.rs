@@ -378,6 +378,18 @@ pub enum Account {
         #[command(flatten)]
         admin: Admin,
     },
+    /// Print a one-time link that sets the root user's e-mail address and console password.
+    RootLink {
+        /// The 12-digit account id.
+        #[arg(value_parser = parse_account)]
+        account_id: AccountId,
+        /// Also deactivate the root user's MFA devices when the link is used.
+        #[arg(long)]
+        reset_mfa: bool,
+        /// Connection and authentication options.
+        #[command(flatten)]
+        admin: Admin,
+    },
 }
 
 /// `writ node`.

@@ -17,6 +17,20 @@ const TEMPLATES: &[(&str, &str)] = embed! { "templates":
     "error.html",
     "layout.html",
     "public.html",
+    "signin/choose_role.html",
+    "signin/credentials.html",
+    "signin/expiry.html",
+    "signin/menu.html",
+    "signin/mfa.html",
+    "signin/oidc.html",
+    "signin/passkey.html",
+    "signin/password.html",
+    "signin/root.html",
+    "signin/root_setup.html",
+    "signin/second_factor.html",
+    "signin/switch_role.html",
+    "signin/totp.html",
+    "signin/user.html",
     "ui.html",
 };
 
@@ -24,6 +38,7 @@ const ASSETS: &[(&str, &str)] = embed! { "assets":
     "console.css",
     "console.js",
     "icon.svg",
+    "passkey.js",
 };
 
 /// The templates. Each is compiled on first use.

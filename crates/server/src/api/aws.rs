@@ -385,7 +385,7 @@ pub(super) fn body_error(error: BodyError, limits: BodyLimits) -> ApiError {
 }
 
 /// As much of the user agent as conditions see.
-fn user_agent(parts: &Parts) -> String {
+pub(super) fn user_agent(parts: &Parts) -> String {
     let agent = text(parts, header::USER_AGENT.as_str()).unwrap_or_default();
     agent.get(..USER_AGENT_BYTES_MAX).unwrap_or(agent).to_owned()
 }

@@ -17,6 +17,7 @@ mod changes;
 pub(crate) mod check_messages;
 mod cluster;
 mod conflicts;
+mod console;
 pub(crate) mod discovery;
 mod explanation;
 mod health;

@@ -21,7 +21,7 @@ use crate::{
 
 /// This node's federation settings and its cache of providers' keys.
 pub struct Federation {
-    verifier: Verifier,
+    pub(crate) verifier: Verifier,
     /// An accepted recipient of SAML assertions, besides AWS's sign-in URLs.
     saml_endpoint: Option<String>,
     /// The base URL of the tokens that this cluster issues.

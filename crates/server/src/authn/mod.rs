@@ -8,3 +8,4 @@ mod refusal;
 pub mod saml;
 pub mod sigv4;
 pub mod throttle;
+pub mod webauthn;

@@ -7,6 +7,7 @@
 //!
 //! **Must not know:** client ids, trust policies.
 
+pub(crate) mod code_flow;
 mod fetch;
 mod jwt;
 mod tls;
@@ -53,6 +54,8 @@ const ISSUERS_MAX: usize = 1_000;
 const ASKS_MAX: usize = 64;
 /// Those of one account.
 const ASKS_PER_ACCOUNT_MAX: usize = 4;
+/// Concurrent requests to providers for one account's console sign-ins.
+const SIGN_INS_PER_ACCOUNT_MAX: usize = 16;
 /// The limit on an issuer's text in a log line.
 const LOGGED_CHARS_MAX: usize = 300;
 
@@ -153,6 +156,8 @@ pub struct Verifier {
     asks: Semaphore,
     /// What each account has of them.
     account_asks: Arc<Shares<AccountId>>,
+    /// The requests of console sign-ins, which must not crowd out key fetches.
+    sign_ins: Arc<Shares<AccountId>>,
 }
 
 /// What is known of issuers, by the account that has them as providers and by name: each account
@@ -202,6 +207,7 @@ impl Verifier {
             issuers: Mutex::default(),
             asks: Semaphore::new(ASKS_MAX),
             account_asks: Shares::new(ASKS_PER_ACCOUNT_MAX),
+            sign_ins: Shares::new(SIGN_INS_PER_ACCOUNT_MAX),
         })
     }
 

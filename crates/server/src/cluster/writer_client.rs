@@ -71,6 +71,15 @@ impl WriterClient {
         })
     }
 
+    /// Returns a lazy connection to each other active writer, the connected writers first.
+    pub(crate) fn active_channels(&self, cluster: &Cluster) -> Vec<(Writer, Channel)> {
+        let (_epoch, writers) = self.others(cluster).unwrap_or_default();
+        let active = writers.into_iter().filter(|(_, state)| *state == NodeState::Active);
+        active
+            .filter_map(|(writer, _)| Some((writer.clone(), self.channel(cluster, &writer).ok()?)))
+            .collect()
+    }
+
     /// Drops the connections to all others.
     pub fn keep(&self, is_kept: impl Fn(&Writer) -> bool) {
         self.channels().retain(|known, _| is_kept(known));

@@ -127,8 +127,8 @@ pub async fn run(arguments: DevArguments, mut show: impl FnMut(&str)) -> Result<
         _ = terminate.recv() => None,
     };
     let result = match result {
-        Some(Ok(account)) => {
-            show(&layout.greeting(&account));
+        Some(Ok(greeting)) => {
+            show(&greeting);
             tokio::select! {
                 () = child::watch(&mut children) => {}
                 _ = interrupt.recv() => {}
@@ -144,11 +144,12 @@ pub async fn run(arguments: DevArguments, mut show: impl FnMut(&str)) -> Result<
     result
 }
 
+/// Starts the cluster, and returns the text to show.
 async fn start(
     layout: &Layout,
     account_id: AccountId,
     children: &mut Vec<Child>,
-) -> Result<Account, DevError> {
+) -> Result<String, DevError> {
     let resumed = layout.resumed();
     for place in layout.places() {
         let mut token = None;
@@ -181,8 +182,9 @@ async fn start(
     };
     operator::wait_for_everyone(layout).await?;
     let pids: Vec<u32> = children.iter().filter_map(Child::pid).collect();
-    layout.publish(&account, &pids)?;
-    Ok(account)
+    let root_link = operator::root_link(layout, &account).await?;
+    layout.publish(&account, &pids, root_link.as_deref())?;
+    Ok(layout.greeting(&account, root_link.as_deref()))
 }
 
 /// One node's place in the cluster.

@@ -8,7 +8,9 @@ use std::{net::SocketAddr, path::PathBuf};
 use clap::Args;
 use model::Secret;
 
-use super::{AuditFlags, BackupFlags, Cidr, Config, LogFormat, Role, SigningKeyFlags};
+use super::{
+    AuditFlags, BackupFlags, Cidr, Config, ConsoleFlags, LogFormat, Role, SigningKeyFlags,
+};
 
 /// The same as flags and environment variables.
 #[derive(Clone, Debug, Default, Args)]
@@ -153,6 +155,9 @@ pub struct Flags {
     /// Scheduled backups.
     #[command(flatten)]
     pub backup: BackupFlags,
+    /// Sign-in to the web console.
+    #[command(flatten)]
+    pub console: ConsoleFlags,
     /// The format of log lines, `human` or `json`.
     #[arg(long, env = "WRIT_LOG_FORMAT")]
     pub log_format: Option<LogFormat>,
@@ -226,6 +231,7 @@ impl Config {
         self.audit.overlay(&flags.audit);
         self.signing_keys.overlay(&flags.signing_keys);
         self.backup.overlay(flags.backup);
+        self.console.overlay(flags.console);
         web_identity.issuer_url = flags.web_identity_issuer_url.or(web_identity.issuer_url.take());
         set(&mut self.log.format, flags.log_format);
         set(&mut self.log.filter, flags.log);

@@ -9,6 +9,7 @@
 mod audit;
 mod backup;
 mod cluster;
+mod console;
 mod flags;
 mod network;
 mod reference;
@@ -24,6 +25,7 @@ use thiserror::Error;
 
 pub use self::audit::{AuditFlags, AuditSettings};
 pub use self::backup::{BackupFlags, BackupSettings};
+pub use self::console::{ConsoleFlags, ConsoleSettings};
 pub use self::signing_keys::{SigningKeyFlags, SigningKeySettings};
 pub use self::telemetry::{Log, LogFormat, Otlp};
 pub use self::{
@@ -270,6 +272,8 @@ pub struct Config {
     pub signing_keys: SigningKeySettings,
     /// Scheduled backups.
     pub backup: BackupSettings,
+    /// Sign-in to the web console.
+    pub console: ConsoleSettings,
     /// Logging.
     pub log: Log,
     /// Tracing.
@@ -298,6 +302,7 @@ impl Default for Config {
             audit: AuditSettings::default(),
             signing_keys: SigningKeySettings::default(),
             backup: BackupSettings::default(),
+            console: ConsoleSettings::default(),
             log: Log::default(),
             otlp: Otlp::default(),
         }
@@ -377,6 +382,8 @@ impl Config {
         } else if !self.audit.are_possible() {
             "`audit.file_every_s`, `audit.digest_every_s` and `audit.keep_days` are at least 1"
         } else if let Some(fault) = self.signing_keys.fault() {
+            fault
+        } else if let Some(fault) = self.console.fault() {
             fault
         } else if let Some(fault) = self.backup.fault(self.node.role) {
             fault

@@ -58,7 +58,7 @@ pub struct Dispatcher {
     cluster: Arc<Cluster>,
     audit: Option<Arc<Audit>>,
     service_uses: Arc<ServiceUses>,
-    federation: Federation,
+    pub(super) federation: Federation,
     throttle: Throttle,
     reports: ReportCache,
 }
@@ -525,7 +525,7 @@ async fn hash_passwords(
     hashed.await.map_err(|_| Stopping.into())
 }
 
-fn refusal_error(refusal: &Refusal, scheme: &str) -> ApiError {
+pub(super) fn refusal_error(refusal: &Refusal, scheme: &str) -> ApiError {
     match refusal {
         Refusal::Identity(error) => aws_api::error_of(error),
         Refusal::NotAWriter { writer } => {

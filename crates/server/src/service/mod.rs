@@ -2,3 +2,4 @@
 //! audit trail.
 
 pub mod dispatch;
+pub mod sign_in;

@@ -6,6 +6,7 @@
 //! **Must not know:** the content of pages.
 
 mod csrf;
+mod forward;
 mod render;
 pub mod routes;
 mod signin;
@@ -34,10 +35,11 @@ use crate::{
         listener::{Client, Handler, Limits},
     },
     audit::Audit,
-    cluster::Cluster,
+    cluster::{Cluster, writer_client::WriterClient},
+    config::Role,
     engine::handle::NotReached,
     observability::metrics,
-    service::dispatch::Dispatcher,
+    service::{dispatch::Dispatcher, sign_in::SignIn},
 };
 
 /// The `aws:RequestedRegion` of console calls. AWS reports this region for IAM.
@@ -53,6 +55,8 @@ pub struct Services {
     pub cluster: Arc<Cluster>,
     /// Executes IAM and STS calls.
     pub dispatcher: Arc<Dispatcher>,
+    /// Signs principals in and checks their sessions.
+    pub sign_in: SignIn,
     /// The audit trail, unless it is turned off.
     pub audit: Option<Arc<Audit>>,
 }
@@ -63,13 +67,19 @@ pub struct Console {
     services: Arc<Services>,
     templates: Arc<Templates>,
     bodies: Arc<Bodies>,
+    writers: Arc<WriterClient>,
 }
 
 impl Console {
     /// Returns the handler.
     pub fn new(services: Services, limits: Limits) -> Self {
         let bodies = Arc::new(Bodies::new(limits.bodies));
-        Self { services: Arc::new(services), templates: Arc::default(), bodies }
+        Self {
+            services: Arc::new(services),
+            templates: Arc::default(),
+            bodies,
+            writers: Arc::default(),
+        }
     }
 
     /// Returns true if the path belongs to the console.
@@ -77,11 +87,22 @@ impl Console {
         path == "/console" || path.starts_with("/console/")
     }
 
+    /// Returns the origin for links to the console.
+    pub(crate) fn origin(&self) -> &str {
+        self.services.sign_in.origin()
+    }
+
     async fn serve(self, client: Client, request: Request<Incoming>) -> render::HttpResponse {
         let (head, body) = request.into_parts();
         let visit =
             Visit::new(self.services.clone(), request_context(&client, &head, REGION), head);
+        let needs_writer = self.services.cluster.local.role == Role::Replica
+            && !visit.head.uri.path().starts_with("/console/assets/");
         match self.read_body(&client, body).await {
+            Ok(body) if needs_writer => self
+                .forward(&visit, &body.bytes)
+                .await
+                .unwrap_or_else(|failure| render::render(&self.templates, &visit, failure.into())),
             Ok(body) => self.respond(visit, &body.bytes).await,
             Err(failure) => render::render(&self.templates, &visit, failure.into()),
         }

@@ -107,6 +107,7 @@ fn with_earlier_writes(visit: &Visit, token: &str) -> Option<String> {
 fn variables(visit: &Visit, csrf_secret: &str, notice: Option<String>, data: Value) -> Value {
     let mut variables = json!({
         "me": principal(visit),
+        "session": visit.session.as_deref().map(super::signin::describe),
         "node": visit.services.cluster.local.node,
         "path": visit.head.uri.path(),
         "form": visit.fields.to_json(),

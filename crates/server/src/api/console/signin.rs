@@ -1,13 +1,128 @@
-//! Console sessions.
+//! The sign-in routes, and the session check of all other routes.
+//!
+//! **Invariants.** A change of principal replaces the CSRF cookie, so a form that was opened as one
+//! principal cannot run as another. A sign-in redirects only within the console.
 
-use identity::Caller;
-use web_console::Response;
+mod federated;
+mod mfa;
+mod password;
+mod session;
 
-use super::{routes::Route, visit::Visit};
+use http::Method;
+use identity::{Caller, console::session::SignedIn};
+use serde_json::{Value, json};
+use web_console::{Cookie, Failure, Response, url};
 
-pub(super) const ROUTES: &[Route] = &[];
+use super::{
+    csrf,
+    routes::{Access, Route},
+    visit::{Visit, failure},
+};
+use crate::service::sign_in::OIDC_CALLBACK;
+
+const SESSION_COOKIE: &str = "writ-session";
+const SIGN_IN: &str = "/console/signin";
+const CHANGE_PASSWORD: &str = "/console/password";
+const SIGN_OUT: &str = "/console/signout";
+
+type Handled = Result<Response, Failure>;
+
+macro_rules! routes {
+    ($($method:ident $path:expr, $access:ident, $handler:path;)*) => {
+        &[$(Route::$method($path, Access::$access, |visit| Box::pin($handler(visit)))),*]
+    };
+}
+
+// Every segment below `/console/signin/` is a possible alias, so other pages are outside it.
+pub(super) const ROUTES: &[Route] = routes! {
+    get SIGN_IN, Public, password::user_form;
+    get "/console/signin/{account}", Public, password::user_form;
+    post SIGN_IN, Public, password::sign_in_user;
+    get "/console/root-signin", Public, password::root_form;
+    post "/console/root-signin", Public, password::sign_in_root;
+    get "/console/root-setup", Public, password::setup_form;
+    post "/console/root-setup", Public, password::set_up_root;
+    get CHANGE_PASSWORD, SignedIn, password::change_form;
+    post CHANGE_PASSWORD, SignedIn, password::change;
+    post "/console/second-factor", Public, mfa::verify;
+    get "/console/mfa", SignedIn, mfa::add_form;
+    post "/console/mfa/totp", SignedIn, mfa::create_totp;
+    post "/console/mfa/totp/enable", SignedIn, mfa::enable_totp;
+    post "/console/mfa/totp/cancel", SignedIn, mfa::cancel_totp;
+    post "/console/mfa/passkey", SignedIn, mfa::add_passkey;
+    post "/console/saml/{account}/{provider}", CrossSite, federated::saml;
+    get "/console/oidc", Public, federated::start_oidc;
+    get OIDC_CALLBACK, Public, federated::finish_oidc;
+    post SIGN_OUT, SignedIn, session::sign_out;
+    get "/console/switch-role", SignedIn, session::switch_form;
+    post "/console/switch-role", SignedIn, session::switch_role;
+    post "/console/switch-back", SignedIn, session::switch_back;
+};
 
 /// Returns the signed-in principal, or the response that leads to sign-in.
-pub(super) async fn identify(_visit: &mut Visit) -> Result<Caller, Response> {
-    Err(Response::redirect("/console/signin"))
+pub(super) async fn identify(visit: &mut Visit) -> Result<Caller, Response> {
+    let target = visit.head.uri.path_and_query().filter(|_| visit.head.method == Method::GET);
+    let next = target.map(|it| it.as_str()).filter(|it| *it != "/console/").unwrap_or_default();
+    let redirect = |path| Response::redirect(url(path, &[("next", next)]));
+    let cookie = visit.cookie(SESSION_COOKIE).ok_or_else(|| redirect(SIGN_IN))?;
+    let Some(session) = visit.services.sign_in.authenticate(&cookie).await.map_err(failure)? else {
+        // The cookie stays: it may be valid at a node that has a write which this node lacks.
+        return Err(redirect(SIGN_IN).with_notice("Your session has ended. Sign in again."));
+    };
+    let is_exempt = [CHANGE_PASSWORD, SIGN_OUT].contains(&visit.head.uri.path());
+    if session.must_change_password && !is_exempt {
+        return Err(redirect(CHANGE_PASSWORD));
+    }
+    // A script's background request is not activity.
+    if let Some(renewed) = &session.renewed_cookie
+        && visit.header("sec-fetch-dest") != Some("empty")
+    {
+        let value = renewed.expose().clone();
+        visit.set_cookies.push(Cookie { name: SESSION_COOKIE, value, max_age_s: None });
+    }
+    Ok(visit.session.insert(Box::new(session)).caller.clone())
+}
+
+/// Describes the session. Templates read the result as `session`.
+pub(super) fn describe(session: &SignedIn) -> Value {
+    json!({
+        "switched_from": session.switched_from,
+        "must_change_password": session.must_change_password,
+        "password_expires_in_days": session.password_expires_in_days,
+    })
+}
+
+fn current(visit: &Visit) -> Result<&SignedIn, Failure> {
+    visit.session.as_deref().ok_or_else(|| Failure::new(403, "Sign in first."))
+}
+
+/// Sets a new session cookie, and continues to the page that the user asked for.
+fn enter(visit: &Visit, cookie: &str) -> Response {
+    let next = visit.fields.get("next");
+    let is_local = next.starts_with("/console/") && next.bytes().all(|b| b.is_ascii_graphic());
+    with_session(Response::redirect(if is_local { next } else { "/console/" }), cookie)
+}
+
+fn with_session(response: Response, cookie: &str) -> Response {
+    response.with_cookie(SESSION_COOKIE, cookie).with_cookie(csrf::COOKIE, "")
+}
+
+fn page(template: &'static str) -> Response {
+    Response::page(template, json!({}))
+}
+
+/// Runs a form's action, and shows the form again if the action fails.
+async fn submit(form: Response, action: impl Future<Output = Handled>) -> Handled {
+    Ok(action.await.unwrap_or_else(|failure| form.with_failure(&failure)))
+}
+
+/// Attributes a failure to a form field, unless it concerns permissions or the node.
+fn in_field(field: &str, failure: Failure) -> Failure {
+    let is_general = failure.code == "AccessDenied" || failure.status >= 429;
+    let sentence = format!("{}.", failure.message.trim_end_matches('.'));
+    if is_general { failure } else { Failure::in_field(field, sentence) }
+}
+
+fn refused(error: identity::Error) -> Failure {
+    failure(aws_api::error_of(&error))
 }

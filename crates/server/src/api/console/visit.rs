@@ -7,7 +7,7 @@ use aws_api::{
     protocol::{form::Form, json::Format},
 };
 use http::{header, request::Parts};
-use identity::{Caller, RequestContext};
+use identity::{Caller, RequestContext, console::session::SignedIn};
 use serde_json::Value;
 use web_console::{Cookie, Failure, Fields};
 
@@ -30,6 +30,8 @@ pub struct Visit {
     pub context: RequestContext,
     /// The signed-in principal, on a route that needs a session.
     pub caller: Option<Caller>,
+    /// The session of `caller`.
+    pub session: Option<Box<SignedIn>>,
     /// Cookies to set with any response, such as a renewed session.
     pub set_cookies: Vec<Cookie>,
     /// True if this node lacks one of the browser's writes.
@@ -49,7 +51,16 @@ pub struct Called {
 impl Visit {
     pub(super) fn new(services: Arc<Services>, context: RequestContext, head: Parts) -> Self {
         let (fields, set_cookies) = (Fields::default(), Vec::new());
-        Self { services, head, fields, context, caller: None, set_cookies, behind: false }
+        Self {
+            services,
+            head,
+            fields,
+            context,
+            caller: None,
+            session: None,
+            set_cookies,
+            behind: false,
+        }
     }
 
     /// Returns the signed-in principal.

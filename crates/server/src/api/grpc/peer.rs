@@ -161,11 +161,16 @@ impl Peers {
 
     /// The member that asks.
     fn check_member<T>(&self, request: &Request<T>) -> Result<RosterEntry, Status> {
-        let no_member = || Status::unauthenticated("this call needs a node's certificate");
-        let fingerprint = peer::fingerprint(request).ok_or_else(no_member)?;
-        let member = self.guard.cluster.member(&fingerprint).map_err(stopping)?;
-        member.filter(|entry| entry.state != NodeState::Removed).ok_or_else(no_member)
+        member(&self.guard, request)
     }
+}
+
+/// Returns the calling node, if it is a member.
+pub(super) fn member<T>(guard: &Guard, request: &Request<T>) -> Result<RosterEntry, Status> {
+    let no_member = || Status::unauthenticated("this call needs a node's certificate");
+    let fingerprint = peer::fingerprint(request).ok_or_else(no_member)?;
+    let member = guard.cluster.member(&fingerprint).map_err(stopping)?;
+    member.filter(|entry| entry.state != NodeState::Removed).ok_or_else(no_member)
 }
 
 fn queue_full() -> Status {

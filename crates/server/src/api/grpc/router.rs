@@ -8,7 +8,7 @@ use rpc::{
     v1::{
         access_server::AccessServer, authorization_server::AuthorizationServer,
         backup_server::BackupServer, cluster_server::ClusterServer,
-        conflicts_server::ConflictsServer, peer_server::PeerServer,
+        conflicts_server::ConflictsServer, console_server::ConsoleServer, peer_server::PeerServer,
         propagation_server::PropagationServer, reads_server::ReadsServer,
         replication_server::ReplicationServer,
     },
@@ -18,9 +18,10 @@ use tonic::{Request, Status, service::interceptor::InterceptedService, transport
 
 use super::{
     AccessQuestions, Authorizations, Clusters, ConflictInbox, Guard, Joins, Peers, Propagations,
-    ReadCalls, backup::Backups, listener,
+    ReadCalls, backup::Backups, console::ConsoleCalls, listener,
 };
 use crate::{
+    api::console::Console,
     authn::sigv4::Authenticator,
     authz::checks::Checks,
     cluster::{backup, discovery::Discovery, raft_peers, streams::Streams},
@@ -47,6 +48,7 @@ pub(crate) struct Router {
     pub(crate) discovery: Option<Arc<Discovery>>,
     pub(crate) kek: Option<Arc<KeyEncryptionKey>>,
     pub(crate) backups: Option<backup::Source>,
+    pub(crate) console: Console,
 }
 
 /// Serves until shutdown.
@@ -56,8 +58,18 @@ pub(crate) async fn serve(
     connections_max: usize,
     mut stop: Stop,
 ) -> Result<(), Error> {
-    let Router { guard, peer, authenticator, dispatcher, checks, tls, discovery, kek, backups } =
-        router;
+    let Router {
+        guard,
+        peer,
+        authenticator,
+        dispatcher,
+        checks,
+        tls,
+        discovery,
+        kek,
+        backups,
+        console,
+    } = router;
     let cluster = &guard.cluster;
     let peers = raft_peers(cluster);
     let own = || Arc::clone(&guard);
@@ -86,6 +98,7 @@ pub(crate) async fn serve(
         .add_service(known(ClusterServer::new(Clusters::new(own(), tls))))
         .add_service(known(BackupServer::new(Backups::new(own(), backups))))
         .add_service(known(ConflictsServer::new(ConflictInbox::new(own()))))
+        .add_service(known(ConsoleServer::new(ConsoleCalls { guard: own(), console })))
         .add_service(known(ReadsServer::new(ReadCalls::new(own(), dispatcher))));
     let open =
         cluster.core.metrics().connections.get_or_create_owned(&Listener { listener: "grpc" });

@@ -95,6 +95,12 @@ impl HttpsUrl {
         Some(Self { uri: url.as_str().parse().ok()?, url })
     }
 
+    /// Returns the URL with more query parameters.
+    pub(super) fn with_query(mut self, parameters: &[(&str, &str)]) -> String {
+        self.url.query_pairs_mut().extend_pairs(parameters);
+        self.url.into()
+    }
+
     async fn resolve(&self) -> io::Result<Vec<SocketAddr>> {
         let port = self.url.port().unwrap_or(443);
         Ok(tokio::net::lookup_host((host(&self.uri), port)).await?.collect())
@@ -129,10 +135,15 @@ impl Fetcher {
 
     /// Fetches the document at a URL.
     pub(super) async fn get(&self, url: &HttpsUrl) -> Result<Document, FetchError> {
-        timeout(FETCH_WITHIN, self.fetch(url)).await.map_err(|_| FetchError::Late)?
+        timeout(FETCH_WITHIN, self.fetch(url, None)).await.map_err(|_| FetchError::Late)?
     }
 
-    async fn fetch(&self, url: &HttpsUrl) -> Result<Document, FetchError> {
+    /// Posts a URL-encoded form, and returns the response.
+    pub(super) async fn post(&self, url: &HttpsUrl, form: String) -> Result<Document, FetchError> {
+        timeout(FETCH_WITHIN, self.fetch(url, Some(form))).await.map_err(|_| FetchError::Late)?
+    }
+
+    async fn fetch(&self, url: &HttpsUrl, form: Option<String>) -> Result<Document, FetchError> {
         let proxy = self.proxies.intercept(&url.uri);
         let tls_proxy = proxy.as_ref().map(Intercept::uri);
         let tls_proxy = tls_proxy.filter(|uri| uri.scheme_str() == Some("https")).map(host);
@@ -149,7 +160,14 @@ impl Fetcher {
             Some(proxy) => client.proxy(self.checked_proxy(url, proxy).await?),
             None => client.no_proxy().dns_resolver(self.checked_addresses(url).await?),
         };
-        let request = client.build()?.get(url.url.clone());
+        let (client, url) = (client.build()?, url.url.clone());
+        let request = match form {
+            None => client.get(url),
+            Some(form) => client
+                .post(url)
+                .header(header::CONTENT_TYPE, "application/x-www-form-urlencoded")
+                .body(form),
+        };
         let mut response = request.header(header::ACCEPT, "application/json").send().await?;
         if response.status() != StatusCode::OK {
             return Err(FetchError::Status(response.status()));

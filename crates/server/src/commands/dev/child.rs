@@ -47,9 +47,15 @@ pub(super) fn spawn(
         let name = name.to_string_lossy().into_owned();
         // What all nodes may have alike.
         let kept = ["WRIT_LOG", "WRIT_LOG_FORMAT", "WRIT_OTLP_ENDPOINT"].contains(&name.as_str())
-            || ["WRIT_WEB_IDENTITY_", "WRIT_AUDIT_", "WRIT_QUOTAS", "WRIT_CHECKS_"]
-                .iter()
-                .any(|kept| name.starts_with(kept));
+            || [
+                "WRIT_WEB_IDENTITY_",
+                "WRIT_AUDIT_",
+                "WRIT_CONSOLE_",
+                "WRIT_QUOTAS",
+                "WRIT_CHECKS_",
+            ]
+            .iter()
+            .any(|kept| name.starts_with(kept));
         if name.starts_with("WRIT_") && !kept {
             command.env_remove(name);
         }

@@ -149,7 +149,12 @@ impl Layout {
     }
 
     /// Tells others: `context.toml` and `env`, then `dev.json`.
-    pub(super) fn publish(&self, account: &Account, pids: &[u32]) -> Result<(), DevError> {
+    pub(super) fn publish(
+        &self,
+        account: &Account,
+        pids: &[u32],
+        root_link: Option<&str>,
+    ) -> Result<(), DevError> {
         let mut nodes = Vec::new();
         let mut context = Vec::new();
         let mut ca_pem = String::new();
@@ -179,6 +184,7 @@ impl Layout {
         let mut result = account_json(account);
         if let Some(fields) = result.as_object_mut() {
             fields.insert("nodes".to_owned(), Value::Array(nodes));
+            fields.insert("root_link".to_owned(), root_link.into());
         }
         Ok(data_dir::write(&self.directory, RESULT_FILE, format!("{result:#}\n").as_bytes())?)
     }
@@ -193,8 +199,8 @@ impl Layout {
         }
     }
 
-    /// What people want to know once it runs.
-    pub(super) fn greeting(&self, account: &Account) -> String {
+    /// Returns the addresses and credentials to print once the cluster runs.
+    pub(super) fn greeting(&self, account: &Account, root_link: Option<&str>) -> String {
         let mut text = String::new();
         let mut line = |line: std::fmt::Arguments<'_>| {
             writeln!(text, "{line}").expect("a String takes any text");
@@ -205,6 +211,14 @@ impl Layout {
             line(format_args!("node {:2}  {role:7}  http://{aws}  grpc {grpc}", place.number));
         }
         line(format_args!("\n{}", self.exports(account)));
+        // These lines are shell comments, so users can paste them together with the exports.
+        if let Some(first) = self.places.first() {
+            let url = with_host_name(&format!("http://{}/console/", self.address(first, 0)));
+            line(format_args!("# Web console: {url}"));
+        }
+        if let Some(link) = root_link {
+            line(format_args!("# Set the root e-mail address and password, once:\n# {link}"));
+        }
         text
     }
 
@@ -240,6 +254,11 @@ impl Layout {
     fn damaged(&self, name: &str, why: String) -> DevError {
         DevError::Damaged { path: self.directory.join(name), why }
     }
+}
+
+/// Replaces the loopback address in a URL, because passkeys need a host name.
+pub(super) fn with_host_name(url: &str) -> String {
+    url.replacen("//127.0.0.1:", "//localhost:", 1)
 }
 
 fn account_json(account: &Account) -> Value {

@@ -7,12 +7,18 @@ use std::time::Duration;
 use model::{AccountId, Secret};
 use rpc::{
     client::{ServerName, Target, Trust, connect},
-    v1::{cluster_client::ClusterClient, propagation_client::PropagationClient},
+    v1::{
+        cluster_client::ClusterClient, console_client::ConsoleClient,
+        propagation_client::PropagationClient,
+    },
 };
 use tonic::{Request, Status, transport::Channel};
 use wire::v1::{self, WaitRequest, wait_event::Event, wait_outcome::Result as WaitResult};
 
-use super::{Account, DevError, layout::Layout};
+use super::{
+    Account, DevError,
+    layout::{Layout, with_host_name},
+};
 
 const CALL_WITHIN: Duration = Duration::from_secs(30);
 
@@ -76,6 +82,19 @@ pub(super) async fn create_account(
         access_key_id: reply.access_key_id,
         secret_access_key: Secret::new(reply.secret_access_key),
     })
+}
+
+/// Returns a link that sets the root user's console password, unless the root user has one.
+pub(super) async fn root_link(
+    layout: &Layout,
+    account: &Account,
+) -> Result<Option<String>, DevError> {
+    let message =
+        v1::CreateRootLinkRequest { account_id: account.account_id.clone(), reset_mfa: false };
+    let mut client = ConsoleClient::new(channel(layout).await?);
+    let link = client.create_root_link(request(message)).await;
+    let link = link.map_err(refused("cannot create the root link"))?.into_inner();
+    Ok((!link.has_password).then(|| with_host_name(&link.url)))
 }
 
 /// Until every node has what the first one has: the account's key works everywhere then.

@@ -72,17 +72,18 @@ impl Listeners {
         stop: &Stop,
     ) -> Clients {
         let services = Services::start(tasks, started, federation, config, stop);
-        let router = services.grpc(config, self.transport.certificate.clone());
+        let limits = http_limits(config, self.budget.aws);
+        let console = services.console(config, limits);
+        let router = services.grpc(config, console.clone(), self.transport.certificate.clone());
         let grpc = router::serve(self.grpc, router, self.budget.grpc, stop.clone());
         tasks.spawn("gRPC listener", async { grpc.await.map_err(ServerError::Grpc) });
 
         if let Some(certificate) = self.transport.certificate.clone() {
             tasks.spawn("TLS certificate", done(certificate.watch(stop.clone())));
         }
-        let limits = http_limits(config, self.budget.aws);
         let connections = &services.started.metrics.connections;
         let open = connections.get_or_create_owned(&Listener { listener: "aws" });
-        let routes = Arc::new(services.http(limits));
+        let routes = Arc::new(services.http(limits, console));
         let (stopper, stop) = shutdown::pair();
         let aws = listener::serve_over(self.transport, self.aws, routes, limits, open, stop);
         Clients { stopper, task: tokio::spawn(aws) }

@@ -26,7 +26,7 @@ use crate::{
     crypto::{pki::KeyEncryptionKey, server_certificate::ServerCertificate},
     observability::metrics::Metrics,
     runtime::{shutdown::Stop, supervisor::Supervisor},
-    service::dispatch::Dispatcher,
+    service::{dispatch::Dispatcher, sign_in::SignIn},
     usage::{
         key_uses::{self, KeyUses},
         service_uses::{self, ServiceUses},
@@ -83,7 +83,24 @@ impl Services {
         Self { started, keys, authenticator, dispatcher, guard, checks }
     }
 
-    pub(super) fn grpc(&self, config: &Config, tls: Option<Arc<ServerCertificate>>) -> Router {
+    /// Both listeners serve the console, because read replicas forward its requests over gRPC.
+    pub(super) fn console(&self, config: &Config, limits: Limits) -> Console {
+        let (Started { cluster, audit, .. }, dispatcher) = (&self.started, &self.dispatcher);
+        let console = console::Services {
+            cluster: cluster.clone(),
+            dispatcher: dispatcher.clone(),
+            sign_in: SignIn::new(cluster.clone(), dispatcher.clone(), audit.clone(), config),
+            audit: audit.clone(),
+        };
+        Console::new(console, limits)
+    }
+
+    pub(super) fn grpc(
+        &self,
+        config: &Config,
+        console: Console,
+        tls: Option<Arc<ServerCertificate>>,
+    ) -> Router {
         let Started { cluster, kek, discovery, store, .. } = &self.started;
         let source = |kek| backup::Source { cluster: cluster.clone(), store: store.clone(), kek };
         Router {
@@ -97,22 +114,18 @@ impl Services {
             dispatcher: self.dispatcher.clone(),
             checks: self.checks.clone(),
             tls,
+            console,
             discovery: discovery.clone(),
             backups: kek.clone().map(source),
             kek: kek.clone(),
         }
     }
 
-    pub(super) fn http(&self, limits: Limits) -> Routes {
+    pub(super) fn http(&self, limits: Limits, console: Console) -> Routes {
         let Self { authenticator, dispatcher, guard, checks, .. } = self;
         let Started { cluster, audit, metrics, .. } = &self.started;
         let core = &cluster.core;
         let callers = Arc::new(Callers::new(core.clone(), authenticator.clone(), limits.bodies));
-        let console = console::Services {
-            cluster: cluster.clone(),
-            dispatcher: dispatcher.clone(),
-            audit: audit.clone(),
-        };
         Routes {
             aws: AwsHttp::new(
                 core.clone(),
@@ -121,7 +134,7 @@ impl Services {
                 authenticator.clone(),
                 limits,
             ),
-            console: Console::new(console, limits),
+            console,
             checks: ChecksHttp {
                 callers,
                 checks: checks.clone(),

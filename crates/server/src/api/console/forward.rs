@@ -1,0 +1,98 @@
+//! Serves the console at a read replica by forwarding each request to a writer.
+//!
+//! **Invariants.** The replica gets no key, so it cannot open or forge a cookie. It sends a request
+//! to one writer only, so a failure never repeats a change.
+
+use std::time::Duration;
+
+use http::HeaderMap;
+use http_body_util::{BodyExt as _, Full};
+use identity::RequestContext;
+use rpc::v1::{console_client::ConsoleClient, peer_client::PeerClient};
+use tokio::time::timeout;
+use tonic::transport::Channel;
+use web_console::Failure;
+use wire::v1;
+
+use super::{Console, REGION, render::HttpResponse, visit::Visit};
+use crate::api::aws::user_agent;
+
+/// The time that a writer has to show that it serves.
+const PROBE_WITHIN: Duration = Duration::from_secs(3);
+const RESPONSE_WITHIN: Duration = Duration::from_secs(60);
+/// The credential report of 100,000 users fits.
+const RESPONSE_BYTES_MAX: usize = 64 << 20;
+
+impl Console {
+    /// Runs at the replica.
+    pub(super) async fn forward(
+        &self,
+        visit: &Visit,
+        body: &[u8],
+    ) -> Result<HttpResponse, Failure> {
+        let channel = self.serving_writer().await.ok_or_else(|| {
+            Failure::new(503, "The console needs a writer, and this read replica cannot reach one.")
+        })?;
+        let request = v1::ConsoleRequest {
+            method: visit.head.method.to_string(),
+            target: visit.head.uri.to_string(),
+            headers: encode(&visit.head.headers),
+            body: body.to_vec(),
+            source_ip: visit.context.source_ip.map(|ip| ip.to_string()).unwrap_or_default(),
+            secure: visit.context.secure_transport,
+        };
+        let mut client = ConsoleClient::new(channel).max_decoding_message_size(RESPONSE_BYTES_MAX);
+        let lost = || {
+            Failure::new(503, "The writer did not answer. It may have made the requested change.")
+        };
+        let reply = timeout(RESPONSE_WITHIN, client.forward(request)).await.map_err(|_| lost())?;
+        if reply.as_ref().is_err_and(|status| status.code() == tonic::Code::Unimplemented) {
+            return Err(Failure::new(503, "The console is available once all nodes are upgraded."));
+        }
+        let v1::ConsoleResponse { status, headers, body } = reply.map_err(|_| lost())?.into_inner();
+        let response = http::Response::builder().status(u16::try_from(status).unwrap_or(0));
+        let response = headers.into_iter().fold(response, |it, one| it.header(one.name, one.value));
+        response.body(Full::from(body)).map_err(|_| lost())
+    }
+
+    /// Runs at the writer. Returns `None` if the request is not valid HTTP.
+    pub(crate) async fn serve_forwarded(
+        self,
+        request: v1::ConsoleRequest,
+    ) -> Option<v1::ConsoleResponse> {
+        let v1::ConsoleRequest { method, target, headers, body, source_ip, secure } = request;
+        let head = http::Request::builder().method(method.as_str()).uri(target);
+        let head = headers.into_iter().fold(head, |it, one| it.header(one.name, one.value));
+        let (head, ()) = head.body(()).ok()?.into_parts();
+        let context = RequestContext {
+            source_ip: source_ip.parse().ok(),
+            secure_transport: secure,
+            region: REGION.to_owned(),
+            user_agent: user_agent(&head),
+        };
+        let visit = Visit::new(self.services.clone(), context, head);
+        let (head, body) = self.respond(visit, &body).await.into_parts();
+        Some(v1::ConsoleResponse {
+            status: head.status.as_u16().into(),
+            headers: encode(&head.headers),
+            body: body.collect().await.ok()?.to_bytes().into(),
+        })
+    }
+
+    async fn serving_writer(&self) -> Option<Channel> {
+        for (writer, channel) in self.writers.active_channels(&self.services.cluster) {
+            // Only a serving node answers `Members`.
+            let mut peer = PeerClient::new(channel.clone());
+            if let Ok(Ok(_)) = timeout(PROBE_WITHIN, peer.members(v1::MembersRequest {})).await {
+                return Some(channel);
+            }
+            self.writers.keep(|other| *other != writer);
+        }
+        None
+    }
+}
+
+fn encode(headers: &HeaderMap) -> Vec<v1::ConsoleHeader> {
+    let headers = headers.iter().map(|(name, value)| (name.to_string(), value.as_bytes().to_vec()));
+    headers.map(|(name, value)| v1::ConsoleHeader { name, value }).collect()
+}

@@ -1,0 +1,151 @@
+//! The second-factor pages: the prompt at sign-in, and adding an authenticator app or a passkey.
+
+use aws_api::Service;
+use data_encoding::{BASE64, BASE64URL_NOPAD};
+use identity::{
+    Command, Principal,
+    console::{
+        login::{Factor, Pending},
+        passkey::{self, Passkey, RegisterPasskey, VerifiedPasskey},
+    },
+};
+use model::Secret;
+use serde_json::json;
+use web_console::{Failure, Response};
+
+use super::{Handled, Visit, current, failure, in_field, page, password::proceed, submit};
+use crate::authn::webauthn::{Expected, PasskeyResponse};
+
+const CREDENTIALS: &str = "/console/credentials";
+
+/// Returns a sign-in that awaits its second factor, and its form.
+pub(super) async fn prompt(visit: &Visit, token: &str) -> Result<(Pending, Response), Failure> {
+    let pending = visit.services.sign_in.pending(token).await.map_err(failure)?;
+    let pending =
+        pending.ok_or_else(|| Failure::new(403, "The sign-in has expired. Start again."))?;
+    let data = json!({
+        "pending": token,
+        "has_totp": pending.has_totp,
+        "challenge": pending.challenge,
+        "passkeys": credential_ids(&pending.passkeys),
+    });
+    Ok((pending, Response::page("signin/second_factor.html", data)))
+}
+
+pub(super) async fn verify(visit: &Visit) -> Handled {
+    let token = visit.fields.get("pending");
+    let (pending, form) = match prompt(visit, token).await {
+        Ok(opened) => opened,
+        Err(failure) => return Ok(page("signin/user.html").with_failure(&failure)),
+    };
+    submit(form, async {
+        let factor = if visit.fields.has("passkey") {
+            Factor::Passkey(verify_passkey(visit, &pending))
+        } else {
+            Factor::Code(Secret::new(code(visit, "code")))
+        };
+        let step = visit.services.sign_in.second_factor(&visit.context, (token, &pending), factor);
+        proceed(visit, step.await.map_err(failure)?).await
+    })
+    .await
+}
+
+pub(super) async fn add_form(visit: &Visit) -> Handled {
+    let session = current(visit)?;
+    let own = visit.services.sign_in.read(|node| passkey::usable(node.identity(), &session.caller));
+    let passkeys = credential_ids(&own.await.map_err(failure)?);
+    Ok(page("signin/mfa.html").with("passkeys", passkeys).with("challenge", &*session.session_id))
+}
+
+pub(super) async fn create_totp(visit: &Visit) -> Handled {
+    submit(add_form(visit).await?, async {
+        own_name(visit)?;
+        let parameters = [("VirtualMFADeviceName", visit.fields.get("name").trim())];
+        let called =
+            visit.call(visit.signed_in()?, Service::Iam, "CreateVirtualMFADevice", &parameters);
+        let called = called.await.map_err(|failure| in_field("name", failure))?;
+        let device = &called.result["VirtualMFADevice"];
+        let seed =
+            BASE64.decode(device["Base32StringSeed"].as_str().unwrap_or_default().as_bytes());
+        // The API shows the seed once, so the form carries it through failed attempts.
+        let form = json!({
+            "serial": device["SerialNumber"],
+            "qr": device["QRCodePNG"],
+            "seed": String::from_utf8_lossy(&seed.unwrap_or_default()),
+        });
+        Ok(page("signin/totp.html").with("form", form).with_written(called.token))
+    })
+    .await
+}
+
+pub(super) async fn enable_totp(visit: &Visit) -> Handled {
+    submit(page("signin/totp.html"), async {
+        let parameters = [
+            ("SerialNumber", visit.fields.get("serial")),
+            ("UserName", &own_name(visit)?),
+            ("AuthenticationCode1", &code(visit, "code1")),
+            ("AuthenticationCode2", &code(visit, "code2")),
+        ];
+        let called = visit.call(visit.signed_in()?, Service::Iam, "EnableMFADevice", &parameters);
+        let token = called.await.map_err(|failure| in_field("code1", failure))?.token;
+        let notice = "The authenticator app is added. Use it at your next sign-in.";
+        Ok(Response::redirect(CREDENTIALS).with_notice(notice).with_written(token))
+    })
+    .await
+}
+
+pub(super) async fn cancel_totp(visit: &Visit) -> Handled {
+    let parameters = [("SerialNumber", visit.fields.get("serial"))];
+    let called =
+        visit.call(visit.signed_in()?, Service::Iam, "DeleteVirtualMFADevice", &parameters);
+    Ok(Response::redirect(CREDENTIALS).with_written(called.await?.token))
+}
+
+pub(super) async fn add_passkey(visit: &Visit) -> Handled {
+    submit(add_form(visit).await?, async {
+        own_name(visit)?;
+        let session = current(visit)?;
+        let label = visit.fields.get("label").trim().parse().map_err(|_| {
+            Failure::in_field("label", "Use 1 to 64 letters, digits and characters from +=,.@_-")
+        })?;
+        let expected = Expected { origin: &visit.origin(), challenge: &session.session_id };
+        let (credential, sign_count) = PasskeyResponse::parse(visit.fields.get("passkey"))
+            .and_then(|response| response.register(expected))
+            .map_err(|cause| Failure::new(400, format!("The passkey was refused: {cause}.")))?;
+        let command = Command::RegisterPasskey(RegisterPasskey { label, credential, sign_count });
+        let token = visit.services.sign_in.change(&visit.context, &session.caller, command).await;
+        let notice = "The passkey is added. Use it at your next sign-in.";
+        Ok(Response::redirect(CREDENTIALS)
+            .with_notice(notice)
+            .with_written(token.map_err(failure)?))
+    })
+    .await
+}
+
+fn verify_passkey(visit: &Visit, pending: &Pending) -> Option<VerifiedPasskey> {
+    let response = PasskeyResponse::parse(visit.fields.get("passkey")).ok()?;
+    let expected = Expected { origin: &visit.origin(), challenge: &pending.challenge };
+    pending.passkeys.iter().find_map(|Passkey { device, credential }| {
+        let sign_count = response.assert(expected, credential).ok()?;
+        Some(VerifiedPasskey { device: *device, sign_count })
+    })
+}
+
+/// Returns the caller's `UserName` for MFA calls. The root user gives its account id.
+fn own_name(visit: &Visit) -> Result<String, Failure> {
+    let session = current(visit)?;
+    match session.caller.principal {
+        Principal::Root => Ok(session.caller.account.to_string()),
+        Principal::User(_) => Ok(session.name.clone()),
+        Principal::Role(_) => Err(Failure::new(400, "A role cannot have an MFA device.")),
+    }
+}
+
+/// Authenticator apps show a code with a space in the middle.
+fn code(visit: &Visit, field: &str) -> String {
+    visit.fields.get(field).split_whitespace().collect()
+}
+
+fn credential_ids(passkeys: &[Passkey]) -> Vec<String> {
+    passkeys.iter().map(|passkey| BASE64URL_NOPAD.encode(&passkey.credential.id)).collect()
+}

@@ -1,0 +1,137 @@
+//! The OpenID Connect authorization code flow with PKCE (RFC 7636), for console sign-in.
+//!
+//! **Invariants.** The node contacts only a provider that the role's account registered, and
+//! accepts a response only from a host that a CA or the provider's thumbprints identify. IAM stores
+//! no client secret, so Writ is a public client.
+
+use aws_api::ApiError;
+use data_encoding::BASE64URL_NOPAD;
+use identity::console::federated::trusts_host;
+use model::{AccountId, OidcProviderName, Secret, SessionName};
+use serde::{Deserialize, de::DeserializeOwned};
+use sha2::{Digest as _, Sha256};
+use wire::v1::OidcFlow;
+
+use super::{
+    Verifier,
+    fetch::{Document, FetchError, HttpsUrl},
+    jwt::Jwt,
+};
+use crate::engine::handle::Core;
+
+/// A registered provider.
+pub(crate) struct Provider<'a> {
+    pub(crate) verifier: &'a Verifier,
+    pub(crate) core: &'a Core,
+    pub(crate) account: AccountId,
+    pub(crate) issuer: OidcProviderName,
+}
+
+#[derive(Deserialize)]
+struct Endpoints {
+    issuer: String,
+    authorization_endpoint: String,
+    token_endpoint: String,
+}
+
+#[derive(Deserialize)]
+struct Tokens {
+    id_token: String,
+}
+
+#[derive(Deserialize)]
+struct Claims {
+    iss: String,
+    aud: serde_json::Value,
+    sub: String,
+    nonce: String,
+}
+
+impl Provider<'_> {
+    /// Stores the token endpoint in `flow`, and returns the URL at which the user signs in.
+    pub(crate) async fn authorization_url(&self, flow: &mut OidcFlow) -> Result<String, ApiError> {
+        let base = flow.issuer.trim_end_matches('/');
+        let url = https(&format!("{base}/.well-known/openid-configuration"))?;
+        let endpoints: Endpoints =
+            self.read("discovery document", self.verifier.fetcher.get(&url)).await?;
+        if endpoints.issuer != flow.issuer {
+            return Err(ApiError::invalid_input("The discovery document names another issuer."));
+        }
+        flow.token_endpoint = endpoints.token_endpoint;
+        Ok(https(&endpoints.authorization_endpoint)?.with_query(&[
+            ("response_type", "code"),
+            ("scope", "openid email"),
+            ("client_id", &flow.client_id),
+            ("redirect_uri", &flow.redirect_uri),
+            ("state", &flow.state),
+            ("nonce", &flow.nonce),
+            ("code_challenge", &BASE64URL_NOPAD.encode(&Sha256::digest(&flow.code_verifier))),
+            ("code_challenge_method", "S256"),
+        ]))
+    }
+
+    /// Exchanges a code for this flow's ID token. The caller must verify the token's signature.
+    pub(crate) async fn redeem(
+        &self,
+        flow: &OidcFlow,
+        code: &str,
+    ) -> Result<(Secret<String>, SessionName), ApiError> {
+        let form = form_urlencoded::Serializer::new(String::new())
+            .extend_pairs([
+                ("grant_type", "authorization_code"),
+                ("code", code),
+                ("client_id", &flow.client_id),
+                ("redirect_uri", &flow.redirect_uri),
+                ("code_verifier", &flow.code_verifier),
+            ])
+            .finish();
+        let url = https(&flow.token_endpoint)?;
+        let Tokens { id_token } =
+            self.read("ID token", self.verifier.fetcher.post(&url, form)).await?;
+        let claims = Jwt::parse(&id_token).ok();
+        let claims = claims.and_then(|token| serde_json::from_slice(&token.payload).ok());
+        let claims = claims.filter(|Claims { iss, aud, nonce, sub: _ }| {
+            let audiences = aud.as_array().map_or(std::slice::from_ref(aud), Vec::as_slice);
+            *iss == flow.issuer
+                && *nonce == flow.nonce
+                && audiences.iter().any(|audience| *audience == flow.client_id)
+        });
+        let name = claims.and_then(|claims| session_name(&claims.sub)).ok_or_else(|| {
+            ApiError::access_denied("The ID token lacks this sign-in's issuer, audience or nonce.")
+        })?;
+        Ok((Secret::new(id_token), name))
+    }
+
+    async fn read<T: DeserializeOwned>(
+        &self,
+        noun: &str,
+        fetch: impl Future<Output = Result<Document, FetchError>>,
+    ) -> Result<T, ApiError> {
+        let failed = |cause: &str| {
+            ApiError::service_unavailable(format!("Cannot get the provider's {noun}: {cause}."))
+        };
+        let share = self.verifier.sign_ins.take_for(self.account);
+        let _share = share.ok_or_else(|| failed("too many sign-ins are in progress"))?;
+        let Document { bytes, voucher } = fetch.await.map_err(|error| {
+            tracing::warn!(issuer = %self.issuer, %error, noun, "a console sign-in failed");
+            failed("the node's log has the cause")
+        })?;
+        let is_trusted = self
+            .core
+            .peek(|node| trusts_host(node.identity(), self.account, &self.issuer, voucher));
+        if !is_trusted.unwrap_or(false) {
+            return Err(failed("no trusted CA or thumbprint matches its certificate"));
+        }
+        serde_json::from_slice(&bytes).map_err(|_| failed("the response lacks a required member"))
+    }
+}
+
+fn https(url: &str) -> Result<HttpsUrl, ApiError> {
+    HttpsUrl::parse(url)
+        .ok_or_else(|| ApiError::invalid_input("The provider's endpoints must be https URLs."))
+}
+
+/// Returns the subject, or its hash if it is not a valid session name.
+fn session_name(subject: &str) -> Option<SessionName> {
+    subject.parse().or_else(|_| BASE64URL_NOPAD.encode(&Sha256::digest(subject)).parse()).ok()
+}

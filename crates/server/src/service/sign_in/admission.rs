@@ -1,0 +1,105 @@
+//! Limits the work that unauthenticated sign-in attempts can cause at this node.
+//!
+//! **Invariants.** The limits depend only on the client's address, never on the name that it typed.
+
+use std::{
+    collections::BTreeMap,
+    net::IpAddr,
+    sync::{Arc, Mutex, PoisonError},
+    time::{Duration, Instant},
+};
+
+use aws_api::ApiError;
+use identity::{Password, RequestContext};
+use model::UniqueId;
+use rpc::shares::Shares;
+use tokio::sync::Semaphore;
+
+use super::unavailable;
+
+/// An address may make this many attempts at once, and then one per `ATTEMPT_EVERY`.
+const BURST_MAX: u32 = 200;
+const ATTEMPT_EVERY: Duration = Duration::from_millis(500);
+/// Addresses with recent attempts.
+const ADDRESSES_MAX: usize = 10_000;
+/// Passwords that wait for the hashing thread, in all and per address.
+const QUEUED_MAX: usize = 64;
+const QUEUED_PER_ADDRESS_MAX: usize = 16;
+
+pub(super) struct Admission {
+    /// For each address, the time at which it has its whole burst again.
+    refilled: Mutex<BTreeMap<IpAddr, Instant>>,
+    queued: Semaphore,
+    queued_by_address: Arc<Shares>,
+    /// Separate from the dispatcher's, so that guesses cannot delay a password reset.
+    hashing: Arc<Semaphore>,
+}
+
+impl Default for Admission {
+    fn default() -> Self {
+        Self {
+            refilled: Mutex::default(),
+            queued: Semaphore::new(QUEUED_MAX),
+            queued_by_address: Shares::new(QUEUED_PER_ADDRESS_MAX),
+            hashing: Arc::new(Semaphore::new(1)),
+        }
+    }
+}
+
+impl Admission {
+    /// Counts an attempt against its address's rate.
+    pub(super) fn admit(&self, request: &RequestContext) -> Result<(), ApiError> {
+        self.admit_at(address(request), Instant::now()).then_some(()).ok_or_else(throttled)
+    }
+
+    pub(super) async fn hash(
+        &self,
+        request: &RequestContext,
+        mut password: Password,
+        owner: UniqueId,
+    ) -> Result<Password, ApiError> {
+        let _share = self.queued_by_address.take(address(request)).ok_or_else(throttled)?;
+        let _place = self.queued.try_acquire().map_err(|_| throttled())?;
+        let turn = Arc::clone(&self.hashing).acquire_owned().await.map_err(unavailable)?;
+        let hashed = tokio::task::spawn_blocking(move || {
+            let _turn = turn;
+            password.hash_ahead(owner);
+            password
+        });
+        hashed.await.map_err(unavailable)
+    }
+
+    fn admit_at(&self, address: IpAddr, now: Instant) -> bool {
+        let mut refilled = self.refilled.lock().unwrap_or_else(PoisonError::into_inner);
+        refilled.retain(|_, at| *at > now);
+        let next = refilled.get(&address).copied().unwrap_or(now) + ATTEMPT_EVERY;
+        let admitted = next <= now + ATTEMPT_EVERY * BURST_MAX && refilled.len() < ADDRESSES_MAX;
+        if admitted {
+            refilled.insert(address, next);
+        }
+        admitted
+    }
+}
+
+fn address(request: &RequestContext) -> IpAddr {
+    request.source_ip.unwrap_or(IpAddr::from([0; 4]))
+}
+
+fn throttled() -> ApiError {
+    let error = unavailable("There are too many sign-in attempts. Try again in a minute.");
+    ApiError { code: "Throttling", status: 429, ..error }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_address_gets_a_burst_and_then_a_steady_rate() {
+        let (admission, now) = (Admission::default(), Instant::now());
+        let admit = |host, at| admission.admit_at(IpAddr::from([127, 0, 0, host]), at);
+        assert!((0..BURST_MAX).all(|_| admit(1, now)));
+        assert_eq!([admit(1, now), admit(2, now)], [false, true]);
+        assert_eq!([1, 1].map(|host| admit(host, now + ATTEMPT_EVERY)), [true, false]);
+    }
+}
