@@ -24,6 +24,7 @@ const TABLE: &[(&str, May)] = &[
     ("policy", May::Use(&["model"])),
     ("wire", May::Use(&["crdt", "model"])),
     ("identity", May::Use(&["crdt", "model", "policy", "wire"])),
+    ("gateways", May::Use(&[])),
     ("replication", May::Use(&["crdt"])),
     ("node", May::Use(&["crdt", "identity", "model", "policy", "replication", "wire"])),
     ("aws-api", May::Use(&["identity", "model", "policy"])),
