@@ -17,6 +17,7 @@ const PURE: &[&str] = &[
     "replication",
     "node",
     "aws-api",
+    "gateways",
     "web-console",
 ];
 

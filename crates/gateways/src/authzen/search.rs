@@ -1,0 +1,197 @@
+//! The three searches and their pages.
+//!
+//! Writ stores no resources and no list of actions. The searches for those test the names that the
+//! subject's policies spell out.
+//!
+//! **Invariants.** A page token works only for the search that returned it.
+
+use std::collections::BTreeSet;
+
+use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
+use serde_json::{Value, json};
+use sha2::{Digest as _, Sha256};
+
+use super::entities::{Entities, action_prefix, entity_type, resource_prefix, subject_prefix};
+use crate::{
+    Context, InvalidField, NAME_BYTES_MAX, Permission, Question, TEXT_BYTES_MAX, Verdict,
+    json::{self, Field},
+};
+
+/// The most results on a page.
+const RESULTS_MAX: usize = 1000;
+/// The most resources or actions that one page tests. Each test copies the context.
+const CANDIDATES_MAX: usize = 100;
+const TOKEN_BYTES_MAX: usize = 4096;
+
+/// The position and size of a page.
+#[derive(Debug)]
+pub struct Page {
+    /// The marker after which the page starts.
+    pub after: Option<String>,
+    limit: usize,
+    /// A hash of the search's parameters.
+    fingerprint: Vec<u8>,
+}
+
+impl Page {
+    fn parse(root: &Field<'_>) -> Result<Self, InvalidField> {
+        let Entities { subject, action, resource, context } = Entities::of(root)?;
+        let mut parameters = json!([subject.value, action.value, resource.value, context.value]);
+        parameters.sort_all_objects();
+        let fingerprint: Vec<u8> =
+            Sha256::digest(parameters.to_string()).into_iter().take(9).collect();
+        let page = root.get("page")?;
+        let limit = page.get("limit")?.count()?.and_then(|limit| usize::try_from(limit).ok());
+        let limit = limit.filter(|limit| (1..RESULTS_MAX).contains(limit)).unwrap_or(RESULTS_MAX);
+        let marker = |token| {
+            let bytes = URL_SAFE_NO_PAD.decode(token).ok()?;
+            String::from_utf8(bytes.strip_prefix(fingerprint.as_slice())?.to_vec()).ok()
+        };
+        let token = page.get("token")?;
+        let after = match token.text_or_empty(TOKEN_BYTES_MAX)? {
+            "" => None,
+            text => Some(marker(text).ok_or_else(|| token.invalid("is not from this search"))?),
+        };
+        Ok(Self { after, limit, fingerprint })
+    }
+
+    /// Renders results, each with its marker. `next` is the marker at which the scan stopped early.
+    fn render(&self, mut found: Vec<(String, Value)>, mut next: Option<String>) -> Value {
+        if found.len() > self.limit {
+            found.truncate(self.limit);
+            next = found.last().map(|(marker, _)| marker.clone());
+        }
+        let token = next.map(|marker| [self.fingerprint.as_slice(), marker.as_bytes()].concat());
+        let token = URL_SAFE_NO_PAD.encode(token.unwrap_or_default());
+        let results: Vec<Value> = found.into_iter().map(|(_, result)| result).collect();
+        json!({"page": {"next_token": token, "count": results.len()}, "results": results})
+    }
+}
+
+/// A search for the principals that have a permission.
+#[derive(Debug)]
+pub struct SubjectSearch {
+    /// The permission.
+    pub permission: Permission,
+    /// The requested page.
+    pub page: Page,
+    kind: String,
+    /// The start of the ARNs of that type.
+    prefix: String,
+}
+
+impl SubjectSearch {
+    /// Parses a search in `account`.
+    pub fn parse(body: &[u8], account: &str) -> Result<Self, InvalidField> {
+        let body = json::parse(body)?;
+        let root = Field::root(&body);
+        let entities = Entities::of(&root)?;
+        let kind = entity_type(&entities.subject)?.to_owned();
+        let prefix =
+            if kind == "principal" { String::new() } else { subject_prefix(account, &kind) };
+        Ok(Self { permission: entities.permission()?, page: Page::parse(&root)?, kind, prefix })
+    }
+
+    /// Renders the principals of the requested type. Each comes as its marker and its ARN.
+    pub fn render(&self, principals: Vec<(String, String)>, next: Option<String>) -> Value {
+        let result = |(marker, arn): (String, String)| {
+            Some((marker, json!({"type": self.kind, "id": arn.strip_prefix(&self.prefix)?})))
+        };
+        self.page.render(principals.into_iter().filter_map(result).collect(), next)
+    }
+}
+
+/// A search for the resources or the actions of one principal.
+#[derive(Debug)]
+pub struct PermissionSearch {
+    /// An ARN or a unique id.
+    pub principal: String,
+    sought: Sought,
+    context: Context,
+    page: Page,
+    /// The names after the page's start.
+    candidates: BTreeSet<String>,
+}
+
+#[derive(Debug)]
+enum Sought {
+    Resources { action: String, kind: String },
+    Actions { resource: String },
+}
+
+impl PermissionSearch {
+    /// Parses a resource search. Subject names refer to `account`.
+    pub fn parse_resources(body: &[u8], account: &str) -> Result<Self, InvalidField> {
+        Self::parse(body, account, |entities| {
+            let kind = entity_type(&entities.resource)?.to_owned();
+            Ok(Sought::Resources { action: entities.action_name()?, kind })
+        })
+    }
+
+    /// Parses an action search. Subject names refer to `account`.
+    pub fn parse_actions(body: &[u8], account: &str) -> Result<Self, InvalidField> {
+        Self::parse(body, account, |entities| {
+            Ok(Sought::Actions { resource: entities.resource_arn()? })
+        })
+    }
+
+    /// Adds the actions or the resources of a statement to the candidates, except for patterns.
+    pub fn consider(&mut self, actions: Vec<String>, resources: Vec<String>) {
+        let (names, prefix, bytes_max) = match &self.sought {
+            Sought::Resources { kind, .. } => (resources, resource_prefix(kind), TEXT_BYTES_MAX),
+            Sought::Actions { .. } => (actions, String::new(), NAME_BYTES_MAX),
+        };
+        self.candidates.extend(names.into_iter().filter(|name| {
+            let is_pattern = name.contains(['*', '?']) || name.contains("${");
+            let is_ahead = Some(name) > self.page.after.as_ref();
+            !is_pattern && is_ahead && name.starts_with(&prefix) && name.len() <= bytes_max
+        }));
+    }
+
+    /// Returns one question for each candidate of this page.
+    pub fn questions(&self) -> Vec<Question> {
+        let question = |name: &String| {
+            let (action, resource) = match &self.sought {
+                Sought::Resources { action, .. } => (action.clone(), name.clone()),
+                Sought::Actions { resource } => (name.clone(), resource.clone()),
+            };
+            let permission = Permission { action, resource, context: self.context.clone() };
+            Question { principal: self.principal.clone(), permission }
+        };
+        self.candidates.iter().take(CANDIDATES_MAX).map(question).collect()
+    }
+
+    /// Renders the allowed candidates, given the verdicts of [`Self::questions`].
+    pub fn render(&self, verdicts: &[Verdict]) -> Value {
+        let result = |name: &str| match &self.sought {
+            Sought::Resources { kind, .. } => {
+                json!({"type": kind, "id": name.strip_prefix(&resource_prefix(kind))})
+            }
+            Sought::Actions { .. } => {
+                json!({"name": name.strip_prefix(&action_prefix()).unwrap_or(name)})
+            }
+        };
+        let tested = self.candidates.iter().zip(verdicts);
+        let allowed = tested.filter(|(_, verdict)| **verdict == Verdict::Allow);
+        let last = self.candidates.iter().nth(CANDIDATES_MAX - 1);
+        let next = last.filter(|_| self.candidates.len() > CANDIDATES_MAX).cloned();
+        self.page.render(allowed.map(|(name, _)| (name.clone(), result(name))).collect(), next)
+    }
+
+    fn parse(
+        body: &[u8],
+        account: &str,
+        sought: fn(&Entities<'_>) -> Result<Sought, InvalidField>,
+    ) -> Result<Self, InvalidField> {
+        let body = json::parse(body)?;
+        let root = Field::root(&body);
+        let entities = Entities::of(&root)?;
+        Ok(Self {
+            principal: entities.principal(account)?,
+            sought: sought(&entities)?,
+            context: entities.condition_keys()?,
+            page: Page::parse(&root)?,
+            candidates: BTreeSet::new(),
+        })
+    }
+}

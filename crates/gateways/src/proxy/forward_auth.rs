@@ -1,0 +1,38 @@
+//! Reads the subrequest of nginx's `auth_request`, Caddy's `forward_auth` and Traefik's
+//! `forwardAuth`. It has the client's headers, and the rest of the request in `X-Forwarded-*`.
+//!
+//! **Invariants.** Each fact has one header, which is required and has no fallback. A proxy that
+//! fails to set it breaks every honest request, so the mistake cannot go unnoticed.
+
+use super::ProxiedRequest;
+use crate::InvalidField;
+
+/// The header with the proxy's own API key. `Authorization` belongs to the client.
+pub const KEY_HEADER: &str = "x-writ-gateway-key";
+
+/// Rebuilds the client's request from the subrequest's headers, whose names are in lower case.
+pub fn parse(mut headers: Vec<(String, String)>) -> Result<ProxiedRequest, InvalidField> {
+    let mut take = |name: &str| {
+        let mut values = headers.extract_if(.., |(key, _)| key == name);
+        match (values.next(), values.next()) {
+            (Some((_, value)), None) => Ok(value),
+            (None, _) => Err(InvalidField::new(name, "is missing")),
+            (Some(_), Some(_)) => Err(InvalidField::new(name, "is repeated")),
+        }
+    };
+    let (method, uri) = (take("x-forwarded-method")?, take("x-forwarded-uri")?);
+    let host = take("x-forwarded-host")?;
+    let secure = matches!(take("x-forwarded-proto")?.as_str(), "https" | "wss");
+    // A client can write every entry of the list but the last.
+    let source =
+        take("x-forwarded-for")?.rsplit(',').next().and_then(|last| last.trim().parse().ok());
+    let source =
+        source.ok_or_else(|| InvalidField::new("x-forwarded-for", "is not an IP address"))?;
+    // Some SDKs sign `Content-Length`, which a subrequest without a body cannot keep. Only the
+    // signature check reads this value.
+    let length = take("x-forwarded-content-length").ok().filter(|length| !length.is_empty());
+    headers.retain(|(name, _)| !["host", "content-length", KEY_HEADER].contains(&name.as_str()));
+    headers.push(("host".to_owned(), host));
+    headers.extend(length.map(|length| ("content-length".to_owned(), length)));
+    Ok(ProxiedRequest { method, uri, headers, body_sha256: None, source, secure })
+}

@@ -1,0 +1,216 @@
+//! Configured rules that map a method and a path to an action and a resource.
+//!
+//! **Invariants.** Many backends ignore letter case and a trailing slash. A path that misses a rule
+//! only in those is refused, so it cannot reach a later, wider rule. A variable cannot change the
+//! service, region or account of the resource.
+
+use serde::{Deserialize, Serialize};
+use thiserror::Error;
+
+use super::{Refusal, S3, uri};
+use crate::{NAME_BYTES_MAX, Permission};
+
+/// A rule as the configuration spells it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RouteRule {
+    /// The service that the proxy names, and for which clients sign.
+    pub service: String,
+    /// The HTTP methods. `GET` includes `HEAD`.
+    pub methods: Vec<String>,
+    /// The path. `{name}` matches one segment, and a final `{*name}` matches the rest.
+    pub path: String,
+    /// `service:Action`.
+    pub action: String,
+    /// The ARN, in which `{name}` stands for a variable of the path.
+    pub resource: String,
+}
+
+/// A validated rule.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(try_from = "RouteRule", into = "RouteRule")]
+pub struct Route {
+    rule: RouteRule,
+    segments: Vec<Segment>,
+    resource: Vec<Piece>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Segment {
+    Literal(String),
+    One(String),
+    Rest(String),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Piece {
+    Text(String),
+    /// The value of the path's segment with this index.
+    Variable(usize),
+}
+
+/// A rule is malformed.
+#[derive(Clone, Debug, Error, PartialEq, Eq)]
+#[error("route {path}: {problem}")]
+pub struct InvalidRoute {
+    path: String,
+    problem: &'static str,
+}
+
+/// Applies the first matching rule of a service.
+pub(super) fn route(
+    routes: &[Route],
+    service: &str,
+    method: &str,
+    path: &str,
+    query: &str,
+) -> Result<Permission, Refusal> {
+    let path = uri::decode_path(path)?;
+    for name in query.split(['&', ';']).filter_map(|pair| pair.split('=').next()) {
+        if uri::decode(name)?.eq_ignore_ascii_case("_method") {
+            return Err(Refusal::Ambiguous("a `_method` parameter"));
+        }
+    }
+    let accepts = |known: &String| known == method || (known == "GET" && method == "HEAD");
+    let applies =
+        |route: &&Route| route.rule.service == service && route.rule.methods.iter().any(accepts);
+    let bare = path.trim_end_matches('/');
+    let variants = [bare, &format!("{bare}/")];
+    for route in routes.iter().filter(applies) {
+        if let Some(values) = route.capture(&path, |one, other| one == other) {
+            return Ok(route.permission(&values));
+        }
+        if variants.iter().any(|path| route.capture(path, equal_ignoring_case).is_some()) {
+            return Err(Refusal::Ambiguous("another letter case or trailing slash than its rule"));
+        }
+    }
+    Err(Refusal::NoRoute)
+}
+
+fn equal_ignoring_case(one: &str, other: &str) -> bool {
+    fn fold(text: &str) -> impl Iterator<Item = char> {
+        text.chars().flat_map(char::to_uppercase).flat_map(char::to_lowercase)
+    }
+    fold(one).eq(fold(other))
+}
+
+impl Route {
+    pub(super) fn action(&self) -> &str {
+        &self.rule.action
+    }
+
+    /// Returns the part of `path` for each segment, if the path matches.
+    fn capture<'a>(&self, path: &'a str, equal: fn(&str, &str) -> bool) -> Option<Vec<&'a str>> {
+        let mut parts = path.splitn(self.segments.len(), '/');
+        let capture = |segment: &Segment| {
+            parts.next().filter(|part| match segment {
+                Segment::Literal(text) => equal(text, part),
+                Segment::One(_) => !part.is_empty() && !part.contains('/'),
+                Segment::Rest(_) => true,
+            })
+        };
+        self.segments.iter().map(capture).collect()
+    }
+
+    fn permission(&self, values: &[&str]) -> Permission {
+        let pieces = self.resource.iter().map(|piece| match piece {
+            Piece::Text(text) => text.as_str(),
+            Piece::Variable(index) => values.get(*index).copied().unwrap_or_default(),
+        });
+        let (action, resource) = (self.rule.action.clone(), pieces.collect());
+        Permission { action, resource, context: Vec::new() }
+    }
+}
+
+impl Segment {
+    fn variable(&self) -> Option<&str> {
+        match self {
+            Self::Literal(_) => None,
+            Self::One(name) | Self::Rest(name) => Some(name),
+        }
+    }
+}
+
+impl TryFrom<RouteRule> for Route {
+    type Error = InvalidRoute;
+
+    fn try_from(rule: RouteRule) -> Result<Self, InvalidRoute> {
+        let invalid = |problem| InvalidRoute { path: rule.path.clone(), problem };
+        check_names(&rule).map_err(invalid)?;
+        let segments = parse_path(&rule.path).map_err(invalid)?;
+        let resource = parse_resource(&rule.resource, &segments).map_err(invalid)?;
+        Ok(Self { rule, segments, resource })
+    }
+}
+
+impl From<Route> for RouteRule {
+    fn from(route: Route) -> Self {
+        route.rule
+    }
+}
+
+fn check_names(RouteRule { service, methods, action, .. }: &RouteRule) -> Result<(), &'static str> {
+    let is_method = |method: &String| is_name(method) && *method == method.to_uppercase();
+    let is_action = action.split_once(':').is_some_and(|(one, two)| is_name(one) && is_name(two));
+    if service == S3 {
+        Err("the rules of service `s3` are built in")
+    } else if !is_name(service) {
+        Err("`service` must consist of letters, digits, `-` and `_`")
+    } else if methods.is_empty() || !methods.iter().all(is_method) {
+        Err("`methods` must list HTTP methods in upper case")
+    } else if !is_action || action.len() > NAME_BYTES_MAX {
+        Err("`action` must be `service:Action`, in at most 256 bytes")
+    } else {
+        Ok(())
+    }
+}
+
+fn is_name(text: &str) -> bool {
+    !text.is_empty() && text.chars().all(|c| c.is_ascii_alphanumeric() || c == '-' || c == '_')
+}
+
+fn parse_path(path: &str) -> Result<Vec<Segment>, &'static str> {
+    let path = path.strip_prefix('/').ok_or("`path` must start with a slash")?;
+    uri::check_segments(path).map_err(|_| "`path` has an ambiguous segment")?;
+    let mut segments: Vec<Segment> = Vec::new();
+    for text in path.split('/') {
+        let inside =
+            |start| text.strip_prefix(start)?.strip_suffix('}').filter(|name| is_name(name));
+        let segment = match (inside("{*"), inside("{")) {
+            (Some(name), _) => Segment::Rest(name.to_owned()),
+            (_, Some(name)) => Segment::One(name.to_owned()),
+            _ if text.contains(['{', '}', '*', '?', '%']) => {
+                return Err("a segment of `path` must be unescaped text, `{name}` or `{*name}`");
+            }
+            _ => Segment::Literal(text.to_owned()),
+        };
+        if matches!(segments.last(), Some(Segment::Rest(_))) {
+            return Err("`{*name}` must be the last segment");
+        }
+        if segments
+            .iter()
+            .filter_map(Segment::variable)
+            .any(|name| segment.variable() == Some(name))
+        {
+            return Err("`path` repeats a variable");
+        }
+        segments.push(segment);
+    }
+    Ok(segments)
+}
+
+fn parse_resource(template: &str, segments: &[Segment]) -> Result<Vec<Piece>, &'static str> {
+    let mut parts = template.split('{');
+    let start = parts.next().unwrap_or_default();
+    if template != "*" && !(start.starts_with("arn:") && start.matches(':').count() >= 5) {
+        return Err("`resource` must be `*` or an ARN with variables only after the fifth colon");
+    }
+    let mut pieces = vec![Piece::Text(start.to_owned())];
+    for part in parts {
+        let (name, text) = part.split_once('}').ok_or("`resource` has an unclosed brace")?;
+        let index = segments.iter().position(|segment| segment.variable() == Some(name));
+        let index = index.ok_or("`resource` has a variable that `path` lacks")?;
+        pieces.extend([Piece::Variable(index), Piece::Text(text.to_owned())]);
+    }
+    Ok(pieces)
+}

@@ -1,0 +1,185 @@
+//! Tests of routing. Each line of a table is `METHOD URI [HEADER=VALUE].. => OUTCOME`.
+
+use super::*;
+
+#[test]
+fn the_first_matching_rule_of_the_service_applies() {
+    check(
+        "shop",
+        "
+        GET /admin => shop:Admin admin
+        HEAD /admin?a=1&a=2 => shop:Admin admin
+        GET /orders/a%20b => shop:Order order/a b
+        GET /orders/%7Bid%7D => shop:Order order/{id}
+        GET /orders/1/2 => shop:Page page/orders/1/2
+        GET / => shop:Page page/
+        PUT /admin => UnsupportedOperation
+        get /admin => UnsupportedOperation",
+    );
+    check("other", "GET /admin => UnsupportedOperation");
+}
+
+#[test]
+fn an_ambiguous_path_does_not_reach_the_wider_rule() {
+    let uris = r"/x/../admin /./admin //admin /x//y /x/%2e%2e/admin /x%2Fy /x%2fy /x\y /x%5Cy
+        /x/%252e%252e/admin /x/..;/admin /x/..%3B/admin /x/..%20/admin /admin;x /%61dmin /ADMIN
+        /adm%C4%B1n /admin/ /orders/1/ /admin%00 /admin%0a /admin#x /%c0%af /% /%+1 /%zz /é admin
+        http://host/admin * /x?_method=PUT /x?a=1;%5Fmethod=PUT";
+    for uri in uris.split_whitespace() {
+        check("shop", &format!("GET {uri} => InvalidURI"));
+    }
+}
+
+#[test]
+fn headers_that_mislead_the_backend_are_refused() {
+    check(
+        "shop",
+        "
+        GET /x x-writ-principal=root => InvalidRequest
+        GET /x x_writ.principal=root => InvalidRequest
+        GET /x x-http-method-override=PUT => InvalidRequest
+        GET /x x-original-url=/admin => InvalidRequest
+        GET /x connection=close,X-Writ-Principal => InvalidRequest",
+    );
+}
+
+#[test]
+fn s3_calls_map_to_their_actions() {
+    check(
+        "s3",
+        "
+        GET / => s3:ListAllMyBuckets *
+        GET /b/?list-type=2&prefix=a%2F => s3:ListBucket b
+        GET /b?versions => s3:ListBucketVersions b
+        HEAD /b/a%2Bb/c%253A?x-id=A => s3:GetObject b/a+b/c%3A
+        GET /b/k?versionId=1 => s3:GetObjectVersion b/k
+        PUT /b/k?partNumber=1&uploadId=u => s3:PutObject b/k
+        DELETE /b/k?uploadId=u => s3:AbortMultipartUpload b/k
+        PUT /b/k x-amz-grant-read=all => s3:PutObject b/k, s3:PutObjectAcl b/k
+        PUT /b x-amz-acl=public-read => s3:CreateBucket b, s3:PutBucketAcl b",
+    );
+}
+
+#[test]
+fn unknown_or_ambiguous_s3_calls_are_refused() {
+    check(
+        "s3",
+        "
+        GET /b?policy => UnsupportedOperation
+        GET /b?%61cl => UnsupportedOperation
+        GET /b?location&versions => UnsupportedOperation
+        PUT /b/k?retention => UnsupportedOperation
+        PUT /b/k?uploadId=u => UnsupportedOperation
+        PUT /b/k?x-amz-copy-source=s/k => UnsupportedOperation
+        POST /b?delete => UnsupportedOperation
+        POST /b => UnsupportedOperation
+        DELETE /b/k?uploadId= => InvalidURI
+        GET /b?prefix=a&prefix=b => InvalidURI
+        GET /b?prefix=a;acl => InvalidURI
+        GET /b?prefix=a/../b => InvalidURI
+        GET /b/../s/k => InvalidURI
+        GET /B/k => InvalidURI
+        GET /b/a+b => InvalidURI
+        DELETE /b x-minio-force-delete=true => InvalidRequest",
+    );
+}
+
+#[test]
+fn a_copy_also_reads_its_source() {
+    check(
+        "s3",
+        "
+        PUT /b/k x-amz-copy-source=/s/a%20b => s3:PutObject b/k, s3:GetObject s/a b
+        PUT /b/k x-amz-copy-source=s/k?versionId=1 => s3:PutObject b/k, s3:GetObjectVersion s/k
+        PUT /b/k x-amz-copy-source=b/../s/k => InvalidURI
+        PUT /b/k x-amz-copy-source=//b/s/k => InvalidURI
+        PUT /b/k x-amz-copy-source=s/k?acl => InvalidRequest
+        PUT /b/k x-amz-copy-source=s => InvalidRequest
+        PUT /b/k x-amz-copy-source=b/k,s/k => InvalidRequest
+        PUT /b/k x-amz-copy-source=b/k x-amz-copy-source=s/k => InvalidRequest",
+    );
+}
+
+#[test]
+fn the_host_selects_the_addressing_style() {
+    check(
+        "s3",
+        "
+        GET /b/k host=s.s3.test:80 => s3:GetObject s/b/k
+        GET / host=s.s3.test => s3:ListBucket s
+        GET /b/k host=s.other.test => InvalidRequest
+        GET /k host=b/x.s3.test => InvalidRequest
+        GET /b/k host=s3.test:1@s.s3.test => InvalidRequest
+        GET /b/k host=both.s3.test => InvalidRequest",
+    );
+}
+
+#[test]
+fn sizes_are_limited() {
+    let key = "k".repeat(1024);
+    check("s3", &format!("GET /b/{key} => s3:GetObject b/{key}\nGET /b/{key}k => InvalidRequest"));
+    let uri = format!("/?{}", "q".repeat((16 << 10) - 2));
+    check("shop", &format!("GET {uri} => shop:Page page/\nGET {uri}q => InvalidRequest"));
+    check("shop", &format!("GET /{key}{key} => InvalidRequest"));
+}
+
+#[test]
+fn malformed_rules_are_rejected() {
+    for (path, action, resource, problem) in [
+        ("x", "A", "x", "start with a slash"),
+        ("/x/*", "A", "x", "unescaped text"),
+        ("/{*x}/y", "A", "x", "last segment"),
+        ("/{x}/{x}", "A", "x", "repeats"),
+        ("/{x}", "A", "{y}", "lacks"),
+        ("/{x}", "A", "{x", "unclosed"),
+        ("/x", "*", "x", "service:Action"),
+    ] {
+        let error = Route::try_from(rule(path, action, resource)).unwrap_err().to_string();
+        assert!(error.contains(problem), "{error}");
+    }
+    let resource = "arn:aws:shop::{x}:order".to_owned();
+    assert!(Route::try_from(RouteRule { resource, ..rule("/{x}", "A", "x") }).is_err());
+}
+
+fn rule(path: &str, action: &str, resource: &str) -> RouteRule {
+    RouteRule {
+        service: "shop".to_owned(),
+        methods: vec!["GET".to_owned()],
+        path: path.to_owned(),
+        action: format!("shop:{action}"),
+        resource: format!("arn:aws:shop:::{resource}"),
+    }
+}
+
+fn check(service: &str, table: &str) {
+    let rules = [
+        rule("/admin", "Admin", "admin"),
+        rule("/orders/{id}", "Order", "order/{id}"),
+        rule("/{*rest}", "Page", "page/{rest}"),
+    ];
+    let router = Router {
+        routes: rules.map(|rule| rule.try_into().unwrap()).into(),
+        s3_hosts: ["s3.test", "*.s3.test", "both.s3.test"].map(|host| host.parse().unwrap()).into(),
+    };
+    let show = |Permission { action, resource, .. }: &Permission| {
+        format!("{action} {}", resource.split_once(":::").unwrap().1)
+    };
+    for line in table.trim().lines() {
+        let (input, expected) = line.split_once(" => ").unwrap();
+        let outcome = match router.route(service, &request(input)) {
+            Ok(permissions) => permissions.iter().map(show).collect::<Vec<_>>().join(", "),
+            Err(refusal) => Reply::refuse(service, &refusal).headers[1].1.clone(),
+        };
+        assert_eq!(outcome, expected, "{input}");
+    }
+}
+
+fn request(input: &str) -> ProxiedRequest {
+    let mut words = input.split_whitespace();
+    let (method, uri) = (words.next().unwrap().to_owned(), words.next().unwrap().to_owned());
+    let host = (!input.contains(" host=")).then_some("host=s3.test");
+    let pairs = words.chain(host).map(|word| word.split_once('=').unwrap());
+    let headers = pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+    let source = [127, 0, 0, 1].into();
+    ProxiedRequest { method, uri, headers, body_sha256: None, source, secure: false }
+}

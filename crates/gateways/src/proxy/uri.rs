@@ -1,0 +1,99 @@
+//! Decodes paths and queries, and refuses the forms that servers read in different ways.
+//!
+//! **Invariants.** Nothing is normalized: the backend gets the original URI and might normalize it
+//! differently. A decoded path has the same segments as the escaped one.
+
+use std::collections::BTreeMap;
+
+use percent_encoding::percent_decode_str;
+
+use super::{Refusal, Refusal::Ambiguous, within};
+
+const URI_BYTES_MAX: usize = 16 << 10;
+
+/// Splits a request target into its path, without the first slash, and its query.
+pub(super) fn split(uri: &str) -> Result<(&str, &str), Refusal> {
+    within("uri", uri, URI_BYTES_MAX)?;
+    if uri.contains(|c: char| c == '#' || !c.is_ascii_graphic()) {
+        return Err(Ambiguous("a character that must be escaped"));
+    }
+    let uri = uri.strip_prefix('/').ok_or(Ambiguous("no leading slash"))?;
+    Ok(uri.split_once('?').unwrap_or((uri, "")))
+}
+
+/// Decodes a path from [`split`].
+pub(super) fn decode_path(escaped: &str) -> Result<String, Refusal> {
+    // Servlet containers drop the part of a segment after a semicolon.
+    if escaped.contains(';') {
+        return Err(Ambiguous("an unescaped semicolon"));
+    }
+    // Some routers match before they decode, and some after.
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/.-_".contains(&byte);
+    if escapes(escaped).flatten().any(is_plain) {
+        return Err(Ambiguous("an escaped slash, dot, letter, digit, `-` or `_`"));
+    }
+    let path = decode(escaped)?;
+    if escapes(&path).flatten().any(|byte| b"/\\.%".contains(&byte)) {
+        return Err(Ambiguous("a double escape"));
+    }
+    check_segments(&path).map(|()| path)
+}
+
+/// Refuses a decoded relative path that a file system would resolve to another path.
+pub(super) fn check_segments(path: &str) -> Result<(), Refusal> {
+    let is_dots =
+        |segment: &str| matches!(segment.split(';').next().map(str::trim), Some("." | ".."));
+    if path.contains(|c: char| c == '\\' || c.is_control()) {
+        Err(Ambiguous("a backslash or a control character"))
+    } else if path.starts_with('/') || path.contains("//") {
+        Err(Ambiguous("an empty segment"))
+    } else if path.split('/').any(is_dots) {
+        Err(Ambiguous("a dot segment"))
+    } else {
+        Ok(())
+    }
+}
+
+/// A query in which each parameter occurs once. The names stay escaped, so an escaped name never
+/// equals a known one.
+pub(super) struct Query(BTreeMap<String, String>);
+
+impl Query {
+    pub(super) fn parse(escaped: &str) -> Result<Self, Refusal> {
+        if escaped.contains(';') {
+            return Err(Ambiguous("an unescaped semicolon"));
+        }
+        let mut parameters = BTreeMap::new();
+        for pair in escaped.split('&').filter(|pair| !pair.is_empty()) {
+            let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
+            if parameters.insert(name.to_owned(), decode(&value.replace('+', " "))?).is_some() {
+                return Err(Ambiguous("a repeated query parameter"));
+            }
+        }
+        Ok(Self(parameters))
+    }
+
+    pub(super) fn get(&self, name: &str) -> Option<&str> {
+        self.0.get(name).map(String::as_str)
+    }
+
+    pub(super) fn names(&self) -> impl Iterator<Item = &str> {
+        self.0.keys().map(String::as_str)
+    }
+}
+
+pub(super) fn decode(escaped: &str) -> Result<String, Refusal> {
+    if escapes(escaped).any(|byte| byte.is_none()) {
+        return Err(Ambiguous("a malformed escape"));
+    }
+    let text = percent_decode_str(escaped).decode_utf8();
+    text.map(Into::into).map_err(|_| Ambiguous("invalid UTF-8"))
+}
+
+/// Yields the byte of each `%XX`, and `None` for each other percent sign.
+fn escapes(text: &str) -> impl Iterator<Item = Option<u8>> {
+    text.split('%').skip(1).map(|rest| {
+        let digits = rest.get(..2).filter(|digits| !digits.starts_with('+'))?;
+        u8::from_str_radix(digits, 16).ok()
+    })
+}
