@@ -10,4 +10,5 @@ pub(crate) mod effective;
 pub(crate) mod principal;
 pub(crate) mod profile;
 pub mod question;
+mod session_keys;
 pub mod simulate;

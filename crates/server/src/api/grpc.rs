@@ -20,6 +20,7 @@ mod conflicts;
 mod console;
 pub(crate) mod discovery;
 mod explanation;
+mod ext_authz;
 mod health;
 mod in_time;
 mod join;

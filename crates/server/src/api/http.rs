@@ -9,6 +9,7 @@ use super::{
     aws::AwsHttp,
     checks::{self, ChecksHttp},
     console::Console,
+    gateways::{GatewaysHttp, Protocol},
     listener::{Client, Handler},
 };
 
@@ -18,6 +19,7 @@ pub(crate) struct Routes {
     pub(crate) aws: AwsHttp,
     pub(crate) console: Console,
     pub(crate) checks: ChecksHttp,
+    pub(crate) gateways: GatewaysHttp,
 }
 
 impl Handler for Routes {
@@ -25,6 +27,9 @@ impl Handler for Routes {
     async fn handle(&self, client: Client, request: Request<Incoming>) -> Response<Full<Bytes>> {
         if Console::serves(request.uri().path()) {
             return Box::pin(self.console.handle(client, request)).await;
+        }
+        if let Some(protocol) = Protocol::at(request.uri().path()) {
+            return Box::pin(self.gateways.handle(protocol, client, request)).await;
         }
         if request.uri().path().starts_with(checks::PREFIX) {
             return Box::pin(self.checks.handle(client, request)).await;

@@ -5,6 +5,7 @@ pub mod aws;
 pub(crate) mod callers;
 pub(crate) mod checks;
 pub mod console;
+pub(crate) mod gateways;
 pub mod grpc;
 pub(crate) mod http;
 pub mod listener;

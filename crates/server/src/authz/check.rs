@@ -82,6 +82,8 @@ impl Check {
 pub enum Detail {
     /// The verdict alone.
     Verdict,
+    /// The verdict alone, for a search. It does not count as a use of the service.
+    Probe,
     /// The verdict and the deciding statements.
     Statements,
     /// The interpreter's explanation. It does not count as a use of the service.

@@ -138,11 +138,13 @@ impl Checker {
             resource_policy,
             ..Question::new(&check.action, &check.resource, now)
         };
-        if check.detail != Detail::Explanation {
+        if !matches!(check.detail, Detail::Explanation | Detail::Probe) {
             self.record_use(&profile, check, now);
         }
         let decided = match if is_own(&profile) { check.detail } else { Detail::Verdict } {
-            Detail::Verdict => Decided::Verdict(question.verdict(identity, &profile)),
+            Detail::Verdict | Detail::Probe => {
+                Decided::Verdict(question.verdict(identity, &profile))
+            }
             Detail::Statements => Decided::Statements(question.decision(identity, &profile)),
             Detail::Explanation => {
                 Decided::Explanation(Box::new(question.explain(identity, &profile)))

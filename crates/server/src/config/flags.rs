@@ -9,7 +9,8 @@ use clap::Args;
 use model::Secret;
 
 use super::{
-    AuditFlags, BackupFlags, Cidr, Config, ConsoleFlags, LogFormat, Role, SigningKeyFlags,
+    AuditFlags, BackupFlags, Cidr, Config, ConsoleFlags, GatewayFlags, LogFormat, Role,
+    SigningKeyFlags,
 };
 
 /// The same as flags and environment variables.
@@ -152,6 +153,9 @@ pub struct Flags {
     /// Signature verification at cut-off replicas.
     #[command(flatten)]
     pub signing_keys: SigningKeyFlags,
+    /// Route rules for reverse proxies.
+    #[command(flatten)]
+    pub gateways: GatewayFlags,
     /// Scheduled backups.
     #[command(flatten)]
     pub backup: BackupFlags,
@@ -230,6 +234,7 @@ impl Config {
         web_identity.saml_endpoint = saml_endpoint.or(web_identity.saml_endpoint.take());
         self.audit.overlay(&flags.audit);
         self.signing_keys.overlay(&flags.signing_keys);
+        self.gateways.overlay(flags.gateways);
         self.backup.overlay(flags.backup);
         self.console.overlay(flags.console);
         web_identity.issuer_url = flags.web_identity_issuer_url.or(web_identity.issuer_url.take());

@@ -11,6 +11,7 @@ mod backup;
 mod cluster;
 mod console;
 mod flags;
+mod gateways;
 mod network;
 mod reference;
 mod signing_keys;
@@ -26,6 +27,7 @@ use thiserror::Error;
 pub use self::audit::{AuditFlags, AuditSettings};
 pub use self::backup::{BackupFlags, BackupSettings};
 pub use self::console::{ConsoleFlags, ConsoleSettings};
+pub use self::gateways::{GatewayFlags, GatewaySettings};
 pub use self::signing_keys::{SigningKeyFlags, SigningKeySettings};
 pub use self::telemetry::{Log, LogFormat, Otlp};
 pub use self::{
@@ -270,6 +272,8 @@ pub struct Config {
     pub audit: AuditSettings,
     /// Signature verification at cut-off replicas.
     pub signing_keys: SigningKeySettings,
+    /// Route rules for reverse proxies.
+    pub gateways: GatewaySettings,
     /// Scheduled backups.
     pub backup: BackupSettings,
     /// Sign-in to the web console.
@@ -301,6 +305,7 @@ impl Default for Config {
             web_identity: WebIdentity::default(),
             audit: AuditSettings::default(),
             signing_keys: SigningKeySettings::default(),
+            gateways: GatewaySettings::default(),
             backup: BackupSettings::default(),
             console: ConsoleSettings::default(),
             log: Log::default(),

@@ -18,10 +18,10 @@ use tonic::{Request, Status, service::interceptor::InterceptedService, transport
 
 use super::{
     AccessQuestions, Authorizations, Clusters, ConflictInbox, Guard, Joins, Peers, Propagations,
-    ReadCalls, backup::Backups, console::ConsoleCalls, listener,
+    ReadCalls, backup::Backups, console::ConsoleCalls, ext_authz::ExtAuthz, listener,
 };
 use crate::{
-    api::console::Console,
+    api::{console::Console, gateways::ProxyChecks},
     authn::sigv4::Authenticator,
     authz::checks::Checks,
     cluster::{backup, discovery::Discovery, raft_peers, streams::Streams},
@@ -44,6 +44,7 @@ pub(crate) struct Router {
     pub(crate) authenticator: Arc<Authenticator>,
     pub(crate) dispatcher: Arc<Dispatcher>,
     pub(crate) checks: Arc<Checks>,
+    pub(crate) proxies: Arc<ProxyChecks>,
     pub(crate) tls: Option<Arc<ServerCertificate>>,
     pub(crate) discovery: Option<Arc<Discovery>>,
     pub(crate) kek: Option<Arc<KeyEncryptionKey>>,
@@ -64,6 +65,7 @@ pub(crate) async fn serve(
         authenticator,
         dispatcher,
         checks,
+        proxies,
         tls,
         discovery,
         kek,
@@ -93,6 +95,7 @@ pub(crate) async fn serve(
         .add_service(Joins::server(own(), kek, discovery.clone()))
         .add_service(super::discovery::server(discovery))
         .add_service(known(AuthorizationServer::new(Authorizations::new(own(), checks))))
+        .add_service(known(ExtAuthz { guard: own(), proxies }))
         .add_service(known(AccessServer::new(AccessQuestions::new(own()))))
         .add_service(known(PropagationServer::new(Propagations::new(own()))))
         .add_service(known(ClusterServer::new(Clusters::new(own(), tls))))

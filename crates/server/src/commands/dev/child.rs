@@ -51,6 +51,7 @@ pub(super) fn spawn(
                 "WRIT_WEB_IDENTITY_",
                 "WRIT_AUDIT_",
                 "WRIT_CONSOLE_",
+                "WRIT_GATEWAYS_",
                 "WRIT_QUOTAS",
                 "WRIT_CHECKS_",
             ]

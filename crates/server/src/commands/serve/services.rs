@@ -11,6 +11,7 @@ use crate::{
         callers::Callers,
         checks::ChecksHttp,
         console::{self, Console},
+        gateways::{GatewaysHttp, ProxyChecks},
         grpc::{Guard, Peers, Propagations, router::Router},
         http::Routes,
         listener::Limits,
@@ -50,6 +51,7 @@ pub(super) struct Services {
     dispatcher: Arc<Dispatcher>,
     guard: Arc<Guard>,
     checks: Arc<Checks>,
+    proxies: Arc<ProxyChecks>,
 }
 
 impl Services {
@@ -80,7 +82,12 @@ impl Services {
         let guard = Arc::new(Guard::new(cluster.clone(), audit.clone(), services.clone()));
         let checks =
             Arc::new(Checks::new(cluster, authenticator.clone(), Checker::new(cache, services)));
-        Self { started, keys, authenticator, dispatcher, guard, checks }
+        let proxies = Arc::new(ProxyChecks {
+            router: config.gateways.router(),
+            authenticator: authenticator.clone(),
+            checks: checks.clone(),
+        });
+        Self { started, keys, authenticator, dispatcher, guard, checks, proxies }
     }
 
     /// Both listeners serve the console, because read replicas forward its requests over gRPC.
@@ -113,6 +120,7 @@ impl Services {
             authenticator: self.authenticator.clone(),
             dispatcher: self.dispatcher.clone(),
             checks: self.checks.clone(),
+            proxies: self.proxies.clone(),
             tls,
             console,
             discovery: discovery.clone(),
@@ -135,6 +143,12 @@ impl Services {
                 limits,
             ),
             console,
+            gateways: GatewaysHttp {
+                callers: callers.clone(),
+                checks: checks.clone(),
+                proxies: self.proxies.clone(),
+                metrics: metrics.clone(),
+            },
             checks: ChecksHttp {
                 callers,
                 checks: checks.clone(),

@@ -1,0 +1,85 @@
+//! Serves the authentication and authorization webhooks of kube-apiserver.
+//!
+//! **Invariants.** A token is valid only for the cluster id in the webhook's URL, and only for a
+//! principal of the API server's own account.
+
+use aws_api::{ApiError, sigv4::ClientRequest};
+use gateways::{
+    Verdict,
+    kubernetes::{AccessReview, ClusterId, TokenReview, User},
+};
+use http::request::Parts;
+use hyper::body::Incoming;
+use identity::{Caller, Identity, Principal};
+use serde_json::Value;
+
+use super::{GatewaysHttp, invalid, named_check, not_found, verdict};
+use crate::{
+    api::listener::Client,
+    authz::checks::{CHECK, Refusal, Requester},
+    runtime::clock,
+};
+
+pub(super) const PREFIX: &str = "/v1/kubernetes/";
+
+const RESTRICTED: &str = "An access review cannot apply this session's policies, tags or limits";
+
+impl GatewaysHttp {
+    pub(super) async fn kubernetes(
+        &self,
+        client: &Client,
+        parts: &Parts,
+        body: Incoming,
+    ) -> Result<Value, ApiError> {
+        let (requester, body) = self.read_post(client, parts, body).await?;
+        match parts.uri.path().strip_prefix(PREFIX).and_then(|rest| rest.split_once('/')) {
+            Some((cluster, "token-review")) => {
+                let cluster = ClusterId::parse(cluster).map_err(invalid)?;
+                let review = TokenReview::parse(&body.bytes).map_err(invalid)?;
+                Ok(self.review_token(&requester, cluster, &review).await?)
+            }
+            Some((cluster, "subject-access-review")) => {
+                let cluster = ClusterId::parse(cluster).map_err(invalid)?;
+                let review = AccessReview::parse(&body.bytes, cluster).map_err(invalid)?;
+                let check = review.question.clone().map(named_check);
+                let answers = self.checks.decide(&requester, check.as_slice()).await?.value;
+                Ok(review.render(answers.first().map_or(Verdict::ImplicitDeny, verdict)))
+            }
+            _ => Err(not_found(
+                "The path must end in CLUSTER/token-review or CLUSTER/subject-access-review",
+            )),
+        }
+    }
+
+    async fn review_token(
+        &self,
+        requester: &Requester,
+        cluster: ClusterId<'_>,
+        review: &TokenReview,
+    ) -> Result<Value, Refusal> {
+        let signer = match ClientRequest::from_eks_token(&review.token, cluster.as_str()) {
+            Ok(request) => self.checks.verify(requester, &request).await?,
+            Err(error) => Err(error.into()),
+        };
+        let reply = |node: &node::Node| match signer {
+            Err(error) => review.reject(&error.message),
+            Ok(caller) if Some(caller.account) != requester.account() => {
+                review.reject("The token belongs to another account")
+            }
+            Ok(caller) => user(node.identity(), &caller)
+                .map_or_else(|| review.reject(RESTRICTED), |user| review.accept(user)),
+        };
+        Ok(self.checks.read(requester, CHECK, reply).await?.value)
+    }
+}
+
+fn user(identity: &Identity, caller: &Caller) -> Option<User> {
+    let role_arn = matches!(caller.principal, Principal::Role(_))
+        .then(|| Caller { session: None, ..caller.clone() }.arn(identity).to_string());
+    Some(User {
+        arn: caller.arn(identity).to_string(),
+        user_id: caller.user_id(),
+        role_arn,
+        named: (caller.unique_id().to_string(), caller.session_keys(identity, clock::wall())?),
+    })
+}

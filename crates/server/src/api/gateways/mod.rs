@@ -1,0 +1,173 @@
+//! Serves the protocols of the `gateways` crate: AuthZEN, forward-auth and Kubernetes' webhooks.
+//! Envoy's calls arrive through `grpc::ext_authz`.
+//!
+//! **Invariants.** Every decision and every read goes through [`Checks`], which authorizes the
+//! gateway and refuses when the node is stale.
+
+mod authzen;
+mod kubernetes;
+mod proxy;
+
+use std::{sync::Arc, time::Instant};
+
+use aws_api::ApiError;
+use bytes::Bytes;
+use gateways::{InvalidField, Permission, Question, Verdict};
+use http::{HeaderValue, Method, Request, Response, StatusCode, header, request::Parts};
+use http_body_util::Full;
+use hyper::body::Incoming;
+use rpc::bodies::Held;
+use serde_json::Value;
+use tracing::{Instrument as _, Span};
+
+pub(crate) use self::proxy::ProxyChecks;
+use super::{aws, callers::Callers, listener::Client};
+use crate::{
+    authz::checks::{Answer, Check, Checks, Requester, Subject},
+    observability::{
+        metrics::{self, Metrics},
+        traces,
+    },
+};
+
+type HttpResponse = Response<Full<Bytes>>;
+
+/// The HTTP handler.
+pub(crate) struct GatewaysHttp {
+    pub(crate) callers: Arc<Callers>,
+    pub(crate) checks: Arc<Checks>,
+    pub(crate) proxies: Arc<ProxyChecks>,
+    pub(crate) metrics: Arc<Metrics>,
+}
+
+#[derive(Clone, Copy)]
+pub(super) enum Protocol {
+    AuthZen,
+    ForwardAuth,
+    Kubernetes,
+}
+
+impl Protocol {
+    /// Returns the protocol that owns a path.
+    pub(super) fn at(path: &str) -> Option<Self> {
+        if path.starts_with(authzen::PREFIX) || path == gateways::authzen::METADATA_PATH {
+            Some(Self::AuthZen)
+        } else if path.starts_with(proxy::PREFIX) {
+            Some(Self::ForwardAuth)
+        } else {
+            path.starts_with(kubernetes::PREFIX).then_some(Self::Kubernetes)
+        }
+    }
+
+    /// Returns the `op` label of metrics and traces.
+    fn label(self) -> &'static str {
+        match self {
+            Self::AuthZen => "AuthZen",
+            Self::ForwardAuth => "ForwardAuth",
+            Self::Kubernetes => "KubernetesReview",
+        }
+    }
+
+    fn refuse(self, parts: &Parts, error: &ApiError) -> HttpResponse {
+        let body = match self {
+            Self::AuthZen => Value::from(error.message.as_str()),
+            Self::ForwardAuth => return proxy::refuse_gateway(parts, error),
+            Self::Kubernetes => gateways::kubernetes::failure(error.status, &error.message),
+        };
+        let mut response = json(body);
+        *response.status_mut() = status_code(error.status);
+        let (name, value) = match error.status {
+            401 => (header::WWW_AUTHENTICATE, "Bearer"),
+            405 => (header::ALLOW, "POST"),
+            _ => return response,
+        };
+        response.headers_mut().insert(name, HeaderValue::from_static(value));
+        response
+    }
+}
+
+impl GatewaysHttp {
+    pub(super) async fn handle(
+        &self,
+        protocol: Protocol,
+        client: Client,
+        request: Request<Incoming>,
+    ) -> HttpResponse {
+        let (started, op) = (Instant::now(), protocol.label());
+        let (parts, body) = request.into_parts();
+        let span =
+            if traces::is_exported() { tracing::info_span!("http", op) } else { Span::none() };
+        traces::continue_trace(&span, &parts.headers);
+        let answer = async {
+            match protocol {
+                Protocol::AuthZen => self.authzen(&client, &parts, body).await.map(json),
+                Protocol::ForwardAuth => self.forward_auth(&client, &parts).await,
+                Protocol::Kubernetes => self.kubernetes(&client, &parts, body).await.map(json),
+            }
+        };
+        let answer = answer.instrument(span).await;
+        let code = answer.as_ref().map_or_else(|error| error.code, |_| "ok");
+        self.metrics.answered(metrics::Request { api: "http", op, code }, started.elapsed());
+        let mut response = answer.unwrap_or_else(|error| protocol.refuse(&parts, &error));
+        // AuthZEN requires this echo.
+        if let Some(id) = parts.headers.get("x-request-id") {
+            response.headers_mut().insert("x-request-id", id.clone());
+        }
+        response
+    }
+
+    /// Reads a `POST`, waits for its consistency token and authenticates its sender.
+    async fn read_post(
+        &self,
+        client: &Client,
+        parts: &Parts,
+        body: Incoming,
+    ) -> Result<(Requester, Held), ApiError> {
+        if parts.method != Method::POST {
+            let error = ApiError::invalid_input("This path takes POST requests only");
+            return Err(ApiError { status: 405, code: "MethodNotAllowed", ..error });
+        }
+        let body = self.callers.body(client, body).await?;
+        let requester = match aws::tokens(parts) {
+            Some(token) => self.callers.authenticate_at(&token, client, parts, &body.bytes).await,
+            None => self.callers.authenticate(client, parts, &body.bytes).await,
+        };
+        Ok((requester?, body))
+    }
+}
+
+fn check(subject: Subject, Permission { action, resource, context }: Permission) -> Check {
+    Check { context, ..Check::new(subject, action, resource) }
+}
+
+fn named_check(Question { principal, permission }: Question) -> Check {
+    check(Subject::Named(principal), permission)
+}
+
+fn verdict(answer: &Answer) -> Verdict {
+    match answer.verdict() {
+        policy::Verdict::Allow => Verdict::Allow,
+        policy::Verdict::ExplicitDeny { .. } => Verdict::ExplicitDeny,
+        policy::Verdict::ImplicitDeny { .. } => Verdict::ImplicitDeny,
+    }
+}
+
+fn invalid(field: InvalidField) -> ApiError {
+    ApiError::invalid_input(field.to_string())
+}
+
+fn not_found(message: &str) -> ApiError {
+    ApiError { status: 404, code: "NotFound", ..ApiError::invalid_input(message) }
+}
+
+fn status_code(status: u16) -> StatusCode {
+    StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR)
+}
+
+fn json(body: Value) -> HttpResponse {
+    let mut response = Response::new(Full::from(body.to_string()));
+    response
+        .headers_mut()
+        .insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
+    response
+}
