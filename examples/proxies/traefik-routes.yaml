@@ -1,0 +1,29 @@
+# The dynamic configuration that traefik.yaml loads.
+
+http:
+  routers:
+    shop:
+      rule: PathPrefix(`/`)
+      service: shop
+      # forwardAuth cannot add a header to its own request only. The last step keeps the key from
+      # the backend.
+      middlewares: [add-key, ask-writ, remove-key]
+  middlewares:
+    add-key:
+      headers:
+        customRequestHeaders:
+          X-Writ-Gateway-Key: '{{ env "WRIT_GATEWAY_KEY" }}'
+    ask-writ:
+      forwardAuth:
+        address: http://127.0.0.1:7400/v1/forward-auth/shop
+        trustForwardHeader: false
+        authResponseHeaders: [X-Writ-Principal]
+    remove-key:
+      headers:
+        customRequestHeaders:
+          X-Writ-Gateway-Key: ""
+  services:
+    shop:
+      loadBalancer:
+        servers:
+          - url: http://127.0.0.1:9000
