@@ -72,7 +72,7 @@ def kube(site, directory):
         "--endpoint-reconciler-type=none",
         "--tls-cert-file=chain.pem",
         "--tls-private-key-file=key.pem",
-        "--service-account-key-file=key.pem",
+        "--service-account-key-file=chain.pem",
         "--service-account-signing-key-file=key.pem",
         f"--service-account-issuer=https://127.0.0.1:{port}",
         "--watch-cache=false",

@@ -116,7 +116,9 @@ def test_no_detour_reaches_a_forbidden_object(example, editor):
     assert error_code(s3.delete_objects, Bucket="reports", Delete=many) == "UnsupportedOperation"
     hosted = {**bearer(editor), "Host": "payroll.s3.test"}
     assert send(example.port, "GET", "/reports/q1.txt", hosted).status == 403
-    send(example.port, "DELETE", "/reports/q1.txt/", bearer(editor))
+    assert error_code(s3.delete_object, Bucket="reports", Key="q1.txt/") == "AccessDenied"
+    # rclone uses full-width dots as its own escape for a dot segment.
+    assert error_code(s3.get_object, Bucket="reports", Key=f"\uff0e\uff0e/{secret}") == "NoSuchKey"
     assert s3.get_object(**kept)["Body"].read() == b"sales are up\n"
 
 

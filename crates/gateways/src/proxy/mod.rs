@@ -116,7 +116,7 @@ impl Router {
         let (path, query) = uri::split(&request.uri)?;
         let mut permissions = match service {
             S3 => s3::route(&self.s3_hosts, request, path, query)?,
-            _ => vec![routes::route(&self.routes, service, &request.method, path, query)?],
+            _ => routes::route(&self.routes, service, &request.method, path, query)?,
         };
         for Permission { action: _, resource, context } in &mut permissions {
             context.push(entry("aws:SourceIp", request.source.to_canonical().to_string()));

@@ -64,7 +64,7 @@ pub(super) fn route(
     method: &str,
     path: &str,
     query: &str,
-) -> Result<Permission, Refusal> {
+) -> Result<Vec<Permission>, Refusal> {
     let path = uri::decode_path(path)?;
     for name in query.split(['&', ';']).filter_map(|pair| pair.split('=').next()) {
         if uri::decode(name)?.eq_ignore_ascii_case("_method") {
@@ -78,7 +78,10 @@ pub(super) fn route(
     let variants = [bare, &format!("{bare}/")];
     for route in routes.iter().filter(applies) {
         if let Some(values) = route.capture(&path, |one, other| one == other) {
-            return Ok(route.permission(&values));
+            // `{*name}` can end in a slash, which the backend may ignore.
+            let slashless: Vec<_> = values.iter().map(|one| one.trim_end_matches('/')).collect();
+            let second = (slashless != values).then(|| route.permission(&slashless));
+            return Ok([route.permission(&values)].into_iter().chain(second).collect());
         }
         if variants.iter().any(|path| route.capture(path, equal_ignoring_case).is_some()) {
             return Err(Refusal::Ambiguous("another letter case or trailing slash than its rule"));

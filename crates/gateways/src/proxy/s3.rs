@@ -196,7 +196,14 @@ pub(super) fn route(
         resource: resource.clone(),
         context: context.clone(),
     };
-    Ok(actions.into_iter().map(permission).chain(source).collect())
+    Ok(actions.into_iter().map(permission).chain(source).flat_map(with_slashless_key).collect())
+}
+
+/// Stores on a file system read `key/` as `key`, so the request needs the permission on both.
+fn with_slashless_key(permission: Permission) -> impl Iterator<Item = Permission> {
+    let slashless = permission.resource.strip_suffix('/').map(str::to_owned);
+    let second = slashless.map(|resource| Permission { resource, ..permission.clone() });
+    [permission].into_iter().chain(second)
 }
 
 /// Returns the bucket in a virtual host's name, or `None` for a path-style host.

@@ -31,6 +31,12 @@ fn an_ambiguous_path_does_not_reach_the_wider_rule() {
 }
 
 #[test]
+fn a_trailing_slash_needs_the_permission_on_both_names() {
+    check("shop", "GET /x/ => shop:Page page/x/, shop:Page page/x");
+    check("s3", "DELETE /b/k/ => s3:DeleteObject b/k/, s3:DeleteObject b/k");
+}
+
+#[test]
 fn headers_that_mislead_the_backend_are_refused() {
     check(
         "shop",
