@@ -26,6 +26,7 @@ const SCOPE: Scope<'_> = Scope { region: "us-east-1", service: "iam" };
 pub(crate) struct Aws {
     sender: SendRequest<Full<Bytes>>,
     host: String,
+    path: &'static str,
     key: Key,
 }
 
@@ -33,14 +34,19 @@ impl Aws {
     /// Connects.
     pub(crate) async fn connect(node: &Node, key: &Key) -> Result<Self, Error> {
         let host = node.aws().to_owned();
-        Ok(Self { sender: open(&host).await?, host, key: key.clone() })
+        Ok(Self { sender: open(&host).await?, host, path: "/", key: key.clone() })
+    }
+
+    /// Sends calls to a path prefix, such as `/~all/`.
+    pub(crate) fn with_path(self, path: &'static str) -> Self {
+        Self { path, ..self }
     }
 
     /// One call with parameters that need no escaping, or are escaped. Returns the reply's token.
     pub(crate) async fn call(&mut self, action: &str, parameters: &str) -> Result<String, Error> {
         let body = format!("Action={action}&Version=2010-05-08&{parameters}");
-        let headers = signed(&self.host, &self.key, &body)?;
-        let mut request = Request::post("/");
+        let headers = signed(&self.host, self.path, &self.key, &body)?;
+        let mut request = Request::post(self.path);
         for (name, value) in &headers {
             request = request.header(name, value.as_slice());
         }
@@ -73,7 +79,7 @@ impl Aws {
 }
 
 /// The headers of a call, its signature among them.
-fn signed(host: &str, key: &Key, body: &str) -> Result<Vec<(String, Vec<u8>)>, Error> {
+fn signed(host: &str, path: &str, key: &Key, body: &str) -> Result<Vec<(String, Vec<u8>)>, Error> {
     let mut headers = vec![
         (HOST.as_str().to_owned(), host.as_bytes().to_vec()),
         ("content-type".to_owned(), CONTENT_TYPE.into()),
@@ -83,7 +89,8 @@ fn signed(host: &str, key: &Key, body: &str) -> Result<Vec<(String, Vec<u8>)>, E
         secret_access_key: &key.secret,
         session_token: None,
     };
-    let signature = sign(&request(&headers, body), credentials, SCOPE, now());
+    let signature =
+        sign(&HttpRequest { path, ..request(&headers, body) }, credentials, SCOPE, now());
     headers.extend(signature.map_err(Error::Sign)?);
     Ok(headers)
 }
@@ -102,7 +109,7 @@ impl SignatureCheck {
     const BODY: &str = "Action=GetUser&Version=2010-05-08&UserName=reader-1";
 
     pub(crate) fn new(key: &Key) -> Result<Self, Error> {
-        Ok(Self { headers: signed("127.0.0.1", key, Self::BODY)?, key: key.clone() })
+        Ok(Self { headers: signed("127.0.0.1", "/", key, Self::BODY)?, key: key.clone() })
     }
 
     /// Takes the request apart, derives the signing key and compares.

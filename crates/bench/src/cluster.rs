@@ -337,11 +337,15 @@ impl Cluster {
         let mut command = Command::new(program()?);
         command
             .args(["server", "--role", "replica", "--data-dir"])
-            .arg(self.directory.path().join("late"))
+            .arg(self.directory.path().join(format!("late-{}", self.own.len())))
             .args(["--listen-aws", &local(0), "--listen-grpc", &local(GRPC_PORT)])
             .args(["--listen-ops", &local(OPS_PORT), "--join", self.first().grpc()])
             .envs(variables.iter().copied())
             .env("WRIT_JOIN_TOKEN", token.trim());
+        if self.shape.relayed {
+            self.relays.extend(start_relays(base, 1).await?);
+            command.args(["--advertise-grpc", &local(RELAY_PORT)]);
+        }
         let child = self.spawn(command)?;
         let pid = child.id().unwrap_or_default();
         self.own.insert(pid, child);
@@ -469,7 +473,8 @@ fn free_ports() -> Result<u16, Error> {
     // Runs side by side begin at different blocks, so that they seldom want the same one.
     let first = std::process::id() as usize % blocks.len();
     let mut blocks = blocks.iter().cycle().skip(first).take(blocks.len());
-    let free = blocks.find(|base| (**base..**base + PORTS).all(is_free));
+    // Downwards: a relay ends the search before it binds a port that a starting node needs.
+    let free = blocks.find(|base| (**base..**base + PORTS).rev().all(is_free));
     free.copied().ok_or(Error::NoPorts)
 }
 

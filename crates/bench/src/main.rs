@@ -18,6 +18,7 @@ mod checks;
 mod cluster;
 mod error;
 mod faults;
+mod fleet;
 mod floor;
 mod gauge;
 mod grpc;
@@ -66,6 +67,8 @@ enum Benchmark {
     Checks,
     /// Network traffic and CPU use of an idle cluster.
     Idle,
+    /// Idle traffic, writer CPU and wait latency as the number of read replicas grows.
+    Fleet,
     /// Writes while one member is down, slow or intermittently available.
     Faults,
     /// A node catching up from its peers' logs after being offline.
@@ -119,6 +122,10 @@ struct Arguments {
     #[arg(long, default_value_t = checks::PRINCIPALS)]
     #[arg(value_parser = clap::value_parser!(u64).range(checks::PRINCIPALS..=2_000_000))]
     principals: u64,
+    /// The numbers of read replicas at which `fleet` measures.
+    #[arg(long, default_value = "10,100", value_delimiter = ',')]
+    #[arg(value_parser = clap::value_parser!(u16).range(1..=150))]
+    replicas: Vec<u16>,
 }
 
 fn main() -> ExitCode {
@@ -151,6 +158,7 @@ async fn run(arguments: Arguments) -> Result<String, Error> {
         transactions,
         entities,
         rounds,
+        replicas,
         ..
     } = arguments;
     let place = match directory {
@@ -164,6 +172,7 @@ async fn run(arguments: Arguments) -> Result<String, Error> {
         Benchmark::PolicySets => return print(&sets::measure(users)?, json),
         Benchmark::Replay => return print(&replay::measure(users)?, json),
         Benchmark::Idle => return print(&idle::run(&setting).await?, json),
+        Benchmark::Fleet => return print(&fleet::run(&setting, replicas).await?, json),
         Benchmark::Faults => faults::run(&setting).await?,
         Benchmark::CatchUp => {
             return print(&catch_up::backlog(&setting, transactions).await?, json);
