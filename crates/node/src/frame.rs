@@ -98,7 +98,7 @@ pub(crate) fn to_message(frame: Frame<Arc<[u8]>>, features: Features) -> v1::Fra
 }
 
 fn heartbeat_message(heartbeat: Heartbeat) -> v1::Heartbeat {
-    let Heartbeat { progress, silent_ms, digest, hlc, waits, newcomer, probe_ms, echo_ms } =
+    let Heartbeat { progress, silent_ms, digest, hlc, waits, newcomer, probe_ms, echo_ms, wanted } =
         heartbeat;
     let message = |(node, progress): (NodeId, Progress)| {
         progress_message(node, &progress, silent_ms.get(&node).copied())
@@ -111,6 +111,7 @@ fn heartbeat_message(heartbeat: Heartbeat) -> v1::Heartbeat {
         newcomer,
         probe_ms,
         echo_ms,
+        wanted: wanted.map(|nodes| v1::NodeSet { nodes: nodes.iter().map(|id| id.0).collect() }),
     }
 }
 
@@ -187,7 +188,8 @@ fn hash_of(hash: Vec<u8>) -> Result<[u8; 32], FrameError> {
 }
 
 fn heartbeat_of(message: v1::Heartbeat) -> Result<Heartbeat, FrameError> {
-    let v1::Heartbeat { progress, digest, hlc, waits, newcomer, probe_ms, echo_ms } = message;
+    let v1::Heartbeat { progress, digest, hlc, waits, newcomer, probe_ms, echo_ms, wanted } =
+        message;
     let silent_ms = progress.iter().filter_map(|p| Some((NodeId(p.node), p.silent_ms?)));
     Ok(Heartbeat {
         silent_ms: silent_ms.collect(),
@@ -198,6 +200,7 @@ fn heartbeat_of(message: v1::Heartbeat) -> Result<Heartbeat, FrameError> {
         newcomer,
         probe_ms,
         echo_ms,
+        wanted: wanted.map(|set| set.nodes.into_iter().map(NodeId).collect()),
     })
 }
 

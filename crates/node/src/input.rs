@@ -163,6 +163,8 @@ pub enum Input {
         /// The member.
         by: NodeId,
     },
+    /// A status report needs the progress of all members ([`crate::Node::is_surveyed`]).
+    Survey,
     /// Time has passed.
     Tick,
 }

@@ -204,6 +204,7 @@ impl Node {
                 self.thaw();
                 Vec::new()
             }
+            Input::Survey => self.replication.survey(now_ms),
             Input::Tick => self.replication.tick(now_ms),
         };
         let mut out: Vec<_> = joined.into_iter().collect();

@@ -45,7 +45,13 @@ impl Node {
         })
     }
 
-    /// All members that ever were, by id.
+    /// Whether the connected writers have answered an [`crate::Input::Survey`] sent after `since`.
+    pub fn is_surveyed(&self, since: Timestamp) -> bool {
+        self.replication.is_surveyed(since.ms())
+    }
+
+    /// Returns all current and removed members, by id. A replica's view of other replicas is
+    /// current only after a survey.
     pub fn status(&self, now: Timestamp) -> Vec<NodeStatus> {
         let status = |entry: &RosterEntry| {
             let peer = self.replication.peer_status(entry.node);

@@ -124,11 +124,9 @@ impl<P> Replication<P> {
         }
     }
 
-    /// A new digest met others of its moment. Under load nearly none does, and nothing follows.
+    /// Records how a new digest compares with the other digests of the same state.
     fn note_compared(&mut self, compared: Vec<(NodeId, Option<VersionVector>)>) {
-        if compared.is_empty() && !self.is_outvoted() {
-            return;
-        }
+        let all_agree = compared.iter().all(|(_, differs_at)| differs_at.is_none());
         for (peer, differs_at) in compared {
             let found = differs_at.as_ref().map_or(DigestState::Equal, |_| DigestState::Different);
             let before = self.digests.states.insert(peer, found);
@@ -136,7 +134,10 @@ impl<P> Replication<P> {
                 self.alarm(format!("divergence: node {peer} holds another state at {at}"));
             }
         }
-        self.count_votes();
+        // Counting visits every member, and agreement alone cannot outvote this node.
+        if !all_agree || self.is_outvoted() {
+            self.count_votes();
+        }
     }
 
     /// Who has a vote about this node's state, heard or not: all members that it may have a stream

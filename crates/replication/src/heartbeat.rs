@@ -6,7 +6,7 @@
 //! not passed on.
 //! A change that a peer cannot hear of directly is sent at once, then coalesced, for a shorter time
 //! if somebody waits at the peer; the flush that the beginning of a wait brings about is told at
-//! once. A table of all nodes goes out when idle.
+//! once. An idle heartbeat repeats all the progress that the peer wants.
 //!
 //! **Must not know:** what a digest is made of.
 
@@ -28,8 +28,17 @@ pub const HEARTBEAT_IDLE_MS: u64 = 200;
 
 impl<P> Replication<P> {
     pub(crate) fn heartbeat(&mut self, peer: NodeId, heartbeat: Heartbeat) {
-        let Heartbeat { progress, silent_ms, digest, hlc: _, waits, newcomer, probe_ms, echo_ms } =
-            heartbeat;
+        let Heartbeat {
+            progress,
+            silent_ms,
+            digest,
+            hlc: _,
+            waits,
+            newcomer,
+            probe_ms,
+            echo_ms,
+            mut wanted,
+        } = heartbeat;
         let Some(stream) = self.streams.get_mut(&peer) else { return };
         let lsn = self.log.applied_lsn();
         if waits && !stream.is_awaited && lsn > self.log.durable_lsn() {
@@ -37,6 +46,11 @@ impl<P> Replication<P> {
         }
         stream.is_awaited = waits;
         stream.is_newcomer = Some(newcomer);
+        if let Some(wanted) = &mut wanted {
+            wanted.retain(|node| self.roster.has(*node));
+        }
+        let wants_more = wanted.iter().flatten().any(|node| !stream.wants(*node));
+        stream.wanted = wanted;
         let is_probed = std::mem::replace(&mut stream.probe_ms, probe_ms) < probe_ms;
         let is_echo = std::mem::replace(&mut stream.echo_ms, echo_ms) < echo_ms;
         for (_, progress) in progress.iter().filter(|(node, _)| *node == peer) {
@@ -52,16 +66,18 @@ impl<P> Replication<P> {
             self.peer_digest(peer, digest);
         }
         self.pump(peer);
-        if is_probed {
+        if is_probed || wants_more {
             self.send_heartbeat(peer);
         }
         if changed.is_empty() {
             return;
         }
-        for (to, stream) in &mut self.streams {
-            // Who hears of a node directly need not hear of it again from here.
-            stream.dirty |=
-                changed.iter().any(|node| node != to && !stream.sender.peer_hears(*node));
+        for node in &changed {
+            let is_writer = self.roster.is_origin(*node);
+            for (_, stream) in self.streams.iter_mut().filter(|(to, _)| *to != node) {
+                stream.dirty |=
+                    (is_writer || stream.wants(*node)) && !stream.sender.peer_hears(*node);
+            }
         }
         self.send_due_heartbeats();
         self.check_waits_for(&changed);
@@ -94,6 +110,7 @@ impl<P> Replication<P> {
             }
             if node != self.me && self.roster.members.contains_key(&node) {
                 let heard_ms = silent_ms.get(&node).map(|ms| self.now_ms.saturating_sub(*ms));
+                let is_tracked = self.tracks(node);
                 let link = self.links.entry(node).or_default();
                 link.heard_ms = link.heard_ms.max(heard_ms);
                 let known = self.progress.entry(node).or_default();
@@ -104,7 +121,10 @@ impl<P> Replication<P> {
                     known.merge(&progress)
                 };
                 if is_news {
-                    link.heard_ms = Some(self.now_ms);
+                    // Progress that arrives only on request may be old, and is no sign of life.
+                    if is_tracked {
+                        link.heard_ms = Some(self.now_ms);
+                    }
                     changed.push(node);
                 }
             }
@@ -175,6 +195,7 @@ impl<P> Replication<P> {
 
     pub(crate) fn send_heartbeat(&mut self, peer: NodeId) {
         let is_open = self.is_open(peer);
+        let (relayed, wanted) = (self.relayed_to(peer), Some(self.wanted_from(peer)));
         let Some(stream) = self.streams.get_mut(&peer) else { return };
         stream.beat_ms = self.now_ms;
         let taken_in = stream.taken_in_ms.take().is_some();
@@ -188,9 +209,9 @@ impl<P> Replication<P> {
         let probe_ms = if self.roster.is_origin(peer) { self.freshness.probe_ms } else { 0 };
         let echo_ms = stream.probe_ms;
         let knows = |node: NodeId| node == peer || stream.sender.peer_hears(node);
-        let others = self.progress.iter().filter(|(node, _)| !is_news || !knows(**node));
+        let others = relayed.into_iter().filter(|node| !is_news || !knows(*node));
         let mut progress: Vec<(NodeId, Progress)> =
-            others.map(|(node, progress)| (*node, progress.clone())).collect();
+            others.filter_map(|node| Some((node, self.progress.get(&node)?.clone()))).collect();
         progress.push((self.me, self.own_progress()));
         let digest = self.digests.newest().cloned();
         let silence_ms = |node| {
@@ -199,8 +220,17 @@ impl<P> Replication<P> {
         };
         let silent_ms = progress.iter().filter_map(|(node, _)| silence_ms(node)).collect();
         let (hlc, newcomer) = (self.hlc, self.is_newcomer);
-        let heartbeat =
-            Heartbeat { progress, silent_ms, digest, hlc, waits, newcomer, probe_ms, echo_ms };
+        let heartbeat = Heartbeat {
+            progress,
+            silent_ms,
+            digest,
+            hlc,
+            waits,
+            newcomer,
+            probe_ms,
+            echo_ms,
+            wanted,
+        };
         self.send(peer, Frame::Heartbeat(heartbeat));
     }
 }

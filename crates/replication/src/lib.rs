@@ -31,6 +31,7 @@ mod kept;
 mod lease;
 mod log;
 mod receive;
+mod relay;
 mod repair;
 mod replication;
 mod roster;

@@ -37,6 +37,8 @@ pub struct Replication<P> {
     pub(crate) freshness: Freshness,
     pub(crate) leases: Leases,
     pub(crate) monotonic_ms: u64,
+    /// Until this time, a replica asks for the other replicas' progress.
+    pub(crate) survey_until_ms: u64,
     pub(crate) log: Log,
     pub(crate) early: Early<P>,
     pub(crate) streams: BTreeMap<NodeId, Stream>,
@@ -248,6 +250,7 @@ impl<P> Replication<P> {
             freshness: Freshness::default(),
             leases: Leases::default(),
             monotonic_ms: 0,
+            survey_until_ms: 0,
             log: Log::default(),
             early: Early::new(),
             streams: BTreeMap::new(),

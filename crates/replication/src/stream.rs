@@ -53,9 +53,16 @@ pub(crate) struct Stream {
     pub(crate) probe_ms: u64,
     /// The newest probe of this node that the peer has answered.
     pub(crate) echo_ms: u64,
+    /// The nodes whose progress the peer wants relayed, besides the writers'; `None` means all.
+    pub(crate) wanted: Option<BTreeSet<NodeId>>,
 }
 
 impl Stream {
+    /// Whether the peer has asked for the progress of `node`.
+    pub(crate) fn wants(&self, node: NodeId) -> bool {
+        self.wanted.as_ref().is_none_or(|wanted| wanted.contains(&node))
+    }
+
     /// When a heartbeat is due.
     pub(crate) fn due_ms(&self) -> u64 {
         let news_ms = if self.dirty { Some(self.beat_ms) } else { self.taken_in_ms };
@@ -112,6 +119,7 @@ impl<P> Replication<P> {
             fetches: 0,
             probe_ms: 0,
             echo_ms: 0,
+            wanted: Some(BTreeSet::new()),
         };
         self.streams.insert(peer, stream);
         self.send_hello(peer);
@@ -288,12 +296,10 @@ impl<P> Replication<P> {
 
     /// What is excluded from the subscription at `peer`: the writers that send their own.
     fn exclusions(&self, peer: NodeId) -> BTreeSet<NodeId> {
-        let direct = self.streams.keys().copied().filter(|node| {
-            *node != peer
-                && self.is_open(*node)
-                && self.roster.is_origin(*node)
-                && !self.gaps.is_suspect(*node)
-        });
+        let direct =
+            self.origins.iter().copied().filter(|node| {
+                *node != peer && self.is_open(*node) && !self.gaps.is_suspect(*node)
+            });
         // Nobody else can have more of this node's own transactions than it has.
         direct.chain([self.me]).collect()
     }

@@ -26,6 +26,9 @@ pub const WAITS_MAX: usize = 10_000;
 const REPORT_MS: u64 = 200;
 /// How many waits are looked at for that at a time.
 const REPORTS_MAX: usize = 16;
+/// A wait for more nodes than this reports every [`REPORT_MS`], instead of at each arrival. A
+/// report lists all nodes, so one per arrival would cost the square of their number.
+const REPORT_EACH_MAX: usize = 16;
 
 /// What a node must have done with the transactions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -233,15 +236,16 @@ impl<P> Replication<P> {
             return;
         }
         let floor = self.lease_floor();
-        let own = nodes.contains(&self.me).then(|| self.own_progress());
+        let own = self.own_progress();
         let progress_of =
-            |node: NodeId| if node == self.me { own.as_ref() } else { self.progress.get(&node) };
+            |node: NodeId| if node == self.me { Some(&own) } else { self.progress.get(&node) };
         let came = |wait: &Wait| {
-            let missing = wait.shown.iter().filter(|shown| !shown.reached);
-            let mut missing = missing.map(|shown| shown.node).filter(|node| nodes.contains(node));
-            missing.any(|node| {
-                progress_of(node).is_some_and(|has| self.is_there(node, has, &wait.request))
-            })
+            let missing = || wait.shown.iter().filter(|shown| !shown.reached).map(|one| one.node);
+            let is_there =
+                |node| progress_of(node).is_some_and(|has| self.is_there(node, has, &wait.request));
+            let is_large = wait.shown.len() > REPORT_EACH_MAX && wait.request.needs_every_node();
+            missing().filter(|node| nodes.contains(node)).any(is_there)
+                && (!is_large || missing().rev().all(is_there))
         };
         let came = self
             .waits

@@ -7,10 +7,11 @@
 use std::{
     path::{Path, PathBuf},
     sync::Arc,
+    time::Duration,
 };
 
 use crdt::NodeId;
-use node::{Node, NodeState, RosterEntry};
+use node::{Input, Node, NodeState, RosterEntry};
 use rpc::{
     client::{ServerName, Target, Trust},
     peer::Fingerprint,
@@ -24,10 +25,16 @@ use super::{
     read_barrier::ReadBarrier,
     writer_client::WriterClient,
 };
-use crate::engine::{
-    data_dir::LocalNode,
-    handle::{Core, Stopping},
+use crate::{
+    config::Role,
+    engine::{
+        data_dir::LocalNode,
+        handle::{Core, Stopping},
+    },
 };
+
+/// How long a status report waits for a silent writer.
+const SURVEY_WITHIN: Duration = Duration::from_secs(1);
 
 /// The local node, the control plane and the connections to other members.
 pub struct Cluster {
@@ -80,6 +87,17 @@ impl Cluster {
     /// When the node is stopping.
     pub fn serves(&self) -> Result<bool, Stopping> {
         self.core.peek(|node| self.core.check_serving(node).is_ok())
+    }
+
+    /// Updates a replica's view of the other replicas. Writers always have a current view.
+    pub(crate) async fn survey(&self) -> Result<(), Stopping> {
+        if self.local.role == Role::Writer {
+            return Ok(());
+        }
+        let since = self.core.now();
+        self.core.input(Input::Survey).await?;
+        let answered = self.core.until(|node| node.is_surveyed(since));
+        tokio::time::timeout(SURVEY_WITHIN, answered).await.unwrap_or(Ok(()))
     }
 
     /// How to reach another node.

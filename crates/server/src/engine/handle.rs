@@ -457,6 +457,7 @@ impl Core {
             | Input::LevelTold
             | Input::Leave { .. }
             | Input::Removed { .. }
+            | Input::Survey
             | Input::Tick => None,
         };
         self.send(Message::Input { input, room }).await

@@ -339,6 +339,7 @@ impl Cluster for Clusters {
         counted(&self.guard, "GetStatus", async {
             let who = who(&self.guard, &request)?;
             authorize(&self.guard, &who, "writ:GetClusterStatus", Concern::Cluster).await?;
+            self.guard.cluster.survey().await.map_err(stopping)?;
             self.status()
         })
         .await

@@ -79,6 +79,9 @@ pub(crate) fn refresh_gauges(cluster: &Cluster, store: &StoreHandle) {
     metrics.raft_voters.set(u64::try_from(raft.voters.len()).unwrap_or(u64::MAX));
     let status = cluster.core.peek(|node| node.status(cluster.core.now())).unwrap_or_default();
     let others = status.into_iter().filter(|status| status.entry.node.0 != cluster.local.node);
+    // A replica does not follow other replicas, and a series for each pair would be quadratic.
+    let is_writer = cluster.local.role == crate::config::Role::Writer;
+    let others = others.filter(|status| is_writer || status.entry.role == node::Role::Writer);
     others.for_each(|status| refresh_peer(metrics, &status));
 }
 

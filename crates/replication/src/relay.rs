@@ -1,0 +1,68 @@
+//! Chooses whose progress a heartbeat relays, so that traffic is linear in the number of replicas.
+//!
+//! Every node gets the progress of all writers. It gets a replica's progress by relay only while it
+//! asks for that. A peer of an earlier release cannot ask, and gets all progress.
+//!
+//! **Invariants.** A wait can learn a node's progress over any chain of streams.
+//!
+//! **Must not know:** when heartbeats are sent.
+
+use std::collections::BTreeSet;
+
+use crate::{Effect, NodeId, Replication};
+
+/// How long a replica follows the other replicas' progress after a survey.
+const SURVEY_MS: u64 = 2_000;
+
+impl<P> Replication<P> {
+    /// Asks the writers for the progress of all members, for a status report at a replica.
+    pub fn survey(&mut self, now_ms: u64) -> Vec<Effect<P>> {
+        self.now_ms = now_ms;
+        self.survey_until_ms = now_ms.saturating_add(SURVEY_MS);
+        self.probe();
+        self.take()
+    }
+
+    /// Whether every connected writer has answered a survey that began at `since_ms` or later.
+    pub fn is_surveyed(&self, since_ms: u64) -> bool {
+        let mut streams = self.origins.iter().filter_map(|writer| self.streams.get(writer));
+        self.survey_until_ms >= since_ms.saturating_add(SURVEY_MS)
+            && streams.all(|stream| stream.wanted.is_none() || stream.echo_ms >= since_ms)
+    }
+
+    /// Whether this node follows the progress of `node` at all times.
+    pub(crate) fn tracks(&self, node: NodeId) -> bool {
+        node == self.me || self.roster.is_origin(self.me) || self.roster.is_origin(node)
+    }
+
+    /// Returns the nodes whose progress `peer` should relay to this node.
+    pub(crate) fn wanted_from(&self, peer: NodeId) -> BTreeSet<NodeId> {
+        let is_unheard =
+            |node: &NodeId| *node != self.me && self.roster.has(*node) && !self.is_open(*node);
+        let unheard = || self.roster.members.keys().copied().filter(is_unheard).collect();
+        if self.roster.is_origin(self.me) {
+            // A replica can only pass on the reports of a writer.
+            let can_help = self.roster.is_origin(peer) || self.origins.iter().any(is_unheard);
+            return if can_help { unheard() } else { BTreeSet::new() };
+        }
+        if !self.waits.is_empty() || self.now_ms < self.survey_until_ms {
+            return unheard();
+        }
+        // This replica may be the only path between `peer` and another writer.
+        let asked = self.streams.values().filter_map(|stream| stream.wanted.as_ref());
+        asked
+            .filter(|wanted| wanted.contains(&peer))
+            .flatten()
+            .copied()
+            .filter(is_unheard)
+            .collect()
+    }
+
+    /// Returns the nodes whose progress this node relays to `peer`.
+    pub(crate) fn relayed_to(&self, peer: NodeId) -> BTreeSet<NodeId> {
+        match self.streams.get(&peer).and_then(|stream| stream.wanted.as_ref()) {
+            Some(wanted) => self.origins.iter().chain(wanted).copied().collect(),
+            None => self.progress.keys().copied().collect(),
+        }
+    }
+}
