@@ -136,7 +136,7 @@ fn are_covered<M>(siblings: &[Sibling<M>], by: &VersionVector) -> bool {
 }
 
 /// Adds a transaction's sibling to a slot; those that `deps` covers go.
-fn put<M>(sides: &mut Sides<M>, deps: &VersionVector, new: Sibling<M>) {
+pub(crate) fn put<M>(sides: &mut Sides<M>, deps: &VersionVector, new: Sibling<M>) {
     let dot = new.dot;
     let goes = |old: &Sibling<M>| covers(deps, &old.dot) || old.dot == dot;
     if sides.as_slice().iter().all(goes) {

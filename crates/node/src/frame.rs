@@ -98,14 +98,25 @@ pub(crate) fn to_message(frame: Frame<Arc<[u8]>>, features: Features) -> v1::Fra
 }
 
 fn heartbeat_message(heartbeat: Heartbeat) -> v1::Heartbeat {
-    let Heartbeat { progress, silent_ms, digest, hlc, waits, newcomer, probe_ms, echo_ms, wanted } =
-        heartbeat;
+    let Heartbeat {
+        progress,
+        silent_ms,
+        digest,
+        hlc,
+        waits,
+        newcomer,
+        probe_ms,
+        echo_ms,
+        wanted,
+        checkpoints,
+    } = heartbeat;
     let message = |(node, progress): (NodeId, Progress)| {
         progress_message(node, &progress, silent_ms.get(&node).copied())
     };
     v1::Heartbeat {
         progress: progress.into_iter().map(message).collect(),
         digest: digest.map(digest_message),
+        checkpoints: checkpoints.into_iter().map(digest_message).collect(),
         hlc,
         waits,
         newcomer,
@@ -188,13 +199,23 @@ fn hash_of(hash: Vec<u8>) -> Result<[u8; 32], FrameError> {
 }
 
 fn heartbeat_of(message: v1::Heartbeat) -> Result<Heartbeat, FrameError> {
-    let v1::Heartbeat { progress, digest, hlc, waits, newcomer, probe_ms, echo_ms, wanted } =
-        message;
+    let v1::Heartbeat {
+        progress,
+        digest,
+        hlc,
+        waits,
+        newcomer,
+        probe_ms,
+        echo_ms,
+        wanted,
+        checkpoints,
+    } = message;
     let silent_ms = progress.iter().filter_map(|p| Some((NodeId(p.node), p.silent_ms?)));
     Ok(Heartbeat {
         silent_ms: silent_ms.collect(),
         progress: progress.iter().map(progress_of).collect(),
         digest: digest.map(digest_of).transpose()?,
+        checkpoints: checkpoints.into_iter().map(digest_of).collect::<Result<_, _>>()?,
         hlc,
         waits,
         newcomer,

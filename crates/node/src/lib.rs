@@ -10,6 +10,7 @@
 
 #![cfg_attr(not(test), deny(clippy::indexing_slicing, clippy::string_slice))]
 
+mod checkpoint;
 pub mod control;
 mod frame;
 mod freshness;

@@ -24,6 +24,7 @@ use wire::{
 
 use crate::{
     Answer, Effect, Execute, Fence, FreshnessLimits, Input, Received, Refusal,
+    checkpoint::Checkpoints,
     control::{ControlState, NodeState, Role},
     frame,
     joining::Newcomer,
@@ -50,6 +51,7 @@ pub struct Node {
     pub(crate) hlc: Hlc,
     /// The digest of a state that is not durable yet, with the lsn that it waits for.
     pub(crate) probe: Option<(u64, Digest)>,
+    pub(crate) checkpoints: Checkpoints,
     /// Parts of the state for peers.
     pub(crate) answers: Vec<Answering>,
     /// Copies of what is kept beside the state, for peers.
@@ -101,6 +103,7 @@ impl Node {
             tokens: Tokens::default(),
             hlc: Hlc::default(),
             probe: None,
+            checkpoints: Checkpoints::default(),
             answers: Vec::new(),
             kept_copies: Vec::new(),
             replayed_kept: Vec::new(),
@@ -133,6 +136,7 @@ impl Node {
         let mut effects = self.effects(now, input, traceparent);
         self.settle_in();
         if let Some(news) = self.identity.collect(self.control.barrier()) {
+            self.checkpoints.rewind = crdt::Rewind::default();
             self.conflicts.extend(news);
             let digest = self.probe_digest();
             effects.extend(self.perform(now, digest));
@@ -325,11 +329,9 @@ impl Node {
             return Err(Refusal::TooLarge);
         }
         self.hlc = hlc;
-        let applied = self.identity.apply(&transaction);
-        let news = applied.expect("a transaction made from a state applies to that state");
-        self.conflicts.extend(news);
         let Transaction { dot, deps, .. } = &transaction;
         let lsn = self.replication.append(*dot, deps, Arc::clone(&bytes));
+        self.apply(transaction).expect("a transaction made from a state applies to that state");
         Ok(Some(Effect::Persist { lsn, bytes }))
     }
 
@@ -416,11 +418,9 @@ impl Node {
             let effect = match effect {
                 R::Apply { lsn, item: Item { bytes, payload, .. } } => {
                     self.hlc = self.hlc.observe(payload.meta.hlc, now.ms());
-                    match self.identity.apply(&payload) {
-                        Ok(news) => self.conflicts.extend(news),
-                        // Only if the two vectors had come apart, which nothing from outside can
-                        // do.
-                        Err(error) => out.push(Effect::Alarm { what: error.to_string() }),
+                    // This fails only if the two version vectors differ, which no input can cause.
+                    if let Err(error) = self.apply(payload) {
+                        out.push(Effect::Alarm { what: error.to_string() });
                     }
                     Effect::Persist { lsn, bytes }
                 }

@@ -17,7 +17,7 @@ use wire::{
     v1,
 };
 
-use crate::{Effect, Node};
+use crate::{Effect, Node, checkpoint::Checkpoints};
 
 /// How much of its state a node looks at for one answer: no reader waits longer for it than for a
 /// piece of a snapshot.
@@ -56,10 +56,11 @@ impl Node {
             self.probe = Some((self.applied_lsn(), digest));
         }
         let durable = self.durable_lsn();
-        match self.probe.take_if(|(lsn, _)| *lsn <= durable) {
-            Some((_, digest)) => self.replication.note_digest(digest),
-            None => Vec::new(),
+        let mut effects = self.publish_checkpoints();
+        if let Some((_, digest)) = self.probe.take_if(|(lsn, _)| *lsn <= durable) {
+            effects.extend(self.replication.note_digest(digest));
         }
+        effects
     }
 
     pub(crate) fn compare(&self, peer: NodeId, session: u64, after: Option<Box<[u8]>>) -> Effect {
@@ -164,6 +165,7 @@ impl Node {
                 self.conflicts.extend(self.identity.mend(&at, slots));
                 // The digest that was taken is that of another state.
                 (self.probe, self.noted) = (None, Default::default());
+                self.checkpoints = Checkpoints::default();
                 (
                     Mended::Changed { upto, record: Arc::clone(&record) },
                     Some(Taken { keys, record }),

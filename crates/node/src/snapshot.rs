@@ -43,6 +43,7 @@ impl Node {
         hash: [u8; 32],
         other: Identity,
     ) -> (Option<Effect>, Vec<replication::Effect<Transaction>>) {
+        self.checkpoints.rewind = crdt::Rewind::default();
         let lsn = self.replication.join(now.ms(), hash, other.state().vector());
         let persist = lsn.map(|lsn| {
             self.thaw();

@@ -74,6 +74,22 @@ fn members_that_were_all_mended_lately_serve_after_all_started_again() {
 }
 
 #[test]
+fn divergence_is_detected_and_repaired_under_steady_writes() {
+    for damaged in [1, 3] {
+        let mut world = World::new(8);
+        world.settle(500);
+        world.write_steadily(2_000);
+        assert!(world.alarms().is_empty(), "{:?}", world.alarms());
+        world.damage(damaged);
+        world.write_steadily(4_000);
+        for at in 0..4 {
+            assert_eq!(world.node(at).mended_slots() > 0, at == damaged, "node {at}");
+            assert!(world.node(at).serves(), "node {at}");
+        }
+    }
+}
+
+#[test]
 fn the_same_seed_gives_the_same_trace() {
     let trace = |seed| {
         let mut world = World::new(seed);

@@ -16,6 +16,19 @@ use crate::{Digest, Member, MemberState, NodeId, Replication};
 
 /// How many digests of each node are kept, for those that are a little ahead or behind.
 const DIGESTS_KEPT: usize = 8;
+/// The same for checkpoints, of which each writer causes about one a second.
+const CHECKPOINTS_KEPT: usize = 32;
+
+/// The two kinds of digest, which cover different data.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Kind {
+    /// The whole state, as the node held it.
+    Current,
+    /// The slots at a version vector that all nodes select alike.
+    Checkpoint,
+}
+
+type Entry = (Kind, Digest);
 
 /// Whether two nodes that have the same hold the same.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -31,8 +44,9 @@ pub enum DigestState {
 
 #[derive(Debug, Default)]
 pub(crate) struct Digests {
-    own: VecDeque<Digest>,
-    peers: BTreeMap<NodeId, VecDeque<Digest>>,
+    own: VecDeque<Entry>,
+    pub(crate) checkpoints_taken: usize,
+    peers: BTreeMap<NodeId, VecDeque<Entry>>,
     states: BTreeMap<NodeId, DigestState>,
     /// Who agree with each other, and not with this node.
     outvoted_by: BTreeSet<NodeId>,
@@ -45,7 +59,17 @@ impl Digests {
 
     /// The newest of this node's own.
     pub(crate) fn newest(&self) -> Option<&Digest> {
-        self.own.back()
+        newest_first(&self.own, Kind::Current).next()
+    }
+
+    /// Returns the checkpoints after the first `sent`, oldest first, and counts them as sent.
+    pub(crate) fn unsent_checkpoints(&self, sent: &mut usize) -> Vec<Digest> {
+        let count = self.checkpoints_taken.wrapping_sub(*sent);
+        *sent = self.checkpoints_taken;
+        let mut unsent: Vec<_> =
+            newest_first(&self.own, Kind::Checkpoint).take(count).cloned().collect();
+        unsent.reverse();
+        unsent
     }
 
     pub(crate) fn outvoted_by(&self) -> &BTreeSet<NodeId> {
@@ -61,6 +85,8 @@ impl Digests {
     /// A peer is believed, though nobody voted.
     pub(crate) fn side_with(&mut self, peer: NodeId) {
         self.outvoted_by = BTreeSet::from([peer]);
+        // An agreement from before the damage must not end the repair.
+        self.own.retain(|(kind, _)| *kind == Kind::Current);
     }
 
     /// This node's state is another than its digests tell.
@@ -69,17 +95,27 @@ impl Digests {
     }
 }
 
-/// Adds a digest; what was told of the same moment before is void. Whether it is news.
-fn keep(digests: &mut VecDeque<Digest>, digest: Digest) -> bool {
-    if digests.back() == Some(&digest) {
+/// Adds a digest in place of any earlier one of the same state. Returns whether it is new.
+fn keep(digests: &mut VecDeque<Entry>, (kind, digest): Entry) -> bool {
+    if newest_first(digests, kind).next() == Some(&digest) {
         return false;
     }
-    digests.retain(|known| !known.is_of_the_state_of(&digest));
-    if digests.len() >= DIGESTS_KEPT {
-        digests.pop_front();
+    digests.retain(|(known_kind, known)| *known_kind != kind || !known.is_of_the_state_of(&digest));
+    let kept_max = match kind {
+        Kind::Current => DIGESTS_KEPT,
+        Kind::Checkpoint => CHECKPOINTS_KEPT,
+    };
+    if newest_first(digests, kind).count() >= kept_max
+        && let Some(oldest) = digests.iter().position(|known| known.0 == kind)
+    {
+        digests.remove(oldest);
     }
-    digests.push_back(digest);
+    digests.push_back((kind, digest));
     true
+}
+
+fn newest_first(digests: &VecDeque<Entry>, kind: Kind) -> impl Iterator<Item = &Digest> {
+    digests.iter().rev().filter(move |known| known.0 == kind).map(|(_, digest)| digest)
 }
 
 /// Where two digests of one moment were taken, if they differ.
@@ -87,8 +123,8 @@ fn difference(ours: &Digest, theirs: &Digest) -> Option<VersionVector> {
     (ours.total != theirs.total).then(|| ours.at.clone())
 }
 
-fn of_the_same<'a>(digests: &'a VecDeque<Digest>, other: &Digest) -> Option<&'a Digest> {
-    digests.iter().rev().find(|digest| digest.is_of_the_state_of(other))
+fn of_the_same<'a>(digests: &'a VecDeque<Entry>, (kind, other): &Entry) -> Option<&'a Digest> {
+    newest_first(digests, *kind).find(|digest| digest.is_of_the_state_of(other))
 }
 
 impl<P> Replication<P> {
@@ -102,23 +138,38 @@ impl<P> Replication<P> {
     pub(crate) fn keep_voters(&mut self) {
         let roster = &self.roster;
         self.digests.outvoted_by.retain(|node| roster.has(*node));
+        self.digests.peers.retain(|node, _| roster.has(*node));
     }
 
-    pub(crate) fn own_digest(&mut self, digest: Digest) {
+    pub(crate) fn own_digest(&mut self, digest: Entry) {
         if !keep(&mut self.digests.own, digest) {
             return;
         }
         let Digests { own, peers, .. } = &self.digests;
         let compared = peers.iter().filter_map(|(peer, theirs)| {
             let ours = own.back()?;
-            Some((*peer, difference(ours, of_the_same(theirs, ours)?)))
+            Some((*peer, difference(&ours.1, of_the_same(theirs, ours)?)))
         });
         self.note_compared(compared.collect());
     }
 
-    pub(crate) fn peer_digest(&mut self, peer: NodeId, digest: Digest) {
+    pub(crate) fn peer_digests(
+        &mut self,
+        peer: NodeId,
+        checkpoints: Vec<Digest>,
+        current: Option<Digest>,
+    ) {
+        for checkpoint in checkpoints.into_iter().take(CHECKPOINTS_KEPT) {
+            self.peer_digest(peer, (Kind::Checkpoint, checkpoint));
+        }
+        if let Some(current) = current {
+            self.peer_digest(peer, (Kind::Current, current));
+        }
+    }
+
+    fn peer_digest(&mut self, peer: NodeId, digest: Entry) {
         let Digests { own, peers, .. } = &mut self.digests;
-        let compared = of_the_same(own, &digest).map(|ours| (peer, difference(ours, &digest)));
+        let compared = of_the_same(own, &digest).map(|ours| (peer, difference(ours, &digest.1)));
         if keep(peers.entry(peer).or_default(), digest) {
             self.note_compared(compared.into_iter().collect());
         }
@@ -156,12 +207,12 @@ impl<P> Replication<P> {
         if self.keeping.is_asking() {
             return;
         }
-        let Digests { own, peers, states: _, outvoted_by: _ } = &self.digests;
+        let Digests { own, peers, .. } = &self.digests;
         let voters = self.voters();
-        for ours in own.iter().rev() {
+        for (index, entry @ (_, ours)) in own.iter().enumerate().rev() {
             let mut votes = BTreeMap::from([(ours.total, BTreeSet::from([self.me]))]);
             for (peer, theirs) in peers.iter().filter(|(peer, _)| voters.contains(peer)) {
-                if let Some(theirs) = of_the_same(theirs, ours) {
+                if let Some(theirs) = of_the_same(theirs, entry) {
                     votes.entry(theirs.total).or_default().insert(*peer);
                 }
             }
@@ -179,6 +230,8 @@ impl<P> Replication<P> {
                      requests until it is repaired"
                 );
                 self.digests.outvoted_by = same;
+                // An agreement from before the damage must not end the repair.
+                self.digests.own.drain(..index);
                 self.distrust_kept();
                 if !was {
                     self.alarm(what);

@@ -162,6 +162,8 @@ pub struct Heartbeat {
     pub silent_ms: BTreeMap<NodeId, u64>,
     /// The sender's digest at some durable state of it.
     pub digest: Option<Digest>,
+    /// The sender's new checkpoints ([`crate::Replication::note_checkpoint`]), oldest first.
+    pub checkpoints: Vec<Digest>,
     /// The sender's hybrid logical clock, as bits.
     pub hlc: u64,
     /// Whether somebody waits at the sender for what others have.

@@ -38,6 +38,7 @@ impl<P> Replication<P> {
             probe_ms,
             echo_ms,
             mut wanted,
+            checkpoints,
         } = heartbeat;
         let Some(stream) = self.streams.get_mut(&peer) else { return };
         let lsn = self.log.applied_lsn();
@@ -62,9 +63,7 @@ impl<P> Replication<P> {
             }
         }
         let changed = self.note_progress(peer, progress, &silent_ms);
-        if let Some(digest) = digest {
-            self.peer_digest(peer, digest);
-        }
+        self.peer_digests(peer, checkpoints, digest);
         self.pump(peer);
         if is_probed || wants_more {
             self.send_heartbeat(peer);
@@ -208,6 +207,7 @@ impl<P> Replication<P> {
         let waits = stream.told_waits;
         let probe_ms = if self.roster.is_origin(peer) { self.freshness.probe_ms } else { 0 };
         let echo_ms = stream.probe_ms;
+        let checkpoints = self.digests.unsent_checkpoints(&mut stream.checkpoints_sent);
         let knows = |node: NodeId| node == peer || stream.sender.peer_hears(node);
         let others = relayed.into_iter().filter(|node| !is_news || !knows(*node));
         let mut progress: Vec<(NodeId, Progress)> =
@@ -230,6 +230,7 @@ impl<P> Replication<P> {
             probe_ms,
             echo_ms,
             wanted,
+            checkpoints,
         };
         self.send(peer, Frame::Heartbeat(heartbeat));
     }

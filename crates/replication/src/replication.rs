@@ -13,7 +13,7 @@ use thiserror::Error;
 use crate::{
     AskKept, Compare, Digest, DigestState, Frame, Item, NodeId, NodeWait, Outcome, Part, Progress,
     Roster, Snapshot,
-    agreement::Digests,
+    agreement::{Digests, Kind},
     bootstrap::Bootstrap,
     early::Early,
     freshness::Freshness,
@@ -430,7 +430,15 @@ impl<P> Replication<P> {
 
     /// The digest of this node's own state when that state was, or has become, durable.
     pub fn note_digest(&mut self, digest: Digest) -> Vec<Effect<P>> {
-        self.own_digest(digest);
+        self.own_digest((Kind::Current, digest));
+        self.take()
+    }
+
+    /// Records a checkpoint: the digest of this node's slots at a durable version vector that all
+    /// nodes select alike. Checkpoints are compared only with each other.
+    pub fn note_checkpoint(&mut self, digest: Digest) -> Vec<Effect<P>> {
+        self.digests.checkpoints_taken = self.digests.checkpoints_taken.wrapping_add(1);
+        self.own_digest((Kind::Checkpoint, digest));
         self.take()
     }
 

@@ -53,6 +53,8 @@ pub(crate) struct Stream {
     pub(crate) probe_ms: u64,
     /// The newest probe of this node that the peer has answered.
     pub(crate) echo_ms: u64,
+    /// The number of checkpoints that this node had taken at its last heartbeat.
+    pub(crate) checkpoints_sent: usize,
     /// The nodes whose progress the peer wants relayed, besides the writers'; `None` means all.
     pub(crate) wanted: Option<BTreeSet<NodeId>>,
 }
@@ -119,6 +121,7 @@ impl<P> Replication<P> {
             fetches: 0,
             probe_ms: 0,
             echo_ms: 0,
+            checkpoints_sent: self.digests.checkpoints_taken,
             wanted: Some(BTreeSet::new()),
         };
         self.streams.insert(peer, stream);

@@ -57,6 +57,36 @@ impl World {
         [mended, (0..SIZE).map(|at| self.node(at).serves()).collect()]
     }
 
+    /// Restarts a node with one wrong byte in a user name. Only a digest can reveal that.
+    pub(crate) fn damage(&mut self, at: usize) {
+        let find = |record: &[u8]| record.windows(3).position(|bytes| bytes == b"u0-");
+        let record = self.hosts[at].disk.iter_mut().find(|record| find(record).is_some()).unwrap();
+        let mut bytes = record.to_vec();
+        bytes[find(record).unwrap()] = b'v';
+        *record = bytes.into();
+        self.crash(at);
+    }
+
+    /// Each writer makes 25 writes a second, and always has one that the others lack.
+    pub(crate) fn write_steadily(&mut self, for_ms: u64) {
+        for _ in 0..for_ms / 40 {
+            for at in 0..3 {
+                let _refused_during_repair =
+                    self.create_user(at, &format!("u{at}-{}", self.now_ms));
+            }
+            for (a, b) in (0..SIZE).flat_map(|a| (0..SIZE).map(move |b| (a, b))) {
+                self.downs(a);
+                self.connect(a, b);
+                (0..16).for_each(|_| self.deliver(a, b));
+            }
+            self.now_ms += 40;
+            for at in 0..SIZE {
+                self.sync(at, usize::MAX);
+                self.handle(at, Input::Tick);
+            }
+        }
+    }
+
     pub(crate) fn heal(&mut self) {
         self.cut.clear();
         for _ in 0..60 {
