@@ -64,6 +64,9 @@ replicas:
   autoscaling: {enabled: false, min: 2, max: 10, cpuPercent: 70}
   # The writers remove a replica that has been silent this long: at least 10, or 0 for never.
   evictAfterSeconds: 60
+  # A cut-off replica stops serving after this time, and waits report it as fenced: 500 to 60000,
+  # or 0 to keep serving. See docs/consistency.md.
+  leaseMs: 0
   resources:
     requests: {cpu: 250m, memory: 1Gi}
   spread: {zones: ScheduleAnyway, hosts: ScheduleAnyway}

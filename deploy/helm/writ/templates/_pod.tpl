@@ -56,6 +56,9 @@ spec:
         - {name: WRIT_CLUSTER_EVICT_REPLICAS_AFTER_S, value: "{{ int $values.replicas.evictAfterSeconds }}"}
         {{- else }}
         - {name: WRIT_CLUSTER_LEAVE_ON_STOP, value: "true"}
+        {{- with $values.replicas.leaseMs }}
+        - {name: WRIT_CHECKS_LEASE_MS, value: "{{ int . }}"}
+        {{- end }}
         {{- end }}
         {{- if $values.tls.existingSecret }}
         - {name: WRIT_TLS_CERT, value: /etc/writ/tls/tls.crt}
