@@ -211,8 +211,7 @@ impl Node {
             Input::Survey => self.replication.survey(now_ms),
             Input::Tick => self.replication.tick(now_ms),
         };
-        let mut out: Vec<_> = joined.into_iter().collect();
-        out.extend(self.perform(now, effects));
+        let mut out: Vec<_> = joined.into_iter().chain(self.perform(now, effects)).collect();
         let digest = self.probe_digest();
         out.extend(self.perform(now, digest));
         out.extend(self.durable_answers());

@@ -194,6 +194,7 @@ async fn report(
 ) {
     let Ok((caller, _)) = signed(&who) else { return };
     let mut next = Some(Event::Listening(Listening {}));
+    let core = &guard.cluster.core;
     loop {
         if let Some(event) = next {
             let told = events.send(may_still(&guard, &who).map(|()| wire_event(event))).await;
@@ -204,7 +205,7 @@ async fn report(
         let heard = tokio::select! {
             heard = news.recv() => heard,
             // Silence would pass for there being no conflicts.
-            Ok(()) = guard.cluster.core.until(|node| guard.cluster.core.check_serving(node).is_err()) => {
+            Ok(()) = core.until(|node| core.check_serving(node).is_err()) => {
                 let _gone = events.send(Err(no_answer(NoAnswer::NotServing))).await;
                 return;
             }
