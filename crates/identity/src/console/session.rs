@@ -12,13 +12,13 @@ use wire::{Message as _, v1};
 use super::{Limits, Purpose, fingerprint, prune, refusal};
 use crate::{
     Caller, Ctx, Error, Identity, KeyRing, Outcome, Password, Reply,
-    credentials::{credential::read_claims, password, password_policy::Rules},
-    merge::reliance::{SIGNED_IN, SIGNED_IN_BY_PASSWORD},
+    credentials::{credential::read_claims, mfa_device, password, password_policy::Rules},
+    merge::reliance::{SIGNED_IN, SIGNED_IN_BY_PASSWORD, SIGNED_IN_WITHOUT_MFA},
     open_claims,
     state::{
         Writes,
         entity::Entity,
-        field::{LOGIN_PROFILE, SIGN_OUT},
+        field::{LOGIN_PROFILE, MFA_OWNER, SIGN_OUT},
     },
 };
 
@@ -42,6 +42,7 @@ pub struct ConsoleSession {
     /// The identity provider of a federated sign-in.
     providers: Vec<(AccountId, UniqueId)>,
     must_change_password: bool,
+    used_second_factor: bool,
 }
 
 /// A valid session.
@@ -165,6 +166,7 @@ impl ConsoleSession {
             everywhere: everywhere(claims),
             generation: cookie.generation,
             password_stamp: cookie.password_stamp.clone(),
+            used_second_factor: claims.mfa.is_some(),
             providers: caller.session?.assumers,
             must_change_password: cookie.must_change_password,
         })
@@ -177,7 +179,12 @@ impl ConsoleSession {
                 .read(&LOGIN_PROFILE, self.owner)
                 .must()
                 .is_some_and(|profile| stamp(profile) == self.password_stamp);
+        // A doubted deactivation must not leave a session that skipped the second factor.
+        let has_factors = self.used_second_factor
+            || mfa_device::of(identity, self.owner)
+                .all(|device| identity.read(&MFA_OWNER, device).must().is_some());
         has_password
+            && has_factors
             && can_sign_in(identity, self.owner)
             && self.providers.iter().all(|&(account, id)| identity.can_act(Entity { account, id }))
             && !identity.read_of(&SIGN_OUT, self.owner, &self.id).is_possible()
@@ -194,13 +201,15 @@ impl ConsoleSession {
     }
 
     /// The qualifiers with which a write records that it relied on this sign-in.
-    pub(crate) fn relied_on(&self) -> [String; 3] {
+    pub(crate) fn relied_on(&self) -> impl Iterator<Item = String> {
         let owner = self.owner.id;
         [
             format!("{SIGNED_IN_BY_PASSWORD}{owner}"),
             format!("{SIGNED_IN}{owner} {}", self.id),
             format!("{SIGNED_IN}{owner} {}", self.everywhere),
         ]
+        .into_iter()
+        .chain((!self.used_second_factor).then(|| format!("{SIGNED_IN_WITHOUT_MFA}{owner}")))
     }
 }
 

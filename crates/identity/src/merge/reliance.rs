@@ -66,6 +66,8 @@ pub(crate) const IS_FREE: &str = "free ";
 pub(crate) const RIGHTS_IN: &str = "rights in ";
 /// Precedes a unique id: the author's console session depends on that principal's login profile.
 pub(crate) const SIGNED_IN_BY_PASSWORD: &str = "password of ";
+/// Precedes a unique id: the session depends on the removal of that principal's MFA devices.
+pub(crate) const SIGNED_IN_WITHOUT_MFA: &str = "no mfa of ";
 /// Precedes a unique id and a qualifier: that sign-out would end the author's console session.
 pub(crate) const SIGNED_IN: &str = "signed in ";
 

@@ -144,6 +144,26 @@ fn a_passkey_that_races_a_sign_out_is_a_conflict_and_proves_nothing() {
 }
 
 #[test]
+fn a_session_that_skipped_mfa_through_a_doubted_deactivation_grants_nothing() {
+    let mut history = with_ann();
+    history.run(
+        "root CreateUser adm
+        root CreateAccessKey adm
+        root PutUserPolicy adm all allow:*
+        root CreateVirtualMFADevice fob
+        root EnableMFADevice ann fob key2@0 key2@1
+        sync
+        b: root DeleteAccessKey adm key1
+        adm DeactivateMFADevice ann fob",
+    );
+    let cookie = sign_in(&mut history, 0);
+    let own = open(&history, 0, &cookie).unwrap();
+    run(&mut history, 0, &own, "CreateAccessKey ann").unwrap();
+    assert_eq!(history.run("sync\nauth key3"), "auth key3\n    no\n");
+    assert!(open(&history, 0, &cookie).is_none());
+}
+
+#[test]
 fn a_snapshot_of_level_1_gains_the_markers_of_password_sessions() {
     let replica = &with_ann().replicas[0];
     let mut old = replica.kept();

@@ -14,7 +14,8 @@ use crate::{
     credentials::{access_key::Status, api_key},
     merge::reliance::{
         EXISTS, IS_FREE, IS_THERE, ITS_PASSWORD, PASSWORD_RULES, RIGHTS_IN, SAYS, SIGNED_IN,
-        SIGNED_IN_BY_PASSWORD, STAYS, TAGS_OF, THE_WHOLE, WAS_MADE, WHAT_WAS_CLEARED,
+        SIGNED_IN_BY_PASSWORD, SIGNED_IN_WITHOUT_MFA, STAYS, TAGS_OF, THE_WHOLE, WAS_MADE,
+        WHAT_WAS_CLEARED,
     },
     organizations::organization::whole,
     state::field::{
@@ -114,6 +115,9 @@ fn stands_for((account, id): (AccountId, UniqueId), part: &str) -> Option<Unique
     }
     if let Some(owner) = part.strip_prefix(SIGNED_IN_BY_PASSWORD) {
         return password_sessions(password(owner.parse().ok()?)?);
+    }
+    if let Some(owner) = part.strip_prefix(SIGNED_IN_WITHOUT_MFA) {
+        return cleared(owner.parse().ok()?);
     }
     if let Some(sign_out) = part.strip_prefix(SIGNED_IN) {
         return hashed('O', sign_out);
