@@ -18,6 +18,7 @@ import pytest
 from botocore.exceptions import BotoCoreError, ClientError
 from collector import Collector
 from conftest import START_SECONDS, STOP_SECONDS, WRITERS, binary, eventually
+from sign_in import Client, add_user
 
 RELEASED = os.environ.get("WRIT_RELEASED_BIN")
 # Each running node completes this many rounds of load between two steps of the upgrade.
@@ -47,6 +48,7 @@ def test_a_rolling_upgrade_under_load_loses_nothing(collector, cluster, monkeypa
     monkeypatch.setenv("WRIT_OTLP_ENDPOINT", collector.url)
     cluster.iam(1).create_user(UserName="before")
     key = cluster.iam(1, prefix="~all").create_access_key(UserName="before")["AccessKey"]
+    add_user(cluster, "ada")
     load = Load(cluster)
     for number in cluster.numbers():
         with load.running():
@@ -55,6 +57,8 @@ def test_a_rolling_upgrade_under_load_loses_nothing(collector, cluster, monkeypa
             upgrade(cluster, number, load)
             assert program(cluster, number) == binary()
             load.advance()
+        if number != cluster.numbers()[-1]:
+            assert Client(cluster).sign_in("ada").status_code == 503
         # Nodes compare digests only at equal version vectors, so the load pauses here.
         cluster.wait("--timeout", "60s")
         cluster.assert_equal_digests()
@@ -65,6 +69,7 @@ def test_a_rolling_upgrade_under_load_loses_nothing(collector, cluster, monkeypa
             assert not load.deleted & users, f"node {reader} lost deletions"
             sts = cluster.sts(reader, key["AccessKeyId"], key["SecretAccessKey"])
             assert sts.get_caller_identity()["Arn"].endswith("/before")
+    eventually(lambda: Client(cluster).sign_in("ada").status_code == 303, START_SECONDS)
     eventually(lambda: collector.named("apply"), START_SECONDS, "traced transactions")
     print(f"every node has all {len(load.kept)} users and {len(load.deleted)} deletions")
 
