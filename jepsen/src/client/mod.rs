@@ -26,6 +26,8 @@ pub(crate) struct Request {
     pub(crate) token: String,
     /// Signs the request in place of the root user's key.
     pub(crate) key: Option<AccessKey>,
+    /// The offset of the signature's time from the true time.
+    pub(crate) skew_s: i64,
 }
 
 impl Request {
@@ -48,7 +50,7 @@ pub(crate) struct Reply {
 }
 
 impl Reply {
-    pub(crate) fn header(&self, name: &str) -> &str {
+    fn header(&self, name: &str) -> &str {
         self.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
     }
 
@@ -129,12 +131,13 @@ impl Client {
         request: &Request,
         root: &AccessKey,
     ) -> Result<Reply, Failure> {
-        let Request { service, body, path, token, key } = request;
+        let Request { service, body, path, token, key, skew_s } = request;
+        let now = time::OffsetDateTime::now_utc() + time::Duration::seconds(*skew_s);
         let format = if *service == "writ" { "json" } else { "x-www-form-urlencoded" };
         let mut head = http::Request::post(format!("http://{address}{path}"))
             .header("content-type", format!("application/{format}"));
         for (name, value) in
-            key.as_ref().unwrap_or(root).sign(service, &address.to_string(), path, body)
+            key.as_ref().unwrap_or(root).sign(service, &address.to_string(), path, body, now)
         {
             head = head.header(name, value);
         }

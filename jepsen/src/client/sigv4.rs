@@ -19,8 +19,8 @@ impl AccessKey {
         host: &str,
         path: &str,
         body: &str,
+        now: OffsetDateTime,
     ) -> [(&'static str, String); 3] {
-        let now = OffsetDateTime::now_utc();
         let day = format!("{}{:02}{:02}", now.year(), u8::from(now.month()), now.day());
         let time = format!("{day}T{:02}{:02}{:02}Z", now.hour(), now.minute(), now.second());
         let scope = format!("{day}/us-east-1/{service}/aws4_request");

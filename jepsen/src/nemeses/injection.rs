@@ -1,6 +1,6 @@
 //! One fault's life: injection, evidence of its effect, and healing.
 
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use anyhow::Result;
 use futures_util::future::try_join_all;
@@ -9,6 +9,7 @@ use tokio::{process::Child, time::timeout};
 
 use super::{action::Action, partition, storage};
 use crate::{
+    client::Request,
     cluster::{Node, Role, network::Links},
     history::{Fault, Function, Host, Value},
     run::{Run, Stuck},
@@ -120,12 +121,12 @@ impl<'a> Injection<'a> {
             Action::Network(_) => cluster.network.was_hit().await,
             Action::Kill | Action::Terminate | Action::DiskLoss => probe().await.is_err(),
             Action::Pause => timeout(Duration::from_millis(500), probe()).await.is_err(),
-            Action::Clock { offset_s } => probe().await.is_ok_and(|reply| {
-                let now = SystemTime::now();
-                let date = httpdate::parse_http_date(reply.header("date")).unwrap_or(now);
-                let skew = date.duration_since(now).unwrap_or_else(|behind| behind.duration());
-                skew.as_secs() > offset_s.unsigned_abs() / 2
-            }),
+            Action::Clock { offset_s } => {
+                // A node with the true time would refuse this signature.
+                let mut request = Request::iam("ListAccountAliases", &[]);
+                request.skew_s = offset_s.signum() * 15 * 60 + offset_s / 2;
+                run.send(node.host, &request).await.is_ok()
+            }
             Action::PowerLoss => self.lost_unsynced_data,
             Action::FullDisk => Call::add(&run.unique("probe")).send(run, node.host).await.is_err(),
             Action::FsyncError => storage::fsync_failed(node),
