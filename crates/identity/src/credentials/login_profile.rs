@@ -177,6 +177,32 @@ fn profile(identity: &Identity, user: Entity) -> Result<v1::LoginProfile, Error>
     read.must().cloned().ok_or(Error::ConcurrentModification { noun, name })
 }
 
+/// Tests the password of a user that does not exist yet, so that a form can refuse it early.
+///
+/// # Errors
+/// When the password policy refuses it. A caller that may not set this password learns nothing.
+pub fn check_for_new_user(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    user: &str,
+    password: &str,
+) -> Result<(), Error> {
+    let account = ctx.caller.account;
+    let arn = format!("arn:aws:iam::{account}:user/{user}");
+    if crate::authorize(identity, ctx, "iam:CreateLoginProfile", &arn, &[]).is_err() {
+        return Ok(());
+    }
+    Rules::of(identity, account).check(password, &account_names(ctx, account))
+}
+
+/// Returns the account's id and alias, which the default rules refuse as passwords.
+fn account_names(ctx: &Ctx<'_>, account: model::AccountId) -> Vec<String> {
+    let alias = ctx.accounts.0.get(&account).and_then(|info| info.alias.as_ref());
+    let mut names = vec![account.to_string()];
+    names.extend(alias.map(ToString::to_string));
+    names
+}
+
 /// Writes the password of a user, once it satisfies the account's policy.
 pub(crate) fn set_password(
     writes: &mut Writes,
@@ -186,10 +212,7 @@ pub(crate) fn set_password(
     password: &Password,
 ) -> Result<v1::LoginProfile, Error> {
     let rules = Rules::of(identity, user.account);
-    let alias = ctx.accounts.0.get(&user.account).and_then(|info| info.alias.as_ref());
-    let mut names = vec![user.account.to_string()];
-    names.extend(alias.map(ToString::to_string));
-    rules.check(password.text(), &names)?;
+    rules.check(password.text(), &account_names(ctx, user.account))?;
     // Had others been in force before, or had users been forbidden to set their own, it is refused.
     writes.remove_of(&RELIED_ON, UniqueId::root(user.account), PASSWORD_RULES);
     let hash = password.hash(user.id);
