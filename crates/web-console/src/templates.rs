@@ -13,10 +13,34 @@ macro_rules! embed {
 }
 
 const TEMPLATES: &[(&str, &str)] = embed! { "templates":
+    "audit.html",
     "base.html",
+    "cluster.html",
+    "conflict.html",
+    "conflicts.html",
+    "created.html",
+    "credentials.html",
+    "dashboard.html",
+    "effects.html",
     "error.html",
+    "explain.html",
+    "form.html",
+    "iam/account.html",
+    "iam/add_user.html",
+    "iam/entity.html",
+    "iam/group.html",
+    "iam/list.html",
+    "iam/permissions.html",
+    "iam/policy.html",
+    "iam/provider.html",
+    "iam/providers.html",
+    "iam/role.html",
+    "iam/user.html",
     "layout.html",
+    "parts.html",
+    "propagation.html",
     "public.html",
+    "report.html",
     "signin/choose_role.html",
     "signin/credentials.html",
     "signin/expiry.html",
@@ -54,6 +78,7 @@ impl Default for Templates {
         environment.set_loader(|name| Ok(find(TEMPLATES, name).map(str::to_owned)));
         environment.add_function("url", url);
         environment.add_filter("iso8601", |secs: u64| Timestamp::from_secs(secs).to_string());
+        environment.add_filter("indent_json", crate::document::indent);
         Self(environment)
     }
 }

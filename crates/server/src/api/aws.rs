@@ -6,7 +6,7 @@
 //!
 //! **Must not know:** what an action does.
 
-mod trail;
+pub(super) mod trail;
 
 use std::{
     net::SocketAddr,

@@ -22,6 +22,7 @@ pub(crate) mod discovery;
 mod explanation;
 mod ext_authz;
 mod health;
+pub(crate) mod in_process;
 mod in_time;
 mod join;
 mod listener;
@@ -82,6 +83,9 @@ impl Guard {
 
 /// Who makes a call; other nodes have no business here.
 fn who<T>(guard: &Guard, request: &Request<T>) -> Result<Requester, Status> {
+    if let Some(in_process::OnBehalfOf(caller, context)) = request.extensions().get() {
+        return Ok(Requester::Caller(Box::new(caller.clone()), context.clone()));
+    }
     if let Some(AuthenticatedBy((caller, region))) =
         request.extensions().get::<AuthenticatedBy<(Caller, String)>>()
     {

@@ -39,6 +39,7 @@ use crate::{
         trail::{ALGORITHM, fingerprint},
     },
     authz,
+    engine::handle::Core,
     runtime::{clock, random},
 };
 
@@ -187,11 +188,43 @@ impl AwsHttp {
         let signed = head.with_body(&body.bytes)?;
         let caller = self.authenticator.authenticate(&signed).await?;
         let context = super::request_context(client, &parts, signed.scope().region);
-        let audit = self.audit.as_deref();
-        let audit = audit.ok_or_else(|| ApiError::unknown_operation("Calls are not recorded"))?;
-        let call = asked(&parts, &body.bytes)?;
-        let found = self.answer_trail(audit, &caller, &context, &call).await;
-        self.record_read(audit, &caller, &context, &call, request_id, found.as_ref().err()).await;
+        let reader = Reader { core: &self.core, audit: self.audit.as_deref() };
+        reader.answer(&caller, &context, asked(&parts, &body.bytes), request_id).await
+    }
+}
+
+/// Authorizes, answers and records reads of the trail, for the AWS listener and the console.
+pub(crate) struct Reader<'a> {
+    pub(crate) core: &'a Core,
+    pub(crate) audit: Option<&'a Audit>,
+}
+
+impl Reader<'_> {
+    /// Answers the JSON request of `LookupEvents`.
+    pub(crate) async fn lookup_events(
+        &self,
+        caller: &Caller,
+        context: &RequestContext,
+        request: &serde_json::Value,
+    ) -> Result<serde_json::Value, ApiError> {
+        let call =
+            Call::of_cloudtrail("CloudTrail_20131101.LookupEvents", request.to_string().as_bytes());
+        let found = self.answer(caller, context, call, &random::uuid()).await?;
+        Ok(serde_json::from_slice(&found.body).unwrap_or_default())
+    }
+
+    async fn answer(
+        &self,
+        caller: &Caller,
+        context: &RequestContext,
+        call: Result<Call, ApiError>,
+        request_id: &str,
+    ) -> Result<Found, ApiError> {
+        let audit =
+            self.audit.ok_or_else(|| ApiError::unknown_operation("Calls are not recorded"))?;
+        let call = call?;
+        let found = self.answer_trail(audit, caller, context, &call).await;
+        self.record_read(audit, caller, context, &call, request_id, found.as_ref().err()).await;
         found
     }
 

@@ -5,11 +5,14 @@
 //!
 //! **Must not know:** the content of pages.
 
+mod backend;
 mod csrf;
 mod forward;
+pub(crate) mod pages;
 mod render;
 pub mod routes;
 mod signin;
+mod views;
 pub mod visit;
 
 use std::{
@@ -32,6 +35,7 @@ use self::{
 use crate::{
     api::{
         aws::request_context,
+        grpc::in_process::InProcess,
         listener::{Client, Handler, Limits},
     },
     audit::Audit,
@@ -59,6 +63,8 @@ pub struct Services {
     pub sign_in: SignIn,
     /// The audit trail, unless it is turned off.
     pub audit: Option<Arc<Audit>>,
+    pub(crate) grpc: InProcess,
+    pub(crate) pages: pages::Pages,
 }
 
 /// The handler of `/console/`.

@@ -6,7 +6,7 @@ use http::Method;
 use serde_json::{Value, json};
 use web_console::{Failure, Fields, Response};
 
-use super::{signin, visit::Visit};
+use super::{pages, signin, visit::Visit};
 
 /// A handler. An error becomes the error page.
 pub type Handle =
@@ -74,7 +74,7 @@ pub(super) fn find(method: &Method, path: &str, fields: &mut Fields) -> Result<R
 }
 
 fn all() -> impl Iterator<Item = Route> {
-    STATIC.iter().chain(signin::ROUTES).copied()
+    STATIC.iter().chain(signin::ROUTES).copied().chain(pages::routes())
 }
 
 async fn asset(visit: &Visit) -> Result<Response, Failure> {
@@ -90,6 +90,6 @@ fn listing() -> Response {
     Response::file("application/json", routes.collect::<Value>().to_string())
 }
 
-fn not_found() -> Failure {
+pub(super) fn not_found() -> Failure {
     Failure::new(404, "The console has no page at this address.")
 }

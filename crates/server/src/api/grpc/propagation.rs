@@ -37,7 +37,7 @@ use crate::{
 };
 
 /// Who may wait, and compare tokens.
-const WAIT: &str = "writ:WaitForPropagation";
+pub(super) const WAIT: &str = "writ:WaitForPropagation";
 /// The longest wait.
 const TIMEOUT_MAX: Duration = Duration::from_secs(3600);
 /// What a wait lasts that does not say.

@@ -12,7 +12,7 @@ use crate::{
         checks::ChecksHttp,
         console::{self, Console},
         gateways::{GatewaysHttp, ProxyChecks},
-        grpc::{Guard, Peers, Propagations, router::Router},
+        grpc::{Guard, Peers, Propagations, in_process::InProcess, router::Router},
         http::Routes,
         listener::Limits,
     },
@@ -98,6 +98,8 @@ impl Services {
             dispatcher: dispatcher.clone(),
             sign_in: SignIn::new(cluster.clone(), dispatcher.clone(), audit.clone(), config),
             audit: audit.clone(),
+            grpc: InProcess::new(&self.guard, self.checks.clone()),
+            pages: console::pages::Pages::default(),
         };
         Console::new(console, limits)
     }

@@ -1,0 +1,106 @@
+//! Converts gRPC replies into template variables. Enums keep their protobuf names.
+
+use serde_json::{Value, json};
+use wire::v1;
+
+/// The silence after which the console shows a node as unreachable.
+const SILENT_AFTER_MS: u64 = 5_000;
+
+pub(super) fn status(reply: v1::GetStatusReply) -> Value {
+    let members = reply.nodes.iter().filter_map(|member| {
+        let entry =
+            member.entry.as_ref().filter(|entry| entry.state() != v1::NodeState::Removed)?;
+        Some(json!({
+            "id": entry.node,
+            "writer": entry.role() == v1::Role::Writer,
+            "joining": entry.state() == v1::NodeState::Joining,
+            "region": entry.region,
+            "address": entry.aws_address,
+            "connected": member.connected,
+            "heard_ms": member.heard_ms,
+            "silent": member.heard_ms > SILENT_AFTER_MS,
+            "lag": member.lag,
+            "digest": member.digest().as_str_name(),
+        }))
+    });
+    json!({
+        "id": reply.cluster_id,
+        "leader": reply.leader,
+        "term": reply.term,
+        "stalled": reply.control_plane_stalled,
+        "members": members.collect::<Value>(),
+    })
+}
+
+pub(super) fn progress(nodes: Vec<v1::NodeWait>) -> Value {
+    let members = list(&nodes, |member| {
+        let v1::NodeWait { node, reached, lag, why } = member;
+        json!({ "id": node, "reached": reached, "lag": lag, "why": why })
+    });
+    json!({ "members": members })
+}
+
+pub(super) fn conflicts(reply: v1::ListConflictsReply) -> Value {
+    let conflicts: Value = reply.conflicts.into_iter().map(conflict).collect();
+    json!({ "conflicts": conflicts, "marker": reply.marker })
+}
+
+pub(super) fn conflict(conflict: v1::Conflict) -> Value {
+    let v1::Conflict { id, kind, noun, name, arn, unique_id, field, sides, withheld, ways_out } =
+        conflict;
+    let sides = list(&sides, |side| {
+        json!({
+            "node": side.node,
+            "author": if side.author_arn.is_empty() { &side.author } else { &side.author_arn },
+            "at": side.at_ms / 1000,
+            "action": side.action,
+            "value": side.value,
+            "document": side.document,
+        })
+    });
+    let options = list(&ways_out, |way| json!({ "choice": way.choice, "actions": way.actions }));
+    json!({
+        "id": id, "kind": kind, "noun": noun, "name": name, "arn": arn, "field": field,
+        "unique_id": unique_id, "sides": sides, "withheld": withheld, "options": options,
+    })
+}
+
+pub(super) fn decision(reply: v1::CheckReply) -> Value {
+    let verdict = reply.verdict().as_str_name();
+    let explanation = reply.explanation.unwrap_or_default();
+    let statement = |statement: &v1::Statement| {
+        let v1::Statement { policy, sid, index, allows } = statement;
+        json!({ "policy": policy, "sid": sid, "index": index, "allows": allows })
+    };
+    let change = |change: &v1::Change| {
+        let v1::Change { key, wanted, wanted_absent, .. } = change;
+        json!({ "key": key, "wanted": wanted, "absent": wanted_absent })
+    };
+    let step = |step: &v1::LayerStep| {
+        let outcome = step.outcome().as_str_name();
+        json!({ "layer": step.layer, "outcome": outcome, "policies": step.policies })
+    };
+    json!({
+        "verdict": verdict,
+        "denial": explanation.denial,
+        "statements": list(&reply.statements, statement),
+        "chain": list(&explanation.chain, step),
+        "near_misses": list(&explanation.near_misses, |miss| list(&miss.changes, change)),
+        "contested_policies": explanation.contested_policies,
+        "unknown_keys": explanation.contested_keys,
+    })
+}
+
+pub(super) fn differences(reply: v1::CompareAccessReply) -> Value {
+    let rows = list(&reply.differences, |row| {
+        json!({
+            "principal": row.principal, "action": row.action, "resource": row.resource,
+            "before": row.before().as_str_name(), "after": row.after().as_str_name(),
+        })
+    });
+    json!({ "rows": rows, "partial": !reply.marker.is_empty() })
+}
+
+fn list<T>(items: &[T], view: impl Fn(&T) -> Value) -> Value {
+    items.iter().map(view).collect()
+}

@@ -1,0 +1,77 @@
+//! The dashboard: entity counts, security findings and the state of replication.
+
+use model::Timestamp;
+use serde_json::{Value, json};
+
+use crate::{
+    Call, Request, Response, Result,
+    report::Report,
+    request::{card, optional, text},
+};
+
+/// The most users for which the dashboard reads the credential report on each visit.
+const USERS_MAX: u64 = 5_000;
+const OLD_AFTER_MS: u64 = 90 * 86_400_000;
+
+pub(crate) fn show(request: &mut Request<'_>) -> Result {
+    let summary = card(request.iam("GetAccountSummary", &[]));
+    let is_small = summary["SummaryMap"]["Users"].as_u64().is_some_and(|users| users <= USERS_MAX);
+    // The dashboard generates no report, because a node then keeps that report for four hours.
+    let report = is_small.then(|| Report::get(request).ok()).flatten().map(|report| {
+        let users: Vec<_> = report.users("", 1).collect();
+        json!({ "generated": report.generated, "findings": findings(&users, request.now) })
+    });
+    let data = json!({
+        "summary": summary,
+        "report": report,
+        "password_policy": card(optional(request.iam("GetAccountPasswordPolicy", &[]))),
+        "cluster": card(request.backend.call(Call::GetStatus)),
+        "inbox": card(request.backend.call(Call::ListConflicts { marker: "" })),
+    });
+    Ok(Response::page("dashboard.html", data))
+}
+
+/// Returns each finding with the names of its users.
+fn findings(users: &[Value], now: Timestamp) -> Value {
+    let is_old = |time: &Value| {
+        Timestamp::parse_iso8601(&text(time).replace("+00:00", "Z"))
+            .map(|at| now.since_ms(at) > OLD_AFTER_MS)
+    };
+    let has_unused_key = |user: &Value| {
+        (1..=2).any(|key| {
+            let column = |name| &user[format!("access_key_{key}_{name}")];
+            let unused = is_old(column("last_used_date")).or(is_old(column("last_rotated")));
+            column("active") == "true" && unused == Some(true)
+        })
+    };
+    let names = |applies: &dyn Fn(&Value) -> bool| -> Value {
+        users.iter().filter(|user| applies(user)).map(|user| text(&user["user"])).collect()
+    };
+    let no_mfa = names(&|user| user["password_enabled"] == "true" && user["mfa_active"] != "true");
+    let old_password = names(&|user| is_old(&user["password_last_changed"]) == Some(true));
+    json!([
+        ["Console users without MFA", no_mfa],
+        ["Users with an access key unused for 90 days", names(&has_unused_key)],
+        ["Users with a password older than 90 days", old_password],
+    ])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_old_key_is_a_finding_unless_it_was_used_lately() {
+        let user = |name, used| {
+            json!({
+                "user": name,
+                "access_key_2_active": "true",
+                "access_key_2_last_rotated": "2020-01-01T00:00:00+00:00",
+                "access_key_2_last_used_date": used,
+            })
+        };
+        let users = [user("idle", "N/A"), user("busy", "2020-12-01T00:00:00+00:00")];
+        let now = Timestamp::parse_iso8601("2021-01-01T00:00:00Z").unwrap();
+        assert_eq!(findings(&users, now)[1][1], json!(["idle"]));
+    }
+}

@@ -1,0 +1,66 @@
+//! Account settings: the alias, the password policy and quotas.
+
+use serde_json::{Value, json};
+
+use crate::{
+    Page, Request, Response, Result,
+    form::{
+        Control::{Checkbox, Text},
+        Form,
+    },
+    request::{card, optional},
+};
+
+pub(super) fn pages() -> Vec<Page> {
+    vec![
+        Page::view("account", show),
+        Form::new("Set account alias", "CreateAccountAlias", "Alias saved.")
+            .lead("The alias can replace the account ID in the sign-in URL.")
+            .input("AccountAlias", "Alias", Text)
+            .hint("3 to 63 lowercase letters, digits and hyphens.")
+            .at("account/alias"),
+        Form::new("Delete account alias", "DeleteAccountAlias", "Alias deleted.")
+            .about(&["AccountAlias"])
+            .destructive("Sign-in URLs with the alias stop working. Another account can take it.")
+            .at("account/alias/delete"),
+        Form::new("Set password policy", "UpdateAccountPasswordPolicy", "Password policy saved.")
+            .input("MinimumPasswordLength", "Minimum length", Text)
+            .hint("From 6 to 128 characters.")
+            .input("RequireUppercaseCharacters", "Require an uppercase letter", Checkbox)
+            .input("RequireLowercaseCharacters", "Require a lowercase letter", Checkbox)
+            .input("RequireNumbers", "Require a digit", Checkbox)
+            .input("RequireSymbols", "Require a symbol", Checkbox)
+            .input("MaxPasswordAge", "Days until a password expires", Text)
+            .hint("Optional. From 1 to 1095.")
+            .input("PasswordReusePrevention", "Earlier passwords to refuse", Text)
+            .hint("Optional. From 1 to 24.")
+            .input("AllowUsersToChangePassword", "Let all users change their password", Checkbox)
+            .input("HardExpiry", "Only an administrator can reset an expired password", Checkbox)
+            .load(open_password_policy)
+            .at("account/password-policy"),
+        Form::new(
+            "Restore default rules",
+            "DeleteAccountPasswordPolicy",
+            "Default rules restored.",
+        )
+        .destructive("Passwords will need 8 characters of three kinds, and will never expire.")
+        .at("account/password-policy/delete"),
+    ]
+}
+
+fn show(request: &mut Request<'_>) -> Result {
+    let data = json!({
+        "passwords": card(optional(request.iam("GetAccountPasswordPolicy", &[]))),
+        "summary": card(request.iam("GetAccountSummary", &[])),
+    });
+    Ok(Response::page("iam/account.html", data))
+}
+
+fn open_password_policy(request: &mut Request<'_>) -> Result<Value> {
+    let reply = optional(request.iam("GetAccountPasswordPolicy", &[]))?;
+    request.prefill("MinimumPasswordLength", 8);
+    for (name, value) in reply["PasswordPolicy"].as_object().into_iter().flatten() {
+        request.prefill(name, value.clone());
+    }
+    Ok(Value::Null)
+}

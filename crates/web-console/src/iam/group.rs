@@ -1,0 +1,46 @@
+//! A group's page, with its members.
+
+use serde_json::json;
+
+use super::{GROUP, NAME_HINT, PATH_HINT, USER, detail, permissions, rename_page};
+use crate::{
+    Page, Request, Result,
+    form::{Control, Form},
+};
+
+pub(super) fn pages() -> Vec<Page> {
+    vec![
+        Page::view("groups/show", show),
+        Form::new("Create group", "CreateGroup", "Group created.")
+            .lead("You attach policies and add members on the next page.")
+            .input("GroupName", "Group name", Control::Text)
+            .hint(NAME_HINT)
+            .input("Path", "Path", Control::Text)
+            .hint(PATH_HINT)
+            .at("groups/new"),
+        rename_page(GROUP, "NewGroupName"),
+        GROUP
+            .form("Add member", "AddUserToGroup", "User added to the group.")
+            .input("UserName", "User", Control::Pick(USER))
+            .tab("members")
+            .at("groups/members/add"),
+        remove_member().tab("members").at("groups/members/remove"),
+    ]
+}
+
+pub(super) fn remove_member() -> Form {
+    GROUP
+        .form("Remove from group", "RemoveUserFromGroup", "User removed from the group.")
+        .about(&["UserName"])
+        .destructive("The group's policies stop applying to the user.")
+        .load(|request| Ok(json!({ "lost": permissions::read(request, GROUP) })))
+}
+
+fn show(request: &mut Request<'_>) -> Result {
+    let group = request.forward("GetGroup", &["GroupName", "Marker"])?;
+    let page = detail("iam/group.html", GROUP, &group);
+    Ok(match request.fields.get("tab") {
+        "members" => page.with("members", group),
+        _ => page.with("permissions", permissions::read(request, GROUP)),
+    })
+}

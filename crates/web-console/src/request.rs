@@ -1,0 +1,117 @@
+//! The inputs of a page, and the calls that it can make.
+
+use model::{Entropy, Timestamp};
+use serde_json::{Value, json};
+
+use crate::{Fields, Result};
+
+/// The parameters of an IAM action.
+pub type Parameters<'a> = &'a [(&'a str, &'a str)];
+
+/// Makes calls as the signed-in principal.
+pub trait Backend {
+    /// Returns the members of the call's reply.
+    ///
+    /// # Errors
+    /// When the API refuses the call.
+    fn call(&self, call: Call<'_>) -> Result<Value>;
+}
+
+/// A call to one of Writ's APIs.
+#[derive(Clone, Copy)]
+#[expect(missing_docs, reason = "the fields are the parameters of the named API")]
+pub enum Call<'a> {
+    /// An IAM action.
+    Iam { action: &'a str, parameters: Parameters<'a> },
+    /// An IAM listing, limited to the names that contain `text`.
+    Search { action: &'a str, parameters: Parameters<'a>, text: &'a str },
+    /// Tests a new user's password against the password policy, and writes nothing.
+    CheckPassword { user: &'a str, password: &'a str },
+    /// CloudTrail's `LookupEvents`, with its JSON request.
+    LookupEvents(&'a Value),
+    /// `Cluster.GetStatus`.
+    GetStatus,
+    /// Each node's progress towards the browser's last write.
+    Propagation,
+    /// `Conflicts.ListConflicts`.
+    ListConflicts { marker: &'a str },
+    /// `Conflicts.ShowConflict`.
+    ShowConflict { id: &'a str },
+    /// `Conflicts.ResolveConflict`.
+    ResolveConflict { id: &'a str, choice: &'a str },
+    /// `Authorization.Check` with an explanation.
+    Explain { principal: &'a str, action: &'a str, resource: &'a str, context: Parameters<'a> },
+    /// `Access.CompareAccess` between a policy's default version and a document.
+    CompareAccess { policy: &'a str, document: &'a str },
+}
+
+/// A request from a signed-in principal.
+pub struct Request<'a> {
+    /// Makes the page's calls.
+    pub backend: &'a dyn Backend,
+    /// The URL's path.
+    pub path: &'a str,
+    /// True for a POST. Only a POST may write.
+    pub posted: bool,
+    /// The query string or form. Templates see the page's changes to it.
+    pub fields: Fields,
+    /// The principal's `kind`, `name`, `arn`, `id`, `account`, `alias` and `signin_url`.
+    pub me: Value,
+    /// The time.
+    pub now: Timestamp,
+    /// The source of generated passwords.
+    pub entropy: Entropy,
+}
+
+impl Request<'_> {
+    pub(crate) fn iam(&self, action: &str, parameters: Parameters<'_>) -> Result<Value> {
+        self.backend.call(Call::Iam { action, parameters })
+    }
+
+    /// Calls an action with the named fields as its parameters. Empty fields are left out.
+    pub(crate) fn forward(&self, action: &str, names: &[&str]) -> Result<Value> {
+        self.iam(action, &self.parameters(names))
+    }
+
+    pub(crate) fn parameters<'a>(&'a self, names: &[&'a str]) -> Vec<(&'a str, &'a str)> {
+        let given = names.iter().filter(|name| self.fields.has(name));
+        given.map(|name| (*name, self.fields.get(name))).collect()
+    }
+
+    /// Sets the value that a field has when its form opens.
+    pub(crate) fn prefill(&mut self, name: &str, value: impl Into<Value>) {
+        match value.into() {
+            _ if self.posted => {}
+            Value::Null | Value::Bool(false) | Value::Array(_) | Value::Object(_) => {}
+            Value::String(text) => self.fields.set(name, &text),
+            value @ (Value::Bool(true) | Value::Number(_)) => {
+                self.fields.set(name, &value.to_string())
+            }
+        }
+    }
+
+    /// Returns the path's first segment after `/console/`.
+    pub(crate) fn section(&self) -> &str {
+        self.path.split('/').nth(2).unwrap_or_default()
+    }
+}
+
+/// Returns a read for one card. A failure becomes the card's `error` and spares the other cards.
+pub(crate) fn card(read: Result<Value>) -> Value {
+    read.unwrap_or_else(|failure| json!({ "error": failure.to_json() }))
+}
+
+/// Turns `NoSuchEntity` into null.
+pub(crate) fn optional(read: Result<Value>) -> Result<Value> {
+    read.or_else(
+        |failure| if failure.code == "NoSuchEntity" { Ok(Value::Null) } else { Err(failure) },
+    )
+}
+
+pub(crate) fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+pub(crate) fn items(value: &Value) -> &[Value] {
+    value.as_array().map_or(&[], Vec::as_slice)
+}

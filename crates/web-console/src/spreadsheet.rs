@@ -1,0 +1,30 @@
+//! CSV downloads. A cell that a spreadsheet would run as a formula gets a leading apostrophe.
+
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+
+pub(crate) fn line<'a>(cells: impl IntoIterator<Item = &'a str>) -> String {
+    cells.into_iter().map(cell).collect::<Vec<_>>().join(",") + "\r\n"
+}
+
+/// Returns a `data:` URL of a header and one row. The node need not keep secrets for a download.
+pub(crate) fn data_url(columns: &[(&str, &str)]) -> String {
+    let (names, values): (Vec<_>, Vec<_>) = columns.iter().copied().unzip();
+    format!("data:text/csv;base64,{}", STANDARD.encode(line(names) + &line(values)))
+}
+
+fn cell(text: &str) -> String {
+    let guard = if text.trim_start().starts_with(['=', '+', '-', '@']) { "'" } else { "" };
+    let quote = if text.contains([',', ';', '"', '\t', '\r', '\n']) { "\"" } else { "" };
+    format!("{quote}{guard}{}{quote}", text.replace('"', "\"\""))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_cell_starts_a_formula() {
+        assert_eq!(line(["=1", "+1", "-1", "@a", " =1", "a-b"]), "'=1,'+1,'-1,'@a,' =1,a-b\r\n");
+        assert_eq!(line(["a,=1", "\",=1"]), "\"a,=1\",\"\"\",=1\"\r\n");
+    }
+}
