@@ -53,6 +53,7 @@ TOKEN_HEADER = "x-writ-consistency-token"
 SLOWEST_FILES = [
     "test_partition.py",
     "test_jepsen.py",
+    "test_console_routes.py",
     "test_long_links.py",
     "test_seeds.py",
     "test_lifecycle.py",
@@ -509,13 +510,13 @@ def own_cluster(tmp_path, nothing_from_this_machine):
     cluster.stop()
 
 
-def start_dev(directory: Path, base_port: int, env=None) -> tuple[subprocess.Popen, dict]:
+def start_dev(directory: Path, base_port: int, env=None, flags=()) -> tuple[subprocess.Popen, dict]:
     """Starts `writ dev`; returns it and the content of dev.json."""
     assert binary().is_file(), f"{binary()} is missing: run `cargo build --release`"
     command = [
         str(binary()), "dev",
         "--nodes", str(WRITERS), "--replicas", str(REPLICAS),
-        "--data-dir", str(directory), "--base-port", str(base_port),
+        "--data-dir", str(directory), "--base-port", str(base_port), *flags,
     ]  # fmt: skip
     with (directory / "output.log").open("ab") as output:
         process = subprocess.Popen(
