@@ -52,6 +52,7 @@ pub(super) fn spawn(
                 "WRIT_AUDIT_",
                 "WRIT_CONSOLE_",
                 "WRIT_GATEWAYS_",
+                "WRIT_SIGNING_KEYS_",
                 "WRIT_QUOTAS",
                 "WRIT_CHECKS_",
             ]
