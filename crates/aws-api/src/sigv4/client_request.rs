@@ -57,7 +57,7 @@ impl ClientRequest {
         if signed.scope().service != "sts" || action.as_deref() != Some("GetCallerIdentity") {
             return Err(MalformedRequest("The token must presign sts:GetCallerIdentity"));
         }
-        if !signed.signed_headers().any(|name| name == EKS_CLUSTER_HEADER) {
+        if !signed.is_eks_token() {
             return Err(AuthError::HeaderNotSigned(EKS_CLUSTER_HEADER.to_owned()));
         }
         Ok(request)
@@ -147,6 +147,13 @@ impl ClientRequest {
     }
 }
 
+impl SignedRequest {
+    /// Returns true if the request is signed for STS and bound to a Kubernetes cluster.
+    pub fn is_eks_token(&self) -> bool {
+        self.service == "sts" && self.signed_headers().any(|name| name == EKS_CLUSTER_HEADER)
+    }
+}
+
 fn presigned_head(
     request: &HttpRequest<'_>,
     presigned: Presigned,
@@ -217,4 +224,33 @@ fn is_token(text: &str) -> bool {
 
 fn is_sha256(text: &[u8]) -> bool {
     text.len() == EMPTY_SHA256.len() && text.iter().all(u8::is_ascii_hexdigit)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const URL: &str = "https://sts.test/?Action=GetCallerIdentity&X-Amz-Algorithm=AWS4-HMAC-SHA256\
+        &X-Amz-Credential=AKID/20260101/r/sts/aws4_request&X-Amz-Date=20260101T000000Z\
+        &X-Amz-SignedHeaders=host%3Bx-k8s-aws-id&X-Amz-Signature=0";
+
+    #[test]
+    fn an_eks_token_must_presign_get_caller_identity_for_a_cluster() {
+        let decode = |url: &str| {
+            let token = format!("k8s-aws-v1.{}", URL_SAFE_NO_PAD.encode(url));
+            ClientRequest::from_eks_token(&token, "prod")
+        };
+        assert!(decode(URL).unwrap().parse().unwrap().is_presigned());
+        for (from, to) in [
+            ("%3Bx-k8s-aws-id", ""),
+            ("/sts/", "/iam/"),
+            ("GetCallerIdentity", "AssumeRole"),
+            ("?", "?action=AssumeRole&"),
+        ] {
+            assert!(decode(&URL.replace(from, to)).is_err(), "{from} -> {to}");
+        }
+        for (end, _) in URL.char_indices() {
+            assert!(decode(URL.split_at(end).0).is_err());
+        }
+    }
 }

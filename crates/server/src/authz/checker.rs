@@ -45,7 +45,7 @@ pub struct Checker {
     /// The last validated long-term credential of each principal.
     credentials: Cache<UniqueId, Arc<ValidCaller>>,
     cache: PolicyCache,
-    service_uses: Arc<ServiceUses>,
+    pub(super) service_uses: Arc<ServiceUses>,
 }
 
 impl Checker {

@@ -20,8 +20,12 @@ use super::{
     limits,
 };
 use crate::{
-    authn::sigv4::Authenticator, cluster::Cluster, engine::handle::Core,
-    observability::metrics::Outcome, runtime::clock,
+    authn::sigv4::Authenticator,
+    cluster::Cluster,
+    engine::handle::Core,
+    observability::metrics::Outcome,
+    runtime::clock,
+    usage::decision_log::{DecisionLog, Entry},
 };
 
 /// The action that a requester needs.
@@ -40,6 +44,7 @@ pub struct Checks {
     cluster_arn: String,
     authenticator: Arc<Authenticator>,
     checker: Checker,
+    log: Option<DecisionLog>,
 }
 
 /// A check with the results of the slow steps, which run outside the read lock.
@@ -56,12 +61,18 @@ enum Resolved<'a> {
 
 impl Checks {
     /// Returns the decision path of a node.
-    pub fn new(cluster: &Cluster, authenticator: Arc<Authenticator>, checker: Checker) -> Self {
+    pub fn new(
+        cluster: &Cluster,
+        authenticator: Arc<Authenticator>,
+        checker: Checker,
+        log: Option<DecisionLog>,
+    ) -> Self {
         Self {
             core: cluster.core.clone(),
             cluster_arn: cluster.cluster_arn(),
             authenticator,
             checker,
+            log,
         }
     }
 
@@ -95,6 +106,14 @@ impl Checks {
         for equal in answers.chunk_by(|one, next| one.verdict() == next.verdict()) {
             let result = Outcome { result: equal[0].verdict_name() };
             self.core.metrics().decisions.get_or_create(&result).inc_by(equal.len() as u64);
+        }
+        if let Some(log) = &self.log {
+            let decided = checks.iter().zip(&answers);
+            for (check, answer) in decided.filter(|(check, _)| check.detail != Detail::Probe) {
+                log.record(answer.is_allowed(), || {
+                    log_entry(requester, check, answer, staleness_ms)
+                });
+            }
         }
         Ok(Served { value: answers, consistency_token, staleness_ms })
     }
@@ -184,6 +203,15 @@ impl Checks {
             Err(error) if error.fault == Fault::Receiver => {
                 Err(Refusal::Unavailable(error.message))
             }
+            // Kubernetes may authorize with its own RBAC, so no check would record this principal.
+            Ok(caller) if signed.is_eks_token() => {
+                self.checker.service_uses.called(
+                    &caller,
+                    "sts:GetCallerIdentity",
+                    signed.scope().region,
+                );
+                Ok(Ok(caller))
+            }
             signer => Ok(signer),
         }
     }
@@ -231,5 +259,27 @@ impl Checks {
                 break;
             }
         }
+    }
+}
+
+fn log_entry(requester: &Requester, check: &Check, answer: &Answer, staleness_ms: u64) -> Entry {
+    Entry {
+        time_ms: clock::wall().ms(),
+        requester: match requester {
+            Requester::Caller(caller, _) => Some(caller.user_id()),
+            Requester::Own => None,
+        },
+        principal: match &check.subject {
+            Subject::Named(name) => Some(name.clone()),
+            Subject::Verified(_) | Subject::Signed(_) => answer.principal.clone(),
+        },
+        action: check.action.clone(),
+        resource: check.resource.clone(),
+        verdict: answer.verdict_name(),
+        error: match &answer.decided {
+            Decided::Unidentified(error) => Some(error.code),
+            Decided::Verdict(_) | Decided::Statements(_) | Decided::Explanation(_) => None,
+        },
+        staleness_ms,
     }
 }

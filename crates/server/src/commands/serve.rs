@@ -59,6 +59,7 @@ pub async fn run(config: Config) -> Result<(), ServerError> {
         bootstrap::check(&config)?;
     }
     let federation = Federation::new(&config.web_identity)?;
+    services::check_files(&config)?;
     let (listeners, probes) = Listeners::bind(&config).await?;
     let mut signal = pin!(async {
         tokio::select! {

@@ -9,8 +9,8 @@ use clap::Args;
 use model::Secret;
 
 use super::{
-    AuditFlags, BackupFlags, Cidr, Config, ConsoleFlags, GatewayFlags, LogFormat, Role,
-    SigningKeyFlags,
+    AuditFlags, BackupFlags, Cidr, Config, ConsoleFlags, DecisionLogFlags, GatewayFlags, LogFormat,
+    Role, SigningKeyFlags,
 };
 
 /// The same as flags and environment variables.
@@ -156,6 +156,9 @@ pub struct Flags {
     /// Route rules for reverse proxies.
     #[command(flatten)]
     pub gateways: GatewayFlags,
+    /// The decision log.
+    #[command(flatten)]
+    pub decision_log: DecisionLogFlags,
     /// Scheduled backups.
     #[command(flatten)]
     pub backup: BackupFlags,
@@ -235,6 +238,7 @@ impl Config {
         self.audit.overlay(&flags.audit);
         self.signing_keys.overlay(&flags.signing_keys);
         self.gateways.overlay(flags.gateways);
+        self.decision_log.overlay(flags.decision_log);
         self.backup.overlay(flags.backup);
         self.console.overlay(flags.console);
         web_identity.issuer_url = flags.web_identity_issuer_url.or(web_identity.issuer_url.take());

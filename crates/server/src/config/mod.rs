@@ -10,6 +10,7 @@ mod audit;
 mod backup;
 mod cluster;
 mod console;
+mod decision_log;
 mod flags;
 mod gateways;
 mod network;
@@ -27,6 +28,7 @@ use thiserror::Error;
 pub use self::audit::{AuditFlags, AuditSettings};
 pub use self::backup::{BackupFlags, BackupSettings};
 pub use self::console::{ConsoleFlags, ConsoleSettings};
+pub use self::decision_log::{DecisionLogFlags, DecisionLogSettings};
 pub use self::gateways::{GatewayFlags, GatewaySettings};
 pub use self::signing_keys::{SigningKeyFlags, SigningKeySettings};
 pub use self::telemetry::{Log, LogFormat, Otlp};
@@ -274,6 +276,8 @@ pub struct Config {
     pub signing_keys: SigningKeySettings,
     /// Route rules for reverse proxies.
     pub gateways: GatewaySettings,
+    /// The decision log.
+    pub decision_log: DecisionLogSettings,
     /// Scheduled backups.
     pub backup: BackupSettings,
     /// Sign-in to the web console.
@@ -306,6 +310,7 @@ impl Default for Config {
             audit: AuditSettings::default(),
             signing_keys: SigningKeySettings::default(),
             gateways: GatewaySettings::default(),
+            decision_log: DecisionLogSettings::default(),
             backup: BackupSettings::default(),
             console: ConsoleSettings::default(),
             log: Log::default(),
@@ -386,7 +391,7 @@ impl Config {
             "`snapshots.check_every_s` is at least 1"
         } else if !self.audit.are_possible() {
             "`audit.file_every_s`, `audit.digest_every_s` and `audit.keep_days` are at least 1"
-        } else if let Some(fault) = self.signing_keys.fault() {
+        } else if let Some(fault) = self.signing_keys.fault().or(self.decision_log.fault()) {
             fault
         } else if let Some(fault) = self.console.fault() {
             fault

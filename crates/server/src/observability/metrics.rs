@@ -172,6 +172,8 @@ pub struct Metrics {
     pub audit_files: Count,
     /// Their bytes.
     pub audit_bytes: Count,
+    /// Decisions that the decision log could not queue or write.
+    pub decision_log_dropped: Counter,
     /// Access keys whose day keys this replica holds.
     pub offline_keys: Count,
     /// The Unix time at which those day keys run out.
@@ -237,6 +239,7 @@ impl Default for Metrics {
             audit_failing: Gauge::default(),
             audit_files: Gauge::default(),
             audit_bytes: Gauge::default(),
+            decision_log_dropped: Counter::default(),
             offline_keys: Gauge::default(),
             offline_keys_expiry: Gauge::default(),
             backup_last_success: Gauge::default(),
@@ -298,6 +301,7 @@ impl Metrics {
         add(r, "audit_failing", "1: audit journal writes fail", &self.audit_failing);
         add(r, "audit_files", "Files of the audit trail", &self.audit_files);
         add(r, "audit_bytes", "Size of the audit files", &self.audit_bytes);
+        add(r, "decision_log_dropped", "Decisions lost by the log", &self.decision_log_dropped);
         add(r, "offline_keys", "Access keys verifiable without a writer", &self.offline_keys);
         add(r, "offline_keys_expiry_timestamp_seconds", "Their expiry", &self.offline_keys_expiry);
         let newest = "Time of the newest scheduled backup, 0: none";

@@ -1,8 +1,10 @@
-//! Records when access keys and services were last used, and caches credential reports.
+//! Records when access keys and services were last used, caches credential reports, and logs
+//! the decisions of checks.
 //!
 //! **Invariants.** Recording usage never blocks a request.
 
 pub mod credential_reports;
+pub mod decision_log;
 pub mod key_uses;
 pub mod queue;
 pub mod region;

@@ -19,6 +19,9 @@ pub enum ServerError {
     /// A port.
     #[error("cannot listen on {0}: {1}")]
     Listen(std::net::SocketAddr, std::io::Error),
+    /// The decision log's file.
+    #[error("cannot open the decision log `{}`: {}", .0.display(), .1)]
+    DecisionLog(std::path::PathBuf, std::io::Error),
     /// The limit on open files is too low.
     #[error("the limit on open files is {0}; a node needs at least {LIMIT_MIN} (see `ulimit -n`)")]
     Descriptors(u64),

@@ -29,6 +29,7 @@ use crate::{
     runtime::{shutdown::Stop, supervisor::Supervisor},
     service::{dispatch::Dispatcher, sign_in::SignIn},
     usage::{
+        decision_log::{self, DecisionLog},
         key_uses::{self, KeyUses},
         service_uses::{self, ServiceUses},
     },
@@ -42,6 +43,14 @@ pub(super) struct Started {
     pub(super) discovery: Option<Arc<Discovery>>,
     pub(super) metrics: Arc<Metrics>,
     pub(super) store: StoreHandle,
+}
+
+/// Fails before the node joins a cluster if a service cannot open its file.
+pub(super) fn check_files(config: &Config) -> Result<(), ServerError> {
+    let Some(path) = &config.decision_log.file else { return Ok(()) };
+    decision_log::open(path)
+        .map(drop)
+        .map_err(|error| ServerError::DecisionLog(path.clone(), error))
 }
 
 pub(super) struct Services {
@@ -80,8 +89,13 @@ impl Services {
             Arc::new(Dispatcher::new(cluster.clone(), audit.clone(), services.clone(), federation));
         let cache = PolicyCache::new(config.checks.prepared_bytes_max, metrics.clone());
         let guard = Arc::new(Guard::new(cluster.clone(), audit.clone(), services.clone()));
-        let checks =
-            Arc::new(Checks::new(cluster, authenticator.clone(), Checker::new(cache, services)));
+        let log = DecisionLog::new(&config.decision_log, metrics.decision_log_dropped.clone());
+        let log = log.map(|(log, writer)| {
+            tasks.spawn("decision log", done(writer.run(stop.clone())));
+            log
+        });
+        let checker = Checker::new(cache, services);
+        let checks = Arc::new(Checks::new(cluster, authenticator.clone(), checker, log));
         let proxies = Arc::new(ProxyChecks {
             router: config.gateways.router(),
             authenticator: authenticator.clone(),
