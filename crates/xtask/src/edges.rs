@@ -39,6 +39,7 @@ const TABLE: &[(&str, May)] = &[
     ("server", May::UseAnything),
     ("writ", May::Use(&["cli", "server"])),
     ("bench", May::UseAnything),
+    ("example-notes", May::Use(&[])),
     ("xtask", May::Use(&[])),
     ("jepsen", May::Use(&[])),
 ];

@@ -1,0 +1,80 @@
+"""A notes service that lets Writ authenticate and authorize its clients' SigV4 requests."""
+
+import json
+import os
+import urllib.request
+from http import HTTPStatus
+from http.client import HTTPException
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+WRIT_URL = os.environ.get("WRIT_URL", "http://127.0.0.1:7400").rstrip("/")
+API_KEY = os.environ.get("WRIT_API_KEY", "")
+ACCOUNT = os.environ.get("ACCOUNT", "123456789012")
+TIMEOUT_SECONDS = 5
+NOTES = {"welcome": "Welcome aboard.", "payroll": "Payday is Friday."}
+
+# A proxy from the environment must not see the API key.
+OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+
+
+class Handler(BaseHTTPRequestHandler):
+    """Serves GET /notes/NAME."""
+
+    timeout = TIMEOUT_SECONDS
+
+    def do_GET(self) -> None:
+        status, text = self.get_note()
+        body = f"{text}\n".encode()
+        self.send_response(status)
+        self.send_header("Content-Type", "text/plain")
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+
+    def get_note(self) -> tuple[HTTPStatus, str]:
+        name = self.path.partition("?")[0].removeprefix("/notes/")
+        if name not in NOTES:
+            return HTTPStatus.NOT_FOUND, "no such note"
+        try:
+            principal = self.authorize("notes:GetNote", f"arn:aws:notes::{ACCOUNT}:note/{name}")
+        except (OSError, HTTPException, ValueError) as error:
+            self.log_error("Writ gave no decision: %s", error)
+            return HTTPStatus.SERVICE_UNAVAILABLE, "authorization is unavailable"
+        if principal is None:
+            return HTTPStatus.FORBIDDEN, "access denied"
+        return HTTPStatus.OK, f"{NOTES[name]} (read by {principal})"
+
+    def authorize(self, action: str, resource: str) -> str | None:
+        """Returns the client's ARN if Writ allows the request, or None if Writ denies it."""
+        # SigV4 joins the values of a repeated header with commas.
+        headers = {name.lower(): ",".join(self.headers.get_all(name, [])) for name in self.headers}
+        question = {
+            "request": {"method": self.command, "url": self.path, "headers": headers},
+            "action": action,
+            "resource": resource,
+            "resource_account": ACCOUNT,
+            "context": {"aws:SourceIp": self.client_address[0], "aws:SecureTransport": "false"},
+        }
+        request = urllib.request.Request(
+            f"{WRIT_URL}/v1/authorize",
+            data=json.dumps(question).encode(),
+            headers={"Authorization": f"Bearer {API_KEY}", "Content-Type": "application/json"},
+        )
+        with OPENER.open(request, timeout=TIMEOUT_SECONDS) as reply:
+            decision = json.load(reply)
+        return str(decision["principal"]) if decision.get("allowed") is True else None
+
+    def log_request(self, code: int | str = "-", size: int | str = "-") -> None:
+        """Logs nothing, because a presigned URL is a credential."""
+
+
+def main() -> None:
+    if not API_KEY:
+        raise SystemExit("set WRIT_API_KEY to a key from `writ api-key create`")
+    with ThreadingHTTPServer(("127.0.0.1", int(os.environ.get("PORT", "8080"))), Handler) as server:
+        print(f"listening on http://127.0.0.1:{server.server_port}", flush=True)
+        server.serve_forever()
+
+
+if __name__ == "__main__":
+    main()
