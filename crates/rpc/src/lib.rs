@@ -12,6 +12,7 @@
 
 pub mod bodies;
 pub mod client;
+mod codec;
 pub mod peer;
 pub mod shares;
 pub mod sigv4;
@@ -30,6 +31,9 @@ pub mod v1 {
 
 /// The encoded `FileDescriptorSet` of [`v1`], for server reflection.
 pub const DESCRIPTORS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin"));
+
+/// The most checks in one batch.
+pub const CHECKS_MAX: usize = 1000;
 
 /// The longest message that is accepted, in bytes.
 pub const MESSAGE_BYTES_MAX: usize = 4 << 20;

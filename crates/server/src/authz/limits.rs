@@ -1,11 +1,10 @@
 //! The size limits of a check. The node applies them before it reads any state.
 
 use aws_api::sigv4::ClientRequest;
+use rpc::CHECKS_MAX;
 
 use super::check::{Check, Refusal, Subject};
 
-/// Checks in one batch, at most.
-const CHECKS_MAX: usize = 1000;
 /// The longest principal and the longest resource, in bytes. AWS: an ARN has at most 2048
 /// characters.
 const ARN_BYTES_MAX: usize = 2048;

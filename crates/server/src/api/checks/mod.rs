@@ -104,9 +104,9 @@ impl ChecksHttp {
         match self.callers.authenticate(client, parts, body).await {
             Ok(requester) => Ok((requester, read()?)),
             Err(error) if error.code == "InvalidClientTokenId" => {
-                let call = read().ok().filter(|call| !call.token().is_empty()).ok_or(error)?;
-                let again = self.callers.authenticate_at(call.token(), client, parts, body);
-                Ok((Box::pin(again).await?, call))
+                let token = aws::tokens(parts).or_else(|| request::token(body)).ok_or(error)?;
+                let again = self.callers.authenticate_at(&token, client, parts, body);
+                Ok((Box::pin(again).await?, read()?))
             }
             Err(error) => Err(error),
         }

@@ -32,16 +32,6 @@ pub(super) enum Call {
 }
 
 impl Call {
-    /// Returns the first consistency token, or an empty string.
-    pub(super) fn token(&self) -> &str {
-        match self {
-            Self::One(checks) | Self::Batch(checks) => {
-                checks.first().map_or("", |check| &check.consistency_token)
-            }
-            Self::Wait(wait) => &wait.consistency_token,
-        }
-    }
-
     /// Adds a token for the whole call. The node reaches all tokens before it decides any check.
     pub(super) fn add_token(&mut self, token: &str) {
         let own = match self {
@@ -54,6 +44,16 @@ impl Call {
             *own = if own.is_empty() { token.to_owned() } else { format!("{own},{token}") };
         }
     }
+}
+
+/// Reads only the top-level consistency token, so that an unauthenticated body takes no memory.
+pub(super) fn token(body: &[u8]) -> Option<String> {
+    #[derive(Deserialize)]
+    struct Token {
+        consistency_token: String,
+    }
+    let Token { consistency_token } = parse(body).ok()?;
+    (!consistency_token.is_empty()).then_some(consistency_token)
 }
 
 pub(super) fn check(body: &[u8]) -> Result<Call, ApiError> {
