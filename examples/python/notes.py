@@ -33,7 +33,7 @@ class Handler(BaseHTTPRequestHandler):
 
     def get_note(self) -> tuple[HTTPStatus, str]:
         name = self.path.partition("?")[0].removeprefix("/notes/")
-        if name not in NOTES:
+        if not self.path.startswith("/notes/") or name not in NOTES:
             return HTTPStatus.NOT_FOUND, "no such note"
         try:
             principal = self.authorize("notes:GetNote", f"arn:aws:notes::{ACCOUNT}:note/{name}")
@@ -48,8 +48,10 @@ class Handler(BaseHTTPRequestHandler):
         """Returns the client's ARN if Writ allows the request, or None if Writ denies it."""
         # SigV4 joins the values of a repeated header with commas.
         headers = {name.lower(): ",".join(self.headers.get_all(name, [])) for name in self.headers}
+        # With its own origin in the URL, the service rejects requests signed for other hosts.
+        origin = os.environ.get("ORIGIN", f"http://127.0.0.1:{self.connection.getsockname()[1]}")
         question = {
-            "request": {"method": self.command, "url": self.path, "headers": headers},
+            "request": {"method": self.command, "url": origin + self.path, "headers": headers},
             "action": action,
             "resource": resource,
             "resource_account": ACCOUNT,

@@ -60,6 +60,12 @@ def test_the_service_follows_writ(cluster, language, start):
     assert get(key, f"{welcome}%2F..%2Fpayroll").status_code == 404
     assert requests.get(welcome, timeout=30).status_code == 403
 
+    replayed = sign(key, "http://other.test/notes/welcome", "notes")["headers"]
+    assert (
+        requests.get(welcome, headers={**replayed, "Host": "other.test"}, timeout=30).status_code
+        == 403
+    )
+
     closed = start(f"http://127.0.0.1:{free_base_port()}", api_key)
     assert get(key, f"{closed}/notes/welcome").status_code == 503
     with socket.create_server(("127.0.0.1", 0)) as silent:

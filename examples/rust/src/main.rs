@@ -18,9 +18,10 @@ type Error = Box<dyn std::error::Error + Send + Sync>;
 
 #[tokio::main]
 async fn main() -> Result<(), Error> {
-    let writ = Arc::new(Writ::from_environment()?);
     let listener = TcpListener::bind(format!("127.0.0.1:{}", variable("PORT", "8080"))).await?;
-    println!("listening on http://{}", listener.local_addr()?);
+    let local = format!("http://{}", listener.local_addr()?);
+    let writ = Arc::new(Writ::from_environment(variable("ORIGIN", &local))?);
+    println!("listening on {local}");
     loop {
         let (stream, client) = listener.accept().await?;
         let writ = Arc::clone(&writ);
@@ -67,10 +68,12 @@ struct Writ {
     url: String,
     api_key: String,
     account: String,
+    /// This service's own origin. Writ rejects requests that were signed for another host.
+    origin: String,
 }
 
 impl Writ {
-    fn from_environment() -> Result<Self, Error> {
+    fn from_environment(origin: String) -> Result<Self, Error> {
         let _already_installed = rustls::crypto::ring::default_provider().install_default();
         let base = variable("WRIT_URL", "http://127.0.0.1:7400");
         Ok(Self {
@@ -80,6 +83,7 @@ impl Writ {
             api_key: env::var("WRIT_API_KEY")
                 .map_err(|_| "set WRIT_API_KEY to a key from `writ api-key create`")?,
             account: variable("ACCOUNT", "123456789012"),
+            origin,
         })
     }
 
@@ -99,7 +103,8 @@ impl Writ {
                 values.map(|value| String::from_utf8_lossy(value.as_bytes())).collect();
             headers.insert(name.as_str(), values.join(","));
         }
-        let (method, url) = (request.method().as_str(), request.uri().to_string());
+        let path = request.uri().path_and_query().map_or("/", |path| path.as_str());
+        let (method, url) = (request.method().as_str(), format!("{}{path}", self.origin));
         let question = json!({
             "request": { "method": method, "url": url, "headers": headers },
             "action": action,
