@@ -88,6 +88,12 @@ def test_subjects_resolve_in_the_callers_account_and_unknown_ones_are_denied(sit
         assert decision(site, subject={"type": kind, "id": name}, unknown_field=1) is expected, name
 
 
+def test_an_id_that_looks_like_an_arn_keeps_its_type(site):
+    root = site.alice.arn.replace("user/alice", "root")
+    assert not decision(site, subject={"type": "user", "id": root})
+    assert not decision(site, resource={"type": "invoice", "id": RECORD + "1"})
+
+
 def test_properties_and_context_are_condition_keys(site):
     question = {
         "action": {"name": "delete", "properties": {"soft": True}},

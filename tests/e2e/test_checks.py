@@ -3,6 +3,7 @@
 import codecs
 import json
 import queue
+from pathlib import Path
 
 import grpc
 import pytest
@@ -98,7 +99,15 @@ def test_a_cached_principal_follows_tags_renames_and_deletion(api, iam):
 
 @pytest.mark.parametrize(
     "name",
-    ["CurrentTime", "EpochTime", "ResourceAccount", "ResourceOrgID", "PrincipalArn", "userid"],
+    [
+        "CurrentTime",
+        "EpochTime",
+        "ResourceAccount",
+        "ResourceOrgID",
+        "PrincipalArn",
+        "userid",
+        "ViaAWSService",
+    ],
 )
 def test_a_deny_sees_each_key_that_the_node_supplies(cluster, api, iam, name):
     deny = {**READ, "Effect": "Deny", "Condition": {"Null": {f"aws:{name}": "false"}}}
@@ -301,3 +310,19 @@ def test_a_stream_keeps_its_order_and_ends_when_its_key_is_revoked(rpc, iam, rea
     checks.put(None)
     with pytest.raises(grpc.RpcError, match="PERMISSION_DENIED"):
         next(replies)
+
+
+def test_context_cannot_set_the_claims_or_the_time_of_a_credential(api, iam):
+    context = {"accounts.google.com:sub": "1", "saml:sub": "1", "aws:EpochTime": "1"}
+    statements = [{**READ, "Condition": {"StringEquals": {name: "1"}}} for name in context]
+    _, key = make_user(iam, "claimant", *statements)
+    assert api.verdict(key, context=context) == "implicit_deny"
+
+
+def test_a_batch_of_empty_checks_is_refused_before_it_fills_memory(cluster, rpc, key):
+    call = rpc.channel.unary_unary("/writ.v1.Authorization/BatchCheck")
+    with pytest.raises(grpc.RpcError, match="limit of 1000 checks"):
+        call(b"\n\0" * 2_000_000, metadata=[("authorization", f"Bearer {key}")], timeout=60)
+    status = Path(f"/proc/{cluster.node(REPLICA).pid}/status").read_text()
+    peak_kib = int(status.split("VmHWM:")[1].split()[0])
+    assert peak_kib < 500_000

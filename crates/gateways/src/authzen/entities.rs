@@ -59,10 +59,14 @@ impl<'a> Entities<'a> {
     pub(super) fn principal(&self, account: &str) -> Result<String, InvalidField> {
         let (kind, field) = (entity_type(&self.subject)?, self.subject.get("id")?);
         let id = field.text(TEXT_BYTES_MAX)?;
-        if kind == "principal" || id.starts_with("arn:") {
+        let prefix = match kind {
+            "session" => format!("arn:aws:sts::{account}:assumed-role/"),
+            _ => subject_prefix(account, kind),
+        };
+        if matches!(kind, "principal" | "arn") || id.starts_with(&prefix) {
             return Ok(id.to_owned());
         }
-        prefixed(subject_prefix(account, kind), &field, TEXT_BYTES_MAX)
+        prefixed(prefix, &field, TEXT_BYTES_MAX)
     }
 
     pub(super) fn action_name(&self) -> Result<String, InvalidField> {
@@ -75,8 +79,11 @@ impl<'a> Entities<'a> {
 
     pub(super) fn resource_arn(&self) -> Result<String, InvalidField> {
         let (kind, field) = (entity_type(&self.resource)?, self.resource.get("id")?);
+        // An application with plain action names may take its ids from end users.
+        let action = self.action.value.get("name").and_then(Value::as_str);
+        let uses_arns = action.is_none_or(|name| name.contains(':'));
         match field.text(TEXT_BYTES_MAX)? {
-            id if id.starts_with("arn:") => Ok(id.to_owned()),
+            id if uses_arns && id.starts_with("arn:") => Ok(id.to_owned()),
             _ => prefixed(resource_prefix(kind), &field, TEXT_BYTES_MAX),
         }
     }

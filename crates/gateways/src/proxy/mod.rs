@@ -18,7 +18,7 @@ use std::net::IpAddr;
 pub use self::{
     reply::{Refusal, Reply},
     routes::{InvalidRoute, Route, RouteRule},
-    s3::{InvalidHost, S3Host},
+    s3::{InvalidHost, S3Host, UNKNOWN_KEYS},
 };
 use crate::{Permission, TEXT_BYTES_MAX, entry};
 

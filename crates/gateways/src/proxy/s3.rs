@@ -125,9 +125,33 @@ const REFUSED_HEADERS: Names =
 const CONDITION_HEADERS: Names = &[
     "x-amz-acl",
     "x-amz-content-sha256",
+    "x-amz-copy-source",
+    "x-amz-grant-full-control",
+    "x-amz-grant-read",
+    "x-amz-grant-read-acp",
+    "x-amz-grant-write",
+    "x-amz-grant-write-acp",
     "x-amz-metadata-directive",
+    "x-amz-object-ownership",
     "x-amz-server-side-encryption",
+    "x-amz-server-side-encryption-aws-kms-key-id",
+    "x-amz-server-side-encryption-customer-algorithm",
     "x-amz-storage-class",
+    "x-amz-website-redirect-location",
+    "if-match",
+    "if-none-match",
+];
+/// The prefixes of S3's condition keys that the rules cannot determine. A `Deny` on one applies.
+pub const UNKNOWN_KEYS: &[&str] = &[
+    "s3:BucketTag/",
+    "s3:ExistingObjectTag/",
+    "s3:LocationConstraint",
+    "s3:object-lock-",
+    "s3:ObjectCreationOperation",
+    "s3:RequestObjectTag",
+    "s3:ResourceAccount",
+    "s3:signatureAge",
+    "s3:TlsVersion",
 ];
 
 /// A host name of the store: `NAME` for path-style requests, `*.NAME` for virtual-hosted buckets.
@@ -190,7 +214,12 @@ pub(super) fn route(
     for name in CONDITION_HEADERS {
         request.copy_headers(&[(name, &format!("s3:{name}"))], &mut context)?;
     }
-    let source = request.header("x-amz-copy-source")?.map(copy_source).transpose()?;
+    let mut source = request.header("x-amz-copy-source")?.map(copy_source).transpose()?;
+    let kind = query.get("X-Amz-Signature").map_or("REST-HEADER", |_| "REST-QUERY-STRING");
+    for context in source.iter_mut().map(|source| &mut source.context).chain([&mut context]) {
+        context
+            .extend([entry("s3:authType", kind), entry("s3:signatureversion", "AWS4-HMAC-SHA256")]);
+    }
     let permission = |action| Permission {
         action: format!("s3:{action}"),
         resource: resource.clone(),

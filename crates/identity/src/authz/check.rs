@@ -22,7 +22,6 @@ use crate::{
         profile::Needed,
         question::Question,
     },
-    organizations::organization,
     sts::{
         federation::possible_keys,
         second_factor::{self, Presence},
@@ -99,10 +98,9 @@ pub fn verdict(
     request: &CheckRequest,
     prepared: impl FnOnce(&Caller) -> Option<Arc<Prepared>>,
 ) -> Result<Verdict, Error> {
-    let Asked { caller, session } = &request.target(identity, accounts)?;
-    let CheckRequest { action, resource, context: given, .. } = request;
-    let mut context = context_of(identity, now, caller, session.as_ref(), given);
-    organization::insert_resource(&mut context, identity, resource, None);
+    let asked @ Asked { caller, session } = &request.target(identity, accounts)?;
+    let CheckRequest { action, resource, .. } = request;
+    let context = request.question(now).context(identity, asked, Needed::ALL);
     if let Some(decision) = precluded(identity, caller, &context, action) {
         return Ok(decision.verdict);
     }

@@ -14,6 +14,7 @@ use crate::{
         check::{Asked, resolve},
         effective::layers,
         principal::{FEDERATED_PROVIDER, insert_principal},
+        question::VIA_SERVICE,
     },
     state::changes::{Bucket, of_name},
     sts::web_identity::SUBJECT_KEYS,
@@ -131,6 +132,7 @@ impl Sources {
             time: any(|key| matches!(key, "aws:currenttime" | "aws:epochtime")),
             resource: any(|key| key == "aws:resourceaccount" || key.starts_with("aws:resourceorg")),
             providers: any(is_of_provider),
+            via_service: keys.contains(VIA_SERVICE),
         };
         Self { layers, groups, keys }
     }
@@ -170,6 +172,7 @@ pub(crate) struct KeyGroups {
     pub(crate) time: bool,
     pub(crate) resource: bool,
     pub(crate) providers: bool,
+    pub(crate) via_service: bool,
 }
 
 /// The condition keys that one check must compute.
@@ -182,7 +185,13 @@ pub(crate) struct Needed<'a> {
 
 impl Needed<'_> {
     pub(crate) const ALL: Self = Self {
-        groups: KeyGroups { any: true, time: true, resource: true, providers: true },
+        groups: KeyGroups {
+            any: true,
+            time: true,
+            resource: true,
+            providers: true,
+            via_service: true,
+        },
         principal: None,
     };
 

@@ -25,6 +25,7 @@ use crate::{
         profile::Needed,
     },
     organizations::organization,
+    sts::{federation::possible_keys, web_identity::built_in::KEY_PREFIXES},
 };
 
 /// The condition keys that only the credential can set, in lower case.
@@ -36,6 +37,8 @@ const CREDENTIAL_KEYS: [&str; 6] = [
     "aws:sourceidentity",
     "aws:tokenissuetime",
 ];
+
+pub(crate) const VIA_SERVICE: &str = "aws:viaawsservice";
 
 /// One check, apart from the principal's [`Profile`].
 #[derive(Clone, Copy, Debug)]
@@ -51,6 +54,8 @@ pub struct Question<'a> {
     pub resource: &'a str,
     /// Condition keys.
     pub context: &'a [(String, Vec<String>)],
+    /// With a credential: the prefixes of keys whose values the caller cannot determine.
+    pub unknown_keys: &'a [&'a str],
     /// The resource's account. With it, a principal of another account needs a resource policy.
     pub owner: Option<AccountId>,
     /// The resource's policy. Without an `owner`, the resource is in the principal's account.
@@ -68,6 +73,7 @@ impl<'a> Question<'a> {
             action,
             resource,
             context: &[],
+            unknown_keys: &[],
             owner: None,
             resource_policy: None,
             now,
@@ -152,7 +158,12 @@ impl<'a> Question<'a> {
         self.credential.map(ValidCaller::caller)
     }
 
-    fn context(&self, identity: &Identity, asked: &Asked, needed: Needed<'_>) -> Context {
+    pub(crate) fn context(
+        &self,
+        identity: &Identity,
+        asked: &Asked,
+        needed: Needed<'_>,
+    ) -> Context {
         let Asked { caller, session } = asked;
         let mut context = match self.caller() {
             None => {
@@ -161,6 +172,10 @@ impl<'a> Question<'a> {
             Some(caller) if needed.groups.any => self.credential_context(identity, caller, needed),
             Some(_) => Context::new(),
         };
+        // AWS sets this key on every request, and its usual deny by source address depends on it.
+        if needed.groups.via_service && context.get(VIA_SERVICE).is_none() {
+            context.insert(VIA_SERVICE, "false");
+        }
         if needed.groups.resource {
             organization::insert_resource(&mut context, identity, self.resource, self.owner);
         }
@@ -173,16 +188,23 @@ impl<'a> Question<'a> {
         caller: &Caller,
         needed: Needed<'_>,
     ) -> Context {
-        let mut context = Context::new();
-        if let Some(connection) = self.connection {
-            context = request_context(connection, self.now);
-        } else if needed.groups.time {
-            insert_time(&mut context, self.now);
-        }
+        let own = self.connection.map(|connection| request_context(connection, self.now));
+        let mut context = own.unwrap_or_default();
         for (key, values) in self.context {
-            if !is_derived(key) && !CREDENTIAL_KEYS.contains(&fold(key).as_str()) {
-                context.insert_many(key, values);
+            let key = fold(key);
+            let is_claim = KEY_PREFIXES.iter().any(|prefix| key.starts_with(prefix));
+            if !is_claim && !is_derived(&key) && !CREDENTIAL_KEYS.contains(&key.as_str()) {
+                context.insert_many(&key, values);
             }
+        }
+        if needed.groups.providers && !self.context.is_empty() {
+            // Only the session's identity provider can set these.
+            possible_keys(identity, caller.account)
+                .for_each(|key| context.insert_many(&key, None::<String>));
+        }
+        self.unknown_keys.iter().for_each(|prefix| context.insert_unknown_under(prefix));
+        if needed.groups.time {
+            insert_time(&mut context, self.now);
         }
         needed.insert_principal(&mut context, identity, caller, self.now);
         context

@@ -48,6 +48,8 @@ pub struct Check {
     pub resource: String,
     /// Condition keys.
     pub context: Vec<(String, Vec<String>)>,
+    /// See [`identity::authz::question::Question::unknown_keys`].
+    pub unknown_keys: &'static [&'static str],
     /// The resource's policy, as JSON.
     pub resource_policy: Option<String>,
     /// The account that owns the resource.
@@ -68,6 +70,7 @@ impl Check {
             action,
             resource,
             context: Vec::new(),
+            unknown_keys: &[],
             resource_policy: None,
             resource_account: None,
             consistency_token: String::new(),

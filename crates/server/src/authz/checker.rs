@@ -134,6 +134,7 @@ impl Checker {
         let question = Question {
             credential,
             context: &check.context,
+            unknown_keys: check.unknown_keys,
             owner,
             resource_policy,
             ..Question::new(&check.action, &check.resource, now)

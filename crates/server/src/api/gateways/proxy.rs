@@ -66,10 +66,14 @@ impl ProxyChecks {
         request: ProxiedRequest,
     ) -> Result<String, Failure> {
         let permissions = self.router.route(service, &request)?;
-        let client =
-            Subject::Verified(Box::new(self.authenticate(gateway, service, request).await?));
-        let checks: Vec<_> =
+        let (caller, region) = self.authenticate(gateway, service, request).await?;
+        let client = Subject::Verified(Box::new(caller));
+        let mut checks: Vec<_> =
             permissions.into_iter().map(|one| check(client.clone(), one)).collect();
+        for check in &mut checks {
+            check.unknown_keys = gateways::proxy::UNKNOWN_KEYS;
+            check.context.push(("aws:RequestedRegion".to_owned(), Vec::from_iter(region.clone())));
+        }
         let answers = self.checks.decide(gateway, &checks).await?.value;
         let principal = answers.first().and_then(|one| one.principal.clone()).unwrap_or_default();
         match checks.into_iter().zip(answers).find(|(_, answer)| !answer.is_allowed()) {
@@ -81,24 +85,28 @@ impl ProxyChecks {
         }
     }
 
+    /// Returns the client, and the region of its signature.
     async fn authenticate(
         &self,
         gateway: &Requester,
         service: &str,
         request: ProxiedRequest,
-    ) -> Result<Caller, Failure> {
+    ) -> Result<(Caller, Option<String>), Failure> {
         if let Some(key) = request.bearer_key()? {
-            return self.authenticator.authenticate_bearer(key).await.map_err(unauthenticated);
+            let caller = self.authenticator.authenticate_bearer(key).await;
+            return Ok((caller.map_err(unauthenticated)?, None));
         }
         let ProxiedRequest { method, uri, headers, body_sha256, source: _, secure: _ } = request;
         let request = ClientRequest { method, url: uri, headers, body_sha256 };
-        if request.parse().map_err(unauthenticated)?.scope().service != service {
+        let signed = request.parse().map_err(unauthenticated)?;
+        let region = Some(signed.scope().region.to_owned());
+        if signed.scope().service != service {
             return Err(ClientRefusal::WrongService(service.to_owned()).into());
         }
         match self.checks.verify(gateway, &request).await {
-            // A client must not be able to cause an error: Envoy can be set to allow on errors.
+            // An oversized request is the client's fault, not the gateway's.
             Err(invalid @ Refusal::Invalid(_)) => Err(unauthenticated(invalid)),
-            verified => verified?.map_err(unauthenticated),
+            verified => Ok((verified?.map_err(unauthenticated)?, region)),
         }
     }
 }

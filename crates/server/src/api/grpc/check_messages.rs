@@ -56,6 +56,7 @@ pub(crate) fn check(message: v1::CheckRequest) -> Result<Check, BadField> {
         action,
         resource,
         context: context.into_iter().map(|entry| (entry.key, entry.values)).collect(),
+        unknown_keys: &[],
         resource_policy: present(resource_policy),
         resource_account: account.map_err(|_| bad("resource_account", "must be 12 digits"))?,
         consistency_token,
