@@ -45,6 +45,7 @@ impl InProcess {
         token: Request<String>,
     ) -> Result<Vec<v1::NodeWait>, Status> {
         authorize(&self.guard, &who(&self.guard, &token)?, WAIT, Concern::Account).await?;
+        self.guard.cluster.survey().await.map_err(stopping)?;
         let core = &self.guard.cluster.core;
         let read = core.read(|node| {
             let Ok(written) = node.open_token(token.get_ref()) else { return Vec::new() };
