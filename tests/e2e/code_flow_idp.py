@@ -41,6 +41,7 @@ class CodeFlowProvider(Host):
                 super().do_GET()
 
             def do_POST(self):
+                provider.asked.append(self.path)
                 form = self.rfile.read(int(self.headers["content-length"])).decode()
                 body = json.dumps(provider.redeem(dict(parse_qsl(form)))).encode()
                 self.send_response(200)

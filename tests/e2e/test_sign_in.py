@@ -232,6 +232,10 @@ def test_an_openid_connect_callback_works_once_in_its_own_browser(cluster, tmp_p
         OpenIDConnectProviderArn=provider, ThumbprintList=[idp.thumbprint]
     )
     callback = idp.approve(find(client.get("oidc", **start), "//a[@class]/@href"))
+    trust = iam.update_open_id_connect_provider_thumbprint
+    trust(OpenIDConnectProviderArn=provider, ThumbprintList=["0" * 40])
+    assert not client.get(callback).ok and "/a/token" not in idp.asked
+    trust(OpenIDConnectProviderArn=provider, ThumbprintList=[idp.thumbprint])
     assert "Not authorized" in alert(client.get(callback))
     add_role(cluster, "oidc", {"Federated": provider}, "sts:AssumeRoleWithWebIdentity")
     assert "another browser" in alert(Client(cluster).get(callback))

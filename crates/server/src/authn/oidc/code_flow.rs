@@ -16,6 +16,7 @@ use super::{
     Verifier,
     fetch::{Document, FetchError, HttpsUrl},
     jwt::Jwt,
+    tls::HostCheck,
 };
 use crate::engine::handle::Core;
 
@@ -86,8 +87,12 @@ impl Provider<'_> {
             ])
             .finish();
         let url = https(&flow.token_endpoint)?;
+        let (core, account, issuer) = (Core::clone(self.core), self.account, self.issuer.clone());
+        let check = HostCheck(Box::new(move |host| {
+            core.peek(|node| trusts_host(node.identity(), account, &issuer, host)).unwrap_or(false)
+        }));
         let Tokens { id_token } =
-            self.read("ID token", self.verifier.fetcher.post(&url, form)).await?;
+            self.read("ID token", self.verifier.fetcher.post(&url, form, check)).await?;
         let claims = Jwt::parse(&id_token).ok();
         let claims = claims.and_then(|token| serde_json::from_slice(&token.payload).ok());
         let claims = claims.filter(|Claims { iss, aud, nonce, sub: _ }| {

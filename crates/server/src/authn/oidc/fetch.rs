@@ -26,7 +26,7 @@ use reqwest::{
 use thiserror::Error;
 use tokio::time::timeout;
 
-use super::tls::{Authorities, Handshake, TrustError};
+use super::tls::{Authorities, Handshake, HostCheck, TrustError};
 
 /// The size limit of a document.
 const DOCUMENT_BYTES_MAX: usize = 256 << 10;
@@ -138,16 +138,28 @@ impl Fetcher {
         timeout(FETCH_WITHIN, self.fetch(url, None)).await.map_err(|_| FetchError::Late)?
     }
 
-    /// Posts a URL-encoded form, and returns the response.
-    pub(super) async fn post(&self, url: &HttpsUrl, form: String) -> Result<Document, FetchError> {
-        timeout(FETCH_WITHIN, self.fetch(url, Some(form))).await.map_err(|_| FetchError::Late)?
+    /// Posts a URL-encoded form, but only to a host that passes `check`.
+    pub(super) async fn post(
+        &self,
+        url: &HttpsUrl,
+        form: String,
+        check: HostCheck,
+    ) -> Result<Document, FetchError> {
+        timeout(FETCH_WITHIN, self.fetch(url, Some((form, check))))
+            .await
+            .map_err(|_| FetchError::Late)?
     }
 
-    async fn fetch(&self, url: &HttpsUrl, form: Option<String>) -> Result<Document, FetchError> {
+    async fn fetch(
+        &self,
+        url: &HttpsUrl,
+        post: Option<(String, HostCheck)>,
+    ) -> Result<Document, FetchError> {
+        let (form, check) = post.unzip();
         let proxy = self.proxies.intercept(&url.uri);
         let tls_proxy = proxy.as_ref().map(Intercept::uri);
         let tls_proxy = tls_proxy.filter(|uri| uri.scheme_str() == Some("https")).map(host);
-        let handshake = Handshake::new(Arc::clone(&self.authorities), tls_proxy);
+        let handshake = Handshake::new(Arc::clone(&self.authorities), tls_proxy, check);
         // INVARIANT: each client makes one connection, so the voucher belongs to this response.
         let client = Client::builder()
             .tls_backend_preconfigured(handshake.client_config()?)

@@ -84,20 +84,34 @@ impl Authorities {
     }
 }
 
+/// Decides during the handshake whether a host may receive a request that holds a secret.
+pub(super) struct HostCheck(pub(super) Box<dyn Fn(Voucher) -> bool + Send + Sync>);
+
+impl std::fmt::Debug for HostCheck {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("HostCheck")
+    }
+}
+
 /// The certificate verifier of one connection.
 #[derive(Debug)]
 pub(super) struct Handshake {
     authorities: Arc<Authorities>,
     tls_proxy: Option<ServerName<'static>>,
+    check: Option<HostCheck>,
     /// The result of the last handshake. The target's handshake follows the proxy's.
     voucher: Mutex<Option<Voucher>>,
 }
 
 impl Handshake {
     /// `tls_proxy` is the proxy's host, if the connection to the proxy uses TLS.
-    pub(super) fn new(authorities: Arc<Authorities>, tls_proxy: Option<&str>) -> Arc<Self> {
+    pub(super) fn new(
+        authorities: Arc<Authorities>,
+        tls_proxy: Option<&str>,
+        check: Option<HostCheck>,
+    ) -> Arc<Self> {
         let tls_proxy = tls_proxy.and_then(|host| host.to_owned().try_into().ok());
-        Arc::new(Self { authorities, tls_proxy, voucher: Mutex::default() })
+        Arc::new(Self { authorities, tls_proxy, check, voucher: Mutex::default() })
     }
 
     pub(super) fn client_config(self: &Arc<Self>) -> Result<ClientConfig, TlsError> {
@@ -130,6 +144,9 @@ impl ServerCertVerifier for Handshake {
         let sent: Vec<_> = std::iter::once(own).chain(others).cloned().collect();
         let voucher = self.authorities.voucher(&sent, &host.to_str());
         if self.tls_proxy.as_ref() == Some(host) && voucher != Voucher::Authority {
+            return Err(CertificateError::UnknownIssuer.into());
+        }
+        if self.check.as_ref().is_some_and(|check| !(check.0)(voucher.clone())) {
             return Err(CertificateError::UnknownIssuer.into());
         }
         *self.voucher.lock().unwrap_or_else(PoisonError::into_inner) = Some(voucher);
