@@ -27,6 +27,8 @@ use crate::{
 
 /// The time allowed between the password and the second factor.
 const SECOND_FACTOR_WITHIN_MS: u64 = 300_000;
+/// The replay window of ten minutes, plus a margin for clock skew.
+const PROOF_RETAIN_MS: u64 = 3_600_000;
 
 /// One step of a sign-in. The caller is a node, acting in the principal's account.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -282,6 +284,6 @@ pub(super) fn mark_used(
     proof: &str,
     now: Timestamp,
 ) {
-    prune(writes, identity, &USED_PROOF, owner, now);
+    prune(writes, identity, (&USED_PROOF, PROOF_RETAIN_MS), owner, now);
     writes.put_of(&USED_PROOF, owner.id, &fingerprint(proof), &v1::Number { number: now.ms() });
 }

@@ -25,8 +25,6 @@ use crate::{
 
 /// The longest session that a node may be configured to issue, in seconds.
 pub const SESSION_SECS_MAX: u64 = 12 * 3600;
-/// How long records of sign-outs and used proofs stay: the longest session, plus clock skew.
-const RETAIN_MS: u64 = 48 * 3_600_000;
 /// The expired records that one transaction removes.
 const PRUNED_MAX: usize = 32;
 
@@ -99,11 +97,11 @@ fn fingerprint(text: &str) -> String {
 fn prune(
     writes: &mut Writes,
     identity: &Identity,
-    field: &Field<v1::Number>,
+    (field, retain_ms): (&Field<v1::Number>, u64),
     owner: Entity,
     now: Timestamp,
 ) {
-    let is_expired = |at: &v1::Number| now.ms().saturating_sub(at.number) > RETAIN_MS;
+    let is_expired = |at: &v1::Number| now.ms().saturating_sub(at.number) > retain_ms;
     let records = identity.read_all(field, owner).into_iter();
     for (qualifier, _) in records.filter(|(_, read)| read.may().all(is_expired)).take(PRUNED_MAX) {
         writes.remove_of(field, owner.id, &qualifier);

@@ -27,6 +27,8 @@ pub(crate) const PARENT: &str = "console";
 /// Browsers drop a cookie whose name and value exceed 4096 bytes.
 const COOKIE_BYTES_MAX: usize = 4000;
 const DAY_MS: u64 = 86_400_000;
+/// The longest session, plus a margin for clock skew.
+const SIGN_OUT_RETAIN_MS: u64 = DAY_MS;
 /// AWS warns for this many days before a password expires.
 const WARNING_DAYS: u64 = 15;
 
@@ -227,7 +229,7 @@ pub(crate) fn sign_out(
         SignOut::Everywhere => &session.everywhere,
     };
     let mut writes = Writes::new(session.owner.account);
-    prune(&mut writes, identity, &SIGN_OUT, session.owner, ctx.now);
+    prune(&mut writes, identity, (&SIGN_OUT, SIGN_OUT_RETAIN_MS), session.owner, ctx.now);
     // The caller's generation is at least the stored one, so the value grows with any clock.
     let number = ctx.now.ms().max(session.generation.saturating_add(1));
     writes.put_of(&SIGN_OUT, session.owner.id, qualifier, &v1::Number { number });

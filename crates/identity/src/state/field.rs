@@ -218,6 +218,18 @@ pub(crate) const SIGN_IN_FAILURES: Field<v1::SignInFailures> = Field::new(141);
 pub(crate) const USED_PROOF: Field<v1::Number> = Field::new(142);
 pub(crate) const LAST_SIGN_IN: Field<v1::Number> = Field::new(143);
 
+/// The fields that a deletion leaves to garbage collection. A busy entity can have more sign-outs
+/// and used proofs than one transaction can remove.
+pub(super) const KEPT_AT_DELETION: [u16; 7] = [
+    NAME.tag(),
+    PATH.tag(),
+    TAG.tag(),
+    POLICY_VERSION.tag(),
+    DEFAULT_VERSION.tag(),
+    SIGN_OUT.tag(),
+    USED_PROOF.tag(),
+];
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -28,7 +28,7 @@ use crate::{
     state::{
         changes::Changes,
         entity::Entity,
-        field::{ACCESS_KEY, DEFAULT_VERSION, Field, HEAD, NAME, PATH, POLICY_VERSION, TAG},
+        field::{ACCESS_KEY, Field, HEAD, NAME, POLICY_VERSION},
         index::{Index, Indexing, Sides},
         read::read,
     },
@@ -553,7 +553,7 @@ impl Writes {
     /// to address it, and what it denies, or others are denied of it, must still be known. Without
     /// a head nothing reads them.
     pub(crate) fn remove_entity(&mut self, identity: &Identity, id: UniqueId) {
-        let kept = [NAME.tag(), PATH.tag(), TAG.tag(), POLICY_VERSION.tag(), DEFAULT_VERSION.tag()];
+        let kept = super::field::KEPT_AT_DELETION;
         for (key, siblings) in identity.slots(&Key::entity_prefix(self.account, id)) {
             let removed = Key::from_bytes(&key).is_ok_and(|key| !kept.contains(&key.field.tag));
             if removed && siblings.iter().any(|sibling| sibling.value.is_some()) {

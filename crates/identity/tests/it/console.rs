@@ -164,6 +164,22 @@ fn a_session_that_skipped_mfa_through_a_doubted_deactivation_grants_nothing() {
 }
 
 #[test]
+fn sign_outs_do_not_enlarge_a_deletion_or_outlive_it() {
+    let [once, thrice] = [1, 3].map(|count| {
+        let mut history = with_ann();
+        for _ in 0..count {
+            let own = signed_in(&mut history, 0);
+            run(&mut history, 0, &own, "ConsoleLogout here").unwrap();
+        }
+        history.run("root DeleteLoginProfile ann\nroot DeleteUserPolicy ann all");
+        assert!(history.run("root DeleteUser ann").contains("done"));
+        let writes = history.replicas[0].log.last().unwrap().writes.len();
+        (writes, history.run("collect"))
+    });
+    assert_eq!(once, thrice);
+}
+
+#[test]
 fn a_snapshot_of_level_1_gains_the_markers_of_password_sessions() {
     let replica = &with_ann().replicas[0];
     let mut old = replica.kept();
