@@ -20,6 +20,7 @@ from sign_in import (
     find,
 )
 from test_audit import all_records
+from totp import Device
 
 LIMIT = 9
 REPLICA = 4
@@ -88,6 +89,17 @@ def test_a_revocation_ends_sessions_at_every_node(cluster, way):
     assert own.name() == (way if way == "change" else None)
     own.sign_in(way)
     assert own.name() == (None if way in ("reset", "delete") else way)
+
+
+def test_withdrawing_a_reset_revives_no_session(cluster):
+    add_user(cluster, "rev")
+    client = Client(cluster)
+    client.sign_in("rev")
+    for required in (True, False):
+        cluster.iam(1).update_login_profile(UserName="rev", PasswordResetRequired=required)
+        assert client.name() is None
+    client.sign_in("rev")
+    assert client.name() == "rev"
 
 
 def test_a_cookie_is_no_sts_token_and_next_stays_in_the_console(cluster):
@@ -193,6 +205,21 @@ def test_only_an_operator_recovers_a_root_user(cluster):
     add_user(cluster, "admin")
     key = Credentials.of(cluster.iam(1).create_access_key(UserName="admin")["AccessKey"])
     assert "root access key" in link(account, env=key.environment()).stderr
+
+
+def test_the_root_user_enrols_despite_a_namesake_and_an_abandoned_device(cluster):
+    cluster.iam(1).create_user(UserName=cluster.account_id)
+    link = json.loads((cluster.directory / "dev.json").read_text())["root_link"]
+    client, root = Client(cluster), {"email": "one@example.com", "password": PASSWORD}
+    client.post("root-setup", token=link.split("token=")[1], confirm=PASSWORD, **root)
+    client.post("root-signin", **root)
+    client.post("mfa/totp", name="root")
+    serial = find(client.post("mfa/totp", name="root"), "//button[@name='serial']/@value")
+    assert client.post("mfa/totp/cancel", serial=serial).status_code == 303
+    seed = find(client.post("mfa/totp", name="root"), "//*[@name='seed']/@value")
+    device = Device({"SerialNumber": serial, "Base32StringSeed": seed.encode()})
+    client.post("mfa/totp/enable", serial=serial, code1=device.code(), code2=device.code())
+    assert "MFA code" in client.post("root-signin", **root).text
 
 
 def test_a_saml_response_works_once_and_its_session_ends_with_the_provider(cluster, tmp_path):

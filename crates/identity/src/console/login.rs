@@ -111,7 +111,7 @@ pub fn pending(
     now: Timestamp,
 ) -> Option<Pending> {
     let cookie: v1::ConsoleCookie = Purpose::SecondFactor.open(keys, token)?;
-    let caller = session::caller(identity, &cookie, cookie.signed_in.as_ref()?, now)?;
+    let caller = session::pending_caller(identity, &cookie, now)?;
     let owner = Entity { account: caller.account, id: caller.unique_id() };
     let passkeys = passkey::usable(identity, &caller);
     let has_totp = mfa_device::of(identity, owner).any(|one| !passkey::is_passkey(identity, one));

@@ -13,6 +13,8 @@ pub mod passkey;
 pub mod root;
 pub mod session;
 
+use std::net::{IpAddr, Ipv6Addr};
+
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use model::{Credential, Entropy, Secret, Timestamp};
 use sha2::{Digest as _, Sha256};
@@ -39,6 +41,14 @@ pub struct Limits {
     pub lockout_failures: usize,
     /// The period in which failures count, and the length of a lockout.
     pub lockout_ms: u64,
+}
+
+/// Returns the address under which a client's attempts count. An IPv6 client controls a whole /64.
+pub fn client_network(address: IpAddr) -> IpAddr {
+    match address.to_canonical() {
+        IpAddr::V4(address) => address.into(),
+        IpAddr::V6(address) => Ipv6Addr::from(u128::from(address) >> 64 << 64).into(),
+    }
 }
 
 /// The use for which a token is sealed.

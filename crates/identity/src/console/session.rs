@@ -267,7 +267,7 @@ pub(super) fn seal(
 }
 
 /// Returns the caller for one of a cookie's claims, if it can act.
-pub(super) fn caller(
+fn caller(
     identity: &Identity,
     cookie: &v1::ConsoleCookie,
     claims: &v1::SessionClaims,
@@ -276,6 +276,17 @@ pub(super) fn caller(
     let mut caller = read_claims(claims).filter(|_| now.ms() < claims.expires_ms)?;
     caller.session.as_mut()?.console = Some(Box::new(ConsoleSession::of(cookie)?));
     caller.check_can_act(identity).ok().map(|()| caller)
+}
+
+/// Returns the principal of an unrevoked sign-in that is about to present a second factor.
+pub(super) fn pending_caller(
+    identity: &Identity,
+    cookie: &v1::ConsoleCookie,
+    now: Timestamp,
+) -> Option<Caller> {
+    let claims = cookie.signed_in.as_ref().filter(|claims| now.ms() < claims.expires_ms)?;
+    let session = ConsoleSession { used_second_factor: true, ..ConsoleSession::of(cookie)? };
+    read_claims(claims).filter(|_| session.is_valid(identity))
 }
 
 pub(super) fn role_claims(

@@ -324,6 +324,14 @@ pub(crate) fn update(
         Some(_) | None => profile(identity, user)?,
     };
     if let Some(reset) = reset {
+        // Restoring the earlier bytes would revive the console sessions that the reset ended.
+        if changed.reset_required
+            && *reset == Reset::NotRequired
+            && let Some(sealed) = &mut changed.hash
+        {
+            *sealed = password::reseal(ctx.keys, (user.account, user.id), sealed)
+                .ok_or(Error::NoDataKey)?;
+        }
         changed.reset_required = *reset == Reset::Required;
     }
     put(&mut writes, identity, user, &changed);

@@ -298,6 +298,8 @@ fn named_owner(
     let account = ctx.caller.account;
     let is_root = ctx.caller.principal == Principal::Root && name.as_str() == account.to_string();
     let is_user = identity.find(account, UniqueIdKind::User, name.as_str()).is_some();
+    // The console enrols only the caller's own devices.
+    let is_user = is_user && !(action == "iam:EnableMFADevice" && ctx.caller.console().is_some());
     owner(identity, ctx, action, (!is_root || is_user).then_some(name))
 }
 

@@ -10,6 +10,7 @@ use std::fmt;
 
 use argon2::{Algorithm, Argon2, Params, Version};
 use model::{AccountId, Entropy, Secret, UniqueId};
+use sha2::{Digest as _, Sha256};
 use wire::v1;
 
 use crate::KeyRing;
@@ -90,6 +91,16 @@ pub(crate) fn seal(
     label: &str,
 ) -> Option<v1::Sealed> {
     keys.seal(&aad(account, owner), hash.expose(), entropy, label)
+}
+
+/// Seals a hash again with a derived nonce, so that concurrent calls write equal bytes.
+pub(crate) fn reseal(
+    keys: &KeyRing,
+    (account, owner): (AccountId, UniqueId),
+    sealed: &v1::Sealed,
+) -> Option<v1::Sealed> {
+    let (aad, entropy) = (aad(account, owner), Entropy::new(Sha256::digest(&sealed.nonce).into()));
+    keys.seal(&aad, keys.open(&aad, sealed)?.expose(), &entropy, "password-nonce")
 }
 
 /// Whether a sealed hash is this one. One that cannot be opened is not.

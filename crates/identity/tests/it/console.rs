@@ -71,7 +71,8 @@ fn one_address_cannot_lock_the_root_user_for_others() {
     let mut history = with_ann();
     let link = root_link(&history);
     set_root(&mut history, 0, &link).unwrap();
-    for _ in 0..LIMITS.lockout_failures {
+    for host in 0..LIMITS.lockout_failures {
+        history.request.source_ip = format!("2001:db8::{host}").parse().ok();
         step(&mut history, 0, as_root("wrong"));
     }
     assert_eq!(step(&mut history, 0, as_root(RIGHT)), Attempt::Locked);

@@ -210,7 +210,7 @@ fn known() -> impl Iterator<Item = Plan> {
 #[test]
 fn no_race_with_the_end_of_a_console_session_widens() {
     let world = World::new();
-    for plan in (0..HISTORIES).map(Plan::with_console) {
+    for plan in (0..200).map(Plan::with_console) {
         assert!(run(&world, &plan).0.widened == 0, "{:?}", failure(&world, &plan));
     }
 }

@@ -67,7 +67,8 @@ pub(super) async fn identify(visit: &mut Visit) -> Result<Caller, Response> {
     let cookie = visit.cookie(SESSION_COOKIE).ok_or_else(|| redirect(SIGN_IN))?;
     let Some(session) = visit.services.sign_in.authenticate(&cookie).await.map_err(failure)? else {
         if visit.head.uri.path() == SIGN_OUT {
-            return Err(with_session(redirect(SIGN_IN), ""));
+            let notice = "This session had already ended. To sign out other browsers, sign in.";
+            return Err(with_session(redirect(SIGN_IN).with_notice(notice), ""));
         }
         // The cookie stays: it may be valid at a node that has a write which this node lacks.
         return Err(redirect(SIGN_IN).with_notice("Your session has ended. Sign in again."));

@@ -82,7 +82,7 @@ impl Admission {
 }
 
 fn address(request: &RequestContext) -> IpAddr {
-    request.source_ip.unwrap_or(IpAddr::from([0; 4]))
+    request.source_ip.map_or(IpAddr::from([0; 4]), identity::console::client_network)
 }
 
 fn throttled() -> ApiError {
