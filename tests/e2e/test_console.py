@@ -9,7 +9,17 @@ import pytest
 from conftest import eventually
 from console_pages import DESKTOP, MARKUP, allow, inspect, page_of, policy, press, signed_in
 from playwright.sync_api import expect
-from sign_in import ADMINISTRATOR, NEW_PASSWORD, PASSWORD, Client, add_user, alert, console, find
+from sign_in import (
+    ADMINISTRATOR,
+    NEW_PASSWORD,
+    PASSWORD,
+    Client,
+    add_role,
+    add_user,
+    alert,
+    console,
+    find,
+)
 from totp import Device
 
 ROOT = {"email": "root@example.com", "password": PASSWORD}
@@ -207,6 +217,38 @@ def test_removing_an_mfa_device_frees_its_name(cluster, admin):
     assert device.serial in cells(admin.get("users/show", UserName="tom", tab="credentials"))
     assert admin.post("users/mfa/remove", **named).is_redirect
     assert iam.list_virtual_mfa_devices()["VirtualMFADevices"] == []
+
+
+def test_a_role_deletion_that_stops_halfway_lifts_no_deny(cluster, admin):
+    iam, role = cluster.iam(1), {"RoleName": "revoked"}
+    arn = add_role(cluster, "revoked", {"AWS": cluster.account_id}, "sts:AssumeRole")
+    deny = policy(allow("s3:*") | {"Effect": "Deny"})
+    managed = iam.create_policy(PolicyName="revoke", PolicyDocument=deny)["Policy"]["Arn"]
+    iam.attach_role_policy(**role, PolicyArn=managed)
+    iam.put_role_policy(**role, PolicyName="grant", PolicyDocument=policy(allow("s3:*")))
+    add_user(cluster, "partial")
+    guard = deny.replace("s3:*", "iam:DeleteRolePolicy")
+    iam.put_user_policy(UserName="partial", PolicyName="guard", PolicyDocument=guard)
+    stopped = signed_in(cluster, "partial").post("roles/delete", **role, confirm="revoked")
+    assert "already removed: 1" in alert(stopped)
+    results = iam.simulate_principal_policy(PolicySourceArn=arn, ActionNames=["s3:GetObject"])
+    assert results["EvaluationResults"][0]["EvalDecision"] == "explicitDeny"
+    assert admin.post("roles/delete", **role, confirm="revoked").is_redirect
+
+
+def test_a_deletion_cannot_lock_its_caller_out(cluster):
+    iam = cluster.iam(1)
+    add_user(cluster, "owner")
+    arn = iam.create_policy(PolicyName="mine", PolicyDocument=policy(allow("*")))["Policy"]["Arn"]
+    iam.create_group(GroupName="owners")
+    iam.add_user_to_group(GroupName="owners", UserName="owner")
+    iam.attach_group_policy(GroupName="owners", PolicyArn=arn)
+    client = signed_in(cluster, "owner")
+    assert client.post("policies/delete", PolicyArn=arn, confirm="mine").status_code == 409
+    add_role(cluster, "switched", {"AWS": cluster.account_id}, "sts:AssumeRole")
+    iam.attach_role_policy(RoleName="switched", PolicyArn=ADMINISTRATOR)
+    assert client.post("switch-role", account=cluster.account_id, roleName="switched").is_redirect
+    assert "signed in as" in alert(client.post("users/delete", UserName="owner", confirm="owner"))
 
 
 def test_lists_search_and_page_on_the_server(cluster, admin):

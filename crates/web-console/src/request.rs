@@ -55,7 +55,7 @@ pub struct Request<'a> {
     pub posted: bool,
     /// The query string or form. Templates see the page's changes to it.
     pub fields: Fields,
-    /// The principal's `kind`, `name`, `arn`, `id`, `account`, `alias` and `signin_url`.
+    /// The signed-in principal, which templates also read as `me`.
     pub me: Value,
     /// The time.
     pub now: Timestamp,

@@ -1,7 +1,7 @@
 //! Deletes a user, group, role or policy together with the items that depend on it.
 //!
-//! **Invariants.** Nothing is removed unless the caller may delete the entity itself. Credentials
-//! and members go before policies, so that they never act without a policy's `Deny`.
+//! **Invariants.** Nothing is removed unless the caller may delete the entity itself. No `Allow`
+//! of the entity outlasts its `Deny`: a group loses its members first, and a principal is locked.
 
 use serde_json::{Value, json};
 
@@ -11,6 +11,10 @@ use crate::{
     form::{Control, Form},
     request::{card, items, optional, text},
 };
+
+const LOCK_NAME: &str = "WritDeletionInProgress";
+const DENY_ALL: &str =
+    r#"{"Version":"2012-10-17","Statement":{"Effect":"Deny","Action":"*","Resource":"*"}}"#;
 
 /// One type of dependent item.
 struct Relation {
@@ -137,8 +141,10 @@ fn delete(form: &Form, request: &mut Request<'_>) -> Result {
         Ok(_) => {}
         // The API authorizes a deletion before it looks for dependents.
         Err(failure) if failure.code == "DeleteConflict" => {
+            let mut found = dependents(request)?;
+            let locked = lock(request, kind, &mut found)?;
             let mut removed = 0;
-            let cleared = dependents(request)?.iter().try_for_each(|(relation, id)| {
+            let cleared = found.iter().try_for_each(|(relation, id)| {
                 let (action, key) = relation.remove;
                 let both = [subject, (key, id)];
                 let parameters = if key == kind.key { &both[..1] } else { &both };
@@ -146,6 +152,10 @@ fn delete(form: &Form, request: &mut Request<'_>) -> Result {
             });
             cleared.and_then(|()| delete()).map_err(|mut failure| {
                 failure.message += &format!(" (Dependent items already removed: {removed}.)");
+                if locked && removed < found.len() {
+                    failure.message +=
+                        &format!(" The inline policy {LOCK_NAME} denies all access.");
+                }
                 failure
             })?;
         }
@@ -153,6 +163,25 @@ fn delete(form: &Form, request: &mut Request<'_>) -> Result {
     }
     request.fields.remove(kind.key);
     Ok(form.done(request))
+}
+
+/// Denies all access to a principal with several sources of policies, and queues that denial for
+/// removal last. Otherwise an `Allow` could outlast a `Deny`. Returns true if it added the denial.
+fn lock(
+    request: &Request<'_>,
+    kind: &Kind,
+    found: &mut Vec<(&'static Relation, String)>,
+) -> Result<bool> {
+    let keys = ["PolicyArn", "PolicyName", "GroupName"];
+    let sources = found.iter().filter(|(relation, _)| keys.contains(&relation.remove.1)).count();
+    if sources < 2 || ![USER, ROLE].contains(&kind) {
+        return Ok(false);
+    }
+    let policy = [kind.subject(request), ("PolicyName", LOCK_NAME), ("PolicyDocument", DENY_ALL)];
+    request.iam(&kind.action("Put*Policy"), &policy)?;
+    found.retain(|(relation, id)| relation.label != INLINE.label || id != LOCK_NAME);
+    found.push((&INLINE, LOCK_NAME.to_owned()));
+    Ok(true)
 }
 
 fn dependents(request: &Request<'_>) -> Result<Vec<(&'static Relation, String)>> {
@@ -184,15 +213,39 @@ fn dependents(request: &Request<'_>) -> Result<Vec<(&'static Relation, String)>>
 /// Refuses deletions that could stop halfway, or that would lift a permissions boundary.
 fn check_deletable(request: &Request<'_>, kind: &Kind) -> Result<()> {
     let reply = request.iam(&kind.action("Get*"), &[kind.subject(request)])?;
-    let (entity, me) = (&reply[kind.word], &request.me["id"]);
-    let message = if entity[kind.action("*Id")] == *me {
+    let entity = &reply[kind.word];
+    let message = if is_me(request, &entity[kind.action("*Id")]) {
         "You are signed in as this principal. Delete it from another session."
-    } else if items(&reply["Users"]).iter().any(|member| member["UserId"] == *me) {
+    } else if lists_me(request, &reply["Users"], "UserId") {
         "You are a member of this group. Leave it first."
     } else if kind == POLICY && entity["PermissionsBoundaryUsageCount"] != 0 {
         "This policy is a permissions boundary. Replace or remove those boundaries first."
+    } else if kind == POLICY && policy_applies_to_me(request)? {
+        "Your own access may depend on this policy. Detach it first."
     } else {
         return Ok(());
     };
     Err(Failure::new(409, message))
+}
+
+/// Returns true for the signed-in principal, and for a principal that it switched from.
+fn is_me(request: &Request<'_>, id: &Value) -> bool {
+    request.me["id"] == *id || items(&request.me["assumers"]).contains(id)
+}
+
+fn lists_me(request: &Request<'_>, list: &Value, key: &str) -> bool {
+    items(list).iter().any(|item| is_me(request, &item[key]))
+}
+
+fn policy_applies_to_me(request: &Request<'_>) -> Result<bool> {
+    let uses = request.forward("ListEntitiesForPolicy", &["PolicyArn"])?;
+    for group in items(&uses["PolicyGroups"]) {
+        let parameters = [("GroupName", text(&group["GroupName"])), ("MaxItems", "1000")];
+        let group = request.iam("GetGroup", &parameters)?;
+        if group["IsTruncated"] == true || lists_me(request, &group["Users"], "UserId") {
+            return Ok(true);
+        }
+    }
+    Ok(lists_me(request, &uses["PolicyUsers"], "UserId")
+        || lists_me(request, &uses["PolicyRoles"], "RoleId"))
 }

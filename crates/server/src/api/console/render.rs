@@ -82,10 +82,12 @@ pub(super) fn principal(visit: &Visit) -> Option<Value> {
             identity::Principal::Role(_) => ("role", arn.split_once('/').map(|(_, name)| name)),
         };
         let (account, id) = (caller.account.to_string(), caller.unique_id().to_string());
+        let assumers = caller.session.iter().flat_map(|session| &session.assumers);
+        let assumers: Vec<String> = assumers.map(|(_, id)| id.to_string()).collect();
         let signin_url =
             format!("{}/console/signin/{}", visit.origin(), alias.as_ref().unwrap_or(&account));
         json!({
-            "kind": kind, "name": name, "arn": arn, "id": id,
+            "kind": kind, "name": name, "arn": arn, "id": id, "assumers": assumers,
             "account": account, "alias": alias, "signin_url": signin_url,
         })
     });
