@@ -203,7 +203,8 @@ def table(cluster, tmp_path_factory):
     for name in ["bob", "powerless"]:
         iam.detach_user_policy(UserName=name, PolicyArn=ADMINISTRATOR)
     metadata = IdentityProvider(tmp_path_factory.mktemp("saml")).metadata
-    return [*credential_rows(iam), *entity_rows(), *account_rows(metadata)]
+    # The node keeps its credential report, so the report precedes the deletion of its users.
+    return [*credential_rows(iam), *account_rows(metadata), *entity_rows()]
 
 
 def routes(paths):
