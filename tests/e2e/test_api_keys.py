@@ -8,6 +8,11 @@ from client_requests import create_api_key, create_user, post
 from conftest import eventually
 
 
+@pytest.fixture(scope="module")
+def dev_environment():
+    return {"WRIT_AUDIT_FILE_EVERY_S": "1"}
+
+
 def statuses(cluster, key):
     root = f"arn:aws:iam::{cluster.account_id}:root"
     return {
