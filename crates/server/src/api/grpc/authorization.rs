@@ -40,7 +40,10 @@ impl Authorizations {
         let checks = check_messages::all(messages, check_messages::check)?;
         let replies = replies(&self.checks, requester, &checks).await?;
         // Programs written for release 0.1.0 expect this status. That release has no API keys.
-        let has_api_key = matches!(requester, Requester::Caller(caller, _) if matches!(caller.credential, Credential::ApiKey { .. }));
+        let has_api_key = match requester {
+            Requester::Caller(caller, _) => matches!(caller.credential, Credential::ApiKey { .. }),
+            Requester::Own => false,
+        };
         match replies.iter().find(|reply| !has_api_key && reply.error_code == "NoSuchEntity") {
             Some(unknown) => Err(Status::not_found(&unknown.error_message)),
             None => Ok(replies),
