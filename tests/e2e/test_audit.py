@@ -177,7 +177,7 @@ def test_changes_by_writs_own_api_are_recorded(cluster):
     assert settled.returncode == 1, settled.stdout
     found = all_records(cluster, 1)
     own = {event["eventName"]: event for event in found if event["eventSource"].startswith("writ.")}
-    assert own.keys() == {"CreateAccount", "ResolveConflict"}
+    assert own.keys() == {"CreateAccount", "CreateRootLink", "ResolveConflict"}
     account, conflict = own["CreateAccount"], own["ResolveConflict"]
     assert account["requestParameters"] == {"accountId": "333333333333"}
     assert "errorCode" not in account
