@@ -28,6 +28,22 @@ const BUGS: &[Bug] = &[
         name: "reply-before-sync",
         scenario: "power-loss",
         checker: "durability",
+        edits: &[
+            ("crates/node/src/node.rs", "applied <= self.durable_lsn()", "true"),
+            // A lazy commit widens the window from about a millisecond.
+            (
+                "crates/store/src/journal.rs",
+                "to_pages(commit, changes)",
+                "std::thread::sleep(std::time::Duration::from_millis(150)); \
+                 to_pages(commit, changes)",
+            ),
+        ],
+    },
+    Bug {
+        name: "sync-skipped",
+        scenario: "power-loss",
+        // The store detects the loss, and the node refuses to start.
+        checker: "recovery",
         edits: &[("crates/store/src/journal.rs", "written.and_then(|()| self.sync())", "written")],
     },
     Bug {
