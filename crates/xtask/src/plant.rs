@@ -29,12 +29,16 @@ const BUGS: &[Bug] = &[
         scenario: "power-loss",
         checker: "durability",
         edits: &[
-            ("crates/node/src/node.rs", "applied <= self.durable_lsn()", "true"),
+            (
+                "crates/server/src/engine/handle/task.rs",
+                "self.held.entry(self.applied_lsn)",
+                "self.held.entry(0)",
+            ),
             // A lazy commit widens the window from about a millisecond.
             (
                 "crates/store/src/journal.rs",
                 "to_pages(commit, changes)",
-                "std::thread::sleep(std::time::Duration::from_millis(150)); \
+                "std::thread::sleep(std::time::Duration::from_millis(60)); \
                  to_pages(commit, changes)",
             ),
         ],
