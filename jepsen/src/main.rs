@@ -65,7 +65,7 @@ struct RunArgs {
     #[arg(long, default_value_t = 60, value_parser = value_parser!(u64).range(1..=86_400))]
     time: u64,
     /// The approximate limit on client operations per second
-    #[arg(long, default_value_t = 300, value_parser = value_parser!(u32).range(20..=100_000))]
+    #[arg(long, default_value_t = 800, value_parser = value_parser!(u32).range(20..=100_000))]
     rate: u32,
     /// Selects the faults' order, targets and durations [default: random]
     #[arg(long)]
@@ -123,11 +123,15 @@ async fn run_scenarios(arguments: &RunArgs) -> Result<ExitCode> {
         sandbox::check_requirements(scenario, namespaces)?;
     }
     let version = system::run(&binary, &["--version"]).await?.trim().to_owned();
+    let _output = sandbox::SudoOutput::before_creating(&out);
     let mut supervisor = sandbox::Supervisor::new()?;
     let mut worst = Validity::Valid;
     for scenario in selected {
         if skips(scenario) {
             say(&format!("{}: skipped, because it needs root", scenario.name));
+            if !arguments.loopback {
+                worst = worst.max(Validity::Unknown);
+            }
             continue;
         }
         let writers = if arguments.nodes < 7 { 3 } else { 5 };
@@ -149,7 +153,7 @@ async fn run_scenarios(arguments: &RunArgs) -> Result<ExitCode> {
         worst = worst.max(check(&out)?);
     }
     if arguments.all {
-        say(&format!("all scenarios that ran: {worst}"));
+        say(&format!("overall: {worst}"));
     }
     Ok(worst.exit_code())
 }
@@ -157,10 +161,10 @@ async fn run_scenarios(arguments: &RunArgs) -> Result<ExitCode> {
 fn check(directory: &Path) -> Result<Validity> {
     let history = history::History::load(directory)?;
     let verdicts = checkers::check(&history);
-    report::write(directory, &history, &verdicts)?;
     for (checker, verdict) in &verdicts {
         say(&format!("  {:<15}{:<9}{}", checker.name, verdict.validity(), verdict.summary()));
     }
+    report::write(directory, &history, &verdicts)?;
     let validity = checkers::overall(&verdicts);
     let report = directory.join("report.html");
     say(&format!("{}: {validity}; see {}", history.plan.scenario, report.display()));

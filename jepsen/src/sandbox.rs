@@ -13,7 +13,7 @@ use std::{
 };
 
 use anyhow::{Context as _, Result, ensure};
-use rustix::process::{Signal, kill_process_group};
+use rustix::process::{Resource, Rlimit, Signal, getrlimit, kill_process_group, setrlimit};
 use serde::{Deserialize, Serialize};
 use tokio::{
     process::Command,
@@ -46,7 +46,8 @@ impl fmt::Display for Interrupted {
 }
 
 pub(crate) async fn has_namespaces() -> bool {
-    system::output(Command::new("unshare").args(UNSHARE).arg("true")).await.is_ok()
+    let probe = system::output(Command::new("unshare").args(UNSHARE).arg("true")).await;
+    probe.inspect_err(|error| crate::say(&format!("no namespaces: {error:#}"))).is_ok()
 }
 
 /// Fails with the name of a missing privilege or package before any node starts.
@@ -72,9 +73,30 @@ pub(crate) fn check_requirements(scenario: &Scenario, namespaces: bool) -> Resul
     Ok(())
 }
 
+/// When dropped, gives the directories that a run creates to the user that called `sudo`.
+pub(crate) struct SudoOutput(Option<PathBuf>);
+
+impl SudoOutput {
+    pub(crate) fn before_creating(out: &Path) -> Self {
+        let is_new = |path: &&Path| path.symlink_metadata().is_err();
+        Self(out.ancestors().take_while(is_new).last().map(Path::to_owned))
+    }
+}
+
+impl Drop for SudoOutput {
+    fn drop(&mut self) {
+        let [user, group] = ["SUDO_UID", "SUDO_GID"].map(std::env::var);
+        if let (Some(created), Ok(user), Ok(group)) = (&self.0, user, group) {
+            let owner = format!("{user}:{group}");
+            let _ = std::process::Command::new("chown").args(["-Rh", &owner]).arg(created).output();
+        }
+    }
+}
+
 pub(crate) struct Supervisor {
     interrupt: unix::Signal,
     terminate: unix::Signal,
+    hangup: unix::Signal,
 }
 
 impl Supervisor {
@@ -82,6 +104,7 @@ impl Supervisor {
         Ok(Self {
             interrupt: unix::signal(SignalKind::interrupt())?,
             terminate: unix::signal(SignalKind::terminate())?,
+            hangup: unix::signal(SignalKind::hangup())?,
         })
     }
 
@@ -109,6 +132,7 @@ impl Supervisor {
             _ = worker.wait() => false,
             _ = self.interrupt.recv() => true,
             _ = self.terminate.recv() => true,
+            _ = self.hangup.recv() => true,
         };
         drop(stdin);
         let status = worker.wait().await?;
@@ -135,6 +159,9 @@ pub(crate) async fn work(job: &str) -> Result<()> {
         // libfaketime leaves files in /dev/shm when its process is killed.
         system::run("mount", &["-t", "tmpfs", "tmpfs", "/dev/shm"]).await?;
     }
+    // Running out of sockets in the harness would look like an unavailable node.
+    let files = getrlimit(Resource::Nofile);
+    setrlimit(Resource::Nofile, Rlimit { current: files.maximum, ..files })?;
     let (closed, on_close) = oneshot::channel();
     std::thread::spawn(|| closed.send(std::io::copy(&mut std::io::stdin(), &mut std::io::sink())));
     let cluster = cluster::Cluster::prepare(&job).await?;

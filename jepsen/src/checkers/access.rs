@@ -1,5 +1,7 @@
 //! Checkers of authorization decisions.
 
+use std::collections::BTreeMap;
+
 use super::{Verdict, state::may_be_lost};
 use crate::history::{Fault, Function::*, History, Op};
 
@@ -15,8 +17,13 @@ pub(super) fn revocation<'h>(history: &'h History, verdict: &mut Verdict<'h>) {
             verdict.require(!check.is_true(), &[revoke, check], message);
         }
     }
-    if !history.ok(Check).any(Op::is_true) {
-        verdict.gap = Some("no check ever allowed, so denials prove nothing".to_owned());
+    let mut was_allowed: BTreeMap<&str, bool> = BTreeMap::new();
+    for revoke in history.ok(Revoke).filter(|revoke| revoke.waits_for_every_node()) {
+        *was_allowed.entry(&revoke.value.text).or_default() |=
+            history.ok_on(Check, &revoke.value.key).any(Op::is_true);
+    }
+    if let Some((method, _)) = was_allowed.iter().find(|(_, allowed)| !**allowed) {
+        verdict.gap = Some(format!("no `{method}` grant ever allowed, so denials prove nothing"));
     }
 }
 
@@ -58,7 +65,7 @@ pub(super) fn freshness<'h>(history: &'h History, verdict: &mut Verdict<'h>) {
     for cut in history.windows.iter().filter(|window| window.fault == Fault::IsolateReplica) {
         let deadline = cut.injected.saturating_add((limit_ms + FRESHNESS_GRACE_MS) * 1_000_000);
         for op in history.between(deadline, cut.heal) {
-            if op.f == Check && cut.nodes.contains(&op.node) && op.end < cut.heal {
+            if matches!(op.f, Check | Read) && cut.nodes.contains(&op.node) && op.end < cut.heal {
                 verdict.require(!op.is_ok(), &[op], &message);
             }
         }

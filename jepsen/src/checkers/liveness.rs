@@ -1,10 +1,12 @@
 //! Checkers of progress, by the cluster and by the test itself.
 
 use super::Verdict;
-use crate::history::{Function, History, NEVER, name};
+use crate::history::{Function, History, NEVER, Window, name};
 
 /// The number of operations that clients must begin while a fault is in force.
 pub(crate) const OPS_PER_FAULT_MIN: usize = 30;
+/// The number of those that must succeed, unless the fault stops every node.
+pub(crate) const SUCCESSES_PER_FAULT_MIN: usize = 10;
 const SUCCESSES_MIN: usize = 100;
 
 /// A plain write succeeds unless a fault targets the writer's process, disk or membership.
@@ -41,10 +43,15 @@ pub(super) fn coverage<'h>(history: &'h History, verdict: &mut Verdict<'h>) {
     for fault in &history.plan.faults {
         let mut effective =
             history.windows.iter().filter(|window| window.fault == *fault && window.took_effect);
-        if !effective
-            .any(|window| history.between(window.injected, window.heal).len() >= OPS_PER_FAULT_MIN)
-        {
+        if !effective.any(|window| had_load(history, window)) {
             verdict.gap = Some(format!("{} never took effect under load", name(fault)));
         }
     }
+}
+
+fn had_load(history: &History, window: &Window) -> bool {
+    let ops = history.between(window.injected, window.heal);
+    let stops_all = window.fault.stops_target() && window.nodes.len() == history.plan.hosts().len();
+    let successes = ops.iter().filter(|op| op.is_ok() && op.end < window.heal).count();
+    ops.len() >= OPS_PER_FAULT_MIN && (stops_all || successes >= SUCCESSES_PER_FAULT_MIN)
 }

@@ -13,7 +13,10 @@ mod visibility;
 
 use std::{fmt, process::ExitCode};
 
-pub(crate) use self::{access::FRESHNESS_GRACE_MS, liveness::OPS_PER_FAULT_MIN};
+pub(crate) use self::{
+    access::FRESHNESS_GRACE_MS,
+    liveness::{OPS_PER_FAULT_MIN, SUCCESSES_PER_FAULT_MIN},
+};
 use crate::history::{History, Op};
 
 /// The number of anomalies per checker that a report shows.

@@ -3,17 +3,20 @@
 use std::collections::{BTreeMap, HashSet};
 
 use super::Verdict;
-use crate::history::{Function::*, History, NEVER, Op, Status};
+use crate::history::{Fault, Function::*, History, NEVER, Op, Status};
 
 /// Every final read has the acknowledged users, and no deleted, refused or invented user.
 pub(super) fn durability<'h>(history: &'h History, verdict: &mut Verdict<'h>) {
     let possible = |f, key: &str| history.on(f, key).any(|op| op.status != Status::Fail);
     let kept: Vec<&Op> = history.ok(Add).filter(|add| !possible(Remove, &add.value.key)).collect();
-    for read in final_reads(history, verdict) {
+    for read in final_reads(history, verdict).into_iter().chain(history.ok(List)) {
         let users: HashSet<&String> = read.value.keys.iter().collect();
-        for write in kept.iter().copied().chain(history.ok(Remove)) {
+        // A listing during the run needs only the writes from before the last convergence.
+        let converged = history.ok(Converge).filter(|op| op.end < read.start).last();
+        let due = if read.f == List { converged.map_or(0, |op| op.start) } else { NEVER };
+        for write in kept.iter().copied().chain(history.ok(Remove)).filter(|op| op.end < due) {
             let holds = users.contains(&write.value.key) == (write.f == Add);
-            let message = "an acknowledged write is missing from the final state";
+            let message = "an acknowledged write is missing from a node's state";
             verdict.require_or_excuse(
                 holds,
                 || may_be_lost(history, write),
@@ -43,19 +46,34 @@ pub(super) fn convergence<'h>(history: &'h History, verdict: &mut Verdict<'h>) {
     }
 }
 
-/// Whether the disk that acknowledged a write was destroyed before any wait covered the write.
+/// Whether the only certain copy of a write was on a disk that a fault destroyed.
+pub(super) fn may_be_lost(history: &History, write: &Op) -> bool {
+    let key = &write.value.key;
+    let at_other_writer = |op: &Op| op.node != write.node && op.node <= history.plan.writers;
+    let reads = history.ok_on(Read, key).filter(|read| at_other_writer(read));
+    let waits = history.ok_on(Wait, key).filter(|wait| reaches_other_writers(wait));
+    let was_copied = write.f == Add && reads.chain(waits).any(Op::is_true);
+    !was_copied && lost_its_disk(history, write, NEVER)
+}
+
+/// Whether the disk that acknowledged a write was destroyed by `time`, before a wait covered it.
 ///
 /// A wait for one write covers all earlier writes of the same node, because of causal order.
-pub(super) fn may_be_lost(history: &History, write: &Op) -> bool {
+pub(super) fn lost_its_disk(history: &History, write: &Op, time: u64) -> bool {
     let replicates = |op: &Op| {
-        let is_wide =
-            op.waits_for_every_node() || matches!(op.value.prefix.as_str(), "quorum" | "confirmed");
-        op.node == write.node && op.is_ok() && op.f.is_write() && is_wide
+        op.node == write.node && op.is_ok() && op.f.is_write() && reaches_other_writers(op)
     };
-    let loss =
-        history.data_losses(write.start, NEVER).find(|loss| loss.nodes.contains(&write.node));
+    let wipe = history
+        .data_losses(write.start, time)
+        .filter(|loss| loss.nodes.contains(&write.node))
+        .map(|loss| if loss.fault == Fault::AddNode { loss.healed } else { loss.heal })
+        .find(|wipe| write.start < *wipe);
     !replicates(write)
-        && loss.is_some_and(|loss| !history.between(write.end, loss.inject).iter().any(replicates))
+        && wipe.is_some_and(|wipe| !history.between(write.end, wipe).iter().any(replicates))
+}
+
+fn reaches_other_writers(op: &Op) -> bool {
+    op.waits_for_every_node() || matches!(op.value.prefix.as_str(), "quorum" | "confirmed")
 }
 
 /// The last final read of each node.

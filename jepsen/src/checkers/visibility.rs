@@ -1,6 +1,6 @@
 //! Checkers of the point from which a read must find a user. Clients never read deleted users.
 
-use super::{Verdict, state::may_be_lost};
+use super::{Verdict, state::lost_its_disk};
 use crate::history::{Function::*, History, Op};
 
 pub(super) fn waits<'h>(history: &'h History, verdict: &mut Verdict<'h>) {
@@ -30,7 +30,7 @@ pub(super) fn waits<'h>(history: &'h History, verdict: &mut Verdict<'h>) {
             let message = "a read through /~latest/ missed an acknowledged write";
             verdict.require_or_excuse(
                 read.is_true(),
-                || may_be_lost(history, add),
+                || lost_its_disk(history, add, read.end),
                 &[add, read],
                 message,
             );
@@ -50,8 +50,10 @@ fn quorum<'h>(
     misses.sort_by_key(|read| read.node);
     misses.dedup_by_key(|read| read.node);
     let holds = misses.len() * 2 < usize::from(writers);
-    let excuse =
-        || misses.iter().any(|read| history.data_losses(wait.start, read.end).next().is_some());
+    // Replacing or adding a writer changes the set whose majority the wait counted.
+    let is_replica = |host| host > writers && history.plan.hosts().contains(&host);
+    let mut losses = misses.iter().flat_map(|read| history.data_losses(wait.start, read.end));
+    let excuse = || losses.any(|loss| !loss.nodes.iter().all(|host| is_replica(*host)));
     let ops = [&[wait], misses.as_slice()].concat();
     verdict.require_or_excuse(
         holds,
@@ -67,7 +69,7 @@ pub(super) fn tokens<'h>(history: &'h History, verdict: &mut Verdict<'h>) {
             let message = "a read missed a write that its token covers";
             verdict.require_or_excuse(
                 read.is_true(),
-                || may_be_lost(history, add),
+                || lost_its_disk(history, add, read.end),
                 &[add, read],
                 message,
             );

@@ -153,7 +153,8 @@ impl<'a> Cluster<'a> {
 
     /// The sum of all series of these metrics.
     pub(crate) async fn metrics(&self, host: Host, names: &[&str]) -> Result<f64, Failure> {
-        let metrics = self.ops(host, "/metrics").await?.body;
+        let metrics = self.ops(host, "/metrics").await?;
+        let metrics = &metrics.success()?.body;
         let series = metrics
             .lines()
             .filter(|line| line.split([' ', '{']).take(1).any(|name| names.contains(&name)));

@@ -74,6 +74,8 @@ pub(crate) enum Function {
     Diverged,
     /// Lists all users in `keys`, with a digest of the account's contents in `text`.
     FinalRead,
+    /// The same listing, at a node that started despite a flipped bit.
+    List,
     /// A `Check` after convergence.
     FinalCheck,
     /// Reads the id of the user `key` into `text`, after convergence.

@@ -199,6 +199,7 @@ impl History {
             }
             (Function::Heal, _, Some(window)) => {
                 (window.heal, window.took_effect) = (time, result == Some(true));
+                window.detail = text;
             }
             (Function::Healed, _, Some(window)) => window.healed = time,
             _ => anyhow::bail!("the nemesis event belongs to no fault"),

@@ -39,7 +39,7 @@ impl Recorder {
         })
     }
 
-    /// Records an invocation. The caller adds the outcome to the event, and passes it to `complete`.
+    /// Records an invocation. The caller adds the outcome and passes the event to `complete`.
     pub(crate) fn invoke(&mut self, node: Host, f: Function, value: Value) -> Event {
         let process = self.idle.pop().unwrap_or_else(|| {
             self.next_process += 1;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use futures_util::future::try_join_all;
 use rustix::process::Signal;
 use tokio::{process::Child, time::timeout};
@@ -14,7 +14,7 @@ use crate::{
     history::{Fault, Function, Host, Value},
     run::{Run, Stuck},
     system::{poll, retry},
-    workloads::Call,
+    workloads::{Call, dump},
 };
 
 /// The longest wait for evidence that a fault has an effect.
@@ -54,6 +54,7 @@ impl<'a> Injection<'a> {
     /// Ends the fault, and returns whether it had taken effect.
     pub(super) async fn end(&mut self) -> Result<bool> {
         let took_effect = poll(EVIDENCE_WITHIN, async || self.has_effect().await).await;
+        self.inspect_damaged_node().await.map_err(Stuck::wrap)?;
         self.record(Function::Heal, Some(took_effect));
         self.heal().await?;
         Ok(took_effect)
@@ -130,14 +131,7 @@ impl<'a> Injection<'a> {
             Action::PowerLoss => self.lost_unsynced_data,
             Action::FullDisk => Call::add(&run.unique("probe")).send(run, node.host).await.is_err(),
             Action::FsyncError => storage::fsync_failed(node),
-            // A rolled-back writer must notice, and stop for good.
-            Action::StaleCopy if node.role == Role::Writer => {
-                !node.is_running()
-                    || cluster
-                        .metrics(node.host, &["writ_alarms_total"])
-                        .await
-                        .is_ok_and(|alarms| alarms > 0.0)
-            }
+            Action::StaleCopy if node.role == Role::Writer => true,
             // The node has read the altered files, and has refused or accepted them.
             Action::BitFlip { .. } | Action::StaleCopy => {
                 !node.is_running() || cluster.is_ready(node.host).await
@@ -145,6 +139,30 @@ impl<'a> Injection<'a> {
             Action::Add { via } => matches!(cluster.member_id(*via, node.host).await, Ok(Some(_))),
             Action::Remove { via } => matches!(cluster.member_id(*via, node.host).await, Ok(None)),
         }
+    }
+
+    /// Tests a node that restarted from altered files, before healing wipes them.
+    async fn inspect_damaged_node(&mut self) -> Result<()> {
+        let (run, node) = (self.run, self.target());
+        if self.fault == Fault::StaleWriter {
+            let write = Request::iam("UpdateAccountPasswordPolicy", &[]);
+            let has_stopped = async || {
+                if node.is_running() {
+                    let alarms = run.cluster.metrics(node.host, &["writ_alarms_total"]).await?;
+                    ensure!(alarms > 0.0, "it has not noticed");
+                    ensure!(run.send(node.host, &write).await.is_err(), "it accepts writes");
+                }
+                Ok(())
+            };
+            retry(&format!("the rolled-back n{} to stop", node.host), has_stopped).await?;
+        } else if self.fault == Fault::BitFlip && node.is_running() {
+            self.detail += ", accepted";
+            dump(run, Function::List, node.host).await;
+            run.read_divergence().await;
+        } else if self.fault == Fault::BitFlip {
+            self.detail += ", refused";
+        }
+        Ok(())
     }
 
     async fn heal(&mut self) -> Result<()> {

@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use self::injection::Injection;
 use crate::{
-    checkers::{FRESHNESS_GRACE_MS, OPS_PER_FAULT_MIN},
+    checkers::{FRESHNESS_GRACE_MS, OPS_PER_FAULT_MIN, SUCCESSES_PER_FAULT_MIN},
     history::{Fault, Function, Host},
     run::{Freshness, Run, Stuck},
     scenarios::Scenario,
@@ -114,7 +114,7 @@ impl Nemesis<'_> {
         let mut live = run.cluster.writers();
         live.retain(|host| !stopping().any(|injection| injection.targets.contains(host)));
         let probe = async |host| Call::add(&run.unique("probe")).send(run, host).await;
-        join_all(live.into_iter().map(probe)).await;
+        join_all(live.into_iter().cycle().take(SUCCESSES_PER_FAULT_MIN).map(probe)).await;
         poll(PATIENCE, async || invoked() >= enough).await;
     }
 

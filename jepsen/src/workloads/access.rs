@@ -81,13 +81,28 @@ impl Workloads<'_> {
             self.run.send(1, &request).await?;
         }
         self.run.converge().await?;
-        self.has_check_api = self.run.send(1, &http_check("absent")).await.is_ok();
+        let probe = self.run.cluster.send(1, &http_check("absent")).await?;
+        // A release without the route treats the request as an AWS call, and refuses it in XML.
+        self.has_check_api = !probe.status.is_client_error() || probe.element("Code").is_empty();
+        if self.has_check_api {
+            probe.flag("allowed").context("/v1/check")?;
+        } else {
+            crate::say("  this binary lacks /v1/check and /v1/wait; using the IAM API alone");
+        }
         let queue = async |_| {
             retry("a grant", async || self.queue_revocable().await).await?;
             retry("a grant", async || self.queue_raceable().await).await
         };
         futures_util::future::try_join_all((0..QUEUED_GRANTS).map(queue)).await?;
-        self.run.converge().await
+        self.run.converge().await?;
+        let checks: Vec<Call> = self
+            .revocable
+            .borrow()
+            .iter()
+            .map(|grant| self.check(Function::Check, grant))
+            .collect();
+        futures_util::future::join_all(checks.iter().map(|check| check.send(self.run, 1))).await;
+        Ok(())
     }
 
     /// Revokes access, waits for every node, and then checks at every node.

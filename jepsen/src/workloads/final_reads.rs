@@ -9,6 +9,7 @@ use super::{Call, Workloads};
 use crate::{
     client::{Request, sigv4::hash},
     history::{Function, Host, Value},
+    run::Run,
     system::{poll, retry},
 };
 
@@ -17,7 +18,8 @@ impl Workloads<'_> {
         let run = self.run;
         // Raft may still be deciding names, so a first difference is not yet divergence.
         let agree = async || {
-            let digests = join_all(run.plan.hosts().map(|host| self.dump(host))).await;
+            let digests =
+                join_all(run.plan.hosts().map(|host| dump(run, Function::FinalRead, host))).await;
             digests.iter().all(|digest| digest.is_some() && *digest == digests[0])
         };
         run.converge().await?;
@@ -33,33 +35,32 @@ impl Workloads<'_> {
         }
         Ok(())
     }
+}
 
-    /// Reads all users, groups and policies of one node, and returns their digest.
-    async fn dump(&self, host: Host) -> Option<String> {
-        let perform = async |value: &mut Value| {
-            let mut marker = String::new();
-            loop {
-                let mut parameters = vec![
-                    ("MaxItems", "1000"),
-                    ("Filter.member.1", "User"),
-                    ("Filter.member.2", "Group"),
-                    ("Filter.member.3", "LocalManagedPolicy"),
-                ];
-                parameters.extend((!marker.is_empty()).then_some(("Marker", marker.as_str())));
-                let request = Request::iam("GetAccountAuthorizationDetails", &parameters);
-                let page = self.run.send(host, &request).await?;
-                value.keys.extend(page.elements("UserName").into_iter().map(str::to_owned));
-                let lists = ["UserDetailList", "GroupDetailList", "Policies"]
-                    .map(|list| page.element(list));
-                value.text = hash(&format!("{}{}", value.text, lists.concat()));
-                marker = page.element("Marker").to_owned();
-                if marker.is_empty() {
-                    return Ok(());
-                }
+/// Reads all users, groups and policies of one node, and returns their digest.
+pub(crate) async fn dump(run: &Run<'_>, f: Function, host: Host) -> Option<String> {
+    let perform = async |value: &mut Value| {
+        let mut marker = String::new();
+        loop {
+            let mut parameters = vec![
+                ("MaxItems", "1000"),
+                ("Filter.member.1", "User"),
+                ("Filter.member.2", "Group"),
+                ("Filter.member.3", "LocalManagedPolicy"),
+            ];
+            parameters.extend((!marker.is_empty()).then_some(("Marker", marker.as_str())));
+            let request = Request::iam("GetAccountAuthorizationDetails", &parameters);
+            let page = run.send(host, &request).await?;
+            value.keys.extend(page.elements("UserName").into_iter().map(str::to_owned));
+            let lists =
+                ["UserDetailList", "GroupDetailList", "Policies"].map(|list| page.element(list));
+            value.text = hash(&format!("{}{}", value.text, lists.concat()));
+            marker = page.element("Marker").to_owned();
+            if marker.is_empty() {
+                return Ok(());
             }
-        };
-        let (value, ()) =
-            self.run.record(host, Function::FinalRead, Value::default(), perform).await.ok()?;
-        Some(value.text)
-    }
+        }
+    };
+    let (value, ()) = run.record(host, f, Value::default(), perform).await.ok()?;
+    Some(value.text)
 }

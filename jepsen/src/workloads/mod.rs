@@ -20,8 +20,8 @@ use tokio::{
     time::{Instant, sleep_until},
 };
 
-pub(crate) use self::call::Call;
 use self::{access::Grant, register::Register};
+pub(crate) use self::{call::Call, final_reads::dump};
 use crate::{history::Host, run::Run, system::retry};
 
 #[derive(Clone, Copy, Debug)]
