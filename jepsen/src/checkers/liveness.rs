@@ -1,7 +1,7 @@
 //! Checkers of progress, by the cluster and by the test itself.
 
 use super::Verdict;
-use crate::history::{Function, History, NEVER, Window, name};
+use crate::history::{Function, History, NEVER, Op, Window, name};
 
 /// The number of operations that clients must begin while a fault is in force.
 pub(crate) const OPS_PER_FAULT_MIN: usize = 30;
@@ -12,7 +12,7 @@ const SUCCESSES_MIN: usize = 100;
 /// A plain write succeeds unless a fault targets the writer's process, disk or membership.
 pub(super) fn availability<'h>(history: &'h History, verdict: &mut Verdict<'h>) {
     let writes = history.ops.iter().filter(|op| op.f == Function::Add && op.is_local());
-    for write in writes.filter(|write| write.end != NEVER) {
+    for write in writes.filter(|write| write.end != NEVER && !may_be_sent_late(write)) {
         let mut faults =
             history.windows.iter().filter(|window| window.overlaps(write.start, write.end));
         if write.is_ok()
@@ -22,6 +22,16 @@ pub(super) fn availability<'h>(history: &'h History, verdict: &mut Verdict<'h>) 
             verdict.require(write.is_ok(), &[write], "a running writer did not accept a write");
         }
     }
+}
+
+/// A node closes a connection that carries no request for 10 seconds. A starved harness can take
+/// that long, part of it in its connection pool. A blocked writer gives a timeout or a 5xx instead.
+fn may_be_sent_late(write: &Op) -> bool {
+    let error = write.error.as_deref().unwrap_or_default();
+    let was_closed = ["connection", "Connection reset", "Broken pipe"]
+        .iter()
+        .any(|start| error.starts_with(start));
+    was_closed && write.end - write.start > 5_000_000_000
 }
 
 /// Counts each healed fault and the final phase as a case.

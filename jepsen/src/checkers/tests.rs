@@ -46,14 +46,18 @@ fn parse(lines: &str) -> History {
         for (name, text) in words[4..].iter().map(|word| word.split_once('=').unwrap()) {
             value[name] = serde_json::from_str(text).unwrap_or(json!(text));
         }
-        let event =
-            |time: &str, status: &str, process: Value, f: &str, node: u32, value: &Value| {
-                let time = time.parse::<u64>().unwrap() * 1_000_000_000;
-                json!({
-                    "index": process.as_u64().unwrap_or(0), "time": time, "type": status,
-                    "process": process, "f": f, "node": node, "value": value,
-                })
-            };
+        let event = |time: &str,
+                     status: &str,
+                     process: Value,
+                     f: &str,
+                     node: u32,
+                     value: &Value| {
+            let time = time.parse::<u64>().unwrap() * 1_000_000_000;
+            json!({
+                "index": process.as_u64().unwrap_or(0), "time": time, "type": status,
+                "process": process, "f": f, "node": node, "value": value, "error": value["error"],
+            })
+        };
         match (words[2], words[3]) {
             ("fault", fault) => {
                 let value = json!({"fault": fault, "nodes": nodes, "result": value["result"]});

@@ -47,6 +47,8 @@ const MIX: [(Workload, u32, usize); 7] = [
 ];
 /// A workload that was blocked makes up for at most this much lost time.
 const BURST: Duration = Duration::from_millis(200);
+/// A client that gets the CPU later than this skips its round, so a starved harness sheds load.
+const LATENESS_MAX: Duration = Duration::from_millis(400);
 
 pub(crate) struct Workloads<'a> {
     run: &'a Run<'a>,
@@ -120,6 +122,11 @@ impl<'a> Workloads<'a> {
                 biased;
                 _ = stopped.wait_for(|stopped| *stopped) => return,
                 () = sleep_until(turn) => {}
+            }
+            // The empty task queues behind the connections' tasks, and so measures their backlog.
+            let _ = tokio::spawn(async {}).await;
+            if turn.elapsed() > LATENESS_MAX {
+                continue;
             }
             // A round ends at its first failure, which the history has recorded.
             let _ = Box::pin(self.round(workload, client)).await;
