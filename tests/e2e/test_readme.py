@@ -56,6 +56,8 @@ def test_the_five_minute_tour_works_as_pasted(tmp_path):
         wait_for_start(process, directory)
         done = paste("\n".join(tour), tmp_path)
         assert done.returncode == 0, done.stdout
+        done = paste(tour[0] + blocks("docs/checks.md", "Your first check")[0], tmp_path)
+        assert '"verdict":"implicit_deny"' in done.stdout
     finally:
         end(process)
 
