@@ -11,7 +11,7 @@ import sys
 from pathlib import Path
 
 TESTS = Path(__file__).parent
-SECONDS = 900
+SECONDS = 300
 
 # What the script has besides `aws`.
 PERSON = r"""
