@@ -352,7 +352,9 @@ impl Node {
     ) -> Vec<replication::Effect<Transaction>> {
         match received.frame {
             Ok(Some(frame)) => {
-                if let Frame::Heartbeat(heartbeat) = &frame {
+                if let Frame::Heartbeat(heartbeat) = &frame
+                    && self.is_writer(peer)
+                {
                     self.hlc = self.hlc.observe(Hlc::from_bits(heartbeat.hlc), now.ms());
                 }
                 self.replication.set_hlc(self.hlc.to_bits());

@@ -31,12 +31,25 @@ impl Node {
         let own = self.control.node(self.me);
         self.fence.is_none()
             && !self.is_mending()
+            && !self.is_stranded()
             && !self.is_outdated()
             && !self.is_newcomer()
             && own.is_some_and(|own| own.state == NodeState::Active)
     }
 
-    /// Whether another member has told of a newer roster than this node's.
+    /// Whether this replica holds a removed writer's transactions that no remaining writer has.
+    pub fn is_stranded(&self) -> bool {
+        self.replication.is_stranded()
+    }
+
+    /// Whether `node` is a writer that was not removed.
+    pub(crate) fn is_writer(&self, node: NodeId) -> bool {
+        self.control
+            .node(node)
+            .is_some_and(|entry| entry.role == Role::Writer && entry.state != NodeState::Removed)
+    }
+
+    /// Whether a writer has reported a newer roster than this node's.
     pub fn has_heard_of_newer_roster(&self) -> bool {
         self.replication.newer_roster().is_some()
     }
@@ -69,8 +82,7 @@ impl Node {
     }
 
     pub(crate) fn removed(&mut self, by: NodeId) -> Vec<Effect> {
-        let believed = self.control.present().any(|entry| entry.node == by);
-        if believed { self.fence(Fence::Removed) } else { Vec::new() }
+        if self.is_writer(by) { self.fence(Fence::Removed) } else { Vec::new() }
     }
 
     /// Nothing takes a fence away again; the first reason counts.

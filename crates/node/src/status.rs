@@ -6,7 +6,7 @@ use crdt::{NodeId, VersionVector};
 use model::{AccountId, Timestamp, UniqueId};
 use replication::{DigestState, Scope};
 
-use crate::{Node, NodeState, Role, control::RosterEntry};
+use crate::{Node, Role, control::RosterEntry};
 
 /// Who lacks so many transactions that a member has is catching up.
 const CATCHING_UP_FROM: u64 = 1_000;
@@ -37,10 +37,10 @@ impl Node {
         self.replication.nobody_in(scope)
     }
 
-    /// Whether it lacks a thousand transactions or more that one member has.
+    /// Whether it lacks a thousand transactions or more that one writer has.
     pub fn is_catching_up(&self, now: Timestamp) -> bool {
         self.status(now).iter().any(|member| {
-            member.entry.state != NodeState::Removed
+            self.is_writer(member.entry.node)
                 && crdt::lag(&member.durable, self.vector()) >= CATCHING_UP_FROM
         })
     }

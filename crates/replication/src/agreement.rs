@@ -1,9 +1,8 @@
 //! Whether states agree: what digests that were taken at the same moment of history say.
 //!
-//! **Invariants.** Only digests of the same version vector and barrier are compared: those must be
-//! equal. Of two nodes that differ nobody can tell which is right; one that differs from what more
-//! than half of those that it hears from hold alike is *outvoted*, and stays so until most are seen
-//! to agree with it, or those who do not are removed: it asks another what it keeps then.
+//! **Invariants.** Only digests of the same version vector and barrier are compared. A node whose
+//! digest differs from a majority's is *outvoted* until a majority agrees with it, or the others
+//! are removed. A read replica votes only on its own state.
 //!
 //! **Must not know:** what a digest is made of.
 
@@ -191,13 +190,11 @@ impl<P> Replication<P> {
         }
     }
 
-    /// Who has a vote about this node's state, heard or not: all members that it may have a stream
-    /// with, which replicas have none of among each other; not those who still copy a state.
+    /// Returns the nodes that vote on this node's state: the active writers, and this node.
     fn voters(&self) -> BTreeSet<NodeId> {
-        let is_writer = |node| self.roster.is_origin(node);
         let active = |member: &Member| member.state == MemberState::Active;
         let all = self.roster.present().filter(|(_, member)| active(member)).map(|(node, _)| node);
-        all.filter(|node| *node == self.me || is_writer(self.me) || is_writer(*node)).collect()
+        all.filter(|node| *node == self.me || self.roster.is_origin(*node)).collect()
     }
 
     /// At the newest moment of which more than half of the voters tell the same: whether this node

@@ -46,11 +46,12 @@ impl Gaps {
 }
 
 impl<P> Replication<P> {
-    /// What somebody within reach has.
+    /// Returns the transactions that the connected writers have.
     fn within_reach(&self) -> VersionVector {
         let mut reach = self.early.reach();
         for (peer, stream) in &self.streams {
             if stream.epoch.is_some()
+                && self.roster.is_origin(*peer)
                 && let Some(progress) = self.progress.get(peer)
             {
                 join(&mut reach, &progress.durable);

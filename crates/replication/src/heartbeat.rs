@@ -1,9 +1,8 @@
 //! Heartbeats: who has what, and when to say so.
 //!
-//! **Invariants.** Nobody but this node knows what this node has: what others say of it is ignored.
-//! What a connected peer says of itself counts, even if it is less than before; others are believed
-//! about a node only while there is no stream to it. What is told of nodes that are no writers is
-//! not passed on.
+//! **Invariants.** A node ignores reports about itself. A connected peer's own report counts, even
+//! if it is lower than before. Only a writer may report on another node, and that report counts
+//! only while there is no stream to that node.
 //! A change that a peer cannot hear of directly is sent at once, then coalesced, for a shorter time
 //! if somebody waits at the peer; the flush that the beginning of a wait brings about is told at
 //! once. An idle heartbeat repeats all the progress that the peer wants.
@@ -63,6 +62,7 @@ impl<P> Replication<P> {
             }
         }
         let changed = self.note_progress(peer, progress, &silent_ms);
+        self.check_stranded();
         self.peer_digests(peer, checkpoints, digest);
         self.pump(peer);
         if is_probed || wants_more {
@@ -71,7 +71,8 @@ impl<P> Replication<P> {
         if changed.is_empty() {
             return;
         }
-        for node in &changed {
+        let relays = self.roster.is_origin(self.me);
+        for node in changed.iter().filter(|_| relays) {
             let is_writer = self.roster.is_origin(*node);
             for (_, stream) in self.streams.iter_mut().filter(|(to, _)| *to != node) {
                 stream.dirty |=
@@ -95,6 +96,9 @@ impl<P> Replication<P> {
     ) -> Vec<NodeId> {
         let mut changed = Vec::new();
         for (node, mut progress) in progress {
+            if node != peer && !self.roster.is_origin(peer) {
+                continue;
+            }
             // What cannot be is not held against who passes it on.
             if node != peer && (self.is_open(node) || self.exceeds_own_log(&progress)) {
                 continue;

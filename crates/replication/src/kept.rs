@@ -116,7 +116,7 @@ impl<P> Replication<P> {
 
     fn ask_for_kept(&mut self) {
         let open: Vec<_> =
-            self.streams.keys().copied().filter(|peer| self.is_open(*peer)).collect();
+            self.origins.iter().copied().filter(|peer| self.is_open(*peer)).collect();
         let Some(peer) = self.keeping.rounds.next(self.now_ms, &open) else { return };
         let Some(session) = self.streams.get(&peer).map(|stream| stream.session) else { return };
         let upto = self.log.applied().clone();

@@ -2,9 +2,9 @@
 //! peer, tracks each node's progress, and checks that nodes with equal version vectors have equal
 //! states.
 //!
-//! A node subscribes at each peer to every origin except those it reaches directly by another link.
+//! A node subscribes at each writer to every origin except those it reaches directly.
 //! In a full mesh, a transaction therefore travels to each node once. When a link fails, the other
-//! peers relay that origin's transactions.
+//! writers relay that origin's transactions. Read replicas relay nothing.
 //!
 //! **Invariants.**
 //! - A transaction is delivered ([`Effect::Apply`]) once, after all of its dependencies.
@@ -40,6 +40,7 @@ mod sender;
 mod settled;
 mod stability;
 mod stream;
+mod trust;
 mod wait;
 
 pub use agreement::DigestState;

@@ -3,7 +3,7 @@
 //! Every node gets the progress of all writers. It gets a replica's progress by relay only while it
 //! asks for that. A peer of an earlier release cannot ask, and gets all progress.
 //!
-//! **Invariants.** A wait can learn a node's progress over any chain of streams.
+//! **Invariants.** A wait can learn a node's progress over any chain of writers.
 //!
 //! **Must not know:** when heartbeats are sent.
 
@@ -37,29 +37,21 @@ impl<P> Replication<P> {
 
     /// Returns the nodes whose progress `peer` should relay to this node.
     pub(crate) fn wanted_from(&self, peer: NodeId) -> BTreeSet<NodeId> {
-        let is_unheard =
-            |node: &NodeId| *node != self.me && self.roster.has(*node) && !self.is_open(*node);
-        let unheard = || self.roster.members.keys().copied().filter(is_unheard).collect();
-        if self.roster.is_origin(self.me) {
-            // A replica can only pass on the reports of a writer.
-            let can_help = self.roster.is_origin(peer) || self.origins.iter().any(is_unheard);
-            return if can_help { unheard() } else { BTreeSet::new() };
+        let follows_all = self.roster.is_origin(self.me)
+            || !self.waits.is_empty()
+            || self.now_ms < self.survey_until_ms;
+        if !follows_all || !self.roster.is_origin(peer) {
+            return BTreeSet::new();
         }
-        if !self.waits.is_empty() || self.now_ms < self.survey_until_ms {
-            return unheard();
-        }
-        // This replica may be the only path between `peer` and another writer.
-        let asked = self.streams.values().filter_map(|stream| stream.wanted.as_ref());
-        asked
-            .filter(|wanted| wanted.contains(&peer))
-            .flatten()
-            .copied()
-            .filter(is_unheard)
-            .collect()
+        let members = self.roster.present().map(|(node, _)| node);
+        members.filter(|node| *node != self.me && !self.is_open(*node)).collect()
     }
 
     /// Returns the nodes whose progress this node relays to `peer`.
     pub(crate) fn relayed_to(&self, peer: NodeId) -> BTreeSet<NodeId> {
+        if self.is_replica(self.me) {
+            return BTreeSet::new();
+        }
         match self.streams.get(&peer).and_then(|stream| stream.wanted.as_ref()) {
             Some(wanted) => self.origins.iter().chain(wanted).copied().collect(),
             None => self.progress.keys().copied().collect(),

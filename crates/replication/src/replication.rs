@@ -62,6 +62,7 @@ pub struct Replication<P> {
     pub(crate) now_ms: u64,
     /// A peer has transactions of this node that this node lacks.
     pub(crate) cut_off: bool,
+    pub(crate) is_stranded: bool,
     pub(crate) out: Vec<Effect<P>>,
 }
 
@@ -269,6 +270,7 @@ impl<P> Replication<P> {
             is_newcomer: false,
             now_ms: 0,
             cut_off: false,
+            is_stranded: false,
             out: Vec::new(),
         }
     }

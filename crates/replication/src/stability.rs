@@ -17,8 +17,7 @@ pub struct Stability {
     pub epoch: u64,
     /// What each of them has on its disk: none of them makes anything again without having seen it.
     pub stable: VersionVector,
-    /// What any of them had in memory: everything that was made without having seen all that is
-    /// stable.
+    /// The transactions that any writer had in memory. All others depend on everything stable.
     pub cut: VersionVector,
 }
 
@@ -32,8 +31,11 @@ impl<P> Replication<P> {
             if progress.epoch < epoch {
                 return None;
             }
-            join(&mut cut, &progress.received);
-            join(&mut cut, &progress.durable);
+            // A replica could name transactions that never arrive, and so block every collection.
+            if self.roster.is_origin(node) {
+                join(&mut cut, &progress.received);
+                join(&mut cut, &progress.durable);
+            }
             durable.push(progress.durable);
         }
         let stable = crdt::meet(&durable);

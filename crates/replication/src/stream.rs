@@ -156,6 +156,10 @@ impl<P> Replication<P> {
         stream.heard_ms = now_ms;
         self.links.entry(peer).or_default().heard_ms = Some(now_ms);
         let greeted = stream.epoch.is_some();
+        if greeted && frame.is_data() && !self.roster.is_origin(peer) {
+            self.refuse_peer(peer, "it sent data, and only writers may send data");
+            return self.take();
+        }
         match frame {
             Frame::Hello(hello) => self.hello(peer, hello),
             Frame::Subscribe(_)
@@ -309,7 +313,7 @@ impl<P> Replication<P> {
 
     /// Subscribes wherever the set of directly heard origins is another than before.
     pub(crate) fn resubscribe_where_changed(&mut self) {
-        for peer in self.streams.keys().copied().collect::<Vec<_>>() {
+        for peer in self.origins.clone() {
             let exclude = self.exclusions(peer);
             let changed =
                 self.streams.get(&peer).is_some_and(|stream| stream.exclude != Some(exclude));
@@ -319,9 +323,9 @@ impl<P> Replication<P> {
         }
     }
 
-    /// Subscribes anew: what this node lacks is sent again.
+    /// Subscribes again at a writer, which resends the transactions that this node lacks.
     pub(crate) fn resubscribe(&mut self, peer: NodeId) {
-        if !self.is_open(peer) {
+        if !self.is_open(peer) || !self.roster.is_origin(peer) {
             return;
         }
         let exclude = self.exclusions(peer);

@@ -272,7 +272,14 @@ impl<P> Replication<P> {
     fn is_there(&self, node: NodeId, has: &Progress, request: &WaitRequest) -> bool {
         let is_settled = || self.settled.at(node).is_some_and(|at| dominates(at, &request.token));
         dominates(has.at(request.stage), &request.token)
+            && !self.is_replica_ahead(node, has)
             && (request.stage != Stage::Stable || is_settled())
+    }
+
+    /// Whether a replica reports a newer roster, which may add nodes to a scope. The report delays
+    /// only the waits that need this replica.
+    fn is_replica_ahead(&self, node: NodeId, has: &Progress) -> bool {
+        has.epoch > self.roster.epoch && self.is_replica(node)
     }
 
     fn check_wait(&mut self, ticket: u64) {
@@ -355,13 +362,13 @@ impl<P> Replication<P> {
         scope.nobody(&self.roster).filter(|_| names && knows)
     }
 
-    /// Who has told of a newer roster than this node's, itself or by relay, and its epoch. What
-    /// those said who were removed is kept for ever: one that lied would end all waits.
+    /// Returns a peer that reported a newer roster, and that epoch. Replicas and removed nodes do
+    /// not count, because one false report would block every wait.
     pub fn newer_roster(&self) -> Option<(NodeId, u64)> {
         let greeted = self.streams.iter().filter_map(|(peer, stream)| Some((*peer, stream.epoch?)));
         let present = self.progress.iter().filter(|(node, _)| self.roster.has(**node));
         let relayed = present.map(|(node, progress)| (*node, progress.epoch));
-        let told = greeted.chain(relayed);
+        let told = greeted.chain(relayed).filter(|(node, _)| !self.is_replica(*node));
         told.filter(|(_, epoch)| *epoch > self.roster.epoch).max_by_key(|(_, epoch)| *epoch)
     }
 
@@ -440,6 +447,9 @@ impl<P> Replication<P> {
         let next = is_agreed.then(|| self.settled.next_cut(node)).flatten();
         let lag = lag(next.unwrap_or(&request.token), progress.at(request.stage));
         let mut why = match lag {
+            _ if self.is_replica_ahead(node, &progress) => {
+                "it reports a newer membership".to_owned()
+            }
             0 => "not yet agreed to be stable".to_owned(),
             _ => self.why_behind(node, lag),
         };

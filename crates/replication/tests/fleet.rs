@@ -39,9 +39,17 @@ mod tests {
     }
 
     #[test]
-    fn progress_crosses_a_chain_of_writers_and_replicas() {
+    fn a_replica_does_not_connect_two_writers() {
+        let mut fleet = Fleet::new(1, |_, b| b == 4);
+        assert!(!fleet.write_and_wait_at(1));
+        assert!(fleet.knows_of_write(4, 4) && !fleet.knows_of_write(2, 2));
+        assert!(!fleet.knows_of_write(2, 1));
+    }
+
+    #[test]
+    fn progress_crosses_a_chain_of_writers() {
         for at in 1..=6 {
-            let chain = [(1, 4), (2, 4), (2, 5), (3, 5), (3, 6)];
+            let chain = [(1, 4), (1, 2), (2, 5), (2, 3), (3, 6)];
             assert!(Fleet::new(3, |a, b| chain.contains(&(a, b))).write_and_wait_at(at), "{at}");
         }
     }

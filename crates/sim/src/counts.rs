@@ -43,6 +43,8 @@ counts! {
     joined,
     /// Nodes that were removed.
     removed,
+    /// Replicas that left because they held transactions that every writer had lost.
+    stranded,
     /// Barriers that were agreed on.
     barriers,
     /// Names that were claimed.

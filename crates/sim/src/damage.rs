@@ -24,18 +24,18 @@ const DOWN_MS: u64 = 10;
 const SLOTS_MAX: u64 = 5;
 
 impl World {
-    /// Damages the state of one member, if the others can outvote it, and sees everything come
-    /// right again.
+    /// Damages the state of one member, if the writers can outvote it, and waits for the repair.
     pub(crate) fn suffer(&mut self, damage: Damage) -> Result<(), Violation> {
         let Damage { at, random, steps } = damage;
         let view =
             View { hosts: &self.hosts, control: self.authority.newest(), now_ms: self.now_ms };
         let members: Vec<_> = view.present().map(|(at, _)| at).collect();
-        let writers = view.present().filter(|(_, host)| host.role == Role::Writer).count();
-        if members.len() < 3 || writers < 2 {
+        let at = members[at % members.len()];
+        let voters =
+            view.present().filter(|(other, host)| *other != at && host.role == Role::Writer);
+        if voters.count() < 2 {
             return Ok(());
         }
-        let at = members[at % members.len()];
         self.crash(at, 0, DOWN_MS);
         let host = &mut self.hosts[at];
         let damaged = host.disk.damage(|state| alter(&mut Rng::new(random), state));

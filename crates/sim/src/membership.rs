@@ -74,6 +74,7 @@ impl World {
             }
             self.announce(at);
             self.propose_lease(at);
+            self.leave_if_stranded(at);
             self.propose_names(at, ClaimScope::Of(self.hosts[at].id));
             if leader == at {
                 self.activate(at);
@@ -106,6 +107,16 @@ impl World {
                 self.handle(at, Input::LevelTold);
             }
             self.tell_control(at, self.authority.count() - 1);
+        }
+    }
+
+    /// Removes a stranded replica, as the server does.
+    fn leave_if_stranded(&mut self, at: usize) {
+        let host = &self.hosts[at];
+        let is_member = self.authority.newest().present().any(|entry| entry.node == host.id);
+        if is_member && host.node.as_ref().is_some_and(Node::is_stranded) {
+            self.counts.stranded += 1;
+            self.authority.remove(host.id);
         }
     }
 

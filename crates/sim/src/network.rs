@@ -107,7 +107,10 @@ impl World {
         }
     }
 
-    pub(crate) fn send(&mut self, from: usize, peer: NodeId, session: u64, frame: v1::Frame) {
+    pub(crate) fn send(&mut self, from: usize, peer: NodeId, session: u64, mut frame: v1::Frame) {
+        if self.setting.forgery && self.hosts[from].role == Role::Replica {
+            crate::forgery::forge(self.hosts[from].id, peer, &mut frame);
+        }
         let to = index(peer);
         self.tell(&Fact::Sent { from, to, session, frame: &frame });
         if self.hosts[from].streams.get(&to) != Some(&session) {

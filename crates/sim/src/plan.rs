@@ -34,6 +34,9 @@ pub struct Setting {
     /// Whether read replicas have serving leases. Each start draws a new duration.
     #[serde(default)]
     pub leases: bool,
+    /// Whether read replicas lie in their heartbeats.
+    #[serde(default)]
+    pub forgery: bool,
 }
 
 /// A step: what happens to hosts, which are counted from 0; a number beyond counts round.
@@ -192,6 +195,7 @@ impl Plan {
             churn: rng.percent(60),
             release: Release::Newer,
             leases: seed.is_multiple_of(4),
+            forgery: seed.is_multiple_of(7),
         };
         let length_ms = rng.between(5_000, 40_000);
         let count = rng.between(20, 160);

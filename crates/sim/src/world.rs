@@ -129,6 +129,7 @@ impl World {
 
     /// Every fault is over, and everything comes right.
     pub(crate) fn heal(&mut self) -> Result<(), Violation> {
+        self.setting.forgery = false;
         self.mend();
         for at in 0..self.hosts.len() {
             self.later(1, Event::Start { at });

@@ -54,7 +54,7 @@ pub fn may_propose(
     match command.command.as_ref().ok_or(ProposalRefusal::Unknown)? {
         Command::InitCluster(_) => Err(ProposalRefusal::Begin),
         // A leader that has just fallen may have seen that another node has caught up.
-        Command::ActivateNode(activate) => writer.or_else(|_| own(activate.node)),
+        Command::ActivateNode(_) => writer,
         // A read replica may leave by itself.
         Command::RemoveNode(remove) => own(remove.node).or(writer),
         Command::UpdateNode(update) => own(update.node),
@@ -141,8 +141,8 @@ mod tests {
             init           begin   begin   removed begin   begin   removed
             token          yes     yes     removed writers writers removed
             add            yes     yes     removed writers writers removed
-            activate self  yes     yes     removed yes     yes     removed
-            activate other yes     yes     removed another another removed
+            activate self  yes     yes     removed writers writers removed
+            activate other yes     yes     removed writers writers removed
             update self    yes     yes     removed yes     yes     removed
             update other   another another removed another another removed
             remove self    yes     yes     removed yes     yes     removed

@@ -280,6 +280,9 @@ impl Replication for Streams {
         &self,
         request: Request<Streaming<Frame>>,
     ) -> Result<Response<Outbound>, Status> {
+        if self.cluster.local.role == crate::config::Role::Replica {
+            return Err(Status::permission_denied("a read replica accepts no streams"));
+        }
         let fingerprint = fingerprint(&request)
             .ok_or_else(|| Status::unauthenticated("streams need a node's certificate"))?;
         let stopping = |error: Stopping| Status::unavailable(error.to_string());

@@ -21,6 +21,12 @@ impl Invariant for Converged {
 }
 
 fn healed(view: View<'_>) -> Result<(), String> {
+    for (at, host) in view.hosts.iter().enumerate() {
+        let Some(node) = host.node.as_ref().filter(|node| node.is_stranded()) else { continue };
+        if view.present().any(|(_, member)| crdt::dominates(&member.on_disk, node.vector())) {
+            return Err(format!("host {at} is stranded, but a member has all its transactions"));
+        }
+    }
     let mut first: Option<(usize, Vec<u8>)> = None;
     for (at, host) in view.present() {
         let Some(node) = &host.node else { return Err(format!("host {at} is down")) };

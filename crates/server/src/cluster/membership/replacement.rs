@@ -23,11 +23,13 @@ use crate::{
 
 /// The pause between questions to the seeds while no writer is connected.
 const ASK_SEEDS_EVERY: Duration = Duration::from_secs(2);
+const STRANDED_CHECK_EVERY: Duration = Duration::from_secs(1);
 
 /// Removes the offline member whose address an empty node of the same role has taken.
 ///
 /// # Errors
-/// When a live member or one of another role has the address, or Raft lacks a quorum.
+/// When a live member of that role has the address, a replica claims a writer's address, or Raft
+/// lacks a quorum.
 pub async fn retire_predecessor(
     cluster: &Cluster,
     address: &str,
@@ -37,6 +39,10 @@ pub async fn retire_predecessor(
     for member in members.map_err(|error| error.to_string())? {
         let (entry, node) = (&member.entry, member.entry.node.0);
         if entry.grpc_address != address || entry.state == NodeState::Removed {
+            continue;
+        }
+        // A replica chooses its own address, and must not block a writer's replacement with it.
+        if role == Role::Writer && entry.role == Role::Replica {
             continue;
         }
         if member.connected || node == cluster.local.node || entry.role != role {
@@ -64,6 +70,29 @@ pub async fn leave(cluster: &Cluster, data_dir: &Path) -> Result<(), MembershipE
         Err(error) => tracing::warn!(error, "cannot leave the cluster; the entry stays"),
     }
     Ok(())
+}
+
+/// Removes this read replica from the cluster if it becomes [stranded](node::Node::is_stranded).
+pub(crate) async fn leave_when_stranded(cluster: Arc<Cluster>, mut stop: Stop) {
+    let leave = async {
+        while !cluster.core.peek(node::Node::is_stranded).unwrap_or(false) {
+            sleep(STRANDED_CHECK_EVERY).await;
+        }
+        tracing::error!(
+            "this replica is stranded: it has writes of a removed writer that no other writer \
+             received, so it leaves the cluster and must join as a new node"
+        );
+        while cluster.core.peek(|node| node.fenced().is_none()).unwrap_or(false) {
+            if let Err(error) = remove(&cluster, cluster.local.node).await {
+                tracing::debug!(error, "cannot leave the cluster; retrying");
+            }
+            sleep(STRANDED_CHECK_EVERY).await;
+        }
+    };
+    tokio::select! {
+        () = stop.stopped() => {}
+        () = leave => stop.stopped().await,
+    }
 }
 
 /// Runs until this read replica is removed, so that its supervisor restarts it as a new node.

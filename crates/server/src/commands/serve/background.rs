@@ -39,6 +39,7 @@ pub(super) fn spawn(
     tasks.spawn("staying", done(drain::stay(Arc::clone(cluster), stop.clone())));
     tasks.spawn("names", done(name_claims::claim(Arc::clone(cluster), stop.clone())));
     tasks.spawn("lease", done(lease::record(Arc::clone(cluster), stop.clone())));
+    tasks.spawn("stranding", done(replacement::leave_when_stranded(cluster.clone(), stop.clone())));
     let addresses = (config.grpc_address(), config.aws_address());
     tasks.spawn(
         "announcement",
