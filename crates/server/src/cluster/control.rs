@@ -44,6 +44,10 @@ impl ControlMachine for Rules {
         Ok(())
     }
 
+    fn is_replica(&self, node: u32) -> bool {
+        self.0.node(crdt::NodeId(node)).is_some_and(|entry| entry.role == node::Role::Replica)
+    }
+
     fn members(&self) -> Vec<Member> {
         let member = |entry: &node::RosterEntry| Member {
             node: entry.node.0,

@@ -70,6 +70,11 @@ impl Leaving {
 /// # Errors
 /// When this node is stopping.
 pub async fn drain(cluster: &Cluster, node: NodeId) -> Result<Result<u64, String>, Stopping> {
+    // Epoch 0 makes the removal unconditional: a replica must not evade it by changing its entry.
+    let role = cluster.core.peek(|own| own.control().node(node).map(|entry| entry.role))?;
+    if role == Some(node::Role::Replica) {
+        return Ok(Ok(0));
+    }
     let look = |own: &Node| (own.control().epoch(), address(own, node));
     let (epoch, address) = cluster.core.peek(look)?;
     let Some(address) = address else { return Ok(Ok(epoch)) };

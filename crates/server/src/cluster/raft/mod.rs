@@ -21,6 +21,7 @@ mod members;
 mod network;
 pub(crate) mod offline;
 mod progress;
+mod replicas;
 mod service;
 mod timing;
 mod types;
@@ -225,8 +226,11 @@ impl<M: ControlMachine> ControlPlane<M> {
             let member = members.into_iter().find(|member| RaftId::from(member.node) == id);
             member.map(|member| member.address)
         });
+        let roles = state.clone();
+        let is_replica = Arc::new(move |id| roles.borrow().is_replica(self::node(id)));
         let (timeout, clients) = (timing.call_timeout(), Arc::default());
-        let network = Network { me, cluster_id, ca_pem, identity, addresses, timeout, clients };
+        let network =
+            Network { me, cluster_id, ca_pem, identity, addresses, is_replica, timeout, clients };
         let raft = Raft::new(me, Arc::new(config), network.clone(), log, machine).await;
         let raft = raft.map_err(|error| StartError::Raft(error.to_string()))?;
         let (stop, stopped) = watch::channel(false);

@@ -37,6 +37,7 @@ use wire::v1::RaftMessage;
 use super::{
     codec::{self, CodecError},
     in_flight::{InFlight, Span},
+    replicas,
     types::{RaftId, RaftNode, TypeConfig},
 };
 
@@ -59,6 +60,7 @@ pub(crate) struct Network {
     pub(crate) ca_pem: String,
     pub(crate) identity: Identity,
     pub(crate) addresses: Addresses,
+    pub(crate) is_replica: Arc<dyn Fn(RaftId) -> bool + Send + Sync>,
     /// The time limit of a call, including a new connection.
     pub(crate) timeout: Duration,
     /// The connection to each node, with its address. openraft makes a new [`Peer`] for each
@@ -131,6 +133,8 @@ pub(crate) enum SnapshotAnswer {
 enum CallError {
     #[error("no answer in time")]
     Timeout,
+    #[error("a read replica may not send this reply")]
+    Untrusted,
     #[error(transparent)]
     Connect(#[from] ConnectError),
     #[error(transparent)]
@@ -183,7 +187,8 @@ impl Peer {
                 target: self.target,
                 timeout: limit,
             }),
-            CallError::Connect(_)
+            CallError::Untrusted
+            | CallError::Connect(_)
             | CallError::Status(_)
             | CallError::Codec(_)
             | CallError::Task(_) => RPCError::Unreachable(Unreachable::new(error)),
@@ -198,7 +203,13 @@ impl RaftNetwork<TypeConfig> for Peer {
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<RaftId>, RPCError<RaftId, RaftNode, RaftError<RaftId>>> {
         let (action, limit) = (RPCTypes::AppendEntries, option.hard_ttl());
+        let (previous, is_replica) = (rpc.prev_log_id, (self.network.is_replica)(self.target));
         let (span, call) = (Span::of(&rpc), self.call(action, rpc, limit));
+        let call = async move {
+            let reply = call.await?;
+            let is_accepted = !is_replica || replicas::accepts_append(previous, &reply);
+            is_accepted.then_some(reply).ok_or(CallError::Untrusted)
+        };
         let answer = self.appends.reply(span, call).await;
         answer.map_err(|error| self.failed(&error, action, limit))
     }
@@ -209,7 +220,12 @@ impl RaftNetwork<TypeConfig> for Peer {
         option: RPCOption,
     ) -> Result<InstallSnapshotResponse<RaftId>, Failed<InstallSnapshotError>> {
         let (action, limit) = (RPCTypes::InstallSnapshot, option.hard_ttl());
-        let answer = self.call(action, rpc, limit).await;
+        let (vote, offset) = (rpc.vote, rpc.offset);
+        let answer = self.call(action, rpc, limit).await.and_then(|reply| {
+            let is_accepted = !(self.network.is_replica)(self.target)
+                || replicas::accepts_snapshot(vote, offset, &reply);
+            is_accepted.then_some(reply).ok_or(CallError::Untrusted)
+        });
         match answer.map_err(|error| self.failed(&error, action, limit))? {
             SnapshotAnswer::Taken(response) => Ok(response),
             SnapshotAnswer::Mismatch(mismatch) => {

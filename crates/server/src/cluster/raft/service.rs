@@ -8,7 +8,7 @@
 //!
 //! **Must not know:** the roster; the closures it is given do.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Instant};
 
 use openraft::{
     Vote,
@@ -31,6 +31,7 @@ use super::{
     COMMAND_BYTES_MAX, Local, NOT_LEADER, ProposeError, codec,
     machine::SNAPSHOT_BYTES_MAX,
     network::SnapshotAnswer,
+    replicas::ProposalBudgets,
     types::{LogId, Raft, RaftId, RaftRole, TypeConfig},
     votes,
 };
@@ -62,6 +63,7 @@ pub struct Peers {
 pub struct RaftService {
     local: Local,
     peers: Peers,
+    budgets: ProposalBudgets,
 }
 
 impl RaftService {
@@ -70,7 +72,7 @@ impl RaftService {
     }
 
     pub(crate) fn new(local: Local, peers: Peers) -> Self {
-        Self { local, peers }
+        Self { local, peers, budgets: ProposalBudgets::default() }
     }
 
     fn raft(&self) -> &Raft {
@@ -204,6 +206,9 @@ impl raft_server::Raft for RaftService {
         if command.len() > COMMAND_BYTES_MAX {
             let message = format!("a command over the limit of {COMMAND_BYTES_MAX} bytes");
             return Err(Status::invalid_argument(message));
+        }
+        if caller.part == RaftRole::Learner && !self.budgets.take(caller.node, Instant::now()) {
+            return Err(Status::resource_exhausted("this replica proposes commands too often"));
         }
         match self.local.write(command).await {
             Ok(reply) => Ok(Response::new(ProposeReply { reply: Some(reply) })),

@@ -97,4 +97,9 @@ pub trait ControlMachine: Clone + Send + Sync + 'static {
     fn restore(&mut self, state: &[u8]) -> Result<(), Malformed>;
     /// Whom Raft's configuration should have. Empty before the cluster is initialized.
     fn members(&self) -> Vec<Member>;
+
+    /// Whether `node` is a read replica. A removed one stays in Raft's configuration for a moment.
+    fn is_replica(&self, node: u32) -> bool {
+        self.members().iter().any(|member| member.node == node && member.part == RaftRole::Learner)
+    }
 }
