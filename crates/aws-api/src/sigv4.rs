@@ -25,7 +25,7 @@ use subtle::ConstantTimeEq;
 
 use self::canonical::{Headers, canonical_head};
 pub use self::client_request::ClientRequest;
-pub use self::day_keys::{DayKeys, day_number};
+pub use self::day_keys::{DayKeys, KeyScopes, day_number};
 pub use self::error::AuthError;
 pub use self::presigned::EXPIRES_SECS_MAX;
 pub use self::verifier::is_service;

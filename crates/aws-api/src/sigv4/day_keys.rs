@@ -1,38 +1,62 @@
 //! Day keys: the first step of SigV4's key derivation.
 //!
 //! A day key yields the signing key of every region and service for one UTC day. It reveals neither
-//! the secret access key nor another day's key.
+//! the secret access key nor another day's key. A limited replica gets only final signing keys,
+//! each of which signs for one day, region and service.
 
-use std::ops::Range;
+use std::{ops::Range, sync::Arc};
 
 use model::{Secret, Timestamp};
 
-use super::{SignedRequest, SigningKey, day, hmac};
+use super::{Scope, SignedRequest, SigningKey, day, hmac};
 
 const DAY_SECS: u64 = 86_400;
+
+/// The regions and services, in pairs, to which keys are limited. An empty list means no limit.
+pub type KeyScopes = Arc<[(String, String)]>;
 
 /// One credential's day keys for consecutive days.
 #[derive(Clone, Debug)]
 pub struct DayKeys {
     /// The first key's [`day_number`].
     pub first_day: u64,
-    /// 32 bytes for each day.
+    /// The limit on the keys.
+    pub scopes: KeyScopes,
+    /// 32 bytes for each day, or for each day and scope.
     pub bytes: Secret<Vec<u8>>,
 }
 
 impl DayKeys {
     /// Derives the keys for `days`.
-    pub fn derive(secret: &Secret<String>, days: Range<u64>) -> Self {
-        let key = |number: u64| {
-            let midnight = Timestamp::from_secs(number.saturating_mul(DAY_SECS));
-            *day_key(secret, &day(midnight)).expose()
-        };
-        Self { first_day: days.start, bytes: Secret::new(days.flat_map(key).collect()) }
+    pub fn derive(secret: &Secret<String>, days: Range<u64>, scopes: &KeyScopes) -> Self {
+        let mut bytes = Vec::with_capacity(days.clone().count() * scopes.len().max(1) * 32);
+        for number in days.clone() {
+            let key = day_key(secret, &day(Timestamp::from_secs(number.saturating_mul(DAY_SECS))));
+            if scopes.is_empty() {
+                bytes.extend(key.expose());
+            }
+            for (region, service) in scopes.iter() {
+                bytes.extend(
+                    SigningKey::from_day_key(key.expose(), Scope { region, service })
+                        .bytes()
+                        .expose(),
+                );
+            }
+        }
+        Self { first_day: days.start, scopes: Arc::clone(scopes), bytes: Secret::new(bytes) }
     }
 
-    /// Returns the key that must have signed `request`, if its day is covered.
+    /// Returns the key that must have signed `request`, if its day and scope are covered.
     pub fn signing_key(&self, request: &SignedRequest) -> Option<SigningKey> {
-        Some(SigningKey::from_day_key(self.get(day_number(request.date()))?, request.scope()))
+        let (keys, scope) = (self.get(day_number(request.date()))?, request.scope());
+        if self.scopes.is_empty() {
+            return Some(SigningKey::from_day_key(keys.first()?, scope));
+        }
+        let index = self
+            .scopes
+            .iter()
+            .position(|(region, service)| region == scope.region && service == scope.service)?;
+        Some(SigningKey::from_bytes(Secret::new(*keys.get(index)?)))
     }
 
     /// Returns the first of `days` that is not covered.
@@ -40,18 +64,19 @@ impl DayKeys {
         days.find(|day| self.get(*day).is_none())
     }
 
-    /// Returns the keys for `days` from both sets, up to the first day that neither covers.
+    /// Returns the keys for `days` from both sets, up to the first day that neither covers. Both
+    /// must have the same scopes.
     #[must_use]
     pub fn merged(&self, other: &Self, days: Range<u64>) -> Self {
         let first_day = days.start;
         let keys: Vec<&[u8]> =
-            days.map_while(|day| Some(self.get(day).or(other.get(day))?.as_slice())).collect();
-        Self { first_day, bytes: Secret::new(keys.concat()) }
+            days.map_while(|day| Some(self.get(day).or(other.get(day))?.as_flattened())).collect();
+        Self { first_day, scopes: Arc::clone(&self.scopes), bytes: Secret::new(keys.concat()) }
     }
 
-    fn get(&self, day: u64) -> Option<&[u8; 32]> {
+    fn get(&self, day: u64) -> Option<&[[u8; 32]]> {
         let index = usize::try_from(day.checked_sub(self.first_day)?).ok()?;
-        self.bytes.expose().as_chunks().0.get(index)
+        self.bytes.expose().as_chunks().0.chunks_exact(self.scopes.len().max(1)).nth(index)
     }
 }
 
@@ -71,7 +96,13 @@ mod tests {
 
     #[test]
     fn merging_moves_the_window_and_stops_at_a_gap() {
-        let keys = |days| DayKeys::derive(&Secret::new("secret".to_owned()), days);
+        let scope = |service: &str| ("eu".to_owned(), service.to_owned());
+        check_merging(&KeyScopes::default());
+        check_merging(&[scope("s3"), scope("sqs")].into());
+    }
+
+    fn check_merging(scopes: &KeyScopes) {
+        let keys = |days| DayKeys::derive(&Secret::new("secret".to_owned()), days, scopes);
         let moved = keys(10..13).merged(&keys(13..14), 11..14);
         assert_eq!(moved.bytes, keys(11..14).bytes);
         assert_eq!(moved.first_missing(11..14), None);

@@ -69,6 +69,9 @@ pub enum Unauthenticated {
     /// The region that it is scoped to.
     #[error("invalid `region`: at most {REGION_BYTES_MAX} letters, digits, `-`, `_` and `.`")]
     Region,
+    /// The writers give this replica no signing keys for the service.
+    #[error("this replica cannot verify signatures for the service `{0}` (signing_keys.services)")]
+    Service(String),
     /// No writer could be asked.
     #[error("no writer can be asked for the signing key: {0}")]
     NoWriter(String),
@@ -92,6 +95,9 @@ impl From<Unauthenticated> for ApiError {
             }
             Unauthenticated::Expired => Self::expired_token(EXPIRED_TOKEN),
             Unauthenticated::Signature(error) => error.into(),
+            limited @ Unauthenticated::Service(_) => {
+                Self::invalid_client_token_id(limited.to_string())
+            }
             Unauthenticated::Region => Self::invalid_input(Unauthenticated::Region.to_string()),
             unavailable @ (Unauthenticated::NoWriter(_) | Unauthenticated::NoAnswer(_)) => {
                 Self::service_unavailable(unavailable.to_string())
@@ -259,6 +265,9 @@ impl rpc::sigv4::Credentials for Authenticator {
             }
             Err(error @ Unauthenticated::Region) => {
                 Err(Status::invalid_argument(error.to_string()))
+            }
+            Err(error @ Unauthenticated::Service(_)) => {
+                Err(Status::failed_precondition(error.to_string()))
             }
             // Not which of the two is wrong.
             Err(Unauthenticated::InvalidKey | Unauthenticated::Signature(_)) => {

@@ -1,9 +1,14 @@
 //! Signature verification at cut-off replicas: the `[signing_keys]` table, and its flags.
 
+use std::{collections::BTreeSet, mem::take};
+
+use aws_api::sigv4::{API_SERVICES, KeyScopes, RPC_SERVICES, is_service};
 use clap::Args;
 use serde::{Deserialize, Serialize};
 
 const OFFLINE_HOURS_MAX: u64 = 168;
+/// The most pairs of region and service. A batch of their keys must fit in one message.
+const SCOPES_MAX: usize = 16;
 
 /// The limits on the day keys that replicas hold.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -13,11 +18,23 @@ pub struct SigningKeySettings {
     pub offline_hours: u64,
     /// At a replica: the most access keys that it holds day keys for.
     pub keys_max: usize,
+    /// At a writer: the only services for which replicas get keys. Empty means all.
+    pub services: Vec<String>,
+    /// At a writer: the regions for which limited replicas get keys in advance.
+    pub regions: Vec<String>,
+    /// At a writer: the replicas to which `services` does not apply.
+    pub trusted_replicas: Vec<u32>,
 }
 
 impl Default for SigningKeySettings {
     fn default() -> Self {
-        Self { offline_hours: 24, keys_max: 1_000_000 }
+        Self {
+            offline_hours: 24,
+            keys_max: 1_000_000,
+            services: Vec::new(),
+            regions: vec!["us-east-1".to_owned()],
+            trusted_replicas: Vec::new(),
+        }
     }
 }
 
@@ -31,17 +48,88 @@ pub struct SigningKeyFlags {
     /// At a replica: the most access keys to fetch day keys for. Each takes about 450 bytes.
     #[arg(long, env = "WRIT_SIGNING_KEYS_KEYS_MAX")]
     pub signing_keys_keys_max: Option<usize>,
+    /// At a writer: give replicas signing keys only for these services, such as `s3`, and refuse
+    /// their console requests. Empty means no limit. Give every writer the same list.
+    #[arg(long, env = "WRIT_SIGNING_KEYS_SERVICES", value_delimiter = ',')]
+    pub signing_keys_services: Option<Vec<String>>,
+    /// At a writer: the SigV4 regions for which a limited replica gets keys in advance. Other
+    /// regions need a reachable writer.
+    #[arg(long, env = "WRIT_SIGNING_KEYS_REGIONS", value_delimiter = ',')]
+    pub signing_keys_regions: Option<Vec<String>>,
+    /// At a writer: the node ids of the replicas that are exempt from `signing_keys.services`.
+    #[arg(long, env = "WRIT_SIGNING_KEYS_TRUSTED_REPLICAS", value_delimiter = ',')]
+    pub signing_keys_trusted_replicas: Option<Vec<u32>>,
 }
 
 impl SigningKeySettings {
+    /// Whether `member` is a replica to which `services` applies.
+    pub(crate) fn limits(&self, member: &node::RosterEntry) -> bool {
+        member.role == node::Role::Replica
+            && !self.services.is_empty()
+            && !self.trusted_replicas.contains(&member.node.0)
+    }
+
+    /// Whether `member` may get signing keys for `service`.
+    pub(crate) fn grants(&self, member: &node::RosterEntry, service: &str) -> bool {
+        !self.limits(member) || self.services.iter().any(|granted| granted == service)
+    }
+
+    /// Returns the scopes of the keys that `member` gets in advance.
+    pub(crate) fn scopes(&self, member: &node::RosterEntry) -> KeyScopes {
+        if !self.limits(member) {
+            return KeyScopes::default();
+        }
+        // INVARIANT: `fault` rejects an empty `regions`, which would lift the limit here.
+        let pairs = self.regions.iter().flat_map(|region| {
+            self.services.iter().map(move |service| (region.clone(), service.clone()))
+        });
+        // The set makes the order the same at every writer.
+        BTreeSet::from_iter(pairs).into_iter().collect()
+    }
+
     pub(super) fn overlay(&mut self, flags: &SigningKeyFlags) {
         self.offline_hours = flags.signing_keys_offline_hours.unwrap_or(self.offline_hours);
         self.keys_max = flags.signing_keys_keys_max.unwrap_or(self.keys_max);
+        self.services = flags.signing_keys_services.clone().unwrap_or(take(&mut self.services));
+        self.regions = flags.signing_keys_regions.clone().unwrap_or(take(&mut self.regions));
+        self.trusted_replicas =
+            flags.signing_keys_trusted_replicas.clone().unwrap_or(take(&mut self.trusted_replicas));
     }
 
     /// Returns the reason why a node cannot run with these settings, if there is one.
     pub(super) fn fault(&self) -> Option<&'static str> {
-        (self.offline_hours > OFFLINE_HOURS_MAX)
-            .then_some("`signing_keys.offline_hours` is at most 168")
+        let is_own = |name: &str| {
+            API_SERVICES.contains(&name) || RPC_SERVICES.contains(&name) || name == "cloudtrail"
+        };
+        Some(if self.offline_hours > OFFLINE_HOURS_MAX {
+            "`signing_keys.offline_hours` is at most 168"
+        } else if !self.services.iter().chain(&self.regions).all(|name| is_service(name)) {
+            "`signing_keys.services` and `signing_keys.regions` list names like `s3` or `eu-west-1`"
+        } else if self.services.iter().any(|name| is_own(name)) {
+            "`signing_keys.services` cannot list Writ's own services, such as `iam`, `sts` or \
+             `writ`: their keys can change the cluster"
+        } else if self.regions.is_empty() || self.regions.len() * self.services.len() > SCOPES_MAX {
+            "`signing_keys.regions` needs a region, and at most 16 pairs of region and service"
+        } else {
+            return None;
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_limit_that_would_not_limit_is_refused() {
+        let is_valid = |service: &str, regions| {
+            let (services, regions) = (vec![service.to_owned()], vec!["eu".to_owned(); regions]);
+            SigningKeySettings { services, regions, ..Default::default() }.fault().is_none()
+        };
+        assert!(is_valid("s3", SCOPES_MAX));
+        assert!(!is_valid("s3", 0) && !is_valid("s3", SCOPES_MAX + 1));
+        for service in ["iam", "sts", "organizations", "writ", "*", ""] {
+            assert!(!is_valid(service, 1), "{service}");
+        }
     }
 }

@@ -44,6 +44,7 @@ pub struct SignIn {
     limits: Limits,
     /// `console.url`, or this node's advertised address.
     origin: String,
+    signing_keys: crate::config::SigningKeySettings,
 }
 
 /// The name that a user typed.
@@ -72,7 +73,15 @@ impl SignIn {
             None => format!("{scheme}://{}", config.aws_address()),
         };
         let (admission, limits) = (Admission::default(), config.console.limits());
-        Self { cluster, dispatcher, audit, admission, limits, origin }
+        Self {
+            cluster,
+            dispatcher,
+            audit,
+            admission,
+            limits,
+            origin,
+            signing_keys: config.signing_keys.clone(),
+        }
     }
 
     /// The origin for links to the console.

@@ -49,6 +49,12 @@ impl Console {
         if reply.as_ref().is_err_and(|status| status.code() == tonic::Code::Unimplemented) {
             return Err(Failure::new(503, "The console is available once all nodes are upgraded."));
         }
+        if reply.as_ref().is_err_and(|status| status.code() == tonic::Code::PermissionDenied) {
+            return Err(Failure::new(
+                403,
+                "This replica is limited. Open the console at a writer.",
+            ));
+        }
         let v1::ConsoleResponse { status, headers, body } = reply.map_err(|_| lost())?.into_inner();
         let response = http::Response::builder().status(u16::try_from(status).unwrap_or(0));
         let response = headers.into_iter().fold(response, |it, one| it.header(one.name, one.value));

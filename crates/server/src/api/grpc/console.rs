@@ -16,13 +16,14 @@ use super::{Guard, Requester, changes::recorded, counted, no_answer, peer::membe
 use crate::{
     api::console::Console,
     authz,
-    config::Role,
+    config::{Role, SigningKeySettings},
     runtime::{clock, random},
 };
 
 pub(super) struct ConsoleCalls {
     pub(super) guard: Arc<Guard>,
     pub(super) console: Console,
+    pub(super) signing_keys: SigningKeySettings,
 }
 
 impl ConsoleCalls {
@@ -66,7 +67,12 @@ impl rpc::v1::console_server::Console for ConsoleCalls {
         request: Request<v1::ConsoleRequest>,
     ) -> Result<Response<v1::ConsoleResponse>, Status> {
         counted(&self.guard, "Forward", async {
-            member(&self.guard, &request)?;
+            // A forwarding replica sees passwords and cookies, and states the client's address.
+            if self.signing_keys.limits(&member(&self.guard, &request)?) {
+                return Err(Status::permission_denied(
+                    "a limited replica cannot serve the console",
+                ));
+            }
             self.check_writer()?;
             // The task finishes the request even if the replica disconnects.
             let served = tokio::spawn(self.console.clone().serve_forwarded(request.into_inner()));

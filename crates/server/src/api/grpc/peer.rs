@@ -1,13 +1,13 @@
 //! `Peer`: what other nodes ask of a writer.
 //!
 //! **Invariants.** Only members get an answer. No secret access key leaves: a replica gets keys
-//! derived for a limited range of days, and a session's claims without their secret.
+//! derived for a limited range of days and services, and a session's claims without their secret.
 //!
 //! **Must not know:** who signed what.
 
 use std::{ops::Range, sync::Arc, time::Duration};
 
-use aws_api::sigv4::{Scope, SigningKey, is_service};
+use aws_api::sigv4::{KeyScopes, Scope, SigningKey, is_service};
 use identity::{SessionError, credentials::key_feed};
 use model::Secret;
 use node::{Node, NodeState, Role, RosterEntry};
@@ -19,6 +19,7 @@ use super::{Guard, counted, no_answer, not_reached, stopping};
 use crate::{
     authn::sigv4::{day_keys, is_near},
     cluster::membership::drain,
+    config::SigningKeySettings,
     engine::handle::Core,
     runtime::clock,
     usage::{
@@ -36,13 +37,13 @@ const CATCH_UP_WITHIN: Duration = Duration::from_secs(1);
 pub struct Peers {
     guard: Arc<Guard>,
     key_uses: Arc<KeyUses>,
-    offline_hours: u64,
+    pub(super) settings: SigningKeySettings,
 }
 
 impl Peers {
-    /// Returns the service. It grants replicas day keys for `offline_hours` ahead.
-    pub fn new(guard: Arc<Guard>, key_uses: Arc<KeyUses>, offline_hours: u64) -> Self {
-        Self { guard, key_uses, offline_hours }
+    /// Returns the service. `settings` decides which keys replicas get.
+    pub fn new(guard: Arc<Guard>, key_uses: Arc<KeyUses>, settings: SigningKeySettings) -> Self {
+        Self { guard, key_uses, settings }
     }
 
     /// Whoever has a certificate of this cluster's CA may ask: it learns only of itself.
@@ -64,7 +65,7 @@ impl Peers {
         &self,
         request: &Request<v1::DeriveSigningKeyRequest>,
     ) -> Result<v1::DeriveSigningKeyReply, Status> {
-        self.check_member(request)?;
+        let member = self.check_member(request)?;
         let request = request.get_ref();
         let now = clock::wall();
         if !is_near(&request.date, now) && !day_keys::is_recent(&request.date, now) {
@@ -76,8 +77,13 @@ impl Peers {
         if !is_service(&request.service) {
             return Err(Status::invalid_argument("`service` is not a valid signing name"));
         }
-        let mut reply = derive_as_seen(&self.guard.cluster.core, request, CATCH_UP_WITHIN).await?;
-        reply.day_keys.take_if(|_| self.offline_hours == 0);
+        if !self.settings.grants(&member, &request.service) {
+            return Ok(v1::DeriveSigningKeyReply { service_refused: true, ..Default::default() });
+        }
+        let (core, scopes) = (&self.guard.cluster.core, self.settings.scopes(&member));
+        let mut reply = derive_as_seen(core, request, &scopes, CATCH_UP_WITHIN).await?;
+        reply.day_keys.take_if(|_| self.settings.offline_hours == 0);
+        reply.scopes = day_keys::encode_scopes(&scopes);
         Ok(reply)
     }
 
@@ -85,7 +91,7 @@ impl Peers {
         &self,
         request: &Request<v1::DeriveDayKeysRequest>,
     ) -> Result<v1::DeriveDayKeysReply, Status> {
-        self.check_member(request)?;
+        let scopes = self.settings.scopes(&self.check_member(request)?);
         let v1::DeriveDayKeysRequest { access_key_ids: ids, first_day, seen } = request.get_ref();
         if ids.len() > day_keys::BATCH_MAX {
             let limit = day_keys::BATCH_MAX;
@@ -103,10 +109,17 @@ impl Peers {
             core.covers(&seen, CATCH_UP_WITHIN).await.map_err(not_reached)?;
             (secrets, _) = core.answer(decrypt).await.map_err(no_answer)?;
         }
-        let Range { start, end } = day_keys::granted_days(clock::wall(), self.offline_hours);
+        let Range { start, end } =
+            day_keys::granted_days(clock::wall(), self.settings.offline_hours);
         let first_day = start.max(*first_day);
-        let keys = secrets.iter().map(|(id, secret)| day_keys::derive(id, secret, first_day..end));
-        Ok(v1::DeriveDayKeysReply { granted: Some(v1::Days { start, end }), keys: keys.collect() })
+        let keys = secrets
+            .iter()
+            .map(|(id, secret)| day_keys::derive(id, secret, first_day..end, &scopes));
+        Ok(v1::DeriveDayKeysReply {
+            granted: Some(v1::Days { start, end }),
+            keys: keys.collect(),
+            scopes: day_keys::encode_scopes(&scopes),
+        })
     }
 
     fn note_keys(
@@ -197,16 +210,18 @@ fn latest(node: &Node) -> Result<v1::LatestReply, &'static str> {
 async fn derive_as_seen(
     core: &Core,
     request: &v1::DeriveSigningKeyRequest,
+    scopes: &KeyScopes,
     limit: Duration,
 ) -> Result<v1::DeriveSigningKeyReply, Status> {
-    let first = core.answer(|node| (derive(node, request), is_hopeless(node, request)));
+    let first = core.answer(|node| (derive(node, request, scopes), is_hopeless(node, request)));
     let ((reply, is_hopeless), _token) = first.await.map_err(no_answer)?;
     if reply.signing_key.is_some() || is_hopeless {
         return Ok(reply);
     }
     let seen = request.seen.as_ref().map(transaction::decode_vector).unwrap_or_default();
     core.covers(&seen, limit).await.map_err(not_reached)?;
-    let (reply, _token) = core.answer(|node| derive(node, request)).await.map_err(no_answer)?;
+    let (reply, _token) =
+        core.answer(|node| derive(node, request, scopes)).await.map_err(no_answer)?;
     Ok(reply)
 }
 
@@ -217,7 +232,11 @@ fn is_hopeless(node: &Node, request: &v1::DeriveSigningKeyRequest) -> bool {
     !token.is_empty() && identity::open_claims(node.keys(), token, key_id, clock::wall()).is_err()
 }
 
-fn derive(node: &Node, request: &v1::DeriveSigningKeyRequest) -> v1::DeriveSigningKeyReply {
+fn derive(
+    node: &Node,
+    request: &v1::DeriveSigningKeyRequest,
+    scopes: &KeyScopes,
+) -> v1::DeriveSigningKeyReply {
     let scope = Scope { region: &request.region, service: &request.service };
     let reply = |secret: &Secret<String>, session: Vec<u8>| {
         let key = SigningKey::derive(secret, &request.date, scope);
@@ -234,7 +253,8 @@ fn derive(node: &Node, request: &v1::DeriveSigningKeyRequest) -> v1::DeriveSigni
     match session(node, request) {
         Ok((secret, mut claims)) => {
             claims.secret_access_key = Vec::new();
-            let day_keys = Some(day_keys::derive(key_id, &secret, day_keys::session_days(&claims)));
+            let day_keys =
+                Some(day_keys::derive(key_id, &secret, day_keys::session_days(&claims), scopes));
             v1::DeriveSigningKeyReply { day_keys, ..reply(&secret, claims.encode_to_vec()) }
         }
         Err(error) => v1::DeriveSigningKeyReply {
@@ -332,7 +352,9 @@ mod tests {
                 seen: Some(transaction::encode_vector(&seen)),
                 ..Default::default()
             };
-            let reply = derive_as_seen(&running.core, &request, Duration::ZERO).await;
+            let reply =
+                derive_as_seen(&running.core, &request, &KeyScopes::default(), Duration::ZERO)
+                    .await;
             reply.map(|reply| reply.signing_key.is_some()).map_err(|status| status.code())
         };
         assert_eq!(check(made.id.as_str(), "", 2).await, Ok(true));

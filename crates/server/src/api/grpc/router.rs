@@ -75,6 +75,7 @@ pub(crate) async fn serve(
     let cluster = &guard.cluster;
     let peers = raft_peers(cluster);
     let own = || Arc::clone(&guard);
+    let console = ConsoleCalls { guard: own(), console, signing_keys: peer.settings.clone() };
     let replication = ReplicationServer::new(Streams::new(Arc::clone(cluster), stop.clone()))
         .max_decoding_message_size(MESSAGE_BYTES_MAX)
         .max_encoding_message_size(MESSAGE_BYTES_MAX);
@@ -101,7 +102,7 @@ pub(crate) async fn serve(
         .add_service(known(ClusterServer::new(Clusters::new(own(), tls))))
         .add_service(known(BackupServer::new(Backups::new(own(), backups))))
         .add_service(known(ConflictsServer::new(ConflictInbox::new(own()))))
-        .add_service(known(ConsoleServer::new(ConsoleCalls { guard: own(), console })))
+        .add_service(known(ConsoleServer::new(console)))
         .add_service(known(ReadsServer::new(ReadCalls::new(own(), dispatcher))));
     let open =
         cluster.core.metrics().connections.get_or_create_owned(&Listener { listener: "grpc" });

@@ -1,7 +1,7 @@
 //! Keeps a read replica supplied with the day keys of all access keys, so that it verifies
 //! signatures while it is cut off.
 //!
-//! **Invariants.** The writer decides which days it grants. Day keys stay in memory. A replica
+//! **Invariants.** The writer decides the days and scopes. Day keys stay in memory. A replica
 //! fetches each day key once: when the access key appears, or when the granted days advance.
 
 use std::{
@@ -11,7 +11,7 @@ use std::{
     time::Duration,
 };
 
-use aws_api::sigv4::{DayKeys, EXPIRES_SECS_MAX, SignedRequest, SigningKey, day_number};
+use aws_api::sigv4::{DayKeys, EXPIRES_SECS_MAX, KeyScopes, SignedRequest, SigningKey, day_number};
 use identity::credentials::key_feed;
 use model::{Secret, Timestamp, UniqueId};
 use node::Node;
@@ -59,13 +59,26 @@ pub(crate) fn session_days(claims: &v1::SessionClaims) -> Range<u64> {
 }
 
 /// Derives a credential's day keys for a replica.
-pub(crate) fn derive(key_id: &str, secret: &Secret<String>, days: Range<u64>) -> v1::DayKeys {
-    let DayKeys { first_day, bytes } = DayKeys::derive(secret, days);
+pub(crate) fn derive(
+    key_id: &str,
+    secret: &Secret<String>,
+    days: Range<u64>,
+    scopes: &KeyScopes,
+) -> v1::DayKeys {
+    let DayKeys { first_day, bytes, scopes: _ } = DayKeys::derive(secret, days, scopes);
     v1::DayKeys { access_key_id: key_id.to_owned(), first_day, keys: bytes.expose().clone() }
 }
 
-pub(super) fn from_message(message: v1::DayKeys) -> DayKeys {
-    DayKeys { first_day: message.first_day, bytes: Secret::new(message.keys) }
+pub(crate) fn encode_scopes(scopes: &KeyScopes) -> Vec<v1::SigningScope> {
+    scopes.iter().cloned().map(|(region, service)| v1::SigningScope { region, service }).collect()
+}
+
+pub(super) fn decode_scopes(scopes: Vec<v1::SigningScope>) -> KeyScopes {
+    scopes.into_iter().map(|scope| (scope.region, scope.service)).collect()
+}
+
+pub(super) fn from_message(message: v1::DayKeys, scopes: KeyScopes) -> DayKeys {
+    DayKeys { scopes, first_day: message.first_day, bytes: Secret::new(message.keys) }
 }
 
 /// Day keys by access key id.
@@ -90,8 +103,15 @@ impl DayKeyStore {
 /// Fetches the day keys of up to `keys_max` access keys, until shutdown. Only replicas run it.
 pub async fn prefetch(authenticator: Arc<Authenticator>, keys_max: usize, mut stop: Stop) {
     let (cluster, store) = (&*authenticator.cluster, &authenticator.replica.day_keys);
-    let mut fetcher =
-        Fetcher { cluster, store, keys_max, days: 0..0, position: None, has_skipped: false };
+    let mut fetcher = Fetcher {
+        cluster,
+        store,
+        keys_max,
+        days: 0..0,
+        scopes: KeyScopes::default(),
+        position: None,
+        has_skipped: false,
+    };
     let run = async {
         loop {
             if let Err(error) = fetcher.follow().await {
@@ -110,7 +130,7 @@ pub async fn prefetch(authenticator: Arc<Authenticator>, keys_max: usize, mut st
 enum FetchError {
     #[error("no writer answered: {0}")]
     NoWriter(String),
-    #[error("the granted days changed during the transfer")]
+    #[error("the granted days or scopes changed during the transfer")]
     DaysChanged,
     #[error(transparent)]
     Stopping(#[from] Stopping),
@@ -122,6 +142,8 @@ struct Fetcher<'a> {
     keys_max: usize,
     /// The days that a writer last granted.
     days: Range<u64>,
+    /// The scopes of all keys in the store.
+    scopes: KeyScopes,
     /// The position in the key feed that the store reflects. `None` requires a full scan.
     position: Option<u64>,
     /// Whether an access key did not fit since the last full scan began.
@@ -133,7 +155,11 @@ impl Fetcher<'_> {
     async fn follow(&mut self) -> Result<(), FetchError> {
         let core = &self.cluster.core;
         core.until(|node| node.serves() && node.control().feature_level() >= FEATURE_LEVEL).await?;
-        let (days, _) = self.ask_writers(Vec::new(), 0).await?;
+        let (days, scopes, _) = self.ask_writers(Vec::new(), 0).await?;
+        if scopes != self.scopes {
+            self.store.write().clear();
+            (self.scopes, self.position) = (scopes, None);
+        }
         let has_new_room = self.has_skipped && self.store.read().len() < self.keys_max;
         if days != self.days || has_new_room {
             (self.days, self.position) = (days, None);
@@ -200,8 +226,8 @@ impl Fetcher<'_> {
                 tokio::task::yield_now().await;
                 continue;
             }
-            let (days, keys) = self.ask_writers(wanted, first_day).await?;
-            if days != self.days {
+            let (days, scopes, keys) = self.ask_writers(wanted, first_day).await?;
+            if days != self.days || scopes != self.scopes {
                 return Err(FetchError::DaysChanged);
             }
             self.insert(keys);
@@ -244,7 +270,7 @@ impl Fetcher<'_> {
         let mut store = self.store.write();
         for message in messages {
             let Ok(id) = message.access_key_id.parse() else { continue };
-            let new = from_message(message);
+            let new = from_message(message, Arc::clone(&self.scopes));
             store
                 .entry(id)
                 .and_modify(|old| *old = new.merged(old, self.days.clone()))
@@ -256,7 +282,7 @@ impl Fetcher<'_> {
         &self,
         access_key_ids: Vec<String>,
         first_day: u64,
-    ) -> Result<(Range<u64>, Vec<v1::DayKeys>), FetchError> {
+    ) -> Result<(Range<u64>, KeyScopes, Vec<v1::DayKeys>), FetchError> {
         let seen = Some(self.cluster.core.peek(|node| encode_vector(node.vector()))?);
         let message = &v1::DeriveDayKeysRequest { access_key_ids, first_day, seen };
         let reply = self.cluster.writers.ask(self.cluster, |mut writer| async move {
@@ -266,7 +292,7 @@ impl Fetcher<'_> {
         });
         let reply = reply.await?.map_err(FetchError::NoWriter)?;
         let v1::Days { start, end } = reply.granted.unwrap_or_default();
-        Ok((start..end, reply.keys))
+        Ok((start..end, decode_scopes(reply.scopes), reply.keys))
     }
 }
 

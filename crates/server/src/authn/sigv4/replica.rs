@@ -28,6 +28,8 @@ pub(super) const DERIVE_WITHIN: Duration = Duration::from_secs(3);
 const SESSION_BYTES_MAX: usize = 64 << 20;
 /// The estimated size of a session, apart from its encoded claims.
 const SESSION_BYTES: usize = 1024;
+/// The estimated size of a session's keys for one scope.
+const SCOPE_BYTES: usize = 200;
 
 /// A session whose token a writer decrypted.
 struct Session {
@@ -40,7 +42,8 @@ struct SessionBytes;
 
 impl Weighter<CacheKey, Arc<Session>> for SessionBytes {
     fn weight(&self, _: &CacheKey, session: &Arc<Session>) -> u64 {
-        (SESSION_BYTES + session.claims.encoded_len()) as u64
+        let scopes = SCOPE_BYTES * session.day_keys.scopes.len();
+        (SESSION_BYTES + scopes + session.claims.encoded_len()) as u64
     }
 }
 
@@ -97,7 +100,8 @@ impl ReplicaKeys {
         let claims = claims.filter(|claims| claims.access_key_id == signed.access_key_id());
         let claims = claims.ok_or(Unauthenticated::InvalidKey)?;
         let caller = self.session_caller(&claims)?;
-        if let Some(day_keys) = reply.day_keys.map(day_keys::from_message) {
+        if let Some(day_keys) = reply.day_keys {
+            let day_keys = day_keys::from_message(day_keys, day_keys::decode_scopes(reply.scopes));
             self.sessions.insert(cache_key, Arc::new(Session { claims, day_keys }));
         }
         Ok((caller, key))
@@ -133,6 +137,7 @@ impl ReplicaKeys {
         let mut reply = reply.await?.map_err(Unauthenticated::NoWriter)?;
         match reply.signing_key.take().and_then(|key| key.try_into().ok()) {
             Some(key) => Ok((SigningKey::from_bytes(Secret::new(key)), reply)),
+            None if reply.service_refused => Err(Unauthenticated::Service(message.service.clone())),
             None if reply.expired => Err(Unauthenticated::Expired),
             None => Err(Unauthenticated::InvalidKey),
         }

@@ -127,11 +127,7 @@ impl Services {
         let Started { cluster, kek, discovery, store, .. } = &self.started;
         let source = |kek| backup::Source { cluster: cluster.clone(), store: store.clone(), kek };
         Router {
-            peer: Peers::new(
-                self.guard.clone(),
-                self.keys.clone(),
-                config.signing_keys.offline_hours,
-            ),
+            peer: Peers::new(self.guard.clone(), self.keys.clone(), config.signing_keys.clone()),
             guard: self.guard.clone(),
             authenticator: self.authenticator.clone(),
             dispatcher: self.dispatcher.clone(),

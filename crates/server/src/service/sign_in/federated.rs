@@ -208,7 +208,9 @@ impl SignIn {
         let address = origin.split_once("://").map_or("", |(_, address)| address);
         let address = address.replace("localhost:", "127.0.0.1:");
         let is_advertised = self.read(|node| {
-            let mut members = node.control().present();
+            // A replica can advertise any address.
+            let mut members =
+                node.control().present().filter(|member| !self.signing_keys.limits(member));
             members.any(|member| member.aws_address.replace("localhost:", "127.0.0.1:") == address)
         });
         if is_advertised.await? || origin == self.origin {
