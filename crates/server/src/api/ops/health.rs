@@ -15,6 +15,7 @@ pub(crate) fn conditions(
     let missing = |missing: bool, why: &str| missing.then(|| why.to_owned());
     let poisoned = missing(store.poisoned(), "the store failed");
     let failing = audit.is_some_and(Audit::is_failing);
+    let is_stranded = cluster.core.peek(node::Node::is_stranded).unwrap_or(false);
     let (control, member, state) = match cluster.core.peek(|node| {
         let own = node.control().node(node.id());
         let unknown = node.control().cluster_id().is_empty();
@@ -29,6 +30,7 @@ pub(crate) fn conditions(
         Ok((unknown, state, fence, mending, outdated)) => {
             let member = match state {
                 _ if fence.is_some() => fence.map(|fence| fence.to_string()),
+                _ if is_stranded => Some("stranded: join as a new node".to_owned()),
                 _ if outdated => Some("below the cluster's feature level: upgrade".to_owned()),
                 Some((node::NodeState::Active, false)) => None,
                 Some((node::NodeState::Joining | node::NodeState::Active, _)) => {
