@@ -109,7 +109,10 @@ fn reads_after<'h>(history: &'h History, op: &'h Op, key: &'h str) -> impl Itera
     history.ok_on(Read, key).filter(|read| read.start > op.end && !read.is_wait())
 }
 
-/// Whether the reading node lost its data between the two operations.
+/// Whether the reading node lost its data between the two operations. A replica also starts over
+/// if it has a write that the writers lost.
 fn was_replaced(history: &History, earlier: &Op, read: &Op) -> bool {
-    history.data_losses(earlier.start, read.end).any(|loss| loss.nodes.contains(&read.node))
+    let is_lost = |add: &Op| lost_its_disk(history, add, read.end);
+    (read.node > history.plan.writers && history.on(Add, &read.value.key).any(is_lost))
+        || history.data_losses(earlier.start, read.end).any(|loss| loss.nodes.contains(&read.node))
 }

@@ -5,7 +5,7 @@ pub(crate) mod network;
 mod node;
 mod proxy;
 
-use std::{cell::OnceCell, fs, path::Path, process::Stdio};
+use std::{cell::OnceCell, fs, io::Write as _, path::Path, process::Stdio};
 
 use anyhow::{Context as _, Result, ensure};
 use tokio::process::Command;
@@ -137,7 +137,25 @@ impl<'a> Cluster<'a> {
         Ok(())
     }
 
+    /// Restarts a replica that exited because it alone had writes of a lost writer, as a
+    /// supervisor would.
+    fn restart_if_stranded(&self, host: Host) -> Result<()> {
+        const MARK: &str = "jepsen: restarting the replica";
+        let node = self.node(host);
+        if node.role == Role::Writer || node.is_running() || node.process.borrow().is_none() {
+            return Ok(());
+        }
+        let path = self.job.out.join(format!("n{host}.log"));
+        let log = fs::read_to_string(&path)?;
+        if log.rfind("this replica is stranded") > log.rfind(MARK) {
+            writeln!(fs::File::options().append(true).open(path)?, "{MARK}")?;
+            self.start(host)?;
+        }
+        Ok(())
+    }
+
     pub(crate) async fn send(&self, host: Host, request: &Request) -> Result<Reply, Failure> {
+        self.restart_if_stranded(host).map_err(Failure::indeterminate)?;
         let root = self.root.get().expect("`form` runs before any client");
         self.client.post(self.network.subnet.aws(host), request, root).await
     }
@@ -165,7 +183,12 @@ impl<'a> Cluster<'a> {
     pub(crate) async fn await_ready(&self) -> Result<()> {
         let plan = &self.job.plan;
         for host in plan.hosts() {
-            let exited = || plan.hosts().find(|host| !self.node(*host).is_running());
+            let is_down = |host: &Host| !self.node(*host).is_running();
+            let exited = || {
+                plan.hosts()
+                    .filter(is_down)
+                    .find(|host| self.restart_if_stranded(*host).is_err() || is_down(host))
+            };
             let ready = async || {
                 if exited().is_none() {
                     self.ops(host, "/readyz?verbose").await?.success()?;
