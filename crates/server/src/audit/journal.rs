@@ -12,7 +12,7 @@ use std::{
     collections::BTreeMap,
     fs::{self, File, OpenOptions},
     io::{self, Write as _},
-    os::unix::fs::OpenOptionsExt as _,
+    os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _},
     path::{Path, PathBuf},
 };
 
@@ -175,7 +175,7 @@ impl Journal {
     /// # Errors
     /// When the operating system says no.
     pub fn open(directory: &Path, last: u64) -> io::Result<(Self, Vec<Entry>)> {
-        fs::create_dir_all(directory)?;
+        fs::DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
         let mut open = BTreeMap::new();
         let mut last = last;
         for number in segments(directory)? {
