@@ -33,6 +33,7 @@ class Collector(contextlib.ExitStack):
     def __init__(self, protocol: str, tls_directory: Path | None = None):
         super().__init__()
         self.spans: list[Span] = []
+        self.exports: list[bytes] = []
         self.headers: dict[str, str] = {}
         self.path = None
         self.tls_directory = tls_directory
@@ -51,6 +52,7 @@ class Collector(contextlib.ExitStack):
         return messages.ExportTraceServiceResponse()
 
     def _record(self, request, headers):
+        self.exports.append(request.SerializeToString())
         self.headers = {name.lower(): value for name, value in headers}
         for group in request.resource_spans:
             for span in (span for scope in group.scope_spans for span in scope.spans):

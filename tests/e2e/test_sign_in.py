@@ -148,6 +148,7 @@ def test_only_a_fresh_assertion_of_the_registered_passkey_signs_in(cluster, algo
         key.respond(page, 6, flags=0),
         key.respond(page, 6, host="example.invalid"),
         key.respond(page, 6, origin="https://example.invalid"),
+        key.respond(page, 6, origin=key.origin.replace("//", "//evil")),
         key.respond(page, 6, challenge="AAAA"),
         key.respond(page, 6, type="webauthn.create"),
         Passkey(algorithm, key.origin).respond(page, 6),
