@@ -8,6 +8,7 @@
 use thiserror::Error;
 use tonic::transport::{Channel, Endpoint};
 
+use crate::node_tls::Connector;
 pub use crate::tls::{Identity, ServerName, Trust};
 
 /// A connection that could not be set up.
@@ -46,14 +47,14 @@ pub struct Target {
     pub trust: Trust,
     /// Whom the server must prove to be.
     pub name: ServerName,
-    /// The client certificate to show; nodes have one.
+    /// The client certificate to show. [`Trust::Member`] brings its own.
     pub identity: Option<Identity>,
 }
 
 /// Connects to one target again and again, for less than [`connect`] takes: certificates and the
 /// key are read once, and the session of an earlier connection is resumed (RFC 8446, section 2.2).
 pub struct Dialer {
-    address: String,
+    target: Target,
     endpoint: Endpoint,
 }
 
@@ -63,7 +64,7 @@ impl Dialer {
     /// # Errors
     /// When its parts do not parse.
     pub fn new(target: &Target) -> Result<Self, ConnectError> {
-        Ok(Self { address: target.address.clone(), endpoint: endpoint(target)? })
+        Ok(Self { target: target.clone(), endpoint: endpoint(target)? })
     }
 
     /// Makes a new connection and verifies the server.
@@ -71,8 +72,14 @@ impl Dialer {
     /// # Errors
     /// When it cannot be reached or is not who it should be.
     pub async fn connect(&self) -> Result<Channel, ConnectError> {
-        let connected = self.endpoint.connect().await;
-        connected.map_err(|source| ConnectError::Connect { address: self.address.clone(), source })
+        let connected = match connector(&self.target) {
+            Some(connector) => self.endpoint.connect_with_connector(connector).await,
+            None => self.endpoint.connect().await,
+        };
+        connected.map_err(|source| ConnectError::Connect {
+            address: self.target.address.clone(),
+            source,
+        })
     }
 }
 
@@ -90,7 +97,16 @@ pub async fn connect(target: &Target) -> Result<Channel, ConnectError> {
 /// # Errors
 /// When the target's parts do not parse.
 pub fn connect_lazy(target: &Target) -> Result<Channel, ConnectError> {
-    Ok(endpoint(target)?.connect_lazy())
+    let endpoint = endpoint(target)?;
+    Ok(match connector(target) {
+        Some(connector) => endpoint.connect_with_connector_lazy(connector),
+        None => endpoint.connect_lazy(),
+    })
+}
+
+fn connector(target: &Target) -> Option<Connector> {
+    let Trust::Member(tls) = &target.trust else { return None };
+    Some(tls.connector(&target.name.text()))
 }
 
 fn endpoint(target: &Target) -> Result<Endpoint, ConnectError> {
@@ -101,7 +117,12 @@ fn endpoint(target: &Target) -> Result<Endpoint, ConnectError> {
     if authority.port_u16().is_none() || authority.as_str().contains('@') {
         return Err(wrong());
     }
-    let endpoint = Endpoint::from_shared(format!("https://{address}")).map_err(|_| wrong())?;
+    let at = |scheme| Endpoint::from_shared(format!("{scheme}://{address}")).map_err(|_| wrong());
+    let mut endpoint = at("https")?;
+    if matches!(trust, Trust::Member(_)) {
+        // With `https`, tonic would add its own TLS on top of the connector's.
+        endpoint = at("http")?.origin(endpoint.uri().clone());
+    }
     crate::tls::endpoint(endpoint, trust, name, identity.as_ref())
         .map_err(|source| ConnectError::Certificates { address: address.clone(), source })
 }

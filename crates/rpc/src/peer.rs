@@ -29,6 +29,11 @@ impl Fingerprint {
         Some(Self(sha256_hex(certificate.tbs_certificate.subject_pki.raw)))
     }
 
+    /// Returns the fingerprint of a subject public key info (DER).
+    pub fn of_public_key(der: &[u8]) -> Self {
+        Self(sha256_hex(der))
+    }
+
     /// As text: 64 lower-case hex digits.
     pub fn as_str(&self) -> &str {
         &self.0

@@ -1,7 +1,8 @@
 //! How connections are set up: certificates, names, keep-alive, windows.
 //!
 //! Every node's certificate carries three names: its own ([`node_name`]), [`ANY_NODE`] for clients
-//! that know only an address and the cluster's CA, and `localhost`.
+//! that know only an address and the cluster's CA, and `localhost`. A writer's adds
+//! [`ANY_WRITER`].
 //!
 //! **Invariants.** A server shows its certificate and the CA's, so that a client that knows only
 //! the CA's hash can verify it. A client certificate is optional on the one port, but one that is
@@ -26,10 +27,12 @@ use tonic::transport::{
     Certificate, Endpoint, Error, Identity as TonicIdentity, Server, ServerTlsConfig,
 };
 
-use crate::peer::sha256_hex;
+use crate::{node_tls::NodeTls, peer::sha256_hex};
 
 /// The name that every node's certificate carries.
 pub const ANY_NODE: &str = "writ";
+/// The name that only writers' certificates carry. Those from release 0.1.0 lack it.
+pub const ANY_WRITER: &str = "writer.writ";
 
 /// A connection that is idle for this long is probed.
 pub const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(2);
@@ -88,6 +91,11 @@ pub fn server(identity: &Identity, ca_pem: &str) -> Result<Server, Error> {
         .client_ca_root(Certificate::from_pem(ca_pem))
         .client_auth_optional(true)
         .timeout(HANDSHAKE_TIMEOUT);
+    transport().tls_config(tls)
+}
+
+/// Returns a server's builder for connections that have passed [`NodeTls::accept`].
+pub fn transport() -> Server {
     Server::builder()
         .tcp_nodelay(true)
         .http2_keepalive_interval(Some(KEEP_ALIVE_INTERVAL))
@@ -95,7 +103,6 @@ pub fn server(identity: &Identity, ca_pem: &str) -> Result<Server, Error> {
         .max_concurrent_streams(CONNECTION_CALLS_MAX)
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
-        .tls_config(tls)
 }
 
 /// What a client knows of the cluster's CA.
@@ -109,6 +116,8 @@ pub enum Trust {
     /// Any CA that the server shows. The caller must send no secret, and must authenticate the
     /// reply itself.
     Unverified,
+    /// A running node's current CAs. The client also shows that node's current certificate.
+    Member(NodeTls),
 }
 
 /// Whom a client expects at an address.
@@ -116,6 +125,8 @@ pub enum Trust {
 pub enum ServerName {
     /// Any node of the cluster.
     AnyNode,
+    /// Any writer of the cluster.
+    AnyWriter,
     /// This node.
     Node {
         /// Its id.
@@ -126,8 +137,9 @@ pub enum ServerName {
 }
 
 impl ServerName {
-    fn text(&self) -> String {
+    pub(crate) fn text(&self) -> String {
         match self {
+            Self::AnyWriter => ANY_WRITER.to_owned(),
             Self::AnyNode => ANY_NODE.to_owned(),
             Self::Node { node, cluster_id } => node_name(*node, cluster_id),
         }
@@ -159,6 +171,8 @@ pub(crate) fn endpoint(
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES);
     match trust {
+        // The connector performs the handshake, so the limit covers both steps.
+        Trust::Member(_) => Ok(endpoint.connect_timeout(2 * HANDSHAKE_TIMEOUT)),
         Trust::Ca(pem) => endpoint.tls_config(tls.ca_certificate(Certificate::from_pem(pem))),
         Trust::CaHash(hash) => {
             let verifier = HashVerifier { ca_hash: Some(hash.clone()), provider: provider() };
@@ -171,7 +185,7 @@ pub(crate) fn endpoint(
     }
 }
 
-fn provider() -> Arc<CryptoProvider> {
+pub(crate) fn provider() -> Arc<CryptoProvider> {
     CryptoProvider::get_default().cloned().unwrap_or_else(|| Arc::new(ring::default_provider()))
 }
 
