@@ -7,9 +7,18 @@ use protox::prost::Message as _;
 fn main() -> Result<(), Box<dyn Error>> {
     let root = "../../proto";
     println!("cargo:rerun-if-changed={root}");
-    let files =
-        ["replication", "control", "api", "conflicts", "access", "backup", "api_keys", "console"]
-            .map(|name| format!("{root}/writ/v1/{name}.proto"));
+    let files = [
+        "replication",
+        "control",
+        "certificates",
+        "api",
+        "conflicts",
+        "access",
+        "backup",
+        "api_keys",
+        "console",
+    ]
+    .map(|name| format!("{root}/writ/v1/{name}.proto"));
     let descriptors = protox::compile(files, [root])?;
     let out = PathBuf::from(env::var("OUT_DIR")?);
     fs::write(out.join("descriptors.bin"), descriptors.encode_to_vec())?;

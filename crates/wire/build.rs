@@ -9,6 +9,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "transaction",
         "replication",
         "control",
+        "certificates",
         "api",
         "conflicts",
         "access",

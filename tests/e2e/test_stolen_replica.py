@@ -24,6 +24,7 @@ OPEN = {
     "Raft": "Propose",
     "Replication": "Stream",
     "Join": "Join",
+    "Renewal": "Renew",  # Tested in test_certificates.py.
     "Discovery": "Discover",
 }
 REFUSED = {
@@ -31,6 +32,7 @@ REFUSED = {
     "ApiKeys": "CreateApiKey ListApiKeys RevokeApiKey",
     "Authorization": "Check BatchCheck StreamCheck",
     "Backup": "CreateBackup",
+    "Certificates": "GetCertificateStatus RotateCa RetireCa",
     "Cluster": "GetStatus GetNodeReport CreateJoinToken CreateAccount RemoveNode",
     "Conflicts": "ListConflicts ShowConflict ResolveConflict WatchConflicts",
     "Console": "CreateRootLink Forward",
@@ -38,6 +40,7 @@ REFUSED = {
     "Propagation": "WaitForPropagation CompareTokens",
     "Raft": "AppendEntries Vote InstallSnapshot",
     "Reads": "Query",
+    "Renewal": "DescribeCertificate",
 }
 # Well-formed requests, for the RPCs that validate before they authorize.
 REQUESTS = {

@@ -23,7 +23,7 @@ use crate::{
 };
 
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
-type Caller = BoxCloneService<Request<Body>, Response<Body>, BoxError>;
+pub(crate) type Caller = BoxCloneService<Request<Body>, Response<Body>, BoxError>;
 
 async fn client(
     admin: &Admin,

@@ -12,6 +12,7 @@ mod admin;
 mod api_key;
 mod arguments;
 mod backup;
+mod certificates;
 mod check;
 mod conflicts;
 pub mod context;

@@ -14,6 +14,7 @@
 mod account;
 mod answer;
 mod barrier;
+mod ca;
 mod codec;
 mod join;
 pub(crate) mod lease;
@@ -31,6 +32,7 @@ use wire::v1::{self, ControlRefusal};
 
 use self::answer::Answers;
 pub use answer::{ANSWERS_MAX, RequestId};
+pub use ca::CERTIFICATES_LEVEL;
 pub use codec::ControlDecodeError;
 pub use join::{JOIN_TOKENS_MAX, JoinToken, TokenHash};
 pub use name::{NAMES_MAX, claim_message};
@@ -49,6 +51,7 @@ pub struct ControlState {
     key_ring: v1::KeyRing,
     ca_certificate: Vec<u8>,
     ca_key: Option<v1::Sealed>,
+    ca_history: Option<v1::CaHistory>,
     accounts: BTreeMap<AccountId, Account>,
     first_account: Option<AccountId>,
     answers: Answers,
@@ -115,6 +118,8 @@ impl ControlState {
             Some(C::UpdateNode(update)) => self.update_node(update),
             Some(C::RemoveNode(remove)) => self.remove_node(remove),
             Some(C::KeepNode(keep)) => self.keep_node(NodeId(keep.node)),
+            Some(C::RotateCa(rotate)) => self.rotate_ca(rotate),
+            Some(C::RetireCa(retire)) => self.retire_ca(retire),
             Some(C::CreateAccount(create)) => self.create_account(create),
             Some(C::SetAlias(set)) => self.set_alias(set.account, &set.alias),
             Some(C::RemoveAlias(remove)) => self.remove_alias(remove.account, &remove.alias),

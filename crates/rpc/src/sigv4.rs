@@ -39,8 +39,8 @@ use crate::{
     shares::Shares,
     tls::CONNECTION_CALLS_MAX,
     v1::{
-        access_server, api_keys_server, authorization_server, backup_server, cluster_server,
-        conflicts_server, console_server, propagation_server, reads_server,
+        access_server, api_keys_server, authorization_server, backup_server, certificates_server,
+        cluster_server, conflicts_server, console_server, propagation_server, reads_server,
     },
 };
 
@@ -65,11 +65,12 @@ const BODIES: BodyLimits = BodyLimits {
 const FRAME_HEADER_BYTES: usize = 5;
 const SERVICE: &str = "writ";
 /// The services whose calls can be signed. All others are for nodes, with certificates.
-const SIGNED_SERVICES: [&str; 9] = [
+const SIGNED_SERVICES: [&str; 10] = [
     access_server::SERVICE_NAME,
     api_keys_server::SERVICE_NAME,
     authorization_server::SERVICE_NAME,
     backup_server::SERVICE_NAME,
+    certificates_server::SERVICE_NAME,
     cluster_server::SERVICE_NAME,
     conflicts_server::SERVICE_NAME,
     console_server::SERVICE_NAME,

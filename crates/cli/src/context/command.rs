@@ -101,7 +101,7 @@ async fn add(
     let mut context = Context { ca_pem, endpoints, nodes: Vec::new(), credentials: None };
     if path.exists() {
         let saved = Context::read(&path)?;
-        if saved.ca_pem != context.ca_pem {
+        if !is_same_cluster(&saved, &context).await {
             return Err(Error::Usage(format!(
                 "context `{name}` has another cluster's CA; run `writ context remove {name}` first"
             )));
@@ -118,6 +118,27 @@ async fn add(
     store.save(&name, &context.to_toml())?;
     output.result(&format!("saved context `{name}`: {}\n", addresses(&context).join(", ")))?;
     if is_first { select(&name, store, output) } else { Ok(()) }
+}
+
+/// Returns true if the new context has the saved CA, or a successor after a rotation. In that case
+/// one of its endpoints passes verification under each of the two.
+async fn is_same_cluster(saved: &Context, new: &Context) -> bool {
+    use rpc::client::{ServerName, Target, Trust, connect};
+    if rpc::node_tls::share_a_certificate(&saved.ca_pem, &new.ca_pem) {
+        return true;
+    }
+    for address in &new.endpoints {
+        let target = |context: &Context| Target {
+            address: address.clone(),
+            trust: Trust::Ca(context.ca_pem.clone()),
+            name: ServerName::AnyNode,
+            identity: None,
+        };
+        if connect(&target(saved)).await.is_ok() && connect(&target(new)).await.is_ok() {
+            return true;
+        }
+    }
+    false
 }
 
 fn long_term(credentials: Credentials) -> Result<ContextCredentials, Error> {

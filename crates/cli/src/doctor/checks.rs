@@ -276,21 +276,25 @@ fn certificates(survey: &Survey) -> Vec<Finding> {
     let mut check = Check::of_reports("certificates", survey);
     let mut least = u64::MAX;
     for (node, report) in survey.reported() {
-        for CertificateReport { name, expires_ms } in &report.reply.certificates {
+        for CertificateReport { name, expires_ms, lifetime_ms } in &report.reply.certificates {
             let left_ms = expires_ms.saturating_sub(report.reply.wall_ms);
             let days = left_ms / DAY_MS;
             least = least.min(days);
             let state = match (expires_ms, left_ms) {
                 (0, _) => "is unreadable".to_owned(),
                 (_, 0) => "has expired".to_owned(),
+                _ if days < 2 => format!("expires in {} hours", left_ms * 24 / DAY_MS),
                 _ => format!("expires in {days} days"),
             };
             let action = match name.as_str() {
-                "node" => "replace the node; it gets a new certificate when it joins",
-                "CA" => "move the data to a new cluster; the CA cannot be renewed",
+                "node" => "renewal is failing: check the node's log, clock and link to a writer",
+                "CA" => "run `writ keys rotate ca`",
                 _ => "renew the certificate",
             };
-            let level = grade(days < EXPIRY_WARNING_DAYS, days < EXPIRY_PROBLEM_DAYS);
+            let level = match lifetime_ms {
+                0 => grade(days < EXPIRY_WARNING_DAYS, days < EXPIRY_PROBLEM_DAYS),
+                _ => grade(left_ms < lifetime_ms / 4, left_ms < lifetime_ms / 10),
+            };
             check.add(level, Some(node), format!("the {name} certificate {state}"), action);
         }
     }

@@ -52,6 +52,7 @@ impl ControlState {
             key_ring,
             ca_certificate,
             ca_key,
+            ca_history,
             accounts,
             first_account,
             answers,
@@ -76,6 +77,7 @@ impl ControlState {
             key_ring: Some(key_ring.clone()),
             ca_certificate: ca_certificate.clone(),
             ca_key: ca_key.clone(),
+            ca_history: ca_history.clone(),
             accounts: accounts
                 .iter()
                 .map(|(id, account)| v1::Account {
@@ -149,6 +151,7 @@ impl ControlState {
             key_ring: message.key_ring.clone().unwrap_or_default(),
             ca_certificate: message.ca_certificate.clone(),
             ca_key: message.ca_key.clone(),
+            ca_history: message.ca_history.clone(),
             accounts,
             first_account,
             answers: Answers::from_message(&message.answers).ok_or(Field("answers"))?,

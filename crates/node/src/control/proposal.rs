@@ -64,6 +64,8 @@ pub fn may_propose(
         Command::AdvanceBarrier(_)
         | Command::CreateJoinToken(_)
         | Command::AddNode(_)
+        | Command::RotateCa(_)
+        | Command::RetireCa(_)
         | Command::CreateAccount(_)
         | Command::SetAlias(_)
         | Command::RemoveAlias(_) => writer,

@@ -86,6 +86,7 @@ impl ControlState {
         self.admit(first_node);
         (self.ca_certificate, self.ca_key) = (ca_certificate, Some(ca_key));
         self.key_ring.token_mac_key = token_mac_key.to_vec();
+        self.ca_history = None;
         self.join_tokens.clear();
         self.leases.clear();
         self.answers = Answers::default();

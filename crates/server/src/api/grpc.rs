@@ -1,7 +1,7 @@
 //! The gRPC services that clients and joining nodes call.
 //!
 //! **Invariants.** Every call is of somebody: a signature verified before the service is reached,
-//! or a certificate of the roster; `Join` and `Discover` take a token or a proof instead.
+//! or a certificate of the roster; `Join`, `Discover` and `Renew` take a token or a proof instead.
 //! What a caller may do is
 //! told by policies on `writ:` actions; what concerns the whole cluster only callers of the first
 //! account, or whoever holds this writer's own certificate, may do. No answer, be it a refusal,
@@ -13,6 +13,7 @@ mod access;
 mod api_keys;
 mod authorization;
 mod backup;
+mod certificates;
 mod changes;
 pub(crate) mod check_messages;
 mod cluster;

@@ -14,6 +14,7 @@ use identity::FEATURE_LEVEL;
 use model::Secret;
 use rpc::{
     client::{ServerName, Target, Trust, connect},
+    tls::{Identity, certificate_hash},
     v1::join_client::JoinClient,
 };
 use store::{Store, StoreIdentity};
@@ -23,7 +24,10 @@ use wire::v1;
 
 use crate::{
     config::Config,
-    crypto::pki::{self, Authority, KeyEncryptionKey, NodeKey},
+    crypto::{
+        chain::Lineage,
+        pki::{self, Authority, KeyEncryptionKey, NodeKey},
+    },
     engine::{
         data_dir::{self, DataDirError, LocalNode},
         snapshots::{self, Preloaded},
@@ -159,7 +163,9 @@ fn init(
     let cluster_id = random::uuid();
     let authority = Authority::create(&cluster_id, now)?;
     let key = NodeKey::create()?;
-    let certificate = authority.sign(&key.request()?, FIRST_NODE, &cluster_id, now)?;
+    let lifetime_s = config.cluster.certificate_lifetime_s;
+    let terms = pki::Terms { role: node::Role::Writer, lifetime_s };
+    let certificate = authority.issue(&key.request()?, FIRST_NODE, &cluster_id, now, terms)?;
     let data_key = kek.seal_data_key(&cluster_id, 1, &Secret::new(random::bytes()));
     let first_node = v1::RosterEntry {
         node: FIRST_NODE,
@@ -265,8 +271,9 @@ fn admitted(
     ca_hash: &str,
     reply: v1::JoinReply,
 ) -> Result<LocalNode, BootstrapError> {
-    let v1::JoinReply { cluster_id, node, certificate, ca_certificate, roster } = reply;
-    if rpc::tls::certificate_hash(&ca_certificate) != ca_hash {
+    let v1::JoinReply { cluster_id, node, certificate, ca_certificate, roster, ca_history } = reply;
+    let lineage = Lineage { current: &ca_certificate, history: ca_history.as_ref() };
+    if !lineage.issuers().any(|ca| certificate_hash(ca) == ca_hash) {
         return Err(BootstrapError::Answer("the CA certificate does not match".to_owned()));
     }
     pki::fingerprint(&certificate)?;
@@ -278,8 +285,8 @@ fn admitted(
         feature_level: FEATURE_LEVEL,
         is_newcomer: true,
         leaving: None,
-        identity: key.identity(&certificate, &ca_certificate),
-        ca_pem: pki::to_pem(&ca_certificate),
+        identity: Identity { chain_pem: lineage.chain_pem(&certificate), key_pem: key.to_pem() },
+        ca_pem: lineage.ca_pem(),
         first_roster: roster,
     })
 }

@@ -96,6 +96,7 @@ fn refusal_text(refusal: ControlRefusal) -> &'static str {
         ControlRefusal::FeatureLevel => {
             "the cluster uses features that the node's version does not know: upgrade the node"
         }
+        ControlRefusal::CaChanged => "a concurrent rotation changed the CA or its key: try again",
         ControlRefusal::NamesBehind => "this node lacks entities whose names are settled",
         ControlRefusal::Malformed => "the cluster refuses an invalid command",
         ControlRefusal::Unspecified => "the cluster refuses, for a reason that this version lacks",

@@ -14,8 +14,10 @@ use crdt::NodeId;
 use node::{Input, Node, NodeState, RosterEntry};
 use rpc::{
     client::{ServerName, Target, Trust},
+    node_tls::{Credentials, NodeTls},
     peer::Fingerprint,
 };
+use tokio::sync::watch;
 use wire::v1::ControlCommand;
 
 use super::{
@@ -26,7 +28,7 @@ use super::{
     writer_client::WriterClient,
 };
 use crate::{
-    config::Role,
+    config::{self, Role},
     engine::{
         data_dir::LocalNode,
         handle::{Core, Stopping},
@@ -48,6 +50,10 @@ pub struct Cluster {
     pub writers: WriterClient,
     /// This node's data directory.
     pub(crate) data_dir: PathBuf,
+    /// The lifetime of the certificates that this node issues.
+    pub(crate) certificate_lifetime_s: u64,
+    /// The certificate and the trusted CAs that are in the data directory.
+    pub(super) saved_credentials: watch::Sender<Arc<Credentials>>,
     pub(super) leaving: Leaving,
     pub(super) peer_reported: PeerReported,
     pub(super) read_barrier: ReadBarrier,
@@ -63,6 +69,8 @@ impl Cluster {
     ) -> Self {
         Self {
             core,
+            certificate_lifetime_s: config::Cluster::default().certificate_lifetime_s,
+            saved_credentials: watch::Sender::new(control.tls().current()),
             control,
             data_dir: data_dir.to_owned(),
             leaving: Leaving::new(data_dir.to_owned(), local.leaving),
@@ -100,14 +108,24 @@ impl Cluster {
         tokio::time::timeout(SURVEY_WITHIN, answered).await.unwrap_or(Ok(()))
     }
 
+    /// Returns this node's current certificate and trusted CAs.
+    pub fn tls(&self) -> &NodeTls {
+        self.control.tls()
+    }
+
+    /// Returns the control state that Raft has applied on this node.
+    pub(crate) fn rules(&self) -> Arc<Rules> {
+        self.control.watch().borrow().clone()
+    }
+
     /// How to reach another node.
     pub fn target(&self, node: NodeId, address: String) -> Target {
         let cluster_id = self.local.cluster_id.clone();
         Target {
             address,
-            trust: Trust::Ca(self.local.ca_pem.clone()),
+            trust: Trust::Member(self.tls().clone()),
             name: ServerName::Node { node: node.0, cluster_id },
-            identity: Some(self.local.identity.clone()),
+            identity: None,
         }
     }
 

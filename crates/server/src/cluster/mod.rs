@@ -2,6 +2,7 @@
 
 pub(crate) mod backup;
 pub mod bootstrap;
+pub(crate) mod certificates;
 pub mod control;
 pub mod discovery;
 pub mod gc_barrier;

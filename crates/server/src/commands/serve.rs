@@ -13,6 +13,7 @@ mod services;
 use std::{pin::pin, sync::Arc, time::Duration};
 
 use node::Node;
+use rpc::node_tls::Credentials;
 use store::{Store, StoreHandle};
 use tokio::signal::unix::{SignalKind, signal};
 use wire::v1::{self, control_command::Command};
@@ -30,10 +31,11 @@ use crate::{
     cluster::{
         Cluster,
         bootstrap::{self, BootstrapError, Ready, seeded},
+        certificates::renewal::Renewer,
         control::{self, Rules},
         discovery::Discovery,
         membership::replacement,
-        raft::{ControlPlane, Start, Timing},
+        raft::{ControlPlane, Start, StartError, Timing},
     },
     config::{Config, Role},
     engine::{
@@ -134,12 +136,16 @@ async fn serve(
     let mut panics = panics::watch();
     let mut core_task = tokio::spawn(task.run());
     let control = Arc::new(start_raft(config, &home, store.handle()).await?);
-    become_member(config, &home, &control, init, discovery.as_deref()).await?;
+    become_member(config, &home, &control, init).await?;
     let (audit, mut trail) = audit::start(config, &home, store.handle(), &metrics).await?;
     let (audit, kek) = (audit.map(Arc::new), kek.map(Arc::new));
-    let cluster = Arc::new(Cluster::new(core.clone(), control.clone(), home, &config.data_dir));
+    let mut cluster = Cluster::new(core.clone(), control.clone(), home, &config.data_dir);
+    cluster.certificate_lifetime_s = config.cluster.certificate_lifetime_s;
+    let cluster = Arc::new(cluster);
+    let renewer = Renewer::start(&cluster, kek.clone(), discovery.clone()).await;
     let (stopper, stop) = shutdown::pair();
     let mut tasks = background::spawn(&cluster, kek.clone(), config, &store.handle(), &stop);
+    tasks.spawn("certificate renewal", background::done(renewer.run(stop.clone())));
     let running =
         Phase::Running { cluster: cluster.clone(), audit: audit.clone(), store: store.handle() };
     let started = Started {
@@ -194,16 +200,12 @@ async fn become_member(
     home: &LocalNode,
     control: &ControlPlane<Rules>,
     init: Option<v1::InitCluster>,
-    discovery: Option<&Discovery>,
 ) -> Result<(), ServerError> {
     if let Some(init) = init {
         initialize(control, config, init).await?;
         home.save(&config.data_dir).map_err(BootstrapError::Home)?;
     }
     reset::mark_complete(&config.data_dir).map_err(BootstrapError::Home)?;
-    if let Some(discovery) = discovery {
-        discovery.set_member(&home.ca_der().map_err(BootstrapError::Home)?);
-    }
     tracing::info!(node = home.node, cluster = home.cluster_id, "the node starts");
     Ok(())
 }
@@ -262,7 +264,12 @@ async fn start_raft(
         machine: Rules::default(),
         timing: Timing::for_round_trip(config.cluster.round_trip_ms_max),
     };
-    Ok(ControlPlane::start(start).await?)
+    // During a rotation, the node trusts a second CA.
+    let credentials =
+        Credentials::new(home.identity.clone(), home.ca_pem.clone()).map_err(StartError::Tls)?;
+    let control = ControlPlane::start(start).await?;
+    control.tls().replace(credentials);
+    Ok(control)
 }
 
 async fn initialize(

@@ -9,6 +9,9 @@ use super::{Config, JOIN_ADDRESSES_MAX, Role};
 /// The shortest time before an eviction: a restart must not cost a node its membership.
 pub const EVICT_AFTER_S_MIN: u64 = 10;
 
+/// The longest lifetime of a node certificate: 90 days.
+pub(crate) const CERTIFICATE_LIFETIME_S_MAX: u64 = 90 * 86_400;
+
 /// Eviction and timing. For eviction, the Raft leader's settings apply.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -21,6 +24,8 @@ pub struct Cluster {
     pub evict_replicas_after_s: u64,
     /// True if this read replica removes itself when it stops.
     pub leave_on_stop: bool,
+    /// The lifetime of the node certificates that this writer issues, in seconds.
+    pub certificate_lifetime_s: u64,
 }
 
 impl Default for Cluster {
@@ -30,6 +35,7 @@ impl Default for Cluster {
             round_trip_ms_max: 600,
             evict_replicas_after_s: 0,
             leave_on_stop: false,
+            certificate_lifetime_s: 7 * 86_400,
         }
     }
 }
@@ -54,6 +60,8 @@ pub(super) fn broken_rule(config: &Config) -> Option<&'static str> {
         "`cluster.round_trip_ms_max` is from 200 to 1500"
     } else if (1..EVICT_AFTER_S_MIN).contains(&cluster.evict_replicas_after_s) {
         "`cluster.evict_replicas_after_s` is 0 (never) or at least 10"
+    } else if !(10..=CERTIFICATE_LIFETIME_S_MAX).contains(&cluster.certificate_lifetime_s) {
+        "`cluster.certificate_lifetime_s` is from 10 to 7776000 (90 days)"
     } else if cluster.leave_on_stop && (config.node.role == Role::Writer || seeds.is_empty()) {
         "`cluster.leave_on_stop` is for read replicas with `bootstrap.seeds`"
     } else if seeds.is_empty() != secret_file.is_none() {

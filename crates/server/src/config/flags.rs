@@ -104,6 +104,10 @@ pub struct Flags {
     /// starts. It needs seeds.
     #[arg(long, env = "WRIT_CLUSTER_LEAVE_ON_STOP")]
     pub cluster_leave_on_stop: bool,
+    /// The lifetime of the node certificates that this writer issues, in seconds. A node renews its
+    /// certificate after a third of it.
+    #[arg(long, env = "WRIT_CLUSTER_CERTIFICATE_LIFETIME_S")]
+    pub cluster_certificate_lifetime_s: Option<u64>,
     /// Take a snapshot after the log has grown by this many records.
     #[arg(long, env = "WRIT_SNAPSHOT_EVERY_RECORDS")]
     pub snapshot_every_records: Option<u64>,
@@ -216,6 +220,7 @@ impl Config {
         set(&mut self.cluster.round_trip_ms_max, flags.cluster_round_trip_ms_max);
         set(&mut self.cluster.evict_replicas_after_s, flags.cluster_evict_replicas_after_s);
         self.cluster.leave_on_stop |= flags.cluster_leave_on_stop;
+        set(&mut self.cluster.certificate_lifetime_s, flags.cluster_certificate_lifetime_s);
         if !flags.bootstrap_seeds.is_empty() {
             self.bootstrap.seeds = flags.bootstrap_seeds;
         }

@@ -27,6 +27,7 @@ use thiserror::Error;
 
 pub use self::audit::{AuditFlags, AuditSettings};
 pub use self::backup::{BackupFlags, BackupSettings};
+pub(crate) use self::cluster::CERTIFICATE_LIFETIME_S_MAX;
 pub use self::console::{ConsoleFlags, ConsoleSettings};
 pub use self::decision_log::{DecisionLogFlags, DecisionLogSettings};
 pub use self::gateways::{GatewayFlags, GatewaySettings};

@@ -13,10 +13,11 @@ use aes_gcm_siv::{
 };
 use base64::{Engine as _, engine::general_purpose::STANDARD as BASE64};
 use model::{Secret, Timestamp};
+use node::Role;
 use rcgen::{
     BasicConstraints, CertificateParams, CertificateSigningRequestParams, CertifiedIssuer, DnType,
     ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose, PKCS_ECDSA_P256_SHA256,
-    SerialNumber,
+    PublicKeyData as _, SerialNumber,
 };
 use rpc::{
     peer::Fingerprint,
@@ -31,12 +32,11 @@ use crate::runtime::random;
 /// The longest signing request that is read, in bytes.
 pub const CERTIFICATE_REQUEST_BYTES_MAX: usize = 4096;
 
-/// How long certificates are good for. A node that must go is removed from the roster, which is
-/// asked at every call; an expiry that nobody renews would only stop a healthy cluster.
-const VALID_YEARS: u64 = 20;
+/// The lifetime of a CA, and of node certificates while a member's release cannot renew them.
+pub(crate) const LONG_LIFETIME_SECS: u64 = 20 * YEAR_SECS;
 const YEAR_SECS: u64 = 366 * 86_400;
 /// Certificates are good from a day before they are made: the nodes' clocks may differ.
-const BACKDATED_SECS: u64 = 86_400;
+pub(crate) const BACKDATED_SECS: u64 = 86_400;
 const NONCE_BYTES: usize = 12;
 
 /// Keys, certificates or sealed bytes that cannot be used.
@@ -190,6 +190,12 @@ fn unhex(text: &str) -> Option<Vec<u8>> {
     pairs.iter().map(|[high, low]| Some(digit(*high)? << 4 | digit(*low)?)).collect()
 }
 
+/// The role and the lifetime that a node certificate grants.
+pub(crate) struct Terms {
+    pub(crate) role: Role,
+    pub(crate) lifetime_s: u64,
+}
+
 /// The cluster's certificate authority.
 #[derive(Debug)]
 pub struct Authority {
@@ -205,12 +211,23 @@ impl Authority {
     pub fn create(cluster_id: &str, now: Timestamp) -> Result<Self, Error> {
         let wrong = unusable("new certificate authority");
         let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(&wrong)?;
-        let mut params = params(&format!("writ {cluster_id}"), now);
-        params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
-        params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
+        let params = ca_params(cluster_id, now);
         let private_key = Secret::new(key.serialize_der());
         let certificate = CertifiedIssuer::self_signed(params, key).map_err(&wrong)?.der().to_vec();
         Self::from_parts(&certificate, &private_key)
+    }
+
+    /// Creates the next CA, and the cross-certificate (DER) with which this CA vouches for it.
+    pub(crate) fn successor(
+        &self,
+        cluster_id: &str,
+        now: Timestamp,
+    ) -> Result<(Self, Vec<u8>), Error> {
+        let next = Self::create(cluster_id, now)?;
+        let mut params = ca_params(cluster_id, now);
+        params.use_authority_key_identifier_extension = true;
+        let link = params.signed_by(next.issuer.key(), &self.issuer);
+        Ok((next, link.map_err(unusable("cross-certificate"))?.der().to_vec()))
     }
 
     fn from_parts(certificate: &[u8], private_key: &Secret<Vec<u8>>) -> Result<Self, Error> {
@@ -232,8 +249,8 @@ impl Authority {
         Secret::new(self.issuer.key().serialize_der())
     }
 
-    /// Signs a node's certificate (DER) for the public key of a request (PKCS #10, DER). Names and
-    /// uses that the request asks for are not looked at.
+    /// Signs a 20-year node certificate (DER) for the public key of a request (PKCS #10, DER). The
+    /// CA ignores the names and uses in the request.
     ///
     /// # Errors
     /// When the request does not parse, is over [`CERTIFICATE_REQUEST_BYTES_MAX`], is not signed
@@ -245,20 +262,26 @@ impl Authority {
         cluster_id: &str,
         now: Timestamp,
     ) -> Result<Vec<u8>, Error> {
-        if request.len() > CERTIFICATE_REQUEST_BYTES_MAX {
-            let why = format!("it is longer than {CERTIFICATE_REQUEST_BYTES_MAX} bytes");
-            return Err(Error::Request { why });
-        }
-        let request = CertificateSigningRequestParams::from_der(&request.into())
-            .map_err(|error| Error::Request { why: error.to_string() })?;
-        if request.public_key.algorithm() != &PKCS_ECDSA_P256_SHA256 {
-            return Err(Error::Request { why: "its key is not of P-256".to_owned() });
-        }
+        let terms = Terms { role: Role::Replica, lifetime_s: LONG_LIFETIME_SECS };
+        self.issue(request, node, cluster_id, now, terms)
+    }
+
+    /// As [`Self::sign`], with a chosen role and lifetime.
+    pub(crate) fn issue(
+        &self,
+        request: &[u8],
+        node: u32,
+        cluster_id: &str,
+        now: Timestamp,
+        Terms { role, lifetime_s }: Terms,
+    ) -> Result<Vec<u8>, Error> {
+        let request = verified(request)?;
         let own_name = tls::node_name(node, cluster_id);
         let wrong = unusable("node's new certificate");
-        let names = [own_name.as_str(), tls::ANY_NODE, "localhost"].map(str::to_owned);
+        let mut names = [own_name.as_str(), tls::ANY_NODE, "localhost"].map(str::to_owned).to_vec();
+        names.extend((role == Role::Writer).then(|| tls::ANY_WRITER.to_owned()));
         let named = CertificateParams::new(names).map_err(&wrong)?;
-        let mut params = params(&own_name, now);
+        let mut params = params(&own_name, now, lifetime_s);
         params.subject_alt_names = named.subject_alt_names;
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         params.extended_key_usages =
@@ -269,8 +292,36 @@ impl Authority {
     }
 }
 
-/// What all certificates have: a name, a random serial number, a time.
-fn params(common_name: &str, now: Timestamp) -> CertificateParams {
+/// Returns the fingerprint of the key that signed a request.
+pub(crate) fn request_fingerprint(request: &[u8]) -> Result<Fingerprint, Error> {
+    Ok(Fingerprint::of_public_key(&verified(request)?.public_key.subject_public_key_info()))
+}
+
+/// Parses a signing request and verifies its signature.
+fn verified(request: &[u8]) -> Result<CertificateSigningRequestParams, Error> {
+    if request.len() > CERTIFICATE_REQUEST_BYTES_MAX {
+        let why = format!("it is longer than {CERTIFICATE_REQUEST_BYTES_MAX} bytes");
+        return Err(Error::Request { why });
+    }
+    let request = CertificateSigningRequestParams::from_der(&request.into())
+        .map_err(|error| Error::Request { why: error.to_string() })?;
+    if request.public_key.algorithm() != &PKCS_ECDSA_P256_SHA256 {
+        return Err(Error::Request { why: "its key is not of P-256".to_owned() });
+    }
+    Ok(request)
+}
+
+/// INVARIANT: all CAs of a cluster have one name. A CA from release 0.1.0 has a path length of 0,
+/// and only self-issued cross-certificates are exempt from it (RFC 5280, section 4.2.1.9).
+fn ca_params(cluster_id: &str, now: Timestamp) -> CertificateParams {
+    let mut params = params(&format!("writ {cluster_id}"), now, LONG_LIFETIME_SECS);
+    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
+    params
+}
+
+/// Returns the fields of every certificate: a name, a random serial number and a validity period.
+fn params(common_name: &str, now: Timestamp, lifetime_s: u64) -> CertificateParams {
     let mut params = CertificateParams::default();
     params.distinguished_name.remove(DnType::CommonName);
     params.distinguished_name.push(DnType::CommonName, common_name);
@@ -282,7 +333,7 @@ fn params(common_name: &str, now: Timestamp) -> CertificateParams {
     // Later times do not fit a certificate's date; no clock that shows them is right.
     let now_secs = now.secs().min(200 * YEAR_SECS);
     params.not_before = at(now_secs.saturating_sub(BACKDATED_SECS));
-    params.not_after = at(now_secs + VALID_YEARS * YEAR_SECS);
+    params.not_after = at(now_secs + lifetime_s);
     params
 }
 

@@ -150,9 +150,9 @@ pub struct LocalNode {
     pub is_newcomer: bool,
     /// Under which roster it was to be removed last: it may have promised to write no more.
     pub leaving: Option<u64>,
-    /// Its certificate and key.
+    /// Its key, and its certificate at start-up. `Cluster::tls` has the current certificate.
     pub identity: Identity,
-    /// The CA's certificate, PEM.
+    /// The trusted CA certificates at start-up, newest first, as PEM.
     pub ca_pem: String,
     /// The members when it joined: whom it believes until the control plane's state arrives.
     pub first_roster: Vec<v1::RosterEntry>,
@@ -254,8 +254,7 @@ impl LocalNode {
     pub fn save(&self, data_dir: &Path) -> Result<(), DataDirError> {
         let Self { identity, ca_pem, first_roster, .. } = self;
         write(data_dir, KEY_FILE, identity.key_pem.expose().as_bytes())?;
-        write(data_dir, CHAIN_FILE, identity.chain_pem.as_bytes())?;
-        write(data_dir, CA_FILE, ca_pem.as_bytes())?;
+        save_certificates(data_dir, &identity.chain_pem, ca_pem)?;
         let roster = v1::JoinReply { roster: first_roster.clone(), ..v1::JoinReply::default() };
         write(data_dir, ROSTER_FILE, &roster.encode_to_vec())?;
         if self.is_newcomer {
@@ -281,6 +280,17 @@ impl LocalNode {
             .map_err(|error| damaged(&data_dir.join(NODE_FILE), error.to_string()))?;
         write(data_dir, NODE_FILE, text.as_bytes())
     }
+}
+
+/// Writes the node's chain and its trusted CAs. A crash between the two is safe, because the new
+/// chain also verifies under the old CA.
+pub(crate) fn save_certificates(
+    data_dir: &Path,
+    chain_pem: &str,
+    ca_pem: &str,
+) -> Result<(), DataDirError> {
+    write(data_dir, CHAIN_FILE, chain_pem.as_bytes())?;
+    write(data_dir, CA_FILE, ca_pem.as_bytes())
 }
 
 /// The node serves: it is no newcomer when it starts again.

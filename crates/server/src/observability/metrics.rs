@@ -154,6 +154,10 @@ pub struct Metrics {
     pub raft_voters: Count,
     /// 1 while this node sees no leader that can commit.
     pub raft_stalled: Count,
+    /// The Unix time at which this node's certificate expires.
+    pub certificate_expiry: Count,
+    /// That certificate's lifetime in seconds.
+    pub certificate_lifetime: Count,
     /// Seconds of one group commit: from handing it to the store until it is synced.
     pub commit_seconds: Histogram,
     /// Transactions in one group commit.
@@ -230,6 +234,8 @@ impl Default for Metrics {
             raft_applied: Gauge::default(),
             raft_voters: Gauge::default(),
             raft_stalled: Gauge::default(),
+            certificate_expiry: Gauge::default(),
+            certificate_lifetime: Gauge::default(),
             commit_seconds: seconds(),
             commit_transactions: Histogram::new(exponential_buckets(1.0, 2.0, 12)),
             commit_bytes: Histogram::new(exponential_buckets(256.0, 4.0, 8)),
@@ -292,6 +298,8 @@ impl Metrics {
         add(r, "raft_applied_index", "Raft's last applied entry", &self.raft_applied);
         add(r, "raft_voters", "Nodes that vote", &self.raft_voters);
         add(r, "raft_stalled", "1: no leader can commit", &self.raft_stalled);
+        add(r, "certificate_lifetime_seconds", "Validity period", &self.certificate_lifetime);
+        add(r, "certificate_expiry_timestamp_seconds", "Expiry time", &self.certificate_expiry);
         add(r, "commit_seconds", "Time until a commit is synced", &self.commit_seconds);
         add(r, "commit_transactions", "Size of a group commit", &self.commit_transactions);
         add(r, "commit_bytes", "Bytes of a group commit", &self.commit_bytes);

@@ -40,6 +40,17 @@ fn one_peer_is_enough_to_show_lag_divergence_or_a_partition() {
 }
 
 #[test]
+fn a_renewing_certificate_is_graded_by_its_lifetime() {
+    let days = |days: u64| {
+        with_report(|report| {
+            let certificate = &mut report.reply.certificates[0];
+            (certificate.expires_ms, certificate.lifetime_ms) = (days * DAY_MS, 20 * DAY_MS);
+        })
+    };
+    assert_eq!([5, 2, 1].map(days), ["", "certificates Warning 3", "certificates Problem 3"]);
+}
+
+#[test]
 fn checks_that_cannot_run_are_warnings() {
     let unchecked = "members Warning 3, clocks Warning, disks Warning, certificates Warning, \
                      versions Warning";
@@ -95,7 +106,11 @@ fn healthy() -> Survey {
                 total_bytes: 8 << 30,
                 ..Default::default()
             }],
-            certificates: vec![CertificateReport { name: "node".into(), expires_ms: 99 * DAY_MS }],
+            certificates: vec![CertificateReport {
+                name: "node".into(),
+                expires_ms: 99 * DAY_MS,
+                lifetime_ms: 0,
+            }],
             voters: vec![1, 2, 3],
             ..Default::default()
         };

@@ -29,7 +29,7 @@ use crate::{
         control::{self, CommandError},
         membership::{drain, removal},
     },
-    crypto::server_certificate::ServerCertificate,
+    crypto::{chain::Lineage, server_certificate::ServerCertificate},
     runtime::{clock, random},
 };
 
@@ -113,7 +113,7 @@ impl Clusters {
             expires_ms: clock::wall().plus_ms(valid_ms).ms(),
         };
         self.propose(Command::CreateJoinToken(create)).await?;
-        let ca = self.guard.cluster.core.peek(|node| node.control().ca_certificate().to_vec());
+        let ca = self.guard.cluster.core.peek(|node| Lineage::of(node.control()).pinned().to_vec());
         let fingerprint = rpc::tls::certificate_hash(&ca.map_err(stopping)?);
         Ok(v1::CreateJoinTokenReply { token: format!("{TOKEN_PREFIX}{secret}.{fingerprint}") })
     }

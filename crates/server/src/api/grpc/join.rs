@@ -11,7 +11,7 @@
 use std::{sync::Arc, time::Duration};
 
 use model::Timestamp;
-use node::control::{ADDRESS_BYTES_MAX, REGION_BYTES_MAX, TokenHash};
+use node::control::{ADDRESS_BYTES_MAX, CERTIFICATES_LEVEL, REGION_BYTES_MAX, TokenHash};
 use rpc::v1::join_server::{Join, JoinServer};
 use tokio::sync::{Semaphore, SemaphorePermit, watch};
 use tonic::{Request, Response, Status};
@@ -27,11 +27,12 @@ use super::{
 };
 use crate::{
     cluster::{
+        certificates,
         control::{self, CommandError, Rules},
         discovery::Discovery,
         membership::replacement,
     },
-    crypto::pki::{self, Authority, CERTIFICATE_REQUEST_BYTES_MAX, KeyEncryptionKey},
+    crypto::pki::{self, CERTIFICATE_REQUEST_BYTES_MAX, KeyEncryptionKey},
     runtime::{clock, random},
 };
 
@@ -72,9 +73,7 @@ impl Joins {
 
     async fn admit(&self, request: v1::JoinRequest) -> Result<v1::JoinReply, Status> {
         let role = check_bounds(&request)?;
-        if self.kek.is_none() {
-            return Err(admits_nobody());
-        }
+        let kek = self.kek.as_ref().ok_or_else(admits_nobody)?;
         let ticket = self.ticket(&request, role).await?;
         let v1::JoinRequest {
             region,
@@ -86,13 +85,11 @@ impl Joins {
         } = request;
         let _permit = self.gate.pass(self.guard.cluster.control.watch(), &ticket).await?;
         let now = clock::wall();
-        let authority = self.authority()?;
+        let state = &self.guard.cluster.rules().0;
+        let authority = certificates::authority(state, kek)?;
         let cluster_id = &self.guard.cluster.local.cluster_id;
-        // Signed for no node yet: it tells whether the request is good, and the key's fingerprint.
-        let trial = authority.sign(&certificate_request, 0, cluster_id, now);
-        let fingerprint = trial.and_then(|certificate| pki::fingerprint(&certificate));
-        let fingerprint =
-            fingerprint.map_err(|error| Status::invalid_argument(error.to_string()))?;
+        let fingerprint = pki::request_fingerprint(&certificate_request)
+            .map_err(|error| Status::invalid_argument(error.to_string()))?;
         let entry = v1::RosterEntry {
             role: role.to_message().into(),
             region,
@@ -107,7 +104,13 @@ impl Joins {
         let added = control::propose(&self.guard.cluster.control, Command::AddNode(add)).await;
         let added = added.map_err(|error| add_status(&error))?;
         let added = added.ok_or_else(|| Status::internal("the cluster gave the node no number"))?;
-        let certificate = authority.sign(&certificate_request, added.node, cluster_id, now);
+        let lifetime_s = if state.feature_level() >= CERTIFICATES_LEVEL {
+            self.guard.cluster.certificate_lifetime_s
+        } else {
+            pki::LONG_LIFETIME_SECS
+        };
+        let terms = pki::Terms { role, lifetime_s };
+        let certificate = authority.issue(&certificate_request, added.node, cluster_id, now, terms);
         let certificate = certificate.map_err(|error| Status::internal(error.to_string()))?;
         tracing::info!(node = added.node, region = added.region, "a node joins");
         let roster = self.guard.cluster.core.peek(|node| {
@@ -119,6 +122,7 @@ impl Joins {
             node: added.node,
             certificate,
             ca_certificate: authority.certificate().to_vec(),
+            ca_history: state.ca_history().cloned(),
             roster: roster.map_err(stopping)?,
         })
     }
@@ -142,26 +146,6 @@ impl Joins {
         let create = v1::CreateJoinToken { hash: hash.to_vec(), role: request.role, expires_ms };
         let created = control::propose(&cluster.control, Command::CreateJoinToken(create)).await;
         created.map(|_| Ticket { hash, role }).map_err(|error| command_status(&error))
-    }
-
-    fn authority(&self) -> Result<Authority, Status> {
-        let kek = self.kek.as_ref();
-        let kek = kek.ok_or_else(admits_nobody)?;
-        let (certificate, key) = self
-            .guard
-            .cluster
-            .core
-            .peek(|node| {
-                let control = node.control();
-                (control.ca_certificate().to_vec(), control.ca_key().cloned())
-            })
-            .map_err(stopping)?;
-        let key = key.ok_or_else(|| Status::unavailable("this node has no cluster state yet"))?;
-        let opened = kek.open_authority(&self.guard.cluster.local.cluster_id, &certificate, &key);
-        opened.map_err(|error| {
-            tracing::error!(%error, "cannot open the certificate authority");
-            Status::internal("this node cannot open the cluster's certificate authority")
-        })
     }
 }
 

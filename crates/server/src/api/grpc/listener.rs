@@ -16,6 +16,7 @@ use std::{
 
 use identity::Caller;
 use rpc::{
+    node_tls::NodeTls,
     peer::fingerprint,
     shares::{Share, Shares},
     sigv4::AuthenticatedBy,
@@ -25,6 +26,7 @@ use tokio::{
     net::{TcpListener, TcpStream},
     sync::{OwnedSemaphorePermit, Semaphore},
 };
+use tokio_rustls::server::TlsStream;
 use tokio_stream::{Stream, StreamExt as _};
 use tonic::{
     Request, Status,
@@ -72,6 +74,31 @@ pub fn incoming(
         }
     });
     accepted.filter_map(Result::transpose)
+}
+
+/// Performs the TLS handshakes concurrently, and drops the connections that fail theirs.
+pub(super) fn secured(
+    incoming: impl Stream<Item = io::Result<Connection>>,
+    tls: NodeTls,
+) -> impl Stream<Item = io::Result<TlsStream<Connection>>> {
+    let (mut incoming, mut handshakes) = (Box::pin(incoming), tokio::task::JoinSet::new());
+    futures_util::stream::poll_fn(move |context| {
+        while let Poll::Ready(Some(ended)) = handshakes.poll_join_next(context) {
+            match ended.unwrap_or_else(|error| Err(io::Error::other(error))) {
+                Ok(stream) => return Poll::Ready(Some(Ok(stream))),
+                Err(error) => tracing::debug!(%error, "a TLS handshake failed"),
+            }
+        }
+        match std::task::ready!(incoming.as_mut().poll_next(context)) {
+            Some(Ok(connection)) => {
+                handshakes.spawn(tls.clone().accept(connection));
+                context.waker().wake_by_ref();
+                Poll::Pending
+            }
+            Some(Err(error)) => Poll::Ready(Some(Err(error))),
+            None => Poll::Ready(None),
+        }
+    })
 }
 
 /// A connection that counts while it lives.

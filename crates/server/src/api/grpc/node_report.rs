@@ -5,7 +5,11 @@ use std::{os::unix::fs::MetadataExt as _, path::Path};
 use tonic::Status;
 use wire::v1::{CertificateReport, DiskReport, GetNodeReportReply};
 
-use crate::{cluster::Cluster, crypto::server_certificate::ServerCertificate, runtime::clock};
+use crate::{
+    cluster::Cluster,
+    crypto::{chain::Validity, server_certificate::ServerCertificate},
+    runtime::clock,
+};
 
 pub(super) async fn build(
     cluster: &Cluster,
@@ -13,9 +17,12 @@ pub(super) async fn build(
 ) -> Result<GetNodeReportReply, Status> {
     let data_dir = cluster.data_dir.clone();
     let disks = tokio::task::spawn_blocking(move || disks(&data_dir)).await;
+    let own = cluster.tls().current();
+    let validity = Validity::of(&own.identity.chain_pem);
+    let lifetime_ms = if validity.is_short_lived() { validity.lifetime_s() * 1000 } else { 0 };
     let mut certificates = vec![
-        certificate("node", &cluster.local.identity.chain_pem),
-        certificate("CA", &cluster.local.ca_pem),
+        CertificateReport { lifetime_ms, ..certificate("node", &own.identity.chain_pem) },
+        certificate("CA", &own.ca_pem),
     ];
     certificates.extend(tls.map(|tls| certificate("TLS", &tls.pem())));
     Ok(GetNodeReportReply {
@@ -53,7 +60,11 @@ fn disk(name: &str, path: &Path) -> DiskReport {
 
 /// Reports on the first certificate in `pem`.
 fn certificate(name: &str, pem: &str) -> CertificateReport {
-    CertificateReport { name: name.to_owned(), expires_ms: expires_ms(pem).unwrap_or_default() }
+    CertificateReport {
+        name: name.to_owned(),
+        expires_ms: expires_ms(pem).unwrap_or_default(),
+        lifetime_ms: 0,
+    }
 }
 
 fn expires_ms(pem: &str) -> Option<u64> {

@@ -83,7 +83,8 @@ pub(crate) async fn serve(
     let valid = "the build generated the descriptors";
     let (current, older) =
         (reflection().build_v1().expect(valid), reflection().build_v1alpha().expect(valid));
-    let router = rpc::tls::server(&cluster.local.identity, &cluster.local.ca_pem)?
+    let certificates = super::certificates::Service { guard: own(), kek: kek.clone() };
+    let router = rpc::tls::transport()
         .layer(crate::observability::traces::grpc_layer())
         .layer(VerifyLayer::new(authenticator))
         .add_service(known(cluster.control.service(peers)))
@@ -93,6 +94,8 @@ pub(crate) async fn serve(
         .add_service(health.max_decoding_message_size(PUBLIC_BYTES_MAX))
         .add_service(current.max_decoding_message_size(PUBLIC_BYTES_MAX))
         .add_service(older.max_decoding_message_size(PUBLIC_BYTES_MAX))
+        .add_service(known(certificates.for_operators()))
+        .add_service(certificates.for_nodes())
         .add_service(Joins::server(own(), kek, discovery.clone()))
         .add_service(super::discovery::server(discovery))
         .add_service(known(AuthorizationServer::new(Authorizations::new(own(), checks))))
@@ -108,6 +111,7 @@ pub(crate) async fn serve(
         cluster.core.metrics().connections.get_or_create_owned(&Listener { listener: "grpc" });
     let incoming =
         listener::incoming(listener, connections_max, per_address(connections_max), open);
+    let incoming = listener::secured(incoming, cluster.tls().clone());
 
     let mut until = stop.clone();
     let served = router.serve_with_incoming_shutdown(incoming, async move {

@@ -39,7 +39,12 @@ use openraft::{
     Config, ServerState, SnapshotPolicy, StorageHelper,
     error::{ClientWriteError, Fatal, InitializeError, RaftError},
 };
-use rpc::{client, tls::Identity, v1::raft_server::RaftServer};
+use rpc::{
+    client,
+    node_tls::{Credentials, NodeTls},
+    tls::Identity,
+    v1::raft_server::RaftServer,
+};
 use store::StoreHandle;
 use thiserror::Error;
 use tokio::{
@@ -107,6 +112,9 @@ pub enum StartError {
     /// The store's log, vote or snapshot cannot be read.
     #[error("the control plane's log cannot be read: {0}")]
     Store(#[from] io::Error),
+    /// The node's certificate, its key or the CA certificate is unusable.
+    #[error("cannot use `node.pem`, `node.key` and `ca.pem`: {0}")]
+    Tls(#[from] rustls::Error),
     /// openraft refuses what it found, or its configuration.
     #[error("the control plane does not start: {0}")]
     Raft(String),
@@ -220,6 +228,7 @@ impl<M: ControlMachine> ControlPlane<M> {
         let voters: Vec<RaftId> = known.effective().voter_ids().collect();
         let config = config(&cluster_id, timing, rank(me, &voters))?;
         let ca_pem = crate::crypto::pki::to_pem(&ca_certificate);
+        let tls = NodeTls::new(Credentials::new(identity, ca_pem)?);
         let roster = state.clone();
         let addresses = Arc::new(move |id| {
             let members = roster.borrow().members();
@@ -229,8 +238,7 @@ impl<M: ControlMachine> ControlPlane<M> {
         let roles = state.clone();
         let is_replica = Arc::new(move |id| roles.borrow().is_replica(self::node(id)));
         let (timeout, clients) = (timing.call_timeout(), Arc::default());
-        let network =
-            Network { me, cluster_id, ca_pem, identity, addresses, is_replica, timeout, clients };
+        let network = Network { me, cluster_id, tls, addresses, is_replica, timeout, clients };
         let raft = Raft::new(me, Arc::new(config), network.clone(), log, machine).await;
         let raft = raft.map_err(|error| StartError::Raft(error.to_string()))?;
         let (stop, stopped) = watch::channel(false);
@@ -429,6 +437,11 @@ impl<M: ControlMachine> ControlPlane<M> {
         let (now, limit) = (Instant::now().into(), Duration::from_millis(self.unheard_ms_max));
         self.metrics().leader.is_none()
             || !self.local.leads() && self.local.progress.is_stalled(now, limit)
+    }
+
+    /// Returns the credentials with which this node connects to others.
+    pub fn tls(&self) -> &NodeTls {
+        &self.network.tls
     }
 
     /// Returns the time limit of a call to another node, including a new connection.

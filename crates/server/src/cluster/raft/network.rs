@@ -26,7 +26,7 @@ use openraft::{
 use rpc::{
     MESSAGE_BYTES_MAX,
     client::{self, ConnectError, ServerName, Target, Trust},
-    tls::Identity,
+    node_tls::NodeTls,
     v1::raft_client::RaftClient,
 };
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -57,8 +57,7 @@ pub(crate) type Addresses = Arc<dyn Fn(RaftId) -> Option<String> + Send + Sync>;
 pub(crate) struct Network {
     pub(crate) me: RaftId,
     pub(crate) cluster_id: String,
-    pub(crate) ca_pem: String,
-    pub(crate) identity: Identity,
+    pub(crate) tls: NodeTls,
     pub(crate) addresses: Addresses,
     pub(crate) is_replica: Arc<dyn Fn(RaftId) -> bool + Send + Sync>,
     /// The time limit of a call, including a new connection.
@@ -91,9 +90,9 @@ impl Network {
         let node = u32::try_from(node).unwrap_or_default();
         Target {
             address,
-            trust: Trust::Ca(self.ca_pem.clone()),
+            trust: Trust::Member(self.tls.clone()),
             name: ServerName::Node { node, cluster_id: self.cluster_id.clone() },
-            identity: Some(self.identity.clone()),
+            identity: None,
         }
     }
 }

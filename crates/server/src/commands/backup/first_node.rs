@@ -28,7 +28,7 @@ use crate::{
         control::Rules,
         raft::offline,
     },
-    config::Role,
+    config::{self, Role},
     crypto::pki::{self, Authority, KeyEncryptionKey, NodeKey},
     engine::data_dir::{self, LocalNode, NODE_FILE, io_error},
     runtime::{clock, random},
@@ -109,7 +109,9 @@ fn enroll(
     let (data, now) = (identity.state().summary(), clock::wall());
     let (node, cluster_id) = (control.restored_node(&data)?.0, control.cluster_id().to_owned());
     let (authority, key) = (Authority::create(&cluster_id, now)?, NodeKey::create()?);
-    let certificate = authority.sign(&key.request()?, node, &cluster_id, now)?;
+    let lifetime_s = config::Cluster::default().certificate_lifetime_s;
+    let terms = pki::Terms { role: node::Role::Writer, lifetime_s };
+    let certificate = authority.issue(&key.request()?, node, &cluster_id, now, terms)?;
     let replacement = Replacement {
         ca_certificate: authority.certificate().to_vec(),
         ca_key: kek.seal_authority(&cluster_id, &authority),

@@ -46,7 +46,7 @@ pub(super) fn open(paths: &[PathBuf]) -> Result<Vec<Survivor>, Error> {
             return Err(unusable(path, RestoreError::FeatureLevel(local.feature_level)));
         }
         // A restored cluster keeps its id, so only the CA tells it from the original.
-        if let Some(other) = survivors.iter().find(|other| other.local.ca_pem != local.ca_pem) {
+        if let Some(other) = survivors.iter().find(|other| !share_a_ca(&other.local, &local)) {
             let reason = format!("it is from a different cluster than `{}`", other.path.display());
             return Err(unusable(path, reason));
         }
@@ -87,6 +87,12 @@ pub(super) async fn merge(survivors: &[Survivor], kek: &KeyEncryptionKey) -> Res
         }
     }
     Ok(Saved { control, identity })
+}
+
+/// A node's chain includes the previous CA, so nodes on both sides of a rotation match.
+fn share_a_ca(one: &LocalNode, other: &LocalNode) -> bool {
+    let pem = |node: &LocalNode| format!("{}{}", node.ca_pem, node.identity.chain_pem);
+    rpc::node_tls::share_a_certificate(&pem(one), &pem(other))
 }
 
 async fn newest_control(survivors: &[Survivor]) -> Result<ControlState, Error> {

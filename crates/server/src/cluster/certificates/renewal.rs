@@ -1,0 +1,263 @@
+//! Keeps this node's certificate and its trusted CAs current.
+//!
+//! **Invariants.** Trust only moves forwards: neither a lagging writer nor a replay of Raft's log
+//! brings back an earlier CA. The node verifies a certificate before it uses it.
+
+use std::{sync::Arc, time::Duration};
+
+use node::{Input, Node, NodeState, Role, RosterEntry, control::CERTIFICATES_LEVEL};
+use rpc::{
+    client::{Target, Trust, connect},
+    node_tls::{Credentials, certificates},
+    tls::{Identity, node_name},
+    v1::renewal_client::RenewalClient,
+};
+use thiserror::Error;
+use tokio::{
+    task::JoinSet,
+    time::{Instant, sleep, timeout},
+};
+use tonic::Status;
+use wire::v1;
+
+use crate::{
+    cluster::{Cluster, discovery::Discovery, writer_client::reason},
+    crypto::{
+        chain::{Lineage, Validity, is_issued_by, same_key},
+        pki::{self, KeyEncryptionKey, NodeKey},
+    },
+    engine::data_dir,
+    runtime::{clock, shutdown::Stop},
+};
+
+const CHECK_EVERY: Duration = Duration::from_secs(1);
+/// The longest pause between two attempts, and the interval between lockout probes.
+const PAUSE_MAX: Duration = Duration::from_secs(10);
+/// A node renews when this part of the lifetime is left, so that it outlasts a long partition.
+const RENEW_AT_PERCENT: u64 = 66;
+/// The same while a rotation is delayed. A delay is at most a third of the lifetime.
+const DELAYED_RENEW_AT_PERCENT: u64 = 30;
+
+#[derive(Debug, Error)]
+enum Error {
+    #[error(transparent)]
+    Key(#[from] pki::Error),
+    #[error("{}", reason(.0))]
+    Refused(#[from] Status),
+    #[error("the new certificate is unusable (check the clocks): {0}")]
+    Unusable(#[from] rustls::Error),
+    #[error("no writer issued one: {}", .0.join("; "))]
+    NoIssuer(Vec<String>),
+}
+
+/// The only task that changes this node's credentials.
+pub(crate) struct Renewer {
+    cluster: Arc<Cluster>,
+    kek: Option<Arc<KeyEncryptionKey>>,
+    discovery: Option<Arc<Discovery>>,
+}
+
+impl Renewer {
+    /// Lets a writer replace an expired certificate before its listeners start.
+    pub(crate) async fn start(
+        cluster: &Arc<Cluster>,
+        kek: Option<Arc<KeyEncryptionKey>>,
+        discovery: Option<Arc<Discovery>>,
+    ) -> Self {
+        let this = Self { cluster: cluster.clone(), kek, discovery };
+        this.follow_control_state();
+        if this.is_due() {
+            let _retried_by_run = this.renew_locally();
+        }
+        this.publish().await;
+        this
+    }
+
+    pub(crate) async fn run(self, mut stop: Stop) {
+        let (mut pause, mut probe_at) = (CHECK_EVERY, Instant::now() + 2 * CHECK_EVERY);
+        let work = async {
+            while self.cluster.core.fences().borrow().is_none() {
+                self.follow_control_state();
+                if self.is_due() {
+                    if let Err(error) = self.renew().await {
+                        tracing::warn!(%error, "cannot renew the node certificate");
+                    }
+                } else if Instant::now() >= probe_at {
+                    self.probe().await;
+                    probe_at = Instant::now() + PAUSE_MAX;
+                }
+                let is_settled = self.publish().await && !self.is_due();
+                pause = if is_settled { CHECK_EVERY } else { PAUSE_MAX.min(2 * pause) };
+                sleep(pause).await;
+            }
+            std::future::pending().await
+        };
+        tokio::select! {
+            () = stop.stopped() => {}
+            () = work => {}
+        }
+    }
+
+    /// Adopts the control state's trusted CAs, unless that state is older than this node's trust.
+    fn follow_control_state(&self) {
+        let (rules, own) = (self.cluster.rules(), self.cluster.tls().current());
+        let (lineage, newest) = (Lineage::of(&rules.0), newest_ca(&own));
+        let ca_pem = next_ca_pem(&own, lineage);
+        if ca_pem == own.ca_pem || !lineage.issuers().any(|ca| same_key(ca, &newest)) {
+            return;
+        }
+        match Credentials::new(own.identity.clone(), ca_pem) {
+            Ok(credentials) => self.cluster.tls().replace(credentials),
+            Err(error) => tracing::error!(%error, "the cluster's CA certificate is unusable"),
+        }
+    }
+
+    fn is_due(&self) -> bool {
+        let (rules, own, now) = (self.cluster.rules(), self.cluster.tls().current(), clock::wall());
+        let validity = Validity::of(&own.identity.chain_pem);
+        if rules.0.ca_history().is_some_and(|history| now.ms() < history.reissue_ms) {
+            return validity.percent_left(now) <= DELAYED_RENEW_AT_PERCENT;
+        }
+        validity.percent_left(now) <= RENEW_AT_PERCENT
+            || !is_issued_by(&own.identity.chain_pem, &newest_ca(&own))
+            || (!validity.is_short_lived() && rules.0.feature_level() >= CERTIFICATES_LEVEL)
+    }
+
+    async fn renew(&self) -> Result<(), Error> {
+        if self.renew_locally().is_ok() {
+            return Ok(());
+        }
+        self.ask(self.writers(), |_| true).await
+    }
+
+    fn renew_locally(&self) -> Result<(), Error> {
+        let kek = self.kek.as_ref().ok_or(Error::NoIssuer(Vec::new()))?;
+        self.install(&super::issue(&self.cluster, kek, &self.request()?)?)
+    }
+
+    /// Asks the writers that are out of contact whether they have retired this node's CA. They
+    /// would then refuse this node's handshakes, so the news cannot arrive through Raft.
+    async fn probe(&self) {
+        let Cluster { core, control, .. } = &*self.cluster;
+        let mut writers = self.writers();
+        if !control.is_stalled() {
+            let members = core.peek(|node: &Node| node.status(core.now())).unwrap_or_default();
+            for member in members.iter().filter(|member| member.connected) {
+                writers.retain(|writer| writer.node != member.entry.node);
+            }
+        }
+        let own = self.cluster.tls().current();
+        let is_locked_out = |reply: &v1::RenewReply| {
+            !lineage(reply).trusted().any(|ca| is_issued_by(&own.identity.chain_pem, ca))
+        };
+        let _usually_no_news = self.ask(writers, is_locked_out).await;
+    }
+
+    /// Asks the writers at once, and installs the first usable certificate that `is_wanted`.
+    async fn ask(
+        &self,
+        writers: Vec<RosterEntry>,
+        is_wanted: impl Fn(&v1::RenewReply) -> bool,
+    ) -> Result<(), Error> {
+        let (mut calls, mut failures) = (JoinSet::new(), Vec::new());
+        for RosterEntry { node, grpc_address, .. } in writers {
+            // The writer would refuse an expired client certificate, so this node shows none.
+            let trust = Trust::Ca(self.cluster.tls().current().ca_pem.clone());
+            let target =
+                Target { trust, identity: None, ..self.cluster.target(node, grpc_address) };
+            let call = timeout(self.cluster.control.call_timeout(), call(target, self.request()?));
+            let late = |_| Err(Status::deadline_exceeded("no answer in time"));
+            calls.spawn(async move { (node, call.await.unwrap_or_else(late)) });
+        }
+        while let Some(Ok((writer, reply))) = calls.join_next().await {
+            let installed = match reply {
+                Ok(reply) if reply.removed => {
+                    let _stopping = self.cluster.core.input(Input::Removed { by: writer }).await;
+                    Err(Status::permission_denied("this node was removed").into())
+                }
+                Ok(reply) if is_wanted(&reply) => self.install(&reply),
+                Ok(_) => continue,
+                Err(status) => Err(status.into()),
+            };
+            match installed {
+                Ok(()) => return Ok(()),
+                Err(error) => failures.push(format!("node {writer}: {error}")),
+            }
+        }
+        Err(Error::NoIssuer(failures))
+    }
+
+    /// Returns the other writers, including those that this node knows only from its join.
+    fn writers(&self) -> Vec<RosterEntry> {
+        let (rules, local) = (self.cluster.rules(), &self.cluster.local);
+        let at_join = local.first_roster.iter().filter_map(RosterEntry::from_message);
+        let members = at_join.filter(|entry| rules.0.node(entry.node).is_none());
+        let members = members.chain(rules.0.present().cloned());
+        members
+            .filter(|entry| entry.role == Role::Writer && entry.state != NodeState::Removed)
+            .filter(|entry| entry.node.0 != local.node)
+            .collect()
+    }
+
+    fn request(&self) -> Result<Vec<u8>, pki::Error> {
+        NodeKey::from_pem(&self.cluster.local.identity.key_pem)?.request()
+    }
+
+    fn install(&self, reply: &v1::RenewReply) -> Result<(), Error> {
+        let (own, lineage) = (self.cluster.tls().current(), lineage(reply));
+        let chain_pem = lineage.chain_pem(&reply.certificate);
+        let identity = Identity { chain_pem, ..own.identity.clone() };
+        let renewed = Credentials::new(identity, next_ca_pem(&own, lineage))?;
+        let name = node_name(self.cluster.local.node, &self.cluster.local.cluster_id);
+        // INVARIANT: only this node's newest CA and its successors pass the first check.
+        renewed.verify(&pki::to_pem(&newest_ca(&own)), &name)?;
+        renewed.verify(&pki::to_pem(lineage.current), &name)?;
+        self.cluster.tls().replace(renewed);
+        tracing::info!("renewed the node certificate");
+        Ok(())
+    }
+
+    /// Updates the metrics, discovery and the files. Returns false if the files need another try.
+    async fn publish(&self) -> bool {
+        let (own, metrics) = (self.cluster.tls().current(), self.cluster.core.metrics());
+        let validity = Validity::of(&own.identity.chain_pem);
+        metrics.certificate_expiry.set(validity.expires_s);
+        metrics.certificate_lifetime.set(validity.lifetime_s());
+        if let Some((discovery, ca)) = self.discovery.as_ref().zip(certificates(&own.ca_pem).pop())
+        {
+            discovery.set_member(&ca);
+        }
+        if Arc::ptr_eq(&own, &self.cluster.saved_credentials.borrow()) {
+            return true;
+        }
+        let (directory, new) = (self.cluster.data_dir.clone(), own.clone());
+        let save = move || {
+            data_dir::save_certificates(&directory, &new.identity.chain_pem, &new.ca_pem)
+                .inspect_err(|error| tracing::warn!(%error, "cannot save the node certificate"))
+        };
+        let is_saved = matches!(tokio::task::spawn_blocking(save).await, Ok(Ok(())));
+        if is_saved {
+            self.cluster.saved_credentials.send_replace(own);
+        }
+        is_saved
+    }
+}
+
+async fn call(target: Target, certificate_request: Vec<u8>) -> Result<v1::RenewReply, Status> {
+    let channel = connect(&target).await.map_err(|error| Status::unavailable(error.to_string()))?;
+    let reply = RenewalClient::new(channel).renew(v1::RenewRequest { certificate_request }).await?;
+    Ok(reply.into_inner())
+}
+
+fn lineage(reply: &v1::RenewReply) -> Lineage<'_> {
+    Lineage { current: &reply.ca_certificate, history: reply.ca_history.as_ref() }
+}
+
+fn newest_ca(own: &Credentials) -> Vec<u8> {
+    certificates(&own.ca_pem).first().map(|ca| ca.to_vec()).unwrap_or_default()
+}
+
+/// Returns the CAs to trust. A retirement stands, even if `lineage` predates it.
+fn next_ca_pem(own: &Credentials, lineage: Lineage<'_>) -> String {
+    if own.ca_pem == pki::to_pem(lineage.current) { own.ca_pem.clone() } else { lineage.ca_pem() }
+}
