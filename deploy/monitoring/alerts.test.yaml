@@ -292,6 +292,22 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'writ_certificate_expiry_timestamp_seconds{job="writ-bad",instance="a"}', values: 2400x40}
+      - {series: 'writ_certificate_lifetime_seconds{job="writ-bad",instance="a"}', values: 2400x40}
+      - {series: 'writ_certificate_expiry_timestamp_seconds{job="writ-good",instance="a"}', values: 2400+60x40}
+      - {series: 'writ_certificate_lifetime_seconds{job="writ-good",instance="a"}', values: 2400x40}
+    alert_rule_test:
+      - {alertname: WritCertificateExpiring, eval_time: 35m}
+      - alertname: WritCertificateExpiring
+        eval_time: 36m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: writ-bad, instance: a}
+            exp_annotations:
+              summary: A node has not renewed its certificate.
+              runbook: deploy/monitoring/runbook.md#writcertificateexpiring
+
+  - interval: 1m
+    input_series:
       - {series: 'writ_backup_failures_total{job="writ-bad",instance="a"}', values: 0x4 1x35}
       - {series: 'writ_backup_failures_total{job="writ-good",instance="a"}', values: 3x40}
     alert_rule_test:

@@ -164,6 +164,14 @@ groups:
           summary: A listener is near its limit of 4,096 connections.
           runbook: deploy/monitoring/runbook.md#writconnectionshigh
 
+      - alert: WritCertificateExpiring
+        expr: (writ_certificate_expiry_timestamp_seconds > 0) - time() < writ_certificate_lifetime_seconds / 4
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A node has not renewed its certificate.
+          runbook: deploy/monitoring/runbook.md#writcertificateexpiring
+
       - alert: WritBackupFailing
         expr: increase(writ_backup_failures_total[1h]) > 0
         labels: {severity: warning}

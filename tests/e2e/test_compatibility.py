@@ -6,12 +6,14 @@ The data tests of one release share a cluster. The tests that write come last.
 import json
 import subprocess
 import time
+from pathlib import Path
 
 import interface
 import pytest
 import released
 import totp
-from conftest import ROOT, WRITERS, token_of
+from certificates import assert_clients_accept
+from conftest import ROOT, WRITERS, eventually, token_of
 from test_mfa import refusal
 
 
@@ -78,6 +80,17 @@ def test_a_released_conflict_stays_open_until_it_is_resolved(upgraded, expected)
     upgraded.wait("--token", token.strip())
     for number in upgraded.numbers():
         assert released.conflicts(upgraded, number) == []
+
+
+def test_released_certificates_become_short_lived_and_their_ca_rotates(upgraded):
+    def lifetimes():
+        return {upgraded.metric(n, "writ_certificate_lifetime_seconds") for n in upgraded.numbers()}
+
+    eventually(lambda: lifetimes() == {7 * 86_400}, 60, "short-lived certificates")
+    ca = (Path(upgraded.node(1).data_dir) / "ca.pem").read_text()
+    interface.output_of(upgraded, "keys", "rotate", "ca")
+    for number in upgraded.numbers():
+        assert_clients_accept(upgraded.grpc(number), ca)
 
 
 def test_new_writes_on_released_data_reach_every_node_and_survive_a_restart(upgraded):

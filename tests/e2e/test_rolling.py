@@ -23,6 +23,7 @@ from sign_in import Client, add_user
 RELEASED = os.environ.get("WRIT_RELEASED_BIN")
 # Each running node completes this many rounds of load between two steps of the upgrade.
 ROUNDS_PER_STEP = 20
+LIFETIME = "writ_certificate_lifetime_seconds"
 
 pytestmark = pytest.mark.skipif(not RELEASED, reason="tests/soak rolling builds the release")
 
@@ -59,6 +60,8 @@ def test_a_rolling_upgrade_under_load_loses_nothing(collector, cluster, monkeypa
             load.advance()
         if number != cluster.numbers()[-1]:
             assert Client(cluster).sign_in("ada").status_code == 503
+            assert cluster.metric(number, LIFETIME) > 365 * 86_400
+            assert "upgrade every node" in cluster.writ("keys", "rotate", "ca").stderr
         # Nodes compare digests only at equal version vectors, so the load pauses here.
         cluster.wait("--timeout", "60s")
         cluster.assert_equal_digests()
@@ -71,6 +74,8 @@ def test_a_rolling_upgrade_under_load_loses_nothing(collector, cluster, monkeypa
             assert sts.get_caller_identity()["Arn"].endswith("/before")
     eventually(lambda: Client(cluster).sign_in("ada").status_code == 303, START_SECONDS)
     eventually(lambda: collector.named("apply"), START_SECONDS, "traced transactions")
+    for number in cluster.numbers():
+        eventually(lambda n=number: cluster.metric(n, LIFETIME) == 7 * 86_400, START_SECONDS)
     print(f"every node has all {len(load.kept)} users and {len(load.deleted)} deletions")
 
 
