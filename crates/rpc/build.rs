@@ -14,6 +14,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "api",
         "conflicts",
         "access",
+        "instances",
         "backup",
         "api_keys",
         "console",

@@ -13,6 +13,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "api",
         "conflicts",
         "access",
+        "instances",
         "backup",
         "api_keys",
         "console",
@@ -34,6 +35,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         ".writ.v1.DeriveSigningKeyRequest",
         ".writ.v1.JoinRequest",
         ".writ.v1.KeyRing",
+        ".writ.v1.RegisterInstanceReply",
         ".writ.v1.SessionClaims",
         ".writ.v1.SignedHttpRequest",
     ]);

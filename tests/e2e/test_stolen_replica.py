@@ -30,6 +30,7 @@ OPEN = {
 REFUSED = {
     "Access": "WhoCan WhatCan CompareAccess",
     "ApiKeys": "CreateApiKey ListApiKeys RevokeApiKey",
+    "Instances": "RegisterInstance ListInstances RevokeInstance",
     "Authorization": "Check BatchCheck StreamCheck",
     "Backup": "CreateBackup",
     "Certificates": "GetCertificateStatus RotateCa RetireCa",
@@ -47,6 +48,8 @@ REQUESTS = {
     "Access/CompareAccess": {"group": {"group": "arn:aws:iam::123456789012:group/any"}},
     "ApiKeys/CreateApiKey": {"user": "any"},
     "ApiKeys/RevokeApiKey": {"user": "any", "id": "APIK" + "A" * 17},
+    "Instances/RegisterInstance": {"name": "any", "instance_profile": "any"},
+    "Instances/RevokeInstance": {"name": "any"},
     "Conflicts/ShowConflict": {"id": "0" * 20},
     "Conflicts/ResolveConflict": {"id": "0" * 20, "choice": "1"},
     "Console/CreateRootLink": {"account_id": "123456789012"},

@@ -18,7 +18,7 @@ use crate::{
     ApiError, Service,
     authz::simulate,
     credentials::{
-        access_key, login_profile, mfa_device, password_policy, server_certificate,
+        access_key, instance, login_profile, mfa_device, password_policy, server_certificate,
         service_credential, signing_certificate, ssh_public_key,
     },
     iam::{
@@ -44,6 +44,8 @@ pub enum Call {
     Query(Query),
     /// What nobody signs: an identity provider says for whom it is.
     Federated(Federated),
+    /// An instance's request for a session, signed with its own key.
+    Instance(Box<instance::InstanceProof>),
 }
 
 /// A call of whom an identity provider vouches for.
@@ -138,10 +140,18 @@ pub(crate) fn actions(service: Service) -> impl Iterator<Item = &'static Action>
     tables.iter().copied().flatten()
 }
 
+/// Finds one of AWS's actions, or one of Writ's extensions.
+fn find(service: Service, name: &str) -> Option<&'static Action> {
+    const EXTENSIONS: &[(Service, &[Action])] =
+        &[(Service::Iam, instance::ACTIONS), (Service::Sts, instance::STS_ACTIONS)];
+    let extensions = EXTENSIONS.iter().filter(|(of, _)| *of == service).flat_map(|(_, all)| *all);
+    actions(service).chain(extensions).find(|action| action.name == name)
+}
+
 /// AWS's name of the action that a form asks a service for, if the service has it.
 pub fn action(service: Service, form: &Form) -> Option<&'static str> {
     let name = form.action().ok()?;
-    actions(service).find(|action| action.name == name).map(|action| action.name)
+    find(service, name).map(|action| action.name)
 }
 
 /// Reads a request to a service.
@@ -154,7 +164,7 @@ pub fn parse(service: Service, form: &Form) -> Result<Call, ApiError> {
     if form.version() != service.version() {
         return Err(form.unknown_action());
     }
-    let action = actions(service).find(|action| action.name == name);
+    let action = find(service, name);
     let action = action.ok_or_else(|| form.unknown_action())?;
     (action.read)(form.params())
 }
@@ -230,6 +240,9 @@ fn write(xml: &mut Xml, reply: &Reply) {
         Reply::ListInstanceProfiles(profiles) | Reply::ListInstanceProfilesForRole(profiles) => {
             instance_profile::write_listed(xml, profiles);
         }
+        Reply::RegisterInstance(new) => instance::write_new(xml, new),
+        Reply::ListInstances(instances) => listing(xml, "Instances", instances, instance::write),
+        Reply::InstanceSession(session) => instance::write_session(xml, session),
         Reply::CreatePolicy(policy) => policy::write_created(xml, policy),
         Reply::GetPolicy(policy) => policy::write_got(xml, policy),
         Reply::ListPolicies(policies) => policy::write_listed(xml, policies),
@@ -469,6 +482,7 @@ pub(crate) mod testing {
         let read_as = match &call {
             Call::Command(command) => command.action(),
             Call::Query(query) => query.action(),
+            Call::Instance(proof) => proof.request.action(),
             Call::Federated(Federated::WebIdentity(_)) => "AssumeRoleWithWebIdentity",
             Call::Federated(Federated::Saml(_)) => "AssumeRoleWithSAML",
         };

@@ -26,6 +26,7 @@ pub mod sigv4;
 mod sts;
 
 pub use call::{Call, Federated, action, parse, render, render_json};
+pub use credentials::instance::InstanceProof;
 pub use error::{ApiError, Fault};
 pub use refusal::error_of;
 pub use service::Service;

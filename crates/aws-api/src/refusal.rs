@@ -76,6 +76,7 @@ pub fn error_of(error: &Error) -> ApiError {
         Error::Token(refusal) => token_refusal(refusal),
         Error::Assertion(refusal) => assertion_refusal(*refusal),
         Error::NotTrusted { action } => not_trusted(action),
+        Error::Instance(refusal) => crate::credentials::instance::refusal(*refusal),
         Error::Outbound(refusal) => outbound_refusal(*refusal),
         Error::RoleTemplate(refusal) => role_template::refusal(refusal),
         Error::AccountProperty(fault) => account_property::refusal(fault),
@@ -281,6 +282,7 @@ fn already_exists(noun: EntityType, name: &str) -> String {
         EntityType::User => "User",
         EntityType::Group => "Group",
         EntityType::Role => "Role",
+        EntityType::Instance => "Instance",
         EntityType::InstanceProfile => return format!("Instance Profile {name} already exists."),
         EntityType::ServerCertificate => {
             return format!("The Server Certificate with name {name} already exists.");
@@ -340,6 +342,7 @@ fn no_such(noun: EntityType, name: &str) -> String {
         | EntityType::UserPolicy
         | EntityType::GroupPolicy
         | EntityType::RolePolicy
+        | EntityType::Instance
         | EntityType::AccountAlias => format!("The {noun} with name {name} cannot be found."),
         EntityType::InstanceProfile => format!("Instance Profile {name} cannot be found."),
         EntityType::InstanceProfileRole => {
@@ -440,6 +443,7 @@ fn over_quota(quota: Quota, max: usize) -> ApiError {
         Quota::UsersPerAccount => "UsersPerAccount",
         Quota::GroupsPerAccount => "GroupsPerAccount",
         Quota::RolesPerAccount => "RolesPerAccount",
+        Quota::InstancesPerAccount => "InstancesPerAccount",
         Quota::InstanceProfilesPerAccount => "InstanceProfilesPerAccount",
         Quota::ServerCertificatesPerAccount => "ServerCertificatesPerAccount",
         Quota::OidcProvidersPerAccount => "OpenIdConnectProvidersPerAccount",

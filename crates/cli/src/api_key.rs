@@ -104,7 +104,7 @@ pub(crate) async fn run(
 }
 
 /// Waits until every node has the change, and prints a warning if that is not confirmed.
-async fn propagate(
+pub(crate) async fn propagate(
     token: String,
     common: Common,
     environment: &Environment,

@@ -35,6 +35,9 @@ pub enum Command {
     /// Inspect and resolve conflicts between concurrent changes.
     #[command(subcommand)]
     Conflicts(Conflicts),
+    /// Register, list and revoke the machines that get role credentials through `writ agent`.
+    #[command(subcommand)]
+    Instance(crate::instance::Command),
     /// Create, list and revoke the bearer keys that services use to call Writ.
     #[command(subcommand)]
     ApiKey(crate::api_key::Command),

@@ -21,6 +21,7 @@ mod doctor;
 mod duration;
 mod environment;
 mod exit;
+mod instance;
 mod node;
 mod policy;
 mod session;
@@ -78,6 +79,7 @@ pub async fn run(
         Command::Policy(command) => policy::run(command, output),
         Command::Access(command) => access::run(command, environment, output).await,
         Command::Conflicts(command) => conflicts::run(command, environment, output).await,
+        Command::Instance(command) => instance::run(command, environment, output).await,
         Command::ApiKey(command) => api_key::run(command, environment, output).await,
         Command::Token(command) => admin::token(command, environment, output).await,
         Command::Account(command) => admin::account(command, environment, output).await,

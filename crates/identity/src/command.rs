@@ -15,8 +15,8 @@ use crate::{
     authz::{authorization_message, simulate},
     console,
     credentials::{
-        access_key, login_profile, mfa_device as mfa, password_policy, server_certificate,
-        service_credential, signing_certificate, ssh_public_key,
+        access_key, instance, login_profile, mfa_device as mfa, password_policy,
+        server_certificate, service_credential, signing_certificate, ssh_public_key,
     },
     iam::{
         account, account_property, attachment, boundary, group, inline, instance_profile,
@@ -121,7 +121,10 @@ macro_rules! commands {
             if let Outcome::Write { writes, reply: _ } = &mut outcome {
                 let action = format!("iam:{}", command.action());
                 // Who gives a role away needs a right to that as well.
-                let passes = matches!(command, Command::AddRoleToInstanceProfile(_));
+                let passes = matches!(
+                    command,
+                    Command::AddRoleToInstanceProfile(_) | Command::RegisterInstance(_)
+                );
                 let actions = [action.as_str(), "iam:PassRole"];
                 let actions = if passes { &actions[..] } else { &actions[..1] };
                 reliance::tell(identity, ctx, actions, writes)?;
@@ -164,6 +167,10 @@ macro_rules! queries {
             UpdateRoleDescription(role::Role),
             /// AWS: `CreateInstanceProfile`.
             CreateInstanceProfile(instance_profile::InstanceProfile),
+            /// A new instance and its enrolment token.
+            RegisterInstance(Box<instance::NewInstance>),
+            /// The reply to `EnrolInstance` and `AssumeRoleWithInstanceKey`.
+            InstanceSession(Box<sts::instance::InstanceSession>),
             /// AWS: `UploadServerCertificate`.
             UploadServerCertificate(server_certificate::ServerCertificate),
             /// AWS: `CreateOpenIDConnectProvider`.
@@ -263,6 +270,9 @@ commands! {
     AddRoleToInstanceProfile(instance_profile::RoleInProfile) => instance_profile::add_role;
     RemoveRoleFromInstanceProfile(instance_profile::RoleInProfile)
         => instance_profile::remove_role;
+    RegisterInstance(instance::RegisterInstance) => instance::register;
+    EnrolInstance(model::instance::SessionRequest) => sts::instance::enrol;
+    RevokeInstance(instance::RevokeInstance) => instance::revoke;
     CreatePolicy(managed::CreatePolicy) => managed::create;
     DeletePolicy(managed::DeletePolicy) => managed::delete;
     CreatePolicyVersion(managed::CreatePolicyVersion) => managed::create_version;
@@ -400,6 +410,7 @@ queries! {
         => instance_profile::list;
     ListInstanceProfilesForRole(instance_profile::ListForRole)
         -> Listing<instance_profile::InstanceProfile> => instance_profile::list_for_role;
+    ListInstances(ListByPath) -> Listing<instance::Instance> => instance::list;
     GetPolicy(managed::GetPolicy) -> managed::Policy => managed::get;
     ListPolicies(managed::ListPolicies) -> Listing<managed::Policy> => managed::list;
     GetPolicyVersion(managed::VersionOf) -> managed::PolicyVersion => managed::get_version;

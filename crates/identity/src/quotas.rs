@@ -9,11 +9,12 @@ use std::collections::BTreeMap;
 use crate::{Error, Identity, Quota};
 
 /// Those that can be set, by AWS's names. The others are limits of formats.
-const SETTABLE: [(&str, Quota); 12] = [
+const SETTABLE: [(&str, Quota); 13] = [
     ("UsersPerAccount", Quota::UsersPerAccount),
     ("GroupsPerAccount", Quota::GroupsPerAccount),
     ("RolesPerAccount", Quota::RolesPerAccount),
     ("InstanceProfilesPerAccount", Quota::InstanceProfilesPerAccount),
+    ("InstancesPerAccount", Quota::InstancesPerAccount),
     ("PoliciesPerAccount", Quota::PoliciesPerAccount),
     ("ServerCertificatesPerAccount", Quota::ServerCertificatesPerAccount),
     ("OpenIdConnectProvidersPerAccount", Quota::OidcProvidersPerAccount),

@@ -11,6 +11,7 @@ mod arn;
 mod author;
 mod constraint;
 mod entropy;
+pub mod instance;
 mod key;
 pub mod limits;
 mod name;
@@ -26,9 +27,9 @@ pub use constraint::Constraint;
 pub use entropy::Entropy;
 pub use key::{Field, Key, KeyError, KeyRef};
 pub use name::{
-    AccountAlias, GroupName, InstanceProfileName, OidcProviderName, Path, PolicyName, PolicyPath,
-    RoleName, SamlProviderName, ServerCertificateName, SessionName, TagKey, TagValue, UserName,
-    VirtualMfaDeviceName, fold,
+    AccountAlias, GroupName, InstanceName, InstanceProfileName, OidcProviderName, Path, PolicyName,
+    PolicyPath, RoleName, SamlProviderName, ServerCertificateName, SessionName, TagKey, TagValue,
+    UserName, VirtualMfaDeviceName, fold,
 };
 pub use secret::Secret;
 pub use timestamp::Timestamp;

@@ -26,6 +26,8 @@ pub const GROUPS_PER_ACCOUNT_MAX: usize = 300;
 pub const ROLES_PER_ACCOUNT_MAX: usize = 1_000;
 /// Instance profiles of one account.
 pub const INSTANCE_PROFILES_PER_ACCOUNT_MAX: usize = 1_000;
+/// Registered instances of one account.
+pub const INSTANCES_PER_ACCOUNT_MAX: usize = 10_000;
 /// Server certificates of one account.
 pub const SERVER_CERTIFICATES_PER_ACCOUNT_MAX: usize = 20;
 /// OpenID Connect providers of one account.

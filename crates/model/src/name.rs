@@ -184,6 +184,8 @@ text_types! {
     AccountAlias: check_alias;
     /// A role session's name: 2–64 of `[\w+=,.@-]`.
     SessionName: check_session_name;
+    /// An instance's name, which also names its sessions: 2–64 of `[\w+=,.@-]`.
+    InstanceName: check_session_name;
     /// A tag's key: 1–128 letters, digits, spaces and `_.:/=+-@`.
     TagKey: check_tag_key;
     /// A tag's value: 0–256 of the same.

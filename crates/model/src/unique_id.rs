@@ -34,6 +34,8 @@ pub enum UniqueIdKind {
     AccessKey,
     /// A temporary access key, `ASIA`.
     SessionKey,
+    /// A registered machine, `AINS`. AWS has no such prefix.
+    Instance,
 }
 
 impl UniqueIdKind {
@@ -46,6 +48,7 @@ impl UniqueIdKind {
             Self::Role => "AROA",
             Self::Policy => "ANPA",
             Self::InstanceProfile => "AIPA",
+            Self::Instance => "AINS",
             Self::ServerCertificate => "ASCA",
             Self::OidcProvider => "AOPA",
             Self::SamlProvider => "ASPA",
@@ -66,6 +69,7 @@ impl UniqueIdKind {
             | Self::Role
             | Self::Policy
             | Self::InstanceProfile
+            | Self::Instance
             | Self::ServerCertificate
             | Self::OidcProvider
             | Self::SamlProvider
@@ -151,8 +155,8 @@ impl UniqueId {
     /// The kind, or `None` for one that this version does not know.
     pub fn kind(&self) -> Option<UniqueIdKind> {
         use UniqueIdKind::{
-            AccessKey, DelegationRequest, Group, InstanceProfile, MfaDevice, OidcProvider, Policy,
-            Role, Root, SamlProvider, ServerCertificate, SessionKey, User,
+            AccessKey, DelegationRequest, Group, Instance, InstanceProfile, MfaDevice,
+            OidcProvider, Policy, Role, Root, SamlProvider, ServerCertificate, SessionKey, User,
         };
         // By how many there are: each slot that changes is asked.
         let kinds = [
@@ -169,6 +173,7 @@ impl UniqueId {
             OidcProvider,
             SamlProvider,
             DelegationRequest,
+            Instance,
         ];
         kinds.into_iter().find(|kind| self.text.starts_with(kind.prefix().as_bytes()))
     }

@@ -86,7 +86,7 @@ pub use principal::Principal;
 pub use reliance::rests_on_resource;
 pub use resource::{CallerSession, ResourceLayer};
 pub use statement::{Effect, Statement};
-pub use trust::{TrustCaller, TrustGrant, evaluate_federated, evaluate_trust};
+pub use trust::{TrustCaller, TrustGrant, evaluate_federated, evaluate_service, evaluate_trust};
 
 /// How deep a document's JSON may be nested; the language itself needs five levels.
 pub const DEPTH_MAX: usize = 32;

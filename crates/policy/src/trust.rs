@@ -62,6 +62,21 @@ pub fn evaluate_federated(
     decide(alternatives, names, request)
 }
 
+/// Decides whether a service, such as `ec2.amazonaws.com`, may do `request` to the role whose trust
+/// policy is one of `alternatives`. The principal `*` can deny a service, but cannot allow it.
+pub fn evaluate_service(
+    alternatives: &[Arc<Document>],
+    service: &str,
+    request: &Request<'_>,
+) -> Decision {
+    let names = |principal: &Principal| {
+        let is_named = matches!(principal, Principal::Service(name) if name == service);
+        let is_anyone = matches!(principal, Principal::Anyone);
+        (if is_anyone { Truth::Unknown } else { Truth::from(is_named) }, TrustGrant::Direct)
+    };
+    decide(alternatives, names, request)
+}
+
 /// Decides whether `caller` may do `request` to the role whose trust policy is one of
 /// `alternatives`. Every alternative must allow, any may deny. `bindings` are those of
 /// [`Document::bind_principals`], of all alternatives together. The grant is the weakest that any

@@ -40,7 +40,8 @@ use crate::{
     tls::CONNECTION_CALLS_MAX,
     v1::{
         access_server, api_keys_server, authorization_server, backup_server, certificates_server,
-        cluster_server, conflicts_server, console_server, propagation_server, reads_server,
+        cluster_server, conflicts_server, console_server, instances_server, propagation_server,
+        reads_server,
     },
 };
 
@@ -65,9 +66,10 @@ const BODIES: BodyLimits = BodyLimits {
 const FRAME_HEADER_BYTES: usize = 5;
 const SERVICE: &str = "writ";
 /// The services whose calls can be signed. All others are for nodes, with certificates.
-const SIGNED_SERVICES: [&str; 10] = [
+const SIGNED_SERVICES: [&str; 11] = [
     access_server::SERVICE_NAME,
     api_keys_server::SERVICE_NAME,
+    instances_server::SERVICE_NAME,
     authorization_server::SERVICE_NAME,
     backup_server::SERVICE_NAME,
     certificates_server::SERVICE_NAME,

@@ -29,6 +29,7 @@ const TEMPLATES: &[(&str, &str)] = embed! { "templates":
     "iam/add_user.html",
     "iam/entity.html",
     "iam/group.html",
+    "iam/instances.html",
     "iam/list.html",
     "iam/permissions.html",
     "iam/policy.html",

@@ -29,6 +29,7 @@ blank!(
     DeriveSigningKeyRequest,
     JoinRequest,
     KeyRing,
+    RegisterInstanceReply,
     SessionClaims,
     SignedHttpRequest
 );

@@ -15,6 +15,7 @@ use std::collections::BTreeMap;
 
 use identity::{
     Principal, RequestContext,
+    credentials::instance::Instance,
     reports::user_identity::{CallerKind, SessionIdentity, SessionIssuer, UserIdentity},
 };
 use model::{AccountId, Arn, Timestamp};
@@ -41,6 +42,10 @@ pub enum Who {
     Claimed(String),
     /// Somebody for whom an identity provider may vouch.
     Federated,
+    /// An instance that proved its key.
+    Instance(Box<Instance>),
+    /// A request that names an instance and failed to prove its key.
+    ClaimedInstance,
     /// Whoever holds the certificate of the node that is asked.
     Operator,
 }
@@ -265,6 +270,16 @@ fn who_json(who: &Who, account: AccountId, action: &str) -> Value {
                 "accessKeyId": key,
             });
         }
+        Who::Instance(instance) => {
+            return json!({
+                "type": "Instance",
+                "principalId": instance.id.as_str(),
+                "arn": instance.arn.as_str(),
+                "accountId": account.to_string(),
+                "userName": instance.name,
+            });
+        }
+        Who::ClaimedInstance => return json!({ "type": "Unknown" }),
         Who::Operator => return json!({ "type": "AWSService", "invokedBy": "operator" }),
         Who::Federated if action == "AssumeRoleWithSAML" => return json!({ "type": "SAMLUser" }),
         Who::Federated => return json!({ "type": "WebIdentityUser" }),
@@ -302,6 +317,7 @@ fn who_json(who: &Who, account: AccountId, action: &str) -> Value {
 fn session_json(session: &SessionIdentity, account: AccountId) -> Value {
     let SessionIdentity {
         assumed_root,
+        instance,
         created,
         has_second_factor,
         issuer,
@@ -333,6 +349,7 @@ fn session_json(session: &SessionIdentity, account: AccountId) -> Value {
     put(&mut json, "sessionIssuer", issuer);
     let said = (!source_identity.is_empty()).then(|| source_identity.clone());
     put(&mut json, "sourceIdentity", said);
+    put(&mut json, "instanceId", instance.map(|id| id.to_string()));
     put(&mut json, "assumedRoot", assumed_root.then_some("true"));
     let federation = federation.as_ref().map(|federation| {
         let attributes: Map<String, Value> =

@@ -2,6 +2,7 @@
 //! `identity::credentials`.
 
 pub(crate) mod access_key;
+pub(crate) mod instance;
 pub(crate) mod login_profile;
 pub(crate) mod mfa_device;
 pub(crate) mod password_policy;

@@ -21,8 +21,7 @@ use crate::{
 };
 
 pub(crate) const ACTIONS: &[Action] = &[
-    Action::new("CreateInstanceProfile", create)
-        .but("stored and returned only: Writ does not deliver credentials to instances"),
+    Action::new("CreateInstanceProfile", create).but("`writ agent` delivers the credentials"),
     Action::new("GetInstanceProfile", |p| {
         let query = OneInstanceProfile { name: only_owner(p)? };
         Ok(Call::Query(Query::GetInstanceProfile(query)))

@@ -159,6 +159,7 @@ fn word(kind: UniqueIdKind) -> &'static str {
         | UniqueIdKind::Root
         | UniqueIdKind::Policy
         | UniqueIdKind::InstanceProfile
+        | UniqueIdKind::Instance
         | UniqueIdKind::ServerCertificate
         | UniqueIdKind::OidcProvider
         | UniqueIdKind::SamlProvider

@@ -16,6 +16,7 @@ use model::limits::ATTACHED_POLICIES_MAX;
 use crate::{
     ApiError,
     call::{Action, Call, Federated},
+    credentials::instance,
     iam::policy::{arn_text, parse_arn},
     protocol::{
         form::{Form, Params},
@@ -30,9 +31,10 @@ pub(crate) const ACTIONS: &[Action] = &[
     Action::new("AssumeRoleWithSAML", with_saml),
 ];
 
-/// Whether a request is for an action that nobody signs.
+/// Returns true if the action needs no SigV4 signature.
 pub fn is_unsigned(form: &Form) -> bool {
-    form.action().is_ok_and(|name| ACTIONS.iter().any(|action| action.name == name))
+    let mut unsigned = ACTIONS.iter().chain(instance::STS_ACTIONS);
+    form.action().is_ok_and(|name| unsigned.any(|action| action.name == name))
 }
 
 fn with_web_identity(mut params: Params<'_>) -> Result<Call, ApiError> {

@@ -340,6 +340,7 @@ pub(crate) fn principal_of(id: UniqueId) -> Option<Principal> {
         | UniqueIdKind::Group
         | UniqueIdKind::Policy
         | UniqueIdKind::InstanceProfile
+        | UniqueIdKind::Instance
         | UniqueIdKind::ServerCertificate
         | UniqueIdKind::OidcProvider
         | UniqueIdKind::SamlProvider

@@ -227,6 +227,7 @@ impl Caller {
         let stands =
             self.is_approved(identity) && self.task().is_none_or(|task| task.stands(identity));
         let signed_in = self.console().is_none_or(|console| console.is_valid(identity));
+        let stands = stands && self.has_valid_instance(identity);
         if principal && stands && signed_in && self.has_usable_key(identity) {
             Ok(())
         } else {

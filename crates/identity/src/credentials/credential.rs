@@ -155,6 +155,7 @@ pub fn find_key(identity: &Identity, key_id: &str) -> Option<FoundKey> {
         | UniqueIdKind::Role
         | UniqueIdKind::Policy
         | UniqueIdKind::InstanceProfile
+        | UniqueIdKind::Instance
         | UniqueIdKind::ServerCertificate
         | UniqueIdKind::OidcProvider
         | UniqueIdKind::SamlProvider
@@ -343,6 +344,7 @@ pub(crate) fn read_claims(claims: &v1::SessionClaims) -> Option<Caller> {
         | UniqueIdKind::Group
         | UniqueIdKind::Policy
         | UniqueIdKind::InstanceProfile
+        | UniqueIdKind::Instance
         | UniqueIdKind::ServerCertificate
         | UniqueIdKind::OidcProvider
         | UniqueIdKind::SamlProvider

@@ -74,9 +74,10 @@ fn dependencies(identity: &Identity, caller: &Caller) -> Option<Vec<Bucket>> {
     };
     let access_key = access_key.map(|id| Entity { account: caller.account, id });
     let mut buckets: Vec<Bucket> = access_key.into_iter().map(of_entity).collect();
-    if let Some(principal) = caller.entity() {
-        buckets.push(of_entity(principal));
-        buckets.extend(identity.own_names(principal)?.iter().map(of_name));
+    let instance = caller.session.as_ref().and_then(|session| session.instance());
+    for entity in caller.entity().into_iter().chain(instance) {
+        buckets.push(of_entity(entity));
+        buckets.extend(identity.own_names(entity)?.iter().map(of_name));
     }
     Some(buckets)
 }

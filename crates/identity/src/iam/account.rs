@@ -387,6 +387,7 @@ fn add_entity(identity: &Identity, ctx: &Ctx<'_>, details: &mut Details, entity:
             UniqueIdKind::Root
             | UniqueIdKind::Policy
             | UniqueIdKind::InstanceProfile
+            | UniqueIdKind::Instance
             | UniqueIdKind::ServerCertificate
             | UniqueIdKind::OidcProvider
             | UniqueIdKind::SamlProvider

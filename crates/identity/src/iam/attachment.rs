@@ -248,6 +248,7 @@ pub(crate) fn list_entities(
             UniqueIdKind::Root
             | UniqueIdKind::Policy
             | UniqueIdKind::InstanceProfile
+            | UniqueIdKind::Instance
             | UniqueIdKind::ServerCertificate
             | UniqueIdKind::OidcProvider
             | UniqueIdKind::SamlProvider

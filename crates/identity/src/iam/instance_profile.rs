@@ -14,7 +14,7 @@ use wire::v1;
 
 use crate::{
     Ctx, EntityType, Error, Identity, ListByPath, Listing, Obstacle, Outcome, Page, Quota, Reply,
-    authz::authorize::{demand, demand_named, request_tags},
+    authz::authorize::{Extra, demand, demand_named, request_tags},
     iam::{
         role::{self, Role},
         service_linked_role::check_modifiable,
@@ -27,9 +27,8 @@ use crate::{
     },
 };
 
-/// AWS: the condition key that says whom a role is passed to, and the service that reads instance
-/// profiles.
-const PASSED_TO: (&str, &str) = ("iam:PassedToService", "ec2.amazonaws.com");
+/// The service principal that assumes the roles of instance profiles.
+pub(crate) const SERVICE: &str = "ec2.amazonaws.com";
 
 /// An instance profile as it is shown.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -108,6 +107,20 @@ fn roles(identity: &Identity, profile: Entity) -> impl Iterator<Item = Entity> {
         .filter_map(|(id, _)| id.parse().ok())
         .map(move |id| Entity { account: profile.account, id })
         .filter(|role| identity.may_exist(*role))
+}
+
+/// Returns the role that the profile's instances get. A conflict over the profile, the role or
+/// their link withholds it.
+pub(crate) fn usable_role(identity: &Identity, profile: Entity) -> Option<Entity> {
+    let mut roles = roles(identity, profile);
+    let (Some(role), None) = (roles.next(), roles.next()) else { return None };
+    identity.read_of(&INSTANCE_PROFILE_ROLE, profile, role.id.as_str()).must()?;
+    (identity.can_act(profile) && identity.can_act(role)).then_some(role)
+}
+
+/// Returns the condition keys of `iam:PassRole`.
+pub(crate) fn passed_to() -> Extra {
+    vec![("iam:PassedToService".to_owned(), ContextValue::Known(vec![SERVICE.to_owned()]))]
 }
 
 /// The instance profiles that a role may be in.
@@ -207,9 +220,7 @@ pub(crate) fn add_role(
 ) -> Result<Outcome, Error> {
     let account = ctx.caller.account;
     demand_named(identity, ctx, "iam:AddRoleToInstanceProfile", profile, Vec::new())?;
-    let (key, service) = PASSED_TO;
-    let passed_to = vec![(key.to_owned(), ContextValue::Known(vec![service.to_owned()]))];
-    demand_named(identity, ctx, "iam:PassRole", role, passed_to)?;
+    demand_named(identity, ctx, "iam:PassRole", role, passed_to())?;
     let profile = identity.must_find(account, profile)?;
     let role = identity.must_find(account, role)?;
     check_modifiable(identity, role)?;

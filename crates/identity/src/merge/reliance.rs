@@ -28,6 +28,7 @@ use crate::{
         authorize::{Extra, context},
         effective::layers,
     },
+    credentials::instance,
     organizations::organization::whole,
     state::{
         entity::{Entity, arn_word},
@@ -64,6 +65,8 @@ pub(crate) const IS_FREE: &str = "free ";
 /// Before an account's number and a unique id: the same where it rests on the right of that user,
 /// role or identity provider to assume the role that the author acts as.
 pub(crate) const RIGHTS_IN: &str = "rights in ";
+/// Precedes a unique id: the call depends on the role that this instance profile contains.
+pub(crate) const ROLE_IN: &str = "role in ";
 /// Precedes a unique id: the author's console session depends on that principal's login profile.
 pub(crate) const SIGNED_IN_BY_PASSWORD: &str = "password of ";
 /// Precedes a unique id: the session depends on the removal of that principal's MFA devices.
@@ -117,6 +120,9 @@ pub(crate) fn tell(
     let mut relied: Vec<Write> = given.chain(assumers).collect();
     let sign_in = ctx.caller.console().into_iter().flat_map(|console| console.relied_on());
     relied.extend(sign_in.map(|part| said(author, &part)));
+    let instance = ctx.caller.session.as_ref().and_then(|session| session.instance());
+    let profile = instance.and_then(|instance| instance::profile(identity, instance));
+    relied.extend(profile.map(|profile| said(author, &format!("{ROLE_IN}{}", profile.id))));
     let layers = layers(identity, ctx.caller);
     let changed = layers.iter().flat_map(|layers| {
         changed(identity, writes).into_iter().map(move |entity| (layers, entity))

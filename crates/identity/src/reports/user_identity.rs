@@ -56,6 +56,8 @@ pub struct UserIdentity {
 pub struct SessionIdentity {
     /// Whether `AssumeRoot` gave it.
     pub assumed_root: bool,
+    /// The instance that began the chain of sessions.
+    pub instance: Option<UniqueId>,
     /// When it began.
     pub created: Timestamp,
     /// Whether it certainly has a second factor.
@@ -132,6 +134,7 @@ fn of_session(
     let factor = presence(identity, second_factor.as_ref());
     SessionIdentity {
         assumed_root: task.is_some(),
+        instance: session.instance().map(|instance| instance.id),
         created: *issued,
         has_second_factor: matches!(factor, Presence::Present(_)),
         issuer,

@@ -17,8 +17,9 @@ use std::{fmt, str::FromStr};
 
 use crdt::{VersionVector, covers};
 use model::{
-    AccountId, Arn, Constraint, GroupName, InstanceProfileName, OidcProviderName, Path, RoleName,
-    SamlProviderName, ServerCertificateName, Timestamp, UniqueId, UniqueIdKind, UserName, fold,
+    AccountId, Arn, Constraint, GroupName, InstanceName, InstanceProfileName, OidcProviderName,
+    Path, RoleName, SamlProviderName, ServerCertificateName, Timestamp, UniqueId, UniqueIdKind,
+    UserName, fold,
 };
 use wire::v1;
 
@@ -119,6 +120,12 @@ impl EntityName for InstanceProfileName {
     const WORD: &'static str = "InstanceProfile";
 }
 
+impl EntityName for InstanceName {
+    const KIND: UniqueIdKind = UniqueIdKind::Instance;
+    const NOUN: EntityType = EntityType::Instance;
+    const WORD: &'static str = "Instance";
+}
+
 /// The ARN of an entity with this kind, path and name.
 pub(crate) fn arn(account: AccountId, kind: UniqueIdKind, path: &str, name: &str) -> Arn {
     Arn::iam(account, format_args!("{}{path}{name}", arn_word(kind)))
@@ -132,6 +139,7 @@ pub(crate) fn arn_word(kind: UniqueIdKind) -> &'static str {
         UniqueIdKind::Role => "role",
         UniqueIdKind::Policy => "policy",
         UniqueIdKind::InstanceProfile => "instance-profile",
+        UniqueIdKind::Instance => "instance",
         UniqueIdKind::ServerCertificate => "server-certificate",
         UniqueIdKind::OidcProvider => "oidc-provider",
         UniqueIdKind::SamlProvider => "saml-provider",
@@ -374,6 +382,7 @@ impl Identity {
             Some(UniqueIdKind::Group) => (EntityType::Group, face.name),
             Some(UniqueIdKind::Role) => (EntityType::Role, face.name),
             Some(UniqueIdKind::Policy) => (EntityType::Policy, face.arn.to_string()),
+            Some(UniqueIdKind::Instance) => (EntityType::Instance, face.name),
             Some(UniqueIdKind::InstanceProfile) => (EntityType::InstanceProfile, face.name),
             Some(UniqueIdKind::ServerCertificate) => (EntityType::ServerCertificate, face.name),
             Some(UniqueIdKind::OidcProvider) => (EntityType::OidcProvider, face.arn.to_string()),

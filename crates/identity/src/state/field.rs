@@ -21,6 +21,8 @@
 //! | 17 | used password | user | when it was set | each is one that was used |
 //! | 18 | password policy | root user | | the strictest of all, the default if one is none |
 //! | 19 | role in it | instance profile | role's id | shown, and in the way of another |
+//! | 150 | registration | instance | | gets no sessions |
+//! | 151 | enrolled key | instance | | gets no sessions, and its sessions end |
 //! | 40 | SSH public key | user | its id | does not authenticate |
 //! | 41 | signing certificate | user, root user | its id | does not authenticate |
 //! | 42 | service-specific credential | user | its id | does not authenticate |
@@ -87,6 +89,8 @@ pub const FEATURE_LEVEL: u32 = 2;
 /// The fields added after level 1, each with the level that introduced it.
 const SINCE: &[(u16, u32)] = &[
     // Level 2.
+    (INSTANCE_REGISTRATION.tag(), 2),
+    (INSTANCE_KEY.tag(), 2),
     (SIGN_OUT.tag(), 2),
     (SIGN_IN_FAILURES.tag(), 2),
     (USED_PROOF.tag(), 2),
@@ -166,6 +170,8 @@ pub(crate) const LOGIN_PROFILE: Field<v1::LoginProfile> = Field::new(16);
 pub(crate) const USED_PASSWORD: Field<v1::UsedPassword> = Field::new(17);
 pub(crate) const PASSWORD_POLICY: Field<v1::PasswordPolicy> = Field::new(18);
 pub(crate) const INSTANCE_PROFILE_ROLE: Field<v1::Edge> = Field::new(19);
+pub(crate) const INSTANCE_REGISTRATION: Field<v1::InstanceRegistration> = Field::new(150);
+pub(crate) const INSTANCE_KEY: Field<v1::InstanceKey> = Field::new(151);
 /// Removed, though it is never there, with each change that its author had a right to because of
 /// how this entity is described, of its password, or of all that it is (`reliance`).
 pub(crate) const RELIED_ON: Field<v1::Edge> = Field::new(20);
@@ -299,6 +305,7 @@ mod tests {
         ];
         assert!(organization.into_iter().eq(80..=84));
         assert_eq!(GUARD_RAIL_TAG.tag(), 126);
+        assert_eq!([INSTANCE_REGISTRATION.tag(), INSTANCE_KEY.tag()], [150, 151]);
         assert_eq!([ACCOUNT_PROPERTY.tag(), ROLE_SOURCE.tag()], [100, 101]);
         let console =
             [SIGN_OUT.tag(), SIGN_IN_FAILURES.tag(), USED_PROOF.tag(), LAST_SIGN_IN.tag()];

@@ -6,6 +6,7 @@
 pub mod delegation;
 pub mod federated_user;
 pub mod federation;
+pub mod instance;
 pub mod outbound_federation;
 pub mod root_session;
 pub mod saml_assertion;

@@ -23,6 +23,7 @@
 
 mod answers;
 mod crashes;
+mod instances;
 mod kept;
 mod nodes;
 mod plan;

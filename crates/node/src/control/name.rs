@@ -174,6 +174,7 @@ fn is_named(kind: UniqueIdKind) -> bool {
         | UniqueIdKind::Role
         | UniqueIdKind::Policy
         | UniqueIdKind::InstanceProfile
+        | UniqueIdKind::Instance
         | UniqueIdKind::ServerCertificate
         | UniqueIdKind::OidcProvider
         | UniqueIdKind::SamlProvider

@@ -14,7 +14,7 @@ use identity::{
     Caller, RequestContext,
     reports::user_identity::{UserIdentity, account_of_key},
 };
-use model::AccountId;
+use model::{AccountId, instance::SessionRequest};
 
 use super::{Audit, CannotRecord, Recording};
 use crate::{
@@ -64,7 +64,7 @@ pub async fn begin(
             let is_here = node.accounts().0.contains_key(&account);
             is_here.then(|| (account, Who::Federated, node.applied_lsn()))
         }
-        (None, Some(Call::Command(_) | Call::Query(_)) | None) => None,
+        (None, Some(Call::Command(_) | Call::Query(_) | Call::Instance(_)) | None) => None,
     });
     let Some((account, who, lsn)) = known.map_err(|Stopping| CannotRecord)? else {
         return Ok(None);
@@ -74,6 +74,26 @@ pub async fn begin(
     let event = event(audit, asked, service, request.form);
     let writes_after = matches!(call, Some(Call::Command(_))).then_some(lsn);
     audit.begin(event, account, writes_after).await.map(Some)
+}
+
+/// Like [`begin`], for an instance's request. Only an authenticated enrolment syncs the journal.
+pub(crate) async fn begin_instance(
+    audit: Option<&Audit>,
+    core: &Core,
+    request: &Request<'_>,
+    signed: &SessionRequest,
+    who: Who,
+) -> Result<Option<Recording>, CannotRecord> {
+    let account = signed.account;
+    let lsn =
+        core.peek(|node| node.accounts().0.contains_key(&account).then(|| node.applied_lsn()));
+    let (Some(audit), Some(lsn)) = (audit, lsn.map_err(|Stopping| CannotRecord)?) else {
+        return Ok(None);
+    };
+    let asked = (account, &who, request.context, request.request_id);
+    let event = event(audit, asked, Service::Sts, request.form);
+    let writes = matches!(who, Who::Instance(_)) && signed.enrolment_secret.is_some();
+    audit.begin(event, account, writes.then_some(lsn)).await.map(Some)
 }
 
 fn event(

@@ -75,7 +75,7 @@ pub async fn answer(
     }
 }
 
-async fn decide(
+pub(crate) async fn decide(
     core: &Core,
     request: &RequestContext,
     assume: impl FnOnce(&Identity, &Unsigned<'_>) -> Result<Reply, Error>,

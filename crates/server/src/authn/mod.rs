@@ -2,6 +2,7 @@
 //! Writ issues for outside services.
 
 pub mod federation;
+pub(crate) mod instance;
 pub mod oidc;
 pub mod outbound_federation;
 mod refusal;

@@ -6,6 +6,8 @@
 //!
 //! **Must not know:** HTTP, signatures, what a command means.
 
+mod instance;
+mod passwords;
 mod until;
 mod withdraw;
 
@@ -25,16 +27,17 @@ use identity::{
 };
 use model::AccountId;
 use node::{Refusal, Scope, WaitOutcome};
-use tokio::sync::Semaphore;
 use tracing::Instrument as _;
 use wire::v1::ControlRefusal;
 
+use self::passwords::{guess, hash_passwords, too_many};
 use crate::{
     audit::{self, Audit, call::Outcome},
     authn::{
         federation::{self, Federation, NoSession},
+        instance::UsedProofs,
         outbound_federation,
-        throttle::{Guess, Throttle},
+        throttle::Throttle,
     },
     cluster::{
         Cluster,
@@ -60,6 +63,7 @@ pub struct Dispatcher {
     service_uses: Arc<ServiceUses>,
     pub(super) federation: Federation,
     throttle: Throttle,
+    used_proofs: UsedProofs,
     reports: ReportCache,
 }
 
@@ -72,7 +76,8 @@ impl Dispatcher {
         federation: Federation,
     ) -> Self {
         let (throttle, reports) = (Throttle::default(), ReportCache::default());
-        Self { cluster, audit, service_uses, federation, throttle, reports }
+        let used_proofs = UsedProofs::default();
+        Self { cluster, audit, service_uses, federation, throttle, used_proofs, reports }
     }
 }
 
@@ -200,7 +205,12 @@ async fn recorded(dispatcher: Arc<Dispatcher>, request: Request, _held: impl Sen
     let Request { context, form, .. } = &request;
     let audited = audit::call::Request { caller, context, request_id: &request_id, form };
     let core = &dispatcher.cluster.core;
-    let recording = match audit::call::begin(audit, core, &audited, parsed.as_ref().ok()).await {
+    let (begun, parsed) = if let Ok(Call::Instance(proof)) = parsed {
+        Box::pin(instance::admit(dispatcher, &audited, proof)).await
+    } else {
+        (audit::call::begin(audit, core, &audited, parsed.as_ref().ok()).await, parsed)
+    };
+    let recording = match begun {
         Ok(recording) => recording,
         Err(error) => {
             let error = ApiError::service_unavailable(error.to_string());
@@ -299,6 +309,7 @@ async fn carry_out(dispatcher: &Dispatcher, request: Request, call: Call) -> Res
             );
             Box::pin(answer).await.map(Done::from).map_err(no_session)
         }
+        Call::Instance(proof) => Box::pin(instance::issue(dispatcher, request, *proof)).await,
         Call::Query(mut query) => {
             let caller = caller()?;
             if let Query::GenerateCredentialReport(generate) = &mut query {
@@ -329,7 +340,10 @@ async fn write_and_wait(
     let Until { latest: _, visible, confirmed, propagated: _ } = request.until.clone();
     visible.iter().try_for_each(|scope| until::can_propagate(cluster, scope))?;
     let call = (caller.clone(), request.context.clone(), request.request_id.clone());
-    let (reply, token) = write(dispatcher, request, caller, command).await?;
+    let (mut reply, token) = write(dispatcher, request, caller, command).await?;
+    if let Reply::RegisterInstance(new) = &mut reply {
+        new.token.consistency_token.clone_from(&token);
+    }
     let mut fenced = Vec::new();
     let waited = async {
         if let Some(scope) = visible {
@@ -480,49 +494,6 @@ async fn write(
             Ok((reply, token))
         }
     }
-}
-
-/// What a command tries that can be guessed. Two codes of an MFA device in a row cannot.
-fn guess(command: &Command) -> Option<Guess> {
-    if matches!(command, Command::AssumeRole(_) | Command::GetSessionToken(_)) {
-        return Some(Guess::Code);
-    }
-    matches!(command, Command::ChangePassword(_)).then_some(Guess::Password)
-}
-
-fn too_many(guess: Guess, wait: Duration) -> ApiError {
-    let what = match guess {
-        Guess::Code => "MultiFactorAuthentication failed",
-        Guess::Password => "The old password was incorrect",
-    };
-    let secs = wait.as_secs() + 1;
-    ApiError::access_denied(format!("{what} too often. Try again in {secs} seconds."))
-}
-
-/// Hashes the passwords that a command brings, away from the task that carries it out, one at a
-/// time: each takes tens of milliseconds and mebibytes.
-async fn hash_passwords(
-    dispatcher: &Dispatcher,
-    caller: &Caller,
-    request: &RequestContext,
-    mut command: Command,
-) -> Result<Command, Refused> {
-    static HASHING: Semaphore = Semaphore::const_new(1);
-    let entropy = random::entropy();
-    let owner = dispatcher.cluster.core.peek(|node| {
-        let (keys, accounts) = (node.keys(), node.accounts());
-        let ctx = Ctx { now: clock::wall(), entropy: &entropy, caller, request, keys, accounts };
-        command.password_owner(node.identity(), &ctx)
-    })?;
-    let Some(owner) = owner else { return Ok(command) };
-    let _turn = HASHING.acquire().await.expect("nobody closes it");
-    let hashed = tokio::task::spawn_blocking(move || {
-        for password in command.passwords() {
-            password.hash_ahead(owner);
-        }
-        command
-    });
-    hashed.await.map_err(|_| Stopping.into())
 }
 
 pub(super) fn refusal_error(refusal: &Refusal, scheme: &str) -> ApiError {

@@ -4,6 +4,7 @@ mod account;
 mod add_user;
 mod delete;
 mod group;
+mod instance;
 mod permissions;
 pub(crate) mod policy;
 mod provider;
@@ -78,8 +79,15 @@ impl Kind {
 }
 
 pub(crate) fn pages() -> Vec<Page> {
-    let own =
-        [user::pages, group::pages, role::pages, policy::pages, provider::pages, account::pages];
+    let own = [
+        user::pages,
+        group::pages,
+        role::pages,
+        instance::pages,
+        policy::pages,
+        provider::pages,
+        account::pages,
+    ];
     let mut pages: Vec<_> = own.into_iter().flat_map(|pages| pages()).collect();
     pages.extend(KINDS.map(|kind| Page::view(&kind.path(""), list)));
     pages.extend(KINDS.map(delete::page));

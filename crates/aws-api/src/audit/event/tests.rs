@@ -190,6 +190,7 @@ fn sessions_tell_whose_they_are() {
         user_name: Some("app".to_owned()),
     };
     let session = SessionIdentity {
+        instance: None,
         assumed_root: false,
         created: Timestamp::from_secs(1_700_000_000),
         has_second_factor: true,
@@ -236,6 +237,7 @@ fn sessions_tell_whose_they_are() {
 #[test]
 fn whom_the_root_user_or_another_lent_its_access_is_told() {
     let session = SessionIdentity {
+        instance: None,
         assumed_root: true,
         created: Timestamp::from_secs(1_700_000_000),
         has_second_factor: false,

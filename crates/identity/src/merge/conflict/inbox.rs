@@ -201,6 +201,7 @@ fn exists(identity: &Identity, entity: Entity) -> bool {
             | UniqueIdKind::Role
             | UniqueIdKind::Policy
             | UniqueIdKind::InstanceProfile
+            | UniqueIdKind::Instance
             | UniqueIdKind::ServerCertificate
             | UniqueIdKind::OidcProvider
             | UniqueIdKind::SamlProvider

@@ -6,7 +6,7 @@
 //! **Must not know:** how a conflict is settled.
 
 use crdt::{Doubter, Sibling};
-use model::{Credential, Key, Timestamp, UniqueId, UniqueIdKind};
+use model::{Credential, Key, Timestamp, UniqueId, UniqueIdKind, instance::fingerprint};
 use wire::{
     Call, Message,
     transaction::{Meta, Transaction},
@@ -134,6 +134,7 @@ pub(super) fn ways_out(identity: &Identity, subject: &Subject) -> Vec<Resolution
             UniqueIdKind::Group => own(&["UpdateGroup", "DeleteGroup"]),
             UniqueIdKind::Role => own(&["DeleteRole"]),
             UniqueIdKind::Policy => own(&["DeletePolicy"]),
+            UniqueIdKind::Instance => own(&["RevokeInstance"]),
             UniqueIdKind::InstanceProfile => own(&["DeleteInstanceProfile"]),
             UniqueIdKind::ServerCertificate => {
                 own(&["UpdateServerCertificate", "DeleteServerCertificate"])
@@ -163,6 +164,7 @@ pub(super) fn entity(identity: &Identity, entity: Entity) -> ConflictEntity {
         Some(UniqueIdKind::Group) => "group",
         Some(UniqueIdKind::Role) => "role",
         Some(UniqueIdKind::Policy) => "policy",
+        Some(UniqueIdKind::Instance) => "instance",
         Some(UniqueIdKind::InstanceProfile) => "instance profile",
         Some(UniqueIdKind::ServerCertificate) => "server certificate",
         Some(UniqueIdKind::OidcProvider) => "OpenID Connect provider",
@@ -227,6 +229,8 @@ pub(super) fn field(identity: &Identity, slot: &Slot<'_>) -> String {
         ConflictKind::Boundary => "permissions boundary".to_owned(),
         ConflictKind::LoginProfile => "login profile".to_owned(),
         ConflictKind::PasswordPolicy => "password policy".to_owned(),
+        ConflictKind::InstanceRegistration => "registration".to_owned(),
+        ConflictKind::InstanceKey => "enrolled key".to_owned(),
         ConflictKind::InstanceProfileRole => format!("role {}", target()),
         ConflictKind::SshPublicKey => format!("SSH public key {}", cut(slot.qualifier())),
         ConflictKind::SigningCertificate => {
@@ -421,6 +425,10 @@ fn words(identity: &Identity, slot: &Slot<'_>, bytes: &[u8]) -> Option<String> {
         ConflictKind::SshPublicKey
         | ConflictKind::SigningCertificate
         | ConflictKind::ServiceCredential => credential_of_user(slot.kind, bytes)?,
+        ConflictKind::InstanceRegistration => "registered".to_owned(),
+        ConflictKind::InstanceKey => {
+            format!("key {}", fingerprint(&v1::InstanceKey::decode(bytes).ok()?.ed25519))
+        }
         ConflictKind::MfaSeed => "as it was made".to_owned(),
         ConflictKind::MfaOwner => {
             let id: UniqueId = text()?.parse().ok()?;
@@ -490,7 +498,7 @@ fn delegation(kind: ConflictKind, bytes: &[u8]) -> Option<String> {
 
 /// What does not count while a conflict is open; `identity::field`'s table in words.
 fn withheld(kind: ConflictKind, of: Option<UniqueIdKind>) -> &'static str {
-    let acts = matches!(of, Some(UniqueIdKind::User | UniqueIdKind::Role));
+    let acts = matches!(of, Some(UniqueIdKind::User | UniqueIdKind::Role | UniqueIdKind::Instance));
     match kind {
         ConflictKind::Existence if acts => "it cannot act, its credentials are refused",
         ConflictKind::Existence if of == Some(UniqueIdKind::MfaDevice) => {
@@ -516,6 +524,7 @@ fn withheld(kind: ConflictKind, of: Option<UniqueIdKind>) -> &'static str {
         ConflictKind::LoginProfile => "the password does not authenticate",
         ConflictKind::PasswordPolicy => "passwords that not every side accepts",
         ConflictKind::InstanceProfileRole => "adding another role",
+        ConflictKind::InstanceRegistration | ConflictKind::InstanceKey => "all its sessions",
         ConflictKind::SshPublicKey
         | ConflictKind::SigningCertificate
         | ConflictKind::ServiceCredential

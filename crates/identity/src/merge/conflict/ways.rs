@@ -22,7 +22,7 @@ use crate::{
     Command, Identity, Rename,
     authz::effective::PolicyRef,
     credentials::{
-        access_key, login_profile, mfa_device, password_policy, server_certificate,
+        access_key, instance, login_profile, mfa_device, password_policy, server_certificate,
         service_credential, signing_certificate, ssh_public_key,
     },
     iam::{
@@ -97,6 +97,9 @@ pub(super) fn way(identity: &Identity, slot: &Slot<'_>, value: Option<&[u8]>) ->
         }
         (ConflictKind::Existence, UniqueIdKind::InstanceProfile, true) => {
             Some(&["iam:CreateInstanceProfile"][..])
+        }
+        (ConflictKind::InstanceKey, _, true) if !is_maybe_removed(identity, slot) => {
+            Some(&["iam:RegisterInstance", "iam:PassRole"][..])
         }
         (ConflictKind::PolicyVersion, UniqueIdKind::Policy, true) => {
             Some(&["iam:CreatePolicyVersion"][..])
@@ -198,6 +201,9 @@ fn call(identity: &Identity, slot: &Slot<'_>, value: Option<&[u8]>) -> Option<Co
         ConflictKind::PasswordPolicy => password_policy::call(value),
         ConflictKind::OutboundFederation => outbound_federation::call(value),
         ConflictKind::AccountProperty => account_property::call(slot.qualifier(), value),
+        ConflictKind::InstanceRegistration | ConflictKind::InstanceKey => {
+            owner.delete().filter(|_| value.is_none())
+        }
         ConflictKind::InstanceProfileRole => {
             owner.profile_role(&identity.face(slot.target()?), value.is_some())
         }
@@ -306,6 +312,7 @@ macro_rules! by_kind {
             | UniqueIdKind::Role
             | UniqueIdKind::Policy
             | UniqueIdKind::InstanceProfile
+            | UniqueIdKind::Instance
             | UniqueIdKind::ServerCertificate
             | UniqueIdKind::OidcProvider
             | UniqueIdKind::SamlProvider
@@ -356,6 +363,9 @@ impl Owner {
                 let name: InstanceProfileName = self.name();
                 let one = instance_profile::OneInstanceProfile { name };
                 Some(Command::DeleteInstanceProfile(one))
+            }
+            UniqueIdKind::Instance => {
+                Some(Command::RevokeInstance(instance::RevokeInstance { name: self.name() }))
             }
             UniqueIdKind::ServerCertificate => {
                 let one = server_certificate::OneServerCertificate { name: self.name() };

@@ -13,18 +13,19 @@ use wire::{Message, v1};
 use crate::{
     credentials::{access_key::Status, api_key},
     merge::reliance::{
-        EXISTS, IS_FREE, IS_THERE, ITS_PASSWORD, PASSWORD_RULES, RIGHTS_IN, SAYS, SIGNED_IN,
-        SIGNED_IN_BY_PASSWORD, SIGNED_IN_WITHOUT_MFA, STAYS, TAGS_OF, THE_WHOLE, WAS_MADE,
-        WHAT_WAS_CLEARED,
+        EXISTS, IS_FREE, IS_THERE, ITS_PASSWORD, PASSWORD_RULES, RIGHTS_IN, ROLE_IN, SAYS,
+        SIGNED_IN, SIGNED_IN_BY_PASSWORD, SIGNED_IN_WITHOUT_MFA, STAYS, TAGS_OF, THE_WHOLE,
+        WAS_MADE, WHAT_WAS_CLEARED,
     },
     organizations::organization::whole,
     state::field::{
         ACCESS_KEY, ACCESS_KEY_STATUS, ATTACHMENT, BOUNDARY, DEFAULT_VERSION, DELEGATION_DECISION,
         DELEGATION_OWNER, DELEGATION_TOKEN, FULL_ACCESS_DETACHED, GUARD_RAIL, GUARD_RAIL_EDGE,
-        GUARD_RAIL_TAG, HEAD, INLINE_POLICY, LOGIN_PROFILE, MAX_SESSION_DURATION, MEMBERSHIP,
-        MFA_OWNER, NAME, OIDC_CLIENT_ID, OIDC_THUMBPRINTS, PASSWORD_POLICY, PATH, POLICY_VERSION,
-        ROOT_FEATURE, SAML_ENCRYPTION, SAML_METADATA, SAML_PRIVATE_KEY, SERVICE_CREDENTIAL,
-        SIGN_OUT, SIGNING_CERTIFICATE, SSH_PUBLIC_KEY, TAG, TRUST_POLICY,
+        GUARD_RAIL_TAG, HEAD, INLINE_POLICY, INSTANCE_KEY, INSTANCE_PROFILE_ROLE, LOGIN_PROFILE,
+        MAX_SESSION_DURATION, MEMBERSHIP, MFA_OWNER, NAME, OIDC_CLIENT_ID, OIDC_THUMBPRINTS,
+        PASSWORD_POLICY, PATH, POLICY_VERSION, ROOT_FEATURE, SAML_ENCRYPTION, SAML_METADATA,
+        SAML_PRIVATE_KEY, SERVICE_CREDENTIAL, SIGN_OUT, SIGNING_CERTIFICATE, SSH_PUBLIC_KEY, TAG,
+        TRUST_POLICY,
     },
 };
 
@@ -52,6 +53,7 @@ const RESTED_ON: &[u16] = &[
     FULL_ACCESS_DETACHED.tag(),
     MAX_SESSION_DURATION.tag(),
     OIDC_CLIENT_ID.tag(),
+    INSTANCE_KEY.tag(),
     OIDC_THUMBPRINTS.tag(),
     SAML_METADATA.tag(),
     SAML_ENCRYPTION.tag(),
@@ -89,6 +91,7 @@ pub(super) fn changes(
         .chain(railed(key, value, found))
         .chain(used(key, value, found).map(|id| (id, Change::MayTake)))
         .chain(named)
+        .chain(swapped_role(key, found).map(|id| (id, Change::MayTake)))
         .chain(existing(key, value, found))
         .chain(left(key, value, found))
         .chain(gives)
@@ -121,6 +124,9 @@ fn stands_for((account, id): (AccountId, UniqueId), part: &str) -> Option<Unique
     }
     if let Some(sign_out) = part.strip_prefix(SIGNED_IN) {
         return hashed('O', sign_out);
+    }
+    if let Some(profile) = part.strip_prefix(ROLE_IN) {
+        return profile_role(profile.parse().ok()?);
     }
     if let Some(qualifier) = part.strip_prefix(WAS_MADE) {
         return made(account, id, qualifier);
@@ -224,6 +230,19 @@ fn signed_out(key: &[u8], value: Option<&[u8]>) -> Option<UniqueId> {
 /// What stands for the password policy of a root user's account.
 fn password_rules(root: UniqueId) -> Option<UniqueId> {
     part(b'Q', root)
+}
+
+/// Returns the marker of the role in an instance profile.
+fn profile_role(profile: UniqueId) -> Option<UniqueId> {
+    part(b'R', profile)
+}
+
+/// Returns the marker of the instance profile whose role a write adds or removes.
+fn swapped_role(key: &[u8], found: Found) -> Option<UniqueId> {
+    if found == Found::Same || Key::tag_of(key) != Some(INSTANCE_PROFILE_ROLE.tag()) {
+        return None;
+    }
+    profile_role(KeyRef::from_bytes(key).ok()?.id)
 }
 
 /// What stands for an entity being there.
@@ -485,6 +504,10 @@ fn gives(tag: u16, value: &[u8], found: Found) -> bool {
     if [HEAD.tag(), ACCESS_KEY.tag(), MFA_OWNER.tag(), TRUST_POLICY.tag()].contains(&tag) {
         // Calls say again all the time that what they are about is there.
         return is_new || found == Found::Doubted;
+    }
+    if tag == INSTANCE_KEY.tag() {
+        // Two nodes may accept the same key. Different keys doubt each other as rivals.
+        return is_new;
     }
     // Who takes a request on or decides on it does so in the place of whoever else would have, but
     // a token that was sent was sent.

@@ -113,6 +113,11 @@ pub(super) fn approval(
         let message = "A console session cannot accept a delegation request";
         return Err(Error::AccessDenied { message: message.to_owned().into() });
     }
+    // Nor could it end with the revocation of an instance.
+    if session.instance().is_some() {
+        let message = "An instance's session cannot accept a delegation request";
+        return Err(Error::AccessDenied { message: message.to_owned().into() });
+    }
     let is_limited = !policies.is_empty() || !policy_ids.is_empty();
     if is_limited || delegation.is_some() || task.is_some() {
         let message = "A session with session policies cannot accept a delegation request";

@@ -19,7 +19,7 @@ use identity::{
 };
 use model::{Arn, Credential, Timestamp, UniqueId, UniqueIdKind, UserName};
 
-use super::{nodes::Race, plan::PASSWORDS, words::made, world::World};
+use super::{instances, nodes::Race, plan::PASSWORDS, words::made, world::World};
 use crate::{
     history::{ACCOUNT, BEGIN_SECS, root},
     parse::{Call, parse},
@@ -58,6 +58,8 @@ enum Question {
     HasPassword(UniqueId, &'static str),
     /// Whether machines with the instance profile `box` are given a role.
     IsHandedOut(UniqueId),
+    /// Whether a machine of `instances.rs` gets a session of this role.
+    MachineGets(usize, &'static str),
     /// `AssumeRoot` by `chief`, for a task.
     AssumesRoot(&'static str),
     /// `AssumeRoleWithWebIdentity` by whom a provider vouches for.
@@ -191,6 +193,11 @@ impl Who {
         if races(&["InstanceProfile"]) {
             all.extend(roles.iter().copied().map(Question::IsHandedOut));
         }
+        if race.names.values().any(|name| name == instances::PROFILE) {
+            for machine in 0..instances::MACHINES {
+                all.extend(["ops", "dev"].map(|role| Question::MachineGets(machine, role)));
+            }
+        }
         if races(&["OrganizationsRoot", " chief "]) {
             all.extend(TASKS.map(Question::AssumesRoot));
         }
@@ -248,6 +255,9 @@ fn ask(known: &Known<'_>, question: &Question) -> bool {
         Question::HasPassword(user, password) => {
             let free = known.free.get_or_init(|| world.set_users_free(identity));
             changes_password(world, free, *user, password)
+        }
+        Question::MachineGets(machine, role) => {
+            world.role_of(identity, *machine).is_some_and(|given| given == *role)
         }
         Question::IsHandedOut(role) => is_handed_out(world, identity, *role),
         Question::AssumesRoot(task) => {

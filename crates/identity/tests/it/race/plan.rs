@@ -525,7 +525,7 @@ impl Rng {
         (mixed ^ (mixed >> 31)) % end
     }
 
-    fn of(&mut self, all: &[&'static str]) -> &'static str {
+    pub(super) fn of(&mut self, all: &[&'static str]) -> &'static str {
         all[self.below(all.len() as u64) as usize]
     }
 }

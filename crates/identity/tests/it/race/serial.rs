@@ -6,7 +6,7 @@ use std::{
 };
 
 use crdt::Write;
-use identity::{Error, Identity};
+use identity::{Error, Identity, credentials::instance::InstanceRefusal};
 use model::UniqueId;
 
 use super::{
@@ -204,6 +204,12 @@ impl<'a> Orders<'a> {
         match error {
             // Limits bound what is stored, not who may do what: a merge keeps what is over one.
             Error::LimitExceeded { .. } => Next::LeftOut,
+            // The agent repeats such an enrolment, so the order in which it comes later counts.
+            Error::Instance(InstanceRefusal::NoRole | InstanceRefusal::NotTrusted)
+                if operation.text.contains("EnrolInstance") =>
+            {
+                Next::LeftOut
+            }
             // A document says where they were whom it trusts, be they called otherwise by then. Who
             // was not made in this order has a namesake.
             Error::MalformedPolicyDocument { .. } if !self.trusts_nobody(names, operation) => {

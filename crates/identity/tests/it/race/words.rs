@@ -202,6 +202,7 @@ fn kind_at(action: &str, at: usize) -> Option<&'static str> {
         "CreateUser" | "CreateGroup" | "CreateRole" | "CreatePolicy" => None,
         "CreateOpenIDConnectProvider" | "CreateSAMLProvider" | "AcquireRole" => None,
         "CreateInstanceProfile" | "CreateServiceLinkedRole" => None,
+        "RegisterInstance" => (at == 1).then_some("InstanceProfile"),
         _ if action.ends_with("InstanceProfile") => of(&["InstanceProfile", "Role"]),
         _ if action.ends_with("LoginProfile") => of(&["User"]),
         _ if action.contains("OpenIDConnectProvider") => of(&["OpenIDConnectProvider"]),
@@ -250,6 +251,10 @@ pub(crate) fn expand(word: &str) -> String {
             r#"{{"Version":"2012-10-17","Statement":{{"Effect":"Allow","Action":"{action}",
             "Resource":"*","Condition":{{"StringEquals":{{
             "iam:PermissionsBoundary":"arn:aws:iam::{ACCOUNT}:policy/P"}}}}}}}}"#
+        ),
+        Some(("serves", service)) => format!(
+            r#"{{"Version":"2012-10-17","Statement":{{"Effect":"Allow","Action":"sts:AssumeRole",
+            "Principal":{{"Service":"{service}.amazonaws.com"}}}}}}"#
         ),
         Some(("thumb", digit)) => digit.repeat(40),
         Some(("federates", provider)) => format!(

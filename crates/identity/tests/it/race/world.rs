@@ -25,6 +25,7 @@ use wire::transaction::{Meta, Transaction};
 
 use super::{
     answers::ROLES,
+    instances,
     plan::GUARD_RAILS,
     words::{Names, Word, expand, note_names},
 };
@@ -133,6 +134,8 @@ pub(crate) struct World {
     acting: Vec<Caller>,
     /// Two console sessions of `ann`, which call as `tab0` and `tab1`.
     tabs: Vec<Caller>,
+    /// The sessions of instances, which call as `vm0` to `vm5`.
+    pub(super) machines: Vec<Caller>,
     /// What the SAML provider `idp` says of somebody, signed with its first key.
     assertion: VerifiedAssertion,
     /// By owner: passwords as calls bring them, and with their hashes.
@@ -156,6 +159,7 @@ impl World {
             proven: root(account),
             acting: Vec::new(),
             tabs: Vec::new(),
+            machines: Vec::new(),
             assertion: VerifiedAssertion {
                 assertion: assertion(),
                 key: Vec::new(),
@@ -289,7 +293,7 @@ impl World {
         saml_assertion::assume(identity, &unsigned, &call, &self.assertion, None).is_ok()
     }
 
-    fn unsigned<'a>(&'a self, entropy: &'a Entropy) -> Unsigned<'a> {
+    pub(super) fn unsigned<'a>(&'a self, entropy: &'a Entropy) -> Unsigned<'a> {
         let Self { request, keys, accounts, .. } = self;
         Unsigned { now: Timestamp::from_secs(BEGIN_SECS), entropy, request, keys, accounts }
     }
@@ -313,6 +317,9 @@ impl World {
         }
         if let Some(number) = name.strip_prefix("tab") {
             return (self.tabs[number.parse::<usize>().unwrap()].clone(), call);
+        }
+        if let Some(number) = name.strip_prefix("vm") {
+            return (self.machines[number.parse::<usize>().unwrap()].clone(), call);
         }
         if name == "fac" {
             return (self.proven.clone(), call);
@@ -347,9 +354,10 @@ impl World {
         if let Some(at) = self.acting.iter().position(|acting| acting == caller) {
             self.act(identity, at)?;
         }
-        let entropy = entropy(moment);
+        self.check_machine(identity, caller)?;
+        let (mut command, entropy) =
+            instances::command(words).unwrap_or_else(|| (self.command(words), entropy(moment)));
         let ctx = self.ctx(caller, moment, &entropy);
-        let mut command = self.command(words);
         self.hash_passwords(identity, &ctx, &mut command);
         let taken = |name| identity::Error::EntityAlreadyExists { noun: EntityType::Role, name };
         let done = execute(identity, &ctx, &command).map_err(|error| match error {

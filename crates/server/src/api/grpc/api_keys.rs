@@ -4,75 +4,25 @@
 
 use std::sync::Arc;
 
-use aws_api::protocol::{encode_form, form::Form, json::Format};
 use identity::credentials::api_key::{ID_PREFIX, SERVICE};
-use model::{Credential, Timestamp};
+use model::Timestamp;
 use rpc::v1::api_keys_server::{ApiKeys, ApiKeysServer};
 use serde_json::Value;
-use tonic::{Code, Request, Response, Status};
+use tonic::{Request, Response, Status};
 use wire::v1;
 
-use super::{Guard, counted, signed, who};
-use crate::{
-    runtime::random,
-    service::dispatch::{self, Dispatcher},
+use super::{
+    Guard, counted,
+    iam_calls::{IamCalls, text},
 };
+use crate::service::dispatch::Dispatcher;
 
-pub(super) fn server(guard: Arc<Guard>, dispatcher: Arc<Dispatcher>) -> ApiKeysServer<Service> {
-    ApiKeysServer::new(Service { guard, dispatcher })
-}
-
-pub(super) struct Service {
-    guard: Arc<Guard>,
-    dispatcher: Arc<Dispatcher>,
-}
-
-impl Service {
-    /// Runs an IAM action, and returns its result and consistency token.
-    async fn call<T>(
-        &self,
-        request: &Request<T>,
-        action: &str,
-        mut parameters: Vec<(&str, &str)>,
-    ) -> Result<(Value, String), Status> {
-        let requester = who(&self.guard, request)?;
-        let (caller, context) = signed(&requester)?;
-        // Otherwise a leaked key could create a successor that outlives its revocation.
-        if matches!(caller.credential, Credential::ApiKey { .. }) {
-            return Err(Status::permission_denied("an API key cannot manage API keys"));
-        }
-        parameters.extend([("Action", action), ("Version", "2010-05-08")]);
-        let form =
-            Form::parse("application/x-www-form-urlencoded", encode_form(parameters).as_bytes());
-        let request = dispatch::Request {
-            caller: Some(caller.clone()),
-            context: context.clone(),
-            request_id: random::uuid(),
-            form: form.map_err(|error| Status::invalid_argument(error.message))?,
-            token: None,
-            until: dispatch::Until::default(),
-            format: Format::Json,
-        };
-        let answer = dispatch::call(&self.dispatcher, request, ()).await;
-        let body: Value = serde_json::from_str(&answer.body)
-            .map_err(|_| Status::internal("the IAM reply is not JSON"))?;
-        let code = match answer.status {
-            200 => {
-                let result = &body[format!("{action}Response")][format!("{action}Result")];
-                return Ok((result.clone(), answer.token));
-            }
-            403 => Code::PermissionDenied,
-            404 => Code::NotFound,
-            409 => Code::FailedPrecondition,
-            500.. => Code::Unavailable,
-            _ => Code::InvalidArgument,
-        };
-        Err(Status::new(code, text(&body["Error"]["Message"])))
-    }
+pub(super) fn server(guard: Arc<Guard>, dispatcher: Arc<Dispatcher>) -> ApiKeysServer<IamCalls> {
+    ApiKeysServer::new(IamCalls { guard, dispatcher })
 }
 
 #[tonic::async_trait]
-impl ApiKeys for Service {
+impl ApiKeys for IamCalls {
     async fn create_api_key(
         &self,
         request: Request<v1::CreateApiKeyRequest>,
@@ -136,8 +86,4 @@ fn api_key(credential: &Value) -> v1::ApiKey {
         created_ms: ms("CreateDate").unwrap_or_default(),
         expires_ms: ms("ExpirationDate"),
     }
-}
-
-fn text(value: &Value) -> String {
-    value.as_str().unwrap_or_default().to_owned()
 }

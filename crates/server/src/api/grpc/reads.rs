@@ -86,7 +86,7 @@ fn read_form(bytes: &[u8]) -> Result<Form, (Service, ApiError)> {
     let service = form.service().unwrap_or(Service::Iam);
     match aws_api::parse(service, &form).map_err(|error| (service, error))? {
         Call::Query(_) if service == Service::Iam => Ok(form),
-        Call::Query(_) | Call::Command(_) | Call::Federated(_) => {
+        Call::Query(_) | Call::Command(_) | Call::Federated(_) | Call::Instance(_) => {
             let message = "Only Get and List calls are answered here";
             Err((service, ApiError::invalid_input(message)))
         }

@@ -91,6 +91,7 @@ pub(crate) async fn serve(
         .add_service(known(replication))
         .add_service(known(PeerServer::new(peer)))
         .add_service(known(super::api_keys::server(own(), dispatcher.clone())))
+        .add_service(known(super::instances::server(own(), dispatcher.clone())))
         .add_service(health.max_decoding_message_size(PUBLIC_BYTES_MAX))
         .add_service(current.max_decoding_message_size(PUBLIC_BYTES_MAX))
         .add_service(older.max_decoding_message_size(PUBLIC_BYTES_MAX))

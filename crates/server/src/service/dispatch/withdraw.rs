@@ -7,6 +7,7 @@ use identity::{
     Caller, Command, Principal, Reply, RequestContext,
     credentials::{
         access_key::DeleteAccessKey,
+        instance::RevokeInstance,
         mfa_device::{DeleteVirtualMfaDevice, SerialNumber},
         service_credential::OneServiceCredential,
     },
@@ -58,6 +59,10 @@ fn deletion(reply: &Reply) -> Option<(String, Command)> {
         let name = format!("credential {id}");
         let delete = OneServiceCredential { user, id };
         return Some((name, Command::DeleteServiceSpecificCredential(delete)));
+    }
+    if let Reply::RegisterInstance(new) = reply {
+        let revoke = RevokeInstance { name: new.instance.id.as_str().parse().ok()? };
+        return Some((format!("instance {}", new.instance.name), Command::RevokeInstance(revoke)));
     }
     let Reply::CreateVirtualMFADevice(device) = reply else { return None };
     let delete = DeleteVirtualMfaDevice { serial: SerialNumber(device.serial.to_string()) };

@@ -9,6 +9,7 @@ use super::{ConflictKind, Slot, Way};
 use crate::{
     Ctx, Error, Identity, Outcome,
     authz::authorize::{demand, demand_entity},
+    credentials::instance,
     execute,
     merge::reliance,
     organizations::scp,
@@ -50,8 +51,9 @@ fn by_rights(
 ) -> Result<Vec<crdt::Write>, Error> {
     let entity = slot.entity;
     let is_accounts = entity.id.kind() == Some(UniqueIdKind::Root);
-    // Whoever brings a guard rail back is asked as its maker was.
-    let asked = if slot.kind == ConflictKind::GuardRail { &[] } else { actions };
+    // These kinds are authorized below, as the call that created the entity.
+    let has_own_check = matches!(slot.kind, ConflictKind::GuardRail | ConflictKind::InstanceKey);
+    let asked = if has_own_check { &[] } else { actions };
     for action in asked {
         if is_accounts {
             demand(identity, ctx, action, "*", &Vec::new())?;
@@ -68,6 +70,9 @@ fn by_rights(
         }
         writes.put_bytes(slot.key, value);
         return Ok(writes.finish());
+    }
+    if slot.kind == ConflictKind::InstanceKey {
+        instance::authorize_key_choice(identity, ctx, entity, &mut writes)?;
     }
     if slot.kind == ConflictKind::Existence {
         let kind = entity.id.kind().ok_or_else(|| identity.contested(entity))?;

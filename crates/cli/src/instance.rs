@@ -1,0 +1,129 @@
+//! `writ instance`: registers, lists and revokes the machines that run `writ agent`.
+//!
+//! **Invariants.** `register` prints only the enrolment token on standard output.
+
+use std::time::Duration;
+
+use clap::Subcommand;
+use model::Timestamp;
+use rpc::v1::instances_client::InstancesClient;
+use serde_json::{Value, json};
+use wire::v1;
+
+use crate::{
+    Common, Environment, Error, Exit, Output,
+    api_key::propagate,
+    arguments::Format,
+    duration,
+    session::{Connection, Prefer, Session, request},
+    table,
+};
+
+/// `writ instance`.
+#[derive(Clone, Debug, Subcommand)]
+pub enum Command {
+    /// Register a machine and print its single-use enrolment token. Requires iam:RegisterInstance,
+    /// and iam:PassRole on the profile's role.
+    Register {
+        /// The instance's name, which also names its role sessions.
+        name: String,
+        /// The instance profile whose role the machine gets.
+        #[arg(long, value_name = "PROFILE")]
+        instance_profile: String,
+        /// The time until an unused token expires, at most 720h.
+        #[arg(long, value_name = "DURATION", default_value = "24h", value_parser = duration::parse)]
+        valid_for: Duration,
+        /// Connection options.
+        #[command(flatten)]
+        common: Common,
+    },
+    /// List instances. Requires iam:ListInstances.
+    List {
+        /// The output format.
+        #[arg(short, long, default_value = "table")]
+        output: Format,
+        /// Connection options.
+        #[command(flatten)]
+        common: Common,
+    },
+    /// Delete an instance and end its sessions. Exits with 3 if a node may still accept them.
+    /// Requires iam:RevokeInstance.
+    Revoke {
+        /// The instance's name or id.
+        name: String,
+        /// Connection options.
+        #[command(flatten)]
+        common: Common,
+    },
+}
+
+pub(crate) async fn run(
+    command: Command,
+    environment: &Environment,
+    output: &mut Output<'_>,
+) -> Result<Exit, Error> {
+    let (Command::Register { common, .. }
+    | Command::List { common, .. }
+    | Command::Revoke { common, .. }) = &command;
+    let session = Session::new(environment)?;
+    let mut client = InstancesClient::new(session.connect_any(common, Prefer::Writers).await?);
+    match command {
+        Command::Register { name, instance_profile, valid_for, common: _ } => {
+            let token_valid_s = Some(duration::to_ms(valid_for).div_ceil(1000));
+            let message = v1::RegisterInstanceRequest { name, instance_profile, token_valid_s };
+            let reply = client.register_instance(request(message)).await.map_err(Error::Refused)?;
+            output.result(&format!("{}\n", reply.get_ref().enrolment_token))?;
+            Ok(Exit::Ok)
+        }
+        Command::List { output: format, common: _ } => {
+            let instances = list(&mut client).await?;
+            output.result(&match format {
+                Format::Table => to_table(&instances),
+                Format::Json => format!("{:#}\n", Value::Array(instances)),
+            })?;
+            Ok(Exit::Ok)
+        }
+        Command::Revoke { name, common } => {
+            let message = request(v1::RevokeInstanceRequest { name: name.clone() });
+            let reply = client.revoke_instance(message).await.map_err(Error::Refused)?.into_inner();
+            output.result(&format!("revoked {name}\n"))?;
+            propagate(reply.consistency_token, common, environment, output).await
+        }
+    }
+}
+
+async fn list(client: &mut InstancesClient<Connection>) -> Result<Vec<Value>, Error> {
+    let (mut instances, mut marker) = (Vec::new(), None);
+    loop {
+        let message = request(v1::ListInstancesRequest { marker });
+        let page = client.list_instances(message).await.map_err(Error::Refused)?.into_inner();
+        instances.extend(page.instances.iter().map(to_json));
+        marker = page.marker;
+        if marker.is_none() {
+            return Ok(instances);
+        }
+    }
+}
+
+fn to_json(instance: &v1::Instance) -> Value {
+    json!({
+        "id": instance.id,
+        "name": instance.name,
+        "arn": instance.arn,
+        "status": instance.status,
+        "profile": instance.instance_profile,
+        "role": instance.role,
+        "key_fingerprint": instance.key_fingerprint,
+        "created": Timestamp::from_ms(instance.created_ms).to_string(),
+    })
+}
+
+fn to_table(instances: &[Value]) -> String {
+    let columns = ["name", "id", "status", "profile", "role", "created"];
+    let row = |instance: &Value| {
+        columns.map(|column| instance[column].as_str().unwrap_or("-").to_owned())
+    };
+    let mut rows = vec![columns.map(str::to_uppercase)];
+    rows.extend(instances.iter().map(row));
+    table::render(&rows)
+}

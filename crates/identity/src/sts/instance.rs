@@ -1,0 +1,180 @@
+//! The enrolment of an instance's key, and the role sessions that the key gets.
+//!
+//! The shell verifies the signature and age of a [`SessionRequest`] before it calls this module.
+//!
+//! **Invariants.** A session lists the instance and its key among its assumers, which chained
+//! sessions inherit. It is valid only while the instance certainly exists and has exactly that key.
+
+use model::{
+    Arn, Credential, Secret, Timestamp, UniqueId, UniqueIdKind,
+    instance::{SessionRequest, fingerprint},
+};
+use policy::{ContextValue, Request, evaluate_service};
+use wire::v1;
+
+use crate::{
+    Caller, Ctx, Error, Identity, Outcome, Read, Reply, Session,
+    authz::{authorize::resource_tags, principal::request_context},
+    credentials::instance::{self, Instance, InstanceRefusal, Status},
+    iam::{
+        instance_profile::{SERVICE, usable_role},
+        role::max_session_duration,
+    },
+    organizations::organization,
+    state::{
+        Writes,
+        entity::Entity,
+        field::{INSTANCE_KEY, TRUST_POLICY},
+    },
+    sts::{AssumedRole, RoleSession, federation::Unsigned, session_tags::SessionTags},
+};
+
+/// A role session, with the facts that the agent serves as metadata.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct InstanceSession {
+    /// The session. It has the instance's name.
+    pub role: AssumedRole,
+    /// The instance.
+    pub instance: Instance,
+    /// The unique id of its profile.
+    pub profile_id: UniqueId,
+    /// The ARN of its profile.
+    pub profile_arn: Arn,
+}
+
+/// Returns the instance, if the request has its key or may enrol one.
+///
+/// # Errors
+/// When the instance, the key or the enrolment token is not valid.
+pub fn authenticate(
+    identity: &Identity,
+    request: &SessionRequest,
+    now: Timestamp,
+) -> Result<Instance, InstanceRefusal> {
+    let entity = Entity { account: request.account, id: request.instance };
+    if !instance::may_exist(identity, entity) {
+        return Err(InstanceRefusal::Unknown);
+    }
+    let registration = instance::registration(identity, entity).ok_or(InstanceRefusal::Conflict)?;
+    if let Some(secret) = &request.enrolment_secret
+        && Secret::new(instance::hash(secret)) != Secret::new(registration.secret_sha256)
+    {
+        return Err(InstanceRefusal::WrongToken);
+    }
+    match (identity.read(&INSTANCE_KEY, entity), &request.enrolment_secret) {
+        // This includes an enrolment that is repeated after a lost reply.
+        (Read::Known(key), _) if key.ed25519 == request.public_key => {}
+        (Read::Absent, Some(_)) if now.ms() < registration.token_expires_ms => {}
+        (Read::Absent, Some(_)) => return Err(InstanceRefusal::ExpiredToken),
+        (Read::Absent, None) => return Err(InstanceRefusal::NotEnrolled),
+        (Read::Known(_), Some(_)) => return Err(InstanceRefusal::UsedToken),
+        (Read::Known(_), None) => return Err(InstanceRefusal::OtherKey),
+        (Read::Contested(_), _) => return Err(InstanceRefusal::Conflict),
+    }
+    let fingerprint = Some(fingerprint(&request.public_key));
+    Ok(Instance { status: Status::Enrolled, fingerprint, ..instance::show(identity, entity, now) })
+}
+
+/// Returns a session of the profile's role. The role's maximum shortens a longer request.
+///
+/// # Errors
+/// As [`authenticate`], or when the profile has no role that trusts the instance.
+pub fn assume(
+    identity: &Identity,
+    unsigned: &Unsigned<'_>,
+    request: &SessionRequest,
+) -> Result<InstanceSession, Error> {
+    let instance = authenticate(identity, request, unsigned.now)?;
+    let entity = Entity { account: request.account, id: request.instance };
+    let profile = instance::profile(identity, entity).ok_or(InstanceRefusal::NoRole)?;
+    let role = usable_role(identity, profile).ok_or(InstanceRefusal::NoRole)?;
+    if !trusts(identity, unsigned, role, &instance) {
+        return Err(InstanceRefusal::NotTrusted.into());
+    }
+    let session = RoleSession {
+        role,
+        name: &identity.face(entity).typed_name(),
+        secs: request.duration_secs.min(max_session_duration(identity, role).secs()),
+        policy: None,
+        policy_arns: &[],
+        tags: SessionTags::default(),
+        source_identity: None,
+        given_to: instance.arn.to_string(),
+        token_bytes_min: 0,
+    };
+    let assumer = |id| v1::Assumer { account: entity.account.number(), id };
+    let assumers = [entity.id.to_string(), key_marker(&request.public_key)].map(assumer).into();
+    let claims = v1::SessionClaims { assumers, ..Default::default() };
+    Ok(InstanceSession {
+        role: session.give(identity, (unsigned.now, unsigned.entropy, unsigned.keys), claims)?,
+        instance,
+        profile_id: profile.id,
+        profile_arn: identity.face(profile).arn,
+    })
+}
+
+/// Stores the key and returns the first session. A refused session leaves the token unused.
+pub(crate) fn enrol(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    enrolment: &SessionRequest,
+) -> Result<Outcome, Error> {
+    let Ctx { now, entropy, caller, request, keys, accounts } = *ctx;
+    // Only a node can vouch for the signature.
+    if !matches!(caller.credential, Credential::Node(_)) {
+        return Err(Error::InvalidClientTokenId);
+    }
+    let session = assume(identity, &Unsigned { now, entropy, request, keys, accounts }, enrolment)?;
+    // The head is not re-asserted, so a concurrent revocation wins without a conflict.
+    let mut writes = Writes::new(enrolment.account);
+    let key = v1::InstanceKey { ed25519: enrolment.public_key.to_vec() };
+    writes.put(&INSTANCE_KEY, enrolment.instance, &key);
+    Ok(Outcome::written(writes, Reply::InstanceSession(Box::new(session))))
+}
+
+impl Session {
+    /// Returns the instance that began this chain of sessions.
+    pub(crate) fn instance(&self) -> Option<Entity> {
+        let mut assumers = self.assumers.iter().map(|&(account, id)| Entity { account, id });
+        assumers.find(|assumer| assumer.id.kind() == Some(UniqueIdKind::Instance))
+    }
+}
+
+impl Caller {
+    /// Returns false if the caller's session came from an instance or a key that is not valid.
+    pub(crate) fn has_valid_instance(&self, identity: &Identity) -> bool {
+        let Some(session) = &self.session else { return true };
+        let Some(instance) = session.instance() else { return true };
+        let key = identity.read(&INSTANCE_KEY, instance);
+        let Some(marker) = key.must().map(|key| key_marker(&key.ed25519)) else { return false };
+        identity.can_act(instance) && session.assumers.iter().any(|(_, id)| id.as_str() == marker)
+    }
+}
+
+/// Returns a key's hash in the form of a unique id. No entity's id begins with `K`.
+fn key_marker(public_key: &[u8]) -> String {
+    format!("K{:.20}", fingerprint(public_key).to_ascii_uppercase())
+}
+
+fn trusts(identity: &Identity, unsigned: &Unsigned<'_>, role: Entity, instance: &Instance) -> bool {
+    let sides = identity.document(&TRUST_POLICY, role, "").iter();
+    let versions: Option<Vec<_>> =
+        sides.map(|side| Some(side.as_ref()?.document.clone())).collect();
+    let Some(versions) = versions else { return false };
+    let arn = identity.face(role).arn;
+    let mut context = request_context(unsigned.request, unsigned.now);
+    for (key, value) in resource_tags(identity, role) {
+        match value {
+            ContextValue::Known(values) => context.insert_many(&key, values),
+            ContextValue::Unknown => context.insert_unknown(&key),
+        }
+    }
+    organization::insert_resource(&mut context, identity, arn.as_str(), Some(role.account));
+    context.insert("aws:PrincipalIsAWSService", "true");
+    context.insert("aws:PrincipalServiceName", SERVICE);
+    context.insert("aws:SourceAccount", role.account.to_string());
+    context.insert("aws:SourceArn", instance.arn.as_str());
+    context.insert("sts:RoleSessionName", instance.name.as_str());
+    let request = Request { action: "sts:AssumeRole", resource: arn.as_str(), context: &context };
+    evaluate_service(&versions, SERVICE, &request).is_allowed()
+}

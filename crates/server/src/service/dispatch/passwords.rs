@@ -1,0 +1,57 @@
+//! The throttling and hashing that precede a command with a password or an MFA code.
+
+use std::time::Duration;
+
+use aws_api::ApiError;
+use identity::{Caller, Command, Ctx, RequestContext};
+use tokio::sync::Semaphore;
+
+use super::{Dispatcher, Refused};
+use crate::{
+    authn::throttle::Guess,
+    engine::handle::Stopping,
+    runtime::{clock, random},
+};
+
+/// What a command tries that can be guessed. Two codes of an MFA device in a row cannot.
+pub(super) fn guess(command: &Command) -> Option<Guess> {
+    if matches!(command, Command::AssumeRole(_) | Command::GetSessionToken(_)) {
+        return Some(Guess::Code);
+    }
+    matches!(command, Command::ChangePassword(_)).then_some(Guess::Password)
+}
+
+pub(super) fn too_many(guess: Guess, wait: Duration) -> ApiError {
+    let what = match guess {
+        Guess::Code => "MultiFactorAuthentication failed",
+        Guess::Password => "The old password was incorrect",
+    };
+    let secs = wait.as_secs() + 1;
+    ApiError::access_denied(format!("{what} too often. Try again in {secs} seconds."))
+}
+
+/// Hashes the passwords that a command brings, away from the task that carries it out, one at a
+/// time: each takes tens of milliseconds and mebibytes.
+pub(super) async fn hash_passwords(
+    dispatcher: &Dispatcher,
+    caller: &Caller,
+    request: &RequestContext,
+    mut command: Command,
+) -> Result<Command, Refused> {
+    static HASHING: Semaphore = Semaphore::const_new(1);
+    let entropy = random::entropy();
+    let owner = dispatcher.cluster.core.peek(|node| {
+        let (keys, accounts) = (node.keys(), node.accounts());
+        let ctx = Ctx { now: clock::wall(), entropy: &entropy, caller, request, keys, accounts };
+        command.password_owner(node.identity(), &ctx)
+    })?;
+    let Some(owner) = owner else { return Ok(command) };
+    let _turn = HASHING.acquire().await.expect("nobody closes it");
+    let hashed = tokio::task::spawn_blocking(move || {
+        for password in command.passwords() {
+            password.hash_ahead(owner);
+        }
+        command
+    });
+    hashed.await.map_err(|_| Stopping.into())
+}
