@@ -125,6 +125,31 @@ def test_the_node_is_confined(machines, figures):
     figures["systemd exposure level"] = report.rsplit("writ.service: ")[-1].split()[0]
 
 
+def test_the_agent_enrols_and_restarts_without_its_token(machines):
+    trust = (
+        '{"Effect":"Allow","Action":"sts:AssumeRole","Principal":{"Service":"ec2.amazonaws.com"}}'
+    )
+    token = sh(f"""
+        iam() {{ aws --endpoint-url http://writ-1:7400/~all/ iam "$@" >/dev/null; }}
+        iam create-role --role-name web --assume-role-policy-document '{{"Statement":[{trust}]}}'
+        iam create-instance-profile --instance-profile-name web
+        iam add-role-to-instance-profile --instance-profile-name web --role-name web
+        writ instance register web-1 --instance-profile web
+    """)
+    last = machines[-1]
+    assert last.sh("systemd-analyze verify --man=no writ-agent.service 2>&1") == ""
+    # The unit starts only when the agent has credentials.
+    last.sh(f"""
+        echo WRIT_AGENT_ENDPOINT=http://writ-1:7400 > /etc/default/writ-agent
+        echo WRIT_AGENT_TOKEN={token} >> /etc/default/writ-agent
+        systemctl start writ-agent
+        sed -i /TOKEN/d /etc/default/writ-agent
+        systemctl restart writ-agent
+        systemd-analyze security --threshold=20 writ-agent.service
+    """)
+    assert "Enrolled" in sh("writ wait; writ instance list")
+
+
 def test_a_node_returns_after_an_upgrade_a_crash_and_a_reboot(machines):
     before = healthy(writers=3, replicas=0)
     last = machines[-1]

@@ -43,6 +43,8 @@ enum Command {
         #[command(subcommand)]
         command: Option<ServerCommand>,
     },
+    /// Serve an instance's role credentials to the AWS SDKs on this machine.
+    Agent(Box<agent::Arguments>),
     /// Back up and restore a cluster, or rebuild one that lost its quorum.
     #[command(subcommand)]
     Backup(server::commands::backup::Command),
@@ -91,7 +93,13 @@ enum ServerCommand {
 
 fn main() -> ExitCode {
     let Arguments { command } = Arguments::parse();
-    let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
+    let mut builder = if matches!(command, Command::Agent(_)) {
+        // A worker thread for each core would only add to the agent's memory.
+        tokio::runtime::Builder::new_current_thread()
+    } else {
+        tokio::runtime::Builder::new_multi_thread()
+    };
+    let runtime = match builder.enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => return fail(&format!("cannot start: {error}")),
     };
@@ -125,6 +133,7 @@ fn main() -> ExitCode {
             Ok(()) => ExitCode::SUCCESS,
             Err(error) => fail(&format!("cannot write to `{}`: {error}", directory.display())),
         },
+        Command::Agent(arguments) => runtime.block_on(agent(*arguments)),
         Command::Dev(arguments) => runtime.block_on(dev(arguments)),
         Command::Backup(command) => runtime.block_on(backup(command)),
         Command::Recover(arguments) => runtime.block_on(recover(&arguments)),
@@ -172,6 +181,16 @@ async fn serve(flags: Flags) -> ExitCode {
         (Ok(()), Err(error)) => fail(&error.to_string()),
         (Err(error), _) => fail(&error.to_string()),
     }
+}
+
+async fn agent(arguments: agent::Arguments) -> ExitCode {
+    let log = Log { format: LogFormat::Human, filter: "info".to_owned() };
+    if let Err(error) = telemetry::install(&log, &Otlp::default()) {
+        return fail(&error.to_string());
+    }
+    agent::run(arguments)
+        .await
+        .map_or_else(|error| fail(&error.to_string()), |()| ExitCode::SUCCESS)
 }
 
 async fn dev(arguments: DevArguments) -> ExitCode {
