@@ -40,6 +40,16 @@ def from_conda(package, program):
     return _find(package, f"bin/{program}", "micromamba", create)
 
 
+def from_npm(package):
+    """Returns a directory for NODE_PATH."""
+
+    def install(directory):
+        quiet = ["--ignore-scripts", "--no-audit", "--no-fund", "--no-update-notifier"]
+        subprocess.run(["npm", "install", "--prefix", directory, *quiet, package], check=True)
+
+    return _find(package.replace("/", "-"), "node_modules", "npm", install)
+
+
 def _find(package, path, installer, install):
     if found := shutil.which(Path(path).name):
         return found

@@ -1,50 +1,11 @@
 """The console during a partition of `writ dev`: propagation, the cluster page and the inbox."""
 
-import asyncio
-import contextlib
-import threading
-
 import pytest
-from conftest import (
-    REPLICAS,
-    WRITERS,
-    Cluster,
-    assert_no_alarms,
-    eventually,
-    free_base_port,
-    start_dev,
-)
+from conftest import eventually
 from console_pages import MARKUP, allow, inspect, page_of, policy, press, signed_in
 from playwright.sync_api import expect
+from relays import Relays, relayed_cluster
 from sign_in import add_user, console, find
-
-
-class Relays:
-    """Carries the traffic between nodes. It can hold or delay that traffic."""
-
-    def __init__(self):
-        self.cut, self.delay, self.done = False, 0, threading.Event()
-
-    async def serve(self, base_port):
-        ports = [base_port + 10 * node + 3 for node in range(WRITERS + REPLICAS)]
-        servers = [await asyncio.start_server(self.forward, "127.0.0.1", port) for port in ports]
-        await asyncio.to_thread(self.done.wait)
-        for server in servers:
-            server.close()
-
-    async def forward(self, reader, writer):
-        with contextlib.suppress(OSError), contextlib.closing(writer):
-            grpc_port = writer.get_extra_info("sockname")[1] - 2
-            far_reader, far_writer = await asyncio.open_connection("127.0.0.1", grpc_port)
-            await asyncio.gather(self.pump(reader, far_writer), self.pump(far_reader, writer))
-
-    async def pump(self, reader, writer):
-        with contextlib.suppress(OSError), contextlib.closing(writer):
-            while data := await reader.read(65536):
-                await asyncio.sleep(self.delay)
-                while self.cut:
-                    await asyncio.sleep(0.05)
-                writer.write(data)
 
 
 @pytest.fixture(scope="module")
@@ -54,18 +15,9 @@ def relays():
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory, relays):
-    directory, port = tmp_path_factory.mktemp("writ"), free_base_port()
-    thread = threading.Thread(target=asyncio.run, args=[relays.serve(port)])
-    thread.start()
-    with contextlib.ExitStack() as cleanup:
-        cleanup.callback(thread.join)
-        cleanup.callback(relays.done.set)
-        process, started = start_dev(directory, port, flags=["--relayed"])
-        cluster = Cluster(process, directory, started)
-        cleanup.callback(cluster.stop)
+    with relayed_cluster(tmp_path_factory.mktemp("writ"), relays) as cluster:
         add_user(cluster, "ada")
         yield cluster
-    assert_no_alarms(cluster.output())
 
 
 def test_the_next_page_shows_a_change_at_any_node(cluster, relays):

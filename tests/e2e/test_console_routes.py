@@ -4,6 +4,7 @@ from dataclasses import dataclass, field
 from urllib.parse import urlencode
 
 import pytest
+from agents import create_profile
 from console_pages import MARKUP, allow, inspect, page_of, policy, press, signed_in
 from saml_idp import IdentityProvider
 from sign_in import ADMINISTRATOR, PASSWORD, Client, add_user, console, find
@@ -141,6 +142,16 @@ def credential_rows(iam):
     yield Row("users/password/new", None, "CreateLoginProfile", user, {"Password": PASSWORD})
 
 
+def instance_rows(iam):
+    create_profile(iam, "web")
+    instance = {"InstanceName": "web-1"}
+    yield Row(
+        "instances/new", None, "RegisterInstance", {}, instance | {"InstanceProfileName": "web"}
+    )
+    yield Row("instances", "ListInstances")
+    yield Row("instances/revoke", None, "RevokeInstance", instance)
+
+
 def account_rows(metadata):
     kind, client = "OpenIDConnectProvider", {"ClientID": MARKUP}
     oidc = {f"{kind}Arn": f"{IAM}:oidc-provider/localhost"}
@@ -204,7 +215,7 @@ def table(cluster, tmp_path_factory):
         iam.detach_user_policy(UserName=name, PolicyArn=ADMINISTRATOR)
     metadata = IdentityProvider(tmp_path_factory.mktemp("saml")).metadata
     # The node keeps its credential report, so the report precedes the deletion of its users.
-    return [*credential_rows(iam), *account_rows(metadata), *entity_rows()]
+    return [*credential_rows(iam), *instance_rows(iam), *account_rows(metadata), *entity_rows()]
 
 
 def routes(paths):

@@ -11,6 +11,7 @@ from pathlib import Path
 import programs
 import pytest
 import requests
+from agents import SDKS, run_sdk
 from conftest import COMMAND_SECONDS, START_SECONDS, Credentials, eventually
 from gateways import allow, deny, document, open_site, review_access, review_token
 from issuer import Host
@@ -187,3 +188,49 @@ def test_a_stale_or_unreachable_writ_denies(site, kube):
     # RBAC would let every user read /api.
     assert kube(STATIC_TOKEN, "/api").status_code in (403, 500)
     assert kube(ADMIN_TOKEN, PODS).status_code == 200
+
+
+def test_a_service_account_token_becomes_role_credentials(site, kube, directory):
+    """Follows the recipe for pods in docs/workloads.md."""
+    site.writer.stop()
+    trust_issuer = {
+        "WRIT_WEB_IDENTITY_CA_FILE": site.ca_file,
+        "WRIT_WEB_IDENTITY_PRIVATE_ADDRESSES": "true",
+    }
+    site.writer.start(env=trust_issuer).ready()
+    binding = {
+        "metadata": {"name": "issuer-discovery"},
+        "roleRef": {"kind": "ClusterRole", "name": "system:service-account-issuer-discovery"},
+        "subjects": [{"kind": "Group", "name": "system:unauthenticated"}],
+    }
+    assert kube(ADMIN_TOKEN, "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings", binding).ok
+    discovery = eventually(lambda: kube("", "/.well-known/openid-configuration"), 60).json()
+    assert discovery["jwks_uri"].startswith("https://127.0.0.1:")
+    provider = site.iam.create_open_id_connect_provider(
+        Url=discovery["issuer"], ClientIDList=["writ"]
+    )["OpenIDConnectProviderArn"]
+    subject = {f"{provider.partition('/')[2]}:sub": "system:serviceaccount:default:shop"}
+    trust = {
+        "Effect": "Allow",
+        "Action": "sts:AssumeRoleWithWebIdentity",
+        "Principal": {"Federated": provider},
+        "Condition": {"StringEquals": subject},
+    }
+    role = site.iam.create_role(RoleName="shop", AssumeRolePolicyDocument=document(trust))["Role"]
+    accounts = "/api/v1/namespaces/default/serviceaccounts"
+    for name in ["shop", "other"]:
+        assert kube(ADMIN_TOKEN, accounts, {"metadata": {"name": name}}).ok
+
+    def as_pod(sdk, account, audience):
+        issued = kube(
+            ADMIN_TOKEN, f"{accounts}/{account}/token", {"spec": {"audiences": [audience]}}
+        )
+        (directory / "token").write_text(issued.json()["status"]["token"])
+        env = {"AWS_ROLE_ARN": role["Arn"], "AWS_WEB_IDENTITY_TOKEN_FILE": directory / "token"}
+        return run_sdk(sdk, f"http://{site.writer.aws}", env)
+
+    for sdk in SDKS:
+        done = as_pod(sdk, "shop", "writ")
+        assert ":assumed-role/shop/" in done.stdout, done.stderr
+    assert "AccessDenied" in as_pod("javascript", "other", "writ").stderr
+    assert "InvalidIdentityToken" in as_pod("javascript", "shop", "vault").stderr
