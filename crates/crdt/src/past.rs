@@ -108,8 +108,21 @@ impl<M> Past<M> {
     /// is told what it found, and whether the slot has a view that has to be looked at again.
     pub fn record<'a>(
         &mut self,
+        transaction: (Dot, &VersionVector),
+        writes: impl IntoIterator<Item = (&'a Write, &'a [Sibling<M>])>,
+        each: impl FnMut(&'a Write, &'a [Sibling<M>], Found, bool),
+    ) where
+        M: 'a,
+    {
+        self.record_by(transaction, writes, |_, one, other| one == other, each);
+    }
+
+    /// Like [`Self::record`]. `is_same` decides whether two values of a key are equal.
+    pub fn record_by<'a>(
+        &mut self,
         (dot, deps): (Dot, &VersionVector),
         writes: impl IntoIterator<Item = (&'a Write, &'a [Sibling<M>])>,
+        is_same: impl Fn(&[u8], Option<&Value>, Option<&Value>) -> bool,
         mut each: impl FnMut(&'a Write, &'a [Sibling<M>], Found, bool),
     ) where
         M: 'a,
@@ -117,7 +130,9 @@ impl<M> Past<M> {
         let by_key = |(write, siblings): (&'a Write, _)| (&*write.key, (write, siblings));
         let writes = writes.into_iter().map(by_key);
         self.slots.update_each(writes, |_, slot, (write, siblings)| {
-            let (found, viewed) = slot.record(siblings, (dot, deps), write.value.as_ref());
+            let is_written =
+                |value: Option<&Value>| is_same(&write.key, value, write.value.as_ref());
+            let (found, viewed) = slot.record(siblings, (dot, deps), is_written);
             each(write, siblings, found, viewed);
         });
     }
@@ -265,11 +280,11 @@ impl<M> PastSlot<M> {
         &mut self,
         siblings: &[Sibling<M>],
         (dot, deps): (Dot, &VersionVector),
-        value: Option<&Value>,
+        is_written: impl Fn(Option<&Value>) -> bool,
     ) -> (Found, bool) {
         let (mut found_value, mut found_other) = (false, false);
         let mut find = |sibling: &Sibling<M>| {
-            let same = sibling.value.as_ref() == value;
+            let same = is_written(sibling.value.as_ref());
             found_value |= sibling.value.is_some();
             found_other |= !same;
             same

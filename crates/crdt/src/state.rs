@@ -415,7 +415,7 @@ impl<M> State<M> {
     }
 
     /// All slots whose key sorts behind `after`, in order.
-    pub(crate) fn slots_after(
+    pub fn slots_after(
         &self,
         after: Option<&[u8]>,
     ) -> impl Iterator<Item = (Box<[u8]>, &[Sibling<M>])> {

@@ -15,7 +15,7 @@ use crate::{
     authz::{authorization_message, simulate},
     console,
     credentials::{
-        access_key, instance, login_profile, mfa_device as mfa, password_policy,
+        access_key, instance, login_profile, mfa_device as mfa, password_policy, reencrypt,
         server_certificate, service_credential, signing_certificate, ssh_public_key,
     },
     iam::{
@@ -385,6 +385,7 @@ commands! {
     ConsoleLogout(console::session::SignOut) => console::session::sign_out;
     SetRootPassword(console::root::SetRootPassword) => console::root::set_password;
     RegisterPasskey(console::passkey::RegisterPasskey) => console::passkey::register;
+    ReencryptSecrets(reencrypt::ReencryptSecrets) => reencrypt::execute;
     NoteKeyUse(key_use::NoteKeyUse) => key_use::note;
     CreateServiceLinkedRole(linked::CreateServiceLinkedRole) => linked::create;
     DeleteServiceLinkedRole(linked::DeleteServiceLinkedRole) => linked::delete;

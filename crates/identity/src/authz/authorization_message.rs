@@ -1,7 +1,7 @@
 //! What a denial does not say to whom it denies, sealed for whoever may read it. AWS STS:
 //! `DecodeAuthorizationMessage`.
 //!
-//! **Invariants.** A message is sealed under a data key, so that every writer opens what any of
+//! **Invariants.** A message is sealed under a session key, so that every writer opens what any of
 //! them encoded, and bound to the account of the caller that was denied: nobody else's opens it. It
 //! is never longer than [`ENCODED_CHARS_MAX`].
 //!
@@ -48,7 +48,7 @@ pub(crate) fn encode(
     }
     let text = plain(identity, ctx, decision, request)?;
     let (aad, label) = (aad(ctx.caller.account), "authorization-message-nonce");
-    let sealed = ctx.keys.seal(&aad, text.as_bytes(), ctx.entropy, label)?;
+    let sealed = ctx.keys.seal_token(&aad, text.as_bytes(), ctx.entropy, label)?;
     Some(URL_SAFE_NO_PAD.encode(sealed.encode_to_vec()).into())
 }
 
@@ -64,7 +64,7 @@ pub(crate) fn decode(
     let open = || {
         let sealed = URL_SAFE_NO_PAD.decode(message).ok()?;
         let sealed = v1::Sealed::decode(sealed.as_slice()).ok()?;
-        let plain = ctx.keys.open(&aad(ctx.caller.account), &sealed)?;
+        let plain = ctx.keys.open_token(&aad(ctx.caller.account), &sealed)?;
         String::from_utf8(plain.expose().clone()).ok()
     };
     open().ok_or(Error::InvalidAuthorizationMessage)

@@ -76,13 +76,13 @@ impl Purpose {
         entropy: &Entropy,
         message: &impl Message,
     ) -> Result<Secret<String>, Error> {
-        let sealed = keys.seal(self.aad(), &message.encode_to_vec(), entropy, self.aad());
+        let sealed = keys.seal_token(self.aad(), &message.encode_to_vec(), entropy, self.aad());
         Ok(Secret::new(URL_SAFE_NO_PAD.encode(sealed.ok_or(Error::NoDataKey)?.encode_to_vec())))
     }
 
     fn open<M: Message + Default>(self, keys: &KeyRing, token: &str) -> Option<M> {
         let sealed = v1::Sealed::decode(URL_SAFE_NO_PAD.decode(token).ok()?.as_slice()).ok()?;
-        M::decode(keys.open(self.aad(), &sealed)?.expose().as_slice()).ok()
+        M::decode(keys.open_token(self.aad(), &sealed)?.expose().as_slice()).ok()
     }
 }
 

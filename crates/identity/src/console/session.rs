@@ -316,8 +316,11 @@ pub(super) fn matching_profile(
     password::is(keys, (owner.account, owner.id), profile.hash.as_ref(), &hash).then_some(profile)
 }
 
-/// Identifies one version of a login profile. It hashes ciphertext, so it reveals no password.
+/// Identifies one version of a login profile. The nonce stands for the password, because it
+/// survives re-encryption.
 pub(super) fn stamp(profile: &v1::LoginProfile) -> Vec<u8> {
+    let nonce = |hash: &v1::Sealed| v1::Sealed { nonce: hash.nonce.clone(), ..Default::default() };
+    let profile = v1::LoginProfile { hash: profile.hash.as_ref().map(nonce), ..profile.clone() };
     Sha256::digest(profile.encode_to_vec()).to_vec()
 }
 

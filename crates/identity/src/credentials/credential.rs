@@ -37,11 +37,14 @@ use crate::{
     },
 };
 
-/// The data keys that secrets are sealed under. Empty at a read replica.
+/// The keys that encrypt stored secrets and tokens. A read replica knows only their ids.
 #[derive(Clone, Debug, Default)]
 pub struct KeyRing {
     keys: Vec<(u32, Secret<[u8; 32]>)>,
     current: u32,
+    current_session: u32,
+    /// The ids of the keys that may decrypt tokens, in ascending order.
+    sessions: Vec<u32>,
 }
 
 impl KeyRing {
@@ -51,7 +54,24 @@ impl KeyRing {
     /// A ring of unsealed data keys, by id; new secrets are sealed under `current`.
     pub fn new(keys: Vec<(u32, [u8; 32])>, current: u32) -> Self {
         let keys = keys.into_iter().map(|(id, key)| (id, Secret::new(key))).collect();
-        Self { keys, current }
+        Self { keys, current, current_session: current, sessions: vec![current] }
+    }
+
+    /// Sets the key that encrypts tokens, and the keys that may decrypt them, in ascending order.
+    #[must_use]
+    pub fn with_session_keys(self, current_session: u32, sessions: Vec<u32>) -> Self {
+        Self { current_session, sessions, ..self }
+    }
+
+    pub(crate) fn current(&self) -> u32 {
+        self.current
+    }
+
+    /// Returns true if the key of this session token has been retired. Works at a read replica.
+    pub fn has_retired(&self, token: &str) -> bool {
+        let oldest = self.sessions.first().copied().unwrap_or_default();
+        // Ids start at 1, so most clusters need not decode the token.
+        oldest > 1 && decode_token(token).is_some_and(|sealed| sealed.data_key < oldest)
     }
 
     /// Whether it holds no key at all, as at a read replica.
@@ -64,7 +84,7 @@ impl KeyRing {
         Some(Aes256GcmSiv::new(key.expose().into()))
     }
 
-    /// Seals `plaintext` and binds it to `aad`. `label` names the nonce's part of the entropy.
+    /// Encrypts a secret for storage, bound to `aad`. `label` selects the nonce from the entropy.
     /// `None` if the ring lacks its current key.
     pub fn seal(
         &self,
@@ -73,12 +93,48 @@ impl KeyRing {
         entropy: &Entropy,
         label: &str,
     ) -> Option<v1::Sealed> {
+        self.encrypt(self.current, Self::nonce(entropy, label), aad, plaintext)
+    }
+
+    /// Like [`Self::seal`], for a token that a client holds. It must expire within 36 hours.
+    pub fn seal_token(
+        &self,
+        aad: &str,
+        plaintext: &[u8],
+        entropy: &Entropy,
+        label: &str,
+    ) -> Option<v1::Sealed> {
+        self.encrypt(self.current_session, Self::nonce(entropy, label), aad, plaintext)
+    }
+
+    /// Decrypts a token. Returns `None` if it is invalid or does not use a session key.
+    pub fn open_token(&self, aad: &str, sealed: &v1::Sealed) -> Option<Secret<Vec<u8>>> {
+        self.sessions.contains(&sealed.data_key).then(|| self.open(aad, sealed))?
+    }
+
+    /// Encrypts a stored secret again, with the current data key and the same nonce.
+    pub(crate) fn reencrypt(&self, aad: &str, sealed: &mut v1::Sealed) -> Option<()> {
+        let nonce = sealed.nonce.as_slice().try_into().ok()?;
+        *sealed = self.encrypt(self.current, nonce, aad, self.open(aad, sealed)?.expose())?;
+        Some(())
+    }
+
+    fn nonce(entropy: &Entropy, label: &str) -> [u8; Self::NONCE_BYTES] {
         let mut nonce = [0; Self::NONCE_BYTES];
         entropy.fill(label, &mut nonce);
+        nonce
+    }
+
+    fn encrypt(
+        &self,
+        id: u32,
+        nonce: [u8; Self::NONCE_BYTES],
+        aad: &str,
+        plaintext: &[u8],
+    ) -> Option<v1::Sealed> {
         let payload = Payload { msg: plaintext, aad: aad.as_bytes() };
-        let ciphertext =
-            self.cipher(self.current)?.encrypt(Nonce::from_slice(&nonce), payload).ok()?;
-        Some(v1::Sealed { data_key: self.current, nonce: nonce.to_vec(), ciphertext })
+        let ciphertext = self.cipher(id)?.encrypt(Nonce::from_slice(&nonce), payload).ok()?;
+        Some(v1::Sealed { data_key: id, nonce: nonce.to_vec(), ciphertext })
     }
 
     /// Opens what was sealed with this `aad`. `None` if it was not, or the ring lacks the key.
@@ -96,6 +152,10 @@ impl KeyRing {
 /// What an access key's secret is bound to.
 pub(crate) fn secret_aad(account: AccountId, key: UniqueId) -> String {
     format!("{account}|{key}|secret_access_key")
+}
+
+fn decode_token(token: &str) -> Option<v1::Sealed> {
+    v1::Sealed::decode(STANDARD.decode(token).ok()?.as_slice()).ok()
 }
 
 fn token_aad(key_id: &str) -> String {
@@ -219,7 +279,7 @@ pub(crate) fn seal_claims(
     let bytes_min = token_bytes_min.div_ceil(4) * 3;
     claims.padding = vec![0; bytes_min.saturating_sub(claims.encoded_len() + SEALED_BYTES)];
     let aad = token_aad(&claims.access_key_id);
-    let sealed = keys.seal(&aad, &claims.encode_to_vec(), entropy, "session-token-nonce")?;
+    let sealed = keys.seal_token(&aad, &claims.encode_to_vec(), entropy, "session-token-nonce")?;
     Some(STANDARD.encode(sealed.encode_to_vec()))
 }
 
@@ -234,8 +294,7 @@ pub fn open_claims(
     now: Timestamp,
 ) -> Result<v1::SessionClaims, SessionError> {
     let open = || {
-        let sealed = v1::Sealed::decode(STANDARD.decode(token).ok()?.as_slice()).ok()?;
-        let plaintext = keys.open(&token_aad(key_id), &sealed)?;
+        let plaintext = keys.open_token(&token_aad(key_id), &decode_token(token)?)?;
         v1::SessionClaims::decode(plaintext.expose().as_slice()).ok()
     };
     let claims = open().filter(|claims| claims.access_key_id == key_id);

@@ -238,7 +238,7 @@ pub(crate) fn counter(identity: &Identity, device: Entity) -> v1::MfaCounter {
     counter.may().copied().max_by_key(|counter| counter.last_step).unwrap_or_default()
 }
 
-fn seed_aad(device: Entity) -> String {
+pub(super) fn seed_aad(device: Entity) -> String {
     format!("{}|{}|mfa_seed", device.account, device.id)
 }
 

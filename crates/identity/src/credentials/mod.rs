@@ -11,6 +11,7 @@ pub mod mfa_device;
 pub(crate) mod password;
 pub mod password_policy;
 pub(crate) mod private_key;
+pub mod reencrypt;
 pub(crate) mod rsa_public_key;
 pub mod server_certificate;
 pub mod service_credential;

@@ -78,7 +78,7 @@ fn compute(text: &str, owner: UniqueId) -> Hash {
 }
 
 /// What a password's hash is bound to.
-fn aad(account: AccountId, owner: UniqueId) -> String {
+pub(super) fn aad(account: AccountId, owner: UniqueId) -> String {
     format!("{account}|{owner}|password")
 }
 

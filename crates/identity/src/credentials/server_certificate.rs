@@ -139,7 +139,7 @@ pub(crate) fn upload(
     identity.name_is_free(account, (KIND, EntityType::ServerCertificate), name.as_str(), None)?;
     identity.allow(Quota::ServerCertificatesPerAccount, identity.count(account, KIND) + 1)?;
     let id = UniqueId::generate(KIND, ctx.entropy, "server-certificate-id");
-    let aad = format!("{account}|{id}|server_certificate_private_key");
+    let aad = key_aad(Entity { account, id });
     let key = private_key.expose().trim().as_bytes();
     let sealed = ctx.keys.seal(&aad, key, ctx.entropy, "server-certificate-nonce");
     let record =
@@ -160,6 +160,10 @@ pub(crate) fn upload(
         tags: tags.clone(),
     };
     Ok(Outcome::written(writes, Reply::UploadServerCertificate(shown)))
+}
+
+pub(super) fn key_aad(Entity { account, id }: Entity) -> String {
+    format!("{account}|{id}|server_certificate_private_key")
 }
 
 pub(crate) fn get(

@@ -260,9 +260,13 @@ fn seal(
     id: &str,
     secret: &Secret<String>,
 ) -> Result<v1::Sealed, Error> {
-    let aad = format!("{}|{}|{id}|service_secret", owner.account, owner.id);
+    let aad = secret_aad(owner, id);
     let sealed = keys.seal(&aad, secret.expose().as_bytes(), entropy, "service-secret-nonce");
     sealed.ok_or(Error::NoDataKey)
+}
+
+pub(super) fn secret_aad(owner: Entity, id: &str) -> String {
+    format!("{}|{}|{id}|service_secret", owner.account, owner.id)
 }
 
 /// Generates a secret, and stores its hash or ciphertext in `record`.

@@ -241,7 +241,7 @@ pub(crate) fn decryption_keys(identity: &Identity, provider: Entity) -> SealedKe
     SealedKeys(keys_by_age(identity, provider).into_iter().filter_map(sealed).collect())
 }
 
-fn key_aad(account: AccountId, provider: UniqueId, id: &str) -> String {
+pub(crate) fn key_aad(account: AccountId, provider: UniqueId, id: &str) -> String {
     format!("{account}|{provider}|{id}|saml_private_key")
 }
 

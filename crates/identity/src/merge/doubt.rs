@@ -45,7 +45,9 @@ use self::{
     owner::{Owners, note_owners, owner},
     views::Views,
 };
+use super::reencrypted::{self, is_reencryption, is_same};
 use crate::{
+    credentials::reencrypt::holds_secret,
     organizations::organization::whole,
     state::{
         field::{
@@ -63,7 +65,7 @@ fn name(dot: &Dot) -> Name {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Doubts {
     past: Past<Meta>,
-    /// The slots in which somebody's write is doubted, as they are to be read.
+    /// The views of slots in which a write is doubted or raced with a re-encryption.
     views: Views,
     /// The transactions that something may still come to be concurrent with. They come in order,
     /// which leaves half of each node of the tree empty: behind pointers, that half is small. What
@@ -164,7 +166,17 @@ fn binds(id: UniqueId, by: Option<AccountId>, rests: &[UniqueId]) -> bool {
 }
 
 impl Doubts {
-    /// A slot as it is to be read, if some write in it is doubted.
+    /// Returns true if this node has every transaction that is concurrent with `dot`.
+    pub(crate) fn is_stable(&self, dot: &Dot) -> bool {
+        covers(&self.settled, dot)
+    }
+
+    /// Returns the overwritten siblings of a slot that a view may still need.
+    pub(crate) fn overwritten<'a>(&'a self, key: &[u8]) -> impl Iterator<Item = &'a Sibling<Meta>> {
+        self.past.gone(key)
+    }
+
+    /// Returns the siblings to read, if they can differ from the stored ones.
     pub(crate) fn view(&self, key: &[u8]) -> Option<&Siblings<Meta>> {
         self.views.get(key)
     }
@@ -197,17 +209,19 @@ impl Doubts {
         let slots = writes.iter().zip(state.get_each(keys()));
         // What somebody relied on says nothing that could be doubted, and many may say it.
         let slots = slots.filter(|(write, _)| !says_nothing(&write.key));
-        let Self { past, had, .. } = self;
-        past.record((*dot, deps), slots, |write, siblings, found, viewed| {
+        let Self { past, had, views, .. } = self;
+        past.record_by((*dot, deps), slots, is_same, |write, siblings, found, viewed| {
             let Write { key, value } = write;
-            if !siblings.iter().all(|sibling| covers(deps, &sibling.dot)) {
-                crowded.push((write, siblings));
-            }
+            let is_crowded = !siblings.iter().all(|sibling| covers(deps, &sibling.dot));
             let overwritten = siblings.iter().filter(|sibling| covers(deps, &sibling.dot));
             note_owners(had, key, overwritten);
-            if viewed {
+            if viewed || holds_secret(key) && (is_crowded || views.get(key).is_some()) {
                 stale.insert(key.clone());
             }
+            if is_reencryption(meta) {
+                return;
+            }
+            crowded.extend(is_crowded.then_some((write, siblings)));
             let entity = Key::entity_part(key);
             if found == Found::Nothing && Key::tag_of(key) == Some(HEAD.tag()) {
                 made = entity;
@@ -220,11 +234,7 @@ impl Doubts {
             renamed.extend(slot.map(|slot| (value.as_deref().filter(|_| *slot == **key), slot)));
             taken.extend(value.is_none().then_some(key));
         });
-        for (value, slot) in renamed {
-            let before = self.past.seen(&slot, state.get(&slot), deps);
-            let before = before.filter_map(|sibling| sibling.value.as_deref());
-            changes.extend(change::renamed(&slot, value, before));
-        }
+        changes.extend(self.renames(state, deps, renamed));
         for key in taken.into_iter().filter(|key| owner::has_owner(key)) {
             let owners = self.past.seen(key, state.get(key), deps).filter_map(|s| owner(key, s));
             changes.extend(owners.filter_map(|id| Some((change::cleared(id)?, Change::Gives))));
@@ -259,6 +269,22 @@ impl Doubts {
         crowded.retain(|(Write { key, .. }, _)| change::is_rested_on(key));
         self.meet((*dot, deps), &crowded, &mut stale);
         stale
+    }
+
+    /// Returns the changes that come from giving these name slots new values.
+    fn renames<'a>(
+        &self,
+        state: &State<Meta>,
+        deps: &VersionVector,
+        renamed: impl IntoIterator<Item = (Option<&'a [u8]>, Box<[u8]>)>,
+    ) -> Vec<(UniqueId, Change)> {
+        let mut changes = Vec::new();
+        for (value, slot) in renamed {
+            let before = self.past.seen(&slot, state.get(&slot), deps);
+            let before = before.filter_map(|sibling| sibling.value.as_deref());
+            changes.extend(change::renamed(&slot, value, before));
+        }
+        changes
     }
 
     fn put(&mut self, dot: Name, transaction: Unsettled) {
@@ -459,8 +485,11 @@ impl Doubts {
     pub(crate) fn view_all(&mut self, state: &State<Meta>) {
         let Self { past, views, .. } = self;
         *views = Views::default();
-        for (key, _) in past.slots() {
-            if let Some(view) = past.view(&key, state.get(&key)) {
+        let raced = state.fold(|keys: &mut Vec<Box<[u8]>>, key, siblings| {
+            keys.extend((siblings.len() > 1 && holds_secret(key)).then(|| key.into()));
+        });
+        for key in past.slots().map(|(key, _)| key).chain(raced.into_iter().flatten()) {
+            if let Some(view) = view(past, &key, state.get(&key)) {
                 views.put(&key, view);
             }
         }
@@ -468,7 +497,7 @@ impl Doubts {
 
     /// Makes a slot's view anew. `true` if it has one.
     pub(crate) fn look_again(&mut self, key: &[u8], siblings: &[Sibling<Meta>]) -> bool {
-        match self.past.view(key, siblings) {
+        match view(&self.past, key, siblings) {
             Some(view) => {
                 self.views.put(key, view);
                 true
@@ -521,6 +550,13 @@ impl Doubts {
         self.past.forget(key);
         self.views.remove(key);
     }
+}
+
+/// Returns the siblings to read if a write to the slot is doubted or raced with a re-encryption.
+fn view(past: &Past<Meta>, key: &[u8], siblings: &[Sibling<Meta>]) -> Option<Siblings<Meta>> {
+    let doubted = past.view(key, siblings);
+    let is_doubted = |sibling: &Sibling<Meta>| !past.doubters(key, &sibling.dot).is_empty();
+    reencrypted::view(key, doubted.as_deref().unwrap_or(siblings), is_doubted).or(doubted)
 }
 
 /// What stands for the MFA devices that writes enable being free.

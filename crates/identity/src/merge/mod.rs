@@ -9,4 +9,5 @@ pub(crate) mod doubt;
 pub(crate) mod name_claims;
 pub(crate) mod names;
 pub(crate) mod over_limit;
+mod reencrypted;
 pub(crate) mod reliance;

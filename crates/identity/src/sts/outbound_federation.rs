@@ -242,7 +242,7 @@ pub(crate) fn is_own_issuer(identity: &Identity, name: &OidcProviderName) -> boo
     })
 }
 
-fn key_aad(account: AccountId, id: &str) -> String {
+pub(crate) fn key_aad(account: AccountId, id: &str) -> String {
     format!("{account}|{id}|token_key")
 }
 

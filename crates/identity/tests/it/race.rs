@@ -27,6 +27,7 @@ mod instances;
 mod kept;
 mod nodes;
 mod plan;
+mod reencryption;
 mod rules;
 mod serial;
 mod words;

@@ -18,7 +18,10 @@ use model::{Key, UniqueId};
 use wire::transaction::Meta;
 
 use super::{Doubts, change, name};
-use crate::state::field::{GUARD_RAIL, NAME};
+use crate::{
+    merge::reencrypted::{comparable, is_reencryption, is_same},
+    state::field::{GUARD_RAIL, NAME},
+};
 
 /// A write, and what stood in its slot.
 pub(super) type Found<'a> = (&'a Write, &'a [Sibling<Meta>]);
@@ -36,7 +39,10 @@ impl Doubts {
         for (Write { key, value }, siblings) in writes {
             let unheard = siblings.iter().filter(|sibling| !covers(deps, &sibling.dot));
             let unheard = unheard.chain(self.past.unheard(key, deps));
-            let others = unheard.filter(|sibling| sibling.value != *value);
+            let others = unheard.filter(|sibling| {
+                !is_reencryption(&sibling.meta)
+                    && !is_same(key, sibling.value.as_ref(), value.as_ref())
+            });
             rivals.extend(others.map(|sibling| name(&sibling.dot)));
         }
         let dot = name(&dot);
@@ -100,7 +106,9 @@ impl Doubts {
         for key in keys.filter(|key| change::is_rested_on(key)).collect::<BTreeSet<_>>() {
             let standing = states.into_iter().flat_map(|state| state.get(key));
             let mut by_value: BTreeMap<_, [BTreeSet<Name>; 2]> = BTreeMap::new();
-            for Sibling { dot, value, .. } in standing.chain(self.past.gone(key)) {
+            let all = standing.chain(self.past.gone(key));
+            for Sibling { dot, value, .. } in all.filter(|one| !is_reencryption(&one.meta)) {
+                let value = comparable(key, value.as_ref());
                 let (dot, by) = (name(dot), by_value.entry(value).or_default());
                 for (by, side) in by.iter_mut().zip([ours, theirs]) {
                     by.extend(side.contains(&dot).then_some(dot));

@@ -12,6 +12,7 @@ use wire::transaction::Transaction;
 
 use super::{
     plan::{Plan, Step},
+    reencryption::{STEP, reencrypt},
     words::{Names, Word, made},
     world::{BASE, BASE_BARRIER, World},
 };
@@ -125,6 +126,14 @@ struct Node {
     seen: u64,
 }
 
+impl Node {
+    /// Neighbours use different data keys, as two leaders in successive rotations could.
+    fn reencrypt(&mut self, world: &World, at: u32) {
+        let (origin, account) = (NodeId(at + 1), world.root.account);
+        self.log.extend(reencrypt(world, &mut self.identity, origin, account, 2 + at % 2));
+    }
+}
+
 impl World {
     /// Runs a plan on three nodes, and merges.
     pub(crate) fn race(&self, plan: &Plan) -> Race {
@@ -142,6 +151,12 @@ impl World {
         let mut last_writer = BTreeMap::new();
         let mut operations = Vec::new();
         for step in &plan.steps {
+            if let Step::Call(at, call) = step
+                && call == STEP
+            {
+                nodes[*at].reencrypt(self, *at as u32);
+                continue;
+            }
             moment += 1;
             match step {
                 Step::Pull(to, from) => pull(&mut nodes, *to, *from),

@@ -1,0 +1,215 @@
+//! Finds stored secrets that use an old data key, and encrypts them with the current one.
+//!
+//! **Invariants.** A re-encryption keeps the plaintext and the nonce. It rewrites only a slot whose
+//! siblings are stable and agree. `merge::reencrypted` relies on both facts.
+
+use crdt::{Sibling, Value, Write};
+use model::{Credential, Key, KeyRef};
+use wire::{Message, transaction::Meta, v1};
+
+use super::{credential, mfa_device, password, server_certificate, service_credential};
+use crate::{
+    Ctx, Error, Identity, KeyRing, Outcome, Reply,
+    iam::saml_provider,
+    state::{entity::Entity, field},
+    sts::outbound_federation,
+};
+
+/// The size at which a transaction takes no more secrets.
+const BATCH_BYTES_MAX: usize = 256 << 10;
+
+/// A node's command to re-encrypt slots of one account. It skips those that are not ready.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ReencryptSecrets {
+    /// The keys of the slots, in order.
+    pub slots: Vec<Box<[u8]>>,
+}
+
+/// The result of scanning part of the state.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Scan {
+    /// The slots that can be re-encrypted now.
+    pub ready: Vec<Box<[u8]>>,
+    /// The number of slots that keep an old data key in use, ready or not.
+    pub left: u64,
+    /// The number of those slots that have a conflict.
+    pub in_conflict: u64,
+    /// The key after which the scan continues, or `None` at the end.
+    pub resume_after: Option<Box<[u8]>>,
+}
+
+/// Scans up to `slots_max` slots for secrets that do not use the data key `current`.
+pub fn scan(identity: &Identity, current: u32, after: Option<&[u8]>, slots_max: usize) -> Scan {
+    let mut scan = Scan::default();
+    for (count, (key, _)) in (1..).zip(identity.state().slots_after(after).take(slots_max)) {
+        let progress = progress(identity, current, &key);
+        scan.left += u64::from(progress != Progress::Done);
+        scan.in_conflict += u64::from(progress == Progress::InConflict);
+        if progress == Progress::Ready {
+            scan.ready.push(key.clone());
+        }
+        scan.resume_after = (count == slots_max).then_some(key);
+    }
+    scan
+}
+
+pub(crate) fn execute(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    ReencryptSecrets { slots }: &ReencryptSecrets,
+) -> Result<Outcome, Error> {
+    let Credential::Node(_) = ctx.caller.credential else {
+        let message = "Only nodes re-encrypt secrets".to_owned();
+        return Err(Error::AccessDenied { message: message.into() });
+    };
+    let mut bytes = 0;
+    let writes = slots
+        .iter()
+        .filter(|key| Key::account_of(key) == Some(ctx.caller.account))
+        .filter(|key| progress(identity, ctx.keys.current(), key) == Progress::Ready)
+        .filter_map(|key| rewrite(identity, ctx.keys, key))
+        .take_while(|Write { key, value }| {
+            let has_room = bytes < BATCH_BYTES_MAX;
+            bytes += key.len() + value.as_deref().map_or(0, <[u8]>::len);
+            has_room
+        });
+    Ok(Outcome::Write { writes: writes.collect(), reply: Reply::Done })
+}
+
+/// Returns true if the values of this slot can hold an encrypted secret.
+pub(crate) fn holds_secret(key: &[u8]) -> bool {
+    SecretField::of(key).is_some()
+}
+
+/// Returns the part of a value that re-encryption does not change. The nonce identifies the secret.
+pub(crate) fn without_ciphertext(key: &[u8], value: &[u8]) -> Option<Vec<u8>> {
+    (SecretField::of(key)?.edit)(value, &mut |sealed| {
+        (sealed.data_key, sealed.ciphertext) = (0, Vec::new());
+        Some(())
+    })
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Progress {
+    Done,
+    Ready,
+    /// Some member may lack a write to the slot.
+    Unstable,
+    InConflict,
+}
+
+fn progress(identity: &Identity, current: u32, key: &[u8]) -> Progress {
+    let Some(field) = SecretField::of(key) else { return Progress::Done };
+    let (stored, read, doubts) = (identity.state().get(key), identity.slot(key), identity.doubts());
+    let is_old = |sibling: &Sibling<Meta>| {
+        let data_key = sibling.value.as_deref().and_then(|value| field.data_key(value));
+        data_key.is_some_and(|id| id != current)
+    };
+    // A doubt or a concurrent write can bring an overwritten value back.
+    let has_old = stored.iter().chain(doubts.overwritten(key)).any(is_old);
+    // A re-encryption that lost a race still holds the secret that the winner replaced.
+    let has_loser = stored.iter().any(|one| read.iter().all(|other| other.dot != one.dot));
+    if !has_old && !has_loser {
+        Progress::Done
+    } else if !read.is_sorted_by(|one, other| one.value == other.value) {
+        Progress::InConflict
+    } else if stored.iter().all(|sibling| doubts.is_stable(&sibling.dot)) {
+        Progress::Ready
+    } else {
+        Progress::Unstable
+    }
+}
+
+fn rewrite(identity: &Identity, keys: &KeyRing, key: &[u8]) -> Option<Write> {
+    let field = SecretField::of(key)?;
+    let aad = (field.aad)(&KeyRef::from_bytes(key).ok()?);
+    let value = match &identity.slot(key).first()?.value {
+        Some(value) if field.data_key(value).is_some() => {
+            Some(Value::from((field.edit)(value, &mut |sealed| keys.reencrypt(&aad, sealed))?))
+        }
+        without_secret => without_secret.clone(),
+    };
+    Some(Write { key: key.into(), value })
+}
+
+type Change<'a> = &'a mut dyn FnMut(&mut v1::Sealed) -> Option<()>;
+
+/// A field whose values hold an encrypted secret.
+struct SecretField {
+    tag: u16,
+    /// Changes the secret in an encoded value. Returns `None` if it has none or the change fails.
+    edit: fn(&[u8], Change<'_>) -> Option<Vec<u8>>,
+    aad: fn(&KeyRef<'_>) -> String,
+}
+
+macro_rules! secret_field {
+    ($field:ident.$member:ident, $aad:expr) => {
+        SecretField {
+            tag: field::$field.tag(),
+            edit: |value, change| {
+                edit(&field::$field, value, |message| change(message.$member.as_mut()?))
+            },
+            aad: $aad,
+        }
+    };
+}
+
+/// INVARIANT: a secret in a field that is missing here becomes unreadable after a rotation.
+const SECRET_FIELDS: &[SecretField] = &[
+    secret_field!(ACCESS_KEY.secret, |key| credential::secret_aad(key.account, key.id)),
+    secret_field!(LOGIN_PROFILE.hash, |key| password::aad(key.account, key.id)),
+    secret_field!(USED_PASSWORD.hash, |key| password::aad(key.account, key.id)),
+    secret_field!(MFA_SEED.seed, |key| mfa_device::seed_aad(entity(key))),
+    secret_field!(SERVICE_CREDENTIAL.secret, |key| {
+        service_credential::secret_aad(entity(key), key.qualifier)
+    }),
+    secret_field!(SERVER_CERTIFICATE.private_key, |key| server_certificate::key_aad(entity(key))),
+    secret_field!(SAML_PRIVATE_KEY.private_key, |key| {
+        saml_provider::key_aad(key.account, key.id, key.qualifier)
+    }),
+    secret_field!(TOKEN_KEY.private_key, |key| {
+        outbound_federation::key_aad(key.account, key.qualifier)
+    }),
+];
+
+impl SecretField {
+    fn of(key: &[u8]) -> Option<&'static Self> {
+        let tag = Key::tag_of(key)?;
+        SECRET_FIELDS.iter().find(|field| field.tag == tag)
+    }
+
+    fn data_key(&self, value: &[u8]) -> Option<u32> {
+        let mut id = None;
+        (self.edit)(value, &mut |sealed| {
+            id = Some(sealed.data_key);
+            None
+        });
+        id
+    }
+}
+
+fn edit<M: Message + Default>(
+    _: &field::Field<M>,
+    value: &[u8],
+    change: impl FnOnce(&mut M) -> Option<()>,
+) -> Option<Vec<u8>> {
+    let mut message = M::decode(value).ok()?;
+    // Encoding would drop members that this release does not know.
+    let is_complete = message.encoded_len() == value.len();
+    change(&mut message)?;
+    is_complete.then(|| message.encode_to_vec())
+}
+
+fn entity(key: &KeyRef<'_>) -> Entity {
+    Entity { account: key.account, id: key.id }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn every_stored_secret_is_listed() {
+        let schema = include_str!("../../../../proto/writ/v1/transaction.proto");
+        let is_secret = |line: &&str| line.contains(" Sealed ") && line.ends_with(';');
+        assert_eq!(schema.lines().filter(is_secret).count(), super::SECRET_FIELDS.len());
+    }
+}
