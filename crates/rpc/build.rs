@@ -10,6 +10,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let files = [
         "replication",
         "control",
+        "keys",
         "certificates",
         "api",
         "conflicts",

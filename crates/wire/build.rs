@@ -10,6 +10,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "replication",
         "control",
         "certificates",
+        "keys",
         "api",
         "conflicts",
         "access",

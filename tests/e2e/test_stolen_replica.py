@@ -32,6 +32,7 @@ REFUSED = {
     "ApiKeys": "CreateApiKey ListApiKeys RevokeApiKey",
     "Instances": "RegisterInstance ListInstances RevokeInstance",
     "Authorization": "Check BatchCheck StreamCheck",
+    "Keys": "GetKeyStatus RotateKey",
     "Backup": "CreateBackup",
     "Certificates": "GetCertificateStatus RotateCa RetireCa",
     "Cluster": "GetStatus GetNodeReport CreateJoinToken CreateAccount RemoveNode",

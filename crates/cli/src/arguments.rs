@@ -41,6 +41,9 @@ pub enum Command {
     /// Create, list and revoke the bearer keys that services use to call Writ.
     #[command(subcommand)]
     ApiKey(crate::api_key::Command),
+    /// Show and rotate the cluster's encryption keys.
+    #[command(subcommand)]
+    Keys(crate::keys::Command),
     /// Create join tokens and compare consistency tokens.
     #[command(subcommand)]
     Token(Token),

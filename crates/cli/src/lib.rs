@@ -22,6 +22,7 @@ mod duration;
 mod environment;
 mod exit;
 mod instance;
+mod keys;
 mod node;
 mod policy;
 mod session;
@@ -81,6 +82,7 @@ pub async fn run(
         Command::Conflicts(command) => conflicts::run(command, environment, output).await,
         Command::Instance(command) => instance::run(command, environment, output).await,
         Command::ApiKey(command) => api_key::run(command, environment, output).await,
+        Command::Keys(command) => keys::run(command, environment, output).await,
         Command::Token(command) => admin::token(command, environment, output).await,
         Command::Account(command) => admin::account(command, environment, output).await,
         Command::Node(command) => admin::node(command, environment, output).await,

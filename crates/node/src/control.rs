@@ -17,6 +17,7 @@ mod barrier;
 mod ca;
 mod codec;
 mod join;
+mod keys;
 pub(crate) mod lease;
 mod name;
 mod proposal;
@@ -35,6 +36,7 @@ pub use answer::{ANSWERS_MAX, RequestId};
 pub use ca::CERTIFICATES_LEVEL;
 pub use codec::ControlDecodeError;
 pub use join::{JOIN_TOKENS_MAX, JoinToken, TokenHash};
+pub use keys::{KEY_ROTATION_LEVEL, OLD_SESSION_KEYS_MAX, Rotation, SESSION_KEY_KEPT_MS, key_ids};
 pub use name::{NAMES_MAX, claim_message};
 pub use proposal::{ProposalRefusal, may_propose};
 pub use restore::{Replacement, RestoreError};
@@ -48,6 +50,7 @@ pub struct ControlState {
     next_node: u32,
     roster: BTreeMap<NodeId, RosterEntry>,
     join_tokens: BTreeMap<TokenHash, JoinToken>,
+    key_rotation: Option<v1::KeyRotation>,
     key_ring: v1::KeyRing,
     ca_certificate: Vec<u8>,
     ca_key: Option<v1::Sealed>,
@@ -120,6 +123,7 @@ impl ControlState {
             Some(C::KeepNode(keep)) => self.keep_node(NodeId(keep.node)),
             Some(C::RotateCa(rotate)) => self.rotate_ca(rotate),
             Some(C::RetireCa(retire)) => self.retire_ca(retire),
+            Some(C::ChangeKeys(change)) => self.change_keys(change),
             Some(C::CreateAccount(create)) => self.create_account(create),
             Some(C::SetAlias(set)) => self.set_alias(set.account, &set.alias),
             Some(C::RemoveAlias(remove)) => self.remove_alias(remove.account, &remove.alias),

@@ -383,8 +383,9 @@ impl Node {
         if newest < (self.control.epoch(), self.control.barrier().number) {
             return Vec::new();
         }
-        let ring = control.key_ring();
-        self.keys = KeyRing::new(data_keys, ring.current);
+        let (ring, rotation) = (control.key_ring(), control.rotation());
+        self.keys = KeyRing::new(data_keys, ring.current)
+            .with_session_keys(rotation.session.current, rotation.accepted_session_keys());
         self.tokens = Tokens::new(&self.cluster_id, &ring.token_mac_key);
         let accounts = control.accounts().iter().map(|(id, account)| {
             let alias = account.alias.clone();

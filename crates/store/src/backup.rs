@@ -169,6 +169,11 @@ impl<R: Read> Reader<R> {
         self.input.expect_end()
     }
 
+    /// Returns true if `key` encrypted this backup.
+    pub fn uses_key(&self, key: &[u8; 32]) -> bool {
+        Cipher::derive(key, &self.header_hash).1.as_ref() == self.key_check
+    }
+
     /// Passes the replicated state to `state` in order, and returns the control state. The caller
     /// must discard the bytes that it received if this fails.
     pub fn decrypt<E: From<BackupError>>(

@@ -65,6 +65,9 @@ enum Command {
     Secret {
         /// The file to create. Only its owner can read it.
         file: PathBuf,
+        /// Add a key to an existing KEK file, for `writ keys rotate kek`.
+        #[arg(long)]
+        append: bool,
     },
     /// Write the man pages.
     Man {
@@ -122,7 +125,11 @@ fn main() -> ExitCode {
             Ok(()) => show("ok\n"),
             Err(reason) => fail(&reason),
         },
-        Command::Secret { file } => match secret::create(&file) {
+        Command::Secret { file, append: true } => match secret::append(&file) {
+            Ok(id) => show(&format!("added key {id} to {}\n", file.display())),
+            Err(error) => fail(&format!("cannot add a key to `{}`: {error}", file.display())),
+        },
+        Command::Secret { file, append: false } => match secret::create(&file) {
             Ok(true) => show(&format!("created {}\n", file.display())),
             Ok(false) => show(&format!("kept the existing {}\n", file.display())),
             Err(error) => fail(&format!("cannot create `{}`: {error}", file.display())),

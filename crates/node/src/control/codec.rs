@@ -49,6 +49,7 @@ impl ControlState {
             next_node,
             roster,
             join_tokens,
+            key_rotation,
             key_ring,
             ca_certificate,
             ca_key,
@@ -74,6 +75,7 @@ impl ControlState {
                     expires_ms: token.expires.ms(),
                 })
                 .collect(),
+            key_rotation: key_rotation.clone(),
             key_ring: Some(key_ring.clone()),
             ca_certificate: ca_certificate.clone(),
             ca_key: ca_key.clone(),
@@ -148,6 +150,7 @@ impl ControlState {
             next_node: message.next_node,
             roster,
             join_tokens: tokens.collect::<Option<_>>().ok_or(Field("join_tokens"))?,
+            key_rotation: message.key_rotation.clone(),
             key_ring: message.key_ring.clone().unwrap_or_default(),
             ca_certificate: message.ca_certificate.clone(),
             ca_key: message.ca_key.clone(),

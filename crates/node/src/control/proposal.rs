@@ -9,7 +9,7 @@
 
 use crdt::NodeId;
 use thiserror::Error;
-use wire::v1::{self, control_command::Command};
+use wire::v1::{self, change_keys::Step, control_command::Command};
 
 use super::{NodeState, Role, RosterEntry};
 
@@ -59,6 +59,9 @@ pub fn may_propose(
         Command::RemoveNode(remove) => own(remove.node).or(writer),
         Command::UpdateNode(update) => own(update.node),
         Command::SetLease(lease) => own(lease.node),
+        Command::ChangeKeys(v1::ChangeKeys { step: Some(Step::Report(report)), .. }) => {
+            writer.and_then(|()| own(report.node))
+        }
         Command::KeepNode(keep) => writer.and_then(|()| own(keep.node)),
         Command::ClaimNames(claim) => writer.and_then(|()| own(claim.node)),
         Command::AdvanceBarrier(_)
@@ -66,6 +69,7 @@ pub fn may_propose(
         | Command::AddNode(_)
         | Command::RotateCa(_)
         | Command::RetireCa(_)
+        | Command::ChangeKeys(_)
         | Command::CreateAccount(_)
         | Command::SetAlias(_)
         | Command::RemoveAlias(_) => writer,

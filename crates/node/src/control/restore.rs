@@ -83,6 +83,8 @@ impl ControlState {
         for entry in self.roster.values_mut().filter(|entry| entry.state != NodeState::Removed) {
             (entry.state, entry.epoch) = (NodeState::Removed, first_node.epoch);
         }
+        self.cancel_next_kek();
+        let ca_key = v1::Sealed { data_key: self.kek_generation(), ..ca_key };
         self.admit(first_node);
         (self.ca_certificate, self.ca_key) = (ca_certificate, Some(ca_key));
         self.key_ring.token_mac_key = token_mac_key.to_vec();

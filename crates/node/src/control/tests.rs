@@ -43,7 +43,7 @@ fn check(commands: &str, expected: Expect) {
     expected.assert_eq(&shown);
 }
 
-fn command(line: &str) -> v1::ControlCommand {
+pub(super) fn command(line: &str) -> v1::ControlCommand {
     let words: Vec<&str> = line.split(' ').collect();
     let number = |at: usize| words[at].parse::<u64>().unwrap();
     let node = |at: usize| u32::try_from(number(at)).unwrap();

@@ -28,6 +28,7 @@ pub(crate) mod in_process;
 mod in_time;
 mod instances;
 mod join;
+mod keys;
 mod listener;
 mod node_report;
 mod peer;

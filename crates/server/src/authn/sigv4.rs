@@ -210,6 +210,12 @@ impl Authenticator {
             }
         };
         signed.verify(&signer.key, now)?;
+        // Cached signing keys outlive the key of their session token.
+        if let Some(token) = signed.session_token()
+            && self.cluster.core.peek(|node| node.keys().has_retired(token.expose()))?
+        {
+            return Err(Unauthenticated::InvalidKey);
+        }
         self.report_use(&signer, signed.scope(), now);
         let caller = signer.caller.caller().clone();
         if !is_current {

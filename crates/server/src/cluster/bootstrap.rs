@@ -8,7 +8,7 @@
 
 pub mod seeded;
 
-use std::{path::Path, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use identity::FEATURE_LEVEL;
 use model::Secret;
@@ -26,6 +26,7 @@ use crate::{
     config::Config,
     crypto::{
         chain::Lineage,
+        kek::{Keks, SourceError},
         pki::{self, Authority, KeyEncryptionKey, NodeKey},
     },
     engine::{
@@ -52,7 +53,11 @@ pub enum BootstrapError {
     /// Keys and certificates.
     #[error(transparent)]
     Pki(#[from] pki::Error),
-    /// The key-encryption key's file.
+    /// The source of the key-encryption key.
+    #[error(transparent)]
+    Kek(#[from] SourceError),
+    /// Release 0.1.0 returned this in place of `Kek`.
+    #[doc(hidden)]
     #[error("cannot read the key-encryption key from `{0}`: {1}")]
     KekFile(String, std::io::Error),
     /// An empty directory, and nothing said of what it shall be.
@@ -87,7 +92,7 @@ pub struct Ready {
     /// The snapshot that it starts from.
     pub ahead: Preloaded,
     /// The key-encryption key, at writers.
-    pub kek: Option<KeyEncryptionKey>,
+    pub kek: Option<Arc<Keks>>,
     /// For a cluster's first node: what its cluster begins with. The home is to be saved after
     /// that.
     pub init: Option<v1::InitCluster>,
@@ -109,7 +114,7 @@ pub fn check(config: &Config) -> Result<(), BootstrapError> {
 /// # Errors
 /// When the directory is not this node's, or no cluster wants it.
 pub async fn prepare(config: &Config) -> Result<Ready, BootstrapError> {
-    let kek = config.kek_file.as_deref().map(read_kek).transpose()?;
+    let kek = Keks::load(config)?;
     let directory = &config.data_dir;
     data_dir::create_dir(directory)?;
     if let Some(home) = LocalNode::load(directory)? {
@@ -123,7 +128,7 @@ pub async fn prepare(config: &Config) -> Result<Ready, BootstrapError> {
     }
     match (config.init, kek) {
         (true, Some(kek)) => {
-            let (home, init) = init(config, &kek)?;
+            let (home, init) = init(config, &kek.newest())?;
             create(config, home, Some(kek), Some(init))
         }
         (true, None) | (false, _) => Err(BootstrapError::Nothing(directory.display().to_string())),
@@ -134,7 +139,7 @@ pub async fn prepare(config: &Config) -> Result<Ready, BootstrapError> {
 fn create(
     config: &Config,
     home: LocalNode,
-    kek: Option<KeyEncryptionKey>,
+    kek: Option<Arc<Keks>>,
     init: Option<v1::InitCluster>,
 ) -> Result<Ready, BootstrapError> {
     let store = Store::create(&data_dir::store_dir(&config.data_dir), store_identity(&home))?;
@@ -146,12 +151,6 @@ fn create(
 
 pub(crate) fn store_identity(home: &LocalNode) -> StoreIdentity {
     StoreIdentity { cluster_id: home.cluster_id.clone(), node_id: home.node }
-}
-
-pub(crate) fn read_kek(path: &Path) -> Result<KeyEncryptionKey, BootstrapError> {
-    let unreadable = |error| BootstrapError::KekFile(path.display().to_string(), error);
-    let text = Secret::new(cli::text_file::read(path).map_err(unreadable)?);
-    Ok(KeyEncryptionKey::parse(text.expose())?)
 }
 
 /// A new cluster: its id, its CA, its keys and its first node.

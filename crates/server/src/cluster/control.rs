@@ -91,6 +91,7 @@ fn refusal_text(refusal: ControlRefusal) -> &'static str {
         ControlRefusal::LastWriter => {
             "no serving writer would remain: activate another one before this one is removed"
         }
+        ControlRefusal::KeysChanged => "the keys have changed meanwhile",
         ControlRefusal::NamesFull => "the limit of unsettled name claims is reached",
         ControlRefusal::RosterChanged => "the membership has changed meanwhile",
         ControlRefusal::FeatureLevel => {

@@ -7,10 +7,14 @@
 
 use std::{
     collections::BTreeSet,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{
+        Arc, Mutex, MutexGuard, PoisonError,
+        atomic::{AtomicUsize, Ordering},
+    },
     time::Duration,
 };
 
+use model::Secret;
 use ring::hmac;
 use rpc::{
     client::{ServerName, Target, Trust, connect},
@@ -20,7 +24,7 @@ use tokio::task::JoinSet;
 use tonic::Status;
 use wire::{Message as _, v1};
 
-use crate::{crypto::pki::KeyEncryptionKey, runtime::random};
+use crate::{crypto::kek::Keks, runtime::random};
 
 /// The time limit for asking one seed, including DNS and the handshake.
 const ASK_WITHIN: Duration = Duration::from_secs(6);
@@ -32,7 +36,10 @@ pub struct Discovery {
     seeds: Vec<String>,
     instance: String,
     replica_key: hmac::Key,
-    writer_key: Option<hmac::Key>,
+    secret: Secret<Vec<u8>>,
+    keks: Option<Arc<Keks>>,
+    /// A writer with several KEKs cannot know which one the seeds have. It tries one per round.
+    failed_rounds: AtomicUsize,
     state: Mutex<State>,
 }
 
@@ -58,13 +65,15 @@ pub(super) enum Step {
 type Answer = (String, Result<v1::DiscoverReply, String>);
 
 impl Discovery {
-    pub(super) fn new(seeds: &[String], secret: &[u8], kek: Option<&KeyEncryptionKey>) -> Self {
+    pub(super) fn new(seeds: &[String], secret: &[u8], keks: Option<Arc<Keks>>) -> Self {
         let seeds: BTreeSet<_> = seeds.iter().map(|seed| seed.trim().to_lowercase()).collect();
         Self {
             seeds: seeds.into_iter().collect(),
             instance: random::uuid(),
             replica_key: hmac::Key::new(hmac::HMAC_SHA256, secret),
-            writer_key: kek.map(|kek| kek.bootstrap_key(secret)),
+            secret: Secret::new(secret.to_vec()),
+            keks,
+            failed_rounds: AtomicUsize::new(0),
             state: Mutex::new(State::Empty),
         }
     }
@@ -80,8 +89,8 @@ impl Discovery {
     /// # Errors
     /// When the caller's proof is wrong, or this node cannot act as a seed.
     pub fn answer(&self, request: &v1::DiscoverRequest) -> Result<v1::DiscoverReply, Status> {
-        let key = self.callers_key(request.role())?;
-        verify(key, &question_text(&request.nonce), &request.proof)?;
+        let key =
+            &self.callers_key(request.role(), &question_text(&request.nonce), &request.proof)?;
         let ca_fingerprint = match &*self.state() {
             State::Empty => String::new(),
             State::Joining => return Err(Status::unavailable("the seed is joining a cluster")),
@@ -97,11 +106,11 @@ impl Discovery {
     /// # Errors
     /// When the proof is wrong for the requested role.
     pub fn verify_join(&self, request: &v1::JoinRequest) -> Result<(), Status> {
-        verify(self.callers_key(request.role())?, &join_text(request), &request.bootstrap_proof)
+        self.callers_key(request.role(), &join_text(request), &request.bootstrap_proof).map(drop)
     }
 
     pub(super) fn sign_join(&self, request: &mut v1::JoinRequest) {
-        request.bootstrap_proof = sign(self.own_key().1, &join_text(request));
+        request.bootstrap_proof = sign(&self.own_key().1, &join_text(request));
     }
 
     /// Asks every seed once, this node included.
@@ -117,7 +126,9 @@ impl Discovery {
         let mut answers = asked.join_all().await;
         answers.sort_by(|one, other| one.0.cmp(&other.0));
         let step = self.decide(&answers);
-        if !matches!(step, Step::Wait(_)) {
+        if matches!(step, Step::Wait(_)) {
+            self.failed_rounds.fetch_add(1, Ordering::Relaxed);
+        } else {
             *self.state() = State::Joining;
         }
         step
@@ -135,7 +146,7 @@ impl Discovery {
 
     fn question(&self) -> v1::DiscoverRequest {
         let ((role, key), nonce) = (self.own_key(), random::bytes::<32>().to_vec());
-        v1::DiscoverRequest { proof: sign(key, &question_text(&nonce)), nonce, role: role.into() }
+        v1::DiscoverRequest { proof: sign(&key, &question_text(&nonce)), nonce, role: role.into() }
     }
 
     fn verified(
@@ -143,7 +154,7 @@ impl Discovery {
         request: &v1::DiscoverRequest,
         reply: v1::DiscoverReply,
     ) -> Result<v1::DiscoverReply, Status> {
-        verify(self.own_key().1, &reply_text(request, &reply), &reply.proof).map(|()| reply)
+        verify(&self.own_key().1, &reply_text(request, &reply), &reply.proof).map(|()| reply)
     }
 
     fn decide(&self, answers: &[Answer]) -> Step {
@@ -174,17 +185,36 @@ impl Discovery {
         }
     }
 
-    fn own_key(&self) -> (v1::Role, &hmac::Key) {
-        match &self.writer_key {
-            Some(key) => (v1::Role::Writer, key),
-            None => (v1::Role::Replica, &self.replica_key),
+    /// Returns this node's key-encryption keys, or `None` at a read replica.
+    pub(crate) fn keks(&self) -> Option<Arc<Keks>> {
+        self.keks.clone()
+    }
+
+    fn writer_keys(&self) -> Vec<hmac::Key> {
+        let keks = self.keks.iter().flat_map(|keks| keks.unreplaced());
+        keks.map(|kek| kek.bootstrap_key(self.secret.expose())).collect()
+    }
+
+    fn own_key(&self) -> (v1::Role, hmac::Key) {
+        let mut keys = self.writer_keys();
+        match self.failed_rounds.load(Ordering::Relaxed).checked_rem(keys.len()) {
+            Some(index) => (v1::Role::Writer, keys.swap_remove(index)),
+            None => (v1::Role::Replica, self.replica_key.clone()),
         }
     }
 
-    fn callers_key(&self, role: v1::Role) -> Result<&hmac::Key, Status> {
-        let no_seed = || Status::failed_precondition("a read replica cannot be a seed");
-        let writer_key = self.writer_key.as_ref().ok_or_else(no_seed)?;
-        Ok(if role == v1::Role::Replica { &self.replica_key } else { writer_key })
+    /// Verifies a caller's proof, and returns the key that made it.
+    fn callers_key(&self, role: v1::Role, text: &[u8], proof: &[u8]) -> Result<hmac::Key, Status> {
+        if self.keks.is_none() {
+            return Err(Status::failed_precondition("a read replica cannot be a seed"));
+        }
+        let keys = if role == v1::Role::Replica {
+            vec![self.replica_key.clone()]
+        } else {
+            self.writer_keys()
+        };
+        let key = keys.into_iter().find(|key| verify(key, text, proof).is_ok());
+        key.ok_or_else(|| Status::permission_denied(WRONG_SECRET))
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -220,6 +250,7 @@ fn verify(key: &hmac::Key, text: &[u8], proof: &[u8]) -> Result<(), Status> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::crypto::{kek::Source, pki::KeyEncryptionKey};
 
     #[test]
     fn only_the_first_seed_founds_and_only_when_every_seed_is_empty() {
@@ -264,7 +295,8 @@ mod tests {
     }
 
     fn writer(seeds: [&str; 2]) -> Discovery {
-        Discovery::new(&seeds.map(str::to_owned), b"secret", Some(&KeyEncryptionKey::new([1; 32])))
+        let keks = Keks::new(vec![KeyEncryptionKey::new([1; 32])], Source::File("kek".into()));
+        Discovery::new(&seeds.map(str::to_owned), b"secret", Some(keks))
     }
 
     fn step(node: &Discovery, seeds: [Option<&Discovery>; 2]) -> Step {

@@ -7,6 +7,7 @@ pub mod control;
 pub mod discovery;
 pub mod gc_barrier;
 mod handle;
+pub(crate) mod keys;
 pub mod membership;
 pub mod name_claims;
 pub mod raft;

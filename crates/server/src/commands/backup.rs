@@ -20,7 +20,7 @@ use store::backup::Header;
 
 pub use self::error::BackupCommandError;
 use self::error::Error;
-use crate::{cluster::bootstrap::read_kek, config::NodeConfig};
+use crate::{config::NodeConfig, crypto::kek::Source};
 
 /// The subcommands of `writ backup`.
 #[derive(Clone, Debug, Subcommand)]
@@ -113,24 +113,24 @@ async fn execute(command: Command, environment: &cli::Environment) -> Result<Str
             Ok(format!("{header}the checksum is correct; add --kek-file to test the key too\n"))
         }
         Command::Verify { file, kek_file: Some(kek_file) } => {
-            let kek = read_kek(&kek_file)?;
-            let (header, saved) = read::load(&file, &kek)?;
-            first_node::check_keys(&saved.control, &kek)?;
+            let keks = Source::File(kek_file).read()?;
+            let (header, saved) = read::load(&file, &keks)?;
+            first_node::check_keys(&saved.control, &keks)?;
             saved.control.restored_node(&saved.identity.state().summary())?;
             Ok(format!("{}it can be restored with this key\n", describe(&header)))
         }
         Command::Restore { file, target } => {
             first_node::check_vacant(&target.data_dir)?;
-            let kek = read_kek(&target.kek_file)?;
-            let (header, saved) = read::load(&file, &kek)?;
-            Ok(describe(&header) + &first_node::create(saved, &kek, &target).await?)
+            let keks = Source::File(target.kek_file.clone()).read()?;
+            let (header, saved) = read::load(&file, &keks)?;
+            Ok(describe(&header) + &first_node::create(saved, &keks, &target).await?)
         }
         Command::Rebuild { survivors, target } => {
             first_node::check_vacant(&target.data_dir)?;
-            let kek = read_kek(&target.kek_file)?;
+            let keks = Source::File(target.kek_file.clone()).read()?;
             // The open stores keep the survivors from starting before the new node is complete.
             let survivors = survivors::open(&survivors)?;
-            first_node::create(survivors::merge(&survivors, &kek).await?, &kek, &target).await
+            first_node::create(survivors::merge(&survivors, &keks).await?, &keks, &target).await
         }
     }
 }

@@ -138,7 +138,9 @@ async fn serve(
     let control = Arc::new(start_raft(config, &home, store.handle()).await?);
     become_member(config, &home, &control, init).await?;
     let (audit, mut trail) = audit::start(config, &home, store.handle(), &metrics).await?;
-    let (audit, kek) = (audit.map(Arc::new), kek.map(Arc::new));
+    let audit = audit.map(Arc::new);
+    // Discovery must see the keys that a rotation adds and replaces.
+    let kek = discovery.as_ref().map_or(kek, |discovery| discovery.keks());
     let mut cluster = Cluster::new(core.clone(), control.clone(), home, &config.data_dir);
     cluster.certificate_lifetime_s = config.cluster.certificate_lifetime_s;
     let cluster = Arc::new(cluster);

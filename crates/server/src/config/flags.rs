@@ -26,6 +26,10 @@ pub struct Flags {
     /// same key. A read replica must not have it.
     #[arg(long, env = "WRIT_KEK_FILE")]
     pub kek_file: Option<PathBuf>,
+    /// A command that prints the KEK, in place of a file. It is split at spaces and runs without a
+    /// shell.
+    #[arg(long, env = "WRIT_KEK_COMMAND")]
+    pub kek_command: Option<String>,
     /// Start a new cluster if the data directory is empty.
     #[arg(long, env = "WRIT_INIT")]
     pub init: bool,
@@ -194,6 +198,7 @@ impl Config {
         let Flags { config: _, data_dir, kek_file, init, role, region, .. } = flags;
         set(&mut self.data_dir, data_dir);
         self.kek_file = kek_file.or(self.kek_file.take());
+        self.kek_command = flags.kek_command.or(self.kek_command.take());
         self.init |= init;
         if !flags.quotas.is_empty() {
             self.quotas = flags.quotas;

@@ -243,6 +243,8 @@ pub struct Config {
     /// A file with the key-encryption key, 64 hex digits. Writers need it, replicas must not have
     /// it.
     pub kek_file: Option<PathBuf>,
+    /// A command that prints the key-encryption key, in place of `kek_file`.
+    pub kek_command: Option<String>,
     /// Start a new cluster if the data directory is empty.
     pub init: bool,
     /// `NAME=NUMBER`: quotas of accounts that are not AWS's. The same at every node.
@@ -294,6 +296,7 @@ impl Default for Config {
         Self {
             data_dir: PathBuf::from("writ-data"),
             kek_file: None,
+            kek_command: None,
             init: false,
             quotas: Vec::new(),
             trusted_proxies: Vec::new(),
@@ -360,10 +363,17 @@ impl Config {
     pub fn checked(self) -> Result<Self, ConfigError> {
         let wrong = if self.node.role == Role::Replica && self.kek_file.is_some() {
             "a replica must not have the key-encryption key: remove `kek_file`"
+        } else if self.node.role == Role::Replica && self.kek_command.is_some() {
+            "a replica must not have the key-encryption key: remove `kek_command`"
+        } else if self.kek_file.is_some() && self.kek_command.is_some() {
+            "set only one of `kek_file` and `kek_command`"
         } else if self.node.role == Role::Replica && self.init {
             "a cluster begins with a writer: `init` does not go with the role `replica`"
-        } else if self.node.role == Role::Writer && self.kek_file.is_none() {
-            "a writer needs the key-encryption key: set `kek_file`"
+        } else if self.node.role == Role::Writer
+            && self.kek_file.is_none()
+            && self.kek_command.is_none()
+        {
+            "a writer needs the key-encryption key: set `kek_file` or `kek_command`"
         } else if self.init && !self.join.addresses.is_empty() {
             "`init` starts a new cluster and `join` joins one: choose"
         } else if is_everywhere(&self.grpc_address()) {

@@ -128,7 +128,7 @@ impl KeyEncryptionKey {
         let aad = authority_aad(cluster_id);
         let key = authority.private_key();
         let (nonce, ciphertext) = self.seal(aad.as_bytes(), key.expose());
-        // No data key seals it: 0 is none's id.
+        // For a CA key, `data_key` holds the KEK's generation, which starts at 0.
         v1::Sealed { data_key: 0, nonce, ciphertext }
     }
 
@@ -146,6 +146,16 @@ impl KeyEncryptionKey {
         let key = self.open(aad.as_bytes(), &sealed.nonce, &sealed.ciphertext);
         let key = key.ok_or(Error::Sealed { what: "certificate authority's key" })?;
         Authority::from_parts(certificate, &key)
+    }
+
+    /// Returns a public name for this key.
+    pub fn id(&self) -> String {
+        let key = ring::hmac::Key::new(ring::hmac::HMAC_SHA256, self.0.expose());
+        data_encoding::HEXLOWER.encode(&ring::hmac::sign(&key, b"writ key id").as_ref()[..8])
+    }
+
+    pub(crate) fn to_hex(&self) -> Secret<String> {
+        Secret::new(data_encoding::HEXLOWER.encode(self.0.expose()))
     }
 
     /// Derives the key that protects backup files.

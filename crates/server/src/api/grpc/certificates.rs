@@ -27,7 +27,7 @@ use crate::{
         certificates::{self, rotation},
         control,
     },
-    crypto::pki::KeyEncryptionKey,
+    crypto::kek::Keks,
 };
 
 const MESSAGE_BYTES_MAX: usize = 8 << 10;
@@ -39,7 +39,7 @@ const ROTATE: &str = "writ:RotateKey";
 #[derive(Clone)]
 pub(super) struct Service {
     pub(super) guard: Arc<Guard>,
-    pub(super) kek: Option<Arc<KeyEncryptionKey>>,
+    pub(super) kek: Option<Arc<Keks>>,
 }
 
 impl Service {
@@ -53,7 +53,7 @@ impl Service {
     }
 
     /// Returns the key-encryption key, or refuses the call at a read replica.
-    fn writer_key(&self) -> Result<&KeyEncryptionKey, Status> {
+    fn writer_key(&self) -> Result<&Keks, Status> {
         let refusal = "a read replica does not manage certificates: ask a writer";
         self.kek.as_deref().ok_or_else(|| Status::failed_precondition(refusal))
     }

@@ -32,7 +32,10 @@ use crate::{
         discovery::Discovery,
         membership::replacement,
     },
-    crypto::pki::{self, CERTIFICATE_REQUEST_BYTES_MAX, KeyEncryptionKey},
+    crypto::{
+        kek::Keks,
+        pki::{self, CERTIFICATE_REQUEST_BYTES_MAX},
+    },
     runtime::{clock, random},
 };
 
@@ -56,7 +59,7 @@ const ADMITTING_MAX: usize = 4;
 /// The service.
 pub struct Joins {
     guard: Arc<Guard>,
-    kek: Option<Arc<KeyEncryptionKey>>,
+    kek: Option<Arc<Keks>>,
     discovery: Option<Arc<Discovery>>,
     gate: Gate,
 }
@@ -65,7 +68,7 @@ impl Joins {
     /// Returns the service.
     pub fn server(
         guard: Arc<Guard>,
-        kek: Option<Arc<KeyEncryptionKey>>,
+        kek: Option<Arc<Keks>>,
         discovery: Option<Arc<Discovery>>,
     ) -> InTime<JoinServer<Self>> {
         server(Self { guard, kek, discovery, gate: Gate::new(LAG_MAX) }, MESSAGE_WITHIN)

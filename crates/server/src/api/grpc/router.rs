@@ -25,7 +25,7 @@ use crate::{
     authn::sigv4::Authenticator,
     authz::checks::Checks,
     cluster::{backup, discovery::Discovery, raft_peers, streams::Streams},
-    crypto::{pki::KeyEncryptionKey, server_certificate::ServerCertificate},
+    crypto::{kek::Keks, server_certificate::ServerCertificate},
     observability::metrics::Listener,
     runtime::{descriptors::per_address, shutdown::Stop},
     service::dispatch::Dispatcher,
@@ -47,7 +47,7 @@ pub(crate) struct Router {
     pub(crate) proxies: Arc<ProxyChecks>,
     pub(crate) tls: Option<Arc<ServerCertificate>>,
     pub(crate) discovery: Option<Arc<Discovery>>,
-    pub(crate) kek: Option<Arc<KeyEncryptionKey>>,
+    pub(crate) kek: Option<Arc<Keks>>,
     pub(crate) backups: Option<backup::Source>,
     pub(crate) console: Console,
 }
@@ -92,6 +92,7 @@ pub(crate) async fn serve(
         .add_service(known(PeerServer::new(peer)))
         .add_service(known(super::api_keys::server(own(), dispatcher.clone())))
         .add_service(known(super::instances::server(own(), dispatcher.clone())))
+        .add_service(known(super::keys::server(own(), kek.clone())))
         .add_service(health.max_decoding_message_size(PUBLIC_BYTES_MAX))
         .add_service(current.max_decoding_message_size(PUBLIC_BYTES_MAX))
         .add_service(older.max_decoding_message_size(PUBLIC_BYTES_MAX))

@@ -20,7 +20,7 @@ use tokio::task::{JoinError, spawn_blocking};
 
 use crate::{
     cluster::Cluster,
-    crypto::pki::KeyEncryptionKey,
+    crypto::kek::Keks,
     engine::{
         data_dir::DataDirError,
         handle::{NoAnswer, Stopping},
@@ -65,7 +65,7 @@ pub(crate) enum Freshness {
 pub(crate) struct Source {
     pub(crate) cluster: Arc<Cluster>,
     pub(crate) store: StoreHandle,
-    pub(crate) kek: Arc<KeyEncryptionKey>,
+    pub(crate) kek: Arc<Keks>,
 }
 
 /// A backup that is encoded as it is read.
@@ -97,6 +97,7 @@ impl Source {
         let (control, snapshot) = snapshots::current(&cluster.core, store).await?;
         // The node may have found meanwhile that its state differs from the majority's.
         self.check_serving()?;
+        let kek = kek.in_use(&control).map_err(|_| Error::NotServing)?;
         let (key, salt, mut encoded) = (kek.backup_key(), random::bytes(), Vec::new());
         let mut encoder =
             Encoder::new(&header, key.expose(), &salt, &control.encode(), &mut encoded)?;

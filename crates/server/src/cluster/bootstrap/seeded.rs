@@ -7,10 +7,11 @@ use std::{
 
 use model::Secret;
 
-use super::{BootstrapError, Ready, create, init, join_through, read_kek};
+use super::{BootstrapError, Ready, create, init, join_through};
 use crate::{
     cluster::discovery::{Discovery, Step},
     config::Config,
+    crypto::kek::Keks,
     engine::data_dir::{self, reset},
 };
 
@@ -33,8 +34,8 @@ pub fn discovery(config: &Config) -> Result<Option<Arc<Discovery>>, BootstrapErr
         let why = format!("it needs {SECRET_BYTES_MIN} characters; `writ secret FILE` makes one");
         return Err(unusable(why));
     }
-    let kek = config.kek_file.as_deref().map(read_kek).transpose()?;
-    Ok(Some(Arc::new(Discovery::new(&config.bootstrap.seeds, secret, kek.as_ref()))))
+    let kek = Keks::load(config)?;
+    Ok(Some(Arc::new(Discovery::new(&config.bootstrap.seeds, secret, kek))))
 }
 
 /// Asks the seeds until this node has founded or joined the cluster.
@@ -42,7 +43,7 @@ pub fn discovery(config: &Config) -> Result<Option<Arc<Discovery>>, BootstrapErr
 /// # Errors
 /// When the data directory cannot be written.
 pub async fn prepare(config: &Config, discovery: &Arc<Discovery>) -> Result<Ready, BootstrapError> {
-    let kek = config.kek_file.as_deref().map(read_kek).transpose()?;
+    let kek = discovery.keks();
     data_dir::create_dir(&config.data_dir)?;
     reset::mark_incomplete(&config.data_dir)?;
     let mut warned = (String::new(), Instant::now());
@@ -51,7 +52,7 @@ pub async fn prepare(config: &Config, discovery: &Arc<Discovery>) -> Result<Read
             Step::Found => {
                 let kek = kek.expect("only a writer answers as a seed");
                 tracing::info!("every seed is empty: founding the cluster");
-                let (local, init) = init(config, &kek)?;
+                let (local, init) = init(config, &kek.newest())?;
                 return create(config, local, Some(kek), Some(init));
             }
             Step::Join { members, ca_fingerprint } => {

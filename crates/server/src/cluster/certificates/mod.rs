@@ -12,14 +12,17 @@ use wire::v1;
 
 use super::Cluster;
 use crate::{
-    crypto::pki::{self, Authority, KeyEncryptionKey},
+    crypto::{
+        kek::Keks,
+        pki::{self, Authority},
+    },
     runtime::clock,
 };
 
 /// Certifies the key in a member's signing request.
 pub(crate) fn issue(
     cluster: &Cluster,
-    kek: &KeyEncryptionKey,
+    kek: &Keks,
     request: &[u8],
 ) -> Result<v1::RenewReply, Status> {
     let key = pki::request_fingerprint(request)
@@ -48,7 +51,7 @@ pub(crate) fn issue(
 }
 
 /// Decrypts the current CA's key.
-pub(crate) fn authority(state: &ControlState, kek: &KeyEncryptionKey) -> Result<Authority, Status> {
+pub(crate) fn authority(state: &ControlState, kek: &Keks) -> Result<Authority, Status> {
     let key =
         state.ca_key().ok_or_else(|| Status::unavailable("this node has no cluster state yet"))?;
     kek.open_authority(state.cluster_id(), state.ca_certificate(), key).map_err(|error| {

@@ -24,7 +24,8 @@ use crate::{
     cluster::{Cluster, discovery::Discovery, writer_client::reason},
     crypto::{
         chain::{Lineage, Validity, is_issued_by, same_key},
-        pki::{self, KeyEncryptionKey, NodeKey},
+        kek::Keks,
+        pki::{self, NodeKey},
     },
     engine::data_dir,
     runtime::{clock, shutdown::Stop},
@@ -53,7 +54,7 @@ enum Error {
 /// The only task that changes this node's credentials.
 pub(crate) struct Renewer {
     cluster: Arc<Cluster>,
-    kek: Option<Arc<KeyEncryptionKey>>,
+    kek: Option<Arc<Keks>>,
     discovery: Option<Arc<Discovery>>,
 }
 
@@ -61,7 +62,7 @@ impl Renewer {
     /// Lets a writer replace an expired certificate before its listeners start.
     pub(crate) async fn start(
         cluster: &Arc<Cluster>,
-        kek: Option<Arc<KeyEncryptionKey>>,
+        kek: Option<Arc<Keks>>,
         discovery: Option<Arc<Discovery>>,
     ) -> Self {
         let this = Self { cluster: cluster.clone(), kek, discovery };

@@ -16,7 +16,8 @@ use crate::{
     cluster::{Cluster, writer_client::reason},
     crypto::{
         chain::{Validity, is_issued_by},
-        pki::{KeyEncryptionKey, to_pem},
+        kek::Keks,
+        pki::to_pem,
     },
     runtime::clock,
 };
@@ -27,7 +28,7 @@ const ERROR_CHARS_MAX: usize = 200;
 /// Creates a successor to the CA in `state`.
 pub(crate) fn command(
     state: &ControlState,
-    kek: &KeyEncryptionKey,
+    kek: &Keks,
     delay_ms: u64,
 ) -> Result<v1::RotateCa, Status> {
     if state.feature_level() < CERTIFICATES_LEVEL {
@@ -39,7 +40,9 @@ pub(crate) fn command(
     Ok(v1::RotateCa {
         replaced_key: state.ca_key().cloned(),
         certificate: ca.certificate().to_vec(),
-        key: Some(kek.seal_authority(cluster_id, &ca)),
+        key: Some(
+            kek.seal_authority(state, &ca).map_err(|error| Status::internal(error.to_string()))?,
+        ),
         cross_certificate,
         reissue_ms: if delay_ms == 0 { 0 } else { now.plus_ms(delay_ms).ms() },
     })

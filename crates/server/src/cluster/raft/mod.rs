@@ -13,6 +13,7 @@
 //! **Must not know:** what commands mean: [`ControlMachine`] is `node::control`'s.
 
 mod codec;
+mod compact;
 mod disk;
 mod in_flight;
 mod log;

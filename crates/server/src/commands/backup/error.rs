@@ -5,8 +5,8 @@ use std::{io, path::PathBuf};
 use thiserror::Error;
 
 use crate::{
-    cluster::{backup, bootstrap::BootstrapError},
-    crypto::pki,
+    cluster::backup,
+    crypto::{kek::SourceError, pki},
     engine::data_dir::DataDirError,
 };
 
@@ -39,7 +39,7 @@ pub(super) enum Error {
     #[error(transparent)]
     Restore(#[from] node::control::RestoreError),
     #[error(transparent)]
-    KekFile(#[from] BootstrapError),
+    KekFile(#[from] SourceError),
     #[error("wrong key: the cluster uses a different key-encryption key")]
     WrongKey,
     #[error(transparent)]

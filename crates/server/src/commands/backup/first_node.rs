@@ -51,19 +51,21 @@ pub(super) fn check_vacant(data_dir: &Path) -> Result<(), Error> {
     }
 }
 
-/// Checks that the restored node will be able to open every data key.
-pub(super) fn check_keys(control: &ControlState, kek: &KeyEncryptionKey) -> Result<(), Error> {
-    let opens = |key| kek.open_data_key(control.cluster_id(), key).is_ok();
-    if control.key_ring().data_keys.iter().all(opens) { Ok(()) } else { Err(Error::WrongKey) }
+/// Returns the key that opens the key ring.
+pub(super) fn check_keys<'a>(
+    control: &ControlState,
+    keks: &'a [KeyEncryptionKey],
+) -> Result<&'a KeyEncryptionKey, Error> {
+    crate::crypto::kek::in_use(keks, control).ok_or(Error::WrongKey)
 }
 
 /// Writes the directory, and returns instructions for the operator.
 pub(super) async fn create(
     Saved { control, identity }: Saved,
-    kek: &KeyEncryptionKey,
+    keks: &[KeyEncryptionKey],
     Target { data_dir, kek_file, region }: &Target,
 ) -> Result<String, Error> {
-    check_keys(&control, kek)?;
+    let kek = check_keys(&control, keks)?;
     let (local, control) = enroll(control, &identity, kek, region)?;
     // The rest is short. Finishing it despite a signal leaves no temporary directory behind.
     for kind in [SignalKind::interrupt(), SignalKind::terminate()] {

@@ -8,7 +8,7 @@ use std::{
 
 use identity::Identity;
 use node::ControlState;
-use store::backup::{Header, Reader};
+use store::backup::{BackupError, Header, Reader};
 use wire::snapshot::{Decoder, Restored};
 
 use super::{
@@ -26,11 +26,13 @@ pub(super) fn verify(path: &Path) -> Result<Header, Error> {
 }
 
 /// Decrypts the file and loads it as a starting node would.
-pub(super) fn load(path: &Path, kek: &KeyEncryptionKey) -> Result<(Header, Saved), Error> {
+pub(super) fn load(path: &Path, keks: &[KeyEncryptionKey]) -> Result<(Header, Saved), Error> {
     let reader = open(path)?;
+    let mut keys = keks.iter().map(KeyEncryptionKey::backup_key);
+    let key = keys.find(|key| reader.uses_key(key.expose())).ok_or(BackupError::WrongKey)?;
     let (header, mut decoder) = (reader.header().clone(), Decoder::default());
     let push = |bytes: &[u8]| decoder.push(bytes).map_err(Error::State);
-    let control = ControlState::decode(&reader.decrypt(kek.backup_key().expose(), push)?)?;
+    let control = ControlState::decode(&reader.decrypt(key.expose(), push)?)?;
     say("checking the data");
     let Restored { state, doubts, newest: _ } = decoder.finish()?;
     Ok((header, Saved { control, identity: Identity::restore(state, doubts)? }))

@@ -61,9 +61,12 @@ pub(super) fn open(paths: &[PathBuf]) -> Result<Vec<Survivor>, Error> {
 }
 
 /// Returns the newest control state with the join of all replicated states.
-pub(super) async fn merge(survivors: &[Survivor], kek: &KeyEncryptionKey) -> Result<Saved, Error> {
+pub(super) async fn merge(
+    survivors: &[Survivor],
+    keks: &[KeyEncryptionKey],
+) -> Result<Saved, Error> {
     let control = newest_control(survivors).await?;
-    check_keys(&control, kek)?;
+    check_keys(&control, keks)?;
     let mut identity = Identity::default();
     for Survivor { path, local, store } in survivors {
         if !control.present().any(|member| member.node == NodeId(local.node)) {

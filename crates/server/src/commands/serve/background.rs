@@ -2,26 +2,26 @@
 
 use std::{sync::Arc, time::Duration};
 
-use node::Input;
+use crdt::NodeId;
+use node::{ControlState, Input};
 use store::StoreHandle;
-use wire::v1;
 
 use super::ServerError;
 use crate::{
     cluster::{
-        Cluster, backup, gc_barrier,
+        Cluster, backup, gc_barrier, keys,
         membership::{activation, drain, fence, lease, removal, replacement},
         name_claims, streams,
     },
     config::{Config, Role},
-    crypto::pki::KeyEncryptionKey,
+    crypto::kek::Keks,
     engine::{huge_pages, scrub, snapshots},
     runtime::{shutdown::Stop, supervisor::Supervisor},
 };
 
 pub(super) fn spawn(
     cluster: &Arc<Cluster>,
-    kek: Option<Arc<KeyEncryptionKey>>,
+    kek: Option<Arc<Keks>>,
     config: &Config,
     store: &StoreHandle,
     stop: &Stop,
@@ -32,6 +32,7 @@ pub(super) fn spawn(
         let schedule = backup::schedule::run(source, config.backup.clone(), stop.clone());
         tasks.spawn("backups", done(schedule));
     }
+    spawn_key_rotation(&mut tasks, cluster, kek.as_ref(), stop);
     tasks.spawn("control feed", feed_control(Arc::clone(cluster), kek, stop.clone()));
     tasks.spawn("dialers", done(streams::dial_all(Arc::clone(cluster), stop.clone())));
     tasks.spawn("activation", done(activation::activate(Arc::clone(cluster), stop.clone())));
@@ -88,6 +89,28 @@ pub(super) fn spawn(
     tasks
 }
 
+fn spawn_key_rotation(
+    tasks: &mut Supervisor<ServerError>,
+    cluster: &Arc<Cluster>,
+    keks: Option<&Arc<Keks>>,
+    stop: &Stop,
+) {
+    tasks.spawn("raft compaction", until(stop.clone(), keys::follow::compact(cluster.clone())));
+    let Some(keks) = keks else { return };
+    let confirm = keys::follow::confirm(cluster.clone(), keks.clone());
+    tasks.spawn("key reports", until(stop.clone(), confirm));
+    tasks
+        .spawn("key rotation", until(stop.clone(), keys::lead::run(cluster.clone(), keks.clone())));
+}
+
+/// Cancels an endless task at shutdown.
+async fn until(mut stop: Stop, task: impl Future<Output = ()>) -> Result<(), ServerError> {
+    tokio::select! {
+        () = stop.stopped() => Ok(()),
+        () = task => Ok(()),
+    }
+}
+
 async fn fallible<E: Into<ServerError>>(
     task: impl Future<Output = Result<(), E>>,
 ) -> Result<(), ServerError> {
@@ -102,18 +125,16 @@ pub(super) async fn done(task: impl Future<Output = ()>) -> Result<(), ServerErr
 /// Tells the node each state that Raft agrees on, with its keys opened.
 async fn feed_control(
     cluster: Arc<Cluster>,
-    kek: Option<Arc<KeyEncryptionKey>>,
+    kek: Option<Arc<Keks>>,
     mut stop: Stop,
 ) -> Result<(), ServerError> {
     let mut state = cluster.control.watch();
     loop {
-        let message = {
-            let rules = state.borrow_and_update();
-            rules.0.to_message()
-        };
-        if !message.cluster_id.is_empty() {
-            let data_keys = open_keys(kek.as_deref(), &message).map_err(ServerError::Keys)?;
-            let input = Input::Control { state: Box::new(message), data_keys };
+        let rules = Arc::clone(&state.borrow_and_update());
+        if !rules.0.cluster_id().is_empty() {
+            let data_keys = open_keys(kek.as_deref(), &rules.0, NodeId(cluster.local.node));
+            let data_keys = data_keys.map_err(ServerError::Keys)?;
+            let input = Input::Control { state: Box::new(rules.0.to_message()), data_keys };
             if cluster.core.input(input).await.is_err() {
                 // The node's task has ended: `run` reports the reason.
                 stop.stopped().await;
@@ -132,13 +153,14 @@ async fn feed_control(
 }
 
 fn open_keys(
-    kek: Option<&KeyEncryptionKey>,
-    state: &v1::ControlState,
+    keks: Option<&Keks>,
+    state: &ControlState,
+    node: NodeId,
 ) -> Result<Vec<(u32, [u8; 32])>, crate::crypto::pki::Error> {
-    let (Some(kek), Some(ring)) = (kek, &state.key_ring) else { return Ok(Vec::new()) };
-    let open = |key: &v1::DataKey| {
-        let opened = kek.open_data_key(&state.cluster_id, key)?;
-        Ok((key.id, *opened.expose()))
-    };
-    ring.data_keys.iter().map(open).collect()
+    match keks.map(|keks| keks.adopt(state)) {
+        None => Ok(Vec::new()),
+        // A new writer replays states from before it joined, which may need a replaced KEK.
+        Some(Err(_)) if state.node(node).is_none() => Ok(Vec::new()),
+        Some(opened) => opened,
+    }
 }

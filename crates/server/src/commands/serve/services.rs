@@ -24,7 +24,7 @@ use crate::{
     authz::{checker::Checker, checks::Checks, policy_cache::PolicyCache},
     cluster::{Cluster, backup, discovery::Discovery},
     config::{Config, Role},
-    crypto::{pki::KeyEncryptionKey, server_certificate::ServerCertificate},
+    crypto::{kek::Keks, server_certificate::ServerCertificate},
     observability::metrics::Metrics,
     runtime::{shutdown::Stop, supervisor::Supervisor},
     service::{dispatch::Dispatcher, sign_in::SignIn},
@@ -39,7 +39,7 @@ use crate::{
 pub(super) struct Started {
     pub(super) cluster: Arc<Cluster>,
     pub(super) audit: Option<Arc<Audit>>,
-    pub(super) kek: Option<Arc<KeyEncryptionKey>>,
+    pub(super) kek: Option<Arc<Keks>>,
     pub(super) discovery: Option<Arc<Discovery>>,
     pub(super) metrics: Arc<Metrics>,
     pub(super) store: StoreHandle,

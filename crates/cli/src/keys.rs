@@ -1,0 +1,145 @@
+//! `writ keys`: starts key rotations and shows their progress.
+//!
+//! **Invariants.** The cluster carries out a rotation, so interrupting the command changes nothing.
+
+mod report;
+
+use std::time::{Duration, Instant};
+
+use clap::{Args, Subcommand};
+use rpc::v1::keys_client::KeysClient;
+use wire::v1::{self, KeyKind, key_status::Phase};
+
+use crate::{
+    Admin, CALL_WITHIN, Environment, Error, Exit, Output,
+    admin::{self, Caller},
+    arguments::Format,
+    duration,
+    session::request,
+};
+
+const POLL_EVERY: Duration = Duration::from_millis(500);
+const ALL_KINDS: &[KeyKind] = &[KeyKind::Kek, KeyKind::Data, KeyKind::Session];
+
+/// `writ keys`.
+#[derive(Clone, Debug, Subcommand)]
+pub enum Command {
+    /// Show each key and the progress of its rotation. Requires writ:GetKeyStatus.
+    Status {
+        /// Wait until no rotation is in progress.
+        #[arg(long)]
+        wait: bool,
+        /// Output and connection options.
+        #[command(flatten)]
+        options: Options,
+    },
+    /// Replace a key, or wait for the rotation in progress. Requires writ:RotateKey and
+    /// writ:GetKeyStatus.
+    #[command(subcommand)]
+    Rotate(Rotate),
+}
+
+/// `writ keys rotate`.
+#[derive(Clone, Debug, Subcommand)]
+pub enum Rotate {
+    /// Switch to the last key in the writers' KEK file or command, then rotate the data and session
+    /// keys.
+    Kek(RotateOptions),
+    /// Create a data key, and re-encrypt all stored secrets with it.
+    Data(RotateOptions),
+    /// Create a key for session tokens and console cookies. Existing sessions stay valid.
+    Session {
+        /// End all existing sessions, in every account.
+        #[arg(long)]
+        revoke_sessions: bool,
+        /// Options of every rotation.
+        #[command(flatten)]
+        options: RotateOptions,
+    },
+}
+
+/// Options of every rotation.
+#[derive(Clone, Debug, Args)]
+pub struct RotateOptions {
+    /// Return once the rotation has started.
+    #[arg(long)]
+    no_wait: bool,
+    #[command(flatten)]
+    options: Options,
+}
+
+/// Output and connection options.
+#[derive(Clone, Debug, Args)]
+pub struct Options {
+    /// How long to wait. The command then exits with 3, and the rotation continues.
+    #[arg(long, default_value = "2m", value_parser = duration::parse)]
+    timeout: Duration,
+    /// The output format.
+    #[arg(short, long, default_value = "table")]
+    output: Format,
+    #[command(flatten)]
+    admin: Admin,
+}
+
+pub(crate) async fn run(
+    command: Command,
+    environment: &Environment,
+    output: &mut Output<'_>,
+) -> Result<Exit, Error> {
+    let connect = async |admin| admin::caller(admin, environment, None).await.map(KeysClient::new);
+    let (kind, revoke_sessions, RotateOptions { no_wait, options }) = match &command {
+        Command::Status { wait, options } => {
+            let awaited = if *wait { ALL_KINDS } else { &[] };
+            return show(connect(&options.admin).await?, awaited, options, output).await;
+        }
+        Command::Rotate(Rotate::Kek(options)) => (KeyKind::Kek, false, options),
+        Command::Rotate(Rotate::Data(options)) => (KeyKind::Data, false, options),
+        Command::Rotate(Rotate::Session { revoke_sessions, options }) => {
+            (KeyKind::Session, *revoke_sessions, options)
+        }
+    };
+    let mut client = connect(&options.admin).await?;
+    let mut message = request(v1::RotateKeyRequest { kind: kind.into(), revoke_sessions });
+    // The node may run `kek_command` before it calls the Raft leader.
+    message.set_timeout(2 * CALL_WITHIN);
+    if client.rotate_key(message).await.map_err(Error::Refused)?.into_inner().resumed {
+        output.progress("this rotation is already in progress\n")?;
+    }
+    let rotated = if kind == KeyKind::Kek { ALL_KINDS } else { &[kind] };
+    show(client, if *no_wait { &[] } else { rotated }, options, output).await
+}
+
+/// Prints the status once the rotations of the `awaited` keys have finished, or at the timeout.
+async fn show(
+    mut client: KeysClient<Caller>,
+    awaited: &[KeyKind],
+    options: &Options,
+    output: &mut Output<'_>,
+) -> Result<Exit, Error> {
+    let (started, mut shown) = (Instant::now(), String::new());
+    let is_running = |key: &&v1::KeyStatus| {
+        awaited.contains(&key.kind()) && ![Phase::Idle, Phase::Expiring].contains(&key.phase())
+    };
+    let (status, exit) = loop {
+        let asked = Instant::now();
+        let status = client.get_key_status(request(v1::GetKeyStatusRequest {})).await;
+        let status = status.map_err(Error::Refused)?.into_inner();
+        let Some(key) = status.keys.iter().find(is_running) else { break (status, Exit::Ok) };
+        let Some(time_left) = options.timeout.checked_sub(started.elapsed()) else {
+            output.progress("the rotation continues: run `writ keys status --wait`\n")?;
+            break (status, Exit::NotPropagated);
+        };
+        let line = format!("{}: {}\n", report::name(key), report::progress(key));
+        if line != shown {
+            output.progress(&line)?;
+            shown = line;
+        }
+        // The node scans its state for each answer.
+        tokio::time::sleep(POLL_EVERY.max(asked.elapsed() * 4).min(time_left)).await;
+    };
+    output.result(&match options.output {
+        Format::Table => report::to_text(&status),
+        Format::Json => format!("{:#}\n", report::to_json(&status)),
+    })?;
+    Ok(exit)
+}

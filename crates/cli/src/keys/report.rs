@@ -1,0 +1,84 @@
+//! Renders the status of the keys as text and as JSON.
+
+use model::Timestamp;
+use serde_json::{Value, json};
+use wire::v1::{self, key_status::Phase};
+
+use crate::table;
+
+pub(super) fn to_text(status: &v1::GetKeyStatusReply) -> String {
+    let mut rows = vec![["KEY", "CURRENT", "ROTATED", "STATE"].map(str::to_owned)];
+    for key in &status.keys {
+        let rotated = key.rotated_ms.map_or("never".to_owned(), time);
+        rows.push([name(key), key.current.clone(), rotated, progress(key)]);
+    }
+    table::render(&rows) + &old_kek_advice(status)
+}
+
+pub(super) fn to_json(status: &v1::GetKeyStatusReply) -> Value {
+    let mut report = json!({
+        "removable_kek": Some(&status.removable_kek).filter(|id| !id.is_empty()),
+        "exposed_to_old_kek": status.exposed_to_old_kek,
+    });
+    for key in &status.keys {
+        report[name(key)] = json!({
+            "current": key.current,
+            "rotated": key.rotated_ms.map(time),
+            "phase": phase(key),
+            "waiting_for": key.waiting_for,
+            "secrets_left": key.secrets_left,
+            "secrets_in_conflict": key.secrets_in_conflict,
+            "old_key_expires": key.old_key_expires_ms.map(time),
+        });
+    }
+    report
+}
+
+pub(super) fn name(key: &v1::KeyStatus) -> String {
+    key.kind().as_str_name().trim_start_matches("KEY_KIND_").to_lowercase()
+}
+
+pub(super) fn progress(key: &v1::KeyStatus) -> String {
+    let nodes: Vec<_> = key.waiting_for.iter().map(|node| format!("node {node}")).collect();
+    let (nodes, left, in_conflict) = (nodes.join(", "), key.secrets_left, key.secrets_in_conflict);
+    let detail = match key.phase() {
+        Phase::Idle => return phase(key),
+        Phase::Distributing | Phase::Switching if nodes.is_empty() => return phase(key),
+        Phase::Distributing => format!("waiting for {nodes} to load the new key"),
+        Phase::Switching => format!("keep the old key; waiting for {nodes}"),
+        Phase::Reencrypting if in_conflict > 0 => {
+            format!("{left} left, {in_conflict} in conflict; see `writ conflicts list`")
+        }
+        Phase::Reencrypting => format!("{left} left until every node has the new ciphertexts"),
+        Phase::Expiring => {
+            format!("Writ destroys the old key at {}", time(key.old_key_expires_ms()))
+        }
+    };
+    format!("{} ({detail})", phase(key))
+}
+
+fn old_kek_advice(status: &v1::GetKeyStatusReply) -> String {
+    let v1::GetKeyStatusReply { keys: _, removable_kek, exposed_to_old_kek } = status;
+    if removable_kek.is_empty() {
+        return String::new();
+    }
+    let exposure = exposed_to_old_kek.iter().map(|kind| match kind.as_str() {
+        "session" => {
+            "If it leaked, also run `writ keys rotate session --revoke-sessions`.\n".into()
+        }
+        kind => format!("If it leaked, also run `writ keys rotate {kind}`.\n"),
+    });
+    format!(
+        "\nNo node needs the old KEK {removable_kek}: you can remove it from the writers.\n\
+         Earlier backups still need it. Destroy it when you have deleted them.\n{}",
+        exposure.collect::<String>()
+    )
+}
+
+fn phase(key: &v1::KeyStatus) -> String {
+    key.phase().as_str_name().trim_start_matches("PHASE_").to_lowercase()
+}
+
+fn time(ms: u64) -> String {
+    Timestamp::from_ms(ms).to_string()
+}
