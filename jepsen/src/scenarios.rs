@@ -61,12 +61,24 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
         "Nodes join and are removed during a partition",
         &[&[DropOne, AddNode], &[DropOne, RemoveNode]],
     ),
+    Scenario::new(
+        "key-rotation",
+        "Each key is rotated while one node is cut off; all nodes restart without the old keys",
+        &[
+            &[DropOne, RotateKek],
+            &[DropOne, RotateData],
+            &[DropOne, RotateSession],
+            &[DropOne, RotateCa],
+            &[KillAll],
+        ],
+    ),
     Scenario::new("rolling-restart", "SIGTERM and restart for each node in turn", &[&[Restart]]),
     Scenario::new("leases", "A replica with a serving lease is cut off", &[&[IsolateReplica]])
         .with(LEASES),
     Scenario::new("staleness", "A replica with a staleness limit is cut off", &[&[IsolateReplica]])
         .with(Freshness::MaxStalenessMs(3000)),
-    Scenario::new("mixed", "Every fault, some overlapping, with leases", MIXED).with(LEASES),
+    Scenario::new("mixed", "Every fault but rotations, some overlapping, with leases", MIXED)
+        .with(LEASES),
 ];
 
 const MIXED: &[&[Fault]] = &[

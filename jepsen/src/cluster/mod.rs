@@ -65,16 +65,33 @@ impl<'a> Cluster<'a> {
         }
         self.await_ready().await?;
         let data = self.node(1).disk.data();
-        let ca = system::output(self.writ(0).args(["node", "ca", &data])).await?;
-        let grpc = self.network.subnet.grpc(1);
-        let node = format!("{{ id = 1, role = 'writer', region = 'n1', grpc = '{grpc}' }}");
-        let context = format!("ca_pem = '''{ca}'''\nnodes = [{node}]\n");
-        fs::write(format!("{}/context.toml", self.job.scratch), context)?;
+        self.write_context().await?;
         let arguments = ["account", "create", ACCOUNT, "--as-node", &data];
         let key =
             parse_key(&retry("an account", async || self.operate(1, &arguments).await).await?)?;
         self.root.get_or_init(|| key);
         Ok(())
+    }
+
+    /// Gives the `writ` command the cluster's current CA certificate.
+    pub(crate) async fn write_context(&self) -> Result<()> {
+        let data = self.node(1).disk.data();
+        let ca = system::output(self.writ(0).args(["node", "ca", &data])).await?;
+        let grpc = self.network.subnet.grpc(1);
+        let node = format!("{{ id = 1, role = 'writer', region = 'n1', grpc = '{grpc}' }}");
+        let context = format!("ca_pem = '''{ca}'''\nnodes = [{node}]\n");
+        fs::write(format!("{}/context.toml", self.job.scratch), context)?;
+        Ok(())
+    }
+
+    pub(crate) async fn add_kek(&self) -> Result<()> {
+        system::output(self.writ(0).args(["secret", "--append", "kek"])).await.map(drop)
+    }
+
+    pub(crate) fn remove_old_keks(&self) -> Result<()> {
+        let path = format!("{}/kek", self.job.scratch);
+        let keys = fs::read_to_string(&path)?;
+        Ok(fs::write(path, keys.lines().last().context("the KEK file is empty")?)?)
     }
 
     pub(crate) fn node(&self, host: Host) -> &Node {

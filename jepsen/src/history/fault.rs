@@ -33,6 +33,10 @@ pub(crate) enum Fault {
     StaleReplica,
     AddNode,
     RemoveNode,
+    RotateKek,
+    RotateData,
+    RotateSession,
+    RotateCa,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -43,6 +47,7 @@ pub(crate) enum Layer {
     Clock,
     Disk,
     Membership,
+    Keys,
 }
 
 impl Fault {
@@ -56,12 +61,13 @@ impl Fault {
             PowerLossOne | PowerLossAll | FullDisk | FsyncError | BitFlip | DiskLoss
             | StaleWriter | StaleReplica => Layer::Disk,
             AddNode | RemoveNode => Layer::Membership,
+            RotateKek | RotateData | RotateSession | RotateCa => Layer::Keys,
         }
     }
 
     /// Whether the target may refuse writes until the fault is healed.
     pub(crate) fn stops_target(self) -> bool {
-        !matches!(self.layer(), Layer::Network | Layer::Clock)
+        !matches!(self.layer(), Layer::Network | Layer::Clock | Layer::Keys)
     }
 
     /// Whether the target's synced data is gone afterwards.

@@ -27,6 +27,8 @@ pub(super) enum Action {
     },
     DiskLoss,
     StaleCopy,
+    /// Names the key as `writ keys rotate` does. The target is a connected writer.
+    Rotate(&'static str),
     /// `via` is a writer on the majority side of the partition.
     Add {
         via: Host,
@@ -94,6 +96,10 @@ pub(super) fn choose(
         Fault::DiskLoss => (Action::DiskLoss, first),
         Fault::StaleWriter => (Action::StaleCopy, writer),
         Fault::StaleReplica => (Action::StaleCopy, vec![replicas[0]]),
+        Fault::RotateKek => (Action::Rotate("kek"), vec![writers[1]]),
+        Fault::RotateData => (Action::Rotate("data"), vec![writers[1]]),
+        Fault::RotateSession => (Action::Rotate("session"), vec![writers[1]]),
+        Fault::RotateCa => (Action::Rotate("ca"), vec![writers[1]]),
         Fault::AddNode => (Action::Add { via: writers[1] }, vec![spare + rng.u8(..2)]),
         Fault::RemoveNode => (Action::Remove { via: writers[1] }, first),
     }

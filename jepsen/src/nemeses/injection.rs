@@ -7,7 +7,7 @@ use futures_util::future::try_join_all;
 use rustix::process::Signal;
 use tokio::{process::Child, time::timeout};
 
-use super::{action::Action, partition, storage};
+use super::{action::Action, partition, rotation::Rotation, storage};
 use crate::{
     client::Request,
     cluster::{Node, Role, network::Links},
@@ -28,6 +28,7 @@ pub(super) struct Injection<'a> {
     detail: String,
     lost_unsynced_data: bool,
     strace: Option<Child>,
+    pub(super) rotation: Option<Rotation>,
 }
 
 impl<'a> Injection<'a> {
@@ -39,8 +40,16 @@ impl<'a> Injection<'a> {
     ) -> Result<Self> {
         targets.sort_unstable();
         let detail = String::new();
-        let mut this =
-            Self { run, fault, targets, action, detail, lost_unsynced_data: false, strace: None };
+        let mut this = Self {
+            run,
+            fault,
+            targets,
+            action,
+            detail,
+            lost_unsynced_data: false,
+            strace: None,
+            rotation: None,
+        };
         this.record(Function::Inject, None);
         this.inject().await?;
         this.record(Function::Injected, None);
@@ -110,6 +119,10 @@ impl<'a> Injection<'a> {
                 node.in_rotation.set(true);
                 cluster.start(node.host)?;
             }
+            Action::Rotate(kind) => {
+                let started = Rotation::start(self.run, kind, node.host).await;
+                self.rotation = Some(started.map_err(Stuck::wrap)?);
+            }
             Action::Remove { via } => self.remove(*via).await?,
         }
         Ok(())
@@ -135,6 +148,9 @@ impl<'a> Injection<'a> {
             // The node has read the altered files, and has refused or accepted them.
             Action::BitFlip { .. } | Action::StaleCopy => {
                 !node.is_running() || cluster.is_ready(node.host).await
+            }
+            Action::Rotate(_) => {
+                self.rotation.as_ref().expect("`inject` set it").has_started(run).await
             }
             Action::Add { via } => matches!(cluster.member_id(*via, node.host).await, Ok(Some(_))),
             Action::Remove { via } => matches!(cluster.member_id(*via, node.host).await, Ok(None)),
@@ -195,7 +211,7 @@ impl<'a> Injection<'a> {
                 node.in_rotation.set(true);
                 self.restart()?;
             }
-            Action::Add { .. } => {}
+            Action::Add { .. } | Action::Rotate(_) => {}
         }
         Ok(())
     }

@@ -6,6 +6,7 @@
 mod action;
 mod injection;
 mod partition;
+mod rotation;
 mod storage;
 
 use std::time::Duration;
@@ -91,6 +92,9 @@ impl Nemesis<'_> {
             injection.retire_spare().await?;
         }
         tokio::try_join!(run.cluster.await_ready(), run.converge()).map_err(Stuck::wrap)?;
+        for rotation in active.iter().filter_map(|injection| injection.rotation.as_ref()) {
+            rotation.finish(run).await.map_err(Stuck::wrap)?;
+        }
         active.iter().for_each(|injection| injection.record(Function::Healed, None));
         run.recorder.borrow_mut().flush()?;
         Ok(took_effect)
