@@ -14,6 +14,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "certificates",
         "api",
         "conflicts",
+        "transfer",
         "access",
         "instances",
         "backup",

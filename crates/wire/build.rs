@@ -13,6 +13,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "keys",
         "api",
         "conflicts",
+        "transfer",
         "access",
         "instances",
         "backup",

@@ -42,6 +42,7 @@ REFUSED = {
     "Propagation": "WaitForPropagation CompareTokens",
     "Raft": "AppendEntries Vote InstallSnapshot",
     "Reads": "Query",
+    "Transfer": "ImportEntities ExportEntities",
     "Renewal": "DescribeCertificate",
 }
 # Well-formed requests, for the RPCs that validate before they authorize.

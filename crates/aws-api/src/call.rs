@@ -196,6 +196,7 @@ fn has_result(action: &str, reply: &Reply) -> bool {
 fn write(xml: &mut Xml, reply: &Reply) {
     match reply {
         Reply::Done
+        | Reply::ImportEntity(_)
         | Reply::ConsoleLogin(_)
         // Organizations answers in JSON.
         | Reply::DescribeOrganization(_)

@@ -28,7 +28,9 @@ pub fn error_of(error: &Error) -> ApiError {
         Error::EntityAlreadyExists { noun, name } => {
             ApiError::entity_already_exists(already_exists(*noun, name))
         }
-        Error::NoSuchEntity { noun, name } => ApiError::no_such_entity(no_such(*noun, name)),
+        Error::NoSuchEntity { noun, name } => {
+            ApiError::no_such_entity(no_such(*noun, name) + loading_hint(*noun, name))
+        }
         Error::DeleteConflict { obstacle } => ApiError::delete_conflict(in_the_way(*obstacle)),
         Error::LimitExceeded { quota, max } => over_quota(*quota, *max),
         Error::MalformedPolicyDocument { problem, position: _, detail } => {
@@ -332,6 +334,17 @@ fn already_exists(noun: EntityType, name: &str) -> String {
         }
     };
     format!("{kind} with name {name} already exists.")
+}
+
+/// Returns the sentence that follows AWS's message when an AWS managed policy is missing.
+fn loading_hint(noun: EntityType, name: &str) -> &'static str {
+    let policies = [EntityType::Policy, EntityType::AttachablePolicy, EntityType::BoundaryPolicy];
+    if !policies.contains(&noun) || !name.starts_with("arn:aws:iam::aws:policy/") {
+        return "";
+    }
+    " Writ has only a few AWS managed policies built in. An operator can load others with `writ \
+     import FILE`, from the output of `aws iam get-account-authorization-details --filter \
+     AWSManagedPolicy`."
 }
 
 fn no_such(noun: EntityType, name: &str) -> String {

@@ -38,6 +38,12 @@ pub enum Command {
     /// Register, list and revoke the machines that get role credentials through `writ agent`.
     #[command(subcommand)]
     Instance(crate::instance::Command),
+    /// Import an AWS account's users, groups, roles and policies, or load AWS managed policies.
+    /// Exits with 1 if an entity was not imported. Requires writ:ImportAccount.
+    Import(crate::import::Arguments),
+    /// Print the account in the format that `writ import` reads. Requires
+    /// iam:GetAccountAuthorizationDetails.
+    Export(Common),
     /// Create, list and revoke the bearer keys that services use to call Writ.
     #[command(subcommand)]
     ApiKey(crate::api_key::Command),

@@ -21,6 +21,8 @@ mod doctor;
 mod duration;
 mod environment;
 mod exit;
+mod export;
+mod import;
 mod instance;
 mod keys;
 mod node;
@@ -38,6 +40,7 @@ pub use arguments::{Admin, Command, Common};
 pub use backup::request_backup;
 pub use environment::Environment;
 pub use exit::{Error, Exit};
+pub use import::Dump;
 pub use session::CALL_WITHIN;
 pub use status::{Known, known};
 
@@ -79,6 +82,8 @@ pub async fn run(
         Command::Check(arguments) => check::run(arguments, environment, output).await,
         Command::Policy(command) => policy::run(command, output),
         Command::Access(command) => access::run(command, environment, output).await,
+        Command::Import(arguments) => import::run(arguments, environment, output).await,
+        Command::Export(common) => export::run(common, environment, output).await,
         Command::Conflicts(command) => conflicts::run(command, environment, output).await,
         Command::Instance(command) => instance::run(command, environment, output).await,
         Command::ApiKey(command) => api_key::run(command, environment, output).await,

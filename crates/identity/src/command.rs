@@ -212,6 +212,8 @@ macro_rules! queries {
             EnableOutboundWebIdentityFederation(String),
             /// AWS: `AcquireRole`.
             AcquireRole(role::Role),
+            /// The result for one entity of `writ import`.
+            ImportEntity(wire::v1::ImportResult),
             /// A step of a console sign-in.
             ConsoleLogin(console::login::Attempt),
             $(
@@ -389,6 +391,7 @@ commands! {
     NoteKeyUse(key_use::NoteKeyUse) => key_use::note;
     CreateServiceLinkedRole(linked::CreateServiceLinkedRole) => linked::create;
     DeleteServiceLinkedRole(linked::DeleteServiceLinkedRole) => linked::delete;
+    ImportEntity(Box<crate::import::ImportEntity>) => crate::import::import;
     NoteServiceUses(service_access::NoteServiceUses) => service_access::note;
     EnableOutboundWebIdentityFederation(outbound::EnableOutboundFederation) => outbound::enable;
     DisableOutboundWebIdentityFederation(outbound::DisableOutboundFederation)

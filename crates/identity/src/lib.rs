@@ -20,6 +20,7 @@ pub mod console;
 pub mod credentials;
 mod error;
 pub mod iam;
+pub mod import;
 pub mod merge;
 pub mod organizations;
 mod page;

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use crate::{Error, Identity, Quota};
 
 /// Those that can be set, by AWS's names. The others are limits of formats.
-const SETTABLE: [(&str, Quota); 13] = [
+const SETTABLE: [(&str, Quota); 14] = [
     ("UsersPerAccount", Quota::UsersPerAccount),
     ("GroupsPerAccount", Quota::GroupsPerAccount),
     ("RolesPerAccount", Quota::RolesPerAccount),
@@ -23,6 +23,19 @@ const SETTABLE: [(&str, Quota); 13] = [
     ("PoliciesPerUser", Quota::PoliciesPerUser),
     ("PoliciesPerGroup", Quota::PoliciesPerGroup),
     ("PoliciesPerRole", Quota::PoliciesPerRole),
+    ("ACLSizePerRole", Quota::TrustPolicySize),
+];
+
+/// The defaults for `writ import`. AWS raises these quotas on request, so real accounts exceed
+/// their usual values.
+const IMPORT_DEFAULTS: [(Quota, usize); 7] = [
+    (Quota::GroupsPerAccount, 500),
+    (Quota::RolesPerAccount, 10_000),
+    (Quota::InstanceProfilesPerAccount, 10_000),
+    (Quota::PoliciesPerAccount, 10_000),
+    (Quota::PoliciesPerUser, 20),
+    (Quota::PoliciesPerRole, 25),
+    (Quota::TrustPolicySize, 8_192),
 ];
 
 /// Quotas, as far as they are not AWS's.
@@ -43,6 +56,19 @@ impl Quotas {
     /// The greatest number that is accepted.
     pub fn max(&self, quota: Quota) -> usize {
         self.0.get(&quota).copied().unwrap_or_else(|| quota.max())
+    }
+
+    /// Returns the limit for imported entities. A configured quota always applies.
+    pub(crate) fn import_max(&self, quota: Quota) -> usize {
+        let raised = IMPORT_DEFAULTS.iter().find(|(one, _)| *one == quota).map(|(_, max)| max);
+        self.0.get(&quota).or(raised).copied().unwrap_or_else(|| quota.max())
+    }
+}
+
+impl Quota {
+    /// Returns the name in the `quotas` setting, which is empty for a fixed limit.
+    pub(crate) fn setting(self) -> &'static str {
+        SETTABLE.into_iter().find(|(_, quota)| *quota == self).map_or("", |(name, _)| name)
     }
 }
 

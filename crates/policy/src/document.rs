@@ -95,6 +95,26 @@ impl Document {
         })
     }
 
+    /// Reads an AWS managed policy, which may be four times as long as a customer's. AWS's authors
+    /// do not know Writ's own actions, so an `Allow` with `NotAction` also excludes `writ:*`.
+    /// Otherwise `PowerUserAccess` would permit administration of the cluster.
+    ///
+    /// # Errors
+    /// As [`Self::parse`].
+    pub fn parse_aws_managed(text: &str) -> Result<Self, ParseError> {
+        let parser = Parser { text, kind: DocumentKind::Identity, variables: false };
+        let mut document = parser.document_up_to(4 * POLICY_DOCUMENT_CHARS_MAX, |_| Ok(()))?;
+        for statement in &mut document.statements {
+            if let (Effect::Allow, Actions::AllBut(excluded)) =
+                (statement.effect, &mut statement.actions)
+            {
+                let reading = Reading { wildcards: true, variables: false, fold: true };
+                excluded.push(Pattern::parse("writ:*", reading).map_err(ParseError::whole)?);
+            }
+        }
+        Ok(document)
+    }
+
     /// The text as it was given.
     pub fn text(&self) -> &str {
         &self.text
@@ -195,10 +215,18 @@ impl Parser<'_> {
 
     /// Reads all of it. `check` is asked once the version is known.
     fn document(
-        mut self,
+        self,
         check: impl Fn(&Self) -> Result<(), ParseError>,
     ) -> Result<Document, ParseError> {
-        if self.text.chars().nth(POLICY_DOCUMENT_CHARS_MAX).is_some() {
+        self.document_up_to(POLICY_DOCUMENT_CHARS_MAX, check)
+    }
+
+    fn document_up_to(
+        mut self,
+        chars_max: usize,
+        check: impl Fn(&Self) -> Result<(), ParseError>,
+    ) -> Result<Document, ParseError> {
+        if self.text.chars().nth(chars_max).is_some() {
             return Err(ParseError::whole(Problem::TooLong));
         }
         let json = json::read(self.text)?;

@@ -36,5 +36,8 @@ pub const DESCRIPTORS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descrip
 /// The most checks in one batch.
 pub const CHECKS_MAX: usize = 1000;
 
+/// The most entities in one `ImportEntities` call.
+pub const IMPORT_ENTITIES_MAX: usize = 128;
+
 /// The longest message that is accepted, in bytes.
 pub const MESSAGE_BYTES_MAX: usize = 4 << 20;

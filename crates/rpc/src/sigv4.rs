@@ -41,7 +41,7 @@ use crate::{
     v1::{
         access_server, api_keys_server, authorization_server, backup_server, certificates_server,
         cluster_server, conflicts_server, console_server, instances_server, keys_server,
-        propagation_server, reads_server,
+        propagation_server, reads_server, transfer_server,
     },
 };
 
@@ -66,7 +66,7 @@ const BODIES: BodyLimits = BodyLimits {
 const FRAME_HEADER_BYTES: usize = 5;
 const SERVICE: &str = "writ";
 /// The services whose calls can be signed. All others are for nodes, with certificates.
-const SIGNED_SERVICES: [&str; 12] = [
+const SIGNED_SERVICES: [&str; 13] = [
     access_server::SERVICE_NAME,
     api_keys_server::SERVICE_NAME,
     instances_server::SERVICE_NAME,
@@ -79,6 +79,7 @@ const SIGNED_SERVICES: [&str; 12] = [
     keys_server::SERVICE_NAME,
     propagation_server::SERVICE_NAME,
     reads_server::SERVICE_NAME,
+    transfer_server::SERVICE_NAME,
 ];
 
 /// The services that accept an API key.

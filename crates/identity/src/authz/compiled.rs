@@ -23,7 +23,7 @@ use crate::{
     iam::boundary,
     organizations::scp,
     state::{
-        changes::{Bucket, of_entity, of_name},
+        changes::{Bucket, of_aws_policy, of_entity, of_name},
         entity::Entity,
         field::{ATTACHMENT, MEMBERSHIP},
     },
@@ -176,10 +176,12 @@ fn own_policies(identity: &Identity, principal: Entity) -> Option<Vec<Bucket>> {
     let owners = || groups.iter().copied().chain([principal]);
     let attached = owners().flat_map(|owner| edges(&ATTACHMENT, owner)).map(PolicyRef::of);
     let limits = boundary::may_limit(identity, principal).into_iter().flatten();
-    let policies: Vec<Entity> =
-        attached.chain(limits).filter_map(|policy| policy.customer()).collect();
+    let all: Vec<PolicyRef> = attached.chain(limits).collect();
+    let policies: Vec<Entity> = all.iter().filter_map(|policy| policy.customer()).collect();
     let mut buckets: Vec<Bucket> =
         owners().chain(policies.iter().copied()).map(of_entity).collect();
+    let of_aws = all.iter().filter(|policy| policy.customer().is_none());
+    buckets.extend(of_aws.map(|policy| of_aws_policy(policy.id())));
     for named in groups.iter().chain(&policies) {
         buckets.extend(identity.own_names(*named)?.iter().map(of_name));
     }

@@ -6,18 +6,15 @@
 //!
 //! **Must not know:** what is asked.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, LazyLock},
-};
+use std::sync::{Arc, LazyLock};
 
 use model::UniqueId;
-use policy::{Document, DocumentKind, Layers, ManagedPolicy, Source, SourceLabel};
+use policy::{Document, DocumentKind, Layers, Source, SourceLabel};
 
 use crate::{
     Identity, Read,
     authz::principal::{Caller, Session},
-    iam::{boundary, policy::managed_id},
+    iam::{boundary, policy::aws::AwsPolicy},
     organizations::scp,
     state::{
         entity::Entity,
@@ -31,7 +28,7 @@ use crate::{
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum PolicyRef {
     /// One that every account has.
-    Managed(&'static ManagedPolicy),
+    Managed(AwsPolicy),
     /// One of the account.
     Customer(Entity),
 }
@@ -39,10 +36,7 @@ pub(crate) enum PolicyRef {
 impl PolicyRef {
     /// The policy of a unique id.
     pub(crate) fn of(entity: Entity) -> Self {
-        static BY_ID: LazyLock<BTreeMap<UniqueId, &'static ManagedPolicy>> = LazyLock::new(|| {
-            policy::managed().iter().map(|policy| (managed_id(policy.name), policy)).collect()
-        });
-        BY_ID.get(&entity.id).map_or(Self::Customer(entity), |policy| Self::Managed(policy))
+        AwsPolicy::of(entity.id).map_or(Self::Customer(entity), Self::Managed)
     }
 
     /// It, if it is of the account.
@@ -56,7 +50,7 @@ impl PolicyRef {
     /// Its ARN.
     pub(crate) fn arn(&self, identity: &Identity) -> String {
         match self {
-            Self::Managed(policy) => policy.arn(),
+            Self::Managed(policy) => policy.arn(identity),
             Self::Customer(entity) => identity.face(*entity).arn.to_string(),
         }
     }
@@ -64,7 +58,7 @@ impl PolicyRef {
     /// Its name.
     pub(crate) fn name(&self, identity: &Identity) -> String {
         match self {
-            Self::Managed(policy) => policy.name.to_owned(),
+            Self::Managed(policy) => policy.path_and_name(identity).1,
             Self::Customer(entity) => identity.face(*entity).name,
         }
     }
@@ -72,7 +66,7 @@ impl PolicyRef {
     /// Its path.
     pub(crate) fn path(&self, identity: &Identity) -> String {
         match self {
-            Self::Managed(policy) => policy.path.to_owned(),
+            Self::Managed(policy) => policy.path_and_name(identity).0,
             Self::Customer(entity) => identity.face(*entity).path,
         }
     }
@@ -80,7 +74,7 @@ impl PolicyRef {
     /// Its unique id.
     pub(crate) fn id(&self) -> UniqueId {
         match self {
-            Self::Managed(policy) => managed_id(policy.name),
+            Self::Managed(policy) => policy.id(),
             Self::Customer(entity) => entity.id,
         }
     }
@@ -120,7 +114,10 @@ impl PolicyRef {
     /// The policy as it applies through an edge.
     fn source(&self, identity: &Identity, edge: Certainty) -> Source {
         match self {
-            Self::Managed(policy) => managed_source(policy, edge),
+            Self::Managed(policy) => {
+                let source = policy.source(identity);
+                Source { certain: source.certain && edge == Certainty::Must, ..source }
+            }
             Self::Customer(entity) => {
                 let label = SourceLabel::Managed { arn: self.arn(identity) };
                 let mut source = Source { label, certain: false, alternatives: Vec::new() };
@@ -179,15 +176,6 @@ impl Overlay {
             Self::Group { group, attach, detach: _ } if *group == owner => attach,
             Self::None | Self::Document { .. } | Self::Group { .. } => &[],
         }
-    }
-}
-
-/// A policy that every account has, as it applies through an edge.
-fn managed_source(policy: &ManagedPolicy, edge: Certainty) -> Source {
-    Source {
-        label: SourceLabel::Managed { arn: policy.arn() },
-        certain: edge == Certainty::Must,
-        alternatives: vec![Arc::clone(&policy.parsed)],
     }
 }
 
@@ -265,7 +253,9 @@ pub(crate) fn everything() -> Source {
         let mut managed = policy::managed().iter();
         let all = managed.find(|policy| policy.name == "AdministratorAccess");
         let all = all.expect("it is one of the managed policies");
-        managed_source(all, Certainty::Must)
+        // INVARIANT: always the built-in document, so that no load can restrict a root user.
+        let label = SourceLabel::Managed { arn: all.arn() };
+        Source { label, certain: true, alternatives: vec![Arc::clone(&all.parsed)] }
     });
     ALL.clone()
 }

@@ -21,7 +21,7 @@ use crate::{
         inline,
         instance_profile::{self, InstanceProfile},
         policy as managed,
-        policy::{Policy, PolicyVersion, Scope, managed_id},
+        policy::{Policy, PolicyVersion, Scope},
         role::{self, Role},
         user::{self, User},
     },
@@ -343,10 +343,7 @@ pub(crate) fn details(
         .chain(policies().into_iter().flatten())
         .chain(entities(DetailKind::Role, UniqueIdKind::Role));
     let is_used = |detailed: &Detailed| match detailed {
-        Detailed::Policy(PolicyRef::Managed(policy)) => {
-            let (id, index) = (managed_id(policy.name), identity.index());
-            index.sources(account, id).chain(index.bounded(account, id)).next().is_some()
-        }
+        Detailed::Policy(PolicyRef::Managed(policy)) => policy.is_used_in(identity, account),
         Detailed::Policy(PolicyRef::Customer(_)) | Detailed::Entity(_) => true,
     };
     let listing = page.walk(all, |detailed| Some(detailed).filter(is_used));

@@ -2,23 +2,25 @@
 //!
 //! **Invariants.** A version's id is never given again: the next is one more than any ever seen.
 //! When two nodes make one version at once, it is contested: both documents must allow, either may
-//! deny. Setting a default re-asserts that version, deleting a version re-asserts the default. The
-//! policies of [`policy::managed`] belong to every account and to no state; nobody changes them.
+//! deny. Setting a default re-asserts that version, deleting a version re-asserts the default. No
+//! IAM call changes an AWS managed policy.
 //!
 //! **Must not know:** whom a policy is attached to, but for the count.
 
 mod arn;
+pub(crate) mod aws;
 
 use std::{collections::BTreeMap, str::FromStr};
 
 use model::{
     AccountId, Arn, Constraint, PolicyName, PolicyPath, Timestamp, UniqueId, UniqueIdKind, fold,
 };
-use policy::{Decision, Document, ManagedPolicy, Verdict};
+use policy::{Decision, Document, Verdict};
 use wire::v1;
 
 pub use arn::PolicyArn;
-pub(crate) use arn::managed_id;
+use arn::managed_id;
+use aws::AwsPolicy;
 
 use crate::{
     Ctx, EntityType, Error, Identity, Listing, Obstacle, Outcome, Page, PathPrefix, Quota, Reply,
@@ -45,12 +47,12 @@ use crate::{
 pub struct VersionId(String);
 
 impl VersionId {
-    fn numbered(number: u64) -> Self {
+    pub(crate) fn numbered(number: u64) -> Self {
         Self(format!("v{number}"))
     }
 
     /// The number, if it has no suffix.
-    fn number(text: &str) -> Option<u64> {
+    pub(crate) fn number(text: &str) -> Option<u64> {
         text.strip_prefix('v')?.parse().ok()
     }
 
@@ -223,25 +225,8 @@ pub struct ListPolicyVersions {
 /// A policy as it is shown to an account.
 pub(crate) fn show(identity: &Identity, account: AccountId, policy: PolicyRef) -> Policy {
     match policy {
-        PolicyRef::Managed(managed) => show_managed(identity, account, managed),
+        PolicyRef::Managed(managed) => managed.show(identity, account),
         PolicyRef::Customer(entity) => show_customer(identity, entity),
-    }
-}
-
-fn show_managed(identity: &Identity, account: AccountId, managed: &ManagedPolicy) -> Policy {
-    let id = managed_id(managed.name);
-    Policy {
-        id,
-        name: managed.name.parse().expect("a constant of the crate `policy`"),
-        path: managed.path.parse().expect("a constant of the crate `policy`"),
-        arn: managed.arn().parse().expect("five colons stand in its format"),
-        created: managed.created,
-        updated: managed.updated,
-        default_version: VersionId(managed.default_version.to_owned()),
-        attachment_count: identity.index().sources(account, id).count(),
-        boundary_count: identity.index().bounded(account, id).count(),
-        description: Some(managed.description.to_owned()),
-        tags: Vec::new(),
     }
 }
 
@@ -269,15 +254,7 @@ fn show_customer(identity: &Identity, entity: Entity) -> Policy {
 /// All versions that may exist, by page key.
 pub(crate) fn versions(identity: &Identity, policy: PolicyRef) -> Vec<(String, PolicyVersion)> {
     match policy {
-        PolicyRef::Managed(managed) => {
-            let version = PolicyVersion {
-                id: VersionId(managed.default_version.to_owned()),
-                document: managed.document.to_owned(),
-                is_default: true,
-                created: managed.updated,
-            };
-            vec![(String::new(), version)]
-        }
+        PolicyRef::Managed(managed) => vec![(String::new(), managed.version(identity))],
         PolicyRef::Customer(entity) => {
             let default = identity.read(&DEFAULT_VERSION, entity);
             let show = |(id, read): (Box<str>, crate::Read<v1::Document>)| {
@@ -449,11 +426,12 @@ pub(crate) fn all_from(
         Scope::Aws => (true, false),
         Scope::Local => (false, true),
     };
-    let managed: BTreeMap<String, PolicyRef> = policy::managed()
-        .iter()
-        .filter(|_| aws)
+    let managed: BTreeMap<String, PolicyRef> = aws
+        .then(|| AwsPolicy::all(identity))
+        .into_iter()
+        .flatten()
         .map(|managed| {
-            let key = page_key(&fold(managed.name), managed_id(managed.name));
+            let key = page_key(&fold(&managed.path_and_name(identity).1), managed.id());
             (key, PolicyRef::Managed(managed))
         })
         .collect();

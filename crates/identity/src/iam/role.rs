@@ -222,7 +222,7 @@ pub(crate) fn max_session_duration(identity: &Identity, role: Entity) -> MaxSess
 /// Reads a trust policy and binds its principals, which must exist.
 fn trust(identity: &Identity, ctx: &Ctx<'_>, text: &str) -> Result<v1::Document, Error> {
     let document = Document::parse(text, DocumentKind::Trust)?;
-    Quota::TrustPolicySize.allow(document.chars())?;
+    identity.allow(Quota::TrustPolicySize, document.chars())?;
     crate::sts::web_identity::built_in::check_supported(&document)?;
     let resolve = |arn: &str| {
         let (entity, _) = find_arn(identity, &arn.parse().ok()?)?;
@@ -248,7 +248,7 @@ fn trust(identity: &Identity, ctx: &Ctx<'_>, text: &str) -> Result<v1::Document,
 }
 
 /// Writes whom a role trusts: had one of them been deleted before, the call is refused as a whole.
-fn put_trust(writes: &mut Writes, role: UniqueId, trust: &v1::Document) {
+pub(crate) fn put_trust(writes: &mut Writes, role: UniqueId, trust: &v1::Document) {
     writes.put(&TRUST_POLICY, role, trust);
     for id in trust.bindings.iter().filter_map(|binding| binding.unique_id.parse().ok()) {
         writes.remove_of(&RELIED_ON, id, EXISTS);

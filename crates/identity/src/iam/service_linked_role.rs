@@ -1,12 +1,13 @@
 //! Roles that belong to a service. AWS: `CreateServiceLinkedRole`, `DeleteServiceLinkedRole`,
 //! `GetServiceLinkedRoleDeletionStatus`.
 //!
-//! **Invariants.** A role is linked to a service exactly if its path begins with `PREFIX`, which no
-//! other call gives. Only its description and tags change. A deletion is done when it is answered;
+//! **Invariants.** A role is linked to a service exactly if its path begins with `PREFIX`, which
+//! `CreateRole` refuses. IAM calls change only its description and tags.
+//! A deletion is done when it is answered;
 //! what is on record of it says so at every node that has heard of it, and a node that has not says
 //! that it has not begun. The id of a role's deletion is the role's: whoever deletes it, wherever.
-//!
-//! **Must not know:** which services there are.
+
+mod catalog;
 
 use model::{AccountId, Constraint, Path, RoleName, UniqueId, UniqueIdKind};
 use policy::ContextValue;
@@ -17,12 +18,14 @@ use wire::v1;
 use crate::{
     Ctx, EntityType, Error, Identity, Outcome, Quota, Reply,
     authz::authorize::{demand, demand_named},
-    iam::role::{Description, MaxSessionDuration, Role},
-    platform,
+    iam::{
+        policy::aws::AwsPolicy,
+        role::{Description, MaxSessionDuration, Role},
+    },
     state::{
         Writes,
         entity::{self, Entity, arn},
-        field::{DESCRIPTION, PATH, ROLE_DELETION, TRUST_POLICY},
+        field::{ATTACHMENT, DESCRIPTION, PATH, ROLE_DELETION, TRUST_POLICY},
     },
     uuid::uuid,
 };
@@ -154,8 +157,12 @@ fn service(identity: &Identity, entity: Entity) -> Option<String> {
     if entity.id.kind() != Some(UniqueIdKind::Role) {
         return None;
     }
-    let path = identity.face(entity).path;
-    path.strip_prefix(PREFIX).map(|rest| rest.trim_end_matches('/').to_owned())
+    service_in(&identity.face(entity).path).map(str::to_owned)
+}
+
+/// Returns the service principal in the path of a service-linked role.
+pub(crate) fn service_in(path: &str) -> Option<&str> {
+    path.strip_prefix(PREFIX).map(|rest| rest.trim_end_matches('/'))
 }
 
 pub(crate) fn create(
@@ -164,7 +171,7 @@ pub(crate) fn create(
     CreateServiceLinkedRole { service, description, suffix }: &CreateServiceLinkedRole,
 ) -> Result<Outcome, Error> {
     let (account, kind) = (ctx.caller.account, UniqueIdKind::Role);
-    let linked = platform::linked_role(service);
+    let linked = catalog::find(service);
     let name = match (linked, suffix) {
         (None, _) => "*".to_owned(),
         (Some(linked), None) => linked.role.to_owned(),
@@ -189,6 +196,11 @@ pub(crate) fn create(
         return fault(LinkedRoleFault::NameTaken { name });
     }
     identity.allow(Quota::RolesPerAccount, identity.count(account, kind) + 1)?;
+    // AWS: this call's reply has lists, and later reads have single values.
+    let stored = format!(
+        "{{\"Version\":\"2012-10-17\",\"Statement\":[{{\"Effect\":\"Allow\",\
+         \"Principal\":{{\"Service\":\"{service}\"}},\"Action\":\"sts:AssumeRole\"}}]}}"
+    );
     let trust_policy = format!(
         "{{\"Version\":\"2012-10-17\",\"Statement\":[{{\"Action\":[\"sts:AssumeRole\"],\
          \"Principal\":{{\"Service\":[\"{service}\"]}},\"Effect\":\"Allow\"}}]}}"
@@ -196,13 +208,11 @@ pub(crate) fn create(
     let id = UniqueId::generate(kind, ctx.entropy, "role-id");
     let mut writes = Writes::new(account);
     entity::create(&mut writes, id, ctx.now, &name, &path);
-    let trust = v1::Document {
-        text: trust_policy.clone(),
-        created_ms: ctx.now.ms(),
-        bindings: Vec::new(),
-        name: String::new(),
-    };
+    let trust = v1::Document { text: stored, created_ms: ctx.now.ms(), ..Default::default() };
     writes.put(&TRUST_POLICY, id, &trust);
+    if let Some(policy) = linked.policy.map(AwsPolicy::named).filter(|one| one.exists(identity)) {
+        writes.put_of(&ATTACHMENT, id, policy.id().as_str(), &v1::Edge {});
+    }
     if let Some(description) = description {
         writes.put(&DESCRIPTION, id, &v1::Text { text: description.to_string() });
     }

@@ -29,6 +29,7 @@ use crate::{
         effective::layers,
     },
     credentials::instance,
+    iam::policy::aws::AwsPolicy,
     organizations::organization::whole,
     state::{
         entity::{Entity, arn_word},
@@ -109,7 +110,8 @@ pub(crate) fn tell(
     };
     let given = ctx.caller.session.iter().flat_map(|session| &session.policy_ids);
     let given = given.map(|id| Entity { account: ctx.caller.account, id: *id });
-    let given = given.filter(|policy| identity.may_exist(*policy));
+    let given =
+        given.filter(|policy| identity.may_exist(*policy) || AwsPolicy::of(policy.id).is_some());
     let assumers = ctx.caller.session.iter().flat_map(|session| &session.assumers);
     // It is said of the author, who is here: whoever assumed the role may be gone and forgotten, or
     // not have arrived.

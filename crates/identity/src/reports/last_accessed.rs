@@ -358,7 +358,7 @@ fn open(
     let subject = Subject::of(entity);
     match subject {
         Subject::Policy(PolicyRef::Managed(policy)) => {
-            demand(identity, ctx, GENERATE, &policy.arn(), &Vec::new())?;
+            demand(identity, ctx, GENERATE, &policy.arn(identity), &Vec::new())?;
         }
         Subject::Policy(PolicyRef::Customer(_)) | Subject::Principal(_) | Subject::Group(_) => {
             if !identity.may_exist(entity) {

@@ -12,7 +12,7 @@ use crate::{
     NameKey,
     state::{
         entity::Entity,
-        field::{ACCESS_KEY, SERVICE_ACCESS, SIGN_IN_FAILURES},
+        field::{ACCESS_KEY, AWS_POLICY, SERVICE_ACCESS, SIGN_IN_FAILURES},
     },
 };
 
@@ -70,6 +70,11 @@ impl Changes {
         if ![Some(SERVICE_ACCESS.tag()), Some(SIGN_IN_FAILURES.tag())].contains(&Key::tag_of(key)) {
             self.note(of_entity_prefix(entity));
         }
+        if Key::tag_of(key) == Some(AWS_POLICY.tag())
+            && let Ok(KeyRef { id, .. }) = KeyRef::from_bytes(key)
+        {
+            self.note(of_aws_policy(id));
+        }
         if Key::tag_of(key) == Some(ACCESS_KEY.tag())
             && let Ok(KeyRef { id, .. }) = KeyRef::from_bytes(key)
         {
@@ -123,6 +128,12 @@ impl Changes {
 /// Where changes of an entity are noted.
 pub(crate) fn of_entity(entity: Entity) -> Bucket {
     of_entity_prefix(&Key::entity_prefix(entity.account, entity.id))
+}
+
+/// Returns the bucket of an AWS managed policy, which is the same for all accounts.
+pub(crate) fn of_aws_policy(id: UniqueId) -> Bucket {
+    let id = id.as_str().as_bytes();
+    bucket(id, &[id])
 }
 
 fn of_entity_prefix(prefix: &[u8]) -> Bucket {

@@ -14,6 +14,8 @@
 //! | 10 | attachment | user, group, role | policy's id | only the policy's denies |
 //! | 11 | policy version | policy | `v1`… | as a document |
 //! | 12 | default version | policy | | all versions it may be, as one document |
+//! | 190 | loaded document | AWS managed policy | | as a document; maybe unloaded: as built in |
+//! | 191 | loaded policy's details | organization | policy's id | shown, no more |
 //! | 13 | access key | access key | | does not authenticate |
 //! | 14 | status | access key | | does not authenticate |
 //! | 15 | permissions boundary | user, role | | each must allow, any may deny, but a removal |
@@ -91,6 +93,8 @@ const SINCE: &[(u16, u32)] = &[
     // Level 2.
     (INSTANCE_REGISTRATION.tag(), 2),
     (INSTANCE_KEY.tag(), 2),
+    (AWS_POLICY.tag(), 2),
+    (AWS_POLICY_DETAILS.tag(), 2),
     (SIGN_OUT.tag(), 2),
     (SIGN_IN_FAILURES.tag(), 2),
     (USED_PROOF.tag(), 2),
@@ -163,6 +167,8 @@ pub(crate) const MEMBERSHIP: Field<v1::Edge> = Field::new(9);
 pub(crate) const ATTACHMENT: Field<v1::Edge> = Field::new(10);
 pub(crate) const POLICY_VERSION: Field<v1::Document> = Field::new(11);
 pub(crate) const DEFAULT_VERSION: Field<v1::Text> = Field::new(12);
+pub(crate) const AWS_POLICY: Field<v1::Document> = Field::new(190);
+pub(crate) const AWS_POLICY_DETAILS: Field<v1::AwsPolicyDetails> = Field::new(191);
 pub(crate) const ACCESS_KEY: Field<v1::AccessKey> = Field::new(13);
 pub(crate) const ACCESS_KEY_STATUS: Field<v1::Text> = Field::new(14);
 pub(crate) const BOUNDARY: Field<v1::Text> = Field::new(15);
@@ -306,6 +312,7 @@ mod tests {
         assert!(organization.into_iter().eq(80..=84));
         assert_eq!(GUARD_RAIL_TAG.tag(), 126);
         assert_eq!([INSTANCE_REGISTRATION.tag(), INSTANCE_KEY.tag()], [150, 151]);
+        assert_eq!([AWS_POLICY.tag(), AWS_POLICY_DETAILS.tag()], [190, 191]);
         assert_eq!([ACCOUNT_PROPERTY.tag(), ROLE_SOURCE.tag()], [100, 101]);
         let console =
             [SIGN_OUT.tag(), SIGN_IN_FAILURES.tag(), USED_PROOF.tag(), LAST_SIGN_IN.tag()];

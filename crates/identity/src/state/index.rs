@@ -25,11 +25,11 @@ use crate::{
     merge::over_limit::Counted,
     state::{
         field::{
-            ACCESS_KEY, ACCOUNT_ACCESS, ATTACHMENT, BOUNDARY, DELEGATED_POLICY, DELEGATION_CHANGED,
-            DELEGATION_DECISION, DELEGATION_TOKEN, GUARD_RAIL, HEAD, INLINE_POLICY,
-            INSTANCE_PROFILE_ROLE, KEY_USE, LAST_SIGN_IN, MEMBERSHIP, MFA_COUNTER, MFA_OWNER, NAME,
-            POLICY_VERSION, ROLE_DELETION, ROLE_SOURCE, SERVICE_ACCESS, SIGN_IN_FAILURES, SIGN_OUT,
-            TRUST_POLICY, USED_PASSWORD, USED_PROOF,
+            ACCESS_KEY, ACCOUNT_ACCESS, ATTACHMENT, AWS_POLICY, AWS_POLICY_DETAILS, BOUNDARY,
+            DELEGATED_POLICY, DELEGATION_CHANGED, DELEGATION_DECISION, DELEGATION_TOKEN,
+            GUARD_RAIL, HEAD, INLINE_POLICY, INSTANCE_PROFILE_ROLE, KEY_USE, LAST_SIGN_IN,
+            MEMBERSHIP, MFA_COUNTER, MFA_OWNER, NAME, POLICY_VERSION, ROLE_DELETION, ROLE_SOURCE,
+            SERVICE_ACCESS, SIGN_IN_FAILURES, SIGN_OUT, TRUST_POLICY, USED_PASSWORD, USED_PROOF,
         },
         read::read,
         small_set::{SmallSet, take},
@@ -116,7 +116,7 @@ impl Index {
             self.touched.push(Touch::Slot(key.into()));
         }
         if let Some(kind) = document_kind(parsed) {
-            let sides = documents(kind, siblings);
+            let sides = documents(kind, parsed.tag, siblings);
             if sides.iter().any(Option::is_some) {
                 self.documents.insert(key.into(), sides);
             }
@@ -419,6 +419,7 @@ fn is_contested(key: &KeyRef<'_>, siblings: &[Sibling<Meta>]) -> bool {
         MFA_COUNTER.tag(),
         KEY_USE.tag(),
         ROLE_DELETION.tag(),
+        AWS_POLICY_DETAILS.tag(),
         SERVICE_ACCESS.tag(),
         ACCOUNT_ACCESS.tag(),
         DELEGATION_TOKEN.tag(),
@@ -456,6 +457,8 @@ fn entries(key: &KeyRef<'_>, siblings: &[Sibling<Meta>], mut each: impl FnMut(En
         let owners = keys.may().filter_map(|key| key.owner.parse().ok());
         owners.for_each(|target| each(Entry::Source { account, target, source: id }));
         each(Entry::Account(id, account));
+    } else if tag == AWS_POLICY.tag() {
+        each(Entry::Account(id, account));
     } else if tag == BOUNDARY.tag() {
         let texts = texts();
         let policies = texts.may().filter_map(|text| text.text.parse().ok());
@@ -477,7 +480,9 @@ fn document_kind(key: &KeyRef<'_>) -> Option<DocumentKind> {
     let tag = key.tag;
     if tag == TRUST_POLICY.tag() {
         Some(DocumentKind::Trust)
-    } else if [INLINE_POLICY.tag(), POLICY_VERSION.tag(), GUARD_RAIL.tag()].contains(&tag) {
+    } else if [INLINE_POLICY.tag(), POLICY_VERSION.tag(), GUARD_RAIL.tag(), AWS_POLICY.tag()]
+        .contains(&tag)
+    {
         Some(DocumentKind::Identity)
     } else if tag == DELEGATED_POLICY.tag() {
         Some(DocumentKind::Session)
@@ -486,7 +491,7 @@ fn document_kind(key: &KeyRef<'_>) -> Option<DocumentKind> {
     }
 }
 
-fn documents(kind: DocumentKind, siblings: &[Sibling<Meta>]) -> Sides {
+fn documents(kind: DocumentKind, tag: u16, siblings: &[Sibling<Meta>]) -> Sides {
     let mut sides: Vec<Option<&[u8]>> = Vec::new();
     for sibling in siblings {
         let side = sibling.value.as_deref();
@@ -494,14 +499,19 @@ fn documents(kind: DocumentKind, siblings: &[Sibling<Meta>]) -> Sides {
             sides.push(side);
         }
     }
-    sides.into_iter().map(|side| side.map(|bytes| Arc::new(parse(kind, bytes)))).collect()
+    sides.into_iter().map(|side| side.map(|bytes| Arc::new(parse(kind, tag, bytes)))).collect()
 }
 
 /// What cannot be read denies: a newer node may have written a restriction that this one cannot
 /// see.
-fn parse(kind: DocumentKind, bytes: &[u8]) -> StoredDocument {
+fn parse(kind: DocumentKind, tag: u16, bytes: &[u8]) -> StoredDocument {
     let message = v1::Document::decode(bytes).unwrap_or_default();
-    let document = Document::parse(&message.text, kind).map_or_else(|_| deny_all(kind), Arc::new);
+    let parsed = if tag == AWS_POLICY.tag() {
+        Document::parse_aws_managed(&message.text)
+    } else {
+        Document::parse(&message.text, kind)
+    };
+    let document = parsed.map_or_else(|_| deny_all(kind), Arc::new);
     StoredDocument { document, message }
 }
 
@@ -543,7 +553,7 @@ mod tests {
             DocumentKind::Session,
             DocumentKind::Resource,
         ] {
-            let stored = parse(kind, b"\xff");
+            let stored = parse(kind, INLINE_POLICY.tag(), b"\xff");
             let statements = stored.document.statements();
             assert!(statements.iter().all(|s| s.effect() == policy::Effect::Deny), "{kind:?}");
             assert_eq!(statements.len(), 1);

@@ -527,8 +527,10 @@ impl History {
             }
             Outcome::Write { writes, reply } => {
                 self.made_keys.extend(made_key(&reply));
-                // A role that was acquired before is given back as it is.
-                if writes.is_empty() && matches!(reply, Reply::AcquireRole(_)) {
+                // These calls write nothing for an entity that already matches.
+                if writes.is_empty()
+                    && matches!(reply, Reply::AcquireRole(_) | Reply::ImportEntity(_))
+                {
                     return Ok(reply);
                 }
                 assert!(!writes.is_empty(), "{} wrote nothing", command.action());

@@ -22,6 +22,7 @@ mod federated_users;
 mod federation;
 mod guard_rails;
 mod history;
+mod import;
 mod instance_profiles;
 mod key_uses;
 mod last_accessed;

@@ -24,6 +24,7 @@ pub(crate) fn command(action: &str, a: &[&str]) -> Option<Command> {
         "DeleteServiceLinkedRole" => {
             C::DeleteServiceLinkedRole(sl::DeleteServiceLinkedRole { name: name(a[0]) })
         }
+        "Load" | "ImportUser" => crate::import::command(action, a),
         "AcquireRole" => {
             let value = |text: &&str| {
                 let (name, values) = text.split_once('=').unwrap();

@@ -35,6 +35,7 @@ mod peer;
 mod propagation;
 mod reads;
 pub(crate) mod router;
+mod transfer;
 
 use std::{sync::Arc, time::Instant};
 

@@ -9,6 +9,7 @@ use thiserror::Error;
 use crate::engine::handle::{NoAnswer, NotReached, Stopping};
 
 /// The authenticated sender of a call.
+#[derive(Clone)]
 pub enum Requester {
     /// A principal with an access key, a session or an API key.
     Caller(Box<Caller>, RequestContext),

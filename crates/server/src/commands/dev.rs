@@ -49,6 +49,10 @@ pub struct DevArguments {
     /// The id of the first account.
     #[arg(long, default_value = "123456789012", value_parser = parse_account)]
     account_id: AccountId,
+    /// Import an account dump or AWS managed policies at start, as `writ import` does. Repeat the
+    /// flag for several files.
+    #[arg(long, value_name = "FILE")]
+    import: Vec<PathBuf>,
 }
 
 fn parse_account(text: &str) -> Result<AccountId, String> {
@@ -83,6 +87,9 @@ pub enum DevError {
         /// Its replicas.
         replicas: usize,
     },
+    /// A file for `--import` is invalid, or the import stopped.
+    #[error(transparent)]
+    Import(#[from] cli::Error),
     /// A process could not be started or watched.
     #[error("cannot run a node: {0}")]
     Process(std::io::Error),
@@ -119,10 +126,12 @@ pub(crate) struct Account {
 pub async fn run(arguments: DevArguments, mut show: impl FnMut(&str)) -> Result<(), DevError> {
     let mut interrupt = signal(SignalKind::interrupt()).map_err(DevError::Process)?;
     let mut terminate = signal(SignalKind::terminate()).map_err(DevError::Process)?;
+    let dumps = arguments.import.iter().map(|path| cli::Dump::read(path));
+    let dumps = dumps.collect::<Result<_, _>>()?;
     let layout = Layout::open(&arguments)?;
     let mut children = Vec::new();
     let result = tokio::select! {
-        result = start(&layout, arguments.account_id, &mut children) => Some(result),
+        result = start(&layout, arguments.account_id, dumps, &mut children) => Some(result),
         _ = interrupt.recv() => None,
         _ = terminate.recv() => None,
     };
@@ -148,6 +157,7 @@ pub async fn run(arguments: DevArguments, mut show: impl FnMut(&str)) -> Result<
 async fn start(
     layout: &Layout,
     account_id: AccountId,
+    dumps: Vec<cli::Dump>,
     children: &mut Vec<Child>,
 ) -> Result<String, DevError> {
     let resumed = layout.resumed();
@@ -180,6 +190,10 @@ async fn start(
             account
         }
     };
+    layout.save_context(&account)?;
+    for dump in dumps {
+        operator::import(layout, dump).await?;
+    }
     operator::wait_for_everyone(layout).await?;
     let pids: Vec<u32> = children.iter().filter_map(Child::pid).collect();
     let root_link = operator::root_link(layout, &account).await?;

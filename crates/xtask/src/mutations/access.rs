@@ -162,8 +162,8 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "prepared policies do not rest on the boundary",
         file: "crates/identity/src/authz/compiled.rs",
-        from: "attached.chain(limits).filter_map",
-        to: "attached.filter_map",
+        from: "attached.chain(limits).collect",
+        to: "attached.collect",
         caught_by: "-p identity --test it race::policies_that_were_prepared",
     },
     Mutation {

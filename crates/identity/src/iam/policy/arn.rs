@@ -1,6 +1,6 @@
 //! How managed policies are named.
 //!
-//! **Invariants.** An ARN names a policy of one account, or one of [`policy::managed`].
+//! **Invariants.** An ARN names a policy of one account, or an AWS managed policy.
 //!
 //! **Must not know:** versions.
 
@@ -9,6 +9,7 @@ use std::{fmt, str::FromStr};
 use model::{AccountId, Arn, ArnError, PolicyName, UniqueId, UniqueIdKind};
 use sha2::{Digest, Sha256};
 
+use super::AwsPolicy;
 use crate::{EntityType, Error, Identity, authz::effective::PolicyRef};
 
 /// The ARN of a managed policy: `arn:aws:iam::ACCOUNT:policy/PATH/NAME`, account `aws` for AWS's
@@ -44,8 +45,7 @@ impl PolicyArn {
     /// The policy, if it may exist and is the account's or AWS's.
     pub(crate) fn may_find(&self, identity: &Identity, account: AccountId) -> Option<PolicyRef> {
         if self.0.account() == "aws" {
-            let mut all = policy::managed().iter();
-            return all.find(|policy| policy.arn() == self.as_str()).map(PolicyRef::Managed);
+            return AwsPolicy::find(identity, self.as_str()).map(PolicyRef::Managed);
         }
         if self.0.account().parse() != Ok(account) {
             return None;

@@ -17,7 +17,7 @@ use crate::{
     merge::{name_claims::Contenders, over_limit::Counted},
     state::{
         entity::Entity,
-        field::{ACCESS_KEY, NAME},
+        field::{ACCESS_KEY, AWS_POLICY, NAME},
         index::{Touch, differ},
     },
 };
@@ -186,7 +186,8 @@ fn open(identity: &Identity, subject: &Subject) -> Option<(ConflictId, ConflictK
 
 /// Whether what a slot belongs to may exist, so that somebody can read it or settle it.
 fn is_reachable(identity: &Identity, key: &Key) -> bool {
-    exists(identity, Entity { account: key.account, id: key.id })
+    key.field.tag == AWS_POLICY.tag()
+        || exists(identity, Entity { account: key.account, id: key.id })
 }
 
 fn exists(identity: &Identity, entity: Entity) -> bool {

@@ -22,6 +22,7 @@ use super::{
 use crate::{
     Identity, NameKey,
     authz::effective::PolicyRef,
+    import::LOAD_POLICIES,
     merge::{name_claims::Contenders, over_limit::Counted},
     organizations::scp,
     state::{
@@ -105,6 +106,9 @@ pub(super) fn ways_out(identity: &Identity, subject: &Subject) -> Vec<Resolution
         vec![ResolutionOption { choice: None, actions }]
     };
     match subject {
+        Subject::Slot(key) if ConflictKind::of(key.field.tag) == ConflictKind::AwsPolicy => {
+            vec![ResolutionOption { choice: None, actions: vec![LOAD_POLICIES.to_owned()] }]
+        }
         Subject::Slot(key) if ConflictKind::of(key.field.tag) == ConflictKind::DelegationOwner => {
             own(&["AssociateDelegationRequest"])
         }
@@ -163,8 +167,12 @@ pub(super) fn entity(identity: &Identity, entity: Entity) -> ConflictEntity {
         Some(UniqueIdKind::User) => "user",
         Some(UniqueIdKind::Group) => "group",
         Some(UniqueIdKind::Role) => "role",
-        Some(UniqueIdKind::Policy) => "policy",
         Some(UniqueIdKind::Instance) => "instance",
+        Some(UniqueIdKind::Policy) => {
+            let policy = PolicyRef::of(entity);
+            let (name, arn) = (policy.name(identity), policy.arn(identity));
+            return ConflictEntity { noun: "policy", name, arn, id: entity.id };
+        }
         Some(UniqueIdKind::InstanceProfile) => "instance profile",
         Some(UniqueIdKind::ServerCertificate) => "server certificate",
         Some(UniqueIdKind::OidcProvider) => "OpenID Connect provider",
@@ -224,6 +232,7 @@ pub(super) fn field(identity: &Identity, slot: &Slot<'_>) -> String {
         ConflictKind::Attachment => format!("attachment of {}", target()),
         ConflictKind::PolicyVersion => format!("version `{}`", cut(slot.qualifier())),
         ConflictKind::DefaultVersion => "default version".to_owned(),
+        ConflictKind::AwsPolicy => "loaded document".to_owned(),
         ConflictKind::AccessKey => "whether it exists".to_owned(),
         ConflictKind::AccessKeyStatus => "status".to_owned(),
         ConflictKind::Boundary => "permissions boundary".to_owned(),
@@ -369,6 +378,7 @@ fn value(identity: &Identity, slot: &Slot<'_>, bytes: Option<&[u8]>) -> (String,
     if let ConflictKind::TrustPolicy
     | ConflictKind::InlinePolicy
     | ConflictKind::PolicyVersion
+    | ConflictKind::AwsPolicy
     | ConflictKind::DelegatedPolicy
     | ConflictKind::GuardRail = slot.kind
     {
@@ -460,6 +470,7 @@ fn words(identity: &Identity, slot: &Slot<'_>, bytes: &[u8]) -> Option<String> {
         ConflictKind::TrustPolicy
         | ConflictKind::InlinePolicy
         | ConflictKind::PolicyVersion
+        | ConflictKind::AwsPolicy
         | ConflictKind::DelegatedPolicy
         | ConflictKind::GuardRail
         | ConflictKind::Rivals
@@ -516,6 +527,7 @@ fn withheld(kind: ConflictKind, of: Option<UniqueIdKind>) -> &'static str {
         ConflictKind::TrustPolicy
         | ConflictKind::InlinePolicy
         | ConflictKind::PolicyVersion
+        | ConflictKind::AwsPolicy
         | ConflictKind::GuardRail
         | ConflictKind::DefaultVersion => "access unless all sides allow it and none denies it",
         ConflictKind::Tag | ConflictKind::GuardRailTag => "access conditional on the tag",

@@ -231,6 +231,7 @@ fn call(identity: &Identity, slot: &Slot<'_>, value: Option<&[u8]>) -> Option<Co
         | ConflictKind::DelegationOwner
         | ConflictKind::DelegationNotes
         | ConflictKind::DelegationDecision
+        | ConflictKind::AwsPolicy
         | ConflictKind::ServerCertificate
         | ConflictKind::MfaSeed
         | ConflictKind::TokenKey

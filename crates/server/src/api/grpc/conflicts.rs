@@ -152,7 +152,7 @@ fn parse_choice(text: &str) -> Result<Choice, Status> {
     number.map_err(|_| Status::invalid_argument("`choice` is a side's number, or remove"))
 }
 
-fn refusal_status(refusal: &Refusal) -> Status {
+pub(super) fn refusal_status(refusal: &Refusal) -> Status {
     match refusal {
         Refusal::Identity(error) => refused(error),
         Refusal::NotAWriter { writer } => {

@@ -105,6 +105,7 @@ pub(crate) async fn serve(
         .add_service(known(AccessServer::new(AccessQuestions::new(own()))))
         .add_service(known(PropagationServer::new(Propagations::new(own()))))
         .add_service(known(ClusterServer::new(Clusters::new(own(), tls))))
+        .add_service(known(super::transfer::server(own(), dispatcher.clone())))
         .add_service(known(BackupServer::new(Backups::new(own(), backups))))
         .add_service(known(ConflictsServer::new(ConflictInbox::new(own()))))
         .add_service(known(ConsoleServer::new(console)))

@@ -148,7 +148,7 @@ impl Layout {
         Ok(data_dir::write(&self.directory, ACCOUNT_FILE, file.to_string().as_bytes())?)
     }
 
-    /// Tells others: `context.toml` and `env`, then `dev.json`.
+    /// Writes `env`, and then `dev.json`, which shows that the cluster is ready.
     pub(super) fn publish(
         &self,
         account: &Account,
@@ -156,8 +156,6 @@ impl Layout {
         root_link: Option<&str>,
     ) -> Result<(), DevError> {
         let mut nodes = Vec::new();
-        let mut context = Vec::new();
-        let mut ca_pem = String::new();
         for (place, pid) in self.places.iter().zip(pids) {
             let home = self.home(place)?;
             nodes.push(json!({
@@ -169,7 +167,22 @@ impl Layout {
                 "pid": pid,
                 "data_dir": self.node_dir(place).display().to_string(),
             }));
-            context.push(ContextNode {
+        }
+        data_dir::write(&self.directory, ENV_FILE, self.exports(account).as_bytes())?;
+        let mut result = account_json(account);
+        if let Some(fields) = result.as_object_mut() {
+            fields.insert("nodes".to_owned(), Value::Array(nodes));
+            fields.insert("root_link".to_owned(), root_link.into());
+        }
+        Ok(data_dir::write(&self.directory, RESULT_FILE, format!("{result:#}\n").as_bytes())?)
+    }
+
+    /// Writes the context file, with which `writ` commands act as the root user.
+    pub(super) fn save_context(&self, account: &Account) -> Result<(), DevError> {
+        let (mut nodes, mut ca_pem) = (Vec::new(), String::new());
+        for place in &self.places {
+            let home = self.home(place)?;
+            nodes.push(ContextNode {
                 id: home.node,
                 role: home.role.as_str().to_owned(),
                 region: home.region,
@@ -178,15 +191,12 @@ impl Layout {
             ca_pem = home.ca_pem;
         }
         let Account { account_id: _, access_key_id, secret_access_key } = account;
-        let context = Context::write(&ca_pem, &context, access_key_id, secret_access_key);
-        data_dir::write(&self.directory, CONTEXT_FILE, context.as_bytes())?;
-        data_dir::write(&self.directory, ENV_FILE, self.exports(account).as_bytes())?;
-        let mut result = account_json(account);
-        if let Some(fields) = result.as_object_mut() {
-            fields.insert("nodes".to_owned(), Value::Array(nodes));
-            fields.insert("root_link".to_owned(), root_link.into());
-        }
-        Ok(data_dir::write(&self.directory, RESULT_FILE, format!("{result:#}\n").as_bytes())?)
+        let context = Context::write(&ca_pem, &nodes, access_key_id, secret_access_key);
+        Ok(data_dir::write(&self.directory, CONTEXT_FILE, context.as_bytes())?)
+    }
+
+    pub(super) fn context_file(&self) -> PathBuf {
+        self.directory.join(CONTEXT_FILE)
     }
 
     /// The cluster is not (any more) what `dev.json` says.
@@ -280,6 +290,7 @@ mod tests {
 
     fn arguments(directory: &Path, nodes: Option<u32>) -> DevArguments {
         DevArguments {
+            import: Vec::new(),
             nodes,
             replicas: nodes.map(|_| 1),
             data_dir: directory.to_owned(),

@@ -84,6 +84,15 @@ pub(super) async fn create_account(
     })
 }
 
+/// Imports a file as the root user. The report lists failed entities, and the cluster still starts.
+pub(super) async fn import(layout: &Layout, dump: cli::Dump) -> Result<(), DevError> {
+    let context = layout.context_file().display().to_string();
+    let environment = cli::Environment::of([("WRIT_CONTEXT_FILE", context.as_str())]);
+    let mut output = cli::Output { out: &mut std::io::stderr(), progress: &mut std::io::stderr() };
+    dump.import(&environment, &mut output).await?;
+    Ok(())
+}
+
 /// Returns a link that sets the root user's console password, unless the root user has one.
 pub(super) async fn root_link(
     layout: &Layout,

@@ -1,0 +1,230 @@
+//! `writ import`: copies an AWS account's IAM entities, or AWS managed policies, into the cluster.
+//!
+//! **Invariants.** A file that does not parse changes nothing. The command keeps no state, so
+//! running it again finishes an interrupted import.
+
+mod dump;
+mod hold;
+mod item;
+mod report;
+mod send;
+mod translate;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::{Path, PathBuf},
+};
+
+use clap::{Args, ValueEnum};
+use model::AccountId;
+use serde_json::json;
+use wire::v1::{ImportMode, ImportOutcome, ImportResult};
+
+use self::{
+    item::{Item, Kind},
+    send::{Pass, Sender},
+};
+use crate::{
+    Common, Environment, Error, Exit, Output, api_key,
+    arguments::Format,
+    session::{Prefer, Session},
+    text_file,
+};
+
+/// Dumps hold every version of each AWS managed policy in use, and PowerShell doubles their size.
+const FILE_BYTES_MAX: u64 = 512 << 20;
+
+/// `writ import`.
+#[derive(Clone, Debug, Args)]
+pub struct Arguments {
+    /// The output of `aws iam get-account-authorization-details` or `writ export`, or JSON lines of
+    /// AWS managed policies. `-` reads standard input.
+    file: PathBuf,
+    /// Report the results without changing anything.
+    #[arg(long)]
+    dry_run: bool,
+    /// Overwrite existing entities that differ from the file. Affected users and roles are denied
+    /// everything until their update succeeds.
+    #[arg(long)]
+    update: bool,
+    /// Replace an account id in ARNs and policies. The dump's own account becomes the caller's
+    /// account without this flag.
+    #[arg(long, value_name = "FROM=TO", value_parser = parse_mapping)]
+    map_account: Vec<(String, String)>,
+    /// The treatment of the file's AWS managed policies, which apply to every account.
+    #[arg(long, value_name = "MODE", default_value = "load")]
+    aws_managed: AwsManaged,
+    /// The output format.
+    #[arg(short, long, default_value = "table")]
+    output: Format,
+    /// Connection options.
+    #[command(flatten)]
+    common: Common,
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum AwsManaged {
+    /// Load them with the account.
+    Load,
+    /// Load them, and import nothing else.
+    Only,
+    /// Use the cluster's documents, even if they differ from the file's.
+    Skip,
+}
+
+/// A parsed file.
+pub struct Dump(Vec<Item>);
+
+impl Dump {
+    /// Reads and parses a file.
+    ///
+    /// # Errors
+    /// When the file is unreadable, cut short or not a dump.
+    pub fn read(path: &Path) -> Result<Self, Error> {
+        let failed = |cause| Error::Usage(format!("cannot import `{}`: {cause}", path.display()));
+        let source = if path == Path::new("-") { Path::new("/dev/stdin") } else { path };
+        let (text, _) = text_file::read_up_to(source, FILE_BYTES_MAX)
+            .map_err(|error| failed(error.to_string()))?;
+        let mut items = dump::parse(&text).map_err(failed)?;
+        if let Some(item) = items.iter().find(|item| item.entity.arn.starts_with("arn:aws-")) {
+            let partition = item.entity.arn.split(':').nth(1).unwrap_or_default();
+            return Err(failed(format!(
+                "Writ has only the `aws` partition; replace `arn:{partition}:` with `arn:aws:`"
+            )));
+        }
+        translate::check_unique_ids(&mut items);
+        Ok(Self(items))
+    }
+
+    /// Imports the file as `writ import` does without flags.
+    ///
+    /// # Errors
+    /// When no writer accepts the import. A failed entity only changes the exit code.
+    pub async fn import(
+        self,
+        environment: &Environment,
+        output: &mut Output<'_>,
+    ) -> Result<Exit, Error> {
+        let arguments = Arguments {
+            file: PathBuf::new(),
+            dry_run: false,
+            update: false,
+            map_account: Vec::new(),
+            aws_managed: AwsManaged::Load,
+            output: Format::Table,
+            common: Common { endpoint: None },
+        };
+        import(self, arguments, environment, output).await
+    }
+}
+
+pub(crate) async fn run(
+    arguments: Arguments,
+    environment: &Environment,
+    output: &mut Output<'_>,
+) -> Result<Exit, Error> {
+    import(Dump::read(&arguments.file)?, arguments, environment, output).await
+}
+
+async fn import(
+    Dump(mut items): Dump,
+    arguments: Arguments,
+    environment: &Environment,
+    output: &mut Output<'_>,
+) -> Result<Exit, Error> {
+    let Arguments { file: _, dry_run, update, map_account, aws_managed, output: format, common } =
+        arguments;
+    items.retain(|item| match aws_managed {
+        AwsManaged::Load => true,
+        AwsManaged::Only => item.kind == Kind::AwsPolicy,
+        AwsManaged::Skip => item.kind != Kind::AwsPolicy,
+    });
+    let connection = Session::new(environment)?.connect_any(&common, Prefer::Writers).await?;
+    let mut sender = Sender::open(connection).await?;
+    map_accounts(&mut items, map_account, &sender.account, output)?;
+    let mode = if update { ImportMode::Update } else { ImportMode::Create };
+    let results = apply(&mut sender, &items, Pass { mode, dry_run }, output).await?;
+    output.result(&match format {
+        Format::Table => report::to_table(&items, &results),
+        Format::Json => {
+            let report = json!({
+                "account": sender.account,
+                "dry_run": dry_run,
+                "entities": report::to_json(&items, &results),
+                "consistency_token": sender.token,
+            });
+            format!("{report:#}\n")
+        }
+    })?;
+    if dry_run {
+        output.progress("dry run: nothing was changed\n")?;
+    } else {
+        api_key::propagate(sender.token, common, environment, output).await?;
+    }
+    let any_failed = results.iter().any(|result| result.outcome() == ImportOutcome::Failed);
+    Ok(if any_failed { Exit::Error } else { Exit::Ok })
+}
+
+fn map_accounts(
+    items: &mut [Item],
+    pairs: Vec<(String, String)>,
+    target: &str,
+    output: &mut Output<'_>,
+) -> Result<(), Error> {
+    let Some(source) = translate::source_account(items) else { return Ok(()) };
+    if source.parse::<AccountId>().is_err() {
+        return Err(Error::Usage(format!("the dump's account id {source:?} is not 12 digits")));
+    }
+    let mut map = BTreeMap::from([(source.clone(), target.to_owned())]);
+    for (from, to) in pairs {
+        if let Some(other) = map.insert(from.clone(), to.clone()).filter(|other| *other != to) {
+            return Err(Error::Usage(format!(
+                "cannot map account {from} to both {other} and {to}; the credentials select the \
+                 account to import into, here {target}"
+            )));
+        }
+    }
+    output.progress(&format!("importing account {source} into account {target}\n"))?;
+    translate::map_accounts(items, &map, target);
+    Ok(())
+}
+
+async fn apply(
+    sender: &mut Sender,
+    items: &[Item],
+    pass: Pass,
+    output: &mut Output<'_>,
+) -> Result<Vec<ImportResult>, Error> {
+    let dry = Pass { dry_run: true, ..pass };
+    let (mut results, mut held) = (Vec::new(), BTreeSet::new());
+    if pass.dry_run || pass.mode == ImportMode::Update {
+        results = sender.import(items, dry, output).await?;
+    }
+    if pass.mode == ImportMode::Update {
+        held = hold::send(sender, hold::needed(items, &results), dry, output).await?;
+    }
+    if !pass.dry_run {
+        let written = async {
+            hold::send(sender, held.clone(), pass, output).await?;
+            sender.import(items, pass, output).await
+        };
+        let written = written.await;
+        if written.is_err() {
+            output.progress("the import stopped early; run the same command to finish it\n")?;
+        }
+        results = written?;
+    }
+    for (item, result) in items.iter().zip(&mut results) {
+        if result.outcome() == ImportOutcome::Failed && held.contains(&item.entity.arn) {
+            result.reason += " (on hold: the inline policy WritImportHold denies it everything)";
+        }
+    }
+    Ok(results)
+}
+
+fn parse_mapping(text: &str) -> Result<(String, String), &'static str> {
+    let is_account = |id: &str| id.parse::<AccountId>().is_ok();
+    let pair = text.split_once('=').filter(|(from, to)| is_account(from) && is_account(to));
+    pair.map(|(from, to)| (from.to_owned(), to.to_owned()))
+        .ok_or("expected two 12-digit account ids, such as 111122223333=123456789012")
+}

@@ -1,0 +1,127 @@
+//! Adapts a dump to the account ids and unique ids of this cluster.
+//!
+//! **Invariants.** An entity fails if a changed id would widen one of its policies.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::Value;
+
+use super::item::{Item, Kind};
+
+const ACCOUNT_DIGITS: usize = 12;
+
+/// Returns the account that most entities belong to.
+pub(super) fn source_account(items: &[Item]) -> Option<String> {
+    let mut counts = BTreeMap::<&str, usize>::new();
+    for item in items.iter().filter(|item| item.kind != Kind::AwsPolicy) {
+        *counts.entry(item.account()).or_default() += 1;
+    }
+    counts.into_iter().max_by_key(|(_, count)| *count).map(|(account, _)| account.to_owned())
+}
+
+/// Replaces account ids. `map` must send the dump's account to `target`.
+pub(super) fn map_accounts(items: &mut [Item], map: &BTreeMap<String, String>, target: &str) {
+    for item in items.iter_mut().filter(|item| item.kind != Kind::AwsPolicy) {
+        if map.get(item.account()).is_none_or(|account| account != target) {
+            let account = item.account();
+            item.fault = Some(format!(
+                "it belongs to another account; pass `--map-account {account}={target}` to import it"
+            ));
+            continue;
+        }
+        let entity = &mut item.entity;
+        let texts = entity.documents.iter_mut().chain(&mut entity.tags).map(|one| &mut one.text);
+        let arns = entity.attached_policy_arns.iter_mut().chain(&mut entity.boundary_arn);
+        for text in texts.chain(arns).chain([&mut entity.arn, &mut entity.trust_policy]) {
+            for start in account_positions(text) {
+                let range = start..start + ACCOUNT_DIGITS;
+                if let Some(new) = map.get(&text[range.clone()]) {
+                    text.replace_range(range, new);
+                } else if text[range] == *target {
+                    // The access of a foreign account would pass to the imported principals.
+                    item.fault = Some(format!(
+                        "it names {target} as another account, but that is the target account; \
+                         pass `--map-account {target}=ID`"
+                    ));
+                }
+            }
+        }
+    }
+    for same in items.chunk_by_mut(|one, other| one.key() == other.key()) {
+        if same.iter().filter(|item| item.fault.is_none()).count() > 1 {
+            let fault = "several of the mapped accounts have an entity with this name";
+            same.iter_mut().for_each(|item| item.fault = Some(fault.to_owned()));
+        }
+    }
+}
+
+/// Finds the account ids that are a whole value or a field of an ARN. An id inside the name of a
+/// role or bucket stays, because the name stays.
+fn account_positions(text: &str) -> Vec<usize> {
+    let bytes = text.as_bytes();
+    let is_account = |(start, digits): &(usize, &[u8])| {
+        let before = &bytes[..*start];
+        digits.iter().all(u8::is_ascii_digit)
+            && before.last().is_none_or(|byte| b":\"[,*".contains(byte))
+            && !before.ends_with(b":::")
+            && bytes.get(start + ACCOUNT_DIGITS).is_none_or(|byte| b":\"],}*".contains(byte))
+    };
+    bytes.windows(ACCOUNT_DIGITS).enumerate().filter(is_account).map(|(start, _)| start).collect()
+}
+
+/// Finds the policies that name a principal of the dump by unique id, such as in `aws:userid`. The
+/// principal gets a new id, so the test stops matching it.
+pub(super) fn check_unique_ids(items: &mut [Item]) {
+    let ids: BTreeSet<String> = items.iter().filter_map(|item| item.unique_id.clone()).collect();
+    let find = |text: &str| {
+        let words = text.split(|c: char| !c.is_ascii_alphanumeric());
+        let mut words = words.filter(|word| word.starts_with("AIDA") || word.starts_with("AROA"));
+        words.find_map(|word| ids.get(word))
+    };
+    for item in items.iter_mut().filter(|item| item.kind != Kind::AwsPolicy) {
+        let texts = item.entity.documents.iter().map(|document| &document.text);
+        for text in texts.chain([&item.entity.trust_policy]) {
+            let Some(id) = find(text) else { continue };
+            item.warnings.push(format!("a policy names the unique id {id}, which changes"));
+            let document: Value = serde_json::from_str(text).unwrap_or_default();
+            if let Some(id) = restrictions(&document).iter().find_map(|one| find(&one.to_string()))
+            {
+                item.fault = Some(format!(
+                    "a policy restricts the unique id {id}, which changes; name the principal by \
+                     ARN, such as with aws:PrincipalArn"
+                ));
+            }
+        }
+    }
+}
+
+/// Returns the principals and conditions that take access away from the values that they list.
+fn restrictions(document: &Value) -> Vec<&Value> {
+    let statements = &document["Statement"];
+    let mut found = Vec::new();
+    for statement in statements.as_array().map_or(std::slice::from_ref(statements), Vec::as_slice) {
+        let denies = statement["Effect"] == "Deny";
+        found.extend(denies.then_some(&statement["Principal"]));
+        for (operator, tests) in statement["Condition"].as_object().into_iter().flatten() {
+            found.extend((denies != operator.contains("Not")).then_some(tests));
+        }
+    }
+    found
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn account_ids_in_names_are_not_mapped() {
+        let count = |text: &str| account_positions(&text.replace("ID", "111122223333")).len();
+        for text in ["ID", "\"ID\"", "[ID]", "arn:aws:iam::ID:role/cdk-ID-eu", "arn:aws:sqs:*:ID*"]
+        {
+            assert_eq!(count(text), 1, "{text}");
+        }
+        for text in ["ID4", "4ID", "arn:aws:s3:::ID", "arn:aws:s3:::logs/ID/*", "\"ID-logs\""] {
+            assert_eq!(count(text), 0, "{text}");
+        }
+    }
+}

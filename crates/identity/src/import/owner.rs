@@ -1,0 +1,211 @@
+//! Imports users, groups and roles.
+//!
+//! **Invariants.** A missing policy, boundary or group fails the whole entity, because the missing
+//! part may restrict it.
+
+use std::collections::BTreeMap;
+
+use model::{GroupName, PolicyName, RoleName, UniqueId, UserName};
+use policy::DocumentKind;
+use wire::v1::{self, ImportOutcome};
+
+use super::{
+    Edit, Fault, Imported, Job, parse,
+    parts::{condition_key, same_document},
+    result,
+};
+use crate::{
+    EntityType, PolicyOwner, Quota,
+    authz::{
+        authorize::{Extra, demand_entity},
+        effective::PolicyRef,
+    },
+    iam::{
+        boundary, inline,
+        policy::PolicyArn,
+        role::{MaxSessionDuration, max_session_duration},
+        service_linked_role::service_in,
+    },
+    merge::reliance::{self, EXISTS},
+    state::{
+        Writes,
+        field::{ATTACHMENT, BOUNDARY, INLINE_POLICY, MAX_SESSION_DURATION, MEMBERSHIP, RELIED_ON},
+        index::deny_all,
+    },
+};
+
+/// The name of the inline policy that denies everything during an update.
+const HOLD_POLICY: &str = "WritImportHold";
+
+/// Denies everything to an existing user or role. Its update removes the policy, like any other
+/// inline policy that the dump lacks.
+pub(super) fn hold<N: PolicyOwner>(job: Job<'_>, name: &str) -> Result<Imported, Fault> {
+    let Job { identity, ctx, wanted, .. } = job;
+    let account = ctx.caller.account;
+    let is_own = wanted.arn.starts_with(&format!("arn:aws:iam::{account}:"));
+    let Some(entity) = identity.find(account, N::KIND, name).filter(|_| is_own) else {
+        return Ok((Vec::new(), result(ImportOutcome::Unchanged)));
+    };
+    identity.must_be_meant(entity, N::NOUN, name)?;
+    if ctx.caller.entity() == Some(entity) {
+        return Err(Fault::Rejected(
+            "it is the caller; use the root user or a principal that is not in the dump".to_owned(),
+        ));
+    }
+    let keys = boundary::of_owner(identity, account, &parse::<N>("name", name)?);
+    // A caller that could not release the hold must not place it.
+    let [put, delete] = ["Put", "Delete"].map(|verb| format!("iam:{verb}{}Policy", N::WORD));
+    demand_entity(identity, ctx, &put, entity, keys.clone())?;
+    demand_entity(identity, ctx, &delete, entity, keys)?;
+    let policy: PolicyName = parse("name", HOLD_POLICY)?;
+    let document = inline::message(ctx, &policy, deny_all(DocumentKind::Identity).text());
+    let mut writes = Writes::new(account);
+    writes.put_of(&INLINE_POLICY, entity.id, &policy.fold(), &document);
+    writes.reassert_head(identity, entity.id);
+    let mut writes = writes.finish();
+    reliance::tell(identity, ctx, &[&put], &mut writes)?;
+    Ok((writes, result(ImportOutcome::Updated)))
+}
+
+impl Edit<'_> {
+    pub(super) fn group(mut self) -> Result<Imported, Fault> {
+        // A group has no tags, so none may satisfy a condition.
+        self.tags.clear();
+        self.admit("iam:CreateGroup", Quota::GroupsPerAccount, Extra::new())?;
+        self.policies::<GroupName>(&Extra::new())?;
+        self.finish()
+    }
+
+    pub(super) fn user(mut self) -> Result<Imported, Fault> {
+        let keys = self.boundary::<UserName>()?;
+        self.admit("iam:CreateUser", Quota::UsersPerAccount, keys.clone())?;
+        self.policies::<UserName>(&keys)?;
+        self.memberships()?;
+        self.replace_tags()?;
+        self.finish()
+    }
+
+    pub(super) fn role(mut self, path: &str) -> Result<Imported, Fault> {
+        let keys = self.boundary::<RoleName>()?;
+        if let Some(service) = service_in(path) {
+            let service = vec![condition_key("iam:AWSServiceName", service)];
+            self.admit("iam:CreateServiceLinkedRole", Quota::RolesPerAccount, service)?;
+        } else {
+            self.admit("iam:CreateRole", Quota::RolesPerAccount, keys.clone())?;
+        }
+        self.trust(path)?;
+        self.policies::<RoleName>(&keys)?;
+        let changes = [self.describe()?, self.limit_sessions()?];
+        if changes.contains(&true) && !self.is_new {
+            self.demand("iam:UpdateRole", Extra::new())?;
+        }
+        self.replace_tags()?;
+        self.finish()
+    }
+
+    /// Sets the maximum session duration if the dump has one. Returns true if that changes it.
+    fn limit_sessions(&mut self) -> Result<bool, Fault> {
+        let Some(seconds) = self.job.wanted.max_session_seconds else { return Ok(false) };
+        let duration = MaxSessionDuration::new(seconds)
+            .map_err(|cause| Fault::Rejected(format!("invalid MaxSessionDuration: {cause}")))?;
+        let number = v1::Number { number: duration.secs().into() };
+        Ok(duration != max_session_duration(self.job.identity, self.entity)
+            && self.set("session duration", &MAX_SESSION_DURATION, Some(number)))
+    }
+
+    /// Sets the permissions boundary, and returns it as a condition key for the other changes.
+    fn boundary<N: PolicyOwner>(&mut self) -> Result<Extra, Fault> {
+        const PART: &str = "permissions boundary";
+        let Job { identity, wanted, .. } = self.job;
+        let Some(arn) = &wanted.boundary_arn else {
+            if self.set(PART, &BOUNDARY, None) {
+                let name: N = identity.face(self.entity).typed_name();
+                let keys = boundary::of_owner(identity, self.entity.account, &name);
+                self.demand(&format!("iam:Delete{}PermissionsBoundary", N::WORD), keys)?;
+            }
+            return Ok(Extra::new());
+        };
+        let keys = boundary::of_new(Some(&parse("boundary ARN", arn)?));
+        if let Some(id) = self.find_policy(PART, arn)? {
+            self.writes.remove_of(&RELIED_ON, id, EXISTS);
+            if self.set(PART, &BOUNDARY, Some(v1::Text { text: id.to_string() })) && !self.is_new {
+                self.demand(&format!("iam:Put{}PermissionsBoundary", N::WORD), keys.clone())?;
+            }
+        }
+        Ok(keys)
+    }
+
+    /// Returns `None` for a policy that a dry run only plans.
+    fn find_policy(&mut self, part: &'static str, arn: &str) -> Result<Option<UniqueId>, Fault> {
+        let (identity, parsed) = (self.job.identity, parse::<PolicyArn>("policy ARN", arn)?);
+        match parsed.must_find(identity, self.entity.account, EntityType::Policy) {
+            Ok(policy) => {
+                self.writes.reassert_head(identity, policy.id());
+                Ok(Some(policy.id()))
+            }
+            Err(error) => Ok(self.missing(part, arn, error).map(|()| None)?),
+        }
+    }
+
+    fn policies<N: PolicyOwner>(&mut self, keys: &Extra) -> Result<(), Fault> {
+        const PART: &str = "attached policies";
+        let Job { identity, wanted, .. } = self.job;
+        self.limit(N::ATTACHED_QUOTA, wanted.attached_policy_arns.len())?;
+        let mut attached = BTreeMap::new();
+        for arn in &wanted.attached_policy_arns {
+            attached.extend(self.find_policy(PART, arn)?.map(|id| (id.to_string(), v1::Edge {})));
+        }
+        let diff = self.replace(PART, &ATTACHMENT, &attached, v1::Edge::eq);
+        for (verb, ids) in [("Attach", diff.put), ("Detach", diff.removed)] {
+            for policy in self.targets(&ids) {
+                let mut keys = keys.clone();
+                keys.push(condition_key("iam:PolicyARN", &PolicyRef::of(policy).arn(identity)));
+                self.demand(&format!("iam:{verb}{}Policy", N::WORD), keys)?;
+            }
+        }
+        self.inline_policies::<N>(keys)
+    }
+
+    fn inline_policies<N: PolicyOwner>(&mut self, keys: &Extra) -> Result<(), Fault> {
+        let (mut documents, mut size) = (BTreeMap::new(), 0);
+        for v1::NamedText { name, text } in &self.job.wanted.documents {
+            let fold = parse::<PolicyName>("policy name", name)?.fold();
+            let (document, chars) = self.job.document(&format!("inline policy `{name}`"), text)?;
+            size += chars;
+            N::INLINE_QUOTA.allow(size)?;
+            if documents.insert(fold, v1::Document { name: name.clone(), ..document }).is_some() {
+                return Err(Fault::Rejected(format!("it has two inline policies `{name}`")));
+            }
+        }
+        let diff = self.replace("inline policies", &INLINE_POLICY, &documents, same_document);
+        for (verb, names) in [("Put", diff.put), ("Delete", diff.removed)] {
+            if !names.is_empty() {
+                self.demand(&format!("iam:{verb}{}Policy", N::WORD), keys.clone())?;
+            }
+        }
+        Ok(())
+    }
+
+    fn memberships(&mut self) -> Result<(), Fault> {
+        let Job { identity, wanted, .. } = self.job;
+        Quota::GroupsPerUser.allow(wanted.group_names.len())?;
+        let mut groups = BTreeMap::new();
+        for name in &wanted.group_names {
+            match identity.must_find(self.entity.account, &parse::<GroupName>("group", name)?) {
+                Ok(group) => {
+                    self.writes.reassert_head(identity, group.id);
+                    groups.insert(group.id.to_string(), v1::Edge {});
+                }
+                Err(error) => self.missing("groups", name, error)?,
+            }
+        }
+        let diff = self.replace("groups", &MEMBERSHIP, &groups, v1::Edge::eq);
+        let changes = [("iam:AddUserToGroup", diff.put), ("iam:RemoveUserFromGroup", diff.removed)];
+        for (action, ids) in changes {
+            for group in self.targets(&ids) {
+                self.demand_on(group, action, Extra::new())?;
+            }
+        }
+        Ok(())
+    }
+}
