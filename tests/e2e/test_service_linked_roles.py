@@ -26,6 +26,8 @@ def test_a_role_is_made_read_and_deleted_while_its_deletion_is_polled_for(cluste
     cluster.wait("--token", token_of(made))
     elsewhere = cluster.iam(3)
     assert elsewhere.get_role(RoleName=name)["Role"]["Description"] == "walks"
+    [statement] = elsewhere.get_role(RoleName=name)["Role"]["AssumeRolePolicyDocument"]["Statement"]
+    assert statement["Principal"] == {"Service": "elasticbeanstalk.amazonaws.com"}
     assert refusal(elsewhere.attach_role_policy, RoleName=name, PolicyArn="arn:aws:iam::aws:policy/ReadOnlyAccess") == (
         "UnmodifiableEntity", 400, f"Cannot perform the operation on the protected role '{name}' - this role "
         "is only modifiable by AWS",
