@@ -69,6 +69,12 @@ pub fn address<B>(request: &http::Request<B>) -> IpAddr {
     address.map_or(Ipv4Addr::UNSPECIFIED.into(), |address| address.ip())
 }
 
+/// Returns true if the client presented a certificate of the cluster's CA.
+pub(crate) fn has_certificate<B>(request: &http::Request<B>) -> bool {
+    let connection = request.extensions().get::<TlsConnectInfo<TcpConnectInfo>>();
+    connection.is_some_and(|connection| connection.peer_certs().is_some())
+}
+
 /// Lower-case hex of the SHA-256 of `bytes`.
 pub fn sha256_hex(bytes: &[u8]) -> String {
     Sha256::digest(bytes).iter().fold(String::with_capacity(64), |mut hex, byte| {

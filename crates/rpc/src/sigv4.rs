@@ -15,6 +15,7 @@
 
 use std::{
     future::Future,
+    net::IpAddr,
     pin::Pin,
     sync::Arc,
     task::{Context, Poll},
@@ -35,7 +36,7 @@ use tower::{Layer, Service};
 use crate::{
     MESSAGE_BYTES_MAX,
     bodies::{Bodies, BodyError, BodyLimits},
-    peer::{address, sha256_hex},
+    peer::{address, has_certificate, sha256_hex},
     shares::Shares,
     tls::CONNECTION_CALLS_MAX,
     v1::{
@@ -83,11 +84,11 @@ const SIGNED_SERVICES: [&str; 13] = [
 ];
 
 /// The services that accept an API key.
-const BEARER_SERVICES: [&str; 3] = [
-    authorization_server::SERVICE_NAME,
-    propagation_server::SERVICE_NAME,
-    "envoy.service.auth.v3.Authorization",
-];
+const BEARER_SERVICES: [&str; 3] =
+    [authorization_server::SERVICE_NAME, propagation_server::SERVICE_NAME, ENVOY_SERVICE];
+/// The services that count checks, not calls, against a caller's rate limit.
+const CHECK_SERVICES: [&str; 2] = [authorization_server::SERVICE_NAME, ENVOY_SERVICE];
+const ENVOY_SERVICE: &str = "envoy.service.auth.v3.Authorization";
 
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
 type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
@@ -215,6 +216,22 @@ pub trait Credentials: Send + Sync + 'static {
     ) -> impl Future<Output = Result<Self::Caller, Status>> + Send {
         async { Err(Status::unauthenticated("this server accepts no API keys")) }
     }
+
+    /// Counts a client's request against the rate limit of its address. By default there is none.
+    ///
+    /// # Errors
+    /// `RESOURCE_EXHAUSTED`.
+    fn admit_address(&self, _address: IpAddr) -> Result<(), Status> {
+        Ok(())
+    }
+
+    /// Counts a call that is not a check against the caller's rate limit. By default there is none.
+    ///
+    /// # Errors
+    /// `RESOURCE_EXHAUSTED`.
+    fn admit_call(&self, _caller: &Self::Caller) -> Result<(), Status> {
+        Ok(())
+    }
 }
 
 /// In a call's extensions: who signed it.
@@ -281,6 +298,12 @@ where
     }
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
+        // Replication and Raft must go on when a client on a node's host is throttled.
+        if !has_certificate(&request)
+            && let Err(status) = self.layer.credentials.admit_address(address(&request))
+        {
+            return Box::pin(async { Ok(status.into_http()) });
+        }
         // grpcurl sends its headers to the public health and reflection services too.
         if !request.headers().contains_key(AUTHORIZATION)
             || request.uri().path().starts_with("/grpc.")
@@ -300,7 +323,7 @@ where
 }
 
 impl<C: Credentials> VerifyLayer<C> {
-    async fn verify(&self, mut request: Request<Body>) -> Result<Request<Body>, Status> {
+    async fn verify(&self, request: Request<Body>) -> Result<Request<Body>, Status> {
         let Some(key) = bearer_key(request.headers()) else {
             return Box::pin(self.verify_signature(request)).await;
         };
@@ -308,6 +331,17 @@ impl<C: Credentials> VerifyLayer<C> {
             return Err(Status::unauthenticated("this method does not accept an API key"));
         }
         let caller = self.credentials.authenticate_bearer(key).await?;
+        self.admit(request, caller)
+    }
+
+    fn admit(
+        &self,
+        mut request: Request<Body>,
+        caller: C::Caller,
+    ) -> Result<Request<Body>, Status> {
+        if !is_among(&CHECK_SERVICES, request.uri().path()) {
+            self.credentials.admit_call(&caller)?;
+        }
         request.extensions_mut().insert(AuthenticatedBy(caller));
         Ok(request)
     }
@@ -321,7 +355,7 @@ impl<C: Credentials> VerifyLayer<C> {
             return Err(Status::unauthenticated("this method requires a node certificate"));
         }
         let address = address(&request);
-        let (mut parts, body) = request.into_parts();
+        let (parts, body) = request.into_parts();
         let refused = |error: AuthError| Status::unauthenticated(error.to_string());
         let head = SignedHead::parse(
             &HttpRequest {
@@ -341,8 +375,7 @@ impl<C: Credentials> VerifyLayer<C> {
         drop(awaited);
         let signed = head.with_body(&body.bytes).map_err(refused)?;
         let caller = self.credentials.authenticate(&signed).await?;
-        parts.extensions.insert(AuthenticatedBy(caller));
-        Ok(Request::from_parts(parts, Body::new(Full::new(body.bytes))))
+        self.admit(Request::from_parts(parts, Body::new(Full::new(body.bytes))), caller)
     }
 }
 

@@ -6,6 +6,7 @@
 //!
 //! **Must not know:** what an action does.
 
+pub(super) mod throttled;
 pub(super) mod trail;
 
 use std::{
@@ -225,7 +226,11 @@ impl AwsHttp {
                 check_scope(signed.scope().service, &form).map_err(|error| wrong(error.into()))?;
                 signed.scope().region.clone_into(&mut context.region);
                 match self.authenticate(client.address, &signed, token.as_deref()).await {
-                    Ok(caller) => Some(caller),
+                    Ok(caller) => {
+                        let admitted = self.authenticator.rate_limits.admit_call(&caller);
+                        admitted.map_err(|throttled| wrong(throttled.for_query_api()))?;
+                        Some(caller)
+                    }
                     Err(error) => {
                         let key = signed.access_key_id();
                         let audit = self.audit.as_deref();

@@ -88,6 +88,12 @@ impl Callers {
         self.authenticate(client, parts, body).await
     }
 
+    /// Counts a call that is not a check against the requester's rate limit.
+    pub(crate) fn admit_call(&self, requester: &Requester) -> Result<(), ApiError> {
+        let Requester::Caller(caller, _) = requester else { return Ok(()) };
+        Ok(self.authenticator.rate_limits.admit_call(caller)?)
+    }
+
     async fn signed(
         &self,
         client: &Client,

@@ -1,20 +1,27 @@
-//! Routes the requests of the node's HTTP listener by path.
+//! Routes the requests of the node's HTTP listener by path, after the per-address rate limit.
+
+use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use http::{Request, Response};
-use http_body_util::Full;
+use http_body_util::{BodyExt as _, Full};
 use hyper::body::Incoming;
 
 use super::{
-    aws::AwsHttp,
+    aws::{self, AwsHttp},
     checks::{self, ChecksHttp},
     console::Console,
     gateways::{GatewaysHttp, Protocol},
     listener::{Client, Handler},
 };
+use crate::authn::rate_limits::{RateLimits, Throttled};
+
+/// The time for which the node discards a throttled request's body.
+const DISCARD_WITHIN: Duration = Duration::from_secs(1);
 
 /// The handlers that share the listener.
 pub(crate) struct Routes {
+    pub(crate) rate_limits: Arc<RateLimits>,
     /// Answers every path that has no handler of its own.
     pub(crate) aws: AwsHttp,
     pub(crate) console: Console,
@@ -25,6 +32,9 @@ pub(crate) struct Routes {
 impl Handler for Routes {
     // Each branch is boxed, so that a request allocates only the future that it needs.
     async fn handle(&self, client: Client, request: Request<Incoming>) -> Response<Full<Bytes>> {
+        if let Err(throttled) = self.rate_limits.admit_address(client.address.ip()) {
+            return refuse(request, throttled).await;
+        }
         if Console::serves(request.uri().path()) {
             return Box::pin(self.console.handle(client, request)).await;
         }
@@ -35,5 +45,19 @@ impl Handler for Routes {
             return Box::pin(self.checks.handle(client, request)).await;
         }
         Box::pin(self.aws.handle(client, request)).await
+    }
+}
+
+/// Refuses a request in a form that its client retries.
+async fn refuse(request: Request<Incoming>, throttled: Throttled) -> Response<Full<Bytes>> {
+    let (parts, mut body) = request.into_parts();
+    // An unread body would reset the connection, and the client could miss the reply.
+    let discard = async { while let Some(Ok(_)) = body.frame().await {} };
+    let _ = Box::pin(tokio::time::timeout(DISCARD_WITHIN, discard)).await;
+    let path = parts.uri.path();
+    if path == "/" || path.starts_with("/~") {
+        aws::throttled::refuse(&parts, throttled)
+    } else {
+        checks::refuse(&throttled.into())
     }
 }

@@ -8,6 +8,7 @@ pub mod console;
 pub(crate) mod gateways;
 pub mod grpc;
 pub(crate) mod http;
+mod json_response;
 pub mod listener;
 pub mod ops;
 

@@ -5,6 +5,7 @@ pub mod federation;
 pub(crate) mod instance;
 pub mod oidc;
 pub mod outbound_federation;
+pub mod rate_limits;
 mod refusal;
 pub mod saml;
 pub mod sigv4;

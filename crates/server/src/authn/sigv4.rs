@@ -12,9 +12,12 @@ mod bearer;
 pub mod day_keys;
 mod replica;
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicU64, Ordering},
+use std::{
+    net::IpAddr,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
 };
 
 use aws_api::{
@@ -33,6 +36,7 @@ use self::{bearer::ApiKeyCache, replica::ReplicaKeys};
 #[doc(hidden)]
 pub use crate::usage::region::{REGION_BYTES_MAX, is_region};
 use crate::{
+    authn::rate_limits::RateLimits,
     cluster::Cluster,
     config::Role,
     engine::handle::{NoAnswer, Stopping},
@@ -138,6 +142,7 @@ pub struct Authenticator {
     signers: Cache<CacheKey, Arc<Signer>, SignerWeight>,
     api_keys: ApiKeyCache,
     replica: ReplicaKeys,
+    pub(crate) rate_limits: Arc<RateLimits>,
 }
 
 impl Authenticator {
@@ -147,9 +152,15 @@ impl Authenticator {
             replica: ReplicaKeys::new(Arc::clone(&cluster)),
             signers: Cache::with_weighter(SIGNING_KEYS_MAX, SIGNING_KEYS_MAX as u64, SignerWeight),
             api_keys: ApiKeyCache::default(),
+            rate_limits: RateLimits::new(&Default::default(), cluster.core.metrics()).into(),
             cluster,
             key_uses,
         }
+    }
+
+    /// Replaces the default rate limits.
+    pub(crate) fn with_rate_limits(self, limits: RateLimits) -> Self {
+        Self { rate_limits: limits.into(), ..self }
     }
 
     /// Verifies the signature and returns the caller.
@@ -253,6 +264,14 @@ impl Authenticator {
 
 impl rpc::sigv4::Credentials for Authenticator {
     type Caller = (Caller, String);
+
+    fn admit_address(&self, address: IpAddr) -> Result<(), Status> {
+        Ok(self.rate_limits.admit_address(address)?)
+    }
+
+    fn admit_call(&self, (caller, _): &Self::Caller) -> Result<(), Status> {
+        Ok(self.rate_limits.admit_call(caller)?)
+    }
 
     async fn authenticate_bearer(&self, key: &str) -> Result<Self::Caller, Status> {
         match Self::authenticate_bearer(self, key).await {

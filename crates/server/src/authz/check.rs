@@ -6,7 +6,10 @@ use model::AccountId;
 use policy::{Decision, Explanation, Layer, Verdict};
 use thiserror::Error;
 
-use crate::engine::handle::{NoAnswer, NotReached, Stopping};
+use crate::{
+    authn::rate_limits::Throttled,
+    engine::handle::{NoAnswer, NotReached, Stopping},
+};
 
 /// The authenticated sender of a call.
 #[derive(Clone)]
@@ -166,6 +169,9 @@ pub enum Refusal {
     /// The requester's policies do not allow the call.
     #[error("{}", .0.message)]
     Denied(ApiError),
+    /// The requester is over its rate limit.
+    #[error(transparent)]
+    Throttled(#[from] Throttled),
     /// The node is stale, behind a token, not serving or stopping. Another node may answer.
     #[error("{0}")]
     Unavailable(String),
@@ -199,6 +205,7 @@ impl From<Refusal> for ApiError {
         match refusal {
             Refusal::Invalid(message) => Self::invalid_input(message),
             Refusal::Denied(error) => error,
+            Refusal::Throttled(throttled) => throttled.into(),
             Refusal::Unavailable(message) => Self::service_unavailable(message),
         }
     }

@@ -86,6 +86,9 @@ impl Checks {
         checks: &[Check],
     ) -> Result<Served<Vec<Answer>>, Refusal> {
         limits::check_all(checks)?;
+        if let Requester::Caller(caller, _) = requester {
+            self.authenticator.rate_limits.admit_checks(caller, checks.len())?;
+        }
         if checks.iter().any(|check| !check.consistency_token.is_empty()) {
             Box::pin(self.reach(checks)).await?;
         }

@@ -10,7 +10,7 @@ use model::Secret;
 
 use super::{
     AuditFlags, BackupFlags, Cidr, Config, ConsoleFlags, DecisionLogFlags, GatewayFlags, LogFormat,
-    Role, SigningKeyFlags,
+    RateLimitFlags, Role, SigningKeyFlags,
 };
 
 /// The same as flags and environment variables.
@@ -164,6 +164,9 @@ pub struct Flags {
     /// Route rules for reverse proxies.
     #[command(flatten)]
     pub gateways: GatewayFlags,
+    /// Rate limits per caller and per address.
+    #[command(flatten)]
+    pub rate_limits: RateLimitFlags,
     /// The decision log.
     #[command(flatten)]
     pub decision_log: DecisionLogFlags,
@@ -247,6 +250,7 @@ impl Config {
         web_identity.saml_endpoint = saml_endpoint.or(web_identity.saml_endpoint.take());
         self.audit.overlay(&flags.audit);
         self.signing_keys.overlay(&flags.signing_keys);
+        self.rate_limits.overlay(&flags.rate_limits);
         self.gateways.overlay(flags.gateways);
         self.decision_log.overlay(flags.decision_log);
         self.backup.overlay(flags.backup);

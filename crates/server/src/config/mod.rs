@@ -14,6 +14,7 @@ mod decision_log;
 mod flags;
 mod gateways;
 mod network;
+mod rate_limits;
 mod reference;
 mod signing_keys;
 mod telemetry;
@@ -31,6 +32,7 @@ pub(crate) use self::cluster::CERTIFICATE_LIFETIME_S_MAX;
 pub use self::console::{ConsoleFlags, ConsoleSettings};
 pub use self::decision_log::{DecisionLogFlags, DecisionLogSettings};
 pub use self::gateways::{GatewayFlags, GatewaySettings};
+pub use self::rate_limits::{RateLimitFlags, RateLimitSettings};
 pub use self::signing_keys::{SigningKeyFlags, SigningKeySettings};
 pub use self::telemetry::{Log, LogFormat, Otlp};
 pub use self::{
@@ -279,6 +281,8 @@ pub struct Config {
     pub signing_keys: SigningKeySettings,
     /// Route rules for reverse proxies.
     pub gateways: GatewaySettings,
+    /// Rate limits per caller and per address.
+    pub rate_limits: RateLimitSettings,
     /// The decision log.
     pub decision_log: DecisionLogSettings,
     /// Scheduled backups.
@@ -314,6 +318,7 @@ impl Default for Config {
             audit: AuditSettings::default(),
             signing_keys: SigningKeySettings::default(),
             gateways: GatewaySettings::default(),
+            rate_limits: RateLimitSettings::default(),
             decision_log: DecisionLogSettings::default(),
             backup: BackupSettings::default(),
             console: ConsoleSettings::default(),

@@ -73,6 +73,13 @@ pub struct Listener {
     pub listener: &'static str,
 }
 
+/// A rate limit.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+pub struct RateLimit {
+    /// `caller_calls`, `caller_checks` or `address_requests`.
+    pub limit: &'static str,
+}
+
 /// A gauge of what is counted without a sign.
 pub type Count = Gauge<u64, AtomicU64>;
 /// A gauge of seconds.
@@ -87,6 +94,8 @@ pub struct Metrics {
     pub durations: Family<Operation, Histogram, fn() -> Histogram>,
     /// Answers to checks, by verdict.
     pub decisions: Family<Outcome, Counter>,
+    /// Requests that a rate limit refused.
+    pub throttled: Family<RateLimit, Counter>,
     /// Policies of principals that checks used, by whether they were `kept`, `made`
     /// anew, or made for one check as their names are `contested`.
     pub prepared: Family<Outcome, Counter>,
@@ -201,6 +210,7 @@ impl Default for Metrics {
             requests: Family::default(),
             durations: Family::new_with_constructor(seconds),
             decisions: Family::default(),
+            throttled: Family::default(),
             prepared: Family::default(),
             connections: Family::default(),
             lag: Family::default(),
@@ -264,6 +274,7 @@ impl Metrics {
         add(r, "requests", "Requests answered", &self.requests);
         add(r, "request_duration_seconds", "Time to answer", &self.durations);
         add(r, "authorization_decisions", "Checks answered", &self.decisions);
+        add(r, "throttled", "Requests refused by a rate limit", &self.throttled);
         add(r, "prepared_policies", "Principals' policies used by checks", &self.prepared);
         add(r, "http_connections", "Open connections", &self.connections);
         add(r, "replication_lag", "Transactions a peer lacks", &self.lag);
@@ -364,6 +375,7 @@ mod tests {
         metrics.diverged.get_or_create(&peer).set(0);
         metrics.connections.get_or_create(&Listener { listener: "aws" }).set(1);
         metrics.decisions.get_or_create(&outcome).inc();
+        metrics.throttled.get_or_create(&RateLimit { limit: "caller_calls" }).inc();
         metrics.prepared.get_or_create(&outcome).inc();
         metrics.conflicts.get_or_create(&ConflictKind { kind: "attachment" }).set(1);
         metrics.waits.get_or_create(&outcome).inc();

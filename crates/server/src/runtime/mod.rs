@@ -6,3 +6,4 @@ pub mod panics;
 pub mod random;
 pub mod shutdown;
 pub mod supervisor;
+pub(crate) mod token_buckets;

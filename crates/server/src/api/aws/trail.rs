@@ -187,6 +187,7 @@ impl AwsHttp {
             .map_err(|error| body_error(error, self.bodies.limits()))?;
         let signed = head.with_body(&body.bytes)?;
         let caller = self.authenticator.authenticate(&signed).await?;
+        self.authenticator.rate_limits.admit_call(&caller)?;
         let context = super::request_context(client, &parts, signed.scope().region);
         let reader = Reader { core: &self.core, audit: self.audit.as_deref() };
         reader.answer(&caller, &context, asked(&parts, &body.bytes), request_id).await

@@ -7,14 +7,16 @@ use std::{sync::Arc, time::Instant};
 
 use aws_api::ApiError;
 use bytes::Bytes;
-use http::{HeaderValue, Method, Request, Response, StatusCode, header, request::Parts};
+use http::{Method, Request, Response, request::Parts};
 use http_body_util::Full;
 use hyper::body::Incoming;
 use tonic::{Code, Status};
 use tracing::Instrument as _;
 
 use self::request::Call;
-use super::{aws, callers::Callers, grpc::Propagations, listener::Client};
+use super::{
+    aws, callers::Callers, grpc::Propagations, json_response::json_response, listener::Client,
+};
 use crate::{
     authz::checks::{Checks, Requester},
     observability::{
@@ -49,7 +51,7 @@ impl ChecksHttp {
             "/v1/check/batch" => ("BatchCheck", request::batch),
             "/v1/authorize" => ("Authorize", request::authorize),
             "/v1/wait" => ("Wait", request::wait),
-            "/v1/openapi.json" => return json(OPENAPI.into()),
+            "/v1/openapi.json" => return json_response(200, OPENAPI),
             _ => return refuse(&error(404, "NotFound", "No such path: see /v1/openapi.json")),
         };
         let span = if traces::is_exported() {
@@ -61,7 +63,7 @@ impl ChecksHttp {
         let answer = self.answer(&client, &parts, body, parse).instrument(span).await;
         let code = answer.as_ref().map_or_else(|error| error.code, |_| "ok");
         self.metrics.answered(metrics::Request { api: "http", op, code }, started.elapsed());
-        answer.map_or_else(|error| refuse(&error), |body| json(body.into()))
+        answer.map_or_else(|error| refuse(&error), |body| json_response(200, body))
     }
 
     async fn answer(
@@ -82,6 +84,7 @@ impl ChecksHttp {
                 reply::batch(&checks, self.checks.decide(&requester, &checks).await?)
             }
             Call::Wait(wait) => {
+                self.callers.admit_call(&requester)?;
                 reply::wait(&Box::pin(self.waits.wait(&requester, &wait)).await.map_err(of_status)?)
             }
         })
@@ -127,23 +130,6 @@ fn error(status: u16, code: &'static str, message: &str) -> ApiError {
     ApiError { status, code, ..ApiError::invalid_input(message) }
 }
 
-fn refuse(error: &ApiError) -> Response<Full<Bytes>> {
-    let mut response = json(reply::error(error).into());
-    *response.status_mut() =
-        StatusCode::from_u16(error.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-    let (name, value) = match error.status {
-        401 => (header::WWW_AUTHENTICATE, "Bearer"),
-        405 => (header::ALLOW, "POST"),
-        _ => return response,
-    };
-    response.headers_mut().insert(name, HeaderValue::from_static(value));
-    response
-}
-
-fn json(body: Bytes) -> Response<Full<Bytes>> {
-    let mut response = Response::new(Full::new(body));
-    response
-        .headers_mut()
-        .insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
-    response
+pub(super) fn refuse(error: &ApiError) -> Response<Full<Bytes>> {
+    json_response(error.status, reply::error(error))
 }

@@ -39,6 +39,7 @@ use crate::{
         listener::{Client, Handler, Limits},
     },
     audit::Audit,
+    authn::rate_limits::RateLimits,
     cluster::{Cluster, writer_client::WriterClient},
     config::Role,
     engine::handle::NotReached,
@@ -65,6 +66,7 @@ pub struct Services {
     pub audit: Option<Arc<Audit>>,
     pub(crate) grpc: InProcess,
     pub(crate) pages: pages::Pages,
+    pub(crate) rate_limits: Arc<RateLimits>,
 }
 
 /// The handler of `/console/`.
@@ -170,7 +172,11 @@ async fn run(route: Route, visit: &mut Visit, body: &[u8]) -> Result<Response, F
     }
     if route.access == Access::SignedIn {
         match signin::identify(visit).await {
-            Ok(caller) => visit.caller = Some(caller),
+            Ok(caller) => {
+                let admitted = visit.services.rate_limits.admit_call(&caller);
+                admitted.map_err(|throttled| Failure::new(429, throttled.to_string()))?;
+                visit.caller = Some(caller);
+            }
             Err(response) => return Ok(response),
         }
     }

@@ -13,7 +13,7 @@ use std::{sync::Arc, time::Instant};
 use aws_api::ApiError;
 use bytes::Bytes;
 use gateways::{InvalidField, Permission, Question, Verdict};
-use http::{HeaderValue, Method, Request, Response, StatusCode, header, request::Parts};
+use http::{Method, Request, Response, StatusCode, request::Parts};
 use http_body_util::Full;
 use hyper::body::Incoming;
 use rpc::bodies::Held;
@@ -21,7 +21,7 @@ use serde_json::Value;
 use tracing::{Instrument as _, Span};
 
 pub(crate) use self::proxy::ProxyChecks;
-use super::{aws, callers::Callers, listener::Client};
+use super::{aws, callers::Callers, json_response::json_response, listener::Client};
 use crate::{
     authz::checks::{Answer, Check, Checks, Requester, Subject},
     observability::{
@@ -74,15 +74,7 @@ impl Protocol {
             Self::ForwardAuth => return proxy::refuse_gateway(parts, error),
             Self::Kubernetes => gateways::kubernetes::failure(error.status, &error.message),
         };
-        let mut response = json(body);
-        *response.status_mut() = status_code(error.status);
-        let (name, value) = match error.status {
-            401 => (header::WWW_AUTHENTICATE, "Bearer"),
-            405 => (header::ALLOW, "POST"),
-            _ => return response,
-        };
-        response.headers_mut().insert(name, HeaderValue::from_static(value));
-        response
+        json_response(error.status, body.to_string())
     }
 }
 
@@ -165,9 +157,5 @@ fn status_code(status: u16) -> StatusCode {
 }
 
 fn json(body: Value) -> HttpResponse {
-    let mut response = Response::new(Full::from(body.to_string()));
-    response
-        .headers_mut()
-        .insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
-    response
+    json_response(200, body.to_string())
 }

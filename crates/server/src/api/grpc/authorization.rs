@@ -166,6 +166,7 @@ impl From<Refusal> for Status {
         match refusal {
             Refusal::Invalid(message) => Self::invalid_argument(message),
             Refusal::Denied(error) => Self::permission_denied(error.message),
+            Refusal::Throttled(throttled) => throttled.into(),
             Refusal::Unavailable(message) => Self::unavailable(message),
         }
     }

@@ -54,6 +54,7 @@ pub(super) fn spawn(
                 "WRIT_GATEWAYS_",
                 "WRIT_SIGNING_KEYS_",
                 "WRIT_QUOTAS",
+                "WRIT_RATE_LIMITS_",
                 "WRIT_CHECKS_",
             ]
             .iter()

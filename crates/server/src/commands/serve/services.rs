@@ -19,6 +19,7 @@ use crate::{
     audit::Audit,
     authn::{
         federation::Federation,
+        rate_limits::RateLimits,
         sigv4::{Authenticator, day_keys},
     },
     authz::{checker::Checker, checks::Checks, policy_cache::PolicyCache},
@@ -77,7 +78,10 @@ impl Services {
         tasks.spawn("key uses", done(key_uses::note(cluster.clone(), keys.clone(), stop.clone())));
         let recorded = service_uses::note(cluster.clone(), services.clone(), stop.clone());
         tasks.spawn("service uses", done(recorded));
-        let authenticator = Arc::new(Authenticator::new(cluster.clone(), keys.clone()));
+        let rate_limits = RateLimits::new(&config.rate_limits, metrics);
+        let authenticator = Arc::new(
+            Authenticator::new(cluster.clone(), keys.clone()).with_rate_limits(rate_limits),
+        );
         if config.node.role == Role::Replica {
             let keys_max = config.signing_keys.keys_max;
             tasks.spawn(
@@ -114,6 +118,7 @@ impl Services {
             audit: audit.clone(),
             grpc: InProcess::new(&self.guard, self.checks.clone()),
             pages: console::pages::Pages::default(),
+            rate_limits: self.authenticator.rate_limits.clone(),
         };
         Console::new(console, limits)
     }
@@ -147,6 +152,7 @@ impl Services {
         let core = &cluster.core;
         let callers = Arc::new(Callers::new(core.clone(), authenticator.clone(), limits.bodies));
         Routes {
+            rate_limits: authenticator.rate_limits.clone(),
             aws: AwsHttp::new(
                 core.clone(),
                 dispatcher.clone(),

@@ -2,12 +2,7 @@
 //!
 //! **Invariants.** The limits depend only on the client's address, never on the name that it typed.
 
-use std::{
-    collections::BTreeMap,
-    net::IpAddr,
-    sync::{Arc, Mutex, PoisonError},
-    time::{Duration, Instant},
-};
+use std::{net::IpAddr, sync::Arc, time::Instant};
 
 use aws_api::ApiError;
 use identity::{Password, RequestContext};
@@ -16,19 +11,17 @@ use rpc::shares::Shares;
 use tokio::sync::Semaphore;
 
 use super::unavailable;
+use crate::runtime::token_buckets::TokenBuckets;
 
-/// An address may make this many attempts at once, and then one per `ATTEMPT_EVERY`.
-const BURST_MAX: u32 = 200;
-const ATTEMPT_EVERY: Duration = Duration::from_millis(500);
-/// Addresses with recent attempts.
-const ADDRESSES_MAX: usize = 10_000;
+/// An address may make 200 attempts at once, and then two per second.
+const ATTEMPTS_PER_S: u32 = 2;
+const BURST_S: u16 = 100;
 /// Passwords that wait for the hashing thread, in all and per address.
 const QUEUED_MAX: usize = 64;
 const QUEUED_PER_ADDRESS_MAX: usize = 16;
 
 pub(super) struct Admission {
-    /// For each address, the time at which it has its whole burst again.
-    refilled: Mutex<BTreeMap<IpAddr, Instant>>,
+    attempts: TokenBuckets<IpAddr>,
     queued: Semaphore,
     queued_by_address: Arc<Shares>,
     /// Separate from the dispatcher's, so that guesses cannot delay a password reset.
@@ -38,7 +31,7 @@ pub(super) struct Admission {
 impl Default for Admission {
     fn default() -> Self {
         Self {
-            refilled: Mutex::default(),
+            attempts: TokenBuckets::new(ATTEMPTS_PER_S, BURST_S),
             queued: Semaphore::new(QUEUED_MAX),
             queued_by_address: Shares::new(QUEUED_PER_ADDRESS_MAX),
             hashing: Arc::new(Semaphore::new(1)),
@@ -49,7 +42,7 @@ impl Default for Admission {
 impl Admission {
     /// Counts an attempt against its address's rate.
     pub(super) fn admit(&self, request: &RequestContext) -> Result<(), ApiError> {
-        self.admit_at(address(request), Instant::now()).then_some(()).ok_or_else(throttled)
+        self.attempts.take(&address(request), 1, Instant::now()).then_some(()).ok_or_else(throttled)
     }
 
     pub(super) async fn hash(
@@ -68,17 +61,6 @@ impl Admission {
         });
         hashed.await.map_err(unavailable)
     }
-
-    fn admit_at(&self, address: IpAddr, now: Instant) -> bool {
-        let mut refilled = self.refilled.lock().unwrap_or_else(PoisonError::into_inner);
-        refilled.retain(|_, at| *at > now);
-        let next = refilled.get(&address).copied().unwrap_or(now) + ATTEMPT_EVERY;
-        let admitted = next <= now + ATTEMPT_EVERY * BURST_MAX && refilled.len() < ADDRESSES_MAX;
-        if admitted {
-            refilled.insert(address, next);
-        }
-        admitted
-    }
 }
 
 fn address(request: &RequestContext) -> IpAddr {
@@ -92,14 +74,16 @@ fn throttled() -> ApiError {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
 
     #[test]
     fn each_address_gets_a_burst_and_then_a_steady_rate() {
         let (admission, now) = (Admission::default(), Instant::now());
-        let admit = |host, at| admission.admit_at(IpAddr::from([127, 0, 0, host]), at);
-        assert!((0..BURST_MAX).all(|_| admit(1, now)));
+        let admit = |host, at| admission.attempts.take(&IpAddr::from([127, 0, 0, host]), 1, at);
+        assert!((0..200).all(|_| admit(1, now)));
         assert_eq!([admit(1, now), admit(2, now)], [false, true]);
-        assert_eq!([1, 1].map(|host| admit(host, now + ATTEMPT_EVERY)), [true, false]);
+        assert_eq!([1, 1].map(|host| admit(host, now + Duration::from_millis(500))), [true, false]);
     }
 }
