@@ -160,10 +160,7 @@ fn delegation(fault: &DelegationFault) -> ApiError {
 fn simulation(fault: &SimulationFault) -> String {
     match fault {
         SimulationFault::ActionName { action } => format!("Invalid action name: {action}"),
-        SimulationFault::NoCaller => {
-            "CallerArn is required with ResourcePolicy, unless PolicySourceArn is a user's"
-                .to_owned()
-        }
+        SimulationFault::NoCaller => "CallerArn is required with ResourcePolicy".to_owned(),
         SimulationFault::Policy { name, problem, detail } => {
             format!("Invalid policy {name}: {problem} ({detail})")
         }

@@ -133,6 +133,7 @@ fn resource_layer() -> Result<ResourceLayer, Error> {
     };
     let alternatives = vec![parse(POLICY, DocumentKind::Resource)?];
     Ok(ResourceLayer {
+        has_boundary: false,
         sources: vec![Source { label: SourceLabel::Resource, certain: true, alternatives }],
         bindings: Vec::new(),
         caller,

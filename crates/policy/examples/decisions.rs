@@ -93,7 +93,7 @@ fn resource_layer(case: &Value) -> Result<Option<ResourceLayer>, Box<dyn Error>>
     let is_caller = |arn: &str| arns.iter().any(|own| own == arn).then_some(unique_id);
     let bindings = documents.flat_map(|document| document.bind_principals(is_caller)).collect();
     let caller = TrustCaller { account, arns: arns.clone(), unique_id };
-    Ok(Some(ResourceLayer { sources, bindings, caller, session, owner }))
+    Ok(Some(ResourceLayer { sources, bindings, caller, session, owner, has_boundary: false }))
 }
 
 fn context(given: &Value) -> Context {

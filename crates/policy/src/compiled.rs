@@ -21,6 +21,7 @@ use crate::{
     block::Entry,
     budget::{Budget, DECISION_STEPS_MAX},
     index::{Asked, Builder, Found, Index, Wanted},
+    needs_resource_policy,
     resource::{Grant, is_spared},
     truth::Truth,
 };
@@ -293,6 +294,9 @@ impl ResourceSets {
             |source| Some(layer.source_allows(source, asked.request, asked.scope.budget)?.0);
         let found = of_whole.or_else(of_others);
         let grant = contested.iter().map(of_contested).fold(found, Option::max);
+        if grant.is_none() && needs_resource_policy(asked.request.action, asked.request.resource) {
+            return Answer::Allows(false);
+        }
         if layer.is_foreign() { Answer::Allows(grant.is_some()) } else { Answer::Grants(grant) }
     }
 }

@@ -369,9 +369,24 @@ impl Parser<'_> {
             }
             DocumentKind::Resource => {
                 let principals = self.principals(elements, at)?;
+                if self.is_trust_statement(elements) {
+                    return Ok((Resources::All, principals));
+                }
                 Ok((self.resources(elements, at)?, principals))
             }
         }
+    }
+
+    /// A trust policy is a role's resource policy. It has only STS actions and no resources.
+    fn is_trust_statement(&self, elements: &Elements<'_>) -> bool {
+        let (None, None, Some(actions)) =
+            (elements.resource, elements.not_resource, elements.action)
+        else {
+            return false;
+        };
+        self.strings(actions).is_ok_and(|actions| {
+            actions.into_iter().all(|(action, _)| statement::check_action(action, true).is_ok())
+        })
     }
 
     fn elements<'j>(&self, json: &'j Json) -> Result<Elements<'j>, ParseError> {
@@ -407,7 +422,11 @@ impl Parser<'_> {
 
     fn sid(&self, json: &Json) -> Result<Option<String>, ParseError> {
         let sid = self.string(json, "Sid")?;
-        if !sid.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
+        // Only IAM restricts the characters. The default key policy of KMS has spaces in its `Sid`.
+        let is_valid = |c: char| {
+            c.is_ascii_alphanumeric() || (self.kind == DocumentKind::Resource && !c.is_control())
+        };
+        if !sid.chars().all(is_valid) {
             return self.fail(Problem::Sid, json.at);
         }
         Ok((!sid.is_empty()).then(|| sid.to_owned()))

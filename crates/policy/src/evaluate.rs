@@ -12,6 +12,7 @@ use std::sync::Arc;
 use crate::{
     Context, Document, Effect, ResourceLayer, Statement, TrustGrant,
     budget::{Budget, DECISION_STEPS_MAX},
+    needs_resource_policy,
     resource::{Grant, is_spared},
     truth::Truth,
 };
@@ -195,6 +196,7 @@ pub struct Step {
 /// must allow it, with two exceptions. A policy of a resource of the same account need not allow;
 /// if it does it stands in for the principal's identity policies when it names the principal, for
 /// all but the guard rails when it names the user, the session or anyone.
+/// A resource layer that is present must allow if [`needs_resource_policy`] holds.
 ///
 /// What [`DECISION_STEPS_MAX`] steps do not decide is refused: by the first layer with a `Deny`
 /// that may apply, else by the layer in which they ran out.
@@ -326,7 +328,7 @@ pub(crate) fn trail<'a>(
         let needed = match part {
             Part::Resource(resource) if !resource.is_foreign() => {
                 granted = granted.max(grant);
-                false
+                needs_resource_policy(request.action, request.resource)
             }
             Part::Any(_) | Part::Each(_) | Part::Levels(_) | Part::Resource(_) => {
                 !is_spared(*layer, granted)

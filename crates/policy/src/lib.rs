@@ -46,6 +46,7 @@ mod context;
 mod document;
 mod error;
 mod evaluate;
+mod exception;
 mod explain;
 mod fingerprint;
 mod index;
@@ -77,6 +78,7 @@ pub use evaluate::{
     Decision, Layer, Layers, MatchedStatement, Outcome, Request, Source, SourceLabel, Step,
     Verdict, evaluate, evaluate_granted,
 };
+pub use exception::{needs_no_permission, needs_resource_policy};
 pub use explain::{Change, Explanation, NEAR_CHANGES_MAX, NEAR_MISSES_MAX, NearMiss, explain};
 pub use lint::{Finding, Severity, Upload, lint, lint_upload};
 pub use managed::{ManagedPolicy, managed};

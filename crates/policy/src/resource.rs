@@ -30,6 +30,8 @@ pub struct ResourceLayer {
     pub session: CallerSession,
     /// The account that the resource belongs to.
     pub owner: AccountId,
+    /// Whether the caller has a permissions boundary. AWS: `NotPrincipal` then never exempts it.
+    pub has_boundary: bool,
 }
 
 /// Whether a caller acts through temporary credentials, which may have been given to it with less
@@ -40,6 +42,8 @@ pub enum CallerSession {
     None,
     /// A role's session, or one of a user.
     Temporary,
+    /// A session with scope-down policies, which no resource policy can override.
+    Scoped,
 }
 
 /// How far a policy of the resource lets its caller do without others, within one account.
@@ -139,6 +143,7 @@ impl ResourceLayer {
                 let furthest = certain.map(|one| self.grant(one)).max();
                 (truth, furthest.unwrap_or(Grant::Account))
             }
+            Principals::AllBut(_) if self.has_boundary => (Truth::True, Grant::Account),
             Principals::AllBut(principals) => (self.is_exempt(principals).not(), Grant::Account),
         }
     }
@@ -172,6 +177,10 @@ impl ResourceLayer {
             // AWS does not say how far a session goes by what anyone may do: no further than by
             // what its principal may do.
             TrustGrant::Account | TrustGrant::Direct => match (principal, self.session) {
+                (Principal::Anyone | Principal::Session(_), CallerSession::Scoped) => {
+                    Grant::Account
+                }
+                (_, CallerSession::Scoped) => Grant::Principal,
                 (Principal::Session(_), _) | (_, CallerSession::None) => Grant::Whole,
                 // The grant is its principal's, from which the session has what it was given.
                 (_, CallerSession::Temporary) => Grant::Principal,

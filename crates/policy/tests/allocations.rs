@@ -154,6 +154,7 @@ fn resource(text: &str) -> ResourceLayer {
     let alternatives = vec![Arc::new(document)];
     let account: AccountId = "111111111111".parse().expect("twelve digits");
     ResourceLayer {
+        has_boundary: false,
         sources: vec![Source { label: SourceLabel::Resource, certain: true, alternatives }],
         bindings: Vec::new(),
         caller: TrustCaller {

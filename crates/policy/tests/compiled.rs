@@ -35,7 +35,8 @@ const ACTIONS: [&str; 17] = [
     "ec2:?*",
     "kms:Decrypt",
 ];
-const ASKED_ACTIONS: [&str; 14] = [
+const ASKED_ACTIONS: [&str; 15] = [
+    "sts:AssumeRole",
     "s3:GetObject",
     "S3:GETOBJECT",
     "s3:PutObject",
@@ -71,7 +72,8 @@ const RESOURCES: [&str; 18] = [
     "arn:aws:s3:*:123456789012:*/bob:k",
     "arn:aws:iam::*:role/*bob",
 ];
-const ASKED_RESOURCES: [&str; 14] = [
+const ASKED_RESOURCES: [&str; 15] = [
+    "arn:aws:kms:eu-1:111111111111:key/k",
     "*",
     "",
     "arn:aws",
@@ -381,10 +383,12 @@ fn resource_layer(random: &mut Random) -> ResourceLayer {
     let (caller, session) = match random.below(3) {
         0 => (user, CallerSession::None),
         1 => (user, CallerSession::Temporary),
+        _ if random.one_in(3) => (session, CallerSession::Scoped),
         _ => (session, CallerSession::Temporary),
     };
     let owner = random.pick(&["111111111111", "111111111111", "222222222222"]);
     ResourceLayer {
+        has_boundary: random.one_in(4),
         sources: (0..random.below(3)).map(|_| resource_source(random)).collect(),
         bindings,
         caller,

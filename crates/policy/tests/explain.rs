@@ -429,7 +429,7 @@ fn resource(owner: &str) -> ResourceLayer {
         unique_id: "AIDAAAAAAAAAAAAAAAAAB".parse().expect("a unique id"),
     };
     let (sources, bindings, session) = (Vec::new(), Vec::new(), CallerSession::None);
-    ResourceLayer { sources, bindings, caller, session, owner: account(owner) }
+    ResourceLayer { sources, bindings, caller, session, owner: account(owner), has_boundary: false }
 }
 
 fn resource_source(statements: &[&str]) -> Source {

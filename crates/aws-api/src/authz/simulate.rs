@@ -2,8 +2,7 @@
 //! `GetContextKeysForCustomPolicy`, `GetContextKeysForPrincipalPolicy`.
 //!
 //! **Invariants.** One result for each action tells what holds for all resources that were asked
-//! about, and then what holds for each that was named. `ResourceHandlingOption`, which is about
-//! EC2, is refused.
+//! about, and then what holds for each that was named.
 //!
 //! **Must not know:** how a decision is made.
 
@@ -12,8 +11,8 @@ use std::{collections::BTreeSet, str::FromStr};
 use identity::{
     Listing, Query,
     authz::simulate::{
-        Across, Excluded, KeysOfPolicies, KeysOfPrincipal, SimulatePrincipal, Simulated,
-        SimulatedStatement, Simulation, UserArn,
+        Across, CallerArn, Excluded, KeysOfPolicies, KeysOfPrincipal, SimulatePrincipal, Simulated,
+        SimulatedStatement, Simulation,
     },
 };
 use model::{AccountId, Arn, Constraint, PolicyName};
@@ -40,7 +39,7 @@ pub(crate) const ACTIONS: &[Action] = &[
         let simulation = Simulation { guard_rails: guard_rails?, ..simulation? };
         Ok(Call::Query(Query::SimulateCustomPolicy(simulation)))
     })
-    .but("`EvalResourceName` of a whole result is `*`; `ResourceHandlingOption` is refused"),
+    .but("`EvalResourceName` of a whole result is `*`"),
     Action::new("SimulatePrincipalPolicy", |mut params| {
         let source = arn_text(&mut params, "PolicySourceArn");
         let simulation = simulation(&mut params, Policies::Optional);
@@ -51,7 +50,7 @@ pub(crate) const ACTIONS: &[Action] = &[
         let query = SimulatePrincipal { source, simulation: simulation?, excluded };
         Ok(Call::Query(Query::SimulatePrincipalPolicy(query)))
     })
-    .but("`EvalResourceName` of a whole result is `*`; `ResourceHandlingOption` is refused"),
+    .but("`EvalResourceName` of a whole result is `*`"),
     Action::new("GetContextKeysForCustomPolicy", |mut params| {
         let policies = policies(&mut params, Policies::Required);
         params.finish()?;
@@ -141,22 +140,50 @@ fn parse_source(text: &str) -> Result<Arn, ApiError> {
     text.parse().map_err(unclear)
 }
 
-/// AWS: only the ARN of a user.
-fn parse_caller(text: &str) -> Result<UserArn, ApiError> {
-    let user = text.parse().ok().and_then(UserArn::of);
-    let refusal = || ApiError::invalid_input(format!("CallerArn is not the ARN of a user: {text}"));
-    user.ok_or_else(refusal)
+fn parse_caller(text: &str) -> Result<CallerArn, ApiError> {
+    text.parse().ok().and_then(CallerArn::of).ok_or_else(|| {
+        ApiError::invalid_input(format!(
+            "CallerArn is not the ARN of a user, group or role: {text}"
+        ))
+    })
 }
 
-/// AWS: `arn:aws:iam::AWS-account-ID:root`.
+/// Checks that the resources include each type that an EC2 scenario needs.
+fn check_scenario(option: &str, resources: &[String]) -> Result<(), ApiError> {
+    let further: &[&str] = match option {
+        "EC2-VPC-InstanceStore" => &[],
+        "EC2-VPC-InstanceStore-Subnet" => &["subnet"],
+        "EC2-VPC-EBS" => &["volume"],
+        "EC2-VPC-EBS-Subnet" => &["subnet", "volume"],
+        _ => {
+            return Err(ApiError::invalid_input(format!(
+                "Invalid ResourceHandlingOption {option}: use EC2-VPC-InstanceStore or \
+                 EC2-VPC-EBS, optionally followed by -Subnet"
+            )));
+        }
+    };
+    let arns: Vec<Arn> = resources.iter().filter_map(|text| text.parse().ok()).collect();
+    for kind in ["instance", "image", "security-group", "network-interface"].iter().chain(further) {
+        let is_of_kind =
+            |arn: &Arn| arn.service() == "ec2" && arn.resource().split('/').next() == Some(kind);
+        if !arns.iter().any(is_of_kind) {
+            return Err(ApiError::invalid_input(format!(
+                "ResourceHandlingOption {option} needs an EC2 {kind} in ResourceArns"
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// AWS documents both an account id and `arn:aws:iam::ACCOUNT:root`.
 fn parse_owner(text: &str) -> Result<AccountId, ApiError> {
     let account = text.parse().ok().and_then(|arn: Arn| {
         let account = arn.account().parse().ok()?;
         (arn == Arn::iam(account, "root")).then_some(account)
     });
     let refusal =
-        || ApiError::invalid_input(format!("ResourceOwner is not the ARN of an account: {text}"));
-    account.ok_or_else(refusal)
+        || ApiError::invalid_input(format!("ResourceOwner is not an account id or ARN: {text}"));
+    account.or_else(|| text.parse().ok()).ok_or_else(refusal)
 }
 
 /// AWS: `PolicyIdentifierPolicyType`.
@@ -249,10 +276,15 @@ fn simulation(params: &mut Params<'_>, need: Policies) -> Result<Simulation, Api
     let caller = params.optional("CallerArn");
     let resource_policy = params.optional("ResourcePolicy");
     let owner = params.optional("ResourceOwner");
+    let scenario = params.optional_text("ResourceHandlingOption", 1, 64);
     let page = page(params);
+    let resources: Vec<_> = resources?.into_iter().map(|Text(text): ResourceName| text).collect();
+    if let Some(option) = scenario? {
+        check_scenario(&option, &resources)?;
+    }
     Ok(Simulation {
         actions: actions?.into_iter().map(|Text(text): ActionName| text).collect(),
-        resources: resources?.into_iter().map(|Text(text): ResourceName| text).collect(),
+        resources,
         policies: policies?,
         boundaries: boundaries?,
         guard_rails: Vec::new(),
@@ -469,9 +501,9 @@ mod tests {
                 &with("&ContextEntries.member.1.ContextKeyName=a:bc"),
                 &with("&ResourceArns.member.1="),
                 &with("&ResourcePolicy="),
-                &with("&CallerArn=arn:aws:iam::123456789012:role/eve"),
+                &with("&CallerArn=arn:aws:sts::123456789012:assumed-role/ops/eve"),
                 &with("&CallerArn=eve"),
-                &with("&ResourceOwner=123456789012"),
+                &with("&ResourceOwner=12345678901"),
                 &with("&ResourceOwner=arn:aws:iam::123456789012:user/eve"),
                 &with("&ResourceHandlingOption=EC2-VPC-EBS"),
                 &with("&PolicyExclusionList.member.1.PolicyType=ssp"),

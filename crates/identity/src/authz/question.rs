@@ -10,6 +10,7 @@ use model::{AccountId, Arn, Timestamp, fold};
 use policy::{
     CallerSession, Context, Decision, Document, Explanation, Extended, Layer, Layers, Request,
     RequestLayers, ResourceLayer, Source, SourceLabel, TrustCaller, Verdict, evaluate,
+    needs_no_permission, needs_resource_policy,
 };
 
 use crate::{
@@ -24,6 +25,7 @@ use crate::{
         principal::{insert_time, request_context},
         profile::Needed,
     },
+    iam::boundary,
     organizations::organization,
     sts::{federation::possible_keys, web_identity::built_in::KEY_PREFIXES},
 };
@@ -56,7 +58,8 @@ pub struct Question<'a> {
     pub context: &'a [(String, Vec<String>)],
     /// With a credential: the prefixes of keys whose values the caller cannot determine.
     pub unknown_keys: &'a [&'a str],
-    /// The resource's account. With it, a principal of another account needs a resource policy.
+    /// The resource's account. With it, the simulator's rules apply: another account's resource, a
+    /// KMS key and a role need a resource policy, and `sts:GetCallerIdentity` needs no permission.
     pub owner: Option<AccountId>,
     /// The resource's policy. Without an `owner`, the resource is in the principal's account.
     pub resource_policy: Option<&'a Arc<Document>>,
@@ -119,7 +122,7 @@ impl<'a> Question<'a> {
             (Some(_), _) | (_, Some(_)) => Needed::ALL,
         };
         let context = &self.context(identity, &asked, needed);
-        if let Some(decision) = self.precluded(identity, &asked, context) {
+        if let Some(decision) = self.without_policies(identity, &asked, context) {
             return decision;
         }
         let added =
@@ -140,7 +143,7 @@ impl<'a> Question<'a> {
             return bare(implicit(Layer::Identity));
         }
         let context = &self.context(identity, asked, Needed::ALL);
-        if let Some(decision) = self.precluded(identity, asked, context) {
+        if let Some(decision) = self.without_policies(identity, asked, context) {
             return bare(decision);
         }
         let session = self.session_layer(identity, asked);
@@ -210,6 +213,17 @@ impl<'a> Question<'a> {
         context
     }
 
+    /// Returns the decision if no policy can change it.
+    fn without_policies(
+        &self,
+        identity: &Identity,
+        asked: &Asked,
+        context: &Context,
+    ) -> Option<Decision> {
+        self.precluded(identity, asked, context)
+            .or_else(|| (self.owner.is_some() && needs_no_permission(self.action)).then(allowed))
+    }
+
     /// Denies a credential that is not current, and an action that its session can never call.
     fn precluded(&self, identity: &Identity, asked: &Asked, context: &Context) -> Option<Decision> {
         let Some(credential) = self.credential else {
@@ -242,7 +256,8 @@ impl<'a> Question<'a> {
         let caller = self.caller().unwrap_or(&asked.caller);
         let (account, unique_id) = (caller.account, caller.unique_id());
         let owner = self.owner.unwrap_or(account);
-        if owner == account && self.resource_policy.is_none() {
+        let is_needed = self.owner.is_some() && needs_resource_policy(self.action, self.resource);
+        if owner == account && self.resource_policy.is_none() && !is_needed {
             return None;
         }
         let own = caller.entity().map(|entity| identity.arns(entity)).unwrap_or_default();
@@ -255,6 +270,7 @@ impl<'a> Question<'a> {
         let is_temporary = matches!(caller.principal, Principal::Role(_))
             || caller.session.is_some()
             || has_issue_time(context);
+        let session = if is_temporary { CallerSession::Temporary } else { CallerSession::None };
         let source = |document: &Arc<Document>| Source {
             label: SourceLabel::Resource,
             certain: true,
@@ -264,8 +280,11 @@ impl<'a> Question<'a> {
             sources: self.resource_policy.map(source).into_iter().collect(),
             bindings,
             caller: TrustCaller { account, arns, unique_id },
-            session: if is_temporary { CallerSession::Temporary } else { CallerSession::None },
+            session,
             owner,
+            has_boundary: caller
+                .entity()
+                .is_some_and(|entity| !boundary::may_limit(identity, entity).is_empty()),
         })
     }
 
@@ -279,15 +298,25 @@ impl<'a> Question<'a> {
             Some(caller) => caller.session.as_ref().map(|session| session.name.as_str()),
             None => asked.session.as_ref().map(|name| name.as_str()),
         };
-        let mut found = Vec::new();
-        for role in role_arns.iter().filter_map(|arn| arn.resource().rsplit('/').next()) {
-            let prefix = format!("arn:aws:sts::{}:assumed-role/{role}/", asked.caller.account);
-            let matches = |arn: &&str| {
-                arn.strip_prefix(&prefix).is_some_and(|name| session.is_none_or(|own| own == name))
-            };
-            let named = document.principals().filter_map(policy::Principal::bindable_arn);
-            found.extend(named.filter(matches).map(str::to_owned));
-        }
-        found
+        named_sessions(document, role_arns, session)
     }
+}
+
+/// Returns the ARNs in `document` of a role's sessions: all of them, or those named `session`.
+pub(crate) fn named_sessions(
+    document: &Document,
+    role_arns: &[Arn],
+    session: Option<&str>,
+) -> Vec<String> {
+    let mut found = Vec::new();
+    for role in role_arns {
+        let name = role.resource().rsplit('/').next().unwrap_or_default();
+        let prefix = format!("arn:aws:sts::{}:assumed-role/{name}/", role.account());
+        let matches = |arn: &&str| {
+            arn.strip_prefix(&prefix).is_some_and(|name| session.is_none_or(|own| own == name))
+        };
+        let named = document.principals().filter_map(policy::Principal::bindable_arn);
+        found.extend(named.filter(matches).map(str::to_owned));
+    }
+    found
 }

@@ -1,33 +1,37 @@
 //! What policies would decide. AWS: `SimulateCustomPolicy`, `SimulatePrincipalPolicy`,
 //! `GetContextKeysForCustomPolicy`, `GetContextKeysForPrincipalPolicy`.
 //!
-//! **Invariants.** The engine that enforces decides here too: a simulation of a principal without
-//! policies of its own answers what [`crate::check`] answers. A page ends before it costs more than
-//! `STATEMENTS_MAX` evaluations.
+//! **Invariants.** The simulator uses the engine that enforces. A page ends before it costs more
+//! than `STATEMENTS_MAX` evaluations.
 //!
 //! **Must not know:** how a decision is shown.
 
+mod caller;
 mod exclusion;
+mod resource;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
 
-use model::{AccountId, Arn, Credential, Entropy, UniqueId, UniqueIdKind, UserName};
+use model::{AccountId, Arn, Credential, UniqueIdKind};
 use policy::{
-    CallerSession, Context, Decision, Document, DocumentKind, Layers, MatchedStatement, Position,
-    Request, ResourceLayer, Source, SourceLabel, TrustCaller, Verdict, evaluate, evaluate_granted,
+    Context, Decision, Document, DocumentKind, Layers, MatchedStatement, Position, Request, Source,
+    SourceLabel, Verdict, evaluate, evaluate_granted, needs_no_permission,
 };
 
-pub use self::exclusion::Excluded;
+#[doc(hidden)]
+pub use self::caller::CallerArn as UserArn;
+use self::resource::{StoredTrust, resource_layer};
+pub use self::{caller::CallerArn, exclusion::Excluded};
 use crate::{
     Caller, Ctx, EntityType, Error, Identity, Listing, Page, Principal, SimulationFault,
     authz::{
-        authorize::{demand, demand_entity, find_arn},
+        authorize::{allowed, demand, demand_entity, find_arn},
         check::{context_of, precluded, principal_of},
         effective::{group_layers, layers},
-        principal::{ISSUED, insert_kind, insert_time},
+        principal::insert_time,
     },
     state::entity::Entity,
 };
@@ -51,47 +55,14 @@ pub struct Simulation {
     /// Condition keys. Those that are derived from a principal of this account are not taken from
     /// here, nor what the ARN of a caller tells.
     pub context: Vec<(String, Vec<String>)>,
-    /// A user who asks, as far as its ARN tells: it need not exist. `None`: the principal.
-    pub caller: Option<UserArn>,
+    /// The simulated caller, which need not exist. `None`: the source of the policies.
+    pub caller: Option<CallerArn>,
     /// The policy that every resource has.
     pub resource_policy: Option<String>,
     /// Whose the resources are whose ARN does not say; `None`: the caller's account's.
     pub resource_owner: Option<AccountId>,
     /// Which part of the actions.
     pub page: Page,
-}
-
-/// The ARN of a user, whether there is one or not.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct UserArn {
-    account: AccountId,
-    arn: Arn,
-    name: UserName,
-}
-
-impl UserArn {
-    /// `None` if an ARN is not a user's.
-    pub fn of(arn: Arn) -> Option<Self> {
-        let account = arn.account().parse().ok()?;
-        let name = arn.resource().strip_prefix("user/")?.rsplit('/').next()?.parse().ok()?;
-        let of_iam = arn.partition() == "aws" && arn.service() == "iam" && arn.region().is_empty();
-        of_iam.then_some(Self { account, arn, name })
-    }
-
-    fn insert(&self, context: &mut Context) {
-        let Self { account, arn, name } = self;
-        insert_kind(context, *account, "User");
-        context.insert("aws:PrincipalArn", arn.to_string());
-        context.insert("aws:username", name.to_string());
-    }
-
-    /// As a resource's policy names it.
-    fn named(&self) -> TrustCaller {
-        let Self { account, arn, name: _ } = self;
-        // Nobody has this id, which is told to nobody.
-        let unique_id = UniqueId::generate(UniqueIdKind::User, &Entropy::new([0; 32]), "simulated");
-        TrustCaller { account: *account, arns: vec![arn.to_string()], unique_id }
-    }
 }
 
 /// AWS: `SimulatePrincipalPolicy`.
@@ -182,8 +153,9 @@ struct Scene {
     positions: BTreeMap<SourceLabel, Vec<(Position, Position)>>,
     /// How many statements one decision evaluates.
     statements: usize,
-    /// Whose the resources with a policy are whose ARN does not say.
+    /// The account of resources whose ARN has none; `None` without a caller.
     owner: Option<AccountId>,
+    trust: StoredTrust,
 }
 
 /// Reads documents that stand in a list of the call.
@@ -207,43 +179,6 @@ fn read(name: &str, text: &str, kind: DocumentKind) -> Result<Arc<Document>, Err
         })
     };
     Document::parse(text, kind).map(Arc::new).map_err(refused)
-}
-
-/// The policy of the resources, as it is about who asks.
-fn resource_layer(
-    identity: &Identity,
-    subject: &Subject,
-    simulation: &Simulation,
-    context: &Context,
-) -> Result<Option<ResourceLayer>, Error> {
-    let Some(text) = &simulation.resource_policy else { return Ok(None) };
-    let document = read("ResourcePolicy", text, DocumentKind::Resource)?;
-    let user = match subject {
-        Subject::Nobody | Subject::Group(_) => None,
-        Subject::Principal(caller) => match caller.principal {
-            Principal::User(id) => Some(Entity { account: caller.account, id }),
-            Principal::Root | Principal::Role(_) => None,
-        },
-    };
-    let caller = match (&simulation.caller, user) {
-        (Some(caller), _) => caller.named(),
-        (None, Some(user)) => {
-            let arns = identity.arns(user).into_iter().map(|arn| arn.to_string()).collect();
-            TrustCaller { account: user.account, arns, unique_id: user.id }
-        }
-        (None, None) => return Err(Error::Simulation(SimulationFault::NoCaller)),
-    };
-    // Whoever else it names is not who asks; a name that is contested may not be.
-    let is_caller = |arn: &str| matches!(caller.arns.as_slice(), [own] if own == arn);
-    let bindings = document.bind_principals(|arn| is_caller(arn).then_some(caller.unique_id));
-    let owner = simulation.resource_owner.unwrap_or(caller.account);
-    let label = SourceLabel::Resource;
-    let sources = vec![Source { label, certain: true, alternatives: vec![document] }];
-    let session = match context.get(ISSUED) {
-        None => CallerSession::None,
-        Some(_) => CallerSession::Temporary,
-    };
-    Ok(Some(ResourceLayer { sources, bindings, caller, session, owner }))
 }
 
 /// The condition keys that policies name, by folded key.
@@ -305,14 +240,16 @@ fn scene(
             context
         }
     };
-    layers.resource = resource_layer(identity, &subject, simulation, &context)?;
+    layers.resource = resource_layer(identity, &subject, simulation, &layers, &context)?;
+    let trust = StoredTrust::read(identity, ctx, simulation);
     let missing = keys(&layers).into_values().filter(|key| context.get(key).is_none()).collect();
     let positions = positions(&layers);
     layers.guard_rails = rails;
     let documents = layers.sources().flat_map(|source| &source.alternatives);
-    let statements = documents.map(|document| document.statements().len()).sum();
+    let statements = documents.map(|document| document.statements().len()).sum::<usize>()
+        + trust.statements_max();
     let owner = layers.resource.as_ref().map(|layer| layer.owner);
-    Ok(Scene { subject, layers, context, missing, positions, statements, owner })
+    Ok(Scene { subject, layers, context, missing, positions, statements, owner, trust })
 }
 
 /// Where the statements of each policy stand.
@@ -360,12 +297,17 @@ impl Scene {
         }
         let Self { subject, layers, context, missing, .. } = &*self;
         let request = Request { action, resource, context };
+        let trusted = self.trust.decide(layers, &request);
         let precluded = match subject {
             Subject::Nobody | Subject::Group(_) => None,
             Subject::Principal(caller) => precluded(identity, caller, context, action),
         };
-        let Decision { verdict, statements, grant: _ } =
-            precluded.unwrap_or_else(|| evaluate(layers, &request));
+        let Decision { verdict, statements, grant: _ } = precluded
+            .or_else(|| needs_no_permission(action).then(allowed))
+            .unwrap_or_else(|| match &trusted {
+                Some(trusted) => resource::with_trust(layers, &request, trusted),
+                None => evaluate(layers, &request),
+            });
         let boundary = layers.boundary.clone().map(|boundary| {
             let limits = Layers { boundary: Some(boundary), ..Layers::default() };
             evaluate_granted(&limits, &request).verdict
@@ -387,7 +329,7 @@ impl Scene {
             Across {
                 identity: evaluate(&own, &request).verdict,
                 boundary,
-                resource: evaluate_granted(&other, &request).verdict,
+                resource: trusted.unwrap_or_else(|| evaluate_granted(&other, &request)).verdict,
             }
         });
         Simulated {

@@ -13,6 +13,7 @@ pub mod saml_assertion;
 pub(crate) mod second_factor;
 mod session;
 pub mod session_tags;
+pub(crate) mod trust_policy;
 pub mod web_identity;
 
 pub use self::session::*;

@@ -15,23 +15,19 @@ use model::{
     AccountId, Arn, Constraint, Credential, Entropy, Secret, SessionName, Timestamp, UniqueId,
     UniqueIdKind,
 };
-use policy::{
-    ContextValue, Decision, Document, DocumentKind, Layer, Request, TrustCaller, TrustGrant,
-    Verdict, evaluate_trust,
-};
+use policy::{ContextValue, Decision, Document, DocumentKind, TrustGrant, Verdict};
 use wire::v1;
 
 use crate::{
     Ctx, EntityType, Error, Identity, KeyRing, Outcome, Principal, Quota, Reply,
-    authz::authorize::{
-        Extra, context, decide, demand, demand_granted, denied, find_arn, resource_tags,
-    },
+    authz::authorize::{Extra, decide, demand, demand_granted, denied, find_arn, resource_tags},
     credentials::credential::{find_key, fresh_secret, seal_claims},
     iam::{policy::PolicyArn, role::max_session_duration, tag::Tag},
-    state::{entity::Entity, field::TRUST_POLICY},
+    state::entity::Entity,
     sts::{
         second_factor::{self, SecondFactor, WithCode},
         session_tags::{SessionTags, TRANSITIVE},
+        trust_policy::{trust, untrusted},
     },
 };
 
@@ -506,12 +502,6 @@ fn permit(
     role.ok_or_else(|| denied(identity, ctx, &untrusted(), asked, &told))
 }
 
-/// The answer of a trust policy that names nobody.
-fn untrusted() -> Decision {
-    let verdict = Verdict::ImplicitDeny { layer: Layer::Trust };
-    Decision { verdict, statements: Vec::new(), grant: None }
-}
-
 /// The call's own condition keys.
 fn told(query: &AssumeRole, source: Option<String>) -> Extra {
     let mut extra = query.tags.told();
@@ -564,36 +554,4 @@ fn permit_action(
         return demand_granted(identity, ctx, action, resource, &extra);
     }
     refuse(&own)
-}
-
-/// What the role's trust policy says.
-fn trust(
-    identity: &Identity,
-    ctx: &Ctx<'_>,
-    (action, resource): (&str, &str),
-    role: Entity,
-    extra: &Extra,
-) -> Decision {
-    let sides = identity.document(&TRUST_POLICY, role, "");
-    // A policy that may have been removed trusts nobody.
-    if sides.is_empty() || sides.iter().any(Option::is_none) {
-        return untrusted();
-    }
-    let stored: Vec<_> = sides.iter().flatten().collect();
-    let alternatives: Vec<_> = stored.iter().map(|stored| stored.document.clone()).collect();
-    let bindings: Vec<(String, UniqueId)> = stored
-        .iter()
-        .flat_map(|stored| &stored.message.bindings)
-        .filter_map(|binding| Some((binding.arn.clone(), binding.unique_id.parse().ok()?)))
-        .collect();
-    let mut arns = vec![ctx.caller.arn(identity).to_string()];
-    if let Some(entity) = ctx.caller.entity() {
-        arns.extend(identity.arns(entity).iter().map(ToString::to_string));
-    }
-    arns.dedup();
-    let caller =
-        TrustCaller { account: ctx.caller.account, arns, unique_id: ctx.caller.unique_id() };
-    let context = context(identity, ctx, resource, extra);
-    let request = Request { action, resource, context: &context };
-    evaluate_trust(&alternatives, &bindings, &caller, &request)
 }

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use expect_test::expect;
 use identity::{
     Ctx, Error, Listing, Organization, Page, Principal, Query, Reply, SimulationFault, authorize,
-    authz::simulate::{Across, Excluded, SimulatePrincipal, Simulated, Simulation, UserArn},
+    authz::simulate::{Across, CallerArn, Excluded, SimulatePrincipal, Simulated, Simulation},
 };
 use model::{Arn, Entropy};
 use policy::Verdict;
@@ -286,9 +286,9 @@ fn a_resource_policy_grants_its_own_account_and_is_one_of_two_sides_for_others()
         root CreateRole ops trust:123456789012",
     );
     let actions = ["s3:GetObject", "s3:GetAcl", "s3:PutObject", "s3:ListBucket", "s3:DeleteObject"];
-    let named = |text: &str| UserArn::of(Arn::iam(ACCOUNT, text));
+    let named = |text: &str| CallerArn::of(Arn::iam(ACCOUNT, text));
     let mut said = String::new();
-    let mut ask = |what: &str, source: &str, caller: Option<UserArn>, owner: Option<&str>| {
+    let mut ask = |what: &str, source: &str, caller: Option<CallerArn>, owner: Option<&str>| {
         let asked = Simulation {
             caller,
             resource_policy: Some(BUCKET_POLICY.to_owned()),
@@ -326,16 +326,10 @@ fn a_resource_policy_grants_its_own_account_and_is_one_of_two_sides_for_others()
     "#]]
     .assert_eq(&said);
 
-    let role = SimulatePrincipal {
-        source: Arn::iam(ACCOUNT, "role/ops"),
-        simulation: Simulation {
-            resource_policy: Some(BUCKET_POLICY.to_owned()),
-            ..question(&actions, &[])
-        },
-        excluded: Vec::new(),
-    };
+    let resource_policy = Some(BUCKET_POLICY.to_owned());
+    let no_caller = Simulation { resource_policy, ..question(&actions, &[]) };
     let root = history.caller(0, "root");
-    let refused = history.query(0, &root, &Query::SimulatePrincipalPolicy(role));
+    let refused = history.query(0, &root, &Query::SimulateCustomPolicy(no_caller));
     assert_eq!(refused, Err(Error::Simulation(SimulationFault::NoCaller)));
 }
 
@@ -382,7 +376,7 @@ fn a_caller_is_known_by_its_arn_alone() {
         ("aws:PrincipalTag/team", "a", false),
     ] {
         let asked = Simulation {
-            caller: UserArn::of(Arn::iam(ACCOUNT, "user/eve")),
+            caller: CallerArn::of(Arn::iam(ACCOUNT, "user/eve")),
             policies: vec![conditional(key, value)],
             context: vec![("aws:username".to_owned(), vec!["bob".to_owned()])],
             ..question(&["s3:GetObject"], &[])
@@ -390,8 +384,8 @@ fn a_caller_is_known_by_its_arn_alone() {
         let [result] = &simulate(&history, "user/bob", asked).items[..] else { panic!("{key}") };
         assert_eq!(result.verdict == Verdict::Allow, allowed, "{key} {value}");
     }
-    for none in ["role/eve", "user/", "user", "root", "group/eve", "user/a b"] {
-        assert_eq!(UserArn::of(Arn::iam(ACCOUNT, none)), None, "{none}");
+    for none in ["role/", "user/", "user", "root", "policy/eve", "user/a b"] {
+        assert_eq!(CallerArn::of(Arn::iam(ACCOUNT, none)), None, "{none}");
     }
 }
 

@@ -199,3 +199,32 @@ fn a_contested_resource_policy_grants_the_least_and_denies_the_most() {
     assert!(ask(free), "the name is another's");
     assert!(!ask(ResourceLayer { bindings: Vec::new(), ..contested }), "the name may be bob's");
 }
+
+#[test]
+fn key_policies_and_trust_policies_must_allow_within_one_account() {
+    const KEY: &str = "arn:aws:kms:eu-1:111111111111:key/k";
+    const ROLE: &str = "arn:aws:iam::111111111111:role/ops";
+    let policy = [
+        r#"{"Sid":"Enable IAM User Permissions","Effect":"Allow",
+            "Principal":{"AWS":"111111111111"},"Action":"kms:Encrypt","Resource":"*"}"#,
+        r#"{"Effect":"Allow","Principal":{"AWS":"111111111111"},"Action":"sts:AssumeRole"}"#,
+    ];
+    let resource = Some(resource_layer(&policy, &bob()));
+    let layers = Layers { resource, ..identity(vec![source(&document(&[ANY]))]) };
+    let (context, denied) = (context(), Verdict::ImplicitDeny { layer: Layer::Resource });
+    for (action, resource, expected) in [
+        ("kms:Encrypt", KEY, Verdict::Allow),
+        ("kms:Decrypt", KEY, denied),
+        ("KMS:decrypt", KEY, denied),
+        ("\u{212a}ms:Decrypt", KEY, denied),
+        ("kms:CreateKey", "*", Verdict::Allow),
+        ("kms:DeleteAlias", "arn:aws:kms:eu-1:111111111111:alias/a", Verdict::Allow),
+        ("sts:AssumeRole", ROLE, Verdict::Allow),
+        ("sts:TagSession", ROLE, denied),
+        ("iam:GetRole", ROLE, Verdict::Allow),
+    ] {
+        let request = request(action, resource, &context);
+        assert_eq!(evaluate(&layers, &request).verdict, expected, "{action}");
+        assert_eq!(Compiled::new(&layers).decide(&request), expected, "{action}");
+    }
+}

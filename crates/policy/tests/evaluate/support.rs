@@ -138,6 +138,7 @@ pub(crate) fn resource_layer(statements: &[&str], caller: &TrustCaller) -> Resou
     };
     let alternatives = vec![Arc::new(document)];
     ResourceLayer {
+        has_boundary: false,
         sources: vec![Source { label: SourceLabel::Resource, certain: true, alternatives }],
         bindings: known,
         caller: caller.clone(),
