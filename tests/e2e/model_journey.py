@@ -13,6 +13,11 @@ POLICY = json.dumps({"Version": "2012-10-17", "Statement": STATEMENT})
 TAGS = [{"Key": "team", "Value": "a"}, {"Key": "cost", "Value": "b"}]
 ADMINISTRATOR = "arn:aws:iam::aws:policy/AdministratorAccess"
 READ_ONLY = "arn:aws:iam::aws:policy/ReadOnlyAccess"
+CONTEXT = {
+    "SubjectSourceKey": "sub",
+    "SubjectTypeValue": "user",
+    "KeyDefinitionList": [{"SourceKey": "iss", "TargetKey": "issuer"}],
+}
 
 
 def trust(principal: str) -> str:
@@ -350,6 +355,7 @@ def oidc_providers(call, account):
     call("AddClientIDToOpenIDConnectProvider", **named, ClientID="other")
     call("RemoveClientIDFromOpenIDConnectProvider", **named, ClientID="other")
     call("UpdateOpenIDConnectProviderThumbprint", **named, ThumbprintList=["1" * 40])
+    call("UpdateOpenIDConnectProvider", **named, ContextProvider=CONTEXT)
     call("GetOpenIDConnectProvider", **named)
     call("ListOpenIDConnectProviders")
     tag(call, "OpenIDConnectProvider", named)
@@ -365,6 +371,8 @@ def saml_providers(call, account):
     call("CreateSAMLProvider", Name="walk", SAMLMetadataDocument=metadata, Tags=TAGS, **sealed)
     call("UpdateSAMLProvider", **named, SAMLMetadataDocument=text("metadata-2.xml"))
     call("UpdateSAMLProvider", **named, AddPrivateKey=other, AssertionEncryptionMode="Required")
+    context = {"SubjectSourceKey": "sub", "SubjectTypeSourceKey": "kind"}
+    call("UpdateSAMLProvider", **named, ContextProvider=context)
     keys = call("GetSAMLProvider", **named)["PrivateKeyList"]
     call("UpdateSAMLProvider", **named, RemovePrivateKey=keys[0]["KeyId"])
     call("ListSAMLProviders")
@@ -574,6 +582,11 @@ def sts(call, refusal, account):
         ExternalId="walk",
         SourceIdentity="walker",
     )
+    role = call("CreateRole", RoleName="scoped", AssumeRolePolicyDocument=trust(account))["Role"]
+    call("AttachRolePolicy", RoleName="scoped", PolicyArn=ADMINISTRATOR)
+    named = {"RoleArn": role["Arn"], "RoleSessionName": "walk", "SourceIdentity": "w" * 256}
+    session = call("AssumeRole", credentials=key, **named)["Credentials"]
+    call("GetScopedCredentials", credentials=session, Policy=POLICY)
     federated = call(
         "GetFederationToken",
         credentials=key,
@@ -612,7 +625,7 @@ def organization_access(call, context, account):
 
 def web_identity(call, issuer):
     """A session of whom an issuer vouches for; role and provider do not stay."""
-    made = call("CreateOpenIDConnectProvider", Url=issuer.url, ClientIDList=["web"])
+    made = call("CreateOpenIDConnectProvider", Url=issuer.url, ClientIDList=["web"], ContextProvider=CONTEXT)
     named = {"OpenIDConnectProviderArn": made["OpenIDConnectProviderArn"]}
     actions = ["sts:AssumeRoleWithWebIdentity", "sts:SetSourceIdentity"]
     principal = {"Federated": made["OpenIDConnectProviderArn"]}
@@ -634,7 +647,7 @@ def web_identity(call, issuer):
 
 def saml_assertion(call, account, idp):
     """A session of whom a SAML provider vouches for; role and provider do not stay."""
-    call("CreateSAMLProvider", Name="federated", SAMLMetadataDocument=idp.metadata)
+    call("CreateSAMLProvider", Name="federated", SAMLMetadataDocument=idp.metadata, ContextProvider=CONTEXT)
     provider = f"arn:aws:iam::{account}:saml-provider/federated"
     actions = ["sts:AssumeRoleWithSAML", "sts:SetSourceIdentity"]
     statement = {"Effect": "Allow", "Principal": {"Federated": provider}, "Action": actions}

@@ -6,6 +6,7 @@ constraints is then denied, and changes nothing.
 
 import http.client
 import json
+import re
 import urllib.parse
 import xml.etree.ElementTree
 
@@ -17,7 +18,7 @@ from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials as SigningKey
 from conftest import ROOT, Credentials
 from issuer import Issuer
-from model_journey import journey
+from model_journey import journey, trust
 from saml_idp import IdentityProvider
 
 # Writ's table of actions, which a unit test holds against the code.
@@ -97,21 +98,30 @@ def nobody(cluster):
     return Raw(cluster, Credentials.of(key))
 
 
-def test_each_action_of_the_model_is_there():
-    assert set(ACTIONS) == set(OPERATIONS)
+def test_each_action_is_implemented_or_documented_as_not_supported(nobody):
+    page = (ROOT / "docs/aws-actions.md").read_text()
+    table = page.split("## Not supported")[1].split("##")[0]
+    unsupported = set(re.findall(r"\w+", table)) & set(OPERATIONS)
+    assert sorted([*ACTIONS, *unsupported]) == sorted(OPERATIONS)
+    for name in unsupported:
+        status, body = nobody.send(OPERATIONS[name], {})
+        assert status == 400
+        assert refusal_of(body).startswith(f"UnsupportedOperation: {name} is not supported. ")
 
 
 def test_every_constraint_of_the_model_holds_at_its_limit_and_one_past(nobody):
     found = []
     for name in ACTIONS:
         for member in aws_model.members(OPERATIONS[name]):
-            if is_refused(member):
-                continue
             for probe in aws_model.probes(member, VALUE_CHARS_MAX):
                 if probe.what in WORDS_REFUSED:
                     continue
                 status, body = nobody.send(probe.operation, probe.params)
                 found += mistakes_of(probe, status, body)
+                # A valid value that Writ cannot enforce must fail the call, and no other may.
+                refused = is_refused(member) or probe.what.endswith("TokenType is JWT_SVID")
+                if probe.refusal is None and refused != (b"UnsupportedOperation" in body):
+                    found.append(f"{probe.what}: {body}")
     assert not found, "\n".join(found)
 
 
@@ -137,7 +147,7 @@ def test_every_text_is_held_against_the_characters_of_its_pattern(nobody):
     for name in ACTIONS:
         for member in aws_model.members(OPERATIONS[name]):
             shape = member.shape
-            if shape.metadata.get("pattern") is None or shape.enum or is_refused(member):
+            if shape.metadata.get("pattern") is None or shape.enum:
                 continue
             if shape.name in done:
                 continue
@@ -163,7 +173,7 @@ def test_what_is_listed_as_refused_is_refused(nobody):
             if member.name in REFUSED:
                 params = member.set(aws_model.minimal(member.shape))
                 _, body = nobody.send(member.operation, params)
-                assert b"<Code>UnknownParameter</Code>" in body, (member.name, body)
+                assert b"<Code>UnsupportedOperation</Code>" in body, (member.name, body)
     known = {member.name for name in ACTIONS for member in aws_model.members(OPERATIONS[name])}
     assert REFUSED <= known
 
@@ -187,6 +197,7 @@ def test_answers_have_the_models_shapes(cluster, tmp_path):
         found.extend(aws_model.mistakes(operation.output_shape, element, name, seen))
         answer = aws_model.parse(operation, status, {}, body)
         if is_session:
+            assert ("PackedPolicySize" in answer) == ("PackedPolicySize" in operation.output_shape.members)
             size = len(answer["Credentials"]["SessionToken"])
             assert size == answer["SessionTokenSize"] >= TOKEN_BYTES_MIN, name
         return answer
@@ -209,3 +220,22 @@ def test_answers_have_the_models_shapes(cluster, tmp_path):
     wrong = [f"{name} is not answered" for name in sorted(unseen - UNANSWERED)]
     wrong += [f"{name} is answered, or of no action" for name in sorted(UNANSWERED - unseen)]
     assert not wrong, "\n".join(wrong)
+
+
+def test_replies_have_the_members_of_recorded_aws_replies(cluster):
+    iam, sts = cluster.iam(1), cluster.sts(1)
+    assert sts.get_federation_token(Name="bare")["PackedPolicySize"] == 0
+    named = {"RoleName": "bare", "Description": "text"}
+    created = iam.create_role(**named, AssumeRolePolicyDocument=trust(cluster.account_id))["Role"]
+    assert set(iam.update_role_description(**named)["Role"]) - set(created) == {"Description"}
+    assert "Tags" not in iam.create_instance_profile(InstanceProfileName="bare")["InstanceProfile"]
+    assert iam.get_instance_profile(InstanceProfileName="bare")["InstanceProfile"]["Tags"] == []
+
+
+def test_a_malformed_arn_gets_the_error_of_aws(nobody):
+    for text in ("this-is-not-a-role-arn", "arn::iam::123456789012:role/a", "arn:aws:iam::123456789012:"):
+        _, body = nobody.send(OPERATIONS["AssumeRole"], {"RoleArn": text, "RoleSessionName": "job"})
+        assert refusal_of(body) == f"ValidationError: {text} is invalid"
+    for code, text in (("ValidationError", "this-is-not-a-policy-arn"), ("InvalidInput", "arn:aws:s3:::a-bucket")):
+        _, body = nobody.send(OPERATIONS["CreateUser"], {"UserName": "a", "PermissionsBoundary": text})
+        assert refusal_of(body) == f"{code}: ARN {text} is not valid."

@@ -37,7 +37,7 @@ def test_openid_connect_providers_of_an_account(cluster):
     assert got["Tags"] == [{"Key": "team", "Value": "b"}]
     assert iam.get_account_summary()["SummaryMap"]["Providers"] == 1
     listed = iam.list_open_id_connect_providers()["OpenIDConnectProviderList"]
-    assert listed == [{"Arn": arn}]
+    assert listed == [{"Arn": arn, "IsTrustedIdentityPropagationEnabled": False}]
     iam.delete_open_id_connect_provider(**named)
     assert refusal(iam.get_open_id_connect_provider, **named) == (
         "NoSuchEntity", 404, f"OpenIDConnect Provider not found for arn {arn}",

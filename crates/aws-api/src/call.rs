@@ -32,7 +32,8 @@ use crate::{
         xml::{self, Xml},
     },
     reports::{credential_report, key_use, last_accessed, organization_access},
-    sts::{self, delegation, federation, outbound_federation, root_session},
+    sts::{self, delegation, federation, outbound_federation, root_session, scoped},
+    unsupported,
 };
 
 /// What a request asks for.
@@ -71,7 +72,7 @@ impl Federated {
 pub(crate) struct Action {
     pub(crate) name: &'static str,
     pub(crate) read: fn(Params<'_>) -> Result<Call, ApiError>,
-    /// How it is not as AWS has it, for `docs/aws-compatibility.md`.
+    /// How it is not as AWS has it, for `docs/aws-actions.md`.
     #[cfg_attr(not(test), expect(dead_code, reason = "a test writes the documentation"))]
     pub(crate) note: &'static str,
 }
@@ -125,12 +126,13 @@ pub(crate) fn actions(service: Service) -> impl Iterator<Item = &'static Action>
         role_template::ACTIONS,
         account_property::ACTIONS,
     ];
-    const STS: [&[Action]; 5] = [
+    const STS: [&[Action]; 6] = [
         sts::ACTIONS,
         federation::ACTIONS,
         delegation::STS_ACTIONS,
         outbound_federation::STS_ACTIONS,
         root_session::ACTIONS,
+        scoped::ACTIONS,
     ];
     let tables: &[&[Action]] = match service {
         Service::Iam => &IAM,
@@ -158,14 +160,16 @@ pub fn action(service: Service, form: &Form) -> Option<&'static str> {
 ///
 /// # Errors
 /// `MissingAction` and `InvalidAction`; `ValidationError` with every value that fails its
-/// constraint; `UnknownParameter`.
+/// constraint; `UnknownParameter`; `UnsupportedOperation`.
 pub fn parse(service: Service, form: &Form) -> Result<Call, ApiError> {
     let name = form.action()?;
     if form.version() != service.version() {
         return Err(form.unknown_action());
     }
     let action = find(service, name);
-    let action = action.ok_or_else(|| form.unknown_action())?;
+    let action = action.ok_or_else(|| {
+        unsupported::action(service, name).unwrap_or_else(|| form.unknown_action())
+    })?;
     (action.read)(form.params())
 }
 
@@ -235,9 +239,8 @@ fn write(xml: &mut Xml, reply: &Reply) {
         Reply::UpdateRoleDescription(role) => role::write_updated(xml, role),
         Reply::GetRole(role) => role::write_got(xml, role),
         Reply::ListRoles(roles) => role::write_listed(xml, roles),
-        Reply::CreateInstanceProfile(profile) | Reply::GetInstanceProfile(profile) => {
-            instance_profile::write_one(xml, profile);
-        }
+Reply::CreateInstanceProfile(profile) => instance_profile::write_created(xml, profile),
+Reply::GetInstanceProfile(profile) => instance_profile::write_got(xml, profile),
         Reply::ListInstanceProfiles(profiles) | Reply::ListInstanceProfilesForRole(profiles) => {
             instance_profile::write_listed(xml, profiles);
         }
@@ -337,6 +340,7 @@ fn write(xml: &mut Xml, reply: &Reply) {
         Reply::AssumeRoleWithSAML(session) => federation::write_saml(xml, session),
         Reply::GetSessionToken(credentials) => sts::write_session(xml, credentials),
         Reply::GetFederationToken(user) => sts::write_federated(xml, user),
+        Reply::GetScopedCredentials(session) => scoped::write(xml, session),
         Reply::GetAccessKeyInfo(account) => xml.text("Account", account),
         Reply::DecodeAuthorizationMessage(text) => xml.text("DecodedMessage", text),
         Reply::EnableOutboundWebIdentityFederation(issuer) => xml.text("IssuerIdentifier", issuer),

@@ -1,4 +1,4 @@
-//! What `docs/aws-compatibility.md` tells of each action.
+//! Generates the tables of `docs/aws-actions.md`.
 //!
 //! **Invariants.** What an action asks its caller for is what enforcement told the tests of
 //! `identity`; how it differs from AWS stands where it is declared. Nobody writes either by hand.
@@ -7,10 +7,14 @@
 
 use expect_test::expect_file;
 
-use crate::{Service, call::actions};
+use crate::{
+    Service,
+    call::actions,
+    unsupported::{GAPS, Gap},
+};
 
 const ASKED: &str = include_str!("../../identity/testdata/authorization.out");
-const PAGE: &str = include_str!("../../../docs/aws-compatibility.md");
+const PAGE: &str = include_str!("../../../docs/aws-actions.md");
 const BEGIN: &str = "<!-- `UPDATE_EXPECT=1 cargo test -p aws-api compatibility` writes this. -->\n";
 const END: &str = "<!-- It ends here. -->\n";
 
@@ -28,13 +32,24 @@ fn table(service: Service) -> String {
     format!("{head}|---|---|---|---|---|\n{}", rows.concat())
 }
 
+fn unsupported() -> String {
+    let row = |Gap { reason, iam_actions, sts_actions, parameter }: Gap| {
+        format!(
+            "| {} | `{parameter}` | {reason} |\n",
+            [iam_actions, sts_actions].concat().join(", ")
+        )
+    };
+    format!("| Actions | Parameter | Reason |\n|---|---|---|\n{}", GAPS.map(row).concat())
+}
+
 #[test]
 fn the_documentation_has_each_action_as_it_is() {
     let (before, rest) = PAGE.split_once(BEGIN).expect("the page has the beginning");
     let (_, after) = rest.split_once(END).expect("the page has the end");
     let (iam, sts) = (table(Service::Iam), table(Service::Sts));
-    let page = format!("{before}{BEGIN}\n### IAM\n\n{iam}\n### STS\n\n{sts}\n{END}{after}");
-    expect_file!["../../../docs/aws-compatibility.md"].assert_eq(&page);
+    let tables = format!("## Not supported\n\n{}\n## IAM\n\n{iam}\n## STS\n\n{sts}", unsupported());
+    let page = format!("{before}{BEGIN}\n{tables}\n{END}{after}");
+    expect_file!["../../../docs/aws-actions.md"].assert_eq(&page);
 }
 
 #[test]

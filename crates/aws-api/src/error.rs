@@ -169,6 +169,10 @@ impl ApiError {
         policy_not_attached: "PolicyNotAttachedException" 400;
         /// Organizations: the change would break a rule.
         constraint_violation: "ConstraintViolationException" 400;
+        /// STS: scoped credentials would outlive their session.
+        insufficient_session_lifetime: "InsufficientSessionLifetime" 400;
+        /// AWS has the action or parameter, and Writ does not.
+        unsupported_operation: "UnsupportedOperation" 400;
         /// A value that fails its constraint.
         validation: "ValidationError" 400;
         /// The caller may not do this.

@@ -24,6 +24,7 @@ mod reports;
 mod service;
 pub mod sigv4;
 mod sts;
+mod unsupported;
 
 pub use call::{Call, Federated, action, parse, render, render_json};
 pub use credentials::instance::InstanceProof;

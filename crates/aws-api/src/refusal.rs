@@ -41,6 +41,9 @@ pub fn error_of(error: &Error) -> ApiError {
         Error::Simulation(fault) => ApiError::invalid_input(simulation(fault)),
         Error::Delegation(fault) => delegation(fault),
         Error::ExpiredTradeInToken => expired_trade_in_token(),
+        Error::InsufficientSessionLifetime => ApiError::insufficient_session_lifetime(
+            "The requested DurationSeconds exceeds the remaining lifetime of the calling session.",
+        ),
         Error::InheritedTag => ApiError::invalid_parameter_value(
             "One of the specified transitive tag keys can't be set because it conflicts with a \
              transitive tag key from the calling session.",
@@ -219,6 +222,9 @@ fn outbound_refusal(refusal: OutboundRefusal) -> ApiError {
         OutboundRefusal::Disabled { account } => ApiError::feature_disabled(format!(
             "Outbound identity federation is disabled for account {account}"
         )),
+        OutboundRefusal::NoOrigin => ApiError::validation(
+            "SubjectMode OriginIdentity needs a session from a provider with a ContextProvider.",
+        ),
         OutboundRefusal::NoIssuer => ApiError::invalid_input(
             "This node's configuration does not set web_identity.issuer_url, where external \
              services find the keys that verify tokens.",

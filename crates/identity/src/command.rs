@@ -329,6 +329,7 @@ commands! {
         => server_certificate::delete;
     CreateOpenIDConnectProvider(oidc_provider::CreateOidcProvider) => oidc_provider::create;
     DeleteOpenIDConnectProvider(oidc_provider::OneOidcProvider) => oidc_provider::delete;
+    UpdateOpenIDConnectProvider(oidc_provider::UpdateOidcProvider) => oidc_provider::update;
     UpdateOpenIDConnectProviderThumbprint(oidc_provider::UpdateThumbprints)
         => oidc_provider::update_thumbprints;
     AddClientIDToOpenIDConnectProvider(oidc_provider::ClientOf) => oidc_provider::add_client;
@@ -517,6 +518,8 @@ queries! {
     GetSessionToken(sts::GetSessionToken) -> sts::Credentials => sts::session_token;
     GetFederationToken(federated_user::GetFederationToken) -> federated_user::FederatedUser
         => federated_user::token;
+    GetScopedCredentials(sts::scoped::GetScopedCredentials) -> sts::scoped::ScopedSession
+        => sts::scoped::get;
     GetAccessKeyInfo(sts::GetAccessKeyInfo) -> AccountId => sts::access_key_info;
     DecodeAuthorizationMessage(authorization_message::DecodeAuthorizationMessage) -> String
         => authorization_message::decode;

@@ -389,6 +389,9 @@ pub enum Error {
         /// The ARN.
         arn: String,
     },
+    /// AWS: `InsufficientSessionLifetime`.
+    #[error("the duration exceeds the remaining lifetime of the session")]
+    InsufficientSessionLifetime,
     /// AWS: `ValidationError`, "The requested DurationSeconds exceeds the MaxSessionDuration set
     /// for this role."
     #[error("the duration exceeds the role's maximum of {max_secs} s")]

@@ -28,8 +28,8 @@ pub use entropy::Entropy;
 pub use key::{Field, Key, KeyError, KeyRef};
 pub use name::{
     AccountAlias, GroupName, InstanceName, InstanceProfileName, OidcProviderName, Path, PolicyName,
-    PolicyPath, RoleName, SamlProviderName, ServerCertificateName, SessionName, TagKey, TagValue,
-    UserName, VirtualMfaDeviceName, fold,
+    PolicyPath, RoleName, SamlProviderName, ServerCertificateName, SessionName, SourceIdentity,
+    TagKey, TagValue, UserName, VirtualMfaDeviceName, fold,
 };
 pub use secret::Secret;
 pub use timestamp::Timestamp;

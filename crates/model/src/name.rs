@@ -105,6 +105,11 @@ fn check_session_name(text: &str) -> Result<(), Constraint> {
     pattern(text, r"[\w+=,.@-]*", is_name_char)
 }
 
+fn check_source_identity(text: &str) -> Result<(), Constraint> {
+    length(text, 2, 256)?;
+    pattern(text, r"[\w+=,.@-]*", is_name_char)
+}
+
 fn check_tag_key(text: &str) -> Result<(), Constraint> {
     length(text, 1, 128)?;
     pattern(text, r"[\p{L}\p{Z}\p{N}_.:/=+\-@]+", is_tag_char)
@@ -186,6 +191,8 @@ text_types! {
     SessionName: check_session_name;
     /// An instance's name, which also names its sessions: 2–64 of `[\w+=,.@-]`.
     InstanceName: check_session_name;
+    /// The source identity of a role session: 2–256 of `[\w+=,.@-]`.
+    SourceIdentity: check_source_identity;
     /// A tag's key: 1–128 letters, digits, spaces and `_.:/=+-@`.
     TagKey: check_tag_key;
     /// A tag's value: 0–256 of the same.

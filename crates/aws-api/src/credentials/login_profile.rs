@@ -23,6 +23,7 @@ use crate::{
         shape::PASSWORD,
         xml::Xml,
     },
+    unsupported,
 };
 
 pub(crate) const ACTIONS: &[Action] = &[
@@ -52,7 +53,9 @@ fn create(mut params: Params<'_>) -> Result<Call, ApiError> {
     let user = user(&mut params);
     let password = password(&mut params);
     let reset = reset(&mut params);
+    let supported = unsupported::sign_in_duration(&mut params);
     params.finish()?;
+    supported?;
     let reset = reset?.unwrap_or_default();
     let command = CreateLoginProfile { user: user?, password: password?, reset };
     Ok(Call::Command(Command::CreateLoginProfile(command)))
@@ -62,7 +65,9 @@ fn update(mut params: Params<'_>) -> Result<Call, ApiError> {
     let user = params.required_up_to("UserName", USER_NAME_CHARS_MAX);
     let password = password(&mut params);
     let reset = reset(&mut params);
+    let supported = unsupported::sign_in_duration_update(&mut params);
     params.finish()?;
+    supported?;
     let command = UpdateLoginProfile { user: user?, password: password?, reset: reset? };
     Ok(Call::Command(Command::UpdateLoginProfile(command)))
 }

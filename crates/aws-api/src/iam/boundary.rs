@@ -44,7 +44,7 @@ fn put<N: EntityName>(mut params: Params<'_>) -> Result<PutBoundary<N>, ApiError
     let owner = attached_owner(&mut params);
     let policy = arn_text(&mut params, NAME);
     params.finish()?;
-    Ok(PutBoundary { owner: owner?, policy: parse_arn(&policy?)? })
+    Ok(PutBoundary { owner: owner?, policy: parse(&policy?)? })
 }
 
 fn delete<N: EntityName>(mut params: Params<'_>) -> Result<DeleteBoundary<N>, ApiError> {
@@ -56,7 +56,15 @@ fn delete<N: EntityName>(mut params: Params<'_>) -> Result<DeleteBoundary<N>, Ap
 /// The boundary that `CreateUser` and `CreateRole` may set.
 pub(crate) fn read(params: &mut Params<'_>) -> Result<Option<PolicyArn>, ApiError> {
     let text = params.optional_shape(NAME, &ARN)?;
-    text.as_deref().map(parse_arn).transpose()
+    text.as_deref().map(parse).transpose()
+}
+
+/// AWS returns `InvalidInput` for a boundary that is an ARN, but not a policy's.
+fn parse(text: &str) -> Result<PolicyArn, ApiError> {
+    parse_arn(text).map_err(|error| match text.parse::<model::Arn>() {
+        Ok(_) => ApiError::invalid_input(error.message),
+        Err(_) => error,
+    })
 }
 
 /// A user's or role's boundary, if it has one. AWS: `AttachedPermissionsBoundary`, whose type has

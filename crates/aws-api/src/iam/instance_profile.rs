@@ -66,11 +66,19 @@ fn role_in_profile(mut params: Params<'_>) -> Result<RoleInProfile, ApiError> {
     Ok(RoleInProfile { profile: profile?, role: role? })
 }
 
-/// The answer to `CreateInstanceProfile` and `GetInstanceProfile`.
-pub(crate) fn write_one(xml: &mut Xml, profile: &InstanceProfile) {
+/// The answer to `CreateInstanceProfile`.
+pub(crate) fn write_created(xml: &mut Xml, profile: &InstanceProfile) {
     xml.element("InstanceProfile", |xml| {
         write(xml, profile);
         tag::write_some(xml, &profile.tags);
+    });
+}
+
+/// The answer to `GetInstanceProfile`.
+pub(crate) fn write_got(xml: &mut Xml, profile: &InstanceProfile) {
+    xml.element("InstanceProfile", |xml| {
+        write(xml, profile);
+        tag::write_all(xml, &profile.tags);
     });
 }
 

@@ -1,5 +1,5 @@
 //! OpenID Connect providers. AWS: `CreateOpenIDConnectProvider`, `GetOpenIDConnectProvider`,
-//! `ListOpenIDConnectProviders`, `DeleteOpenIDConnectProvider`,
+//! `ListOpenIDConnectProviders`, `DeleteOpenIDConnectProvider`, `UpdateOpenIDConnectProvider`,
 //! `UpdateOpenIDConnectProviderThumbprint`, `AddClientIDToOpenIDConnectProvider`,
 //! `RemoveClientIDFromOpenIDConnectProvider`.
 //!
@@ -11,7 +11,7 @@ use identity::{
     Command, Query,
     iam::oidc_provider::{
         ClientOf, CreateOidcProvider, ListOidcProviders, OidcProvider, OneOidcProvider,
-        UpdateThumbprints,
+        UpdateOidcProvider, UpdateThumbprints,
     },
 };
 use model::{Arn, OidcProviderName};
@@ -19,7 +19,12 @@ use model::{Arn, OidcProviderName};
 use crate::{
     ApiError,
     call::{Action, Call},
-    iam::{provider::provider_arn, tag},
+    iam::{
+        provider::{
+            context_change, new_context, provider_arn, write_context, write_no_identity_center,
+        },
+        tag,
+    },
     protocol::{
         form::{PARAMETERS_MAX, Params},
         xml::Xml,
@@ -39,6 +44,7 @@ pub(crate) const ACTIONS: &[Action] = &[
     Action::new("DeleteOpenIDConnectProvider", |p| {
         one(p).map(Command::DeleteOpenIDConnectProvider).map(Call::Command)
     }),
+    Action::new("UpdateOpenIDConnectProvider", update),
     Action::new("UpdateOpenIDConnectProviderThumbprint", update_thumbprints),
     Action::new("AddClientIDToOpenIDConnectProvider", |p| {
         client(p).map(Command::AddClientIDToOpenIDConnectProvider).map(Call::Command)
@@ -54,12 +60,14 @@ fn create(mut params: Params<'_>) -> Result<Call, ApiError> {
     let client_ids = params.string_list("ClientIDList", PARAMETERS_MAX);
     let thumbprints = params.string_list("ThumbprintList", PARAMETERS_MAX);
     let tags = tag::read(&mut params);
+    let context = new_context(&mut params);
     params.finish()?;
     let command = CreateOidcProvider {
         name: name(&url?)?,
         client_ids: client_ids?,
         thumbprints: thumbprints?,
         tags: tags?,
+        context: context?,
     };
     Ok(Call::Command(Command::CreateOpenIDConnectProvider(command)))
 }
@@ -74,6 +82,14 @@ fn one(mut params: Params<'_>) -> Result<OneOidcProvider, ApiError> {
     let arn = provider_arn(&mut params);
     params.finish()?;
     Ok(OneOidcProvider { arn: arn? })
+}
+
+fn update(mut params: Params<'_>) -> Result<Call, ApiError> {
+    let arn = provider_arn(&mut params);
+    let context = context_change(&mut params);
+    params.finish()?;
+    let command = UpdateOidcProvider { arn: arn?, context: context? };
+    Ok(Call::Command(Command::UpdateOpenIDConnectProvider(command)))
 }
 
 fn update_thumbprints(mut params: Params<'_>) -> Result<Call, ApiError> {
@@ -100,17 +116,22 @@ pub(crate) fn write_created(xml: &mut Xml, provider: &OidcProvider) {
 
 /// The answer to `GetOpenIDConnectProvider`. AWS: the URL comes without its scheme.
 pub(crate) fn write_got(xml: &mut Xml, provider: &OidcProvider) {
-    let OidcProvider { id: _, name, arn: _, created, client_ids, thumbprints, tags } = provider;
+    let OidcProvider { id: _, name, arn: _, created, client_ids, thumbprints, tags, context } =
+        provider;
     xml.text("Url", name);
     xml.texts("ClientIDList", client_ids);
     xml.texts("ThumbprintList", thumbprints);
     xml.text("CreateDate", created);
-    tag::write_some(xml, tags);
+    tag::write_all(xml, tags);
+    write_context(xml, context.as_deref());
 }
 
 /// The answer to `ListOpenIDConnectProviders`.
 pub(crate) fn write_listed(xml: &mut Xml, arns: &[Arn]) {
-    xml.list("OpenIDConnectProviderList", arns, |xml, arn| xml.text("Arn", arn));
+    xml.list("OpenIDConnectProviderList", arns, |xml, arn| {
+        xml.text("Arn", arn);
+        write_no_identity_center(xml);
+    });
 }
 
 #[cfg(test)]
@@ -192,6 +213,7 @@ mod tests {
             client_ids: vec!["<a>".parse().unwrap()],
             thumbprints: vec!["990f4193972f2becf12ddeda5237f9c952f20d9e".parse().unwrap()],
             tags: vec![Tag { key: "team".parse().unwrap(), value: "a".parse().unwrap() }],
+            context: None,
         };
         let bare = OidcProvider { tags: Vec::new(), ..provider.clone() };
         let arns = vec![provider.arn.clone()];

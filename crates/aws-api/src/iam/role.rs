@@ -2,7 +2,7 @@
 //! `UpdateAssumeRolePolicy`, `DeleteRole`.
 //!
 //! **Invariants.** Each answer has the elements that AWS was seen to answer: `CreateRole` no
-//! maximum session duration, `ListRoles` neither boundary nor
+//! description and no maximum session duration, `ListRoles` neither boundary nor
 //! tags, and only `GetRole` when the role was last used.
 //!
 //! **Must not know:** whom a role trusts.
@@ -24,6 +24,7 @@ use crate::{
         form::{Params, Violation},
         xml::Xml,
     },
+    unsupported,
 };
 
 pub(crate) const ACTIONS: &[Action] = &[
@@ -51,7 +52,9 @@ fn create(mut params: Params<'_>) -> Result<Call, ApiError> {
     let max_session_duration = max_session_duration(&mut params);
     let boundary = boundary::read(&mut params);
     let tags = tag::read(&mut params);
+    let supported = unsupported::sign_in_duration(&mut params);
     params.finish()?;
+    supported?;
     Ok(Call::Command(Command::CreateRole(CreateRole {
         name: name?,
         path: path?,
@@ -67,7 +70,9 @@ fn update(mut params: Params<'_>) -> Result<Call, ApiError> {
     let name = params.required("RoleName");
     let description = params.optional("Description");
     let max_session_duration = max_session_duration(&mut params);
+    let supported = unsupported::sign_in_duration_update(&mut params);
     params.finish()?;
+    supported?;
     Ok(Call::Command(Command::UpdateRole(UpdateRole {
         name: name?,
         description: description?,
@@ -95,7 +100,6 @@ fn update_trust_policy(mut params: Params<'_>) -> Result<Call, ApiError> {
 pub(crate) fn write_created(xml: &mut Xml, role: &Role) {
     xml.element("Role", |xml| {
         write(xml, role);
-        xml.optional("Description", role.description.as_ref());
         boundary::write(xml, role.boundary.as_ref());
         tag::write_some(xml, &role.tags);
     });
@@ -109,7 +113,8 @@ pub(crate) fn write_acquired(xml: &mut Xml, role: &Role) {
 /// The answer to `UpdateRoleDescription`.
 pub(crate) fn write_updated(xml: &mut Xml, role: &Role) {
     xml.element("Role", |xml| {
-        write_settings(xml, role);
+        write(xml, role);
+        xml.optional("Description", role.description.as_ref());
         boundary::write(xml, role.boundary.as_ref());
     });
 }

@@ -1,8 +1,7 @@
 //! SAML providers. AWS: `CreateSAMLProvider`, `GetSAMLProvider`, `ListSAMLProviders`,
 //! `UpdateSAMLProvider`, `DeleteSAMLProvider`.
 //!
-//! **Invariants.** Elements come in the order of AWS's service model. No answer and no error shows
-//! a private key.
+//! **Invariants.** No answer and no error shows a private key.
 //!
 //! **Must not know:** what metadata and keys look like.
 
@@ -10,14 +9,19 @@ use identity::{
     Command, Query,
     iam::saml_provider::{
         CreateSamlProvider, EncryptionMode, ListSamlProviders, ListedSamlProvider, OneSamlProvider,
-        SamlProvider, UpdateSamlProvider, uuid,
+        SamlProvider, UpdateSamlProvider, key_hashes, uuid,
     },
 };
 
 use crate::{
     ApiError,
     call::{Action, Call},
-    iam::{provider::provider_arn, tag},
+    iam::{
+        provider::{
+            context_change, new_context, provider_arn, write_context, write_no_identity_center,
+        },
+        tag,
+    },
     protocol::{
         form::Params,
         shape::{PRIVATE_KEY, PRIVATE_KEY_ID, SAML_METADATA},
@@ -44,11 +48,13 @@ fn create(mut params: Params<'_>) -> Result<Call, ApiError> {
     let tags = tag::read(&mut params);
     let encryption = params.optional("AssertionEncryptionMode");
     let private_key = params.optional_secret("AddPrivateKey", &PRIVATE_KEY);
+    let context = new_context(&mut params);
     params.finish()?;
     let command = CreateSamlProvider {
         name: name?,
         metadata: metadata?,
         tags: tags?,
+        context: context?,
         encryption: encryption?,
         private_key: private_key?,
     };
@@ -61,6 +67,7 @@ fn update(mut params: Params<'_>) -> Result<Call, ApiError> {
     let encryption = params.optional("AssertionEncryptionMode");
     let add_key = params.optional_secret("AddPrivateKey", &PRIVATE_KEY);
     let remove_key = params.optional_shape("RemovePrivateKey", &PRIVATE_KEY_ID);
+    let context = context_change(&mut params);
     params.finish()?;
     let command = UpdateSamlProvider {
         arn: arn?,
@@ -68,6 +75,7 @@ fn update(mut params: Params<'_>) -> Result<Call, ApiError> {
         encryption: encryption?,
         add_key: add_key?,
         remove_key: remove_key?,
+        context: context?,
     };
     Ok(Call::Command(Command::UpdateSAMLProvider(command)))
 }
@@ -86,20 +94,32 @@ pub(crate) fn write_created(xml: &mut Xml, provider: &SamlProvider) {
 
 /// The answer to `GetSAMLProvider`.
 pub(crate) fn write_got(xml: &mut Xml, provider: &SamlProvider) {
-    let SamlProvider { id, arn: _, created, expires, metadata, tags, encryption, private_keys } =
-        provider;
+    let SamlProvider {
+        id,
+        arn: _,
+        created,
+        expires,
+        metadata,
+        tags,
+        encryption,
+        private_keys,
+        context,
+    } = provider;
     xml.text("SAMLProviderUUID", uuid(*id));
     xml.text("SAMLMetadataDocument", metadata);
     xml.text("CreateDate", created);
     xml.text("ValidUntil", expires);
-    tag::write_some(xml, tags);
-    xml.optional("AssertionEncryptionMode", encryption.map(EncryptionMode::word));
-    if !private_keys.is_empty() {
-        xml.list("PrivateKeyList", private_keys, |xml, key| {
-            xml.text("KeyId", &key.id);
-            xml.text("Timestamp", key.added);
-        });
-    }
+    tag::write_all(xml, tags);
+    write_context(xml, context.as_deref());
+    xml.text("AssertionEncryptionMode", encryption.unwrap_or(EncryptionMode::Allowed).word());
+    xml.list("PrivateKeyList", private_keys, |xml, key| {
+        xml.text("KeyId", &key.id);
+        xml.text("Timestamp", key.added);
+    });
+    xml.list("SAMLKeyHashes", key_hashes(metadata), |xml, (issuer, hashes)| {
+        xml.text("IssuerURL", issuer);
+        xml.texts("KeyHashes", hashes);
+    });
 }
 
 /// The answer to `ListSAMLProviders`.
@@ -108,6 +128,7 @@ pub(crate) fn write_listed(xml: &mut Xml, providers: &[ListedSamlProvider]) {
         xml.text("Arn", &provider.arn);
         xml.text("ValidUntil", provider.expires);
         xml.text("CreateDate", provider.created);
+        write_no_identity_center(xml);
     });
 }
 
@@ -183,6 +204,7 @@ mod tests {
             expires: Timestamp::from_secs(1_800_000_000),
             metadata: "<EntityDescriptor/>".to_owned(),
             tags: vec![Tag { key: "team".parse().unwrap(), value: "a".parse().unwrap() }],
+            context: None,
             encryption: Some(EncryptionMode::Required),
             private_keys: vec![ShownPrivateKey {
                 id: "ASPKABCDEFGHIJKLMNOPQR".to_owned(),

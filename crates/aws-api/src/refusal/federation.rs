@@ -15,6 +15,12 @@ pub(super) fn provider_fault(fault: &ProviderFault) -> ApiError {
         ProviderFault::Metadata { line, cause } => {
             ApiError::invalid_input(format!("Could not parse metadata: {cause} (line {line})"))
         }
+        ProviderFault::Context { cause } => {
+            ApiError::invalid_input(format!("Invalid ContextProvider: {cause}"))
+        }
+        ProviderFault::MappedClaim { .. } | ProviderFault::ContextConflict => {
+            ApiError::invalid_identity_token(format!("Cannot propagate the identity: {fault}"))
+        }
         ProviderFault::AccessTokens { host } => ApiError::malformed_policy_document(format!(
             "Invalid principal in policy: \"Federated\":\"{host}\": {fault}; use an OpenID Connect \
              provider"
@@ -65,6 +71,12 @@ pub(super) fn token_refusal(refusal: &TokenRefusal) -> ApiError {
             now.secs(),
             expired.secs()
         )),
+        TokenRefusal::NoSessionName => ApiError::validation(
+            "RoleSessionName is required unless the token has a role_session_name claim",
+        ),
+        TokenRefusal::SessionNameMismatch => ApiError::validation(
+            "RoleSessionName does not match the token's role_session_name claim",
+        ),
         TokenRefusal::Unreachable => ApiError::idp_communication_error(
             "The identity provider cannot be reached, or does not tell its keys. Try again later.",
         ),
@@ -112,7 +124,7 @@ pub(super) fn assertion_refusal(refusal: AssertionRefusal) -> ApiError {
             "RoleSessionName in AuthnResponse must match [a-zA-Z_0-9+=,.@-]{2,64}"
         }
         AssertionRefusal::SourceIdentity => {
-            "Source Identity must match [a-zA-Z_0-9+=,.@-]{2,64} and not begin with \"aws:\""
+            "Source Identity must match [a-zA-Z_0-9+=,.@-]{2,256} and not begin with \"aws:\""
         }
         AssertionRefusal::NotYet => "Response is not valid yet",
         AssertionRefusal::Expired => {

@@ -8,6 +8,7 @@
 
 use identity::sts::{
     federation::RoleRequest,
+    origin::OriginContext,
     saml_assertion::{AssumeRoleWithSaml, SamlSession},
     web_identity::{AssumeRoleWithWebIdentity, WebIdentitySession},
 };
@@ -24,6 +25,7 @@ use crate::{
         xml::Xml,
     },
     sts::{duration, role, token_bytes_min, write_assumed},
+    unsupported,
 };
 
 pub(crate) const ACTIONS: &[Action] = &[
@@ -38,9 +40,11 @@ pub fn is_unsigned(form: &Form) -> bool {
 }
 
 fn with_web_identity(mut params: Params<'_>) -> Result<Call, ApiError> {
-    let session_name = params.required("RoleSessionName");
+    let session_name = params.optional("RoleSessionName");
     let token = params.required_secret("WebIdentityToken", &WEB_IDENTITY_TOKEN);
+    let supported = unsupported::provider_id(&mut params);
     let wanted = wanted(params)?;
+    supported?;
     Ok(Call::Federated(Federated::WebIdentity(AssumeRoleWithWebIdentity {
         wanted,
         session_name: session_name?,
@@ -80,8 +84,9 @@ fn wanted(mut params: Params<'_>) -> Result<RoleRequest, ApiError> {
 
 /// The answer to `AssumeRoleWithWebIdentity`.
 pub(crate) fn write_web_identity(xml: &mut Xml, session: &WebIdentitySession) {
-    let WebIdentitySession { role, subject, provider, audience } = session;
+    let WebIdentitySession { role, subject, provider, audience, origin } = session;
     write_assumed(xml, role);
+    write_origin(xml, origin);
     xml.text("SubjectFromWebIdentityToken", subject);
     xml.text("Provider", provider);
     xml.text("Audience", audience);
@@ -89,13 +94,31 @@ pub(crate) fn write_web_identity(xml: &mut Xml, session: &WebIdentitySession) {
 
 /// The answer to `AssumeRoleWithSAML`.
 pub(crate) fn write_saml(xml: &mut Xml, session: &SamlSession) {
-    let SamlSession { role, subject, subject_type, issuer, audience, name_qualifier } = session;
+    let SamlSession { role, subject, subject_type, issuer, audience, name_qualifier, origin } =
+        session;
     write_assumed(xml, role);
+    write_origin(xml, origin);
     xml.text("Subject", subject);
     xml.text("SubjectType", subject_type);
     xml.text("Issuer", issuer);
     xml.text("Audience", audience);
     xml.text("NameQualifier", name_qualifier);
+}
+
+fn write_origin(xml: &mut Xml, origin: &OriginContext) {
+    if origin.is_empty() {
+        return;
+    }
+    xml.element("TrustedIdentityPropagationContext", |xml| {
+        xml.element("OriginIdentity", |xml| {
+            for name in ["Subject", "SubjectType", "Issuer", "FederatedProviderArn"] {
+                xml.optional(name, origin.identity(name));
+            }
+        });
+        xml.element("TransactionContext", |xml| {
+            xml.map("IdentityProvider", origin.mapped_claims())
+        });
+    });
 }
 
 #[cfg(test)]
@@ -154,12 +177,14 @@ mod tests {
     fn replies_are_written() {
         let web = WebIdentitySession {
             role: assumed_role(),
+            origin: OriginContext::default(),
             subject: "repo:a/b".to_owned(),
             provider: "arn:aws:iam::123456789012:oidc-provider/idp.example.com".parse().unwrap(),
             audience: "sts.amazonaws.com".to_owned(),
         };
         let saml = SamlSession {
             role: assumed_role(),
+            origin: OriginContext::default(),
             subject: "_cbb8".to_owned(),
             subject_type: "persistent".to_owned(),
             issuer: "https://idp.example.com/saml".to_owned(),

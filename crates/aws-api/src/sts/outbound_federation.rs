@@ -6,20 +6,24 @@
 //!
 //! **Must not know:** what a token says, who signs it.
 
+use std::{collections::BTreeSet, str::FromStr};
+
 use identity::{
     Command, Query,
     sts::outbound_federation::{
         DisableOutboundFederation, EnableOutboundFederation, GetOutboundFederation,
-        GetWebIdentityToken, SigningAlgorithm, WebIdentityToken,
+        GetWebIdentityToken, SigningAlgorithm, SubjectMode, WebIdentityToken,
     },
 };
+use model::Constraint;
 
 use crate::{
     ApiError,
     call::{Action, Call},
     iam::tag,
-    protocol::{form::Params, xml::Xml},
+    protocol::{form::Params, shape::Shape, xml::Xml},
     sts::distinct,
+    unsupported::WORKLOAD_IDENTITY,
 };
 
 /// AWS: `webIdentityTokenAudienceListType`.
@@ -54,6 +58,7 @@ fn token(mut params: Params<'_>) -> Result<Call, ApiError> {
     let algorithm = params.required_text("SigningAlgorithm", 5, 5);
     let duration = params.optional_integer("DurationSeconds", 60, 3600);
     let tags = tag::read(&mut params);
+    let subject = subject_mode(&mut params);
     params.finish()?;
     let algorithm = SigningAlgorithm::of(&algorithm?).ok_or_else(|| {
         ApiError::validation(
@@ -62,12 +67,86 @@ fn token(mut params: Params<'_>) -> Result<Call, ApiError> {
         )
     })?;
     let secs = duration?.map(|secs| u32::try_from(secs).expect("its bounds were checked"));
+    let (audience, subject) = (audience?, subject?);
+    if matches!(&subject, SubjectMode::OriginIdentity { scope } if !scope.is_empty())
+        && audience.len() > 1
+    {
+        return Err(ApiError::validation("Scope needs exactly one Audience."));
+    }
     Ok(Call::Query(Query::GetWebIdentityToken(GetWebIdentityToken {
-        audience: audience?,
+        audience,
+        subject,
         algorithm,
         duration_secs: secs,
         tags: distinct(tags?)?,
     })))
+}
+
+/// Reads `TokenType`, `SubjectMode` and `Scope`.
+fn subject_mode(params: &mut Params<'_>) -> Result<SubjectMode, ApiError> {
+    let token_type = params.optional::<TokenType>("TokenType");
+    let mode = params.optional::<Mode>("SubjectMode");
+    let scope = params.optional_shape("Scope", &SCOPE);
+    let (token_type, mode, scope) = (token_type?, mode?, scope?);
+    if token_type.is_some() && (mode.is_some() || scope.is_some()) {
+        return Err(ApiError::validation("TokenType excludes SubjectMode and Scope."));
+    }
+    WORKLOAD_IDENTITY.refuse(token_type.filter(|kind| matches!(kind, TokenType::JwtSvid)))?;
+    let scope: Vec<_> = scope.iter().flat_map(|text| text.split(' ')).map(str::to_owned).collect();
+    if scope.iter().filter(|value| !value.is_empty()).collect::<BTreeSet<_>>().len() < scope.len() {
+        return Err(ApiError::validation("Scope needs distinct values between single spaces."));
+    }
+    match mode {
+        Some(Mode::Origin) => Ok(SubjectMode::OriginIdentity { scope }),
+        Some(Mode::Aws) | None if scope.is_empty() => Ok(SubjectMode::AwsIdentity),
+        Some(Mode::Aws) | None => {
+            Err(ApiError::validation("Scope needs SubjectMode OriginIdentity."))
+        }
+    }
+}
+
+/// AWS: `webIdentityTokenScopeType`.
+const SCOPE: Shape = Shape {
+    min: 1,
+    max: 256,
+    pattern: r"[\x21\x23-\x2B\x2D-\x5B\x5D-\x7E]+( [\x21\x23-\x2B\x2D-\x5B\x5D-\x7E]+)*",
+    accepts: |c| matches!(c, ' '..='~') && !matches!(c, '"' | ',' | '\\'),
+};
+
+/// AWS: `webIdentityTokenTypeType`.
+enum TokenType {
+    AwsIdentity,
+    JwtSvid,
+}
+
+impl FromStr for TokenType {
+    type Err = Constraint;
+
+    fn from_str(word: &str) -> Result<Self, Constraint> {
+        match word {
+            "AWSIdentity" => Ok(Self::AwsIdentity),
+            "JWT_SVID" => Ok(Self::JwtSvid),
+            _ => Err(Constraint::Enum(&["AWSIdentity", "JWT_SVID"])),
+        }
+    }
+}
+
+/// AWS: `webIdentityTokenSubjectModeType`.
+enum Mode {
+    Aws,
+    Origin,
+}
+
+impl FromStr for Mode {
+    type Err = Constraint;
+
+    fn from_str(word: &str) -> Result<Self, Constraint> {
+        match word {
+            "AWSIdentity" => Ok(Self::Aws),
+            "OriginIdentity" => Ok(Self::Origin),
+            _ => Err(Constraint::Enum(&["AWSIdentity", "OriginIdentity"])),
+        }
+    }
 }
 
 /// The answer to `GetOutboundWebIdentityFederationInfo`, which there is only while it is enabled.

@@ -40,6 +40,7 @@ use crate::{
         },
         xml::Xml,
     },
+    unsupported,
 };
 
 pub(crate) const ACTIONS: &[Action] = &[
@@ -47,7 +48,7 @@ pub(crate) const ACTIONS: &[Action] = &[
         params.finish()?;
         Ok(Call::Query(Query::GetCallerIdentity(GetCallerIdentity)))
     }),
-    Action::new("AssumeRole", assume_role).but("`ProvidedContexts` is refused"),
+    Action::new("AssumeRole", assume_role),
     Action::new("GetSessionToken", session_token)
         .but("the session ends with its access key; without MFA it cannot call IAM"),
     Action::new("GetFederationToken", federation_token).but("the session ends with its access key"),
@@ -93,7 +94,9 @@ fn assume_role(mut params: Params<'_>) -> Result<Call, ApiError> {
     let source_identity = params.optional("SourceIdentity");
     let code = read_code(&mut params);
     let token_bytes_min = token_bytes_min(&mut params);
+    let supported = unsupported::provided_contexts(&mut params);
     params.finish()?;
+    supported?;
     let call = AssumeRole {
         role_arn: role(&role_arn?)?,
         session_name: session_name?,
@@ -137,9 +140,13 @@ impl Code {
     }
 }
 
-/// The ARN that a role is named by.
+/// Parses the ARN of a role. AWS requires a partition, a service and a resource.
 pub(crate) fn role(text: &str) -> Result<Arn, ApiError> {
-    text.parse().map_err(|_| ApiError::validation("Request ARN is invalid"))
+    let is_complete = |arn: &Arn| ![arn.partition(), arn.service(), arn.resource()].contains(&"");
+    text.parse()
+        .ok()
+        .filter(is_complete)
+        .ok_or_else(|| ApiError::validation(format!("{text} is invalid")))
 }
 
 /// Refuses tag keys that are equal without case. The core does so too, in IAM's words; STS has
@@ -204,7 +211,7 @@ pub(crate) fn write_assumed(xml: &mut Xml, assumed: &AssumedRole) {
         xml.text("AssumedRoleId", assumed_role_id);
         xml.text("Arn", arn);
     });
-    xml.optional("PackedPolicySize", packed_policy_size.as_ref());
+    xml.text("PackedPolicySize", packed_policy_size.unwrap_or_default());
     xml.optional("SourceIdentity", source_identity.as_ref());
 }
 
@@ -216,7 +223,7 @@ pub(crate) fn write_federated(xml: &mut Xml, user: &FederatedUser) {
         xml.text("FederatedUserId", federated_user_id);
         xml.text("Arn", arn);
     });
-    xml.optional("PackedPolicySize", packed_policy_size.as_ref());
+    xml.text("PackedPolicySize", packed_policy_size.unwrap_or_default());
 }
 
 /// The answer to `GetSessionToken`, and the beginning of others that give a session.

@@ -73,14 +73,25 @@ pub(crate) fn demand_granted(
 ) -> Result<(), Error> {
     ctx.caller.check_can_act(identity)?;
     ctx.caller.check_may_call(identity, action)?;
-    let Some(layers) = layers(identity, ctx.caller) else { return Ok(()) };
-    let context = context(identity, ctx, resource, extra);
-    let decision = evaluate_granted(&layers, &Request { action, resource, context: &context });
+    let decision = decide_granted(identity, ctx, action, resource, extra);
     if decision.is_allowed() {
         Ok(())
     } else {
         Err(denied(identity, ctx, &decision, (action, resource), extra))
     }
+}
+
+/// Returns the decision behind [`demand_granted`].
+pub(crate) fn decide_granted(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    action: &str,
+    resource: &str,
+    extra: &Extra,
+) -> Decision {
+    let Some(layers) = layers(identity, ctx.caller) else { return allowed() };
+    let context = context(identity, ctx, resource, extra);
+    evaluate_granted(&layers, &Request { action, resource, context: &context })
 }
 
 /// The refusal of a decision in AWS's words.

@@ -11,7 +11,8 @@ use std::sync::Arc;
 
 use model::{AccountId, Arn, Credential, SessionName, Timestamp, UniqueId, UniqueIdKind, fold};
 use policy::{
-    Context, ContextValue, Decision, Explanation, Layer, Layers, Request, Verdict, evaluate,
+    Context, ContextValue, Decision, Explanation, Layer, Layers, Request, SourceLabel, Verdict,
+    evaluate,
 };
 
 use crate::{
@@ -24,6 +25,7 @@ use crate::{
     },
     sts::{
         federation::possible_keys,
+        origin,
         second_factor::{self, Presence},
         web_identity::built_in,
     },
@@ -135,6 +137,8 @@ pub(crate) fn explain_own(layers: &Layers, request: &Request<'_>) -> Explanation
         let Explanation { contested_policies, contested_keys, .. } = policy::explain(&own, request);
         explained = Explanation { contested_policies, contested_keys, ..explained };
     }
+    // The alternatives of a session policy are scope-down policies, not the sides of a conflict.
+    explained.contested_policies.retain(|label| *label != SourceLabel::Session);
     if let Verdict::ExplicitDeny { layer: Layer::GuardRail }
     | Verdict::ImplicitDeny { layer: Layer::GuardRail } = explained.decision.verdict
     {
@@ -167,8 +171,9 @@ pub(crate) fn partial_context(
     if let Principal::Role(_) = caller.principal
         && needed.groups.providers
     {
-        // The session may come from a built-in provider. Keys in `given` override these.
-        built_in::KEY_PREFIXES.iter().for_each(|prefix| context.insert_unknown_under(prefix));
+        // The session may come from an identity provider. Keys in `given` override these.
+        let prefixes = built_in::KEY_PREFIXES.iter().chain(&origin::KEY_PREFIXES);
+        prefixes.for_each(|prefix| context.insert_unknown_under(prefix));
     }
     if needed.groups.time {
         insert_time(&mut context, now);

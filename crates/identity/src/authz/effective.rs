@@ -21,7 +21,7 @@ use crate::{
         field::{ATTACHMENT, DEFAULT_VERSION, INLINE_POLICY, MEMBERSHIP, POLICY_VERSION},
         index::deny_all,
     },
-    sts::delegation::session::limit,
+    sts::{delegation::session::limit, scoped},
 };
 
 /// What an attachment leads to.
@@ -316,13 +316,18 @@ fn own_sources(
     }
 }
 
-/// The policies that were given when the session was made; `None` if there were none, which
-/// leaves a federated user without permissions.
+/// Returns the session policies, narrowed by any scope-down policies.
 pub(crate) fn session_layer(
     identity: &Identity,
     caller: &Caller,
     session: &Session,
 ) -> Option<Vec<Source>> {
+    scoped::narrow(given_policies(identity, caller, session), &session.scope_policies)
+}
+
+/// The policies that were given when the session was made; `None` if there were none, which
+/// leaves a federated user without permissions.
+fn given_policies(identity: &Identity, caller: &Caller, session: &Session) -> Option<Vec<Source>> {
     let Session { policies, policy_ids, delegation, .. } = session;
     if let Some(delegation) = delegation {
         return Some(vec![limit(identity, delegation)]);

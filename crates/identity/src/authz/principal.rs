@@ -8,7 +8,9 @@
 
 use std::{collections::BTreeMap, iter, net::IpAddr, sync::Arc};
 
-use model::{AccountAlias, AccountId, Arn, Author, Credential, Entropy, Timestamp, UniqueId, fold};
+use model::{
+    AccountAlias, AccountId, Arn, Author, Credential, Entropy, Secret, Timestamp, UniqueId, fold,
+};
 use policy::{Context, Document};
 use wire::v1;
 
@@ -25,6 +27,7 @@ use crate::{
     sts::{
         delegation::session::{Delegation, is_for_delegates, stands},
         federation::insert_federation,
+        origin::OriginContext,
         root_session::RootTask,
         second_factor::{self, Presence, SecondFactor, presence},
         session_tags::SessionTags,
@@ -52,6 +55,12 @@ pub struct Session {
     /// Managed policies that limit the session as well, by unique id: one made later under the
     /// same name is another.
     pub policy_ids: Vec<UniqueId>,
+    /// The policies of `GetScopedCredentials`. Each one must allow.
+    pub scope_policies: Vec<Arc<Document>>,
+    /// The condition keys of trusted identity propagation.
+    pub origin: OriginContext,
+    /// The token's encoded claims, which `GetScopedCredentials` copies.
+    pub claims: Secret<Vec<u8>>,
     /// The access key that a session of `GetSessionToken` or `GetFederationToken` was made with,
     /// and ends with.
     pub parent_key: Option<UniqueId>,
@@ -266,8 +275,8 @@ impl Caller {
 
     /// Refuses what a session of `GetSessionToken` or `GetFederationToken` cannot do, whatever
     /// policies say. AWS: "Permissions for GetSessionToken": nothing of IAM unless it was made with
-    /// MFA, and of STS only `AssumeRole` and `GetCallerIdentity`. "Permissions for
-    /// GetFederationToken": not `AssumeRole` either. A delegate delegates nothing further.
+    /// MFA, and of STS only `AssumeRole`, `GetCallerIdentity` and `GetScopedCredentials`.
+    /// "Permissions for GetFederationToken": not `AssumeRole` either. A delegate cannot delegate.
     pub(crate) fn check_may_call(&self, identity: &Identity, action: &str) -> Result<(), Error> {
         if let Some(console) = self.console() {
             return console.check_may_call(action);
@@ -318,7 +327,9 @@ pub(crate) fn is_for_proven(action: &str) -> bool {
 pub(crate) fn is_for_temporary(action: &str) -> bool {
     match fold(action).split_once(':') {
         Some(("iam", _)) | None => false,
-        Some(("sts", name)) => matches!(name, "assumerole" | "getcalleridentity"),
+        Some(("sts", name)) => {
+            matches!(name, "assumerole" | "getcalleridentity" | "getscopedcredentials")
+        }
         Some(_) => true,
     }
 }
@@ -397,6 +408,7 @@ pub(crate) fn insert_principal(
         let Session { issued, tags, source_identity, second_factor, federation, task, .. } =
             session;
         context.insert(ISSUED, issued.to_string());
+        session.origin.insert(context, now);
         let factor = presence(identity, second_factor.as_ref());
         second_factor::insert(context, factor, now);
         if !source_identity.is_empty() {

@@ -17,7 +17,7 @@ use crate::{
         question::VIA_SERVICE,
     },
     state::changes::{Bucket, of_name},
-    sts::web_identity::SUBJECT_KEYS,
+    sts::{origin, web_identity::SUBJECT_KEYS},
 };
 
 /// An estimate of the heap memory of one condition key, and of one policy's label.
@@ -163,6 +163,7 @@ impl Sources {
 fn is_of_provider(key: &str) -> bool {
     key.strip_prefix("aws:").is_none_or(|name| SUBJECT_KEYS.iter().any(|end| name.ends_with(end)))
         || key.eq_ignore_ascii_case(FEDERATED_PROVIDER)
+        || origin::KEY_PREFIXES.iter().any(|prefix| key.starts_with(prefix))
 }
 
 /// The groups of condition keys that policies mention. A check skips the other groups.

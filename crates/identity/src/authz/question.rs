@@ -27,7 +27,7 @@ use crate::{
     },
     iam::boundary,
     organizations::organization,
-    sts::{federation::possible_keys, web_identity::built_in::KEY_PREFIXES},
+    sts::{federation::possible_keys, origin, web_identity::built_in::KEY_PREFIXES},
 };
 
 /// The condition keys that only the credential can set, in lower case.
@@ -195,7 +195,10 @@ impl<'a> Question<'a> {
         let mut context = own.unwrap_or_default();
         for (key, values) in self.context {
             let key = fold(key);
-            let is_claim = KEY_PREFIXES.iter().any(|prefix| key.starts_with(prefix));
+            let is_claim = KEY_PREFIXES
+                .iter()
+                .chain(&origin::KEY_PREFIXES)
+                .any(|prefix| key.starts_with(prefix));
             if !is_claim && !is_derived(&key) && !CREDENTIAL_KEYS.contains(&key.as_str()) {
                 context.insert_many(&key, values);
             }
@@ -270,7 +273,11 @@ impl<'a> Question<'a> {
         let is_temporary = matches!(caller.principal, Principal::Role(_))
             || caller.session.is_some()
             || has_issue_time(context);
-        let session = if is_temporary { CallerSession::Temporary } else { CallerSession::None };
+        let session = match &caller.session {
+            Some(session) if !session.scope_policies.is_empty() => CallerSession::Scoped,
+            _ if is_temporary => CallerSession::Temporary,
+            _ => CallerSession::None,
+        };
         let source = |document: &Arc<Document>| Source {
             label: SourceLabel::Resource,
             certain: true,

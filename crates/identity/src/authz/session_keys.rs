@@ -15,12 +15,14 @@ impl Caller {
         identity: &Identity,
         now: Timestamp,
     ) -> Option<Vec<(String, Vec<String>)>> {
-        let Some(Session { policies, policy_ids, tags, delegation, task, .. }) = &self.session
+        let Some(Session { policies, policy_ids, scope_policies, tags, delegation, task, .. }) =
+            &self.session
         else {
             return Some(Vec::new());
         };
         let is_plain = policies.is_empty()
             && policy_ids.is_empty()
+            && scope_policies.is_empty()
             && tags.tags.is_empty()
             && delegation.is_none()
             && task.is_none()

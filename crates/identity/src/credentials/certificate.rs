@@ -5,7 +5,7 @@
 //! **Must not know:** whose a certificate is, who trusts it.
 
 use model::{Timestamp, pem};
-use sha2::{Digest, Sha256};
+use sha2::{Digest, Sha256, Sha384};
 use x509_cert::der::{Decode, DecodePem, Encode};
 
 /// A certificate.
@@ -40,6 +40,12 @@ impl Certificate {
     /// The bits of its public key.
     pub(crate) fn public_bits(&self) -> &[u8] {
         self.0.tbs_certificate.subject_public_key_info.subject_public_key.raw_bytes()
+    }
+
+    /// Returns the SHA-384 of its DER-encoded public key, in hexadecimal.
+    pub(crate) fn key_hash(&self) -> Option<String> {
+        let key = self.0.tbs_certificate.subject_public_key_info.to_der().ok()?;
+        Some(Sha384::digest(key).iter().map(|byte| format!("{byte:02x}")).collect())
     }
 
     /// The SHA-256 of the certificate.

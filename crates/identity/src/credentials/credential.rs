@@ -31,6 +31,7 @@ use crate::{
     },
     sts::{
         delegation::session::{Delegation, PARENT},
+        origin::OriginContext,
         root_session::RootTask,
         second_factor::SecondFactor,
         session_tags::{SessionTags, TRANSITIVE},
@@ -276,11 +277,20 @@ pub(crate) fn seal_claims(
     mut claims: v1::SessionClaims,
     token_bytes_min: usize,
 ) -> Option<String> {
+    if has_level_2_limits(&claims) {
+        claims.policy_arns.resize(claims.policy_ids.len() + 1, String::new());
+    }
     let bytes_min = token_bytes_min.div_ceil(4) * 3;
     claims.padding = vec![0; bytes_min.saturating_sub(claims.encoded_len() + SEALED_BYTES)];
     let aad = token_aad(&claims.access_key_id);
     let sealed = keys.seal_token(&aad, &claims.encode_to_vec(), entropy, "session-token-nonce")?;
     Some(STANDARD.encode(sealed.encode_to_vec()))
+}
+
+/// Returns true if the claims have limits that a node of feature level 1 would ignore. Such claims
+/// carry one surplus policy ARN, for which that node rejects the token.
+fn has_level_2_limits(claims: &v1::SessionClaims) -> bool {
+    !claims.scope_policies.is_empty() || !claims.origin.is_empty()
 }
 
 /// Opens a session token: what it claims, if it belongs to the access key and has not expired.
@@ -425,7 +435,7 @@ pub(crate) fn read_claims(claims: &v1::SessionClaims) -> Option<Caller> {
     let policy_ids: Vec<UniqueId> =
         claims.policy_ids.iter().map(|id| id.parse().ok()).collect::<Option<_>>()?;
     // A token of an older node names its policies by ARN only: whose they are is not known.
-    if policy_ids.len() != claims.policy_arns.len() {
+    if policy_ids.len() + usize::from(has_level_2_limits(claims)) != claims.policy_arns.len() {
         return None;
     }
     let Origin { parent_key, federation, delegation, task } = Origin::of(claims, principal)?;
@@ -440,6 +450,9 @@ pub(crate) fn read_claims(claims: &v1::SessionClaims) -> Option<Caller> {
             None => claims.policies.iter().map(parse).collect(),
         },
         policy_ids,
+        scope_policies: claims.scope_policies.iter().map(parse).collect(),
+        origin: OriginContext::from_claim(&claims.origin),
+        claims: Secret::new(claims.encode_to_vec()),
         parent_key,
         tags: SessionTags {
             tags: claims.tags.iter().map(tag).collect::<Option<_>>()?,

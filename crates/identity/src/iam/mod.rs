@@ -4,6 +4,7 @@ pub mod account;
 pub mod account_property;
 pub mod attachment;
 pub mod boundary;
+pub mod context_provider;
 pub mod group;
 pub mod inline;
 pub mod instance_profile;

@@ -12,12 +12,14 @@
 use std::{fmt, str::FromStr};
 
 use model::{Arn, Constraint, OidcProviderName, Timestamp, UniqueId, UniqueIdKind};
+use policy::ContextValue;
 use wire::v1;
 
 use crate::{
     Ctx, EntityType, Error, Identity, Outcome, Quota, Reply,
     authz::authorize::{demand, request_tags},
     iam::{
+        context_provider::{ContextChange, ContextProvider},
         provider::ProviderArn,
         tag::{self, Tag},
     },
@@ -98,6 +100,8 @@ pub struct OidcProvider {
     pub thumbprints: Vec<Thumbprint>,
     /// Its tags.
     pub tags: Vec<Tag>,
+    /// Its settings for trusted identity propagation.
+    pub context: Option<Box<ContextProvider>>,
 }
 
 /// AWS: `CreateOpenIDConnectProvider`.
@@ -111,6 +115,17 @@ pub struct CreateOidcProvider {
     pub thumbprints: Vec<Thumbprint>,
     /// Its tags.
     pub tags: Vec<Tag>,
+    /// Its settings for trusted identity propagation.
+    pub context: ContextChange,
+}
+
+/// AWS: `UpdateOpenIDConnectProvider`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct UpdateOidcProvider {
+    /// The provider.
+    pub arn: OidcProviderArn,
+    /// Its settings for trusted identity propagation.
+    pub context: ContextChange,
 }
 
 /// AWS: `GetOpenIDConnectProvider`, `DeleteOpenIDConnectProvider`.
@@ -154,6 +169,7 @@ fn show(identity: &Identity, entity: Entity) -> OidcProvider {
         client_ids: may_be_clients(identity, entity).collect(),
         thumbprints: thumbprints.iter().filter_map(|text| text.parse().ok()).collect(),
         tags: tag::of(identity, entity),
+        context: ContextProvider::shown(identity, entity),
     }
 }
 
@@ -180,11 +196,12 @@ fn put_thumbprints(
 pub(crate) fn create(
     identity: &Identity,
     ctx: &Ctx<'_>,
-    CreateOidcProvider { name, client_ids, thumbprints, tags }: &CreateOidcProvider,
+    CreateOidcProvider { name, client_ids, thumbprints, tags, context }: &CreateOidcProvider,
 ) -> Result<Outcome, Error> {
     let account = ctx.caller.account;
     let arn = arn(account, KIND, "/", name.as_str());
-    let extra = request_tags(tags);
+    let (mut extra, issuers) = (request_tags(tags), vec![name.to_string()]);
+    extra.extend(context.condition_keys(issuers.clone(), ContextValue::Known(issuers)));
     demand(identity, ctx, "iam:CreateOpenIDConnectProvider", arn.as_str(), &extra)?;
     if !tags.is_empty() {
         demand(identity, ctx, "iam:TagOpenIDConnectProvider", arn.as_str(), &extra)?;
@@ -213,6 +230,7 @@ pub(crate) fn create(
         client_ids,
         thumbprints: thumbprints.clone(),
         tags: tags.clone(),
+        context: context.write(&mut writes, id)?,
     };
     Ok(Outcome::written(writes, Reply::CreateOpenIDConnectProvider(provider)))
 }
@@ -245,6 +263,22 @@ pub(crate) fn delete(
     let provider = arn.may_find(identity, ctx.caller.account)?;
     let mut writes = Writes::new(ctx.caller.account);
     writes.remove_entity(identity, provider.id);
+    Ok(Outcome::written(writes, Reply::Done))
+}
+
+pub(crate) fn update(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    UpdateOidcProvider { arn, context }: &UpdateOidcProvider,
+) -> Result<Outcome, Error> {
+    let found = arn.may_find(identity, ctx.caller.account).into_iter();
+    let issuers = found.map(|provider| identity.face(provider).name).collect();
+    let extra = context.condition_keys(Vec::new(), ContextValue::Known(issuers));
+    arn.demand(identity, ctx, "iam:UpdateOpenIDConnectProvider", extra)?;
+    let provider = arn.must_find(identity, ctx.caller.account)?;
+    let mut writes = Writes::new(ctx.caller.account);
+    context.write(&mut writes, provider.id)?;
+    writes.reassert_head(identity, provider.id);
     Ok(Outcome::written(writes, Reply::Done))
 }
 

@@ -27,6 +27,23 @@ pub enum ProviderFault {
         /// The rule that the document breaks.
         cause: &'static str,
     },
+    /// AWS: `InvalidInput`.
+    #[error("invalid context provider: {cause}")]
+    Context {
+        /// The rule that the settings break.
+        cause: &'static str,
+    },
+    /// AWS: `InvalidIdentityToken`. The context provider cannot map a claim or attribute.
+    #[error("the mapped claim `{claim}` {cause}")]
+    MappedClaim {
+        /// Its name in the settings.
+        claim: String,
+        /// The rule that its value breaks.
+        cause: &'static str,
+    },
+    /// AWS: `InvalidIdentityToken`.
+    #[error("the provider's context provider is in conflict")]
+    ContextConflict,
     /// A trust policy allows a provider that issues opaque access tokens.
     #[error("Writ cannot verify the OAuth 2.0 access tokens of `{host}`")]
     AccessTokens {

@@ -13,6 +13,7 @@ use std::str::FromStr;
 use model::{
     AccountId, Arn, Constraint, SamlProviderName, Secret, Timestamp, UniqueId, UniqueIdKind,
 };
+use policy::ContextValue;
 use wire::v1;
 
 use crate::{
@@ -20,6 +21,7 @@ use crate::{
     authz::authorize::{demand, request_tags},
     credentials::{private_key, user_credential::fresh_id},
     iam::{
+        context_provider::{ContextChange, ContextProvider},
         provider::ProviderArn,
         saml_metadata,
         tag::{self, Tag},
@@ -119,6 +121,8 @@ pub struct SamlProvider {
     pub encryption: Option<EncryptionMode>,
     /// Its private keys, the oldest first.
     pub private_keys: Vec<ShownPrivateKey>,
+    /// Its settings for trusted identity propagation.
+    pub context: Option<Box<ContextProvider>>,
 }
 
 /// AWS: `CreateSAMLProvider`.
@@ -134,6 +138,8 @@ pub struct CreateSamlProvider {
     pub encryption: Option<EncryptionMode>,
     /// A private key that decrypts them, in PEM.
     pub private_key: Option<Secret<String>>,
+    /// Its settings for trusted identity propagation.
+    pub context: ContextChange,
 }
 
 /// AWS: `UpdateSAMLProvider`. What is `None` stays.
@@ -149,12 +155,21 @@ pub struct UpdateSamlProvider {
     pub add_key: Option<Secret<String>>,
     /// The id of a private key that goes, before another comes.
     pub remove_key: Option<String>,
+    /// Its settings for trusted identity propagation.
+    pub context: ContextChange,
 }
 
 impl UpdateSamlProvider {
     /// One that changes nothing.
     pub fn new(arn: SamlProviderArn) -> Self {
-        Self { arn, metadata: None, encryption: None, add_key: None, remove_key: None }
+        Self {
+            arn,
+            metadata: None,
+            encryption: None,
+            add_key: None,
+            remove_key: None,
+            context: ContextChange::Keep,
+        }
     }
 }
 
@@ -188,6 +203,18 @@ pub fn uuid(provider: UniqueId) -> String {
     "SAMLSP".chars().chain(random.take(16)).collect()
 }
 
+/// AWS: `SAMLKeyHashes`. Returns the entity id in valid metadata, and its signing keys' hashes.
+pub fn key_hashes(metadata: &str) -> Option<(String, Vec<String>)> {
+    Quota::SamlMetadataSize.allow(metadata.len()).ok()?;
+    let metadata = saml_metadata::parse(metadata).ok()?;
+    Some((metadata.entity_id, metadata.signing.iter().filter_map(|one| one.key_hash()).collect()))
+}
+
+/// Condition keys identify a SAML issuer by the hashes of its signing keys.
+fn issuers(metadata: &str) -> Vec<String> {
+    key_hashes(metadata).unwrap_or_default().1
+}
+
 fn show(identity: &Identity, entity: Entity) -> SamlProvider {
     let face = identity.face(entity);
     let metadata = identity.read(&SAML_METADATA, entity);
@@ -201,6 +228,7 @@ fn show(identity: &Identity, entity: Entity) -> SamlProvider {
         tags: tag::of(identity, entity),
         encryption: encryption(identity, entity),
         private_keys: keys_by_age(identity, entity).into_iter().map(|(key, _)| key).collect(),
+        context: ContextProvider::shown(identity, entity),
     }
 }
 
@@ -276,11 +304,12 @@ fn put_metadata(writes: &mut Writes, id: UniqueId, text: &str) -> Result<Timesta
 pub(crate) fn create(
     identity: &Identity,
     ctx: &Ctx<'_>,
-    CreateSamlProvider { name, metadata, tags, encryption, private_key }: &CreateSamlProvider,
+    CreateSamlProvider { name, metadata, tags, encryption, private_key, context }: &CreateSamlProvider,
 ) -> Result<Outcome, Error> {
     let account = ctx.caller.account;
     let arn = arn(account, KIND, "/", name.as_str());
-    let extra = request_tags(tags);
+    let (mut extra, issuers) = (request_tags(tags), issuers(metadata));
+    extra.extend(context.condition_keys(issuers.clone(), ContextValue::Known(issuers)));
     demand(identity, ctx, "iam:CreateSAMLProvider", arn.as_str(), &extra)?;
     if !tags.is_empty() {
         demand(identity, ctx, "iam:TagSAMLProvider", arn.as_str(), &extra)?;
@@ -306,6 +335,7 @@ pub(crate) fn create(
         tags: tags.clone(),
         encryption: *encryption,
         private_keys: key.into_iter().collect(),
+        context: context.write(&mut writes, id)?,
     };
     Ok(Outcome::written(writes, Reply::CreateSAMLProvider(provider)))
 }
@@ -337,9 +367,17 @@ pub(crate) fn list(
 pub(crate) fn update(
     identity: &Identity,
     ctx: &Ctx<'_>,
-    UpdateSamlProvider { arn, metadata, encryption, add_key, remove_key }: &UpdateSamlProvider,
+    UpdateSamlProvider { arn, metadata, encryption, add_key, remove_key, context }: &UpdateSamlProvider,
 ) -> Result<Outcome, Error> {
-    arn.demand(identity, ctx, "iam:UpdateSAMLProvider", Vec::new())?;
+    let found = arn.may_find(identity, ctx.caller.account);
+    let stored = match found.map(|provider| identity.read(&SAML_METADATA, provider)) {
+        Ok(Read::Known(stored)) => ContextValue::Known(issuers(&stored.text)),
+        Ok(Read::Contested(_)) => ContextValue::Unknown,
+        Ok(Read::Absent) | Err(_) => ContextValue::Known(Vec::new()),
+    };
+    let extra =
+        context.condition_keys(metadata.as_deref().map(issuers).unwrap_or_default(), stored);
+    arn.demand(identity, ctx, "iam:UpdateSAMLProvider", extra)?;
     let provider = arn.must_find(identity, ctx.caller.account)?;
     let mut writes = Writes::new(ctx.caller.account);
     if let Some(metadata) = metadata {
@@ -348,6 +386,7 @@ pub(crate) fn update(
     if let Some(mode) = encryption {
         put_encryption(&mut writes, provider.id, *mode);
     }
+    context.write(&mut writes, provider.id)?;
     let mut keys = identity.read_all(&SAML_PRIVATE_KEY, provider).len();
     if let Some(id) = remove_key {
         let (noun, name) = (EntityType::SamlPrivateKey, id.clone());
@@ -357,7 +396,8 @@ pub(crate) fn update(
         }
         writes.remove_of(&SAML_PRIVATE_KEY, provider.id, id);
         keys -= 1;
-        if metadata.is_some() || encryption.is_some() || add_key.is_some() {
+        let changes_context = *context != ContextChange::Keep;
+        if metadata.is_some() || encryption.is_some() || add_key.is_some() || changes_context {
             // Had somebody else removed the key before, nothing of this would be done.
             if key.may_be_absent() {
                 return Err(Error::ConcurrentModification { noun, name });

@@ -39,6 +39,7 @@
 //! | 62 | metadata | SAML provider | | vouches for nobody |
 //! | 63 | mode of encryption | SAML provider | | assertions must be encrypted |
 //! | 64 | private key | SAML provider | the key's id | decrypts nothing |
+//! | 200 | context provider | OIDC or SAML provider | | the provider gives no sessions |
 //! | 70 | deletion of a role | root user | its id | each is one that was asked for |
 //! | 71 | uses of a service | user, role, root user | its namespace | the last of each action |
 //! | 72 | an account's use of a service | root user | its namespace | the last |
@@ -97,6 +98,7 @@ const SINCE: &[(u16, u32)] = &[
     (AWS_POLICY_DETAILS.tag(), 2),
     (SIGN_OUT.tag(), 2),
     (SIGN_IN_FAILURES.tag(), 2),
+    (CONTEXT_PROVIDER.tag(), 2),
     (USED_PROOF.tag(), 2),
     (LAST_SIGN_IN.tag(), 2),
 ];
@@ -192,6 +194,7 @@ pub(crate) const SAML_METADATA: Field<v1::SamlMetadata> = Field::new(62);
 pub(crate) const SAML_EXPIRY: Field<v1::SamlExpiry> = Field::new(62);
 pub(crate) const SAML_ENCRYPTION: Field<v1::Text> = Field::new(63);
 pub(crate) const SAML_PRIVATE_KEY: Field<v1::SamlPrivateKey> = Field::new(64);
+pub(crate) const CONTEXT_PROVIDER: Field<v1::ContextProvider> = Field::new(200);
 /// Of an SSH public key, a signing certificate or a service-specific credential.
 pub(crate) const CREDENTIAL_STATUS: Field<v1::Text> = Field::new(43);
 pub(crate) const MFA_SEED: Field<v1::MfaSeed> = Field::new(50);
@@ -287,6 +290,7 @@ mod tests {
             SAML_PRIVATE_KEY.tag(),
         ];
         assert!(providers.into_iter().eq(60..=64));
+        assert_eq!(CONTEXT_PROVIDER.tag(), 200);
         let devices = [MFA_SEED.tag(), MFA_OWNER.tag(), MFA_COUNTER.tag(), KEY_USE.tag()];
         assert!(devices.into_iter().eq(50..=53));
         assert_eq!([ROLE_DELETION.tag(), SERVICE_ACCESS.tag(), ACCOUNT_ACCESS.tag()], [70, 71, 72]);

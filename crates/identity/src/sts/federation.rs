@@ -6,7 +6,7 @@
 //!
 //! **Must not know:** tokens, assertions.
 
-use model::{AccountId, Arn, Entropy, SessionName, Timestamp, UniqueIdKind};
+use model::{AccountId, Arn, Entropy, SessionName, SourceIdentity, Timestamp, UniqueIdKind};
 use policy::{Context, ContextValue, Request, Verdict, evaluate_federated};
 use wire::v1;
 
@@ -19,7 +19,11 @@ use crate::{
     iam::{policy::PolicyArn, role::max_session_duration},
     state::{entity::Entity, field::TRUST_POLICY},
     sts::{
-        AssumedRole, Duration, RoleSession, saml_assertion, session_tags::SessionTags, web_identity,
+        AssumedRole, Duration, RoleSession,
+        origin::{OriginContext, SET_CONTEXT},
+        saml_assertion,
+        session_tags::SessionTags,
+        web_identity,
     },
 };
 
@@ -80,7 +84,9 @@ pub(crate) struct Vouched<'a> {
     /// Session tags.
     pub(crate) tags: &'a SessionTags,
     /// Who is behind the session.
-    pub(crate) source_identity: Option<&'a SessionName>,
+    pub(crate) source_identity: Option<&'a SourceIdentity>,
+    /// The condition keys of trusted identity propagation.
+    pub(crate) origin: &'a OriginContext,
     /// How long the session may last at most, in seconds, whatever is asked for.
     pub(crate) secs_max: Option<u32>,
 }
@@ -130,6 +136,7 @@ pub(crate) fn assume(
         |Entity { account, id }| v1::Assumer { account: account.number(), id: id.to_string() };
     let vouched = v1::SessionClaims {
         parent_key: FEDERATED_PROVIDER.to_owned(),
+        origin: vouched.origin.to_claim(),
         federated_keys: keys.into_iter().map(to_message).collect(),
         assumers: entity.into_iter().map(assumer).collect(),
         ..v1::SessionClaims::default()
@@ -175,6 +182,13 @@ fn permit(
             return Err(refused(action));
         }
     }
+    // AWS allows this action implicitly, so the trust policy can only deny it.
+    let denies =
+        |name| matches!(decide(name, SET_CONTEXT, &context).verdict, Verdict::ExplicitDeny { .. });
+    if !vouched.origin.is_empty() && vouched.alias.into_iter().chain([vouched.provider]).any(denies)
+    {
+        return Err(refused(SET_CONTEXT));
+    }
     if let Some(&key) = vouched.tenant_keys.first() {
         // Each concurrent version of the policy must pass on its own.
         let is_open = |context: &Context| {
@@ -216,6 +230,12 @@ fn context(
     }
     insert_federation(&mut context, vouched.provider, &vouched.keys);
     insert_keys(&mut context, &vouched.more_keys);
+    if !vouched.origin.is_empty() {
+        vouched.origin.insert(&mut context, unsigned.now);
+        let protocol = if vouched.action.ends_with("SAML") { "SAML" } else { "OIDC" };
+        let provider = format!("arn:aws:iam::aws:contextProvider/{protocol}Provider");
+        context.insert("sts:RequestContextProviders", provider);
+    }
     context
 }
 

@@ -91,6 +91,9 @@ pub enum OutboundRefusal {
     /// AWS: `SessionDurationEscalationException`.
     #[error("the token would outlive the session")]
     OutlivesSession,
+    /// AWS: `ValidationError`.
+    #[error("the session has no origin identity")]
+    NoOrigin,
     /// AWS: `JWTPayloadSizeExceededException`.
     #[error("the token's payload is over {PAYLOAD_BYTES_MAX} bytes")]
     PayloadSize,
@@ -163,6 +166,21 @@ pub struct GetWebIdentityToken {
     pub duration_secs: Option<u32>,
     /// What it shall say besides.
     pub tags: Vec<Tag>,
+    /// The identity in its `sub` claim.
+    pub subject: SubjectMode,
+}
+
+/// AWS: `SubjectMode`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum SubjectMode {
+    /// The calling principal.
+    #[default]
+    AwsIdentity,
+    /// The federated user behind the session.
+    OriginIdentity {
+        /// The values of the `scope` claim.
+        scope: Vec<String>,
+    },
 }
 
 /// A token that says who a principal is.
@@ -322,14 +340,21 @@ pub(crate) fn get(
 
 /// The call's own condition keys. AWS: "Available keys for AWS STS".
 fn told(
-    GetWebIdentityToken { audience, algorithm, tags, .. }: &GetWebIdentityToken,
+    GetWebIdentityToken { audience, algorithm, tags, subject, .. }: &GetWebIdentityToken,
     secs: u32,
 ) -> Vec<(String, ContextValue)> {
     let mut extra = request_tags(tags);
+    let (mode, scope) = match subject {
+        SubjectMode::AwsIdentity => ("AWSIdentity", Vec::new()),
+        SubjectMode::OriginIdentity { scope } => ("OriginIdentity", scope.clone()),
+    };
     for (key, values) in [
         ("sts:IdentityTokenAudience", audience.iter().map(|one| one.0.clone()).collect()),
         ("sts:SigningAlgorithm", vec![algorithm.word().to_owned()]),
         ("sts:DurationSeconds", vec![secs.to_string()]),
+        ("sts:SubjectMode", vec![mode.to_owned()]),
+        ("sts:IdentityTokenScope", scope),
+        ("sts:TokenType", vec!["AWSIdentity".to_owned()]),
     ] {
         extra.push((key.to_owned(), ContextValue::Known(values)));
     }
@@ -349,13 +374,20 @@ pub(crate) fn token(
     if !query.tags.is_empty() {
         demand(identity, ctx, "sts:TagGetWebIdentityToken", resource.as_str(), &extra)?;
     }
+    if matches!(&query.subject, SubjectMode::OriginIdentity { scope } if !scope.is_empty()) {
+        demand(identity, ctx, "sts:SetWebIdentityTokenScope", resource.as_str(), &extra)?;
+    }
     tag::check(&query.tags)?;
     let issuer = enabled(identity, account).ok_or(OutboundRefusal::NoTokens)?;
     let expires = ctx.now.plus_ms(u64::from(secs) * 1000);
     if ctx.caller.session.as_ref().is_some_and(|session| session.expires < expires) {
         return Err(OutboundRefusal::OutlivesSession.into());
     }
-    let payload = claims(identity, ctx, query, (issuer, expires))?.to_string();
+    let mut payload = claims(identity, ctx, query, (issuer, expires))?;
+    if let SubjectMode::OriginIdentity { scope } = &query.subject {
+        name_origin(&mut payload, ctx, scope)?;
+    }
+    let payload = payload.to_string();
     if payload.len() > PAYLOAD_BYTES_MAX {
         return Err(OutboundRefusal::PayloadSize.into());
     }
@@ -433,6 +465,40 @@ fn claims(
         "jti": ctx.entropy.text("web-identity-token-id", b"0123456789abcdef", 32),
         NAMESPACE: own,
     }))
+}
+
+/// Makes the session's origin the subject of a token.
+fn name_origin(claims: &mut Value, ctx: &Ctx<'_>, scope: &[String]) -> Result<(), Error> {
+    let origin = ctx.caller.origin().ok_or(OutboundRefusal::NoOrigin)?;
+    let subject = origin.identity("Subject").ok_or(OutboundRefusal::NoOrigin)?;
+    // An identity provider must not be able to impersonate a principal.
+    if model::fold(subject).starts_with("arn:") {
+        let message = "The subject of an origin identity must not start with arn:".to_owned();
+        return Err(Error::AccessDenied { message: message.into() });
+    }
+    claims["sub"] = json!(subject);
+    let mut identity = BTreeMap::new();
+    for (claim, key) in [
+        ("subject", "Subject"),
+        ("subject_type", "SubjectType"),
+        ("issuer", "Issuer"),
+        ("federated_provider_arn", "FederatedProviderArn"),
+        ("identity_provider_account", "IdentityProviderAccount"),
+        ("identity_provider_org_id", "IdentityProviderOrgID"),
+    ] {
+        identity.extend(origin.identity(key).map(|value| (claim, value)));
+    }
+    let mapped: BTreeMap<_, _> = origin.mapped_claims().collect();
+    let own = &mut claims[NAMESPACE];
+    own["subject_mode"] = json!("OriginIdentity");
+    own["origin_identity"] = json!(identity);
+    if !mapped.is_empty() {
+        own["transaction_context"] = json!({ "identity_provider": mapped });
+    }
+    if !scope.is_empty() {
+        claims["scope"] = json!(scope.join(" "));
+    }
+    Ok(())
 }
 
 /// The principal's ARN: of a session its role's.

@@ -26,6 +26,7 @@ use crate::{
     sts::{
         AssumedRole,
         federation::{self, Keys, RoleRequest, Unsigned, Vouched, account_of},
+        origin::OriginContext,
     },
 };
 
@@ -157,6 +158,8 @@ pub struct SamlSession {
     pub audience: String,
     /// Tells providers apart whose subjects have one name.
     pub name_qualifier: String,
+    /// The condition keys of trusted identity propagation; empty for an encrypted assertion.
+    pub origin: OriginContext,
 }
 
 /// The keys of a provider of the role's account. Nothing is decided by it: [`assume`] looks again.
@@ -228,6 +231,9 @@ pub fn assume(
     let source_identity = assertion.source_identity()?;
     let values = [&name_qualifier, &assertion.subject, &subject_type];
     let keys = SESSION_KEYS.iter().zip(values);
+    let signer = metadata.signing.iter().find(|one| one.public_bits() == key.as_slice());
+    let issuer = signer.and_then(|one| one.key_hash()).ok_or(AssertionRefusal::Signature)?;
+    let origin = OriginContext::map(identity, entity, &issuer, |name| assertion.claim(name))?;
     let vouched = Vouched {
         action: "sts:AssumeRoleWithSAML",
         provider: provider.as_str(),
@@ -235,6 +241,7 @@ pub fn assume(
         entity: Some(entity),
         tenant_keys: &[],
         session_name: &session_name,
+        origin: &origin,
         keys: keys.map(|(key, value)| ((*key).to_owned(), vec![value.clone()])).collect(),
         more_keys: trust_keys(assertion, provider),
         tags: &tags,
@@ -248,6 +255,7 @@ pub fn assume(
         issuer: assertion.issuer.clone(),
         audience: assertion.recipient.clone(),
         name_qualifier,
+        origin: if *encrypted { OriginContext::default() } else { origin },
     })
 }
 

@@ -12,8 +12,8 @@
 use std::str::FromStr;
 
 use model::{
-    AccountId, Arn, Constraint, Credential, Entropy, Secret, SessionName, Timestamp, UniqueId,
-    UniqueIdKind,
+    AccountId, Arn, Constraint, Credential, Entropy, Secret, SessionName, SourceIdentity,
+    Timestamp, UniqueId, UniqueIdKind,
 };
 use policy::{ContextValue, Decision, Document, DocumentKind, TrustGrant, Verdict};
 use wire::v1;
@@ -25,6 +25,7 @@ use crate::{
     iam::{policy::PolicyArn, role::max_session_duration, tag::Tag},
     state::entity::Entity,
     sts::{
+        origin::{self, OriginContext},
         second_factor::{self, SecondFactor, WithCode},
         session_tags::{SessionTags, TRANSITIVE},
         trust_policy::{trust, untrusted},
@@ -121,7 +122,7 @@ pub struct AssumeRole {
     /// What the trust policy may ask for.
     pub external_id: Option<ExternalId>,
     /// Who the caller says it is; kept through chains of roles.
-    pub source_identity: Option<SessionName>,
+    pub source_identity: Option<SourceIdentity>,
     /// The least length of the session's token in bytes.
     pub token_bytes_min: usize,
 }
@@ -267,9 +268,20 @@ pub(crate) fn mint(
     claims: v1::SessionClaims,
     token_bytes_min: usize,
 ) -> Result<Credentials, Error> {
+    let expires = now.plus_ms(u64::from(secs) * 1000);
+    mint_until((now, entropy, keys), account, expires, claims, token_bytes_min)
+}
+
+/// [`mint`] with an exact expiry.
+pub(crate) fn mint_until(
+    (now, entropy, keys): (Timestamp, &Entropy, &KeyRing),
+    account: AccountId,
+    expires: Timestamp,
+    claims: v1::SessionClaims,
+    token_bytes_min: usize,
+) -> Result<Credentials, Error> {
     let id = UniqueId::session_key(account, entropy, "session-key-id");
     let secret = fresh_secret(entropy, "session-key-secret");
-    let expires = now.plus_ms(u64::from(secs) * 1000);
     let claims = v1::SessionClaims {
         account: account.number(),
         access_key_id: id.to_string(),
@@ -338,7 +350,8 @@ fn assume(
         given_to: ctx.caller.arn(identity).to_string(),
         token_bytes_min: query.token_bytes_min,
     };
-    let more = v1::SessionClaims { assumers: ctx.caller.assumers(), ..Default::default() };
+    let origin = ctx.caller.origin().map(OriginContext::to_claim).unwrap_or_default();
+    let more = v1::SessionClaims { assumers: ctx.caller.assumers(), origin, ..Default::default() };
     session.give(identity, (ctx.now, ctx.entropy, ctx.keys), more)
 }
 
@@ -497,6 +510,9 @@ fn permit(
     told.extend(factor.iter().cloned());
     for action in actions {
         permit_action(identity, ctx, (action, resource), role, &told)?;
+    }
+    if let (Some(role), Some(_)) = (role, ctx.caller.origin()) {
+        origin::permit_chaining(identity, ctx, (role, resource), &told)?;
     }
     let asked = ("sts:AssumeRole", resource);
     role.ok_or_else(|| denied(identity, ctx, &untrusted(), asked, &told))

@@ -13,7 +13,7 @@
 pub(crate) mod built_in;
 mod token;
 
-use model::{AccountId, Arn, Secret, SessionName, Timestamp, UniqueIdKind};
+use model::{AccountId, Arn, Secret, SessionName, Timestamp, UniqueIdKind, fold};
 use thiserror::Error as ThisError;
 use wire::v1;
 
@@ -28,6 +28,7 @@ use crate::{
     sts::{
         AssumedRole,
         federation::{self, Keys, RoleRequest, Unsigned, Vouched, account_of},
+        origin::OriginContext,
         outbound_federation::is_own_issuer,
     },
 };
@@ -100,6 +101,12 @@ pub enum TokenRefusal {
         /// When it expired.
         expired: Timestamp,
     },
+    /// AWS: `ValidationError`.
+    #[error("neither the call nor the token names the session")]
+    NoSessionName,
+    /// AWS: `ValidationError`.
+    #[error("the call and the token name the session differently")]
+    SessionNameMismatch,
     /// AWS: `IDPCommunicationError`.
     #[error("its issuer cannot be asked for keys")]
     Unreachable,
@@ -116,8 +123,8 @@ impl From<TokenRefusal> for Error {
 pub struct AssumeRoleWithWebIdentity {
     /// The session.
     pub wanted: RoleRequest,
-    /// What it is called.
-    pub session_name: SessionName,
+    /// The session's name. `None`: the token's `role_session_name` claim.
+    pub session_name: Option<SessionName>,
     /// Who vouches for whom, signed. Whoever verifies it makes it a [`VerifiedToken`].
     pub token: Secret<String>,
 }
@@ -133,6 +140,8 @@ pub struct WebIdentitySession {
     pub provider: String,
     /// For which client the token was.
     pub audience: String,
+    /// The condition keys of trusted identity propagation.
+    pub origin: OriginContext,
 }
 
 /// Returns the role's account if it has the token's issuer as a provider, or trusts it as a
@@ -289,6 +298,7 @@ fn assume_registered(
     claims.check_time(unsigned.now)?;
     let is_client = |id: &str| identity.read_of(&OIDC_CLIENT_ID, provider, id).must().is_some();
     let audience = claims.audience(is_client).ok_or(TokenRefusal::Audience)?;
+    let origin = origin_of(identity, provider, claims)?;
     let (entity, provider) = (provider, identity.face(provider).arn.to_string());
     let vouched = Vouched {
         action: "sts:AssumeRoleWithWebIdentity",
@@ -296,7 +306,8 @@ fn assume_registered(
         alias: built_in::host(claims),
         entity: Some(entity),
         tenant_keys: &[],
-        session_name,
+        session_name: &claims.session_name(session_name.as_ref())?,
+        origin: &origin,
         keys: subject_keys(claims, audience),
         more_keys: trust_keys(claims),
         tags: &claims.tags,
@@ -305,5 +316,14 @@ fn assume_registered(
     };
     let role = federation::assume(identity, unsigned, wanted, vouched)?;
     let (subject, audience) = (claims.subject.clone(), audience.to_owned());
-    Ok(WebIdentitySession { role, subject, provider, audience })
+    Ok(WebIdentitySession { role, subject, provider, audience, origin })
+}
+
+fn origin_of(
+    identity: &Identity,
+    provider: Entity,
+    claims: &TokenClaims,
+) -> Result<OriginContext, Error> {
+    let claim = |name: &str| claims.all.get(&fold(name)).cloned();
+    Ok(OriginContext::map(identity, provider, claims.issuer.as_str(), claim)?)
 }

@@ -133,6 +133,7 @@ const CALLS: &str = "AcceptDelegationRequest key7
     GetRoleTemplateVersion writ/AuditorRoleTemplate
     GetSAMLProvider idp
     GetSSHPublicKey ann key2 SSH
+    GetScopedCredentials allow:s3:* 900
     GetServerCertificate site
     GetServiceLastAccessedDetails {job}
     GetServiceLastAccessedDetailsWithEntities {job} s3
@@ -216,6 +217,7 @@ const CALLS: &str = "AcceptDelegationRequest key7
     UpdateDelegationRequest key7
     UpdateGroup staff more
     UpdateLoginProfile ann Correct1horse
+    UpdateOpenIDConnectProvider idp.example.com subject:sub
     UpdateOpenIDConnectProviderThumbprint idp.example.com
     UpdateRole role 7200
     UpdateRoleDescription role text
@@ -239,6 +241,8 @@ const KEYS: &str = "aws:RequestTag/${TagKey} aws:ResourceTag/${TagKey} aws:TagKe
     iam:PolicyARN iam:ResourceTag/${TagKey} iam:RoleTemplateARN \
     iam:ServiceSpecificCredentialAgeDays iam:ServiceSpecificCredentialServiceName iam:TemplateArn \
     sts:DurationSeconds sts:IdentityTokenAudience sts:RoleSessionName sts:SigningAlgorithm \
+    iam:EnableIdentityPropagation iam:RequestIdentityProviderIssuers \
+    iam:ResourceIdentityProviderIssuers sts:SubjectMode sts:TokenType \
     sts:TaskPolicyArn sts:TransitiveTagKeys";
 
 /// What an action asks for.

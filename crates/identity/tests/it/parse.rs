@@ -439,6 +439,11 @@ fn query(action: &str, a: &[&str]) -> Option<Query> {
             tags: tags(a.get(2..).unwrap_or_default()),
             token_bytes_min: 0,
         }),
+        "GetScopedCredentials" => Q::GetScopedCredentials(sts::scoped::GetScopedCredentials {
+            policy: session_policy(a.first()),
+            duration_secs: a.get(1).map(|secs| secs.parse().unwrap()),
+            token_bytes_min: 0,
+        }),
         "GetAccessKeyInfo" => Q::GetAccessKeyInfo(sts::GetAccessKeyInfo { key_id: a[0].into() }),
         "DecodeAuthorizationMessage" => {
             Q::DecodeAuthorizationMessage(am::DecodeAuthorizationMessage { message: a[0].into() })

@@ -48,6 +48,7 @@ pub(crate) fn query(action: &str, a: &[&str]) -> Option<Query> {
             algorithm: SigningAlgorithm::of(a[1]).unwrap(),
             duration_secs: a.get(2).map(|secs| secs.parse().unwrap()),
             tags: tags(a.get(3..).unwrap_or_default()),
+            subject: Default::default(),
         }),
         _ => return None,
     })

@@ -3,6 +3,7 @@
 //! words of their own: `encryption:Required`, `key:FILE` adds a private key, `nokey:ID` takes one
 //! away.
 
+use identity::iam::context_provider::{ContextChange, ContextProvider};
 use identity::{
     Command, EntityName, Query,
     iam::{
@@ -41,7 +42,9 @@ fn list<T: std::str::FromStr<Err: std::fmt::Debug>>(text: Option<&&str>) -> Vec<
 
 /// The words of a call that are not about a SAML provider's encryption.
 fn plain<'a>(a: &[&'a str]) -> Vec<&'a str> {
-    let about = |text: &str| ["encryption:", "key:", "nokey:"].iter().any(|w| text.starts_with(w));
+    let about = |text: &str| {
+        ["encryption:", "key:", "nokey:", "subject:"].iter().any(|w| text.starts_with(w))
+    };
     a.iter().copied().filter(|text| !about(text)).collect()
 }
 
@@ -52,6 +55,18 @@ fn behind<'a>(a: &[&'a str], word: &str) -> Option<&'a str> {
 
 fn encryption(a: &[&str]) -> Option<sp::EncryptionMode> {
     behind(a, "encryption:").map(name)
+}
+
+/// `subject:CLAIM` sets a context provider, and `subject:-` removes it.
+fn context(a: &[&str]) -> ContextChange {
+    match behind(a, "subject:") {
+        None => ContextChange::Keep,
+        Some("-") => ContextChange::Remove,
+        Some(claim) => ContextChange::Set(Box::new(ContextProvider {
+            subject_source_key: claim.to_owned(),
+            ..ContextProvider::default()
+        })),
+    }
 }
 
 fn private_key(a: &[&str]) -> Option<Secret<String>> {
@@ -67,10 +82,15 @@ pub(crate) fn command(action: &str, a: &[&str], made: &[String]) -> Option<Comma
             client_ids: list(a.get(1)),
             thumbprints: list(a.get(2)),
             tags: tags(a.get(3..).unwrap_or_default()),
+            context: ContextChange::Keep,
         }),
         "DeleteOpenIDConnectProvider" => {
             C::DeleteOpenIDConnectProvider(op::OneOidcProvider { arn: oidc(a[0]) })
         }
+        "UpdateOpenIDConnectProvider" => C::UpdateOpenIDConnectProvider(op::UpdateOidcProvider {
+            arn: oidc(a[0]),
+            context: context(a),
+        }),
         "UpdateOpenIDConnectProviderThumbprint" => {
             C::UpdateOpenIDConnectProviderThumbprint(op::UpdateThumbprints {
                 arn: oidc(a[0]),
@@ -94,6 +114,7 @@ pub(crate) fn command(action: &str, a: &[&str], made: &[String]) -> Option<Comma
             tags: tags(&plain(a)[2..]),
             encryption: encryption(a),
             private_key: private_key(a),
+            context: context(a),
         }),
         "UpdateSAMLProvider" => C::UpdateSAMLProvider(sp::UpdateSamlProvider {
             arn: saml(a[0]),
@@ -101,6 +122,7 @@ pub(crate) fn command(action: &str, a: &[&str], made: &[String]) -> Option<Comma
             encryption: encryption(a),
             add_key: private_key(a),
             remove_key: behind(a, "nokey:").map(|id| made_id(id, made)),
+            context: context(a),
         }),
         "DeleteSAMLProvider" => C::DeleteSAMLProvider(sp::OneSamlProvider { arn: saml(a[0]) }),
         "TagSAMLProvider" => {

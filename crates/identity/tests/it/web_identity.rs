@@ -41,7 +41,7 @@ fn claims(more: &str) -> TokenClaims {
 pub(crate) fn call(role: &str) -> AssumeRoleWithWebIdentity {
     AssumeRoleWithWebIdentity {
         wanted: wanted(role),
-        session_name: "sess".parse().unwrap(),
+        session_name: "sess".parse().ok(),
         token: Secret::new(String::new()),
     }
 }
@@ -477,4 +477,34 @@ fn a_session_lasts_as_long_as_the_role_lets_it() {
     };
     assert!(ask(3600).starts_with("arn:"));
     assert_eq!(ask(3601), "the duration exceeds the role's maximum of 3600 s");
+}
+
+#[test]
+fn a_context_provider_in_conflict_gives_no_session_until_it_is_resolved() {
+    for (other, expected) in [("aud", Some("web")), ("-", None)] {
+        let mut history = History::new();
+        history.run(&setup(ASSUME, ""));
+        let update = "root UpdateOpenIDConnectProvider idp.example.com/a subject";
+        history.run(&format!("sync\na: {update}:sub\nb: {update}:{other}\nsync"));
+        let refused = show(ask(&history, &call("ops"), claims(""), KeySource::Configured));
+        assert_eq!(refused, "the provider's context provider is in conflict");
+        history.run("root Resolve context_provider 2");
+        let session = ask(&history, &call("ops"), claims(""), KeySource::Configured).unwrap();
+        assert_eq!(session.origin.identity("Subject"), expected);
+    }
+}
+
+/// A node of feature level 1 drops the field when it decodes the claims.
+#[test]
+fn a_token_is_invalid_without_its_origin() {
+    let mut history = History::new();
+    history.run(&setup(ASSUME, ""));
+    history.run("root UpdateOpenIDConnectProvider idp.example.com/a subject:sub");
+    let session = ask(&history, &call("ops"), claims(""), KeySource::Configured).unwrap();
+    let (key, now) = (session.role.credentials, history.now());
+    let (token, key_id) = (key.session_token.expose(), key.access_key_id.as_str());
+    let mut claims = identity::open_claims(&history.keys, token, key_id, now).unwrap();
+    assert!(identity::session_caller(&history.replicas[0].identity, &claims, now).is_ok());
+    claims.origin.clear();
+    assert!(identity::session_caller(&history.replicas[0].identity, &claims, now).is_err());
 }

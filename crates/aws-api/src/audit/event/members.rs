@@ -17,7 +17,7 @@ pub(super) fn is_read(action: &str) -> bool {
 
 /// Whether an action's answer is recorded: of a change, and whose session was made.
 pub(super) fn has_elements(action: &str) -> bool {
-    let sessions = ["AssumeRole", "GetSessionToken", "GetFederationToken"];
+    let sessions = ["AssumeRole", "GetSessionToken", "GetFederationToken", "GetScopedCredentials"];
     !is_read(action) || sessions.iter().any(|session| action.starts_with(session))
 }
 
@@ -80,6 +80,7 @@ const TEXTS: &[&str] = &[
     "ContextKeyName",
     "ContextKeyType",
     "ContextKeyValues",
+    "ContextProvider",
     "CreateDate",
     "Credentials",
     "CustomSuffix",
@@ -105,6 +106,7 @@ const TEXTS: &[&str] = &[
     "GroupId",
     "GroupName",
     "Id",
+    "IdentityCenterInstanceArn",
     "Instance",
     "InstanceId",
     "InstanceName",
@@ -115,6 +117,7 @@ const TEXTS: &[&str] = &[
     "IssuerIdentifier",
     "JobId",
     "Key",
+    "KeyDefinitionList",
     "LastUsedDate",
     "Locale",
     "LoginProfile",
@@ -183,6 +186,8 @@ const TEXTS: &[&str] = &[
     "SSHPublicKeyBody",
     "SSHPublicKeyId",
     "Scope",
+    "ScopedSessionDescription",
+    "ScopedSessionId",
     "SerialNumber",
     "ServerCertificateId",
     "ServerCertificateMetadata",
@@ -194,17 +199,24 @@ const TEXTS: &[&str] = &[
     "ServiceSpecificCredential",
     "ServiceSpecificCredentialId",
     "ServiceUserName",
+    "SessionInfo",
     "SigningAlgorithm",
     "SortKey",
     "SourceIdentity",
+    "SourceKey",
     "State",
     "Status",
     "Subject",
     "SubjectFromWebIdentityToken",
+    "SubjectMode",
+    "SubjectSourceKey",
     "SubjectType",
+    "SubjectTypeSourceKey",
+    "SubjectTypeValue",
     "TagKeys",
     "Tags",
     "TargetId",
+    "TargetKey",
     "TargetPrincipal",
     "TaskPolicyArn",
     "TemplateArn",
@@ -234,11 +246,13 @@ const NUMBERS: &[&str] = &[
     "MaxPasswordAge",
     "MaxResults",
     "MaxSessionDuration",
+    "MaxSigninSessionDuration",
     "MinimumPasswordLength",
     "MinorVersion",
     "PackedPolicySize",
     "PasswordReusePrevention",
     "PermissionsBoundaryUsageCount",
+    "ScopedPoliciesCount",
     "SessionDuration",
     "TemplateMinorVersion",
 ];
@@ -255,10 +269,13 @@ const FLAGS: &[&str] = &[
     "OnlyAttached",
     "OnlySendByOwner",
     "PasswordResetRequired",
+    "RemoveContextProvider",
+    "RemoveIdentityCenterInstance",
     "RequireLowercaseCharacters",
     "RequireNumbers",
     "RequireSymbols",
     "RequireUppercaseCharacters",
+    "ResetMaxSigninSessionDuration",
     "SetAsDefault",
 ];
 

@@ -22,6 +22,7 @@ use super::{
 use crate::{
     Identity, NameKey,
     authz::effective::PolicyRef,
+    iam::context_provider::ContextProvider,
     import::LOAD_POLICIES,
     merge::{name_claims::Contenders, over_limit::Counted},
     organizations::scp,
@@ -251,6 +252,7 @@ pub(super) fn field(identity: &Identity, slot: &Slot<'_>) -> String {
         ConflictKind::ServerCertificate => "certificate".to_owned(),
         ConflictKind::OidcClientId => format!("client id `{}`", cut(slot.qualifier())),
         ConflictKind::OidcThumbprints => "thumbprints".to_owned(),
+        ConflictKind::ContextProvider => "context provider".to_owned(),
         ConflictKind::SamlMetadata => "metadata".to_owned(),
         ConflictKind::SamlEncryption => "mode of encryption".to_owned(),
         ConflictKind::SamlPrivateKey => format!("private key {}", cut(slot.qualifier())),
@@ -424,6 +426,9 @@ fn words(identity: &Identity, slot: &Slot<'_>, bytes: &[u8]) -> Option<String> {
         ConflictKind::Membership
         | ConflictKind::InstanceProfileRole
         | ConflictKind::OidcClientId => "added".to_owned(),
+        ConflictKind::ContextProvider => {
+            ContextProvider::from(v1::ContextProvider::decode(bytes).ok()?).to_string()
+        }
         ConflictKind::OidcThumbprints => match v1::Thumbprints::decode(bytes).ok()?.sha1 {
             none if none.is_empty() => "none".to_owned(),
             some => some.join(", "),
@@ -559,6 +564,7 @@ fn withheld(kind: ConflictKind, of: Option<UniqueIdKind>) -> &'static str {
         ConflictKind::SamlMetadata => "sessions for its assertions",
         ConflictKind::SamlEncryption => "sessions for assertions that are not encrypted",
         ConflictKind::SamlPrivateKey => "sessions for assertions that only it decrypts",
+        ConflictKind::ContextProvider => "new sessions from the provider",
         ConflictKind::OidcThumbprints => "keys from hosts that not every side trusts",
         ConflictKind::OutboundFederation => "tokens for services outside",
         ConflictKind::TokenKey => "tokens that it signed",

@@ -209,6 +209,7 @@ fn call(identity: &Identity, slot: &Slot<'_>, value: Option<&[u8]>) -> Option<Co
         }
         ConflictKind::OidcClientId
         | ConflictKind::OidcThumbprints
+        | ConflictKind::ContextProvider
         | ConflictKind::SamlMetadata
         | ConflictKind::SamlEncryption
         | ConflictKind::SamlPrivateKey => owner.provider(slot, value),

@@ -93,6 +93,9 @@ pub(super) fn approval(
         name,
         policies,
         policy_ids,
+        scope_policies,
+        origin,
+        claims: _,
         parent_key,
         // A delegate assumes no roles that they would go on to.
         tags: SessionTags { tags, transitive: _ },
@@ -118,7 +121,12 @@ pub(super) fn approval(
         let message = "An instance's session cannot accept a delegation request";
         return Err(Error::AccessDenied { message: message.to_owned().into() });
     }
-    let is_limited = !policies.is_empty() || !policy_ids.is_empty();
+    // The delegate would escape a `Deny` on the origin's condition keys.
+    if !origin.is_empty() {
+        let message = "A session with an origin identity cannot accept a delegation request";
+        return Err(Error::AccessDenied { message: message.to_owned().into() });
+    }
+    let is_limited = !policies.is_empty() || !policy_ids.is_empty() || !scope_policies.is_empty();
     if is_limited || delegation.is_some() || task.is_some() {
         let message = "A session with session policies cannot accept a delegation request";
         return Err(Error::AccessDenied { message: message.to_owned().into() });

@@ -8,7 +8,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use model::{Arn, SessionName, TagKey, Timestamp};
+use model::{Arn, SessionName, SourceIdentity, TagKey, Timestamp};
 use uppsala::{Document, NodeId, Parser};
 
 use super::{AssertionRefusal, is_late};
@@ -86,6 +86,8 @@ pub struct Assertion {
     ends: Vec<Timestamp>,
     /// When the subject is to be asked for anew.
     session_ends: Option<Timestamp>,
+    /// The `AuthnContextClassRef` and the `AuthnInstant` of each `AuthnStatement`.
+    authentications: Vec<(Option<String>, Option<Timestamp>)>,
     /// By name; `None` if a value has child elements.
     attributes: BTreeMap<String, Option<Vec<String>>>,
 }
@@ -180,6 +182,7 @@ impl Assertion {
             begins: begins.into_iter().flatten().collect(),
             ends: [Some(ends), conditions.moment("NotOnOrAfter")?].into_iter().flatten().collect(),
             session_ends: session_ends(assertion)?,
+            authentications: assertion.all("AuthnStatement").map(authentication).collect(),
             attributes: attributes(assertion)?,
         })
     }
@@ -254,9 +257,30 @@ impl Assertion {
         name.parse().map_err(|_| AssertionRefusal::SessionName)
     }
 
-    pub(super) fn source_identity(&self) -> Result<Option<SessionName>, AssertionRefusal> {
+    pub(super) fn source_identity(&self) -> Result<Option<SourceIdentity>, AssertionRefusal> {
         let name = self.value("SourceIdentity")?;
         name.map(|name| name.parse().map_err(|_| AssertionRefusal::SourceIdentity)).transpose()
+    }
+
+    /// Returns the values for a context provider's source key. AWS reserves some names for the
+    /// standard fields, and all other names select an attribute.
+    pub(super) fn claim(&self, name: &str) -> Option<Vec<String>> {
+        let secs = |time: &Timestamp| time.secs().to_string();
+        let authentications = self.authentications.iter();
+        let values: Vec<String> = match name {
+            "sub" => vec![self.subject.clone()],
+            "sub_type" => vec![self.format.clone()],
+            "iss" => vec![self.issuer.clone()],
+            "iat" => vec![secs(&self.issued)],
+            "nbf" => vec![secs(self.begins.iter().max()?)],
+            "exp" => vec![secs(self.ends.iter().min()?)],
+            "acr" => authentications.filter_map(|(class, _)| class.clone()).collect(),
+            "auth_time" => {
+                authentications.filter_map(|(_, time)| time.as_ref().map(secs)).collect()
+            }
+            _ => return self.attributes.get(name).map(|values| values.clone().unwrap_or_default()),
+        };
+        Some(values).filter(|values| !values.is_empty())
     }
 
     /// How long a session may last that begins now, in seconds.
@@ -340,6 +364,12 @@ fn audiences(conditions: Node<'_>) -> Result<Vec<Vec<String>>, AssertionRefusal>
         audiences.map(|text| Some(text?.trim().to_owned())).collect::<Option<_>>()
     };
     conditions.children().map(|one| required(list(one), part)).collect()
+}
+
+fn authentication(statement: Node<'_>) -> (Option<String>, Option<Timestamp>) {
+    let class = statement.one("AuthnContext").and_then(|one| one.one("AuthnContextClassRef"));
+    let class = class.ok().and_then(Node::text).map(|text| text.trim().to_owned());
+    (class, statement.moment("AuthnInstant").ok().flatten())
 }
 
 fn session_ends(assertion: Node<'_>) -> Result<Option<Timestamp>, AssertionRefusal> {

@@ -99,6 +99,9 @@ pub(super) fn assume(
     if !registered.iter().all(lists) {
         return Err(TokenRefusal::Audience.into());
     }
+    let origins = registered.iter().map(|provider| super::origin_of(identity, *provider, claims));
+    let origins = origins.collect::<Result<Vec<_>, _>>()?;
+    let origin = origins.into_iter().find(|origin| !origin.is_empty()).unwrap_or_default();
     let (keys, more_keys) = condition_keys(claims, audience);
     let alias = arn(account, kind, "/", host);
     let vouched = Vouched {
@@ -107,7 +110,8 @@ pub(super) fn assume(
         alias: Some(alias.as_str()),
         entity: registered.first().copied(),
         tenant_keys: if host == COGNITO { COGNITO_TENANT_KEYS } else { GOOGLE_TENANT_KEYS },
-        session_name: &call.session_name,
+        session_name: &claims.session_name(call.session_name.as_ref())?,
+        origin: &origin,
         keys,
         more_keys,
         tags: &claims.tags,
@@ -119,6 +123,7 @@ pub(super) fn assume(
         subject: claims.subject.clone(),
         provider: host.to_owned(),
         audience: audience.to_owned(),
+        origin,
     })
 }
 

@@ -8,7 +8,7 @@
 
 use std::collections::BTreeMap;
 
-use model::{OidcProviderName, SessionName, TagKey, Timestamp, fold};
+use model::{OidcProviderName, SessionName, SourceIdentity, TagKey, Timestamp, fold};
 use serde_json::{Map, Value};
 
 use super::{TokenRefusal, built_in::GOOGLE};
@@ -23,6 +23,7 @@ const SUBJECT_CHARS_MAX: usize = 255;
 const CLAIMS_MAX: usize = 200;
 /// AWS: "Passing session tags using AssumeRoleWithWebIdentity".
 const TAGS: &str = "https://aws.amazon.com/tags";
+const SESSION_NAME: &str = "https://aws.amazon.com/role_session_name";
 const SOURCE_IDENTITY: &str = "https://aws.amazon.com/source_identity";
 
 /// What is claimed, by name; what has no values is unknown.
@@ -41,7 +42,7 @@ pub struct TokenClaims {
     /// With whether the issuer knows that the address is the subject's.
     pub(super) email: Option<(String, bool)>,
     pub(super) tags: SessionTags,
-    pub(super) source_identity: Option<SessionName>,
+    pub(super) source_identity: Option<SourceIdentity>,
     /// All claims, those above too.
     pub(super) all: Claims,
     expires: Timestamp,
@@ -100,7 +101,8 @@ impl TokenClaims {
         let mut all = Claims::new();
         claims.iter().try_for_each(|(name, value)| collect(name, value, &mut all))?;
         let (tags, source_identity) = (tags(&claims)?, text(&claims, SOURCE_IDENTITY)?);
-        let source_identity = source_identity.map(|text| text.parse::<SessionName>()).transpose();
+        let source_identity =
+            source_identity.map(|text| text.parse::<SourceIdentity>()).transpose();
         Ok(Self {
             issuer: name.ok_or(TokenRefusal::NoProvider { issuer })?,
             subject,
@@ -132,6 +134,21 @@ impl TokenClaims {
         };
         let is_meant = self.audiences.iter().any(|audience| is_client(audience));
         (is_meant && is_client(audience)).then_some(audience)
+    }
+
+    /// Returns the session name from the token or the call. If both have one, they must agree.
+    pub(super) fn session_name(
+        &self,
+        given: Option<&SessionName>,
+    ) -> Result<SessionName, TokenRefusal> {
+        let claimed: Option<SessionName> = match self.all.get(SESSION_NAME).map(Vec::as_slice) {
+            None => return given.cloned().ok_or(TokenRefusal::NoSessionName),
+            Some([name]) => name.parse().ok(),
+            Some(_) => None,
+        };
+        let claimed = claimed.ok_or(TokenRefusal::WrongClaim { name: SESSION_NAME })?;
+        let agrees = given.is_none_or(|given| given.as_str() == claimed.as_str());
+        agrees.then_some(claimed).ok_or(TokenRefusal::SessionNameMismatch)
     }
 
     /// Refuses one that has ended, or has not begun.

@@ -46,6 +46,8 @@ struct Claims {
     aud: serde_json::Value,
     sub: String,
     nonce: String,
+    #[serde(rename = "https://aws.amazon.com/role_session_name")]
+    name: Option<String>,
 }
 
 impl Provider<'_> {
@@ -95,13 +97,14 @@ impl Provider<'_> {
             self.read("ID token", self.verifier.fetcher.post(&url, form, check)).await?;
         let claims = Jwt::parse(&id_token).ok();
         let claims = claims.and_then(|token| serde_json::from_slice(&token.payload).ok());
-        let claims = claims.filter(|Claims { iss, aud, nonce, sub: _ }| {
+        let claims = claims.filter(|Claims { iss, aud, nonce, sub: _, name: _ }| {
             let audiences = aud.as_array().map_or(std::slice::from_ref(aud), Vec::as_slice);
             *iss == flow.issuer
                 && *nonce == flow.nonce
                 && audiences.iter().any(|audience| *audience == flow.client_id)
         });
-        let name = claims.and_then(|claims| session_name(&claims.sub)).ok_or_else(|| {
+        let name = claims.and_then(|claims| session_name(&claims.name.unwrap_or(claims.sub)));
+        let name = name.ok_or_else(|| {
             ApiError::access_denied("The ID token lacks this sign-in's issuer, audience or nonce.")
         })?;
         Ok((Secret::new(id_token), name))

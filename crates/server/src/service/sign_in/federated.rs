@@ -135,7 +135,11 @@ impl SignIn {
                 return Err(ApiError::access_denied("The identity provider refused the sign-in."));
             }
             let (token, session_name) = provider.redeem(&flow, code).await?;
-            let call = AssumeRoleWithWebIdentity { wanted: wanted(role), session_name, token };
+            let call = AssumeRoleWithWebIdentity {
+                wanted: wanted(role),
+                session_name: Some(session_name),
+                token,
+            };
             let (call, settings) = (Federated::WebIdentity(call), &self.dispatcher.federation);
             let answer = federation::answer(&self.cluster.core, settings, request, &call).await;
             let (Reply::AssumeRoleWithWebIdentity(session), _) = answer.map_err(no_session)? else {

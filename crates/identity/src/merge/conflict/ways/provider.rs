@@ -9,6 +9,7 @@ use super::{ConflictKind, Owner, Slot, decode};
 use crate::{
     Command, EntityName,
     iam::{
+        context_provider::ContextChange,
         oidc_provider::{self, OidcProviderArn},
         provider::ProviderArn,
         saml_provider::{OneSamlProvider, UpdateSamlProvider},
@@ -32,6 +33,10 @@ impl Owner {
             return Some(Command::UpdateSAMLProvider(update));
         }
         let arn: OidcProviderArn = self.provider_arn()?;
+        if slot.kind == ConflictKind::ContextProvider {
+            let update = oidc_provider::UpdateOidcProvider { arn, context: context_change(value)? };
+            return Some(Command::UpdateOpenIDConnectProvider(update));
+        }
         if slot.kind == ConflictKind::OidcClientId {
             let client_id = slot.qualifier().parse().ok()?;
             let client = oidc_provider::ClientOf { arn, client_id };
@@ -51,6 +56,8 @@ impl Owner {
         let mut update = UpdateSamlProvider::new(self.provider_arn()?);
         if slot.kind == ConflictKind::SamlMetadata {
             update.metadata = Some(decode::<v1::SamlMetadata>(value)?.text);
+        } else if slot.kind == ConflictKind::ContextProvider {
+            update.context = context_change(value)?;
         } else if slot.kind == ConflictKind::SamlEncryption {
             update.encryption = Some(decode::<v1::Text>(value)?.text.parse().ok()?);
         } else {
@@ -86,4 +93,11 @@ impl Owner {
         let owner = self.provider_arn()?;
         Some(Command::UntagOpenIDConnectProvider(RemoveTags { owner, keys }))
     }
+}
+
+fn context_change(value: Option<&[u8]>) -> Option<ContextChange> {
+    Some(match value {
+        Some(_) => ContextChange::Set(Box::new(decode::<v1::ContextProvider>(value)?.into())),
+        None => ContextChange::Remove,
+    })
 }
