@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Installs the programs that deploy/check and deploy/test need. Both scripts source this file.
+# Installs the programs that deploy/check, deploy/test and deploy/sbom need. They source this file.
 
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/writ-deploy
 pytest=${PYTEST:-.venv/bin/pytest}
@@ -10,7 +10,9 @@ die() {
     exit 1
 }
 
-command -v "$pytest" >/dev/null || die "$pytest is missing: run ./test fast first"
+need_pytest() {
+    command -v "$pytest" >/dev/null || die "$pytest is missing: run ./test fast first"
+}
 
 # cached NAME COMMAND...: runs COMMAND with the directory $cache/NAME as its last argument, unless
 # the same command has filled that directory before.
@@ -30,6 +32,21 @@ from_conda() {
     command -v micromamba >/dev/null || die "micromamba is missing: it installs ${*:2}"
     cached "$1" micromamba create -y "${@:2}" --override-channels -c conda-forge -p
     PATH=$cache/$1/bin:$PATH
+}
+
+# from_cargo CRATE VERSION
+from_cargo() {
+    [ -d "$cache/$1" ] || echo "compiling $1, which takes a few minutes" >&2
+    cached "$1" env -u CARGO_TARGET_DIR cargo install --locked --debug "$1@$2" --root
+    PATH=$cache/$1/bin:$PATH
+}
+
+check_licences() {
+    if ! command -v cargo-deny >/dev/null && command -v micromamba >/dev/null; then
+        from_conda cargo-deny cargo-deny=0.19
+    fi
+    command -v cargo-deny >/dev/null || from_cargo cargo-deny 0.19.0
+    cargo-deny --locked --workspace check --config deploy/deny.toml licenses sources
 }
 
 # Installs Debian packages on the machine.
