@@ -25,6 +25,7 @@ const TABLE: &[(&str, May)] = &[
     ("wire", May::Use(&["crdt", "model"])),
     ("identity", May::Use(&["crdt", "model", "policy", "wire"])),
     ("gateways", May::Use(&[])),
+    ("scim", May::Use(&["model"])),
     ("replication", May::Use(&["crdt"])),
     ("node", May::Use(&["crdt", "identity", "model", "policy", "replication", "wire"])),
     ("aws-api", May::Use(&["identity", "model", "policy"])),

@@ -18,6 +18,7 @@ const PURE: &[&str] = &[
     "node",
     "aws-api",
     "gateways",
+    "scim",
     "web-console",
 ];
 
