@@ -18,6 +18,7 @@ use crate::{
         access_key, instance, login_profile, mfa_device as mfa, password_policy, reencrypt,
         server_certificate, service_credential, signing_certificate, ssh_public_key,
     },
+    directory,
     iam::{
         account, account_property, attachment, boundary, group, inline, instance_profile,
         oidc_provider::{self, OidcProviderArn},
@@ -25,7 +26,7 @@ use crate::{
         policy::PolicyArn,
         provider, role, role_template,
         saml_provider::{self, SamlProviderArn},
-        service_linked_role as linked, tag, user,
+        service_linked_role as linked, tag, user, user_status,
     },
     merge::{conflict, reliance},
     organizations::{
@@ -257,6 +258,10 @@ commands! {
     CreateUser(user::CreateUser) => user::create;
     UpdateUser(Rename<UserName>) => user::update;
     DeleteUser(user::DeleteUser) => user::delete;
+    DisableUser(UserName) => user_status::disable;
+    EnableUser(UserName) => user_status::enable;
+    Provision(Box<directory::Provision>) => directory::provision::provision;
+    Deprovision(directory::Subject) => directory::deprovision::deprovision;
     CreateGroup(group::CreateGroup) => group::create;
     UpdateGroup(Rename<GroupName>) => group::update;
     DeleteGroup(group::DeleteGroup) => group::delete;
@@ -386,6 +391,7 @@ commands! {
     ResolveConflict(conflict::Resolve) => conflict::resolve;
     ConsoleLogin(console::login::Login) => console::login::login;
     ConsoleLogout(console::session::SignOut) => console::session::sign_out;
+    RedeemLoginCode(console::terminal::RedeemLoginCode) => console::terminal::redeem;
     SetRootPassword(console::root::SetRootPassword) => console::root::set_password;
     RegisterPasskey(console::passkey::RegisterPasskey) => console::passkey::register;
     ReencryptSecrets(reencrypt::ReencryptSecrets) => reencrypt::execute;

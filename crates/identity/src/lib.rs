@@ -18,6 +18,7 @@ mod command;
 mod compat;
 pub mod console;
 pub mod credentials;
+pub mod directory;
 mod error;
 pub mod iam;
 pub mod import;

@@ -83,7 +83,7 @@ pub struct Session {
     pub delegation: Option<Box<Delegation>>,
     /// What a session of `AssumeRoot` is for.
     pub task: Option<Box<RootTask>>,
-    /// The sign-in behind a session of the web console.
+    /// The sign-in behind a session of the web console or of `writ login`.
     pub console: Option<Box<ConsoleSession>>,
 }
 
@@ -181,6 +181,12 @@ impl Caller {
         iter::once(own).chain(earlier).map(message).collect()
     }
 
+    /// Returns the claims that a session inherits from the caller that assumes its role.
+    pub(crate) fn inherited_claims(&self) -> v1::SessionClaims {
+        let (assumers, sign_in) = (self.assumers(), self.sign_in_claim());
+        v1::SessionClaims { assumers, sign_in, ..Default::default() }
+    }
+
     /// The name of a federated user: a session of a user or of root that `GetFederationToken` made.
     pub(crate) fn federated_name(&self) -> Option<&str> {
         match self.principal {
@@ -232,6 +238,9 @@ impl Caller {
     /// its session was made with, that may not be used. A call can wait between the moment its
     /// signature was checked and this one.
     pub(crate) fn check_can_act(&self, identity: &Identity) -> Result<(), Error> {
+        if self.is_disabled(identity) {
+            return Err(Error::InvalidClientTokenId);
+        }
         let principal = self.entity().is_none_or(|entity| identity.can_act(entity));
         let stands =
             self.is_approved(identity) && self.task().is_none_or(|task| task.stands(identity));

@@ -273,7 +273,7 @@ impl Step<'_> {
     }
 }
 
-fn is_used(identity: &Identity, owner: Entity, proof: &str) -> bool {
+pub(super) fn is_used(identity: &Identity, owner: Entity, proof: &str) -> bool {
     identity.read_of(&USED_PROOF, owner, &fingerprint(proof)).is_possible()
 }
 

@@ -12,6 +12,7 @@ pub mod login;
 pub mod passkey;
 pub mod root;
 pub mod session;
+pub mod terminal;
 
 use std::net::{IpAddr, Ipv6Addr};
 
@@ -58,6 +59,7 @@ enum Purpose {
     SecondFactor,
     RootLink,
     OidcFlow,
+    LoginCode,
 }
 
 impl Purpose {
@@ -67,6 +69,7 @@ impl Purpose {
             Self::SecondFactor => "console|second_factor",
             Self::RootLink => "console|root_link",
             Self::OidcFlow => "console|oidc_flow",
+            Self::LoginCode => "console|login_code",
         }
     }
 

@@ -45,6 +45,8 @@ pub struct ConsoleSession {
     providers: Vec<(AccountId, UniqueId)>,
     must_change_password: bool,
     used_second_factor: bool,
+    /// The id and the expiry of a `writ login` that this sign-in approved.
+    terminal: Option<(String, u64)>,
 }
 
 /// A valid session.
@@ -66,7 +68,7 @@ pub struct SignedIn {
     pub password_expires_in_days: Option<u64>,
     /// A replacement cookie that restarts the idle time-out, if one is due.
     pub renewed_cookie: Option<Secret<String>>,
-    cookie: v1::ConsoleCookie,
+    pub(super) cookie: v1::ConsoleCookie,
 }
 
 /// The sessions that a sign-out ends.
@@ -156,6 +158,12 @@ impl Caller {
     pub(crate) fn console(&self) -> Option<&ConsoleSession> {
         self.session.as_ref()?.console.as_deref()
     }
+
+    /// Returns the claim that a terminal's credentials pass on to the sessions that they start.
+    pub(crate) fn sign_in_claim(&self) -> Option<v1::SignInClaim> {
+        let console = self.console()?;
+        console.terminal.as_ref().map(|(id, expires_ms)| console.to_claim(id, *expires_ms))
+    }
 }
 
 impl ConsoleSession {
@@ -170,8 +178,32 @@ impl ConsoleSession {
             password_stamp: cookie.password_stamp.clone(),
             used_second_factor: claims.mfa.is_some(),
             providers: caller.session?.assumers,
+            terminal: None,
             must_change_password: cookie.must_change_password,
         })
+    }
+
+    pub(super) fn to_claim(&self, terminal: &str, expires_ms: u64) -> v1::SignInClaim {
+        let message = |&(account, id): &(AccountId, UniqueId)| v1::Assumer {
+            account: account.number(),
+            id: id.to_string(),
+        };
+        v1::SignInClaim {
+            owner: Some(message(&(self.owner.account, self.owner.id))),
+            providers: self.providers.iter().map(message).collect(),
+            terminal: terminal.to_owned(),
+            browser: self.id.clone(),
+            everywhere: self.everywhere.clone(),
+            generation: self.generation,
+            password_stamp: self.password_stamp.clone(),
+            used_second_factor: self.used_second_factor,
+            expires_ms,
+        }
+    }
+
+    /// The qualifier of the sign-out that ends only this browser's or this terminal's session.
+    fn own_id(&self) -> &String {
+        self.terminal.as_ref().map_or(&self.id, |(id, _)| id)
     }
 
     /// Whether the sign-in is unrevoked.
@@ -190,6 +222,7 @@ impl ConsoleSession {
             && can_sign_in(identity, self.owner)
             && self.providers.iter().all(|&(account, id)| identity.can_act(Entity { account, id }))
             && !identity.read_of(&SIGN_OUT, self.owner, &self.id).is_possible()
+            && !identity.read_of(&SIGN_OUT, self.owner, self.own_id()).is_possible()
             && generation(identity, self.owner, &self.everywhere) <= self.generation
     }
 
@@ -211,8 +244,27 @@ impl ConsoleSession {
             format!("{SIGNED_IN}{owner} {}", self.everywhere),
         ]
         .into_iter()
+        .chain(self.terminal.as_ref().map(|(id, _)| format!("{SIGNED_IN}{owner} {id}")))
         .chain((!self.used_second_factor).then(|| format!("{SIGNED_IN_WITHOUT_MFA}{owner}")))
     }
+}
+
+/// Reads the sign-in of a session token, which most tokens lack. Returns `None` if it is malformed.
+pub(crate) fn of_claims(claims: &v1::SessionClaims) -> Option<Option<Box<ConsoleSession>>> {
+    let Some(claim) = &claims.sign_in else { return Some(None) };
+    let parse = |it: &v1::Assumer| Some((AccountId::from_number(it.account)?, it.id.parse().ok()?));
+    let (account, id) = parse(claim.owner.as_ref()?)?;
+    Some(Some(Box::new(ConsoleSession {
+        owner: Entity { account, id },
+        id: claim.browser.clone(),
+        everywhere: claim.everywhere.clone(),
+        generation: claim.generation,
+        password_stamp: claim.password_stamp.clone(),
+        providers: claim.providers.iter().map(parse).collect::<Option<_>>()?,
+        must_change_password: false,
+        used_second_factor: claim.used_second_factor,
+        terminal: Some((claim.terminal.clone(), claim.expires_ms)),
+    })))
 }
 
 /// Signing out needs no permission.
@@ -225,7 +277,7 @@ pub(crate) fn sign_out(
     let session = ctx.caller.console().filter(|own| own.owner.id == ctx.caller.unique_id());
     let session = session.ok_or_else(|| refusal("Only a console session can sign out."))?;
     let qualifier = match scope {
-        SignOut::ThisSession => &session.id,
+        SignOut::ThisSession => session.own_id(),
         SignOut::Everywhere => &session.everywhere,
     };
     let mut writes = Writes::new(session.owner.account);
@@ -267,7 +319,7 @@ pub(super) fn seal(
 }
 
 /// Returns the caller for one of a cookie's claims, if it can act.
-fn caller(
+pub(super) fn caller(
     identity: &Identity,
     cookie: &v1::ConsoleCookie,
     claims: &v1::SessionClaims,
@@ -301,7 +353,7 @@ pub(super) fn role_claims(
 }
 
 pub(super) fn can_sign_in(identity: &Identity, owner: Entity) -> bool {
-    owner.id == UniqueId::root(owner.account) || identity.can_act(owner)
+    owner.id == UniqueId::root(owner.account) || identity.can_authenticate(owner)
 }
 
 /// Returns the owner's login profile if it is uncontested and has this password.

@@ -210,7 +210,7 @@ pub fn find_key(identity: &Identity, key_id: &str) -> Option<FoundKey> {
     let (owner, can_act) = match owner_id.kind()? {
         UniqueIdKind::Root => (Principal::Root, owner_id == UniqueId::root(account)),
         UniqueIdKind::User => {
-            (Principal::User(owner_id), identity.can_act(Entity { account, id: owner_id }))
+            (Principal::User(owner_id), identity.can_authenticate(Entity { account, id: owner_id }))
         }
         UniqueIdKind::Group
         | UniqueIdKind::Role
@@ -470,7 +470,7 @@ pub(crate) fn read_claims(claims: &v1::SessionClaims) -> Option<Caller> {
         federation,
         delegation,
         task,
-        console: None,
+        console: console::session::of_claims(claims)?,
     };
     let key = claims.access_key_id.parse().ok()?;
     let credential = Credential::Session { key, issued };

@@ -67,7 +67,7 @@ impl<M: Message + Default + Clone> UserCredential<'_, M> {
     pub(crate) fn status(&self, identity: &Identity) -> Status {
         let is_root = self.owner.id.kind() == Some(UniqueIdKind::Root);
         match self.read(identity).must() {
-            Some(_) if is_root || identity.can_act(self.owner) => self.switched(identity),
+            Some(_) if is_root || identity.can_authenticate(self.owner) => self.switched(identity),
             Some(_) | None => Status::Inactive,
         }
     }

@@ -74,6 +74,8 @@ fn dependencies(identity: &Identity, caller: &Caller) -> Option<Vec<Bucket>> {
     };
     let access_key = access_key.map(|id| Entity { account: caller.account, id });
     let mut buckets: Vec<Bucket> = access_key.into_iter().map(of_entity).collect();
+    // The record that ends sessions changes only together with a field of their user.
+    buckets.extend(caller.users().filter(|user| Some(*user) != caller.entity()).map(of_entity));
     let instance = caller.session.as_ref().and_then(|session| session.instance());
     for entity in caller.entity().into_iter().chain(instance) {
         buckets.push(of_entity(entity));

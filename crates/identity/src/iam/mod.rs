@@ -19,3 +19,4 @@ pub mod search;
 pub mod service_linked_role;
 pub mod tag;
 pub mod user;
+pub mod user_status;

@@ -34,12 +34,13 @@ use crate::{
         ACCESS_KEY, ACCESS_KEY_STATUS, ACCOUNT_PROPERTY, ATTACHMENT, AWS_POLICY, BOUNDARY,
         CONTEXT_PROVIDER, CREDENTIAL_STATUS, DEFAULT_VERSION, DELEGATED_POLICY,
         DELEGATION_DECISION, DELEGATION_NOTES, DELEGATION_OWNER, DELEGATION_REQUEST, DESCRIPTION,
-        FULL_ACCESS_DETACHED, GUARD_RAIL, GUARD_RAIL_EDGE, GUARD_RAIL_TAG, HEAD, INLINE_POLICY,
-        INSTANCE_KEY, INSTANCE_PROFILE_ROLE, INSTANCE_REGISTRATION, LOGIN_PROFILE,
+        DIRECTORY_PROFILE, FULL_ACCESS_DETACHED, GUARD_RAIL, GUARD_RAIL_EDGE, GUARD_RAIL_TAG, HEAD,
+        INLINE_POLICY, INSTANCE_KEY, INSTANCE_PROFILE_ROLE, INSTANCE_REGISTRATION, LOGIN_PROFILE,
         MAX_SESSION_DURATION, MEMBERSHIP, MFA_OWNER, MFA_SEED, NAME, OIDC_CLIENT_ID,
         OIDC_THUMBPRINTS, OUTBOUND_FEDERATION, PASSWORD_POLICY, PATH, POLICY_VERSION, ROOT_FEATURE,
         SAML_ENCRYPTION, SAML_METADATA, SAML_PRIVATE_KEY, SERVER_CERTIFICATE, SERVICE_CREDENTIAL,
         SIGNING_CERTIFICATE, SSH_PUBLIC_KEY, TAG, TOKEN_KEY, TOKEN_VERSION, TRUST_POLICY,
+        USER_DISABLED,
     },
 };
 
@@ -140,6 +141,8 @@ kinds! {
     AccessKeyStatus "access_key_status" = ACCESS_KEY_STATUS;
     Boundary "permissions_boundary" = BOUNDARY;
     LoginProfile "login_profile" = LOGIN_PROFILE;
+    UserDisabled "user_disabled" = USER_DISABLED;
+    DirectoryProfile "directory_profile" = DIRECTORY_PROFILE;
     PasswordPolicy "password_policy" = PASSWORD_POLICY;
     InstanceProfileRole "instance_profile_role" = INSTANCE_PROFILE_ROLE;
     InstanceRegistration "instance_registration" = INSTANCE_REGISTRATION;
@@ -390,6 +393,21 @@ fn chosen(identity: &Identity, key: &Key, choice: Choice) -> Result<Option<Value
 // Names of release 0.1.0.
 #[doc(hidden)]
 pub use self::ResolutionOption as WayOut;
+
+/// Runs the IAM call that empties a slot, with its authorization, and returns its writes.
+pub(crate) fn removal(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    key: &model::Key,
+) -> Result<Vec<crdt::Write>, Error> {
+    let slot = Slot::of(key);
+    let way = ways::way(identity, &slot, None).ok_or_else(|| identity.contested(slot.entity))?;
+    match ways::writes(identity, ctx, key, way, None) {
+        // The slot exists, so a name in conflict has led the call to another entity.
+        Err(Error::NoSuchEntity { .. }) => Err(identity.contested(slot.entity)),
+        result => result,
+    }
+}
 
 #[cfg(test)]
 mod tests {

@@ -64,6 +64,9 @@
 //! | 141 | failed sign-ins | user, root user | node | those of all sides |
 //! | 142 | used sign-in proof | user, role, root user, provider | its hash | used |
 //! | 143 | last sign-in | user, root user | | the last |
+//! | 160 | disabled | user | | disabled |
+//! | 161 | end of a user's sessions | root user | the user's id | the last |
+//! | 162 | directory profile | user, group | | shown, no more |
 //!
 //! Entities are users, groups, roles, instance profiles, server certificates, virtual MFA devices,
 //! identity providers, delegation requests
@@ -101,6 +104,9 @@ const SINCE: &[(u16, u32)] = &[
     (CONTEXT_PROVIDER.tag(), 2),
     (USED_PROOF.tag(), 2),
     (LAST_SIGN_IN.tag(), 2),
+    (USER_DISABLED.tag(), 2),
+    (SESSIONS_ENDED.tag(), 2),
+    (DIRECTORY_PROFILE.tag(), 2),
 ];
 
 /// What a version knows of fields. The default is this version; a simulator of upgrades has others.
@@ -232,6 +238,10 @@ pub(crate) const SIGN_OUT: Field<v1::Number> = Field::new(140);
 pub(crate) const SIGN_IN_FAILURES: Field<v1::SignInFailures> = Field::new(141);
 pub(crate) const USED_PROOF: Field<v1::Number> = Field::new(142);
 pub(crate) const LAST_SIGN_IN: Field<v1::Number> = Field::new(143);
+pub(crate) const USER_DISABLED: Field<v1::Edge> = Field::new(160);
+/// In milliseconds since 1970.
+pub(crate) const SESSIONS_ENDED: Field<v1::Number> = Field::new(161);
+pub(crate) const DIRECTORY_PROFILE: Field<v1::DirectoryProfile> = Field::new(162);
 
 /// The fields that a deletion leaves to garbage collection. A busy entity can have more sign-outs
 /// and used proofs than one transaction can remove.
@@ -321,5 +331,7 @@ mod tests {
         let console =
             [SIGN_OUT.tag(), SIGN_IN_FAILURES.tag(), USED_PROOF.tag(), LAST_SIGN_IN.tag()];
         assert!(console.into_iter().eq(140..=143));
+        let directory = [USER_DISABLED.tag(), SESSIONS_ENDED.tag(), DIRECTORY_PROFILE.tag()];
+        assert!(directory.into_iter().eq(160..=162));
     }
 }

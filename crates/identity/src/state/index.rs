@@ -27,9 +27,10 @@ use crate::{
         field::{
             ACCESS_KEY, ACCOUNT_ACCESS, ATTACHMENT, AWS_POLICY, AWS_POLICY_DETAILS, BOUNDARY,
             DELEGATED_POLICY, DELEGATION_CHANGED, DELEGATION_DECISION, DELEGATION_TOKEN,
-            GUARD_RAIL, HEAD, INLINE_POLICY, INSTANCE_PROFILE_ROLE, KEY_USE, LAST_SIGN_IN,
-            MEMBERSHIP, MFA_COUNTER, MFA_OWNER, NAME, POLICY_VERSION, ROLE_DELETION, ROLE_SOURCE,
-            SERVICE_ACCESS, SIGN_IN_FAILURES, SIGN_OUT, TRUST_POLICY, USED_PASSWORD, USED_PROOF,
+            DIRECTORY_PROFILE, GUARD_RAIL, HEAD, INLINE_POLICY, INSTANCE_PROFILE_ROLE, KEY_USE,
+            LAST_SIGN_IN, MEMBERSHIP, MFA_COUNTER, MFA_OWNER, NAME, POLICY_VERSION, ROLE_DELETION,
+            ROLE_SOURCE, SERVICE_ACCESS, SESSIONS_ENDED, SIGN_IN_FAILURES, SIGN_OUT, TRUST_POLICY,
+            USED_PASSWORD, USED_PROOF,
         },
         read::read,
         small_set::{SmallSet, take},
@@ -62,6 +63,8 @@ pub(crate) struct Index {
     devices: BTreeMap<(AccountId, UniqueId), SmallSet<UniqueId>>,
     /// User, role or root user to the delegation requests that it may have approved.
     approved: BTreeMap<(AccountId, UniqueId), SmallSet<UniqueId>>,
+    /// A directory's own id to the users and groups that may have it.
+    external_ids: BTreeMap<(AccountId, Box<str>), SmallSet<UniqueId>>,
     /// Each entity and access key with its account: there are more of them than of anything else.
     accounts: BTreeSet<(UniqueId, AccountId)>,
     documents: BTreeMap<Box<[u8]>, Sides>,
@@ -92,6 +95,7 @@ pub(crate) enum Touch {
 enum Entry {
     Name(NameKey, UniqueId),
     Head(AccountId, UniqueIdKind, UniqueId),
+    ExternalId((AccountId, Box<str>), UniqueId),
     Source { account: AccountId, target: UniqueId, source: UniqueId },
     Bounded { account: AccountId, policy: UniqueId, owner: UniqueId },
     Device { account: AccountId, owner: UniqueId, device: UniqueId },
@@ -166,6 +170,9 @@ impl Index {
             Entry::Approved { account, approver, request } => {
                 self.approved.entry((account, approver)).or_default().insert(request);
             }
+            Entry::ExternalId(key, id) => {
+                self.external_ids.entry(key).or_default().insert(id);
+            }
             Entry::Account(id, account) => _ = self.accounts.insert((id, account)),
         }
     }
@@ -213,6 +220,9 @@ impl Index {
             }
             Entry::Approved { account, approver, request } => {
                 take(&mut self.approved, &(account, approver), &request);
+            }
+            Entry::ExternalId(key, id) => {
+                take(&mut self.external_ids, &key, &id);
             }
             Entry::Account(id, account) => _ = self.accounts.remove(&(id, account)),
         });
@@ -312,6 +322,16 @@ impl Index {
             .range(NameKey { account, kind, fold: first.into() }..)
             .take_while(move |(name, _)| (name.account, name.kind) == (account, kind))
             .flat_map(|(name, ids)| ids.iter().map(move |id| (&*name.fold, *id)))
+    }
+
+    /// The users and groups that may have a directory's own id.
+    pub(crate) fn with_external_id(
+        &self,
+        account: AccountId,
+        external_id: &str,
+    ) -> impl Iterator<Item = UniqueId> + use<'_> {
+        let ids = self.external_ids.get(&(account, external_id.into()));
+        ids.into_iter().flat_map(SmallSet::iter).copied()
     }
 
     /// Whether several entities may have a name.
@@ -429,6 +449,7 @@ fn is_contested(key: &KeyRef<'_>, siblings: &[Sibling<Meta>]) -> bool {
         SIGN_IN_FAILURES.tag(),
         USED_PROOF.tag(),
         LAST_SIGN_IN.tag(),
+        SESSIONS_ENDED.tag(),
     ];
     differ(siblings) && !facts.contains(&key.tag)
 }
@@ -459,6 +480,10 @@ fn entries(key: &KeyRef<'_>, siblings: &[Sibling<Meta>], mut each: impl FnMut(En
         each(Entry::Account(id, account));
     } else if tag == AWS_POLICY.tag() {
         each(Entry::Account(id, account));
+    } else if tag == DIRECTORY_PROFILE.tag() {
+        let profiles = read::<v1::DirectoryProfile, _>(siblings);
+        let texts = profiles.may().map(|it| it.external_id.as_str()).filter(|it| !it.is_empty());
+        texts.for_each(|text| each(Entry::ExternalId((account, text.into()), id)));
     } else if tag == BOUNDARY.tag() {
         let texts = texts();
         let policies = texts.may().filter_map(|text| text.text.parse().ok());

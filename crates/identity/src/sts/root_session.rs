@@ -222,8 +222,7 @@ pub(crate) fn assume(
         source_identity: source_identity.clone().unwrap_or_default(),
         assumed_by: ctx.caller.arn(identity).to_string(),
         root_task: Some(task.to_claim()),
-        assumers: ctx.caller.assumers(),
-        ..Default::default()
+        ..ctx.caller.inherited_claims()
     };
     let secs = duration_secs.map_or(SECS_MAX, |secs| secs.min(SECS_MAX));
     let credentials = issue(ctx, account, secs, claims, *token_bytes_min)?;

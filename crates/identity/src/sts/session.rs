@@ -282,6 +282,8 @@ pub(crate) fn mint_until(
 ) -> Result<Credentials, Error> {
     let id = UniqueId::session_key(account, entropy, "session-key-id");
     let secret = fresh_secret(entropy, "session-key-secret");
+    let latest = claims.sign_in.as_ref().map_or(u64::MAX, |sign_in| sign_in.expires_ms);
+    let expires = expires.min(Timestamp::from_ms(latest));
     let claims = v1::SessionClaims {
         account: account.number(),
         access_key_id: id.to_string(),
@@ -351,7 +353,7 @@ fn assume(
         token_bytes_min: query.token_bytes_min,
     };
     let origin = ctx.caller.origin().map(OriginContext::to_claim).unwrap_or_default();
-    let more = v1::SessionClaims { assumers: ctx.caller.assumers(), origin, ..Default::default() };
+    let more = v1::SessionClaims { origin, ..ctx.caller.inherited_claims() };
     session.give(identity, (ctx.now, ctx.entropy, ctx.keys), more)
 }
 

@@ -8,6 +8,7 @@ use identity::{
         passkey::{self, RegisterPasskey, VerifiedPasskey},
         root::{self, Email, SetRootPassword},
         session::{self, SignedIn},
+        terminal::{self, RedeemLoginCode},
     },
 };
 use model::{AccountId, Entropy, Secret, UniqueId};
@@ -121,6 +122,38 @@ fn a_write_that_races_the_end_of_its_session_grants_nothing() {
             assert_eq!(history.run("sync\nauth key1").contains("yes"), survives, "{call}");
             assert_eq!(open(&history, 0, &cookie).is_some(), survives, "{call}");
         }
+    }
+}
+
+#[test]
+fn a_login_code_works_once_and_for_five_minutes() {
+    let mut history = with_ann();
+    let browser = signed_in(&mut history, 0);
+    let redeem = login_code(&history, &browser);
+    let mut late = history.clone();
+    late.skip(300);
+    assert!(late.execute(0, &browser.caller, &redeem).is_err());
+    history.skip(299);
+    assert!(history.execute(0, &browser.caller, &redeem).is_ok());
+    history.run("sync");
+    assert!(history.execute(1, &browser.caller, &redeem).is_err());
+}
+
+#[test]
+fn a_terminal_write_that_races_a_sign_out_grants_nothing() {
+    for by_browser in [false, true] {
+        let mut history = with_ann();
+        let browser = signed_in(&mut history, 0);
+        let redeemed = history.execute(0, &browser.caller, &login_code(&history, &browser));
+        let Ok(Reply::GetSessionToken(credentials)) = redeemed else { panic!("{redeemed:?}") };
+        assert_eq!(credentials.expires, browser.caller.session.as_ref().unwrap().expires);
+        let mut shell = browser.clone();
+        shell.caller = history.who(0, &credentials).unwrap();
+        run(&mut history, 1, if by_browser { &browser } else { &shell }, "ConsoleLogout here")
+            .unwrap();
+        run(&mut history, 0, &shell, "CreateAccessKey ann").unwrap();
+        assert!(!history.run("sync\nauth key1").contains("yes"));
+        assert!(history.who(0, &credentials).is_err());
     }
 }
 
@@ -266,6 +299,14 @@ fn run(history: &mut History, node: usize, by: &SignedIn, call: &str) -> Result<
         Call::Command(command) => history.execute(node, &by.caller, &command),
         Call::Query(query) => history.query(node, &by.caller, &query),
     }
+}
+
+fn login_code(history: &History, browser: &SignedIn) -> Command {
+    // The challenge is the SHA-256 of the empty verifier.
+    let challenge = "47DEQpj8HBSa-_TImW-5JCeuQeRkm5NMpJWZG3hSuFU";
+    let sealing = (history.now(), &Entropy::new([0; 32]), &history.keys);
+    let code = terminal::approve(browser, sealing, challenge).unwrap();
+    Command::RedeemLoginCode(RedeemLoginCode { code, verifier: Secret::new(String::new()) })
 }
 
 fn switch_role(history: &History, own: &SignedIn) -> Secret<String> {

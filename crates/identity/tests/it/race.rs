@@ -218,6 +218,15 @@ fn no_race_with_the_end_of_a_console_session_widens() {
 }
 
 #[test]
+fn no_race_with_the_disabling_of_a_user_widens() {
+    let world = World::new();
+    let asked = std::env::var("WRIT_RACES").map_or(0, |text| text.parse::<u64>().unwrap());
+    for plan in (0..(asked / 10).max(300)).map(Plan::with_disabled_users) {
+        assert!(run(&world, &plan).0.widened == 0, "{:?}", failure(&world, &plan));
+    }
+}
+
+#[test]
 fn histories_that_once_widened_do_not() {
     let world = World::new();
     for plan in known() {

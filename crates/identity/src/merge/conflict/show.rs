@@ -238,6 +238,8 @@ pub(super) fn field(identity: &Identity, slot: &Slot<'_>) -> String {
         ConflictKind::AccessKeyStatus => "status".to_owned(),
         ConflictKind::Boundary => "permissions boundary".to_owned(),
         ConflictKind::LoginProfile => "login profile".to_owned(),
+        ConflictKind::UserDisabled => "whether it is disabled".to_owned(),
+        ConflictKind::DirectoryProfile => "directory attributes".to_owned(),
         ConflictKind::PasswordPolicy => "password policy".to_owned(),
         ConflictKind::InstanceRegistration => "registration".to_owned(),
         ConflictKind::InstanceKey => "enrolled key".to_owned(),
@@ -435,6 +437,11 @@ fn words(identity: &Identity, slot: &Slot<'_>, bytes: &[u8]) -> Option<String> {
         },
         ConflictKind::Attachment | ConflictKind::GuardRailEdge => "attached".to_owned(),
         ConflictKind::FullAccess => "detached".to_owned(),
+        ConflictKind::UserDisabled => "disabled".to_owned(),
+        ConflictKind::DirectoryProfile => {
+            let profile = v1::DirectoryProfile::decode(bytes).ok()?;
+            [profile.external_id, profile.display_name, profile.attributes].join(" ")
+        }
         ConflictKind::RootFeature => "on".to_owned(),
         ConflictKind::AccessKey => made(v1::AccessKey::decode(bytes).ok()?.created_ms),
         ConflictKind::SshPublicKey
@@ -527,7 +534,8 @@ fn withheld(kind: ConflictKind, of: Option<UniqueIdKind>) -> &'static str {
         | ConflictKind::FullAccess => "its allows; its denies still apply",
         ConflictKind::Name => "access conditional on the name; each name is taken",
         ConflictKind::Path => "access unless allowed for each of its possible ARNs",
-        ConflictKind::Description => "nothing",
+        ConflictKind::Description | ConflictKind::DirectoryProfile => "nothing",
+        ConflictKind::UserDisabled => "all credentials and sessions of the user",
         ConflictKind::MaxSessionDuration => "sessions longer than the shortest",
         ConflictKind::TrustPolicy
         | ConflictKind::InlinePolicy

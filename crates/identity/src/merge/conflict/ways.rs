@@ -118,6 +118,10 @@ pub(super) fn way(identity: &Identity, slot: &Slot<'_>, value: Option<&[u8]>) ->
         (ConflictKind::LoginProfile, UniqueIdKind::User, true) => {
             Some(&["iam:UpdateLoginProfile"][..])
         }
+        (ConflictKind::DirectoryProfile, UniqueIdKind::Group, _) => Some(&["iam:UpdateGroup"][..]),
+        (ConflictKind::DirectoryProfile | ConflictKind::UserDisabled, ..) => {
+            Some(&["iam:UpdateUser"][..])
+        }
         (ConflictKind::GuardRail, _, true) if is_maybe_removed(identity, slot) => {
             Some(&["organizations:CreatePolicy"][..])
         }
@@ -235,6 +239,8 @@ fn call(identity: &Identity, slot: &Slot<'_>, value: Option<&[u8]>) -> Option<Co
         | ConflictKind::AwsPolicy
         | ConflictKind::ServerCertificate
         | ConflictKind::MfaSeed
+        | ConflictKind::UserDisabled
+        | ConflictKind::DirectoryProfile
         | ConflictKind::TokenKey
         | ConflictKind::Rivals
         | ConflictKind::Quarantined

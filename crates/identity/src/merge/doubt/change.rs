@@ -25,7 +25,7 @@ use crate::{
         INSTANCE_KEY, INSTANCE_PROFILE_ROLE, LOGIN_PROFILE, MAX_SESSION_DURATION, MEMBERSHIP,
         MFA_OWNER, NAME, OIDC_CLIENT_ID, OIDC_THUMBPRINTS, PASSWORD_POLICY, PATH, POLICY_VERSION,
         ROOT_FEATURE, SAML_ENCRYPTION, SAML_METADATA, SAML_PRIVATE_KEY, SERVICE_CREDENTIAL,
-        SIGN_OUT, SIGNING_CERTIFICATE, SSH_PUBLIC_KEY, TAG, TRUST_POLICY,
+        SIGN_OUT, SIGNING_CERTIFICATE, SSH_PUBLIC_KEY, TAG, TRUST_POLICY, USER_DISABLED,
     },
 };
 
@@ -34,6 +34,7 @@ const RESTED_ON: &[u16] = &[
     HEAD.tag(),
     NAME.tag(),
     PATH.tag(),
+    USER_DISABLED.tag(),
     TAG.tag(),
     TRUST_POLICY.tag(),
     INLINE_POLICY.tag(),
@@ -201,6 +202,7 @@ fn change(key: &[u8], value: Option<&[u8]>, found: Found) -> Option<(UniqueId, C
     // is attached to nothing, and where full access is not detached nothing is taken.
     let only_gives = match value {
         Some(value) => gives(tag, value, found),
+        None if tag == USER_DISABLED.tag() => true,
         None => [GUARD_RAIL.tag(), FULL_ACCESS_DETACHED.tag()].contains(&tag),
     };
     Some((id, if only_gives { Change::Gives } else { Change::MayTake }))

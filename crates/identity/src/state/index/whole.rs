@@ -49,7 +49,10 @@ impl Indexing {
                 self.sources.push(((account, target), source));
             }
             Entry::Account(id, account) => self.accounts.push((id, account)),
-            Entry::Bounded { .. } | Entry::Device { .. } | Entry::Approved { .. } => {
+            Entry::Bounded { .. }
+            | Entry::Device { .. }
+            | Entry::Approved { .. }
+            | Entry::ExternalId(..) => {
                 self.others.push(entry);
             }
         });

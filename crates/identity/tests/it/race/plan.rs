@@ -56,6 +56,26 @@ impl Plan {
         plan
     }
 
+    /// The plan of a seed, in which users make calls while others disable and enable them.
+    pub(crate) fn with_disabled_users(seed: u64) -> Self {
+        let (mut plan, mut rng) = (Self::random(seed), Rng(!seed));
+        // Each user comes with a session of its own.
+        let [user, session] = [["ann", "tab0"], ["adm", "duty"]][rng.below(2) as usize];
+        plan.setup.push("PutUserPolicy ann admin allow:iam:*".to_owned());
+        plan.setup.extend((rng.below(3) == 0).then(|| format!("DisableUser {user}")));
+        for step in &mut plan.steps {
+            let Step::Call(_, call) = step else { continue };
+            let by = rng.of(&["", "", "sub!", "lim!"]);
+            match rng.below(10) {
+                0 => *call = format!("{by}DisableUser {user}"),
+                1 | 2 => *call = format!("{by}EnableUser {user}"),
+                3..7 => *call = format!("{}!{call}", rng.of(&[user, user, session])),
+                _ => {}
+            }
+        }
+        plan
+    }
+
     /// The plan of a seed.
     pub(crate) fn random(seed: u64) -> Self {
         let mut rng = Rng(seed);

@@ -231,7 +231,9 @@ impl World {
         };
         let (token, key) = (made.session_token.expose(), made.access_key_id.to_string());
         let now = Timestamp::from_secs(BEGIN_SECS);
-        Ok(open_session(identity, &self.keys, token, &key, now).unwrap().0)
+        // The session's time precedes any disabling of `adm`, which therefore ends it.
+        let opened = open_session(identity, &self.keys, token, &key, now);
+        opened.map(|(caller, _)| caller).map_err(|_| identity::Error::InvalidClientTokenId)
     }
 
     pub(crate) fn ask(

@@ -1,0 +1,146 @@
+//! Users and groups as an external directory sees them: by unique id, with a profile.
+//!
+//! **Invariants.** A change is one transaction. It needs the permissions of the IAM calls that it
+//! stands for, and merges as those calls would. No access decision reads a profile.
+//!
+//! **Must not know:** SCIM's syntax, the contents of a profile's attributes.
+
+pub(crate) mod deprovision;
+pub(crate) mod provision;
+mod read;
+
+use model::{GroupName, Key, UniqueId, UniqueIdKind, fold};
+pub use provision::{GroupChange, Provision, UserChange};
+pub use read::{Entry, Lookup, Memberships, changed, find, get, list, name_of};
+use sha2::{Digest as _, Sha256};
+
+use crate::{
+    Ctx, EntityType, Error, Identity, Outcome, Reply,
+    authz::authorize::{demand, demand_entity},
+    merge::reliance,
+    state::{
+        Writes,
+        entity::{Entity, arn},
+    },
+};
+
+/// The kinds of entity that a directory manages.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Kind {
+    /// A user.
+    User,
+    /// A group.
+    Group,
+}
+
+impl Kind {
+    /// Returns the word in the names of IAM actions.
+    pub fn word(self) -> &'static str {
+        match self {
+            Self::User => "User",
+            Self::Group => "Group",
+        }
+    }
+
+    /// Parses a unique id of this kind.
+    pub fn parse_id(self, text: &str) -> Option<UniqueId> {
+        text.parse().ok().filter(|id: &UniqueId| id.kind() == Some(self.id_kind()))
+    }
+
+    fn id_kind(self) -> UniqueIdKind {
+        match self {
+            Self::User => UniqueIdKind::User,
+            Self::Group => UniqueIdKind::Group,
+        }
+    }
+
+    fn noun(self) -> EntityType {
+        match self {
+            Self::User => EntityType::User,
+            Self::Group => EntityType::Group,
+        }
+    }
+}
+
+/// One user or group of the caller's account.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Subject {
+    /// Its kind.
+    pub kind: Kind,
+    /// Its unique id.
+    pub id: UniqueId,
+}
+
+impl Subject {
+    fn find(self, identity: &Identity, ctx: &Ctx<'_>) -> Result<Entity, Error> {
+        let entity = Entity { account: ctx.caller.account, id: self.id };
+        if self.id.kind() == Some(self.kind.id_kind()) && identity.may_exist(entity) {
+            return Ok(entity);
+        }
+        Err(Error::NoSuchEntity { noun: self.kind.noun(), name: self.id.to_string() })
+    }
+
+    /// Authorizes an action on the entity, and only then reports that it is missing.
+    fn demand(self, identity: &Identity, ctx: &Ctx<'_>, action: &str) -> Result<Entity, Error> {
+        let found = self.find(identity, ctx);
+        if let Ok(entity) = found {
+            demand_entity(identity, ctx, action, entity, Vec::new())?;
+        } else {
+            let arn = arn(ctx.caller.account, self.kind.id_kind(), "/", self.id.as_str());
+            demand(identity, ctx, action, arn.as_str(), &Vec::new())?;
+        }
+        found
+    }
+}
+
+/// Returns the IAM name for a group's name in a directory. Spaces become hyphens. A name that is
+/// still invalid keeps its ASCII words and gains a hash, which keeps different names apart.
+pub fn group_name(display_name: &str) -> GroupName {
+    display_name.replace(' ', "-").parse().unwrap_or_else(|_| {
+        let words = display_name.split(|c: char| !c.is_ascii_alphanumeric());
+        let start: String = words.filter(|it| !it.is_empty()).flat_map(|it| [it, "-"]).collect();
+        let hash = format!("{:x}", Sha256::digest(fold(display_name)));
+        format!("{start:.100}{hash:.12}").parse().expect("the name is short and alphanumeric")
+    })
+}
+
+/// Collects the writes of several authorized steps into one transaction.
+struct Batch<'a> {
+    identity: &'a Identity,
+    ctx: &'a Ctx<'a>,
+    writes: Writes,
+    /// The actions that the caller needed.
+    actions: Vec<&'static str>,
+}
+
+impl<'a> Batch<'a> {
+    fn new(identity: &'a Identity, ctx: &'a Ctx<'a>) -> Self {
+        Self { identity, ctx, writes: Writes::new(ctx.caller.account), actions: Vec::new() }
+    }
+
+    fn demand(&mut self, action: &'static str, subject: Subject) -> Result<Entity, Error> {
+        self.actions.push(action);
+        subject.demand(self.identity, self.ctx, action)
+    }
+
+    /// Adds the outcome of an IAM command, and returns its reply.
+    fn add(&mut self, outcome: Outcome) -> Reply {
+        let Outcome::Write { writes, reply } = outcome else {
+            unreachable!("users and groups are in the data plane")
+        };
+        self.include(writes);
+        reply
+    }
+
+    fn include(&mut self, writes: Vec<crdt::Write>) {
+        for crdt::Write { key, value } in writes {
+            self.writes.put_bytes(&Key::from_bytes(&key).expect("a command encoded it"), value);
+        }
+    }
+
+    fn finish(self, reply: Reply) -> Result<Outcome, Error> {
+        let mut writes = self.writes.finish();
+        reliance::tell(self.identity, self.ctx, &self.actions, &mut writes)?;
+        Ok(Outcome::Write { writes, reply })
+    }
+}

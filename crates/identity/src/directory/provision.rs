@@ -1,0 +1,193 @@
+//! Creates and changes users and groups for a directory.
+
+use std::collections::BTreeSet;
+
+use model::{GroupName, Path, UniqueId, UserName};
+use wire::v1;
+
+use super::{Batch, Kind, Subject};
+use crate::{
+    Ctx, EntityName, EntityType, Error, Identity, Outcome, Quota, Rename, Reply,
+    authz::authorize::demand,
+    iam::{
+        group::{self, CreateGroup},
+        user::{self, CreateUser},
+        user_status::{self, UserStatus},
+    },
+    state::{
+        entity::Entity,
+        field::{DIRECTORY_PROFILE, MEMBERSHIP},
+    },
+};
+
+/// A creation or a change.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Provision {
+    /// Creates a user at the path `/`.
+    CreateUser(UserName, UserChange),
+    /// Changes a user, and renames it if a name is given.
+    UpdateUser(UniqueId, Option<UserName>, UserChange),
+    /// Creates a group at the path `/`.
+    CreateGroup(GroupName, GroupChange),
+    /// Changes a group, and renames it if a name is given.
+    UpdateGroup(UniqueId, Option<GroupName>, GroupChange),
+}
+
+/// The parts of a user to set.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct UserChange {
+    /// The new profile.
+    pub profile: Option<v1::DirectoryProfile>,
+    /// The new status.
+    pub status: Option<UserStatus>,
+}
+
+/// The parts of a group to set.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct GroupChange {
+    /// The new profile.
+    pub profile: Option<v1::DirectoryProfile>,
+    /// The users that join.
+    pub add: BTreeSet<UniqueId>,
+    /// The users that leave.
+    pub remove: BTreeSet<UniqueId>,
+}
+
+pub(crate) fn provision(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    provision: &Provision,
+) -> Result<Outcome, Error> {
+    let mut batch = Batch::new(identity, ctx);
+    let reply = match provision {
+        Provision::CreateUser(name, change) => batch.create_user(name, change)?,
+        Provision::UpdateUser(id, name, change) => batch.update_user(*id, name.as_ref(), change)?,
+        Provision::CreateGroup(name, change) => batch.create_group(name, change)?,
+        Provision::UpdateGroup(id, name, change) => {
+            batch.update_group(*id, name.as_ref(), change)?
+        }
+    };
+    batch.finish(reply)
+}
+
+impl Batch<'_> {
+    fn create_user(&mut self, name: &UserName, change: &UserChange) -> Result<Reply, Error> {
+        let create =
+            CreateUser { name: name.clone(), path: root_path(), boundary: None, tags: Vec::new() };
+        let reply = self.add(user::create(self.identity, self.ctx, &create)?);
+        if let Reply::CreateUser(user) = &reply {
+            self.set_profile(user.id, change.profile.as_ref());
+            self.set_status(user.id, change.status.filter(|it| *it == UserStatus::Disabled));
+        }
+        Ok(reply)
+    }
+
+    fn update_user(
+        &mut self,
+        id: UniqueId,
+        name: Option<&UserName>,
+        change: &UserChange,
+    ) -> Result<Reply, Error> {
+        self.update("iam:UpdateUser", Subject { kind: Kind::User, id }, name)?;
+        self.set_profile(id, change.profile.as_ref());
+        self.set_status(id, change.status);
+        Ok(Reply::Done)
+    }
+
+    fn create_group(&mut self, name: &GroupName, change: &GroupChange) -> Result<Reply, Error> {
+        let create = CreateGroup { name: name.clone(), path: root_path() };
+        let reply = self.add(group::create(self.identity, self.ctx, &create)?);
+        if let Reply::CreateGroup(group) = &reply {
+            self.set_profile(group.id, change.profile.as_ref());
+            if !change.add.is_empty() {
+                demand(
+                    self.identity,
+                    self.ctx,
+                    "iam:AddUserToGroup",
+                    group.arn.as_str(),
+                    &Vec::new(),
+                )?;
+                self.add_members(group.id, &change.add)?;
+            }
+        }
+        Ok(reply)
+    }
+
+    fn update_group(
+        &mut self,
+        id: UniqueId,
+        name: Option<&GroupName>,
+        GroupChange { profile, add, remove }: &GroupChange,
+    ) -> Result<Reply, Error> {
+        let (identity, subject) = (self.identity, Subject { kind: Kind::Group, id });
+        if name.is_some() || profile.is_some() {
+            self.update("iam:UpdateGroup", subject, name)?;
+            self.set_profile(id, profile.as_ref());
+        }
+        if !add.is_empty() {
+            let group = self.demand("iam:AddUserToGroup", subject)?;
+            identity.must_be_meant(group, EntityType::Group, &identity.face(group).name)?;
+            self.add_members(id, add)?;
+            self.writes.reassert_head(identity, id);
+        }
+        if !remove.is_empty() {
+            self.demand("iam:RemoveUserFromGroup", subject)?;
+            // A removal also counts against a user or membership that this node has not received.
+            remove.iter().for_each(|user| self.writes.remove_of(&MEMBERSHIP, *user, id.as_str()));
+            self.writes.reassert_head(identity, id);
+        }
+        Ok(Reply::Done)
+    }
+
+    /// Authorizes an update, and renames the entity if `new_name` is given.
+    fn update<N: EntityName>(
+        &mut self,
+        action: &'static str,
+        subject: Subject,
+        new_name: Option<&N>,
+    ) -> Result<(), Error> {
+        let (identity, entity) = (self.identity, self.demand(action, subject)?);
+        self.writes.reassert_head(identity, entity.id);
+        if new_name.is_none() {
+            return Ok(());
+        }
+        // IAM addresses an entity whose name is in conflict by its unique id.
+        let names = [identity.face(entity).name, entity.id.to_string()];
+        let name =
+            names.iter().find(|it| identity.find(entity.account, N::KIND, it) == Some(entity));
+        let name = name.and_then(|it| it.parse().ok()).ok_or_else(|| identity.contested(entity))?;
+        let rename = Rename { name, new_name: new_name.cloned(), new_path: None };
+        self.add(user::rename(identity, self.ctx, action, &rename)?);
+        Ok(())
+    }
+
+    fn add_members(&mut self, group: UniqueId, users: &BTreeSet<UniqueId>) -> Result<(), Error> {
+        let identity = self.identity;
+        for &id in users {
+            let user = Subject { kind: Kind::User, id }.find(identity, self.ctx)?;
+            identity.must_be_meant(user, EntityType::User, id.as_str())?;
+            let others = group::groups(identity, user).iter().filter(|it| it.id != group).count();
+            Quota::GroupsPerUser.allow(others + 1)?;
+            self.writes.put_of(&MEMBERSHIP, id, group.as_str(), &v1::Edge {});
+            self.writes.reassert_head(identity, id);
+        }
+        Ok(())
+    }
+
+    fn set_profile(&mut self, id: UniqueId, profile: Option<&v1::DirectoryProfile>) {
+        if let Some(profile) = profile {
+            self.writes.put(&DIRECTORY_PROFILE, id, profile);
+        }
+    }
+
+    fn set_status(&mut self, id: UniqueId, status: Option<UserStatus>) {
+        if let Some(status) = status {
+            let user = Entity { account: self.ctx.caller.account, id };
+            user_status::write(&mut self.writes, self.identity, user, status, self.ctx.now);
+        }
+    }
+}
+
+fn root_path() -> Path {
+    "/".parse().expect("`/` is a path")
+}
