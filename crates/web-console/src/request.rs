@@ -25,6 +25,12 @@ pub enum Call<'a> {
     Iam { action: &'a str, parameters: Parameters<'a> },
     /// An IAM listing, limited to the names that contain `text`.
     Search { action: &'a str, parameters: Parameters<'a>, text: &'a str },
+    /// The ids, among these, of the disabled users that the principal may list or get.
+    DisabledUsers { ids: &'a [&'a str] },
+    /// Disables a user.
+    DisableUser { name: &'a str },
+    /// Enables a user.
+    EnableUser { name: &'a str },
     /// Tests a new user's password against the password policy, and writes nothing.
     CheckPassword { user: &'a str, password: &'a str },
     /// CloudTrail's `LookupEvents`, with its JSON request.

@@ -54,6 +54,8 @@ const TEMPLATES: &[(&str, &str)] = embed! { "templates":
     "signin/root_setup.html",
     "signin/second_factor.html",
     "signin/switch_role.html",
+    "signin/terminal.html",
+    "signin/terminal_done.html",
     "signin/totp.html",
     "signin/user.html",
     "ui.html",

@@ -13,6 +13,7 @@ use super::{
     console::Console,
     gateways::{GatewaysHttp, Protocol},
     listener::{Client, Handler},
+    scim::ScimHttp,
 };
 use crate::authn::rate_limits::{RateLimits, Throttled};
 
@@ -25,6 +26,7 @@ pub(crate) struct Routes {
     /// Answers every path that has no handler of its own.
     pub(crate) aws: AwsHttp,
     pub(crate) console: Console,
+    pub(crate) scim: ScimHttp,
     pub(crate) checks: ChecksHttp,
     pub(crate) gateways: GatewaysHttp,
 }
@@ -37,6 +39,9 @@ impl Handler for Routes {
         }
         if Console::serves(request.uri().path()) {
             return Box::pin(self.console.handle(client, request)).await;
+        }
+        if ScimHttp::serves(request.uri().path()) {
+            return Box::pin(self.scim.handle(client, request)).await;
         }
         if let Some(protocol) = Protocol::at(request.uri().path()) {
             return Box::pin(self.gateways.handle(protocol, client, request)).await;

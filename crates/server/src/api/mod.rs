@@ -11,6 +11,7 @@ pub(crate) mod http;
 mod json_response;
 pub mod listener;
 pub mod ops;
+pub(crate) mod scim;
 
 // Paths of release 0.1.0.
 #[doc(hidden)]

@@ -8,6 +8,7 @@
 mod admission;
 mod audit;
 mod federated;
+mod terminal;
 
 use std::sync::Arc;
 

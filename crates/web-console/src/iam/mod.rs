@@ -16,6 +16,7 @@ use serde_json::{Value, json};
 use crate::{
     Call, Page, Request, Response, Result,
     form::{Control, Form},
+    request::items,
 };
 
 /// The rows on one page of a list.
@@ -110,10 +111,11 @@ pub(crate) fn listing(request: &Request<'_>, kind: &Kind, text: &str) -> Result<
 }
 
 fn list(request: &mut Request<'_>) -> Result {
-    Ok(Response::page(
-        "iam/list.html",
-        listing(request, Kind::of(request), request.fields.get("q"))?,
-    ))
+    let mut page = listing(request, Kind::of(request), request.fields.get("q"))?;
+    if Kind::of(request) == USER {
+        page["disabled"] = user::disabled(request, items(&page["rows"]))?;
+    }
+    Ok(Response::page("iam/list.html", page))
 }
 
 /// Starts an entity's page from the reply to its `Get` action.

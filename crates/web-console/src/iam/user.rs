@@ -1,10 +1,12 @@
 //! A user's page, with its group memberships and console password.
 
+use serde_json::Value;
+
 use super::{GROUP, USER, add_user, detail, group, permissions, rename_page};
 use crate::{
-    Page, Request, Result, credentials,
+    Call, Page, Request, Result, credentials,
     form::{Control, Form},
-    request::{card, optional},
+    request::{card, optional, text},
 };
 
 pub(super) fn pages() -> Vec<Page> {
@@ -12,6 +14,20 @@ pub(super) fn pages() -> Vec<Page> {
         Page::view("users/show", show),
         Page::interactive("users/new", add_user::respond),
         rename_page(USER, "NewUserName"),
+        USER.form("Disable user", "UpdateUser", "User disabled.")
+            .destructive("The user's keys and password stop working, and its sessions end.")
+            .submit(|form, request| {
+                let name = request.fields.get("UserName");
+                request.backend.call(Call::DisableUser { name }).map(|_| form.done(request))
+            })
+            .at("users/disable"),
+        USER.form("Enable user", "UpdateUser", "User enabled.")
+            .lead("The user's keys and password work again. Its earlier sessions do not.")
+            .submit(|form, request| {
+                let name = request.fields.get("UserName");
+                request.backend.call(Call::EnableUser { name }).map(|_| form.done(request))
+            })
+            .at("users/enable"),
         USER.form("Add to group", "AddUserToGroup", "User added to the group.")
             .input("GroupName", "Group", Control::Pick(GROUP))
             .tab("groups")
@@ -26,9 +42,17 @@ pub(super) fn pages() -> Vec<Page> {
     ]
 }
 
+/// Returns the ids of the disabled users among IAM's descriptions of users.
+pub(super) fn disabled(request: &Request<'_>, users: &[Value]) -> Result<Value> {
+    let ids: Vec<&str> = users.iter().map(|user| text(&user["UserId"])).collect();
+    request.backend.call(Call::DisabledUsers { ids: &ids })
+}
+
 fn show(request: &mut Request<'_>) -> Result {
     let user = &[USER.subject(request)];
-    let page = detail("iam/user.html", USER, &request.iam("GetUser", user)?);
+    let reply = request.iam("GetUser", user)?;
+    let disabled = disabled(request, std::slice::from_ref(&reply["User"]))?;
+    let page = detail("iam/user.html", USER, &reply).with("disabled", disabled);
     Ok(match request.fields.get("tab") {
         "tags" => page,
         "credentials" => page

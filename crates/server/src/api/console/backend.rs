@@ -7,7 +7,12 @@ use std::{
 };
 
 use aws_api::Service;
-use identity::{Caller, Ctx, Identity, credentials::login_profile, iam::search::search};
+use identity::{
+    Caller, Command, Ctx, Identity,
+    credentials::login_profile,
+    directory::{self, Kind, Memberships, Subject},
+    iam::search::search,
+};
 use rpc::v1::{
     access_server::Access as _, authorization_server::Authorization as _,
     cluster_server::Cluster as _, conflicts_server::Conflicts as _,
@@ -25,6 +30,7 @@ use super::{
 use crate::{
     api::{aws::trail, grpc::in_process::OnBehalfOf},
     runtime::{clock, random},
+    service::directory::DirectoryCalls,
 };
 
 /// The calls of one request. Use it only on a blocking thread.
@@ -41,6 +47,9 @@ impl Backend for Calls<'_> {
         match call {
             Call::Iam { action, parameters } => self.iam(action, parameters),
             Call::Search { action, parameters, text } => self.search(action, parameters, text),
+            Call::DisabledUsers { ids } => self.disabled_users(ids),
+            Call::DisableUser { name } => self.set_status(name, Command::DisableUser),
+            Call::EnableUser { name } => self.set_status(name, Command::EnableUser),
             Call::CheckPassword { user, password } => self.read(|identity, ctx| {
                 login_profile::check_for_new_user(identity, ctx, user, password)
                     .map(|()| Value::Null)
@@ -133,6 +142,30 @@ impl<'a> Calls<'a> {
         };
         let found = self.read(|identity, ctx| search(identity, ctx, &query, text))?;
         Ok(visit::result_of(action, &aws_api::render_json(action, &found, "")))
+    }
+
+    fn disabled_users(&self, ids: &[&str]) -> Result<Value, Failure> {
+        self.read(|identity, ctx| {
+            let (kind, skip) = (Kind::User, Memberships::Skip);
+            let ids: Vec<_> = ids.iter().filter_map(|id| kind.parse_id(id)).collect();
+            let get = |&id| directory::get(identity, ctx, Subject { kind, id }, skip).ok();
+            let entries = directory::list(identity, ctx, kind, &ids, skip)
+                .unwrap_or_else(|_| ids.iter().filter_map(get).collect());
+            Ok(entries.iter().filter(|it| it.disabled).map(|it| it.id.to_string()).collect())
+        })
+    }
+
+    fn set_status(
+        &self,
+        name: &str,
+        command: fn(model::UserName) -> Command,
+    ) -> Result<Value, Failure> {
+        let name = name.parse().map_err(|_| Failure::new(400, "The user name is not valid."))?;
+        let (service, request) = (&*self.visit.services.directory, &self.visit.context);
+        let calls = DirectoryCalls { service, caller: self.caller, request, protocol: "Console" };
+        let (_, token) = wait(calls.change(command(name))).map_err(failure)?;
+        self.written.replace(Some(token));
+        Ok(Value::Null)
     }
 
     fn read<T>(

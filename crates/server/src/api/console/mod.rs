@@ -44,7 +44,7 @@ use crate::{
     config::Role,
     engine::handle::NotReached,
     observability::metrics,
-    service::{dispatch::Dispatcher, sign_in::SignIn},
+    service::{directory::Directory, dispatch::Dispatcher, sign_in::SignIn},
 };
 
 /// The `aws:RequestedRegion` of console calls. AWS reports this region for IAM.
@@ -64,6 +64,7 @@ pub struct Services {
     pub sign_in: SignIn,
     /// The audit trail, unless it is turned off.
     pub audit: Option<Arc<Audit>>,
+    pub(crate) directory: Arc<Directory>,
     pub(crate) grpc: InProcess,
     pub(crate) pages: pages::Pages,
     pub(crate) rate_limits: Arc<RateLimits>,

@@ -19,7 +19,7 @@ pub enum Access {
     Static,
     /// No session is needed. A POST needs its CSRF token.
     Public,
-    /// Neither a session nor a CSRF token is needed, because an identity provider sends the form.
+    /// No session or CSRF token is needed: an identity provider or `writ login` sends the form.
     CrossSite,
     /// A session is needed. A POST needs its CSRF token.
     SignedIn,

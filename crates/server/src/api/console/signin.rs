@@ -7,6 +7,7 @@ mod federated;
 mod mfa;
 mod password;
 mod session;
+mod terminal;
 
 use http::Method;
 use identity::{Caller, console::session::SignedIn};
@@ -53,6 +54,10 @@ pub(super) const ROUTES: &[Route] = routes! {
     post "/console/saml/{account}/{provider}", CrossSite, federated::saml;
     get "/console/oidc", Public, federated::start_oidc;
     get OIDC_CALLBACK, Public, federated::finish_oidc;
+    get terminal::APPROVE, SignedIn, terminal::approval_form;
+    post terminal::APPROVE, SignedIn, terminal::decide;
+    post "/console/cli/token", CrossSite, terminal::redeem;
+    post "/console/cli/revoke", CrossSite, terminal::revoke;
     post SIGN_OUT, SignedIn, session::sign_out;
     get "/console/switch-role", SignedIn, session::switch_form;
     post "/console/switch-role", SignedIn, session::switch_role;
@@ -63,7 +68,8 @@ pub(super) const ROUTES: &[Route] = routes! {
 pub(super) async fn identify(visit: &mut Visit) -> Result<Caller, Response> {
     let target = visit.head.uri.path_and_query().filter(|_| visit.head.method == Method::GET);
     let next = target.map(|it| it.as_str()).filter(|it| *it != "/console/").unwrap_or_default();
-    let redirect = |path| Response::redirect(url(path, &[("next", next)]));
+    let redirect =
+        |path| terminal::remember(visit, Response::redirect(url(path, &[("next", next)])));
     let cookie = visit.cookie(SESSION_COOKIE).ok_or_else(|| redirect(SIGN_IN))?;
     let Some(session) = visit.services.sign_in.authenticate(&cookie).await.map_err(failure)? else {
         if visit.head.uri.path() == SIGN_OUT {
@@ -76,6 +82,9 @@ pub(super) async fn identify(visit: &mut Visit) -> Result<Caller, Response> {
     let is_exempt = [CHANGE_PASSWORD, SIGN_OUT].contains(&visit.head.uri.path());
     if session.must_change_password && !is_exempt {
         return Err(redirect(CHANGE_PASSWORD));
+    }
+    if let Some(pending) = terminal::resume(visit) {
+        return Err(pending);
     }
     // A script's background request is not activity.
     if let Some(renewed) = &session.renewed_cookie

@@ -15,6 +15,7 @@ use crate::{
         grpc::{Guard, Peers, Propagations, in_process::InProcess, router::Router},
         http::Routes,
         listener::Limits,
+        scim::ScimHttp,
     },
     audit::Audit,
     authn::{
@@ -28,7 +29,7 @@ use crate::{
     crypto::{kek::Keks, server_certificate::ServerCertificate},
     observability::metrics::Metrics,
     runtime::{shutdown::Stop, supervisor::Supervisor},
-    service::{dispatch::Dispatcher, sign_in::SignIn},
+    service::{directory::Directory, dispatch::Dispatcher, sign_in::SignIn},
     usage::{
         decision_log::{self, DecisionLog},
         key_uses::{self, KeyUses},
@@ -59,6 +60,7 @@ pub(super) struct Services {
     keys: Arc<KeyUses>,
     authenticator: Arc<Authenticator>,
     dispatcher: Arc<Dispatcher>,
+    directory: Arc<Directory>,
     guard: Arc<Guard>,
     checks: Arc<Checks>,
     proxies: Arc<ProxyChecks>,
@@ -91,6 +93,11 @@ impl Services {
         }
         let dispatcher =
             Arc::new(Dispatcher::new(cluster.clone(), audit.clone(), services.clone(), federation));
+        let directory = Arc::new(Directory {
+            cluster: cluster.clone(),
+            audit: audit.clone(),
+            service_uses: services.clone(),
+        });
         let cache = PolicyCache::new(config.checks.prepared_bytes_max, metrics.clone());
         let guard = Arc::new(Guard::new(cluster.clone(), audit.clone(), services.clone()));
         let log = DecisionLog::new(&config.decision_log, metrics.decision_log_dropped.clone());
@@ -105,7 +112,7 @@ impl Services {
             authenticator: authenticator.clone(),
             checks: checks.clone(),
         });
-        Self { started, keys, authenticator, dispatcher, guard, checks, proxies }
+        Self { started, keys, authenticator, dispatcher, directory, guard, checks, proxies }
     }
 
     /// Both listeners serve the console, because read replicas forward its requests over gRPC.
@@ -114,6 +121,7 @@ impl Services {
         let console = console::Services {
             cluster: cluster.clone(),
             dispatcher: dispatcher.clone(),
+            directory: self.directory.clone(),
             sign_in: SignIn::new(cluster.clone(), dispatcher.clone(), audit.clone(), config),
             audit: audit.clone(),
             grpc: InProcess::new(&self.guard, self.checks.clone()),
@@ -161,6 +169,7 @@ impl Services {
                 limits,
             ),
             console,
+            scim: ScimHttp::new(callers.clone(), self.directory.clone()),
             gateways: GatewaysHttp {
                 callers: callers.clone(),
                 checks: checks.clone(),

@@ -8,7 +8,7 @@ use aws_api::{
     audit::event::{Asked, Event, Who},
 };
 use identity::{
-    Caller, Command, Principal, RequestContext,
+    Caller, Command, Principal, Reply, RequestContext,
     console::{login::Attempt, session::SignOut},
     reports::user_identity::UserIdentity,
 };
@@ -26,9 +26,19 @@ impl SignIn {
         caller: &Caller,
         command: Command,
     ) -> Result<String, ApiError> {
+        Ok(self.recorded(request, caller, command).await?.1)
+    }
+
+    /// As [`Self::change`], and also returns the reply.
+    pub(super) async fn recorded(
+        &self,
+        request: &RequestContext,
+        caller: &Caller,
+        command: Command,
+    ) -> Result<(Reply, String), ApiError> {
         let id = random::uuid();
         let Some(audit) = &self.audit else {
-            return Ok(self.execute(request, caller.clone(), id, command).await?.1);
+            return self.execute(request, caller.clone(), id, command).await;
         };
         let (account, who) = (caller.account, &self.describe(caller)?);
         let (event_id, region, at) = (&random::uuid(), &audit.names.region, clock::wall());
@@ -38,13 +48,16 @@ impl SignIn {
         let lsn = self.cluster.core.peek(node::Node::applied_lsn).map_err(unavailable)?;
         let mut recording = audit.begin(event, account, Some(lsn)).await.map_err(unavailable)?;
         let result = self.execute(request, caller.clone(), id, command).await;
+        if let Ok((Reply::GetSessionToken(issued), _)) = &result {
+            recording.event().add("issuedAccessKeyId", issued.access_key_id.as_str());
+        }
         let at = clock::wall();
         match &result {
             Ok(_) => recording.event().done(at),
             Err(error) => recording.event().refused(at, error),
         }
         audit.end(recording, at).await;
-        Ok(result?.1)
+        result
     }
 
     /// Records a step of a sign-in, and passes its result on.

@@ -1,0 +1,173 @@
+//! Serves SCIM 2.0 at `/scim/v2/`.
+//!
+//! **Invariants.** Every endpoint authenticates its caller. Every read and write goes through
+//! `service::directory`, and a request makes at most one write.
+
+mod read;
+mod resource;
+mod write;
+
+use std::{sync::Arc, time::Instant};
+
+use aws_api::ApiError;
+use bytes::Bytes;
+use http::{Request, Response, StatusCode, header, request::Parts};
+use http_body_util::Full;
+use hyper::body::Incoming;
+use scim::{Error, Query, Route, parse_body};
+use serde_json::Value;
+use tracing::Instrument as _;
+
+use self::write::UpdateLocks;
+use super::{aws, callers::Callers, listener::Client};
+use crate::{
+    authz::check::Requester,
+    observability::{metrics, traces},
+    service::directory::{Directory, DirectoryCalls},
+};
+
+/// The HTTP handler.
+#[derive(Clone)]
+pub(crate) struct ScimHttp {
+    callers: Arc<Callers>,
+    directory: Arc<Directory>,
+    locks: Arc<UpdateLocks>,
+}
+
+/// One authenticated request.
+struct Exchange<'a> {
+    calls: DirectoryCalls<'a>,
+    locks: &'a UpdateLocks,
+    /// The service's URL as the client addressed it.
+    base: String,
+    query: Query,
+}
+
+/// A response before it becomes HTTP.
+struct Answer {
+    status: u16,
+    body: Option<Value>,
+    headers: Vec<(&'static str, String)>,
+}
+
+impl ScimHttp {
+    pub(crate) fn new(callers: Arc<Callers>, directory: Arc<Directory>) -> Self {
+        Self { callers, directory, locks: Arc::default() }
+    }
+
+    /// Returns true if the path belongs to SCIM.
+    pub(super) fn serves(path: &str) -> bool {
+        path.starts_with("/scim/")
+    }
+
+    pub(super) async fn handle(
+        &self,
+        client: Client,
+        request: Request<Incoming>,
+    ) -> Response<Full<Bytes>> {
+        let (started, (parts, body)) = (Instant::now(), request.into_parts());
+        let (uri, route) =
+            (parts.uri.clone(), Route::find(parts.method.as_str(), parts.uri.path()));
+        let op = route.as_ref().map_or("Unknown", Route::label);
+        let span = tracing::info_span!("scim", op);
+        traces::continue_trace(&span, &parts.headers);
+        let this = self.clone();
+        let served = async move { this.serve(route?, client, parts, body).await };
+        let answer = match tokio::spawn(served.instrument(span)).await {
+            Ok(Ok(answer)) => answer,
+            Ok(Err(error)) => Answer::refusal(&error, uri.path()),
+            Err(_) => Answer::refusal(&Error::new(503, "the node is stopping"), uri.path()),
+        };
+        let code = match answer.status {
+            ..400 => "ok",
+            400..500 => "refused",
+            500.. => "failed",
+        };
+        let labels = metrics::Request { api: "scim", op, code };
+        self.directory.cluster.core.metrics().answered(labels, started.elapsed());
+        answer.into_http()
+    }
+
+    async fn serve(
+        &self,
+        route: Route,
+        client: Client,
+        parts: Parts,
+        body: Incoming,
+    ) -> Result<Answer, Error> {
+        let held = self.callers.body(&client, body).await.map_err(refusal)?;
+        let body: &[u8] = &held.bytes;
+        let requester = match aws::tokens(&parts) {
+            Some(token) => self.callers.authenticate_at(&token, &client, &parts, body).await,
+            None => self.callers.authenticate(&client, &parts, body).await,
+        };
+        let Requester::Caller(caller, request) = &requester.map_err(refusal)? else {
+            return Err(Error::new(401, "SCIM needs an API key"));
+        };
+        let scheme = if request.secure_transport { "https" } else { "http" };
+        let host = parts.headers.get(header::HOST).and_then(|host| host.to_str().ok());
+        let exchange = Exchange {
+            calls: DirectoryCalls { service: &self.directory, caller, request, protocol: "SCIM" },
+            locks: &self.locks,
+            // Responses repeat the URL for each member, so the host gets the length limit of DNS.
+            base: format!("{scheme}://{:.260}{}", host.unwrap_or("localhost"), scim::PREFIX),
+            query: match matches!(route, Route::Search(_)) {
+                true => Query::from_body(&parse_body(body)?)?,
+                false => Query::from_url(parts.uri.query().unwrap_or_default())?,
+            },
+        };
+        match route {
+            Route::Discover(document) => document.render(&exchange.base).map(Answer::ok),
+            Route::List(kind) => exchange.list(&[kind]).await.map(Answer::ok),
+            Route::Search(kinds) => exchange.list(&kinds).await.map(Answer::ok),
+            Route::Get(kind, id) => exchange.get(kind, &id).await.map(Answer::ok),
+            Route::Create(kind) => exchange.create(kind, &parse_body(body)?).await,
+            Route::Replace(kind, id) => exchange.replace(kind, &id, &parse_body(body)?).await,
+            Route::Patch(kind, id) => exchange.patch(kind, &id, &parse_body(body)?).await,
+            Route::Delete(kind, id) => exchange.delete(kind, &id).await,
+        }
+    }
+}
+
+impl Answer {
+    fn ok(body: Value) -> Self {
+        Self { status: 200, body: Some(body), headers: Vec::new() }
+    }
+
+    fn no_content(token: String) -> Self {
+        Self { status: 204, body: None, headers: vec![(aws::TOKEN, token)] }
+    }
+
+    fn refusal(error: &Error, path: &str) -> Self {
+        let headers = match error.status {
+            401 => vec![("www-authenticate", "Bearer".to_owned())],
+            405 => vec![("allow", Route::allowed_methods(path))],
+            429 | 503 => vec![("retry-after", "1".to_owned())],
+            _ => Vec::new(),
+        };
+        Self { status: error.status, body: Some(error.to_json()), headers }
+    }
+
+    fn into_http(self) -> Response<Full<Bytes>> {
+        let Self { status, body, headers } = self;
+        let mut response = Response::new(body.map(|it| it.to_string()).unwrap_or_default().into());
+        *response.status_mut() = status.try_into().unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+        let fixed =
+            [("content-type", scim::CONTENT_TYPE.into()), ("cache-control", "no-store".into())];
+        for (name, value) in headers.into_iter().chain(fixed) {
+            if let Ok(value) = value.parse() {
+                response.headers_mut().insert(name, value);
+            }
+        }
+        response
+    }
+}
+
+fn refusal(error: ApiError) -> Error {
+    match error.code {
+        "EntityAlreadyExists" => Error::uniqueness(error.message),
+        // IAM's status is 409, which directories read as "already exists".
+        "LimitExceeded" => Error::invalid_value(error.message),
+        _ => Error::new(error.status, error.message),
+    }
+}
