@@ -22,6 +22,12 @@ pub enum Command {
     /// Save clusters' addresses under names, and choose the cluster that commands use.
     #[command(subcommand)]
     Context(crate::context::command::Command),
+    /// Sign in through the browser, and save temporary credentials for `writ` and the AWS tools.
+    Login(crate::login::Login),
+    /// Revoke and delete the credentials of `writ login`.
+    Logout(crate::login::Cluster),
+    /// Print the credentials of `writ login` for an AWS profile's `credential_process`.
+    CredentialProcess(crate::login::CredentialProcess),
     /// Wait for writes to propagate. Exits with 0 if they did, 3 if they did not.
     Wait(Wait),
     /// Check whether a principal may perform an action. Exits with 0 if allowed, 4 if denied.

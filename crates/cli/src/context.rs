@@ -6,7 +6,7 @@
 //! an error, so that a command never falls through to another cluster. So is an unknown key.
 
 pub(crate) mod command;
-mod store;
+pub(crate) mod store;
 
 use std::path::{Path, PathBuf};
 

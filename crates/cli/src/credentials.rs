@@ -1,8 +1,8 @@
 //! What signs the calls: found where AWS's own tools find it, or in the context.
 //!
-//! **Invariants.** The environment wins, then the profile that `AWS_PROFILE` names, then the
-//! context, then the profile `default`: credentials of another cloud are never used where the
-//! context has some.
+//! **Invariants.** The environment wins, then the profile that `AWS_PROFILE` names, then a login to
+//! the context's cluster, then the context's key, then the profile `default`. So credentials of
+//! another cloud are never used where the cluster has some.
 //!
 //! **Must not know:** how a call is signed.
 
@@ -13,7 +13,7 @@ use std::{
 
 use model::Secret;
 
-use crate::{Environment, context::Context, exit::Error, text_file};
+use crate::{Environment, context::Context, exit::Error, login, text_file};
 
 /// A key, and a session's token if it is a temporary one.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,7 +32,11 @@ impl Credentials {
     /// # Errors
     /// When there are none, or a profile that is named does not exist.
     pub(crate) fn find(environment: &Environment, context: &Context) -> Result<Self, Error> {
-        let none = || Error::Usage("no credentials: set AWS_ACCESS_KEY_ID or AWS_PROFILE".into());
+        let none = || {
+            Error::Usage(
+                "no credentials: set AWS_ACCESS_KEY_ID or AWS_PROFILE, or run `writ login`".into(),
+            )
+        };
         Self::find_optional(environment, context)?.ok_or_else(none)
     }
 
@@ -46,7 +50,16 @@ impl Credentials {
         }
         if let Some(profile) = environment.get("AWS_PROFILE") {
             let missing = || Error::Usage(format!("there is no profile `{profile}` with keys"));
-            return Self::from_profile(environment, profile)?.ok_or_else(missing).map(Some);
+            let found = match Self::from_profile(environment, profile)? {
+                None if uses_login(environment, profile) => {
+                    login::credentials_for(environment, context)?
+                }
+                found => found,
+            };
+            return found.ok_or_else(missing).map(Some);
+        }
+        if let Some(found) = login::credentials_for(environment, context)? {
+            return Ok(Some(found));
         }
         if let Some(own) = &context.credentials {
             return Ok(Some(Self {
@@ -111,6 +124,20 @@ impl Credentials {
             [Some(_), None, _] => Err(format!("profile `{profile}` lacks `{}`", names[1])),
         }
     }
+}
+
+/// Returns true if a profile in AWS's config file runs `writ credential-process` without a role.
+fn uses_login(environment: &Environment, profile: &str) -> bool {
+    let home = || Some(Path::new(environment.get("HOME")?).join(".aws/config"));
+    let path = environment.get("AWS_CONFIG_FILE").map(PathBuf::from).or_else(home);
+    let text = path.and_then(|path| text_file::read(&path).ok()).unwrap_or_default();
+    let headings = [format!("[profile {profile}]"), format!("[{profile}]")];
+    let lines = text.lines().map(str::trim).skip_while(|line| headings.iter().all(|it| it != line));
+    lines.skip(1).take_while(|line| !line.starts_with('[')).any(|line| {
+        line.starts_with("credential_process")
+            && line.contains("writ credential-process")
+            && !line.contains("--role")
+    })
 }
 
 #[cfg(test)]

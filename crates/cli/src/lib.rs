@@ -25,6 +25,7 @@ mod export;
 mod import;
 mod instance;
 mod keys;
+mod login;
 mod node;
 mod policy;
 mod session;
@@ -78,6 +79,11 @@ pub async fn run(
         Command::Status(arguments) => status::run(arguments, environment, output).await,
         Command::Doctor(arguments) => doctor::run(arguments, environment, output).await,
         Command::Context(command) => context::command::run(command, environment, output).await,
+        Command::Login(arguments) => login::login(arguments, environment, output).await,
+        Command::Logout(arguments) => login::logout(arguments, environment, output).await,
+        Command::CredentialProcess(arguments) => {
+            login::credential_process(arguments, environment, output).await
+        }
         Command::Wait(arguments) => wait::run(arguments, environment, output).await,
         Command::Check(arguments) => check::run(arguments, environment, output).await,
         Command::Policy(command) => policy::run(command, output),

@@ -14,16 +14,21 @@ use crate::{Environment, exit::Error, text_file};
 
 const NAME_CHARS_MAX: usize = 64;
 
-pub(super) struct Store {
+pub(crate) struct Store {
     directory: PathBuf,
 }
 
 impl Store {
-    pub(super) fn new(environment: &Environment) -> Result<Self, Error> {
+    pub(crate) fn new(environment: &Environment) -> Result<Self, Error> {
         let home = environment.get("HOME").map(|home| Path::new(home).join(".config"));
         let config = environment.get("XDG_CONFIG_HOME").map(PathBuf::from).or(home);
         let missing = || Error::Usage("named contexts need HOME or XDG_CONFIG_HOME".to_owned());
         Ok(Self { directory: config.ok_or_else(missing)?.join("writ") })
+    }
+
+    /// Returns the directory of the saved logins.
+    pub(crate) fn logins(&self) -> PathBuf {
+        self.directory.join("logins")
     }
 
     pub(super) fn hand_written(&self) -> PathBuf {
@@ -99,7 +104,7 @@ impl Store {
     }
 }
 
-fn replace(path: &Path, text: &str) -> io::Result<()> {
+pub(crate) fn replace(path: &Path, text: &str) -> io::Result<()> {
     let directory = path.parent().ok_or(ErrorKind::InvalidInput)?;
     DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
     let mut file = tempfile::NamedTempFile::new_in(directory)?;
@@ -109,6 +114,6 @@ fn replace(path: &Path, text: &str) -> io::Result<()> {
     Ok(())
 }
 
-pub(super) fn failed(verb: &str, path: &Path) -> impl FnOnce(io::Error) -> Error {
+pub(crate) fn failed(verb: &str, path: &Path) -> impl FnOnce(io::Error) -> Error {
     move |error| Error::Usage(format!("cannot {verb} `{}`: {error}", path.display()))
 }

@@ -1,0 +1,174 @@
+//! Keeps one login per URL in `logins/` of the configuration directory.
+//!
+//! **Invariants.** A file is replaced atomically and has mode 0600 from its creation. Operator
+//! commands use a login only for the cluster that issued it.
+
+use std::{
+    fs,
+    io::ErrorKind,
+    path::{Path, PathBuf},
+};
+
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use model::{Secret, Timestamp};
+use rustls::pki_types::{CertificateDer, pem::PemObject as _};
+use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
+
+use super::{
+    Cluster,
+    endpoint::{Endpoint, parse_url},
+    now, refused,
+};
+use crate::{
+    Environment, Error,
+    context::{
+        Context,
+        store::{Store, failed, replace},
+    },
+    credentials::Credentials,
+    text_file,
+};
+
+/// Temporary credentials as a node issues them. It has no `Debug`, because it holds secrets.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Grant {
+    pub(super) arn: String,
+    pub(super) access_key_id: String,
+    pub(super) secret_access_key: String,
+    pub(super) session_token: String,
+    /// Seconds since 1970.
+    pub(super) expires: u32,
+    /// The cluster's CA certificate in base64. It only matches the login to a context.
+    pub(super) cluster_ca: String,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(super) struct SavedLogin {
+    pub(super) url: String,
+    pub(super) ca_file: Option<PathBuf>,
+    pub(super) grant: Grant,
+}
+
+pub(super) struct Cache {
+    directory: PathBuf,
+}
+
+/// Returns the credentials of the latest login to a context's cluster.
+///
+/// # Errors
+/// When that login has expired. The command must not go on as another principal.
+pub(crate) fn credentials_for(
+    environment: &Environment,
+    context: &Context,
+) -> Result<Option<Credentials>, Error> {
+    let Ok(cache) = Cache::new(environment) else { return Ok(None) };
+    let trusted = CertificateDer::pem_slice_iter(context.ca_pem.as_bytes()).flatten();
+    let trusted: Vec<String> = trusted.map(|certificate| STANDARD.encode(certificate)).collect();
+    let own = cache.all()?.into_iter().filter(|saved| trusted.contains(&saved.grant.cluster_ca));
+    let Some(saved) = own.max_by_key(|saved| saved.grant.expires) else { return Ok(None) };
+    let Grant { access_key_id, secret_access_key, session_token, .. } = saved.unexpired()?.grant;
+    Ok(Some(Credentials {
+        access_key_id,
+        secret_access_key: Secret::new(secret_access_key),
+        session_token: Some(Secret::new(session_token)),
+    }))
+}
+
+impl Grant {
+    pub(super) fn expiry(&self) -> Timestamp {
+        Timestamp::from_secs(self.expires.into())
+    }
+}
+
+impl SavedLogin {
+    pub(super) fn has_expired(&self) -> bool {
+        self.grant.expiry() <= now()
+    }
+
+    pub(super) fn unexpired(self) -> Result<Self, Error> {
+        if self.has_expired() {
+            return Err(refused(format!(
+                "the login has expired: run `writ login --url {}`",
+                self.url
+            )));
+        }
+        Ok(self)
+    }
+
+    pub(super) fn endpoint(&self) -> Result<Endpoint, Error> {
+        Endpoint::new(&self.url, self.ca_file.as_deref())
+    }
+}
+
+impl Cache {
+    pub(super) fn new(environment: &Environment) -> Result<Self, Error> {
+        let missing = |_| Error::Usage("a login needs HOME or XDG_CONFIG_HOME".to_owned());
+        Ok(Self { directory: Store::new(environment).map_err(missing)?.logins() })
+    }
+
+    /// Finds the login of `--url`, else that of `AWS_ENDPOINT_URL`, else the only one. The variable
+    /// may name another node or service, so it need not match.
+    pub(super) fn select(
+        &self,
+        cluster: &Cluster,
+        environment: &Environment,
+    ) -> Result<Option<SavedLogin>, Error> {
+        if let Some(url) = &cluster.url {
+            return self.read(url);
+        }
+        let url = environment.get("AWS_ENDPOINT_URL").and_then(|url| parse_url(url).ok());
+        match url.map(|url| self.read(&url)).transpose()?.flatten() {
+            Some(saved) => Ok(Some(saved)),
+            None => self.only(),
+        }
+    }
+
+    pub(super) fn only(&self) -> Result<Option<SavedLogin>, Error> {
+        let mut all = self.all()?;
+        if all.len() > 1 {
+            let urls = all.iter().map(|saved| &*saved.url).collect::<Vec<_>>().join(", ");
+            return Err(Error::Usage(format!("choose a login with --url: {urls}")));
+        }
+        Ok(all.pop())
+    }
+
+    pub(super) fn read(&self, url: &str) -> Result<Option<SavedLogin>, Error> {
+        read(&self.path(url))
+    }
+
+    pub(super) fn save(&self, saved: &SavedLogin) -> Result<(), Error> {
+        let path = self.path(&saved.url);
+        let text = serde_json::to_string_pretty(saved).map_err(std::io::Error::other);
+        text.and_then(|text| replace(&path, &text)).map_err(failed("write", &path))
+    }
+
+    pub(super) fn remove(&self, url: &str) -> Result<(), Error> {
+        let path = self.path(url);
+        fs::remove_file(&path).map_err(failed("remove", &path))
+    }
+
+    fn all(&self) -> Result<Vec<SavedLogin>, Error> {
+        // A service account's home directory may be missing or unreadable.
+        let entries = fs::read_dir(&self.directory).into_iter().flatten().flatten();
+        let mut paths: Vec<PathBuf> = entries.map(|entry| entry.path()).collect();
+        paths.retain(|path| path.extension().is_some_and(|extension| extension == "json"));
+        paths.sort();
+        paths.iter().filter_map(|path| read(path).transpose()).collect()
+    }
+
+    fn path(&self, url: &str) -> PathBuf {
+        self.directory.join(format!("{:.32x}.json", Sha256::digest(url)))
+    }
+}
+
+fn read(path: &Path) -> Result<Option<SavedLogin>, Error> {
+    let text = match text_file::read(path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+        text => Secret::new(text.map_err(failed("read", path))?),
+    };
+    // The parser's message could quote a secret.
+    serde_json::from_str(text.expose()).map(Some).map_err(|_| {
+        Error::Usage(format!("`{}` is damaged: delete it and run `writ login`", path.display()))
+    })
+}

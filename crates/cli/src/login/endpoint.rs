@@ -1,0 +1,182 @@
+//! The HTTP calls of a login: redeeming its code, revoking it and assuming roles.
+//!
+//! **Invariants.** The client follows no redirect, because the requests hold secrets.
+
+use std::{path::Path, sync::Arc};
+
+use aws_api::{
+    protocol::encode_form,
+    sigv4::{HttpRequest, Scope, SigningCredentials, sign},
+};
+use model::{Arn, Secret};
+use reqwest::{RequestBuilder, Url};
+use rustls::{
+    ClientConfig, RootCertStore,
+    pki_types::{CertificateDer, pem::PemObject as _},
+};
+use serde_json::Value;
+
+use super::{cache::Grant, now, refused};
+use crate::{CALL_WITHIN, Error, context::store::failed, text_file};
+
+const REDEEM: &str = "/console/cli/token";
+const REPLY_BYTES_MAX: usize = 1 << 20;
+
+pub(super) struct Endpoint {
+    url: String,
+    client: reqwest::Client,
+}
+
+/// Returns a URL's origin. A path such as `/console/` or `/~all/` is dropped.
+pub(super) fn parse_url(text: &str) -> Result<String, &'static str> {
+    let url = Url::parse(text).ok().filter(|url| matches!(url.scheme(), "http" | "https"));
+    Ok(url.ok_or("expected a URL such as https://iam.example.com")?.origin().ascii_serialization())
+}
+
+impl Endpoint {
+    pub(super) fn new(url: &str, ca_file: Option<&Path>) -> Result<Self, Error> {
+        let broken = |cause: String| Error::Usage(format!("cannot set up TLS: {cause}"));
+        let mut builder = reqwest::Client::builder().redirect(reqwest::redirect::Policy::none());
+        let roots = if url.starts_with("https:") {
+            roots(ca_file)?
+        } else {
+            // A proxy would see the credentials.
+            builder = builder.no_proxy();
+            RootCertStore::empty()
+        };
+        let tls =
+            ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+                .with_safe_default_protocol_versions()
+                .map_err(|error| broken(error.to_string()))?
+                .with_root_certificates(roots)
+                .with_no_client_auth();
+        let builder = builder.user_agent(concat!("writ/", env!("CARGO_PKG_VERSION")));
+        let client = builder.timeout(CALL_WITHIN).tls_backend_preconfigured(tls).build();
+        Ok(Self { url: url.to_owned(), client: client.map_err(|error| broken(error.to_string()))? })
+    }
+
+    /// Fails before the user signs in if the URL is wrong or its certificate is not trusted.
+    pub(super) async fn probe(&self) -> Result<(), Error> {
+        let routes = self.send(self.client.get(format!("{}/console/routes.json", self.url))).await;
+        match routes {
+            Ok(Value::Array(routes)) if routes.iter().any(|it| it["path"] == REDEEM) => Ok(()),
+            Err(error @ Error::Unreachable(_)) => Err(error),
+            Ok(_) | Err(_) => Err(self.not_writ()),
+        }
+    }
+
+    pub(super) async fn redeem(&self, code: &str, verifier: &str) -> Result<Grant, Error> {
+        let form = encode_form([("code", code), ("verifier", verifier)]);
+        serde_json::from_value(self.send(self.post(REDEEM, form)).await?)
+            .map_err(|_| self.not_writ())
+    }
+
+    pub(super) async fn revoke(&self, grant: &Grant) -> Result<(), Error> {
+        let form = encode_form([
+            ("access_key_id", grant.access_key_id.as_str()),
+            ("secret_access_key", &grant.secret_access_key),
+            ("session_token", &grant.session_token),
+        ]);
+        self.send(self.post("/console/cli/revoke", form)).await.map(drop)
+    }
+
+    pub(super) async fn assume_role(&self, grant: &Grant, role: &Arn) -> Result<Grant, Error> {
+        // A session name has at least two characters.
+        let name = format!("{:_<2}", grant.arn.rsplit(['/', ':']).next().unwrap_or_default());
+        let form = encode_form([
+            ("Action", "AssumeRole"),
+            ("Version", "2011-06-15"),
+            ("RoleArn", role.as_str()),
+            ("RoleSessionName", &name),
+        ]);
+        let reply = self.send(self.signed(grant, form)).await?;
+        let result = &reply["AssumeRoleResponse"]["AssumeRoleResult"];
+        let text = |name: &str| result["Credentials"][name].as_str().map(str::to_owned);
+        let read = || {
+            Some(Grant {
+                arn: result["AssumedRoleUser"]["Arn"].as_str()?.to_owned(),
+                access_key_id: text("AccessKeyId")?,
+                secret_access_key: text("SecretAccessKey")?,
+                session_token: text("SessionToken")?,
+                expires: result["Credentials"]["Expiration"].as_u64()?.try_into().ok()?,
+                cluster_ca: grant.cluster_ca.clone(),
+            })
+        };
+        read().ok_or_else(|| self.not_writ())
+    }
+
+    fn signed(&self, grant: &Grant, form: String) -> RequestBuilder {
+        let host = self.url.rsplit('/').next().unwrap_or_default();
+        let headers = &[("host".to_owned(), host.as_bytes().to_vec())];
+        let request =
+            HttpRequest { method: "POST", path: "/", query: "", headers, body: form.as_bytes() };
+        let [secret, token] =
+            [&grant.secret_access_key, &grant.session_token].map(|it| Secret::new(it.clone()));
+        let credentials = SigningCredentials {
+            access_key_id: &grant.access_key_id,
+            secret_access_key: &secret,
+            session_token: Some(&token),
+        };
+        let headers =
+            sign(&request, credentials, Scope { region: "us-east-1", service: "sts" }, now());
+        let headers = headers.expect("only a query string can fail to sign").into_iter();
+        headers.fold(self.post("/", form), |request, (name, value)| request.header(name, value))
+    }
+
+    fn post(&self, path: &str, form: String) -> RequestBuilder {
+        let request = self.client.post(format!("{}{path}", self.url)).body(form);
+        request.header("content-type", "application/x-www-form-urlencoded")
+    }
+
+    async fn send(&self, request: RequestBuilder) -> Result<Value, Error> {
+        let unreachable = |error: reqwest::Error| {
+            let first: &dyn std::error::Error = &error;
+            let cause =
+                std::iter::successors(Some(first), |&it| it.source()).last().unwrap_or(first);
+            Error::Unreachable(format!("{}: {cause}", self.url))
+        };
+        let mut response =
+            request.header("accept", "application/json").send().await.map_err(unreachable)?;
+        let mut body = Vec::new();
+        while let Some(chunk) = response.chunk().await.map_err(unreachable)? {
+            body.extend_from_slice(&chunk);
+            if body.len() > REPLY_BYTES_MAX {
+                return Err(self.not_writ());
+            }
+        }
+        let (status, body) =
+            (response.status(), serde_json::from_slice(&body).unwrap_or(Value::Null));
+        let message = body["Error"]["Message"].as_str();
+        let message =
+            message.map_or_else(|| format!("{} answered {status}", self.url), str::to_owned);
+        match body["Error"]["Code"].as_str() {
+            _ if status.is_success() && body.is_null() => Err(self.not_writ()),
+            _ if status.is_success() => Ok(body),
+            _ if status.is_server_error() => Err(Error::Unreachable(message)),
+            Some("InvalidClientTokenId" | "ExpiredToken") => {
+                Err(refused(format!("the login has ended: run `writ login --url {}`", self.url)))
+            }
+            _ => Err(refused(message)),
+        }
+    }
+
+    fn not_writ(&self) -> Error {
+        refused(format!("{} is not a Writ console that supports `writ login`", self.url))
+    }
+}
+
+fn roots(ca_file: Option<&Path>) -> Result<RootCertStore, Error> {
+    let mut roots = RootCertStore::empty();
+    let Some(path) = ca_file else {
+        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+        return Ok(roots);
+    };
+    let pem = model::pem::normalize(&text_file::read(path).map_err(failed("read", path))?);
+    roots.add_parsable_certificates(
+        CertificateDer::pem_slice_iter(pem.as_bytes()).map_while(Result::ok),
+    );
+    if roots.is_empty() {
+        return Err(Error::Usage(format!("`{}` holds no PEM certificate", path.display())));
+    }
+    Ok(roots)
+}
