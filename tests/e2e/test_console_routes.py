@@ -25,13 +25,14 @@ TRUST = policy(
 PUBLIC = {
     "GET": "/console assets/{name} routes.json signin signin/{account} root-signin root-setup oidc "
     "oidc/callback",
-    "POST": "signin root-signin root-setup second-factor saml/{account}/{provider}",
+    "POST": "signin root-signin root-setup second-factor saml/{account}/{provider} cli/token "
+    "cli/revoke",
 }
 # The routes of the session itself. The sign-in tests cover their pages and permissions.
 SESSION = {
-    "GET": "password mfa switch-role",
+    "GET": "password mfa switch-role cli",
     "POST": "password mfa/totp mfa/totp/enable mfa/totp/cancel mfa/passkey signout switch-role "
-    "switch-back",
+    "switch-back cli",
 }
 # `test_console.py` and `test_console_partition.py` submit these forms.
 SUBMITTED_ELSEWHERE = ["users/new", "conflicts/show"]
@@ -137,6 +138,8 @@ def credential_rows(iam):
         device = user | {"SerialNumber": made["VirtualMFADevice"]["SerialNumber"]}
         iam.enable_mfa_device(**device | Device(made["VirtualMFADevice"]).two_codes())
         yield Row(f"{at}/mfa/remove", None, "DeactivateMFADevice", device)
+    yield Row("users/disable", None, "UpdateUser", user)
+    yield Row("users/enable", None, "UpdateUser", user)
     yield Row("users/password/reset", None, "UpdateLoginProfile", user, {"Password": PASSWORD})
     yield Row("users/password/delete", None, "DeleteLoginProfile", user)
     yield Row("users/password/new", None, "CreateLoginProfile", user, {"Password": PASSWORD})
@@ -252,7 +255,7 @@ def test_a_post_needs_its_csrf_token_and_origin(cluster, table):
         (own, {"Sec-Fetch-Site": "same-site"}),
     ]
     for method, path in private(table) | routes(PUBLIC):
-        if method == "POST" and not path.startswith("saml/"):
+        if method == "POST" and not path.startswith(("saml/", "cli/")):
             for token, headers in attempts:
                 response = admin.send("POST", path, data={"csrf": token}, headers=headers)
                 assert response.status_code == 403 and "CSRF" in response.text, path
