@@ -17,6 +17,11 @@ from test_partition import QUORUM_SECONDS, deployment  # noqa: F401
 from test_seeds import one_cluster, seeded
 
 
+@pytest.fixture(scope="module")
+def dev_environment():
+    return {"WRIT_AUDIT_FILE_EVERY_S": "1"}
+
+
 def succeeds(done):
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
