@@ -437,6 +437,7 @@ pub(crate) mod testing {
             path: "/".parse().unwrap(),
             arn: "arn:aws:iam::123456789012:user/bob".parse().unwrap(),
             created: Timestamp::from_secs(1_700_000_000),
+            password_last_used: None,
             boundary: None,
             tags: Vec::new(),
         }

@@ -269,6 +269,7 @@ mod tests {
         let root = GotUser::Root {
             arn: "arn:aws:iam::123456789012:root".parse().unwrap(),
             created: Timestamp::from_secs(1_700_000_000),
+            password_last_used: None,
         };
         let shown = |user: Option<GotUser>| VirtualMfaDevice {
             serial: SERIAL.parse().unwrap(),

@@ -110,7 +110,7 @@ pub(crate) fn write_details(xml: &mut Xml, details: &Details) {
 }
 
 fn write_user(xml: &mut Xml, UserDetail { user, groups, policies }: &UserDetail) {
-    user::write(xml, user);
+    user::write_common(xml, user);
     write_inline(xml, "UserPolicyList", policies);
     xml.texts("GroupList", groups);
     write_attached(xml, policies);
@@ -246,6 +246,7 @@ mod tests {
             path: root.clone(),
             arn: "arn:aws:iam::123456789012:user/bob".parse().unwrap(),
             created,
+            password_last_used: None,
             boundary: Some("arn:aws:iam::123456789012:policy/limit".to_owned()),
             tags: tags.clone(),
         };

@@ -78,10 +78,11 @@ pub(crate) fn write_got(xml: &mut Xml, got: &GotUser) {
 pub(crate) fn write_listed_got(xml: &mut Xml, got: &GotUser) {
     xml.element("User", |xml| match got {
         GotUser::User(user) => write(xml, user),
-        GotUser::Root { arn, created } => {
+        GotUser::Root { arn, created, password_last_used } => {
             xml.text("UserId", arn.account());
             xml.text("Arn", arn);
             xml.text("CreateDate", created);
+            xml.optional("PasswordLastUsed", password_last_used.as_ref());
         }
     });
 }
@@ -92,8 +93,14 @@ pub(crate) fn write_listed(xml: &mut Xml, users: &Listing<User>) {
 }
 
 /// A user without its tags.
-pub(crate) fn write(xml: &mut Xml, user: &User) {
-    let User { id, name, path, arn, created, boundary: _, tags: _ } = user;
+fn write(xml: &mut Xml, user: &User) {
+    write_common(xml, user);
+    xml.optional("PasswordLastUsed", user.password_last_used.as_ref());
+}
+
+/// The members that AWS's `User` and `UserDetail` share.
+pub(crate) fn write_common(xml: &mut Xml, user: &User) {
+    let User { id, name, path, arn, created, password_last_used: _, boundary: _, tags: _ } = user;
     xml.text("Path", path);
     xml.text("UserName", name);
     xml.text("UserId", id);
@@ -121,6 +128,7 @@ mod tests {
             path: "/x/".parse().unwrap(),
             arn: "arn:aws:iam::123456789012:user/x/bob".parse().unwrap(),
             created: Timestamp::from_secs(1_700_000_000),
+            password_last_used: None,
             boundary: None,
             tags: tags
                 .iter()
@@ -184,6 +192,7 @@ mod tests {
         let root = GotUser::Root {
             arn: "arn:aws:iam::123456789012:root".parse().unwrap(),
             created: Timestamp::from_secs(1_700_000_000),
+            password_last_used: None,
         };
         let users = Listing { items: vec![tagged.clone()], next: Some("bob AIDA".to_owned()) };
         check_replies(

@@ -515,7 +515,7 @@ pub(crate) fn list_virtual(
             serial: identity.face(device).arn,
             enabled: owner.map(|_| Timestamp::from_ms(counter(identity, device).enabled_ms)),
             user: owner.map(|id| match id.kind() {
-                Some(UniqueIdKind::Root) => user::got_root(ctx),
+                Some(UniqueIdKind::Root) => user::got_root(identity, ctx),
                 _ => GotUser::User(user::show(identity, Entity { account, id })),
             }),
         }

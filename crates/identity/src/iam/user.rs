@@ -12,6 +12,7 @@ use crate::{
     Ctx, EntityType, Error, Identity, ListByPath, Listing, Obstacle, Outcome, Principal, Quota,
     Rename, Reply,
     authz::authorize::{demand, demand_entity, demand_named, request_tags, resource_tags},
+    console::login::last_sign_in,
     credentials::mfa_device,
     iam::{
         boundary,
@@ -42,6 +43,8 @@ pub struct User {
     pub arn: Arn,
     /// When it was created.
     pub created: Timestamp,
+    /// Its last console sign-in with a password.
+    pub password_last_used: Option<Timestamp>,
     /// The ARN of its permissions boundary; of contested ones that to show.
     /// `ListUsers` leaves it out.
     pub boundary: Option<String>,
@@ -80,6 +83,8 @@ pub enum GotUser {
         arn: Arn,
         /// When the account was created.
         created: Timestamp,
+        /// Its last console sign-in with a password.
+        password_last_used: Option<Timestamp>,
     },
 }
 
@@ -101,6 +106,7 @@ pub(crate) fn show(identity: &Identity, entity: Entity) -> User {
         tags: tag::of(identity, entity),
         arn: face.arn,
         created: face.created,
+        password_last_used: last_sign_in(identity, entity),
     }
 }
 
@@ -155,6 +161,7 @@ pub(crate) fn create(
         path: path.clone(),
         arn,
         created: ctx.now,
+        password_last_used: None,
         boundary: boundary.as_ref().map(ToString::to_string),
         tags: tags.clone(),
     };
@@ -174,7 +181,7 @@ pub(crate) fn get(
         }
         (None, Principal::Root) => {
             demand(identity, ctx, ACTION, ctx.caller.arn(identity).as_str(), &Vec::new())?;
-            return Ok(got_root(ctx));
+            return Ok(got_root(identity, ctx));
         }
         (None, Principal::User(id)) => {
             let entity = Entity { account: ctx.caller.account, id };
@@ -187,10 +194,12 @@ pub(crate) fn get(
 }
 
 /// The root user of the caller's account, as it is shown.
-pub(crate) fn got_root(ctx: &Ctx<'_>) -> GotUser {
+pub(crate) fn got_root(identity: &Identity, ctx: &Ctx<'_>) -> GotUser {
     let account = ctx.accounts.0.get(&ctx.caller.account);
     let created = account.map_or_else(Timestamp::default, |account| account.created);
-    GotUser::Root { arn: Arn::iam(ctx.caller.account, "root"), created }
+    let root = Entity { account: ctx.caller.account, id: UniqueId::root(ctx.caller.account) };
+    let password_last_used = last_sign_in(identity, root);
+    GotUser::Root { arn: Arn::iam(root.account, "root"), created, password_last_used }
 }
 
 pub(crate) fn list(

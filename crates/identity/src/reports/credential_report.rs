@@ -37,10 +37,9 @@ const COLUMNS: &str = "user,arn,user_creation_time,password_enabled,password_las
 /// How many keys and certificates have columns. A merge can bring more about.
 const OF_EACH: usize = 2;
 
-/// AWS's words: what does not apply, what is not known, and what the root user cannot have.
+/// AWS's words: a value does not apply, or is not known.
 const NONE: &str = "N/A";
 const UNKNOWN: &str = "no_information";
-const NOT_SUPPORTED: &str = "not_supported";
 
 const MS_PER_DAY: u64 = 86_400_000;
 
@@ -130,8 +129,14 @@ fn root(identity: &Identity, ctx: &Ctx<'_>) -> Vec<String> {
         model::Arn::iam(account, "root").to_string(),
         date(created),
     ];
-    values.extend([NOT_SUPPORTED; 4].map(str::to_owned));
-    values.extend(credentials(identity, Entity { account, id: UniqueId::root(account) }));
+    let root = Entity { account, id: UniqueId::root(account) };
+    let profile = identity.read(&LOGIN_PROFILE, root);
+    let password = profile.must().filter(|profile| profile.hash.is_some());
+    let changed = password.map(|password| Timestamp::from_ms(password.changed_ms));
+    let used = last_sign_in(identity, root).map_or(UNKNOWN.to_owned(), |at| date(Some(at)));
+    // The root password never expires.
+    values.extend([changed.is_some().to_string(), used, date(changed), NONE.to_owned()]);
+    values.extend(credentials(identity, root));
     values
 }
 

@@ -113,7 +113,7 @@ fn a_boundary_is_shown_counted_and_in_the_way_of_its_policys_deletion() {
             root PutUserPermissionsBoundary bob S
                 done
             root GetUser bob
-                GetUser(User(User { id: AIDA…, name: UserName("bob"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:user/bob", colons: [3, 7, 11, 12, 25] }, created: T, boundary: Some("arn:aws:iam::123456789012:policy/S"), tags: [] }))
+                GetUser(User(User { id: AIDA…, name: UserName("bob"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:user/bob", colons: [3, 7, 11, 12, 25] }, created: T, password_last_used: None, boundary: Some("arn:aws:iam::123456789012:policy/S"), tags: [] }))
             root GetRole r
                 GetRole(Role { id: AROA…, name: RoleName("r"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:role/r", colons: [3, 7, 11, 12, 25] }, created: T, trust_policy: "{\"Version\":\"2012-10-17\",\"Statement\":{\"Effect\":\"Allow\",\n            \"Principal\":{\"AWS\":\"123456789012\"},\n            \"Action\":[\"sts:AssumeRole\",\"sts:TagSession\"]}}", description: None, max_session_duration: MaxSessionDuration(3600), boundary: Some("arn:aws:iam::123456789012:policy/T"), tags: [], last_used: None, source: None })
             root GetPolicy S
@@ -230,7 +230,7 @@ fn of_two_boundaries_set_at_once_both_are_enforced() {
             b: may arn:aws:iam::123456789012:user/bob sqs:GetQueueUrl *
                 ImplicitDeny { layer: Boundary }
             root GetUser bob
-                GetUser(User(User { id: AIDA…, name: UserName("bob"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:user/bob", colons: [3, 7, 11, 12, 25] }, created: T, boundary: Some("arn:aws:iam::123456789012:policy/S"), tags: [] }))
+                GetUser(User(User { id: AIDA…, name: UserName("bob"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:user/bob", colons: [3, 7, 11, 12, 25] }, created: T, password_last_used: None, boundary: Some("arn:aws:iam::123456789012:policy/S"), tags: [] }))
             root DeletePolicy S
                 DeleteConflict { obstacle: Attachments }
             root DeletePolicy G
@@ -269,7 +269,7 @@ fn a_boundary_that_was_set_while_it_was_removed_is_enforced() {
             b: may arn:aws:iam::123456789012:user/bob s3:GetObject *
                 Allow
             root GetUser bob
-                GetUser(User(User { id: AIDA…, name: UserName("bob"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:user/bob", colons: [3, 7, 11, 12, 25] }, created: T, boundary: Some("arn:aws:iam::123456789012:policy/S"), tags: [] }))
+                GetUser(User(User { id: AIDA…, name: UserName("bob"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:user/bob", colons: [3, 7, 11, 12, 25] }, created: T, password_last_used: None, boundary: Some("arn:aws:iam::123456789012:policy/S"), tags: [] }))
             b: root DeleteUserPermissionsBoundary bob
                 done
             may arn:aws:iam::123456789012:user/bob sqs:SendMessage *

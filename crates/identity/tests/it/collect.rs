@@ -35,7 +35,7 @@ fn nothing_is_left_of_what_is_gone() {
         may arn:aws:iam::123456789012:user/bob s3:GetObject *",
         expect![[r#"
             root CreateUser ann
-                CreateUser(User { id: AIDA…, name: UserName("ann"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:user/ann", colons: [3, 7, 11, 12, 25] }, created: T, boundary: None, tags: [] })
+                CreateUser(User { id: AIDA…, name: UserName("ann"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:user/ann", colons: [3, 7, 11, 12, 25] }, created: T, password_last_used: None, boundary: None, tags: [] })
             collect
                 3 slots
             collect
@@ -130,7 +130,7 @@ fn a_deletion_that_is_contested_is_not_carried_out_by_a_barrier() {
             collect
                 7 slots
             root GetUser bob
-                GetUser(User(User { id: AIDA…, name: UserName("bob"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:user/bob", colons: [3, 7, 11, 12, 25] }, created: T, boundary: None, tags: [] }))
+                GetUser(User(User { id: AIDA…, name: UserName("bob"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:user/bob", colons: [3, 7, 11, 12, 25] }, created: T, password_last_used: None, boundary: None, tags: [] }))
             root RemoveUserFromGroup g bob
                 done
             root DeleteUser bob

@@ -17,7 +17,7 @@ fn report(history: &History, caller: &str) -> String {
     assert_eq!(names.len(), 22);
     let row = |line: &str| {
         let values = names.iter().zip(line.split(','));
-        let told = values.filter(|(_, value)| !["N/A", "false", "not_supported"].contains(value));
+        let told = values.filter(|(_, value)| !["N/A", "false"].contains(value));
         told.map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join(" ")
     };
     lines.map(row).collect::<Vec<_>>().join("\n")
@@ -41,7 +41,7 @@ fn a_report_tells_who_has_which_credentials() {
         root CreateAccessKey",
     );
     expect![[r#"
-        user=<root_account> arn=arn:aws:iam::123456789012:root user_creation_time=2001-09-09T01:46:40+00:00 access_key_1_active=true access_key_1_last_rotated=2023-11-14T22:13:32+00:00
+        user=<root_account> arn=arn:aws:iam::123456789012:root user_creation_time=2001-09-09T01:46:40+00:00 password_last_used=no_information access_key_1_active=true access_key_1_last_rotated=2023-11-14T22:13:32+00:00
         user=ann arn=arn:aws:iam::123456789012:user/ann user_creation_time=2023-11-14T22:13:21+00:00 access_key_1_last_rotated=2023-11-14T22:13:22+00:00 access_key_1_last_used_date=2023-11-14T22:13:24+00:00 access_key_1_last_used_region=us-east-1 access_key_1_last_used_service=iam access_key_2_active=true access_key_2_last_rotated=2023-11-14T22:13:23+00:00
         user=bob arn=arn:aws:iam::123456789012:user/bob user_creation_time=2023-11-14T22:13:26+00:00 password_enabled=true password_last_used=no_information password_last_changed=2023-11-14T22:13:28+00:00 password_next_rotation=2023-12-14T22:13:28+00:00 mfa_active=true cert_1_active=true cert_1_last_rotated=2023-11-14T22:13:29+00:00"#]].assert_eq(&report(&history, "root"));
     expect![[r#"Err(AccessDenied { message: "User: arn:aws:iam::123456789012:user/ann is not authorized to perform: iam:GenerateCredentialReport on resource: * because no identity-based policy allows the iam:GenerateCredentialReport action" })"#]].assert_eq(&report(&history, "ann"));

@@ -294,7 +294,7 @@ fn sessions_of_every_kind_are_bound_and_roles_of_services_are_not() {
             open delegate root GetDelegatedAccessToken key6
                 opened
             delegate ListUsers
-                ListUsers(Listing { items: [User { id: AIDA…, name: UserName("eve"), path: Path("/"), arn: Arn { text: "arn:aws:iam::222222222222:user/eve", colons: [3, 7, 11, 12, 25] }, created: T, boundary: None, tags: [] }], next: None })
+                ListUsers(Listing { items: [User { id: AIDA…, name: UserName("eve"), path: Path("/"), arn: Arn { text: "arn:aws:iam::222222222222:user/eve", colons: [3, 7, 11, 12, 25] }, created: T, password_last_used: None, boundary: None, tags: [] }], next: None })
             audit ListAccessKeys
                 AccessDenied { message: "User: arn:aws:iam::222222222222:root is not authorized to perform: iam:ListAccessKeys on resource: arn:aws:iam::222222222222:root with an explicit deny in a service control policy" }
             delegate ListUsers

@@ -44,7 +44,7 @@ fn a_device_is_made_enabled_used_and_taken_apart() {
             bob GetSessionTokenWith phone key2@3
                 GetSessionToken(Credentials { access_key_id: ASIA…, secret_access_key: Secret(..), session_token: Secret(..), expires: T })
             root ListVirtualMFADevices Assigned
-                ListVirtualMFADevices(Listing { items: [VirtualMfaDevice { serial: Arn { text: "arn:aws:iam::123456789012:mfa/phone", colons: [3, 7, 11, 12, 25] }, user: Some(User(User { id: AIDA…, name: UserName("bob"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:user/bob", colons: [3, 7, 11, 12, 25] }, created: T, boundary: None, tags: [] })), enabled: Some(T) }], next: None })
+                ListVirtualMFADevices(Listing { items: [VirtualMfaDevice { serial: Arn { text: "arn:aws:iam::123456789012:mfa/phone", colons: [3, 7, 11, 12, 25] }, user: Some(User(User { id: AIDA…, name: UserName("bob"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:user/bob", colons: [3, 7, 11, 12, 25] }, created: T, password_last_used: None, boundary: None, tags: [] })), enabled: Some(T) }], next: None })
             root GetAccountSummary
                 GetAccountSummary({"AccessKeysPerUserQuota": 2, "AccountAccessKeysPresent": 0, "AccountMFAEnabled": 0, "AccountPasswordPresent": 0, "AccountSigningCertificatesPresent": 0, "AssumeRolePolicySizeQuota": 2048, "AttachedPoliciesPerGroupQuota": 10, "AttachedPoliciesPerRoleQuota": 10, "AttachedPoliciesPerUserQuota": 10, "GlobalEndpointTokenVersion": 1, "GroupPolicySizeQuota": 5120, "Groups": 0, "GroupsPerUserQuota": 10, "GroupsQuota": 300, "InstanceProfiles": 0, "InstanceProfilesQuota": 1000, "MFADevices": 2, "MFADevicesInUse": 1, "Policies": 0, "PoliciesQuota": 1500, "PolicySizeQuota": 6144, "PolicyVersionsInUse": 0, "Providers": 0, "RolePolicySizeQuota": 10240, "Roles": 0, "RolesQuota": 1000, "ServerCertificates": 0, "ServerCertificatesQuota": 20, "SigningCertificatesPerUserQuota": 2, "UserPolicySizeQuota": 2048, "Users": 1, "UsersQuota": 5000, "VersionsPerPolicyQuota": 5})
             root TagMFADevice other team=b
@@ -193,7 +193,7 @@ fn the_root_user_has_devices_of_its_own() {
             root ListMFADevices
                 ListMFADevices(Listing { items: [MfaDevice { user: "123456789012", serial: Arn { text: "arn:aws:iam::123456789012:mfa/phone", colons: [3, 7, 11, 12, 25] }, enabled: T }], next: None })
             root ListVirtualMFADevices
-                ListVirtualMFADevices(Listing { items: [VirtualMfaDevice { serial: Arn { text: "arn:aws:iam::123456789012:mfa/phone", colons: [3, 7, 11, 12, 25] }, user: Some(Root { arn: Arn { text: "arn:aws:iam::123456789012:root", colons: [3, 7, 11, 12, 25] }, created: T }), enabled: Some(T) }], next: None })
+                ListVirtualMFADevices(Listing { items: [VirtualMfaDevice { serial: Arn { text: "arn:aws:iam::123456789012:mfa/phone", colons: [3, 7, 11, 12, 25] }, user: Some(Root { arn: Arn { text: "arn:aws:iam::123456789012:root", colons: [3, 7, 11, 12, 25] }, created: T, password_last_used: None }), enabled: Some(T) }], next: None })
             root GetMFADevice - phone
                 GetMFADevice(MfaDevice { user: "123456789012", serial: Arn { text: "arn:aws:iam::123456789012:mfa/phone", colons: [3, 7, 11, 12, 25] }, enabled: T })
             root ResyncMFADevice 123456789012 phone key2@3 key2@4
@@ -315,7 +315,7 @@ fn of_a_device_that_was_enabled_for_two_at_once_no_code_is_right() {
             ann GetSessionTokenWith phone key2@5
                 Mfa(Device)
             root ListVirtualMFADevices
-                ListVirtualMFADevices(Listing { items: [VirtualMfaDevice { serial: Arn { text: "arn:aws:iam::123456789012:mfa/phone", colons: [3, 7, 11, 12, 25] }, user: Some(User(User { id: AIDA…, name: UserName("bob"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:user/bob", colons: [3, 7, 11, 12, 25] }, created: T, boundary: None, tags: [] })), enabled: Some(T) }], next: None })
+                ListVirtualMFADevices(Listing { items: [VirtualMfaDevice { serial: Arn { text: "arn:aws:iam::123456789012:mfa/phone", colons: [3, 7, 11, 12, 25] }, user: Some(User(User { id: AIDA…, name: UserName("bob"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:user/bob", colons: [3, 7, 11, 12, 25] }, created: T, password_last_used: None, boundary: None, tags: [] })), enabled: Some(T) }], next: None })
             root ResyncMFADevice bob phone key2@5 key2@6
                 ConcurrentModification { noun: MfaDevice, name: "arn:aws:iam::123456789012:mfa/phone" }
             root EnableMFADevice bob phone key2@5 key2@6

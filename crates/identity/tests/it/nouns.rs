@@ -33,13 +33,13 @@ fn users_are_unique_without_case_and_leave_only_when_bare() {
         root ListUsers",
         expect![[r#"
             root CreateUser Bob /a/ team=x
-                CreateUser(User { id: AIDA…, name: UserName("Bob"), path: Path("/a/"), arn: Arn { text: "arn:aws:iam::123456789012:user/a/Bob", colons: [3, 7, 11, 12, 25] }, created: T, boundary: None, tags: [Tag { key: TagKey("team"), value: TagValue("x") }] })
+                CreateUser(User { id: AIDA…, name: UserName("Bob"), path: Path("/a/"), arn: Arn { text: "arn:aws:iam::123456789012:user/a/Bob", colons: [3, 7, 11, 12, 25] }, created: T, password_last_used: None, boundary: None, tags: [Tag { key: TagKey("team"), value: TagValue("x") }] })
             root CreateUser bob
                 EntityAlreadyExists { noun: User, name: "bob" }
             root GetUser BOB
-                GetUser(User(User { id: AIDA…, name: UserName("Bob"), path: Path("/a/"), arn: Arn { text: "arn:aws:iam::123456789012:user/a/Bob", colons: [3, 7, 11, 12, 25] }, created: T, boundary: None, tags: [Tag { key: TagKey("team"), value: TagValue("x") }] }))
+                GetUser(User(User { id: AIDA…, name: UserName("Bob"), path: Path("/a/"), arn: Arn { text: "arn:aws:iam::123456789012:user/a/Bob", colons: [3, 7, 11, 12, 25] }, created: T, password_last_used: None, boundary: None, tags: [Tag { key: TagKey("team"), value: TagValue("x") }] }))
             root GetUser
-                GetUser(Root { arn: Arn { text: "arn:aws:iam::123456789012:root", colons: [3, 7, 11, 12, 25] }, created: T })
+                GetUser(Root { arn: Arn { text: "arn:aws:iam::123456789012:root", colons: [3, 7, 11, 12, 25] }, created: T, password_last_used: None })
             Bob GetUser
                 AccessDenied { message: "User: arn:aws:iam::123456789012:user/a/Bob is not authorized to perform: iam:GetUser on resource: arn:aws:iam::123456789012:user/a/Bob because no identity-based policy allows the iam:GetUser action" }
             root UpdateUser bob rob /b/
@@ -47,7 +47,7 @@ fn users_are_unique_without_case_and_leave_only_when_bare() {
             root GetUser bob
                 NoSuchEntity { noun: User, name: "bob" }
             root ListUsers
-                ListUsers(Listing { items: [User { id: AIDA…, name: UserName("rob"), path: Path("/b/"), arn: Arn { text: "arn:aws:iam::123456789012:user/b/rob", colons: [3, 7, 11, 12, 25] }, created: T, boundary: None, tags: [Tag { key: TagKey("team"), value: TagValue("x") }] }], next: None })
+                ListUsers(Listing { items: [User { id: AIDA…, name: UserName("rob"), path: Path("/b/"), arn: Arn { text: "arn:aws:iam::123456789012:user/b/rob", colons: [3, 7, 11, 12, 25] }, created: T, password_last_used: None, boundary: None, tags: [Tag { key: TagKey("team"), value: TagValue("x") }] }], next: None })
             root DeleteUser rob
                 DeleteConflict { obstacle: AttachedPolicies }
             root DeleteUser rob
@@ -100,7 +100,7 @@ fn groups_hold_users() {
             root AddUserToGroup ops none
                 NoSuchEntity { noun: User, name: "none" }
             root GetGroup OPS
-                GetGroup(GotGroup { group: Group { id: AGPA…, name: GroupName("Ops"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:group/Ops", colons: [3, 7, 11, 12, 25] }, created: T }, users: Listing { items: [User { id: AIDA…, name: UserName("bob"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:user/bob", colons: [3, 7, 11, 12, 25] }, created: T, boundary: None, tags: [] }], next: None } })
+                GetGroup(GotGroup { group: Group { id: AGPA…, name: GroupName("Ops"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:group/Ops", colons: [3, 7, 11, 12, 25] }, created: T }, users: Listing { items: [User { id: AIDA…, name: UserName("bob"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:user/bob", colons: [3, 7, 11, 12, 25] }, created: T, password_last_used: None, boundary: None, tags: [] }], next: None } })
             root ListGroupsForUser bob
                 ListGroupsForUser(Listing { items: [Group { id: AGPA…, name: GroupName("Ops"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:group/Ops", colons: [3, 7, 11, 12, 25] }, created: T }], next: None })
             root DeleteGroup ops

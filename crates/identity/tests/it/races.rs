@@ -199,7 +199,7 @@ fn a_contested_membership_and_inline_policy_are_shown_so_that_they_can_be_remove
             b: root ListGroupsForUser bob
                 ListGroupsForUser(Listing { items: [Group { id: AGPA…, name: GroupName("g"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:group/g", colons: [3, 7, 11, 12, 25] }, created: T }], next: None })
             b: root GetGroup g
-                GetGroup(GotGroup { group: Group { id: AGPA…, name: GroupName("g"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:group/g", colons: [3, 7, 11, 12, 25] }, created: T }, users: Listing { items: [User { id: AIDA…, name: UserName("bob"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:user/bob", colons: [3, 7, 11, 12, 25] }, created: T, boundary: None, tags: [] }], next: None } })
+                GetGroup(GotGroup { group: Group { id: AGPA…, name: GroupName("g"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:group/g", colons: [3, 7, 11, 12, 25] }, created: T }, users: Listing { items: [User { id: AIDA…, name: UserName("bob"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:user/bob", colons: [3, 7, 11, 12, 25] }, created: T, password_last_used: None, boundary: None, tags: [] }], next: None } })
             b: root ListUserPolicies bob
                 ListUserPolicies(Listing { items: ["i"], next: None })
             b: root GetUserPolicy bob i
@@ -436,7 +436,7 @@ fn a_deleted_user_is_dead_whatever_was_concurrent() {
             may arn:aws:iam::123456789012:user/bob s3:GetObject *
                 ImplicitDeny { layer: Identity }
             root GetUser bob
-                GetUser(User(User { id: AIDA…, name: UserName("bob"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:user/bob", colons: [3, 7, 11, 12, 25] }, created: T, boundary: None, tags: [] }))
+                GetUser(User(User { id: AIDA…, name: UserName("bob"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:user/bob", colons: [3, 7, 11, 12, 25] }, created: T, password_last_used: None, boundary: None, tags: [] }))
             root CreateUser bob
                 EntityAlreadyExists { noun: User, name: "bob" }
             root TagUser bob a=b

@@ -73,7 +73,7 @@ fn a_feature_that_was_switched_off_and_on_at_once_is_off() {
             b: root EnableOrganizationsRootCredentialsManagement
                 ListOrganizationsFeatures(EnabledFeatures { organization: "o-emcrh5mqx5", features: [CredentialsManagement] })
             b: audit GetUser
-                GetUser(Root { arn: Arn { text: "arn:aws:iam::222222222222:root", colons: [3, 7, 11, 12, 25] }, created: T })
+                GetUser(Root { arn: Arn { text: "arn:aws:iam::222222222222:root", colons: [3, 7, 11, 12, 25] }, created: T, password_last_used: None })
             root ListOrganizationsFeatures
                 ListOrganizationsFeatures(EnabledFeatures { organization: "o-emcrh5mqx5", features: [] })
             audit GetUser
@@ -128,7 +128,7 @@ fn a_session_does_its_task_and_nothing_else() {
             audit GetCallerIdentity
                 GetCallerIdentity(CallerIdentity { user_id: "222222222222", account: 222222222222, arn: Arn { text: "arn:aws:iam::222222222222:root", colons: [3, 7, 11, 12, 25] } })
             audit GetUser
-                GetUser(Root { arn: Arn { text: "arn:aws:iam::222222222222:root", colons: [3, 7, 11, 12, 25] }, created: T })
+                GetUser(Root { arn: Arn { text: "arn:aws:iam::222222222222:root", colons: [3, 7, 11, 12, 25] }, created: T, password_last_used: None })
             audit ListAccessKeys
                 ListAccessKeys(Listing { items: [AccessKey { user: None, id: AKIA…, status: Active, created: T }], next: None })
             audit ListSigningCertificates

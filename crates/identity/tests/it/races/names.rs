@@ -24,9 +24,9 @@ fn rivals_for_a_name_are_refused_until_one_goes() {
         auth key2",
         expect![[r#"
             a: root CreateUser bob
-                CreateUser(User { id: AIDA…, name: UserName("bob"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:user/bob", colons: [3, 7, 11, 12, 25] }, created: T, boundary: None, tags: [] })
+                CreateUser(User { id: AIDA…, name: UserName("bob"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:user/bob", colons: [3, 7, 11, 12, 25] }, created: T, password_last_used: None, boundary: None, tags: [] })
             b: root CreateUser Bob
-                CreateUser(User { id: AIDA…, name: UserName("Bob"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:user/Bob", colons: [3, 7, 11, 12, 25] }, created: T, boundary: None, tags: [] })
+                CreateUser(User { id: AIDA…, name: UserName("Bob"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:user/Bob", colons: [3, 7, 11, 12, 25] }, created: T, password_last_used: None, boundary: None, tags: [] })
             a: root CreateAccessKey bob
                 CreateAccessKey(NewAccessKey { user: Some(UserName("bob")), id: AKIA…, secret: Secret(..), status: Active, created: T })
             b: root CreateAccessKey bob
@@ -40,7 +40,7 @@ fn rivals_for_a_name_are_refused_until_one_goes() {
             auth key2
                 no
             root ListUsers
-                ListUsers(Listing { items: [User { id: AIDA…, name: UserName("Bob"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:user/Bob", colons: [3, 7, 11, 12, 25] }, created: T, boundary: None, tags: [] }, User { id: AIDA…, name: UserName("bob"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:user/bob", colons: [3, 7, 11, 12, 25] }, created: T, boundary: None, tags: [] }, User { id: AIDA…, name: UserName("x"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:user/x", colons: [3, 7, 11, 12, 25] }, created: T, boundary: None, tags: [] }], next: None })
+                ListUsers(Listing { items: [User { id: AIDA…, name: UserName("Bob"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:user/Bob", colons: [3, 7, 11, 12, 25] }, created: T, password_last_used: None, boundary: None, tags: [] }, User { id: AIDA…, name: UserName("bob"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:user/bob", colons: [3, 7, 11, 12, 25] }, created: T, password_last_used: None, boundary: None, tags: [] }, User { id: AIDA…, name: UserName("x"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:user/x", colons: [3, 7, 11, 12, 25] }, created: T, password_last_used: None, boundary: None, tags: [] }], next: None })
             bob GetUser
                 InvalidClientTokenId
             root UpdateUser bob rob
@@ -184,19 +184,19 @@ fn a_name_changed_both_ways_is_unknown_in_conditions() {
             b: root UpdateUser bob tom
                 done
             rob GetUser
-                GetUser(User(User { id: AIDA…, name: UserName("rob"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:user/rob", colons: [3, 7, 11, 12, 25] }, created: T, boundary: None, tags: [] }))
+                GetUser(User(User { id: AIDA…, name: UserName("rob"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:user/rob", colons: [3, 7, 11, 12, 25] }, created: T, password_last_used: None, boundary: None, tags: [] }))
             root CreateUser tom
                 EntityAlreadyExists { noun: User, name: "tom" }
             root CreateUser rob
                 EntityAlreadyExists { noun: User, name: "rob" }
             root CreateUser bob
-                CreateUser(User { id: AIDA…, name: UserName("bob"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:user/bob", colons: [3, 7, 11, 12, 25] }, created: T, boundary: None, tags: [] })
+                CreateUser(User { id: AIDA…, name: UserName("bob"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:user/bob", colons: [3, 7, 11, 12, 25] }, created: T, password_last_used: None, boundary: None, tags: [] })
             root ListUsers
-                ListUsers(Listing { items: [User { id: AIDA…, name: UserName("bob"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:user/bob", colons: [3, 7, 11, 12, 25] }, created: T, boundary: None, tags: [] }, User { id: AIDA…, name: UserName("rob"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:user/rob", colons: [3, 7, 11, 12, 25] }, created: T, boundary: None, tags: [] }], next: None })
+                ListUsers(Listing { items: [User { id: AIDA…, name: UserName("bob"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:user/bob", colons: [3, 7, 11, 12, 25] }, created: T, password_last_used: None, boundary: None, tags: [] }, User { id: AIDA…, name: UserName("rob"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:user/rob", colons: [3, 7, 11, 12, 25] }, created: T, password_last_used: None, boundary: None, tags: [] }], next: None })
             root UpdateUser tom ann
                 done
             root GetUser ann
-                GetUser(User(User { id: AIDA…, name: UserName("ann"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:user/ann", colons: [3, 7, 11, 12, 25] }, created: T, boundary: None, tags: [] }))
+                GetUser(User(User { id: AIDA…, name: UserName("ann"), path: Path("/"), arn: Arn { text: "arn:aws:iam::123456789012:user/ann", colons: [3, 7, 11, 12, 25] }, created: T, password_last_used: None, boundary: None, tags: [] }))
         "#]],
     );
 }
