@@ -13,6 +13,8 @@ fn main() -> Result<(), Box<dyn Error>> {
         "keys",
         "certificates",
         "api",
+        "audit",
+        "compliance",
         "conflicts",
         "transfer",
         "access",

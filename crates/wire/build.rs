@@ -12,6 +12,8 @@ fn main() -> Result<(), Box<dyn Error>> {
         "certificates",
         "keys",
         "api",
+        "audit",
+        "compliance",
         "conflicts",
         "transfer",
         "access",

@@ -75,6 +75,7 @@ const SIGNED_SERVICES: [&str; 13] = [
     backup_server::SERVICE_NAME,
     certificates_server::SERVICE_NAME,
     cluster_server::SERVICE_NAME,
+    crate::v1::compliance_server::SERVICE_NAME,
     conflicts_server::SERVICE_NAME,
     console_server::SERVICE_NAME,
     keys_server::SERVICE_NAME,

@@ -81,6 +81,21 @@ pub(crate) fn of_caller(identity: &Identity, caller: &Caller) -> Option<v1::Serv
     active(identity, caller.entity()?, key).filter(|record| version(record) == Some(used))
 }
 
+/// Returns the id and creation time of each active, unexpired API key of a user.
+pub(crate) fn usable(
+    identity: &Identity,
+    user: Entity,
+    now: Timestamp,
+) -> Vec<(UniqueId, Timestamp)> {
+    let keys = identity.read_all(&SERVICE_CREDENTIAL, user).into_iter().filter_map(|(id, _)| {
+        let id = id.parse().ok()?;
+        let record = active(identity, user, id)?;
+        let is_valid = record.expires_ms == 0 || now.ms() < record.expires_ms;
+        is_valid.then_some((id, Timestamp::from_ms(record.created_ms)))
+    });
+    keys.collect()
+}
+
 /// Returns the id of the API key whose record or status is in the slot `key`.
 pub(crate) fn id_in_slot(key: &[u8]) -> Option<UniqueId> {
     if ![SERVICE_CREDENTIAL.tag(), CREDENTIAL_STATUS.tag()].contains(&Key::tag_of(key)?) {

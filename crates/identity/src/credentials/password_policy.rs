@@ -79,8 +79,8 @@ type IsKind = fn(char) -> bool;
 
 /// The rules that are in force: the account's, or the default ones, or both if that is contested.
 pub(crate) struct Rules {
-    own: Option<PasswordPolicy>,
-    default: bool,
+    pub(crate) own: Option<PasswordPolicy>,
+    pub(crate) default: bool,
 }
 
 impl Rules {
