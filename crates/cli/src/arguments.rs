@@ -19,6 +19,9 @@ pub enum Command {
     /// Check every member's clock, disks, certificates, version and lag, and the quorum. Exits
     /// with 1 on a problem. Requires writ:GetClusterStatus.
     Doctor(Status),
+    /// Check an account and the nodes against PCI DSS v4.0.1, and apply a preset.
+    #[command(subcommand)]
+    Compliance(crate::compliance::Command),
     /// Save clusters' addresses under names, and choose the cluster that commands use.
     #[command(subcommand)]
     Context(crate::context::command::Command),

@@ -17,13 +17,13 @@ use crate::{Environment, context::Context, exit::Error, login, text_file};
 
 /// A key, and a session's token if it is a temporary one.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Credentials {
+pub struct Credentials {
     /// The access key's id.
-    pub(crate) access_key_id: String,
+    pub access_key_id: String,
     /// Its secret.
-    pub(crate) secret_access_key: Secret<String>,
+    pub secret_access_key: Secret<String>,
     /// The session's token.
-    pub(crate) session_token: Option<Secret<String>>,
+    pub session_token: Option<Secret<String>>,
 }
 
 impl Credentials {
@@ -94,7 +94,10 @@ impl Credentials {
 
     /// Reads one section of AWS's credentials file. As in the AWS CLI, keys are case-insensitive
     /// and `:` may replace `=`.
-    fn parse_profile(text: &str, profile: &str) -> Result<Option<Self>, String> {
+    ///
+    /// # Errors
+    /// When the profile is incomplete or a value is malformed.
+    pub fn parse_profile(text: &str, profile: &str) -> Result<Option<Self>, String> {
         let mut values = [None, None, None];
         let names = ["aws_access_key_id", "aws_secret_access_key", "aws_session_token"];
         let is_plain = |byte: u8| byte.is_ascii_graphic() && !b"\"'#;".contains(&byte);

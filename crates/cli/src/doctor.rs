@@ -4,7 +4,7 @@
 //! warning, never as passed.
 
 mod checks;
-mod survey;
+pub(crate) mod survey;
 
 use serde_json::json;
 

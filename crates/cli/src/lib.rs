@@ -14,6 +14,7 @@ mod arguments;
 mod backup;
 mod certificates;
 mod check;
+mod compliance;
 mod conflicts;
 pub mod context;
 mod credentials;
@@ -39,6 +40,7 @@ use std::io::Write;
 
 pub use arguments::{Admin, Command, Common};
 pub use backup::request_backup;
+pub use credentials::Credentials;
 pub use environment::Environment;
 pub use exit::{Error, Exit};
 pub use import::Dump;
@@ -78,6 +80,7 @@ pub async fn run(
     match command {
         Command::Status(arguments) => status::run(arguments, environment, output).await,
         Command::Doctor(arguments) => doctor::run(arguments, environment, output).await,
+        Command::Compliance(command) => compliance::run(command, environment, output).await,
         Command::Context(command) => context::command::run(command, environment, output).await,
         Command::Login(arguments) => login::login(arguments, environment, output).await,
         Command::Logout(arguments) => login::logout(arguments, environment, output).await,
