@@ -264,6 +264,34 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'writ_audit_delivery_lost_files_total{job="writ-bad",instance="a"}', values: 0x4 1x35}
+      - {series: 'writ_audit_delivery_lost_files_total{job="writ-good",instance="a"}', values: 0x40}
+    alert_rule_test:
+      - {alertname: WritAuditFilesLost, eval_time: 4m}
+      - alertname: WritAuditFilesLost
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: writ-bad, instance: a}
+            exp_annotations:
+              summary: The node deleted audit files before their delivery.
+              runbook: deploy/monitoring/runbook.md#writauditfileslost
+
+  - interval: 1m
+    input_series:
+      - {series: 'writ_audit_delivery_oldest_timestamp_seconds{job="writ-bad",instance="a"}', values: 60x40}
+      - {series: 'writ_audit_delivery_oldest_timestamp_seconds{job="writ-good",instance="a"}', values: 0x40}
+    alert_rule_test:
+      - {alertname: WritAuditDeliveryStalled, eval_time: 15m}
+      - alertname: WritAuditDeliveryStalled
+        eval_time: 22m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: writ-bad, instance: a}
+            exp_annotations:
+              summary: An audit file has waited over 15 minutes for delivery.
+              runbook: deploy/monitoring/runbook.md#writauditdeliverystalled
+
+  - interval: 1m
+    input_series:
       - {series: 'writ_audit_left_out_total{job="writ-bad",instance="a"}', values: 0+100x40}
       - {series: 'writ_audit_left_out_total{job="writ-good",instance="a"}', values: 0x4 1x35}
     alert_rule_test:

@@ -148,6 +148,21 @@ groups:
           summary: The node cannot write audit records and refuses calls.
           runbook: deploy/monitoring/runbook.md#writauditfailing
 
+      - alert: WritAuditDeliveryStalled
+        expr: time() - (writ_audit_delivery_oldest_timestamp_seconds > 0) > 900
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: An audit file has waited over 15 minutes for delivery.
+          runbook: deploy/monitoring/runbook.md#writauditdeliverystalled
+
+      - alert: WritAuditFilesLost
+        expr: writ_audit_delivery_lost_files_total > 0
+        labels: {severity: critical}
+        annotations:
+          summary: The node deleted audit files before their delivery.
+          runbook: deploy/monitoring/runbook.md#writauditfileslost
+
       - alert: WritUnauthenticatedFlood
         expr: rate(writ_audit_left_out_total[5m]) > 0
         for: 10m

@@ -1,4 +1,4 @@
-//! Searches the serving node's audit trail.
+//! Searches the audit trails of all nodes.
 
 use serde_json::{Value, json};
 
@@ -21,12 +21,20 @@ pub(crate) fn search(request: &mut Request<'_>) -> Result {
         "NextToken": fields.has("Marker").then(|| fields.get("Marker")),
     });
     let found = request.backend.call(Call::LookupEvents(&lookup))?;
-    let rows = items(&found["Events"]).iter().map(|event| {
+    // The page shows unsearched nodes in a warning, not as an event.
+    let events = items(&found["Events"]).iter();
+    let events = events.filter(|event| event["Resources"][0]["ResourceType"] != "Writ::Node");
+    let rows = events.map(|event| {
         let record = text(&event["CloudTrailEvent"]);
         let parsed: Value = serde_json::from_str(record).unwrap_or_default();
         let failure = parsed.get("errorCode").or(parsed.get("errorMessage"));
-        json!({ "event": event, "failure": failure, "record": document::indent(record) })
+        let (node, record) = (&parsed["additionalEventData"]["node"], document::indent(record));
+        json!({ "event": event, "failure": failure, "node": node, "record": record })
     });
-    let data = json!({ "rows": rows.collect::<Value>(), "marker": found["NextToken"] });
+    let data = json!({
+        "rows": rows.collect::<Value>(),
+        "marker": found["NextToken"],
+        "unsearched": found["UnsearchedNodes"],
+    });
     Ok(Response::page("audit.html", data))
 }

@@ -147,10 +147,7 @@ impl Call {
     /// When there is no such operation here, or its parameters are wrong.
     pub fn of_cloudtrail(target: &str, body: &[u8]) -> Result<Self, ApiError> {
         match target.strip_prefix(NAMESPACE).unwrap_or(target).strip_prefix(TARGET) {
-            Some("LookupEvents") => {
-                let body = parse_body(body).map_err(ApiError::invalid_input)?;
-                Lookup::read(&body).map(Self::LookupEvents)
-            }
+            Some("LookupEvents") => Lookup::parse(body).map(Self::LookupEvents),
             Some("DescribeTrails") => Ok(Self::DescribeTrails),
             Some("ListPublicKeys") => Ok(Self::ListPublicKeys),
             _ => Err(ApiError::unknown_operation("This trail does not have the operation")),
@@ -222,6 +219,35 @@ pub fn is_object(account: &str, key: &str) -> bool {
 }
 
 impl Lookup {
+    /// Reads the JSON request of `LookupEvents`.
+    ///
+    /// # Errors
+    /// When a parameter is invalid.
+    pub fn parse(body: &[u8]) -> Result<Self, ApiError> {
+        Self::read(&parse_body(body).map_err(ApiError::invalid_input)?)
+    }
+
+    /// Returns the JSON request, without `NextToken`.
+    pub fn to_json(&self) -> String {
+        let attributes = self
+            .attribute
+            .iter()
+            .map(|(key, value)| json!({ "AttributeKey": key, "AttributeValue": value }));
+        let request = json!({
+            "LookupAttributes": attributes.collect::<Value>(),
+            "StartTime": self.start,
+            "EndTime": self.end,
+            "MaxResults": self.max,
+        });
+        request.to_string()
+    }
+
+    /// Whether the requested period includes any of these seconds.
+    pub fn overlaps(&self, secs: std::ops::RangeInclusive<u64>) -> bool {
+        self.start.is_none_or(|start| start <= *secs.end() as f64)
+            && self.end.is_none_or(|end| *secs.start() as f64 <= end)
+    }
+
     fn read(body: &Value) -> Result<Self, ApiError> {
         let attributes = body.get("LookupAttributes").and_then(Value::as_array);
         let attribute = match attributes.map(Vec::as_slice) {

@@ -7,6 +7,7 @@
 //! **Must not know:** what an action does.
 
 pub(super) mod throttled;
+pub(super) mod forward_lookup;
 pub(super) mod trail;
 
 use std::{

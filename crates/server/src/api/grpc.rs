@@ -11,12 +11,14 @@
 
 mod access;
 mod api_keys;
+mod audit_trail;
 mod authorization;
 mod backup;
 mod certificates;
 mod changes;
 pub(crate) mod check_messages;
 mod cluster;
+mod compliance;
 mod conflicts;
 mod console;
 pub(crate) mod discovery;
@@ -73,6 +75,7 @@ pub struct Guard {
     cluster: Arc<Cluster>,
     audit: Option<Arc<Audit>>,
     service_uses: Arc<ServiceUses>,
+    controls: wire::v1::NodeControls,
 }
 
 impl Guard {
@@ -82,7 +85,7 @@ impl Guard {
         audit: Option<Arc<Audit>>,
         service_uses: Arc<ServiceUses>,
     ) -> Self {
-        Self { cluster, audit, service_uses }
+        Self { cluster, audit, service_uses, controls: Default::default() }
     }
 }
 

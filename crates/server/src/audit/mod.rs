@@ -9,9 +9,14 @@
 //!
 //! **Must not know:** what a record looks like, how it is stored.
 
+pub mod bucket;
 pub mod call;
+pub(crate) mod delivery;
 pub mod files;
 pub mod journal;
+pub(crate) mod lookup;
+mod outbox;
+pub(crate) mod search;
 pub mod trail;
 mod writer;
 
@@ -36,7 +41,11 @@ use tokio::{
 use wire::transaction;
 
 use self::{
+    bucket::{Bucket, DeliveryError},
+    delivery::Delivery,
     journal::{Entry, Journal},
+    outbox::Outbox,
+    search::Searcher,
     trail::{Names, Trail},
     writer::{Message, Writer},
 };
@@ -74,6 +83,9 @@ pub enum AuditError {
     /// The trail cannot be opened.
     #[error(transparent)]
     Open(DataDirError),
+    /// Delivery cannot start.
+    #[error(transparent)]
+    Delivery(DeliveryError),
     /// Records may be lost.
     #[error(transparent)]
     Write(std::io::Error),
@@ -99,6 +111,8 @@ pub struct Audit {
     pub names: Names,
     /// The public half of the key that signs digests.
     pub public_key: Vec<u8>,
+    pub(crate) searcher: Arc<Searcher>,
+    pub(crate) delivery: Option<Arc<Delivery>>,
 }
 
 /// A call whose record is not complete.
@@ -122,6 +136,9 @@ impl Recording {
 pub struct Running {
     writer: Option<JoinHandle<Result<(), AuditError>>>,
     keeper: Option<Keeper>,
+    delivery: Option<Arc<Delivery>>,
+    /// Returns the keeper when its task has stopped.
+    stopped_keeper: Option<oneshot::Receiver<Keeper>>,
 }
 
 /// Opens the trail of a node, unless calls are not to be recorded.
@@ -139,24 +156,40 @@ pub async fn start(
     }
     let (directory, settings) = (config.data_dir.join("audit"), config.audit);
     let (names, metrics) = (Names::new(home.node, &home.region), Arc::clone(metrics));
-    let opened =
-        tokio::task::spawn_blocking(move || open(directory, names, settings, &store, metrics));
+    let bucket = Bucket::new(&config.audit_delivery).map_err(AuditError::Delivery)?;
+    let bucket = bucket.map(|bucket| bucket.subfolder(&home.cluster_id).subfolder(&names.trail()));
+    let opened = tokio::task::spawn_blocking(move || {
+        open(directory, names, settings, bucket, &store, metrics)
+    });
     let opened = opened.await.map_err(AuditError::Task)?;
     let (audit, writer, keeper) = opened.map_err(AuditError::Open)?;
     let writer = Some(tokio::spawn(writer.run()));
-    Ok((Some(audit), Running { writer, keeper: Some(keeper) }))
+    let delivery = audit.delivery.clone();
+    Ok((Some(audit), Running { writer, keeper: Some(keeper), delivery, stopped_keeper: None }))
 }
 
 impl Running {
-    /// Starts the task that writes the trail's files.
+    /// Starts the tasks that write and deliver the trail's files.
     pub fn keep<E>(&mut self, tasks: &mut Supervisor<E>, stop: &Stop)
     where
         E: From<TaskError> + std::error::Error + Send + 'static,
     {
-        if let Some(keeper) = self.keeper.take() {
-            let kept = keeper.run(stop.clone());
-            tasks.spawn("audit files", async {
-                kept.await;
+        if let Some(delivery) = self.delivery.clone() {
+            let mut stop = stop.clone();
+            tasks.spawn("audit delivery", async move {
+                tokio::select! {
+                    () = stop.stopped() => {}
+                    () = delivery.run() => {}
+                }
+                Ok(())
+            });
+        }
+        if let Some(mut keeper) = self.keeper.take() {
+            let (stop, (sender, receiver)) = (stop.clone(), oneshot::channel());
+            self.stopped_keeper = Some(receiver);
+            tasks.spawn("audit files", async move {
+                keeper.work(stop).await;
+                let _unused = sender.send(keeper);
                 Ok(())
             });
         }
@@ -171,7 +204,8 @@ impl Running {
         ended.err().unwrap_or(AuditError::Ended)
     }
 
-    /// Lets the writer end once it has written what waits. Nobody records after that.
+    /// Writes the queued records and ends the journal. With a bucket, it also signs and delivers
+    /// them.
     ///
     /// # Errors
     /// When what was written may never be on the disk.
@@ -179,7 +213,16 @@ impl Running {
         let (Some(writer), Some(audit)) = (self.writer, audit) else { return Ok(()) };
         // It may have ended by itself.
         let _ended = audit.messages.send(Message::Stop).await;
-        writer.await.map_err(AuditError::Task)?
+        writer.await.map_err(AuditError::Task)??;
+        let keeper = self.stopped_keeper.and_then(|mut keeper| keeper.try_recv().ok());
+        if let (Some(delivery), Some(keeper)) = (self.delivery, keeper) {
+            let sealed = tokio::task::spawn_blocking(move || keeper.seal()).await;
+            if let Err(error) = sealed.map_err(AuditError::Task)? {
+                tracing::warn!(%error, "the last audit records stay in the journal");
+            }
+            delivery.flush().await;
+        }
+        Ok(())
     }
 }
 
@@ -188,10 +231,18 @@ fn open(
     directory: PathBuf,
     names: Names,
     settings: AuditSettings,
+    bucket: Option<Bucket>,
     store: &StoreHandle,
     metrics: Arc<Metrics>,
 ) -> Result<(Audit, Writer, Keeper), DataDirError> {
-    let trail = Trail::open(&directory, names.clone())?;
+    let mut trail = Trail::open(&directory, names.clone())?;
+    let mut delivery = None;
+    if let Some(bucket) = bucket {
+        let outbox = Outbox::open(&directory, bucket.url.as_str(), Arc::clone(&metrics));
+        let outbox = Arc::new(outbox.map_err(io_error("open", &directory))?);
+        trail.outbox = Some(Arc::clone(&outbox));
+        delivery = Some(Arc::new(Delivery::new(bucket, outbox, trail.public_key().to_vec())));
+    }
     let journal = directory.join("journal");
     let (mut writing, cut_off) =
         Journal::open(&journal, trail.segment()).map_err(io_error("open", &journal))?;
@@ -207,12 +258,16 @@ fn open(
         failing: Arc::clone(&failing),
         unproven: Mutex::new(Instant::now()),
         metrics: Arc::clone(&metrics),
+        searcher: Arc::new(Searcher::new(directory.clone(), names.node)),
+        delivery,
         directory,
         names,
         public_key: trail.public_key().to_vec(),
     };
     let file_every = Duration::from_secs(settings.file_every_s);
-    let writer = Writer::new(writing, waiting, segment, failing, Arc::clone(&metrics), file_every);
+    let mut writer =
+        Writer::new(writing, waiting, segment, failing, Arc::clone(&metrics), file_every);
+    writer.closes_at_stop = audit.delivery.is_some();
     let keeper = Keeper { trail: Some(trail), journal, closed, settings, metrics };
     Ok((audit, writer, keeper))
 }
@@ -336,7 +391,18 @@ pub struct Keeper {
 
 impl Keeper {
     /// Works until it is told to stop.
-    pub async fn run(mut self, mut stop: Stop) {
+    pub async fn run(mut self, stop: Stop) {
+        self.work(stop).await;
+    }
+
+    /// Turns the closed segments into files, and signs them.
+    fn seal(self) -> Result<(), DataDirError> {
+        let Some(mut trail) = self.trail else { return Ok(()) };
+        take_closed(&mut trail, &self.journal, *self.closed.borrow())?;
+        trail.digest(clock::wall())
+    }
+
+    async fn work(&mut self, mut stop: Stop) {
         loop {
             let open = *self.closed.borrow_and_update();
             let trail = self.trail.take().expect("it comes back from every thread");
@@ -366,6 +432,14 @@ impl Keeper {
     }
 }
 
+fn take_closed(trail: &mut Trail, journal: &Path, open: u64) -> Result<(), DataDirError> {
+    let segments = journal::segments(journal).map_err(io_error("list", journal))?;
+    for number in segments.into_iter().filter(|number| *number < open) {
+        trail.take(journal, number)?;
+    }
+    Ok(())
+}
+
 fn keep(
     trail: &mut Trail,
     journal: &Path,
@@ -373,10 +447,7 @@ fn keep(
     settings: AuditSettings,
     metrics: &Metrics,
 ) -> Result<(), DataDirError> {
-    let segments = journal::segments(journal).map_err(io_error("list", journal))?;
-    for number in segments.into_iter().filter(|number| *number < open) {
-        trail.take(journal, number)?;
-    }
+    take_closed(trail, journal, open)?;
     let now = clock::wall();
     let is_due = trail.next_digest(settings.digest_every_s, now).is_zero();
     if is_due {
@@ -411,6 +482,8 @@ mod tests {
             directory: PathBuf::new(),
             names: Names::new(1, ""),
             public_key: Vec::new(),
+            searcher: Arc::default(),
+            delivery: None,
         };
         (audit, sent)
     }

@@ -18,6 +18,7 @@ use std::{
     io::{self, Write as _},
     os::unix::fs::DirBuilderExt as _,
     path::{Path, PathBuf},
+    sync::Arc,
     time::Duration,
 };
 
@@ -31,6 +32,7 @@ use sha2::{Digest as _, Sha256};
 use super::{
     files::{CHANGES, Listed, OTHERS, list},
     journal::{self, Entry, Segment},
+    outbox::Outbox,
 };
 use crate::{
     crypto::rsa_key::RsaKey,
@@ -147,9 +149,10 @@ pub struct Size {
     pub bytes: u64,
 }
 
-/// An account's files.
+/// An account's delivered or undelivered files. The greatest share loses a file first.
 #[derive(Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Share {
+    is_expendable: bool,
     bytes: u64,
     /// The first to be removed last.
     files: Vec<Listed>,
@@ -164,6 +167,8 @@ pub struct Trail {
     chains: Chains,
     /// What it takes up, once that was counted.
     bytes: Option<u64>,
+    /// The undelivered files, if delivery is on.
+    pub(super) outbox: Option<Arc<Outbox>>,
 }
 
 impl Trail {
@@ -189,7 +194,8 @@ impl Trail {
             })?,
             None => Chains { digested_ms: clock::wall().ms(), ..Chains::default() },
         };
-        let trail = Self { directory: directory.to_owned(), names, key, chains, bytes: None };
+        let trail =
+            Self { directory: directory.to_owned(), names, key, chains, bytes: None, outbox: None };
         trail.write_digests()?;
         Ok(trail)
     }
@@ -373,6 +379,9 @@ impl Trail {
         let (Some(parent), Some(name)) = (path.parent(), path.file_name()) else { return Ok(0) };
         self.create(parent).map_err(data_dir::io_error("create", parent))?;
         data_dir::write(parent, &name.to_string_lossy(), &bytes)?;
+        if let Some(outbox) = &self.outbox {
+            outbox.add(key);
+        }
         Ok(bytes.len() as u64)
     }
 
@@ -391,9 +400,9 @@ impl Trail {
         self.bytes.is_none_or(|bytes| bytes > bytes_max)
     }
 
-    /// Removes the oldest files: all but those of the last so many days on which there are any, and
-    /// while there are too many bytes those of whichever account has most, with changes and digests
-    /// last. Gives what stays.
+    /// Applies retention, and returns the remaining size. It keeps the last `days_max` days that
+    /// have files. Above `bytes_max`, the largest account loses its oldest files, changes and
+    /// digests last. An undelivered file is deleted only for size, after all delivered files.
     ///
     /// # Errors
     /// When the operating system says no.
@@ -405,15 +414,17 @@ impl Trail {
         let since =
             days.into_iter().rev().take(days_max).next_back().unwrap_or_default().to_owned();
         let mut size = Size::default();
-        let mut accounts: BTreeMap<String, Share> = BTreeMap::new();
+        let mut accounts: BTreeMap<(String, bool), Share> = BTreeMap::new();
         for file in files {
-            if file.day() < since.as_str() {
+            let is_expendable = self.outbox.as_ref().is_none_or(|it| !it.is_pending(&file.key));
+            if is_expendable && file.day() < since.as_str() {
                 self.remove(&file)?;
                 continue;
             }
             let bytes = on_disk(file.bytes);
             (size.files, size.bytes) = (size.files + 1, size.bytes + bytes);
-            let share = accounts.entry(file.account().to_owned()).or_default();
+            let share = accounts.entry((file.account().to_owned(), is_expendable)).or_default();
+            share.is_expendable = is_expendable;
             share.bytes += bytes;
             share.files.push(file);
         }
@@ -435,6 +446,10 @@ impl Trail {
     /// Removes a file, and its day's folder if it was the last there.
     fn remove(&self, file: &Listed) -> Result<(), DataDirError> {
         let path = self.directory.join(&file.key);
+        // The report comes first, so that a crash cannot hide the loss.
+        if let Some(outbox) = &self.outbox {
+            outbox.discard(&file.key);
+        }
         fs::remove_file(&path).map_err(data_dir::io_error("remove", &path))?;
         let _others = path.parent().map(fs::remove_dir);
         Ok(())
@@ -657,6 +672,23 @@ mod tests {
         assert!(!directory.join(&keys[0]).parent().unwrap().exists());
         kept.prune(2, u64::MAX).unwrap();
         assert_eq!(left(directory), keys[3..]);
+    }
+
+    #[test]
+    fn undelivered_files_ignore_the_age_limit_and_yield_last_to_the_size_limit() {
+        let directory = tempfile::tempdir().unwrap();
+        let directory = directory.path();
+        let (mut kept, keys) = with_files(directory, &[(0, "1"), (1, "1"), (2, "1"), (2, "2")]);
+        let outbox = Arc::new(Outbox::open(directory, "bucket", Arc::default()).unwrap());
+        kept.outbox = Some(outbox.clone());
+        outbox.delivered(&keys[1]).unwrap();
+        outbox.delivered(&keys[3]).unwrap();
+        assert_eq!(kept.prune(1, u64::MAX).unwrap().files, 3);
+        kept.prune(1, 2 * BLOCK_BYTES).unwrap();
+        assert_eq!(left(directory), [keys[0].clone(), keys[2].clone()]);
+        assert_eq!(outbox.lost().unwrap(), 0);
+        kept.prune(1, BLOCK_BYTES).unwrap();
+        assert_eq!((outbox.lost().unwrap(), outbox.next(9)), (1, vec![keys[2].clone()]));
     }
 
     #[test]

@@ -67,6 +67,8 @@ pub(super) struct Writer {
     sync_at: Option<Instant>,
     /// When the segment must be closed.
     close_at: Option<Instant>,
+    /// Whether shutdown closes the segment, so that its records can still be delivered.
+    pub(super) closes_at_stop: bool,
 }
 
 /// What one turn at the disk came to.
@@ -98,6 +100,7 @@ impl Writer {
             file_every,
             sync_at: None,
             close_at: None,
+            closes_at_stop: false,
         }
     }
 
@@ -108,6 +111,9 @@ impl Writer {
     pub(super) async fn run(mut self) -> Result<(), AuditError> {
         loop {
             let goes_on = self.gather().await;
+            if !goes_on && self.closes_at_stop {
+                self.close_at = Some(Instant::now());
+            }
             self.write(goes_on).await.map_err(AuditError::Write)?;
             if !goes_on {
                 return Ok(());

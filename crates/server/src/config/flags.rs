@@ -158,6 +158,9 @@ pub struct Flags {
     /// The audit trail.
     #[command(flatten)]
     pub audit: AuditFlags,
+    /// Delivery of audit files to a bucket.
+    #[command(flatten)]
+    pub audit_delivery: super::AuditDeliveryFlags,
     /// Signature verification at cut-off replicas.
     #[command(flatten)]
     pub signing_keys: SigningKeyFlags,
@@ -249,6 +252,7 @@ impl Config {
         let saml_endpoint = flags.web_identity_saml_endpoint;
         web_identity.saml_endpoint = saml_endpoint.or(web_identity.saml_endpoint.take());
         self.audit.overlay(&flags.audit);
+        self.audit_delivery.overlay(flags.audit_delivery);
         self.signing_keys.overlay(&flags.signing_keys);
         self.rate_limits.overlay(&flags.rate_limits);
         self.gateways.overlay(flags.gateways);

@@ -7,6 +7,7 @@
 //! **Must not know:** what the parts of the server do with it.
 
 mod audit;
+mod audit_delivery;
 mod backup;
 mod cluster;
 mod console;
@@ -27,6 +28,7 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 pub use self::audit::{AuditFlags, AuditSettings};
+pub use self::audit_delivery::{AuditDeliveryFlags, AuditDeliverySettings};
 pub use self::backup::{BackupFlags, BackupSettings};
 pub(crate) use self::cluster::CERTIFICATE_LIFETIME_S_MAX;
 pub use self::console::{ConsoleFlags, ConsoleSettings};
@@ -277,6 +279,8 @@ pub struct Config {
     pub web_identity: WebIdentity,
     /// How calls are recorded.
     pub audit: AuditSettings,
+    /// Delivery of audit files to a bucket.
+    pub audit_delivery: AuditDeliverySettings,
     /// Signature verification at cut-off replicas.
     pub signing_keys: SigningKeySettings,
     /// Route rules for reverse proxies.
@@ -316,6 +320,7 @@ impl Default for Config {
             checks: Checks::default(),
             web_identity: WebIdentity::default(),
             audit: AuditSettings::default(),
+            audit_delivery: AuditDeliverySettings::default(),
             signing_keys: SigningKeySettings::default(),
             gateways: GatewaySettings::default(),
             rate_limits: RateLimitSettings::default(),
@@ -409,7 +414,8 @@ impl Config {
             "`audit.file_every_s`, `audit.digest_every_s` and `audit.keep_days` are at least 1"
         } else if let Some(fault) = self.signing_keys.fault().or(self.decision_log.fault()) {
             fault
-        } else if let Some(fault) = self.console.fault() {
+        } else if let Some(fault) = self.console.fault().or(self.audit_delivery.fault(&self.audit))
+        {
             fault
         } else if let Some(fault) = self.backup.fault(self.node.role) {
             fault

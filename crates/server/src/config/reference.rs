@@ -70,7 +70,9 @@ fn setting(flag: &Arg, values: &serde_json::Value) -> Setting {
         Some(format!("{table}.{key}"))
     };
     let renamed = RENAMED.iter().find(|(flag, _)| *flag == id).map(|(_, key)| (*key).to_owned());
-    let key = renamed.or_else(|| values.as_object()?.keys().find_map(in_table));
+    // The longest table name wins: `audit_delivery_url` is not in `audit`.
+    let longest = || values.as_object()?.keys().filter_map(in_table).max_by_key(|it| it.find('.'));
+    let key = renamed.or_else(longest);
     let key = key.unwrap_or_else(|| id.to_owned());
     let value = key.split('.').fold(values, |value, name| &value[name]);
     let value = match value.as_u64() {

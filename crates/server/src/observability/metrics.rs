@@ -185,6 +185,16 @@ pub struct Metrics {
     pub audit_files: Count,
     /// Their bytes.
     pub audit_bytes: Count,
+    /// Audit files that the bucket confirmed.
+    pub audit_delivered: Counter,
+    /// Failed delivery attempts.
+    pub audit_delivery_failures: Counter,
+    /// Undelivered audit files.
+    pub audit_delivery_pending: Count,
+    /// Time of the oldest undelivered audit file, or 0.
+    pub audit_delivery_oldest: Count,
+    /// Audit files deleted before delivery.
+    pub audit_delivery_lost: Counter,
     /// Decisions that the decision log could not queue or write.
     pub decision_log_dropped: Counter,
     /// Access keys whose day keys this replica holds.
@@ -255,6 +265,11 @@ impl Default for Metrics {
             audit_failing: Gauge::default(),
             audit_files: Gauge::default(),
             audit_bytes: Gauge::default(),
+            audit_delivered: Counter::default(),
+            audit_delivery_failures: Counter::default(),
+            audit_delivery_pending: Count::default(),
+            audit_delivery_oldest: Count::default(),
+            audit_delivery_lost: Counter::default(),
             decision_log_dropped: Counter::default(),
             offline_keys: Gauge::default(),
             offline_keys_expiry: Gauge::default(),
@@ -263,11 +278,30 @@ impl Default for Metrics {
             alarms: Counter::default(),
         };
         metrics.register();
+        metrics.register_audit_delivery();
         metrics
     }
 }
 
 impl Metrics {
+    fn register_audit_delivery(&mut self) {
+        let r = &mut self.registry;
+        let help = "Audit files that the bucket confirmed";
+        r.register("audit_delivered", help, self.audit_delivered.clone());
+        let help = "Failed delivery attempts";
+        r.register("audit_delivery_failures", help, self.audit_delivery_failures.clone());
+        let help = "Undelivered audit files";
+        r.register("audit_delivery_pending_files", help, self.audit_delivery_pending.clone());
+        let help = "Time of the oldest undelivered audit file, or 0";
+        r.register(
+            "audit_delivery_oldest_timestamp_seconds",
+            help,
+            self.audit_delivery_oldest.clone(),
+        );
+        let help = "Audit files deleted before delivery";
+        r.register("audit_delivery_lost_files", help, self.audit_delivery_lost.clone());
+    }
+
     fn register(&mut self) {
         let mut registry = std::mem::take(&mut self.registry);
         let r = &mut registry;

@@ -56,9 +56,9 @@ use crate::{
 /// How long a request waits for the state that its token asks for.
 pub const REACH_WITHIN: Duration = Duration::from_secs(5);
 
-/// The state that the execution of calls needs. Listeners hold it, and cannot look inside.
+/// The state that the execution of calls needs.
 pub struct Dispatcher {
-    cluster: Arc<Cluster>,
+    pub(crate) cluster: Arc<Cluster>,
     audit: Option<Arc<Audit>>,
     service_uses: Arc<ServiceUses>,
     pub(super) federation: Federation,

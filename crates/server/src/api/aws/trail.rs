@@ -1,8 +1,7 @@
 //! Reading the audit trail over HTTP, as `aws cloudtrail` does it.
 //!
-//! **Invariants.** An account reads its own trail at this node, and whoever reads needs the
-//! permission that AWS asks for. Reads are recorded too. What is read at a time is bounded, and so
-//! is what waits for clients to take it.
+//! **Invariants.** A caller reads only its own account's trail, and needs the permission that AWS
+//! asks for. Reads are recorded too. Concurrent reads and unsent replies have limits.
 //!
 //! **Must not know:** how files are written.
 
@@ -16,7 +15,7 @@ use aws_api::{
     ApiError,
     audit::{
         event::{Asked, Event, Who},
-        trail::{self, Call, Lookup, Object, Trail},
+        trail::{self, Call, Object, Trail},
     },
     sigv4::{SignedHead, TRAIL_SERVICES},
 };
@@ -27,34 +26,33 @@ use http::{
 use http_body_util::Full;
 use hyper::body::Incoming;
 use identity::{Caller, RequestContext, reports::user_identity::UserIdentity};
-use serde::Deserialize;
-use serde_json::{json, value::RawValue};
+use serde_json::json;
 use tokio::sync::{Semaphore, SemaphorePermit};
+use wire::v1;
 
-use super::{AwsHttp, Client, REQUEST_ID, as_signed, body_error, signable_headers, text};
+use super::{
+    AwsHttp, Client, REQUEST_ID, as_signed, body_error, forward_lookup, signable_headers, text,
+};
 use crate::{
     audit::{
         Audit,
         files::{Files, Listed, look, unpack},
+        lookup::lookup_events,
         trail::{ALGORITHM, fingerprint},
     },
     authz,
-    engine::handle::Core,
+    cluster::Cluster,
+    config::Role,
     runtime::{clock, random},
 };
 
-/// Files that one answer of `LookupEvents` reads, at most, and after how many bytes of records it
-/// reads no further one: the next goes on where it ended.
-const FILES_PER_LOOKUP_MAX: usize = 16;
-const BYTES_PER_LOOKUP_MAX: usize = 16 << 20;
-/// The longest file that is unpacked, in bytes. A segment of the journal and its last records fit.
-const FILE_BYTES_MAX: u64 = 64 << 20;
 /// Answers that read files at a time.
 static READING: Semaphore = Semaphore::const_new(2);
 /// Bytes of answers that clients have not taken yet; a longer one goes alone.
 const ANSWERS_BYTES_MAX: usize = 64 << 20;
 static ANSWERS: Semaphore = Semaphore::const_new(ANSWERS_BYTES_MAX);
 
+const JSON: &str = "application/x-amz-json-1.1";
 const SIGNATURE: HeaderName = HeaderName::from_static("x-amz-meta-signature");
 const SIGNATURE_ALGORITHM: HeaderName = HeaderName::from_static("x-amz-meta-signature-algorithm");
 
@@ -80,7 +78,8 @@ fn held(body: Vec<u8>) -> Result<Bytes, ApiError> {
 }
 
 /// An answer: its body, what it is, and what else its head says.
-struct Found {
+pub(super) struct Found {
+    status: StatusCode,
     body: Vec<u8>,
     kind: &'static str,
     headers: Vec<(HeaderName, String)>,
@@ -89,19 +88,46 @@ struct Found {
 impl Found {
     fn json(value: &serde_json::Value) -> Self {
         let body = value.to_string().into_bytes();
-        Self { body, kind: "application/x-amz-json-1.1", headers: Vec::new() }
+        Self { status: StatusCode::OK, body, kind: JSON, headers: Vec::new() }
+    }
+
+    pub(super) fn json_error(ApiError { code, message, status, .. }: &ApiError) -> Self {
+        // Statuses come from the table of errors, so each is valid.
+        let status = StatusCode::from_u16(*status).unwrap_or_default();
+        Self { status, ..Self::json(&json!({ "__type": code, "message": message })) }
     }
 
     fn error(is_s3: bool, error: &ApiError, request_id: &str) -> Self {
-        let ApiError { code, message, .. } = error;
-        if is_s3 {
-            return Self::xml(trail::s3_error(code, message, request_id));
+        let json = Self::json_error(error);
+        if !is_s3 {
+            return json;
         }
-        Self::json(&json!({ "__type": code, "message": message }))
+        let xml = trail::s3_error(error.code, &error.message, request_id);
+        Self { status: json.status, ..Self::xml(xml) }
+    }
+
+    /// Encodes a JSON answer for the replica that forwarded the request.
+    pub(super) fn into_message(self, request_id: String) -> v1::ConsoleResponse {
+        let headers = vec![v1::ConsoleHeader { name: REQUEST_ID.into(), value: request_id.into() }];
+        v1::ConsoleResponse { status: self.status.as_u16().into(), headers, body: self.body }
+    }
+
+    pub(super) fn from_message(message: v1::ConsoleResponse) -> Option<Self> {
+        let status = StatusCode::from_u16(message.status.try_into().ok()?).ok()?;
+        let mut headers = Vec::new();
+        for header in message.headers {
+            headers.push((header.name.parse().ok()?, String::from_utf8(header.value).ok()?));
+        }
+        Some(Self { status, body: message.body, kind: JSON, headers })
     }
 
     fn xml(text: impl Into<Vec<u8>>) -> Self {
-        Self { body: text.into(), kind: "application/xml", headers: Vec::new() }
+        Self {
+            status: StatusCode::OK,
+            body: text.into(),
+            kind: "application/xml",
+            headers: Vec::new(),
+        }
     }
 
     /// A file, with the signature that it brings.
@@ -117,7 +143,7 @@ impl Found {
             headers.push((SIGNATURE, signature));
             headers.push((SIGNATURE_ALGORITHM, ALGORITHM.to_owned()));
         }
-        Self { body, kind: "application/x-gzip", headers }
+        Self { status: StatusCode::OK, body, kind: "application/x-gzip", headers }
     }
 }
 
@@ -140,16 +166,12 @@ impl AwsHttp {
         let is_s3 = request.method() != Method::POST;
         let range = request.headers().get(header::RANGE).cloned();
         let found = self.find(client, request, &request_id).await;
-        let found = found.and_then(|found| Ok((held(found.body)?, found.kind, found.headers)));
-        let (mut status, (mut body, kind, mut headers)) = match found {
-            Ok(found) => (StatusCode::OK, found),
-            Err(error) => {
-                let Found { body, kind, headers } = Found::error(is_s3, &error, &request_id);
-                // Codes come from the table of errors; each is a status.
-                let status = StatusCode::from_u16(error.status).unwrap_or_default();
-                (status, (body.into(), kind, headers))
-            }
-        };
+        let found = found.and_then(|mut found| Ok((held(std::mem::take(&mut found.body))?, found)));
+        let (mut body, Found { mut status, kind, mut headers, .. }) =
+            found.unwrap_or_else(|error| {
+                let mut found = Found::error(is_s3, &error, &request_id);
+                (std::mem::take(&mut found.body).into(), found)
+            });
         let range = range.as_ref().and_then(|range| trail::part(range.to_str().ok()?, body.len()));
         if let Some((from, end)) = range
             && headers.iter().any(|(name, _)| name == header::ACCEPT_RANGES)
@@ -160,7 +182,8 @@ impl AwsHttp {
         }
         let mut response = Response::new(Full::new(body));
         *response.status_mut() = status;
-        headers.push((HeaderName::from_static(REQUEST_ID), request_id));
+        // A forwarded answer overrides this id with the one that the writer recorded.
+        headers.insert(0, (HeaderName::from_static(REQUEST_ID), request_id));
         response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static(kind));
         for (name, value) in headers {
             if let Ok(value) = HeaderValue::try_from(value) {
@@ -186,17 +209,24 @@ impl AwsHttp {
             .await
             .map_err(|error| body_error(error, self.bodies.limits()))?;
         let signed = head.with_body(&body.bytes)?;
+        let cluster = &*self.dispatcher.cluster;
+        if cluster.local.role == Role::Replica
+            && forward_lookup::is_lookup(&parts)
+            && let Some(found) = forward_lookup::forward(cluster, client, &parts, &body.bytes).await
+        {
+            return Ok(found);
+        }
         let caller = self.authenticator.authenticate(&signed).await?;
         self.authenticator.rate_limits.admit_call(&caller)?;
         let context = super::request_context(client, &parts, signed.scope().region);
-        let reader = Reader { core: &self.core, audit: self.audit.as_deref() };
+        let reader = Reader { cluster, audit: self.audit.as_deref() };
         reader.answer(&caller, &context, asked(&parts, &body.bytes), request_id).await
     }
 }
 
 /// Authorizes, answers and records reads of the trail, for the AWS listener and the console.
 pub(crate) struct Reader<'a> {
-    pub(crate) core: &'a Core,
+    pub(crate) cluster: &'a Cluster,
     pub(crate) audit: Option<&'a Audit>,
 }
 
@@ -214,7 +244,7 @@ impl Reader<'_> {
         Ok(serde_json::from_slice(&found.body).unwrap_or_default())
     }
 
-    async fn answer(
+    pub(super) async fn answer(
         &self,
         caller: &Caller,
         context: &RequestContext,
@@ -237,7 +267,7 @@ impl Reader<'_> {
         call: &Call,
     ) -> Result<Found, ApiError> {
         let (action, resource) = call.permission();
-        let may = self.core.read(|node| {
+        let may = self.cluster.core.read(|node| {
             authz::authorize(node, caller, context, &action, &resource, clock::wall())
         });
         let (may, _) =
@@ -262,10 +292,11 @@ impl Reader<'_> {
                 return Err(ApiError::no_such_bucket("The account has no such bucket here"));
             }
             Call::GetBucketLocation { .. } => return Ok(Found::xml(trail::LOCATION)),
-            Call::LookupEvents(_)
-            | Call::ListObjects { .. }
-            | Call::HeadObject { .. }
-            | Call::GetObject { .. } => {}
+            Call::LookupEvents(lookup) => {
+                let page = lookup_events(self.cluster, audit, caller.account, lookup).await?;
+                return Ok(Found::json(&page));
+            }
+            Call::ListObjects { .. } | Call::HeadObject { .. } | Call::GetObject { .. } => {}
         }
         let turn = READING.acquire().await.expect("nobody closes it");
         let (directory, call) = (audit.directory.clone(), call.clone());
@@ -287,7 +318,7 @@ impl Reader<'_> {
         request_id: &str,
         error: Option<&ApiError>,
     ) {
-        let identity = self.core.peek(|node| UserIdentity::of(node.identity(), caller));
+        let identity = self.cluster.core.peek(|node| UserIdentity::of(node.identity(), caller));
         let Ok(identity) = identity else { return };
         let (who, event_id, at) = (Who::Caller(Box::new(identity)), random::uuid(), clock::wall());
         let (account, region) = (caller.account, audit.names.region.as_str());
@@ -356,12 +387,10 @@ fn read(directory: &Path, account: &str, call: &Call) -> Result<Found, ApiError>
             };
             Ok(Found::xml(trail::listing(bucket, &found, &prefixes, is_truncated)))
         }
-        Call::LookupEvents(lookup) => {
-            lookup_events(directory, account, lookup).map_err(unreadable)?
-        }
-        Call::DescribeTrails | Call::ListPublicKeys | Call::GetBucketLocation { .. } => {
-            Err(ApiError::unknown_operation("no file tells"))
-        }
+        Call::LookupEvents(_)
+        | Call::DescribeTrails
+        | Call::ListPublicKeys
+        | Call::GetBucketLocation { .. } => Err(ApiError::unknown_operation("no file tells")),
     }
 }
 
@@ -369,112 +398,9 @@ fn object(Listed { key, bytes, written }: Listed) -> Object {
     Object { key, bytes, written }
 }
 
-/// A file of records.
-#[derive(Deserialize)]
-struct Records<'a> {
-    #[serde(borrow, rename = "Records")]
-    records: Vec<&'a RawValue>,
-}
-
-/// The newest events first, file by file. Where it ends is the file's name, and how many of its
-/// events are done with. A file that cannot be read has none: whoever damaged it must not hide what
-/// is older, and `validate-logs` tells of it.
-fn lookup_events(
-    directory: &Path,
-    account: &str,
-    lookup: &Lookup,
-) -> io::Result<Result<Found, ApiError>> {
-    let next = lookup.next.as_deref().map(|next| {
-        next.rsplit_once(' ').and_then(|(key, done)| Some((key, done.parse::<usize>().ok()?)))
-    });
-    let from = match next {
-        None => None,
-        Some(Some(from)) => Some(from),
-        Some(None) => return Ok(Err(ApiError::invalid_next_token("No answer ended there"))),
-    };
-    let folder = format!("AWSLogs/{account}/CloudTrail");
-    let files = Files::of(directory, &folder, "", "").collect::<io::Result<Vec<_>>>()?;
-    let left = files
-        .iter()
-        .rev()
-        .filter(|key| from.is_none_or(|(from, _)| key.as_str() <= from) && lookup.may_be_in(key));
-    let (mut events, mut bytes) = (Vec::new(), 0);
-    let page = |events, key: &str, done| {
-        let next = format!("{key} {done}");
-        Ok(Ok(Found::json(&json!({ "Events": events, "NextToken": next }))))
-    };
-    for (count, key) in left.enumerate() {
-        if count == FILES_PER_LOOKUP_MAX || bytes >= BYTES_PER_LOOKUP_MAX {
-            return page(events, key, 0);
-        }
-        let read = fs::read(directory.join(key));
-        let text = read.and_then(|file| unpack(&file, FILE_BYTES_MAX)).map(|(text, _)| text);
-        let records = text.as_ref().map_err(ToString::to_string).and_then(|text| {
-            let file = serde_json::from_str::<Records<'_>>(text);
-            file.map(|file| file.records).map_err(|error| error.to_string())
-        });
-        let records = records.unwrap_or_else(|error| {
-            tracing::warn!(error, key, "a file of the audit trail cannot be read");
-            Vec::new()
-        });
-        bytes += text.as_ref().map_or(0, String::len);
-        let done = from.filter(|(from, _)| from == key).map_or(0, |(_, done)| done);
-        for (at, record) in records.iter().rev().enumerate().skip(done) {
-            if events.len() == lookup.max {
-                return page(events, key, at);
-            }
-            events.extend(lookup.find(record.get()));
-        }
-    }
-    Ok(Ok(Found::json(&json!({ "Events": events }))))
-}
-
 #[cfg(test)]
 mod tests {
-    use std::io::Write as _;
-
-    use flate2::{Compression, write::GzEncoder};
-    use model::Timestamp;
-    use serde_json::Value;
-
     use super::*;
-
-    /// Puts a file of so many events into the trail of account 1.
-    fn write(directory: &Path, minute: u64, events: u64) {
-        let record = |number: u64| {
-            json!({
-                "eventID": format!("{minute}-{number}"), "eventName": "GetUser",
-                "eventSource": "iam.amazonaws.com", "readOnly": true,
-                "eventTime": format!("2026-03-01T12:{minute:02}:{number:02}Z"),
-                "userIdentity": { "type": "Root" },
-            })
-        };
-        let records: Vec<Value> = (0..events).map(record).collect();
-        let mut archive = GzEncoder::new(Vec::new(), Compression::fast());
-        write!(archive, "{}", json!({ "Records": records })).unwrap();
-        fs::write(directory.join(key(minute)), archive.finish().unwrap()).unwrap();
-    }
-
-    fn key(minute: u64) -> String {
-        format!("AWSLogs/1/CloudTrail/1_CloudTrail_eu_20260301T12{minute:02}Z_1.json.gz")
-    }
-
-    /// The ids of the events that are found, a page after the other.
-    fn find(directory: &Path, mut asked: Value) -> Vec<Vec<String>> {
-        let mut pages = Vec::new();
-        loop {
-            let target = "com.amazonaws.cloudtrail.v20131101.CloudTrail_20131101.LookupEvents";
-            let call = Call::of_cloudtrail(target, asked.to_string().as_bytes()).unwrap();
-            let answer: Value =
-                serde_json::from_slice(&read(directory, "1", &call).unwrap().body).unwrap();
-            let id = |event: &Value| event["EventId"].as_str().unwrap().to_owned();
-            pages.push(answer["Events"].as_array().unwrap().iter().map(id).collect());
-            if answer["NextToken"].is_null() {
-                return pages;
-            }
-            asked["NextToken"] = answer["NextToken"].clone();
-        }
-    }
 
     #[test]
     fn answers_that_no_client_takes_have_a_limit() {
@@ -484,23 +410,5 @@ mod tests {
         drop(taken);
         drop(held(vec![0; ANSWERS_BYTES_MAX + 1]).unwrap());
         assert!(half().is_ok());
-    }
-
-    #[test]
-    fn events_are_found_page_by_page_whatever_became_of_a_file() {
-        let directory = tempfile::tempdir().unwrap();
-        let directory = directory.path();
-        fs::create_dir_all(directory.join("AWSLogs/1/CloudTrail")).unwrap();
-        (1..=4).for_each(|minute| write(directory, minute, 2));
-        fs::write(directory.join(key(3)), "damaged").unwrap();
-        let pages = find(directory, json!({ "MaxResults": 3 }));
-        assert_eq!(pages, [vec!["4-1", "4-0", "2-1"], vec!["2-0", "1-1", "1-0"]]);
-        let at = |time| Timestamp::parse_iso8601(time).unwrap().secs();
-        let from = |time| find(directory, json!({ "StartTime": at(time) }));
-        assert_eq!(from("2026-03-01T12:02:01Z"), [["4-1", "4-0", "2-1"]]);
-        // No other file is read for that, and so no page ends early.
-        (5..40).for_each(|minute| write(directory, minute, 0));
-        assert_eq!(from("2026-03-01T12:39:00Z").len(), 1);
-        assert_eq!(find(directory, json!({ "MaxResults": 50 })).concat().len(), 6);
     }
 }

@@ -56,10 +56,8 @@ impl Backend for Calls<'_> {
             }),
             Call::LookupEvents(lookup) => {
                 let Visit { services, context, .. } = self.visit;
-                let reader = trail::Reader {
-                    core: &services.cluster.core,
-                    audit: services.audit.as_deref(),
-                };
+                let reader =
+                    trail::Reader { cluster: &services.cluster, audit: services.audit.as_deref() };
                 wait(reader.lookup_events(self.caller, context, lookup)).map_err(failure)
             }
             Call::GetStatus => {

@@ -86,7 +86,7 @@ pub(crate) async fn serve(
     let certificates = super::certificates::Service { guard: own(), kek: kek.clone() };
     let router = rpc::tls::transport()
         .layer(crate::observability::traces::grpc_layer())
-        .layer(VerifyLayer::new(authenticator))
+        .layer(VerifyLayer::new(authenticator.clone()))
         .add_service(known(cluster.control.service(peers)))
         .add_service(known(replication))
         .add_service(known(PeerServer::new(peer)))
@@ -107,6 +107,8 @@ pub(crate) async fn serve(
         .add_service(known(ClusterServer::new(Clusters::new(own(), tls))))
         .add_service(known(super::transfer::server(own(), dispatcher.clone())))
         .add_service(known(BackupServer::new(Backups::new(own(), backups))))
+        .add_service(known(super::audit_trail::server(own(), authenticator)))
+        .add_service(known(super::compliance::server(own(), dispatcher.clone())))
         .add_service(known(ConflictsServer::new(ConflictInbox::new(own()))))
         .add_service(known(ConsoleServer::new(console)))
         .add_service(known(ReadsServer::new(ReadCalls::new(own(), dispatcher))));

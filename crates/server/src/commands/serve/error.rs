@@ -3,7 +3,7 @@
 use thiserror::Error;
 
 use crate::{
-    audit::AuditError,
+    audit::{AuditError, bucket::DeliveryError},
     authn::oidc::TrustError,
     cluster::{
         bootstrap::BootstrapError, control::CommandError, membership::MembershipError,
@@ -70,6 +70,9 @@ pub enum ServerError {
     /// Records may be lost.
     #[error("calls cannot be recorded any more: {0}")]
     Audit(std::io::Error),
+    /// Audit delivery cannot start.
+    #[error(transparent)]
+    AuditDelivery(DeliveryError),
     /// A bug.
     #[error("a server task failed: {0}")]
     Task(tokio::task::JoinError),
@@ -94,6 +97,7 @@ impl From<AuditError> for ServerError {
     fn from(error: AuditError) -> Self {
         match error {
             AuditError::Open(error) => Self::Trail(error),
+            AuditError::Delivery(error) => Self::AuditDelivery(error),
             AuditError::Write(error) => Self::Audit(error),
             AuditError::Task(error) => Self::Task(error),
             AuditError::Ended => Self::Ended("the audit trail"),

@@ -17,7 +17,7 @@ use crate::{
         listener::Limits,
         scim::ScimHttp,
     },
-    audit::Audit,
+    audit::{Audit, bucket::Bucket},
     authn::{
         federation::Federation,
         rate_limits::RateLimits,
@@ -49,6 +49,7 @@ pub(super) struct Started {
 
 /// Fails before the node joins a cluster if a service cannot open its file.
 pub(super) fn check_files(config: &Config) -> Result<(), ServerError> {
+    Bucket::new(&config.audit_delivery).map_err(ServerError::AuditDelivery)?;
     let Some(path) = &config.decision_log.file else { return Ok(()) };
     decision_log::open(path)
         .map(drop)
@@ -99,7 +100,8 @@ impl Services {
             service_uses: services.clone(),
         });
         let cache = PolicyCache::new(config.checks.prepared_bytes_max, metrics.clone());
-        let guard = Arc::new(Guard::new(cluster.clone(), audit.clone(), services.clone()));
+        let guard = Guard::new(cluster.clone(), audit.clone(), services.clone());
+        let guard = Arc::new(guard.with_controls(config));
         let log = DecisionLog::new(&config.decision_log, metrics.decision_log_dropped.clone());
         let log = log.map(|(log, writer)| {
             tasks.spawn("decision log", done(writer.run(stop.clone())));

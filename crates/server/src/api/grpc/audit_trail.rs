@@ -1,0 +1,76 @@
+//! `AuditTrail`: the calls between nodes behind a cluster-wide `LookupEvents`.
+//!
+//! **Invariants.** A replica's certificate reads no trail.
+
+use std::sync::Arc;
+
+use aws_api::audit::trail::Lookup;
+use model::AccountId;
+use rpc::v1::audit_trail_server::{AuditTrail, AuditTrailServer};
+use tonic::{Request, Response, Status};
+use wire::v1;
+
+use super::{Guard, counted, peer::member};
+use crate::{
+    api::aws::{forward_lookup, trail::Reader},
+    audit::Audit,
+    authn::sigv4::Authenticator,
+    config::Role,
+};
+
+pub(super) fn server(
+    guard: Arc<Guard>,
+    authenticator: Arc<Authenticator>,
+) -> AuditTrailServer<Service> {
+    AuditTrailServer::new(Service { guard, authenticator })
+}
+
+pub(super) struct Service {
+    guard: Arc<Guard>,
+    authenticator: Arc<Authenticator>,
+}
+
+impl Service {
+    fn audit(&self) -> Result<&Audit, Status> {
+        let off = || Status::failed_precondition("the audit trail is turned off");
+        self.guard.audit.as_deref().ok_or_else(off)
+    }
+}
+
+#[tonic::async_trait]
+impl AuditTrail for Service {
+    async fn search_trail(
+        &self,
+        request: Request<v1::SearchTrailRequest>,
+    ) -> Result<Response<v1::SearchTrailReply>, Status> {
+        counted(&self.guard, "SearchTrail", async {
+            if member(&self.guard, &request)?.role != node::Role::Writer {
+                return Err(Status::permission_denied("only writers may search a trail"));
+            }
+            let v1::SearchTrailRequest { account, lookup, from } = request.into_inner();
+            let (Some(account), Ok(lookup), Some(from)) =
+                (AccountId::from_number(account), Lookup::parse(lookup.as_bytes()), from)
+            else {
+                return Err(Status::invalid_argument("`account`, `lookup` or `from` is invalid"));
+            };
+            let reply = self.audit()?.searcher.clone().search(account, lookup, from.into()).await;
+            reply.map_err(|_| Status::failed_precondition("the audit trail is unreadable"))
+        })
+        .await
+    }
+
+    async fn forward_lookup(
+        &self,
+        request: Request<v1::ConsoleRequest>,
+    ) -> Result<Response<v1::ConsoleResponse>, Status> {
+        counted(&self.guard, "ForwardLookup", async {
+            member(&self.guard, &request)?;
+            if self.guard.cluster.local.role != Role::Writer {
+                return Err(Status::failed_precondition("only a writer answers this call"));
+            }
+            let reader = Reader { cluster: &self.guard.cluster, audit: Some(self.audit()?) };
+            Ok(forward_lookup::serve(&reader, &self.authenticator, request.into_inner()).await)
+        })
+        .await
+    }
+}

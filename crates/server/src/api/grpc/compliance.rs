@@ -1,0 +1,174 @@
+//! `Compliance`: checks an account and applies the PCI DSS preset.
+//!
+//! **Invariants.** Each change runs as the caller's own IAM call. The preset needs every writer's
+//! changes first, because a missing write may be a credential's last use or a stricter policy.
+
+use std::sync::Arc;
+
+use aws_api::protocol::{encode_form, form::Form, json::Format};
+use identity::reports::compliance::{Change, Inventory};
+use rpc::v1::compliance_server::{Compliance, ComplianceServer};
+use serde_json::{Value, json};
+use tonic::{Request, Response, Status};
+use wire::v1;
+
+use super::{
+    Concern, Guard, Requester, authorize, changes::recorded, counted, no_answer, signed, who,
+};
+use crate::{
+    cluster::read_barrier,
+    config::Config,
+    runtime::{clock, random},
+    service::dispatch::{self, Dispatcher, REACH_WITHIN},
+};
+
+pub(super) fn server(guard: Arc<Guard>, dispatcher: Arc<Dispatcher>) -> ComplianceServer<Service> {
+    ComplianceServer::new(Service { guard, dispatcher })
+}
+
+pub(super) struct Service {
+    guard: Arc<Guard>,
+    dispatcher: Arc<Dispatcher>,
+}
+
+#[tonic::async_trait]
+impl Compliance for Service {
+    async fn get_compliance_report(
+        &self,
+        request: Request<v1::GetComplianceReportRequest>,
+    ) -> Result<Response<v1::GetComplianceReportReply>, Status> {
+        const ACTION: &str = "GetComplianceReport";
+        counted(&self.guard, ACTION, async {
+            let run = |guard, requester, _| report(guard, requester);
+            recorded(&self.guard, who(&self.guard, &request)?, ACTION, Value::Null, run).await
+        })
+        .await
+    }
+
+    async fn apply_compliance_preset(
+        &self,
+        request: Request<v1::ApplyCompliancePresetRequest>,
+    ) -> Result<Response<v1::ApplyCompliancePresetReply>, Status> {
+        const ACTION: &str = "ApplyCompliancePreset";
+        counted(&self.guard, ACTION, async {
+            let (dispatcher, dry_run) = (self.dispatcher.clone(), request.get_ref().dry_run);
+            let run = |guard, requester, _| apply(guard, dispatcher, requester, dry_run);
+            let parameters = json!({ "dryRun": dry_run });
+            recorded(&self.guard, who(&self.guard, &request)?, ACTION, parameters, run).await
+        })
+        .await
+    }
+}
+
+async fn report(
+    guard: Arc<Guard>,
+    requester: Requester,
+) -> Result<v1::GetComplianceReportReply, Status> {
+    let (inventory, stale) = read(&guard, &requester, "writ:GetComplianceReport").await?;
+    let resource = format!("node {}", guard.cluster.local.node);
+    let stale = stale.map(|detail| v1::ComplianceFinding { resource, detail, unknown: true });
+    let mut checks = inventory.checks();
+    checks.push(v1::ComplianceCheck { id: "current-data".into(), findings: Vec::from_iter(stale) });
+    let account_id = signed(&requester)?.0.account.to_string();
+    Ok(v1::GetComplianceReportReply { account_id, generated_ms: clock::wall().ms(), checks })
+}
+
+async fn apply(
+    guard: Arc<Guard>,
+    dispatcher: Arc<Dispatcher>,
+    requester: Requester,
+    dry_run: bool,
+) -> Result<v1::ApplyCompliancePresetReply, Status> {
+    let (inventory, stale) = read(&guard, &requester, "writ:ApplyCompliancePreset").await?;
+    if let Some(cause) = stale {
+        return Err(Status::unavailable(format!("the preset needs every writer: {cause}")));
+    }
+    let mut reply = v1::ApplyCompliancePresetReply::default();
+    let plan = inventory.preset(signed(&requester)?.0.unique_id());
+    for Change { action, parameters, resource, detail } in plan {
+        let (status, reason) = match parameters {
+            Err(reason) => ("skipped", reason.to_owned()),
+            Ok(_) if dry_run => ("planned", String::new()),
+            Ok(parameters) => match call(&dispatcher, &requester, action, &parameters).await {
+                Ok(token) => {
+                    reply.consistency_token = token;
+                    ("applied", String::new())
+                }
+                Err(reason) => ("failed", reason),
+            },
+        };
+        let (action, status) = (action.to_owned(), status.to_owned());
+        reply.changes.push(v1::PresetChange { action, resource, detail, status, reason });
+    }
+    Ok(reply)
+}
+
+/// Returns the caller's account, and the reason why it may be out of date, if there is one.
+async fn read(
+    guard: &Guard,
+    requester: &Requester,
+    action: &str,
+) -> Result<(Inventory, Option<String>), Status> {
+    let account = signed(requester)?.0.account;
+    authorize(guard, requester, action, Concern::Account).await?;
+    let current = read_barrier::reached(&guard.cluster, REACH_WITHIN).await;
+    let stale = current.err().map(|cause| cause.to_string());
+    let read =
+        guard.cluster.core.answer(|node| Inventory::of(node.identity(), account, clock::wall()));
+    Ok((read.await.map_err(no_answer)?.0, stale))
+}
+
+/// Makes one IAM call, and returns its consistency token or its error message.
+async fn call(
+    dispatcher: &Arc<Dispatcher>,
+    requester: &Requester,
+    action: &str,
+    parameters: &[(&str, String)],
+) -> Result<String, String> {
+    let (caller, context) = signed(requester).map_err(|status| status.message().to_owned())?;
+    let mut pairs = vec![("Action", action), ("Version", "2010-05-08")];
+    pairs.extend(parameters.iter().map(|(name, value)| (*name, value.as_str())));
+    let form = Form::parse("application/x-www-form-urlencoded", encode_form(pairs).as_bytes());
+    let request = dispatch::Request {
+        caller: Some(caller.clone()),
+        context: context.clone(),
+        request_id: random::uuid(),
+        form: form.map_err(|error| error.message)?,
+        token: None,
+        until: dispatch::Until::default(),
+        format: Format::Json,
+    };
+    let answer = dispatch::call(dispatcher, request, ()).await;
+    if answer.status == 200 {
+        return Ok(answer.token);
+    }
+    let body: Value = serde_json::from_str(&answer.body).unwrap_or_default();
+    Err(body["Error"]["Message"].as_str().unwrap_or(answer.code).to_owned())
+}
+
+impl Guard {
+    /// Adds the settings that the node reports for compliance checks.
+    pub(crate) fn with_controls(self, config: &Config) -> Self {
+        let controls = v1::NodeControls {
+            plaintext: config.tls.cert.is_none() && !config.listen.aws.ip().is_loopback(),
+            idle_timeout_s: config.console.idle_timeout_s,
+            lockout_failures: config.console.lockout_failures as u64,
+            lockout_s: config.console.lockout_s,
+            audit_keep_days: config.audit.keep_days,
+            audit_recording: false,
+            audit_delivery: None,
+        };
+        Self { controls, ..self }
+    }
+
+    /// Returns those settings with the audit trail's current state.
+    pub(super) async fn controls(&self) -> v1::NodeControls {
+        let mut controls = self.controls.clone();
+        let Some(audit) = &self.audit else { return controls };
+        controls.audit_recording = !audit.is_failing();
+        if let Some(delivery) = &audit.delivery {
+            controls.audit_delivery = Some(delivery.status().await);
+        }
+        controls
+    }
+}

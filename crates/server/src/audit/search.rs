@@ -1,0 +1,202 @@
+//! Searches this node's trail for one page of `LookupEvents`.
+//!
+//! **Invariants.** A record's position never changes. A page holds every match between its `next`
+//! and the requested position, even if files overlap in time. Each search lowers the position or
+//! learns a file's span, so paging ends. A damaged file does not hide other files.
+
+use std::{
+    cmp::Reverse,
+    collections::BTreeMap,
+    fs, io,
+    ops::RangeInclusive,
+    path::{Path, PathBuf},
+    sync::{Arc, Mutex, PoisonError},
+};
+
+use aws_api::audit::trail::Lookup;
+use model::{AccountId, Timestamp};
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+use tokio::sync::Semaphore;
+use wire::v1;
+
+use super::files::{CHANGES, Files, OTHERS, unpack};
+
+/// A search ends its page after it has read this many files or bytes.
+const READ_FILES_MAX: usize = 256;
+const READ_BYTES_MAX: usize = 32 << 20;
+/// The largest unpacked file. A journal segment and its last records fit.
+const FILE_BYTES_MAX: u64 = 64 << 20;
+/// A page ends with the record that reaches this size.
+const PAGE_BYTES_MAX: usize = 512 << 10;
+/// Searches that read files at the same time.
+static SEARCHES: Semaphore = Semaphore::const_new(2);
+
+/// A record's place in the cluster-wide order. Lookups run from high to low.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Position {
+    pub(super) secs: u64,
+    pub(super) node: u32,
+    pub(super) file: u64,
+    pub(super) index: u32,
+}
+
+impl Position {
+    pub(super) const NEWEST: Self = Self { secs: u64::MAX, node: 0, file: 0, index: 0 };
+}
+
+impl From<v1::TrailPosition> for Position {
+    fn from(v1::TrailPosition { secs, node, file, index }: v1::TrailPosition) -> Self {
+        Self { secs, node, file, index }
+    }
+}
+
+impl From<Position> for v1::TrailPosition {
+    fn from(Position { secs, node, file, index }: Position) -> Self {
+        Self { secs, node, file, index }
+    }
+}
+
+/// The positions of the records in each file that was read, by the file's [`upper_bound`].
+type Spans = BTreeMap<Position, RangeInclusive<Position>>;
+
+/// Remembers the span of each file, so that later pages do not read it again.
+#[derive(Default)]
+pub(crate) struct Searcher {
+    directory: PathBuf,
+    node: u32,
+    spans: Mutex<BTreeMap<AccountId, Arc<Mutex<Spans>>>>,
+}
+
+impl Searcher {
+    pub(super) fn new(directory: PathBuf, node: u32) -> Self {
+        Self { directory, node, spans: Mutex::default() }
+    }
+
+    /// Returns the newest matches at or below `from`.
+    pub(crate) async fn search(
+        self: Arc<Self>,
+        account: AccountId,
+        lookup: Lookup,
+        from: Position,
+    ) -> io::Result<v1::SearchTrailReply> {
+        let turn = SEARCHES.acquire().await.map_err(io::Error::other)?;
+        let scan = tokio::task::spawn_blocking(move || {
+            // The thread keeps the permit even if the caller gives up.
+            let _turn = turn;
+            self.scan(account, &lookup, from)
+        });
+        scan.await?.inspect_err(|error| tracing::warn!(%error, "cannot search the audit trail"))
+    }
+
+    pub(super) fn scan(
+        &self,
+        account: AccountId,
+        lookup: &Lookup,
+        from: Position,
+    ) -> io::Result<v1::SearchTrailReply> {
+        let spans = {
+            let mut accounts = self.spans.lock().unwrap_or_else(PoisonError::into_inner);
+            Arc::clone(accounts.entry(account).or_default())
+        };
+        let mut spans = spans.lock().unwrap_or_else(PoisonError::into_inner);
+        let files = self.list(account)?;
+        spans.retain(|bound, _| files.contains_key(bound));
+        let mut queue = Vec::new();
+        for (bound, key) in files {
+            let span = spans.get(&bound).cloned().unwrap_or(Position::default()..=bound);
+            if *span.start() <= from && lookup.overlaps(span.start().secs..=span.end().secs) {
+                queue.push((Reverse(*span.end()), bound, key));
+            }
+        }
+        queue.sort_unstable();
+        let (mut found, mut bytes, known) = (BTreeMap::new(), 0, spans.len());
+        for (count, (Reverse(newest), bound, key)) in queue.into_iter().enumerate() {
+            let is_full = found.range(newest..).count() > lookup.max;
+            let is_spent = count >= READ_FILES_MAX || bytes >= READ_BYTES_MAX;
+            if is_full || (is_spent && (newest < from || spans.len() > known)) {
+                return Ok(page(found, lookup.max, Some(newest.min(from))));
+            }
+            let text = read(&self.directory.join(&key))?;
+            bytes += text.len();
+            let Some(records) = records(&text, bound) else {
+                tracing::warn!(key, "a file of the audit trail is missing or damaged");
+                continue;
+            };
+            if let Some((oldest, newest)) = records.keys().next().zip(records.keys().next_back()) {
+                spans.insert(bound, *oldest..=*newest);
+            }
+            let matches =
+                records.range(..=from).rev().filter(|(_, json)| lookup.find(json).is_some());
+            found.extend(matches.take(lookup.max + 1).map(|(at, json)| (*at, (*json).to_owned())));
+        }
+        Ok(page(found, lookup.max, None))
+    }
+
+    fn list(&self, account: AccountId) -> io::Result<BTreeMap<Position, String>> {
+        let mut files = BTreeMap::new();
+        for key in Files::of(&self.directory, &format!("AWSLogs/{account}/CloudTrail"), "", "") {
+            let key = key?;
+            files.extend(upper_bound(&key, self.node).map(|bound| (bound, key)));
+        }
+        Ok(files)
+    }
+}
+
+/// Returns a position above all of a file's records. Its name has the minute of the newest record
+/// and the number of the journal segment.
+fn upper_bound(key: &str, node: u32) -> Option<Position> {
+    let mut parts = key.strip_suffix(".json.gz")?.rsplit('_');
+    let (unique, minute) = (parts.next()?, parts.next()?.strip_suffix('Z')?);
+    let segment = u64::from_str_radix(unique.rsplit([CHANGES, OTHERS]).next()?, 16).ok()?;
+    let secs = Timestamp::parse_iso8601(&format!("{minute}59Z"))?.secs();
+    let file = (segment << 1) | u64::from(unique.contains(CHANGES));
+    Some(Position { secs, node, file, index: u32::MAX })
+}
+
+/// Returns a file's text, which is empty if the file is damaged or retention just deleted it.
+fn read(path: &Path) -> io::Result<String> {
+    match fs::read(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(String::new()),
+        bytes => Ok(unpack(&bytes?, FILE_BYTES_MAX).unwrap_or_default().0),
+    }
+}
+
+fn records(text: &str, bound: Position) -> Option<BTreeMap<Position, &str>> {
+    #[derive(Deserialize)]
+    struct File<'a> {
+        #[serde(borrow, rename = "Records")]
+        records: Vec<&'a RawValue>,
+    }
+    #[derive(Deserialize)]
+    struct Record<'a> {
+        #[serde(rename = "eventTime")]
+        time: &'a str,
+    }
+    let file: File<'_> = serde_json::from_str(text).ok()?;
+    let placed = (0..).zip(file.records).filter_map(|(index, json)| {
+        let record: Record<'_> = serde_json::from_str(json.get()).ok()?;
+        // A record can be newer than its file's name if the clock was set back.
+        let secs = Timestamp::parse_iso8601(record.time)?.secs().min(bound.secs);
+        Some((Position { secs, index, ..bound }, json.get()))
+    });
+    Some(placed.collect())
+}
+
+/// Takes up to `max` matches above `next`, the highest position that may be in an unread file.
+fn page(
+    found: BTreeMap<Position, String>,
+    max: usize,
+    mut next: Option<Position>,
+) -> v1::SearchTrailReply {
+    let (mut records, mut bytes) = (Vec::new(), 0);
+    for (position, json) in found.into_iter().rev() {
+        if Some(position) <= next || records.len() == max || bytes >= PAGE_BYTES_MAX {
+            next = next.max(Some(position));
+            break;
+        }
+        bytes += json.len();
+        records.push(v1::TrailRecord { position: Some(position.into()), json });
+    }
+    v1::SearchTrailReply { records, next: next.map(Into::into) }
+}
