@@ -29,7 +29,8 @@ def calls(cluster):
     for _ in range(2):
         for number in cluster.numbers():
             iam = cluster.iam(number)
-            served |= {iam.list_roles()["ResponseMetadata"]["RequestId"]: number for _ in range(2)}
+            for _ in range(2):
+                served[iam.list_roles()["ResponseMetadata"]["RequestId"]] = number
         eventually(lambda: len(lookup(client)) == len(served), START_SECONDS, "audit files")
     return served
 

@@ -8,6 +8,7 @@ from unittest import mock
 
 import botocore.auth
 import pytest
+from aged_account import report
 from botocore.exceptions import ClientError
 from client_requests import REPLICA, authorize, create_api_key, create_user, sign, wait_for_day_keys
 from conftest import Credentials, eventually
@@ -16,12 +17,14 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from peer import U64_MAX, Peer, message, raft, random_fields, schema, vector
 from sign_in import Client
+from test_audit import validate
 from test_offline_replica import WRITER_NUMBERS, cluster_with, kill_writers
 
 # Every RPC must be in one of these two tables. An open RPC needs a test of its own below.
 OPEN = {
     "Peer": "DeriveSigningKey DeriveDayKeys NoteKeyUses NoteServiceUses Standing Members Latest",
     "Raft": "Propose",
+    "AuditTrail": "ForwardLookup",
     "Replication": "Stream",
     "Join": "Join",
     "Renewal": "Renew",  # Tested in test_certificates.py.
@@ -31,11 +34,13 @@ REFUSED = {
     "Access": "WhoCan WhatCan CompareAccess",
     "ApiKeys": "CreateApiKey ListApiKeys RevokeApiKey",
     "Instances": "RegisterInstance ListInstances RevokeInstance",
+    "AuditTrail": "SearchTrail",
     "Authorization": "Check BatchCheck StreamCheck",
     "Keys": "GetKeyStatus RotateKey",
     "Backup": "CreateBackup",
     "Certificates": "GetCertificateStatus RotateCa RetireCa",
     "Cluster": "GetStatus GetNodeReport CreateJoinToken CreateAccount RemoveNode",
+    "Compliance": "GetComplianceReport ApplyCompliancePreset ListNodeControls GetNodeControls",
     "Conflicts": "ListConflicts ShowConflict ResolveConflict WatchConflicts",
     "Console": "CreateRootLink Forward",
     "Peer": "Leave",
@@ -161,6 +166,27 @@ def test_a_limited_replica_verifies_only_its_services_also_without_writers(clust
     assert "SignatureDoesNotMatch" in ask(Credentials(key.access_key_id, "wrong"), "s3")
     with mock.patch.dict("os.environ", LIMIT):
         cluster.restart_together(*WRITER_NUMBERS)
+
+
+def test_lookups_and_compliance_reports_cover_a_limited_replica(cluster):
+    trail = cluster._client("cloudtrail", REPLICA, None, None, None, "")
+    eventually(lambda: report(cluster.writ)["tls"]["status"] == "pass", 60, "all nodes' reports")
+    assert "LookupIncomplete" not in str(trail.lookup_events()["Events"])
+    s3 = cluster._client("s3", REPLICA, None, None, None, "")
+    with pytest.raises(ClientError, match="region writ-audit"):
+        s3.list_objects(Bucket=f"writ-audit-{cluster.account_id}-{REPLICA}")
+
+
+def test_a_replicas_keys_read_no_other_nodes_trail(cluster, peer):
+    target = {"name": "x-amz-target", "value": b"CloudTrail_20131101.LookupEvents"}
+    unsigned = {"method": "POST", "target": "/", "headers": [target], "body": b"{}"}
+    assert peer.call(cluster.grpc(1), "AuditTrail/ForwardLookup", unsigned).status == 403
+    reserved = key_request(cluster.administrator, "s3") | {"region": "writ-audit"}
+    assert peer.call(cluster.grpc(1), "Peer/DeriveSigningKey", reserved).service_refused
+    s3, bucket = cluster._client("s3", 1, None, None, None, ""), f"writ-audit-{cluster.account_id}-1"
+    with pytest.raises(ClientError, match="region writ-audit"):
+        s3.list_objects(Bucket=bucket)
+    assert (done := validate(cluster, 1)).returncode == 0, done.stderr
 
 
 def test_all_other_rpcs_refuse_a_replicas_certificate(cluster, peer):

@@ -16,7 +16,6 @@ use self::report::Report;
 use crate::{
     Common, Environment, Error, Exit, Output, api_key,
     arguments::Format,
-    doctor::survey,
     session::{Connection, Prefer, Session, request},
     table,
 };
@@ -79,10 +78,12 @@ pub(crate) async fn run(
     match command {
         Command::Report { output: format, skip, common } => {
             let message = request(v1::GetComplianceReportRequest {});
-            let reply = connect(&session, &common).await?.get_compliance_report(message).await;
+            let mut client = connect(&session, &common).await?;
+            let reply = client.get_compliance_report(message).await;
             let mut reply = reply.map_err(refused)?.into_inner();
             if !skip.iter().any(|name| name == catalog::NODES) {
-                reply.checks.extend(nodes::checks(&survey::collect(session, &common).await));
+                let list = client.list_node_controls(request(v1::ListNodeControlsRequest {})).await;
+                reply.checks.extend(nodes::checks(&list.map(|list| list.into_inner().members)));
             }
             let report = Report::new(reply, &skip);
             output.result(&match format {

@@ -4,7 +4,7 @@
 //! warning, never as passed.
 
 mod checks;
-pub(crate) mod survey;
+mod survey;
 
 use serde_json::json;
 

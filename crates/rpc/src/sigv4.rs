@@ -41,7 +41,7 @@ use crate::{
     tls::CONNECTION_CALLS_MAX,
     v1::{
         access_server, api_keys_server, authorization_server, backup_server, certificates_server,
-        cluster_server, conflicts_server, console_server, instances_server, keys_server,
+        cluster_server, compliance_server, conflicts_server, console_server, instances_server, keys_server,
         propagation_server, reads_server, transfer_server,
     },
 };
@@ -67,7 +67,7 @@ const BODIES: BodyLimits = BodyLimits {
 const FRAME_HEADER_BYTES: usize = 5;
 const SERVICE: &str = "writ";
 /// The services whose calls can be signed. All others are for nodes, with certificates.
-const SIGNED_SERVICES: [&str; 13] = [
+const SIGNED_SERVICES: &[&str] = &[
     access_server::SERVICE_NAME,
     api_keys_server::SERVICE_NAME,
     instances_server::SERVICE_NAME,
@@ -75,7 +75,7 @@ const SIGNED_SERVICES: [&str; 13] = [
     backup_server::SERVICE_NAME,
     certificates_server::SERVICE_NAME,
     cluster_server::SERVICE_NAME,
-    crate::v1::compliance_server::SERVICE_NAME,
+    compliance_server::SERVICE_NAME,
     conflicts_server::SERVICE_NAME,
     console_server::SERVICE_NAME,
     keys_server::SERVICE_NAME,
@@ -352,7 +352,7 @@ impl<C: Credentials> VerifyLayer<C> {
         if path.ends_with("/StreamCheck") {
             return Err(Status::unauthenticated("a stream cannot be signed: use an API key"));
         }
-        if !is_among(&SIGNED_SERVICES, path) {
+        if !is_among(SIGNED_SERVICES, path) {
             return Err(Status::unauthenticated("this method requires a node certificate"));
         }
         let address = address(&request);

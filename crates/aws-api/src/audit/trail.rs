@@ -399,6 +399,15 @@ pub fn public_keys(key: &[u8], fingerprint: &str) -> Value {
 pub const LOCATION: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\
     <LocationConstraint xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"/>";
 
+/// A signing region for which limited replicas get no keys. While they hold other keys for `s3`,
+/// reads of audit files must be signed for this region.
+pub const RESERVED_REGION: &str = "writ-audit";
+
+/// The answer to `GetBucketLocation` that makes clients use [`RESERVED_REGION`].
+pub fn reserved_location() -> String {
+    LOCATION.replace("/>", &format!(">{RESERVED_REGION}</LocationConstraint>"))
+}
+
 /// A file of the trail as S3 tells it.
 #[derive(Clone, Debug)]
 pub struct Object {

@@ -132,7 +132,7 @@ pub(super) const NODE_CONTROLS: &[Control] = &[
     Control {
         id: "clocks",
         requirement: "10.6.1",
-        title: "Every node's clock is within 5 seconds of the CLI's",
+        title: "Every clock is within 5 seconds of the reporting node's",
         fix: "Synchronize all machines with NTP.",
     },
 ];

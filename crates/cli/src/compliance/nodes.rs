@@ -2,18 +2,14 @@
 //!
 //! **Invariants.** A member without a report gets an unknown finding in every check.
 
-use wire::v1::{ComplianceCheck, ComplianceFinding, NodeControls, RosterEntry};
-
-use crate::{
-    Error,
-    doctor::survey::{Report, Survey},
-};
+use tonic::Status;
+use wire::v1::{ComplianceCheck, ComplianceFinding, MemberControls, NodeControls};
 
 const DELIVERY_LAG_MS_MAX: u64 = 15 * 60_000;
 const CLOCK_OFFSET_MS_MAX: u64 = 5_000;
 
 /// Returns a node's fault, if it has one.
-type Rule = fn(&NodeControls, &Report) -> Option<String>;
+type Rule = fn(&NodeControls, &MemberControls) -> Option<String>;
 
 const RULES: [(&str, Rule); 7] = [
     ("tls", |node, _| tls(node).map(str::to_owned)),
@@ -31,38 +27,31 @@ const RULES: [(&str, Rule); 7] = [
     ("audit-retention", |node, _| {
         (node.audit_keep_days < 365).then(|| format!("keeps {} days", node.audit_keep_days))
     }),
-    ("clocks", |_, report| {
-        let offset_ms = report.offset_ms.unsigned_abs().saturating_sub(report.error_ms);
+    ("clocks", |_, member| {
+        let offset_ms = member.clock_offset_ms;
         (offset_ms > CLOCK_OFFSET_MS_MAX).then(|| format!("the clock is off by {offset_ms} ms"))
     }),
 ];
 
-pub(super) fn checks(survey: &Result<Survey, Error>) -> [ComplianceCheck; RULES.len()] {
+pub(super) fn checks(
+    members: &Result<Vec<MemberControls>, Status>,
+) -> [ComplianceCheck; RULES.len()] {
     RULES.map(|(id, rule)| {
-        let findings = match survey {
-            Ok(survey) => {
-                survey.members.values().filter_map(|it| judge(survey, it, rule)).collect()
-            }
-            Err(error) => {
-                let (resource, detail) = ("all nodes".to_owned(), error.to_string());
-                vec![ComplianceFinding { resource, detail, unknown: true }]
+        let findings = match members {
+            Ok(members) => members.iter().filter_map(|member| judge(member, rule)).collect(),
+            Err(status) => {
+                let detail = super::refused(status.clone()).to_string();
+                vec![ComplianceFinding { resource: "all nodes".to_owned(), detail, unknown: true }]
             }
         };
         ComplianceCheck { id: id.to_owned(), findings }
     })
 }
 
-fn judge(survey: &Survey, member: &RosterEntry, rule: Rule) -> Option<ComplianceFinding> {
-    let (detail, unknown) = match survey.reports.get(&member.node) {
-        Some(Ok(report)) => match &report.reply.controls {
-            Some(controls) => (rule(controls, report)?, false),
-            None => ("the node runs an older release".to_owned(), true),
-        },
-        Some(Err(status)) => (Error::Refused(status.clone()).to_string(), true),
-        None => match survey.failures.get(&member.grpc_address) {
-            Some(refusal @ Error::Refused(_)) => (refusal.to_string(), true),
-            _ => (format!("no answer at {}", member.grpc_address), true),
-        },
+fn judge(member: &MemberControls, rule: Rule) -> Option<ComplianceFinding> {
+    let (detail, unknown) = match &member.controls {
+        Some(controls) => (rule(controls, member)?, false),
+        None => (member.error.clone(), true),
     };
     Some(ComplianceFinding { resource: format!("node {}", member.node), detail, unknown })
 }
@@ -83,5 +72,34 @@ fn delivery(node: &NodeControls) -> Option<String> {
     } else {
         let minutes = status.lag_ms / 60_000;
         (status.lag_ms > DELIVERY_LAG_MS_MAX).then(|| format!("delivery is {minutes} min behind"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use wire::v1::AuditDeliveryStatus;
+
+    use super::*;
+
+    #[test]
+    fn each_node_check_fails_one_step_past_its_limit() {
+        for step in [0, 1] {
+            let lag_ms = DELIVERY_LAG_MS_MAX + step;
+            let controls = Some(NodeControls {
+                plaintext: step > 0,
+                idle_timeout_s: 900 + step,
+                lockout_failures: 10,
+                lockout_s: 1800 - step,
+                audit_recording: step == 0,
+                audit_keep_days: 365 - step,
+                audit_delivery: Some(AuditDeliveryStatus { lag_ms, ..Default::default() }),
+                wall_ms: 0,
+            });
+            let clock_offset_ms = CLOCK_OFFSET_MS_MAX + step;
+            let member = MemberControls { controls, clock_offset_ms, ..Default::default() };
+            for check in checks(&Ok(vec![member])) {
+                assert_eq!(check.findings.len() as u64, step, "{}", check.id);
+            }
+        }
     }
 }

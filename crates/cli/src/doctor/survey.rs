@@ -26,27 +26,27 @@ use crate::{
 const SAMPLES: usize = 3;
 
 #[derive(Default)]
-pub(crate) struct Survey {
+pub(super) struct Survey {
     /// The members' views of the cluster, by node id.
     pub(super) views: BTreeMap<u32, GetStatusReply>,
     /// The reports of the members in `views`.
-    pub(crate) reports: BTreeMap<u32, Result<Report, Status>>,
+    pub(super) reports: BTreeMap<u32, Result<Report, Status>>,
     /// The members that any view lists and no view lists as removed.
-    pub(crate) members: BTreeMap<u32, RosterEntry>,
+    pub(super) members: BTreeMap<u32, RosterEntry>,
     /// The failed calls, by address.
-    pub(crate) failures: BTreeMap<String, Error>,
+    pub(super) failures: BTreeMap<String, Error>,
 }
 
-pub(crate) struct Report {
-    pub(crate) reply: GetNodeReportReply,
+pub(super) struct Report {
+    pub(super) reply: GetNodeReportReply,
     /// The node's clock minus this machine's clock.
-    pub(crate) offset_ms: i64,
+    pub(super) offset_ms: i64,
     /// The largest possible error of `offset_ms`: half of the round trip.
-    pub(crate) error_ms: u64,
+    pub(super) error_ms: u64,
 }
 
 /// Asks the context's addresses, and then the advertised addresses of the remaining members.
-pub(crate) async fn collect(session: Session, common: &Common) -> Result<Survey, Error> {
+pub(super) async fn collect(session: Session, common: &Common) -> Result<Survey, Error> {
     let session = Arc::new(session);
     let mut survey = Survey::default();
     let mut tried = BTreeSet::new();

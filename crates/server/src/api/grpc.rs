@@ -32,6 +32,7 @@ mod instances;
 mod join;
 mod keys;
 mod listener;
+mod node_controls;
 mod node_report;
 mod peer;
 mod propagation;
@@ -86,6 +87,11 @@ impl Guard {
         service_uses: Arc<ServiceUses>,
     ) -> Self {
         Self { cluster, audit, service_uses, controls: Default::default() }
+    }
+
+    /// Adds the settings that the node reports for compliance checks.
+    pub(crate) fn with_controls(self, config: &crate::config::Config) -> Self {
+        Self { controls: node_controls::configured(config), ..self }
     }
 }
 

@@ -6,7 +6,10 @@
 
 use std::{
     path::{Path, PathBuf},
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
@@ -54,6 +57,8 @@ pub struct Cluster {
     pub(crate) certificate_lifetime_s: u64,
     /// The certificate and the trusted CAs that are in the data directory.
     pub(super) saved_credentials: watch::Sender<Arc<Credentials>>,
+    /// Set once this node knows that limited replicas get signing keys for `s3`.
+    s3_keys_shared: AtomicBool,
     pub(super) leaving: Leaving,
     pub(super) peer_reported: PeerReported,
     pub(super) read_barrier: ReadBarrier,
@@ -76,6 +81,7 @@ impl Cluster {
             leaving: Leaving::new(data_dir.to_owned(), local.leaving),
             local,
             writers: WriterClient::default(),
+            s3_keys_shared: AtomicBool::new(false),
             peer_reported: PeerReported::default(),
             read_barrier: ReadBarrier::default(),
         }
@@ -127,6 +133,16 @@ impl Cluster {
             name: ServerName::Node { node: node.0, cluster_id },
             identity: None,
         }
+    }
+
+    /// Records a writer's setting. A replica calls this before it uses a key from that writer.
+    pub(crate) fn note_s3_keys(&self, are_shared: bool) {
+        self.s3_keys_shared.fetch_or(are_shared, Ordering::SeqCst);
+    }
+
+    /// Whether a limited replica could forge an S3 request outside the reserved region.
+    pub(crate) fn shares_s3_keys(&self) -> bool {
+        self.s3_keys_shared.load(Ordering::SeqCst)
     }
 
     /// The resource that actions on the cluster are authorized for.

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, mem::take};
 
+use aws_api::audit::trail::RESERVED_REGION;
 use aws_api::sigv4::{API_SERVICES, KeyScopes, RPC_SERVICES, is_service};
 use clap::Args;
 use serde::{Deserialize, Serialize};
@@ -74,6 +75,11 @@ impl SigningKeySettings {
         !self.limits(member) || self.services.iter().any(|granted| granted == service)
     }
 
+    /// Whether limited replicas get keys for `s3`, which also signs reads of audit files.
+    pub(crate) fn shares_s3_keys(&self) -> bool {
+        self.services.iter().any(|service| service == "s3")
+    }
+
     /// Returns the scopes of the keys that `member` gets in advance.
     pub(crate) fn scopes(&self, member: &node::RosterEntry) -> KeyScopes {
         if !self.limits(member) {
@@ -108,6 +114,8 @@ impl SigningKeySettings {
         } else if self.services.iter().any(|name| is_own(name)) {
             "`signing_keys.services` cannot list Writ's own services, such as `iam`, `sts` or \
              `writ`: their keys can change the cluster"
+        } else if self.regions.iter().any(|region| region == RESERVED_REGION) {
+            "`signing_keys.regions` cannot list `writ-audit`: its keys read the audit trail"
         } else if self.regions.is_empty() || self.regions.len() * self.services.len() > SCOPES_MAX {
             "`signing_keys.regions` needs a region, and at most 16 pairs of region and service"
         } else {

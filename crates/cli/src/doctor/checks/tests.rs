@@ -101,7 +101,6 @@ fn healthy() -> Survey {
         let nodes = (1..=3).map(status).collect();
         survey.views.insert(node, GetStatusReply { node, leader: 1, nodes, ..Default::default() });
         let reply = GetNodeReportReply {
-            controls: None,
             disks: vec![DiskReport {
                 free_bytes: 4 << 30,
                 total_bytes: 8 << 30,

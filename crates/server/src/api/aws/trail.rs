@@ -291,12 +291,21 @@ impl Reader<'_> {
             {
                 return Err(ApiError::no_such_bucket("The account has no such bucket here"));
             }
+            Call::GetBucketLocation { .. } if self.cluster.shares_s3_keys() => {
+                return Ok(Found::xml(trail::reserved_location()));
+            }
             Call::GetBucketLocation { .. } => return Ok(Found::xml(trail::LOCATION)),
             Call::LookupEvents(lookup) => {
                 let page = lookup_events(self.cluster, audit, caller.account, lookup).await?;
                 return Ok(Found::json(&page));
             }
             Call::ListObjects { .. } | Call::HeadObject { .. } | Call::GetObject { .. } => {}
+        }
+        if self.cluster.shares_s3_keys() && context.region != trail::RESERVED_REGION {
+            return Err(ApiError::access_denied(format!(
+                "Sign this request for the region {}: replicas hold s3 keys for other regions",
+                trail::RESERVED_REGION
+            )));
         }
         let turn = READING.acquire().await.expect("nobody closes it");
         let (directory, call) = (audit.directory.clone(), call.clone());

@@ -15,19 +15,21 @@ use crate::{
     api::aws::{forward_lookup, trail::Reader},
     audit::Audit,
     authn::sigv4::Authenticator,
-    config::Role,
+    config::{Role, SigningKeySettings},
 };
 
 pub(super) fn server(
     guard: Arc<Guard>,
     authenticator: Arc<Authenticator>,
+    signing_keys: SigningKeySettings,
 ) -> AuditTrailServer<Service> {
-    AuditTrailServer::new(Service { guard, authenticator })
+    AuditTrailServer::new(Service { guard, authenticator, signing_keys })
 }
 
 pub(super) struct Service {
     guard: Arc<Guard>,
     authenticator: Arc<Authenticator>,
+    signing_keys: SigningKeySettings,
 }
 
 impl Service {
@@ -64,12 +66,17 @@ impl AuditTrail for Service {
         request: Request<v1::ConsoleRequest>,
     ) -> Result<Response<v1::ConsoleResponse>, Status> {
         counted(&self.guard, "ForwardLookup", async {
-            member(&self.guard, &request)?;
+            let is_limited = self.signing_keys.limits(&member(&self.guard, &request)?);
+            let mut request = request.into_inner();
+            if is_limited {
+                // Its claims about the client must not satisfy a policy condition.
+                (request.source_ip, request.secure) = (String::new(), false);
+            }
             if self.guard.cluster.local.role != Role::Writer {
                 return Err(Status::failed_precondition("only a writer answers this call"));
             }
             let reader = Reader { cluster: &self.guard.cluster, audit: Some(self.audit()?) };
-            Ok(forward_lookup::serve(&reader, &self.authenticator, request.into_inner()).await)
+            Ok(forward_lookup::serve(&reader, &self.authenticator, request).await)
         })
         .await
     }

@@ -352,9 +352,7 @@ impl Cluster for Clusters {
         counted(&self.guard, "GetNodeReport", async {
             let who = who(&self.guard, &request)?;
             authorize(&self.guard, &who, "writ:GetClusterStatus", Concern::Cluster).await?;
-            let controls = Some(self.guard.controls().await);
-            let report = node_report::build(&self.guard.cluster, self.tls.as_deref()).await?;
-            Ok(v1::GetNodeReportReply { controls, ..report })
+            node_report::build(&self.guard.cluster, self.tls.as_deref()).await
         })
         .await
     }

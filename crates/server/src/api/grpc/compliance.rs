@@ -13,11 +13,11 @@ use tonic::{Request, Response, Status};
 use wire::v1;
 
 use super::{
-    Concern, Guard, Requester, authorize, changes::recorded, counted, no_answer, signed, who,
+    Concern, Guard, Requester, authorize, changes::recorded, counted, no_answer, node_controls,
+    peer::member, signed, who,
 };
 use crate::{
     cluster::read_barrier,
-    config::Config,
     runtime::{clock, random},
     service::dispatch::{self, Dispatcher, REACH_WITHIN},
 };
@@ -41,6 +41,31 @@ impl Compliance for Service {
         counted(&self.guard, ACTION, async {
             let run = |guard, requester, _| report(guard, requester);
             recorded(&self.guard, who(&self.guard, &request)?, ACTION, Value::Null, run).await
+        })
+        .await
+    }
+
+    async fn list_node_controls(
+        &self,
+        request: Request<v1::ListNodeControlsRequest>,
+    ) -> Result<Response<v1::ListNodeControlsReply>, Status> {
+        counted(&self.guard, "ListNodeControls", async {
+            let requester = who(&self.guard, &request)?;
+            authorize(&self.guard, &requester, "writ:GetClusterStatus", Concern::Cluster).await?;
+            node_controls::list(&self.guard).await
+        })
+        .await
+    }
+
+    async fn get_node_controls(
+        &self,
+        request: Request<v1::GetNodeControlsRequest>,
+    ) -> Result<Response<v1::NodeControls>, Status> {
+        counted(&self.guard, "GetNodeControls", async {
+            if member(&self.guard, &request)?.role != node::Role::Writer {
+                return Err(Status::permission_denied("only writers may ask this"));
+            }
+            Ok(node_controls::own(&self.guard).await)
         })
         .await
     }
@@ -144,31 +169,4 @@ async fn call(
     }
     let body: Value = serde_json::from_str(&answer.body).unwrap_or_default();
     Err(body["Error"]["Message"].as_str().unwrap_or(answer.code).to_owned())
-}
-
-impl Guard {
-    /// Adds the settings that the node reports for compliance checks.
-    pub(crate) fn with_controls(self, config: &Config) -> Self {
-        let controls = v1::NodeControls {
-            plaintext: config.tls.cert.is_none() && !config.listen.aws.ip().is_loopback(),
-            idle_timeout_s: config.console.idle_timeout_s,
-            lockout_failures: config.console.lockout_failures as u64,
-            lockout_s: config.console.lockout_s,
-            audit_keep_days: config.audit.keep_days,
-            audit_recording: false,
-            audit_delivery: None,
-        };
-        Self { controls, ..self }
-    }
-
-    /// Returns those settings with the audit trail's current state.
-    pub(super) async fn controls(&self) -> v1::NodeControls {
-        let mut controls = self.controls.clone();
-        let Some(audit) = &self.audit else { return controls };
-        controls.audit_recording = !audit.is_failing();
-        if let Some(delivery) = &audit.delivery {
-            controls.audit_delivery = Some(delivery.status().await);
-        }
-        controls
-    }
 }

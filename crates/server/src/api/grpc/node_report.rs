@@ -31,7 +31,6 @@ pub(super) async fn build(
         version: env!("CARGO_PKG_VERSION").to_owned(),
         disks: disks.map_err(|_| Status::unavailable("the node is stopping"))?,
         certificates,
-        controls: None,
         voters: cluster.control.metrics().voters,
     })
 }

@@ -7,6 +7,7 @@
 
 use std::{ops::Range, sync::Arc, time::Duration};
 
+use aws_api::audit::trail::RESERVED_REGION;
 use aws_api::sigv4::{KeyScopes, Scope, SigningKey, is_service};
 use identity::{SessionError, credentials::key_feed};
 use model::Secret;
@@ -77,12 +78,14 @@ impl Peers {
         if !is_service(&request.service) {
             return Err(Status::invalid_argument("`service` is not a valid signing name"));
         }
-        if !self.settings.grants(&member, &request.service) {
+        let is_reserved = request.region == RESERVED_REGION && self.settings.limits(&member);
+        if is_reserved || !self.settings.grants(&member, &request.service) {
             return Ok(v1::DeriveSigningKeyReply { service_refused: true, ..Default::default() });
         }
         let (core, scopes) = (&self.guard.cluster.core, self.settings.scopes(&member));
         let mut reply = derive_as_seen(core, request, &scopes, CATCH_UP_WITHIN).await?;
         reply.day_keys.take_if(|_| self.settings.offline_hours == 0);
+        reply.s3_keys_shared = self.settings.shares_s3_keys();
         reply.scopes = day_keys::encode_scopes(&scopes);
         Ok(reply)
     }
@@ -118,6 +121,7 @@ impl Peers {
         Ok(v1::DeriveDayKeysReply {
             granted: Some(v1::Days { start, end }),
             keys: keys.collect(),
+            s3_keys_shared: self.settings.shares_s3_keys(),
             scopes: day_keys::encode_scopes(&scopes),
         })
     }

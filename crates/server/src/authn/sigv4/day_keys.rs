@@ -291,6 +291,7 @@ impl Fetcher<'_> {
             writer.derive_day_keys(request).await
         });
         let reply = reply.await?.map_err(FetchError::NoWriter)?;
+        self.cluster.note_s3_keys(reply.s3_keys_shared);
         let v1::Days { start, end } = reply.granted.unwrap_or_default();
         Ok((start..end, decode_scopes(reply.scopes), reply.keys))
     }

@@ -135,6 +135,7 @@ impl ReplicaKeys {
             writer.derive_signing_key(request).await
         });
         let mut reply = reply.await?.map_err(Unauthenticated::NoWriter)?;
+        self.cluster.note_s3_keys(reply.s3_keys_shared);
         match reply.signing_key.take().and_then(|key| key.try_into().ok()) {
             Some(key) => Ok((SigningKey::from_bytes(Secret::new(key)), reply)),
             None if reply.service_refused => Err(Unauthenticated::Service(message.service.clone())),

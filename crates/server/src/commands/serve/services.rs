@@ -81,6 +81,7 @@ impl Services {
         tasks.spawn("key uses", done(key_uses::note(cluster.clone(), keys.clone(), stop.clone())));
         let recorded = service_uses::note(cluster.clone(), services.clone(), stop.clone());
         tasks.spawn("service uses", done(recorded));
+        cluster.note_s3_keys(config.signing_keys.shares_s3_keys());
         let rate_limits = RateLimits::new(&config.rate_limits, metrics);
         let authenticator = Arc::new(
             Authenticator::new(cluster.clone(), keys.clone()).with_rate_limits(rate_limits),

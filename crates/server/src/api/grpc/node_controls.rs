@@ -1,0 +1,78 @@
+//! Collects the settings and state of each member that `writ compliance report` judges.
+//!
+//! A writer asks the members, because a limited replica cannot verify the CLI's signature. TLS
+//! binds each answer to its node.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use node::RosterEntry;
+use rpc::v1::compliance_client::ComplianceClient;
+use tokio::time::timeout;
+use tonic::{Code, Status};
+use wire::v1;
+
+use super::{Guard, stopping};
+use crate::{
+    config::{Config, Role},
+    runtime::clock,
+};
+
+const ANSWER_WITHIN: Duration = Duration::from_secs(8);
+const ANSWER_BYTES_MAX: usize = 4096;
+
+/// Returns the controls that do not change while the node runs.
+pub(super) fn configured(config: &Config) -> v1::NodeControls {
+    v1::NodeControls {
+        plaintext: config.tls.cert.is_none() && !config.listen.aws.ip().is_loopback(),
+        idle_timeout_s: config.console.idle_timeout_s,
+        lockout_failures: config.console.lockout_failures as u64,
+        lockout_s: config.console.lockout_s,
+        audit_keep_days: config.audit.keep_days,
+        ..Default::default()
+    }
+}
+
+pub(super) async fn own(guard: &Guard) -> v1::NodeControls {
+    let mut controls = v1::NodeControls { wall_ms: clock::wall().ms(), ..guard.controls.clone() };
+    let Some(audit) = &guard.audit else { return controls };
+    controls.audit_recording = !audit.is_failing();
+    if let Some(delivery) = &audit.delivery {
+        controls.audit_delivery = Some(delivery.status().await);
+    }
+    controls
+}
+
+pub(super) async fn list(guard: &Guard) -> Result<v1::ListNodeControlsReply, Status> {
+    if guard.cluster.local.role != Role::Writer {
+        return Err(Status::failed_precondition("only a writer can ask the other nodes"));
+    }
+    let members = guard.cluster.core.peek(|node| node.control().present().cloned().collect());
+    let members: Vec<RosterEntry> = members.map_err(stopping)?;
+    let members = members.into_iter().map(|member| async move {
+        let mut entry = v1::MemberControls { node: member.node.0, ..Default::default() };
+        let sent_ms = clock::wall().ms();
+        match timeout(ANSWER_WITHIN, ask(guard, &member)).await {
+            Ok(Ok(controls)) => {
+                let ahead_ms = controls.wall_ms.saturating_sub(clock::wall().ms());
+                entry.clock_offset_ms = ahead_ms.max(sent_ms.saturating_sub(controls.wall_ms));
+                entry.controls = Some(controls);
+            }
+            Ok(Err(Code::Unimplemented)) => entry.error = "the node runs an older release".into(),
+            Ok(Err(_)) | Err(_) => entry.error = format!("no answer at {}", member.grpc_address),
+        }
+        entry
+    });
+    Ok(v1::ListNodeControlsReply { members: join_all(members).await })
+}
+
+async fn ask(guard: &Guard, member: &RosterEntry) -> Result<v1::NodeControls, Code> {
+    if member.node.0 == guard.cluster.local.node {
+        return Ok(own(guard).await);
+    }
+    let target = guard.cluster.target(member.node, member.grpc_address.clone());
+    let channel = rpc::client::connect(&target).await.map_err(|_| Code::Unavailable)?;
+    let mut client = ComplianceClient::new(channel).max_decoding_message_size(ANSWER_BYTES_MAX);
+    let reply = client.get_node_controls(v1::GetNodeControlsRequest {}).await;
+    reply.map(tonic::Response::into_inner).map_err(|status| status.code())
+}
