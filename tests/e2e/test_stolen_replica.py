@@ -183,7 +183,10 @@ def test_a_replicas_keys_read_no_other_nodes_trail(cluster, peer):
     assert peer.call(cluster.grpc(1), "AuditTrail/ForwardLookup", unsigned).status == 403
     reserved = key_request(cluster.administrator, "s3") | {"region": "writ-audit"}
     assert peer.call(cluster.grpc(1), "Peer/DeriveSigningKey", reserved).service_refused
-    s3, bucket = cluster._client("s3", 1, None, None, None, ""), f"writ-audit-{cluster.account_id}-1"
+    s3, bucket = (
+        cluster._client("s3", 1, None, None, None, ""),
+        f"writ-audit-{cluster.account_id}-1",
+    )
     with pytest.raises(ClientError, match="region writ-audit"):
         s3.list_objects(Bucket=bucket)
     assert (done := validate(cluster, 1)).returncode == 0, done.stderr

@@ -41,8 +41,8 @@ use crate::{
     tls::CONNECTION_CALLS_MAX,
     v1::{
         access_server, api_keys_server, authorization_server, backup_server, certificates_server,
-        cluster_server, compliance_server, conflicts_server, console_server, instances_server, keys_server,
-        propagation_server, reads_server, transfer_server,
+        cluster_server, compliance_server, conflicts_server, console_server, instances_server,
+        keys_server, propagation_server, reads_server, transfer_server,
     },
 };
 

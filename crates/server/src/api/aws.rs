@@ -6,8 +6,8 @@
 //!
 //! **Must not know:** what an action does.
 
-pub(super) mod throttled;
 pub(super) mod forward_lookup;
+pub(super) mod throttled;
 pub(super) mod trail;
 
 use std::{

@@ -81,6 +81,7 @@ pub(crate) async fn serve(
         let (parts, ()) = head.body(()).map_err(malformed)?.into_parts();
         let signed = signed_lookup(&parts, &body)?;
         let caller = authenticator.authenticate(&signed).await?;
+        authenticator.rate_limits.admit_call(&caller)?;
         let context = RequestContext {
             source_ip: source_ip.parse().ok(),
             secure_transport: secure,

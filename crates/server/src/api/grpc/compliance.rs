@@ -5,7 +5,6 @@
 
 use std::sync::Arc;
 
-use aws_api::protocol::{encode_form, form::Form, json::Format};
 use identity::reports::compliance::{Change, Inventory};
 use rpc::v1::compliance_server::{Compliance, ComplianceServer};
 use serde_json::{Value, json};
@@ -13,13 +12,13 @@ use tonic::{Request, Response, Status};
 use wire::v1;
 
 use super::{
-    Concern, Guard, Requester, authorize, changes::recorded, counted, no_answer, node_controls,
-    peer::member, signed, who,
+    Concern, Guard, Requester, authorize, changes::recorded, counted, iam_calls::IamCalls,
+    no_answer, node_controls, peer::member, signed, who,
 };
 use crate::{
     cluster::read_barrier,
-    runtime::{clock, random},
-    service::dispatch::{self, Dispatcher, REACH_WITHIN},
+    runtime::clock,
+    service::dispatch::{Dispatcher, REACH_WITHIN},
 };
 
 pub(super) fn server(guard: Arc<Guard>, dispatcher: Arc<Dispatcher>) -> ComplianceServer<Service> {
@@ -108,19 +107,24 @@ async fn apply(
     if let Some(cause) = stale {
         return Err(Status::unavailable(format!("the preset needs every writer: {cause}")));
     }
+    let iam = IamCalls { guard, dispatcher };
     let mut reply = v1::ApplyCompliancePresetReply::default();
     let plan = inventory.preset(signed(&requester)?.0.unique_id());
     for Change { action, parameters, resource, detail } in plan {
         let (status, reason) = match parameters {
             Err(reason) => ("skipped", reason.to_owned()),
             Ok(_) if dry_run => ("planned", String::new()),
-            Ok(parameters) => match call(&dispatcher, &requester, action, &parameters).await {
-                Ok(token) => {
-                    reply.consistency_token = token;
-                    ("applied", String::new())
+            Ok(parameters) => {
+                let pairs: Vec<(&str, &str)> =
+                    parameters.iter().map(|(name, value)| (*name, value.as_str())).collect();
+                match iam.call_as(&requester, action, pairs).await {
+                    Ok((_, token)) => {
+                        reply.consistency_token = token;
+                        ("applied", String::new())
+                    }
+                    Err(status) => ("failed", status.message().to_owned()),
                 }
-                Err(reason) => ("failed", reason),
-            },
+            }
         };
         let (action, status) = (action.to_owned(), status.to_owned());
         reply.changes.push(v1::PresetChange { action, resource, detail, status, reason });
@@ -141,32 +145,4 @@ async fn read(
     let read =
         guard.cluster.core.answer(|node| Inventory::of(node.identity(), account, clock::wall()));
     Ok((read.await.map_err(no_answer)?.0, stale))
-}
-
-/// Makes one IAM call, and returns its consistency token or its error message.
-async fn call(
-    dispatcher: &Arc<Dispatcher>,
-    requester: &Requester,
-    action: &str,
-    parameters: &[(&str, String)],
-) -> Result<String, String> {
-    let (caller, context) = signed(requester).map_err(|status| status.message().to_owned())?;
-    let mut pairs = vec![("Action", action), ("Version", "2010-05-08")];
-    pairs.extend(parameters.iter().map(|(name, value)| (*name, value.as_str())));
-    let form = Form::parse("application/x-www-form-urlencoded", encode_form(pairs).as_bytes());
-    let request = dispatch::Request {
-        caller: Some(caller.clone()),
-        context: context.clone(),
-        request_id: random::uuid(),
-        form: form.map_err(|error| error.message)?,
-        token: None,
-        until: dispatch::Until::default(),
-        format: Format::Json,
-    };
-    let answer = dispatch::call(dispatcher, request, ()).await;
-    if answer.status == 200 {
-        return Ok(answer.token);
-    }
-    let body: Value = serde_json::from_str(&answer.body).unwrap_or_default();
-    Err(body["Error"]["Message"].as_str().unwrap_or(answer.code).to_owned())
 }

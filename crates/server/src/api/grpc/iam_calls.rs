@@ -7,7 +7,7 @@ use model::Credential;
 use serde_json::Value;
 use tonic::{Code, Request, Status};
 
-use super::{Guard, signed, who};
+use super::{Guard, Requester, signed, who};
 use crate::{
     runtime::random,
     service::dispatch::{self, Dispatcher},
@@ -24,10 +24,19 @@ impl IamCalls {
         &self,
         request: &Request<T>,
         action: &str,
+        parameters: Vec<(&str, &str)>,
+    ) -> Result<(Value, String), Status> {
+        self.call_as(&who(&self.guard, request)?, action, parameters).await
+    }
+
+    /// As [`Self::call`], for a task that outlives its request.
+    pub(super) async fn call_as(
+        &self,
+        requester: &Requester,
+        action: &str,
         mut parameters: Vec<(&str, &str)>,
     ) -> Result<(Value, String), Status> {
-        let requester = who(&self.guard, request)?;
-        let (caller, context) = signed(&requester)?;
+        let (caller, context) = signed(requester)?;
         // Otherwise a leaked key could create a successor that outlives its revocation.
         if matches!(caller.credential, Credential::ApiKey { .. }) {
             return Err(Status::permission_denied(

@@ -57,7 +57,7 @@ pub(crate) async fn serve(
     listener: TcpListener,
     router: Router,
     connections_max: usize,
-    mut stop: Stop,
+    stop: Stop,
 ) -> Result<(), Error> {
     let Router {
         guard,
@@ -119,19 +119,20 @@ pub(crate) async fn serve(
     let incoming = listener::secured(incoming, cluster.tls().clone());
 
     let mut until = stop.clone();
-    let served = router.serve_with_incoming_shutdown(incoming, async move {
-        until.stopped().await;
-    });
-    // Streams between nodes never end by themselves: after a while they are cut.
-    let cut = async {
-        stop.stopped().await;
-        tokio::time::sleep(DRAIN_WITHIN).await;
-    };
+    let stopped = async move { until.stopped().await };
+    let served = router.serve_with_incoming_shutdown(incoming, stopped);
     tokio::select! {
-    biased;
+        biased;
         () = super::health::report(&cluster.core, reporter) => Ok(()),
         served = served => served,
-    () = cut => Ok(()), }
+        () = drained(stop) => Ok(()),
+    }
+}
+
+/// Returns when shutdown must close the streams between nodes, which never end by themselves.
+async fn drained(mut stop: Stop) {
+    stop.stopped().await;
+    tokio::time::sleep(DRAIN_WITHIN).await;
 }
 
 fn reflection() -> tonic_reflection::server::Builder<'static> {
