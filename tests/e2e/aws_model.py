@@ -124,12 +124,23 @@ def minimal(shape, index=1):
     return text
 
 
+# Members with rules beyond the model's. An error about one would hide the error under test.
+VALID = {
+    "Url": "https://absent.example.com",
+    "RoleArn": "arn:aws:iam::123456789012:role/absent",
+    "SAMLProviderArn": "arn:aws:iam::123456789012:saml-provider/absent",
+    "OpenIDConnectProviderArn": "arn:aws:iam::123456789012:oidc-provider/absent.example.com",
+}
+# An empty structure is not sent at all, so an optional member replaces the only required one.
+SIBLINGS = {"SourceKey": {"TargetKey": "a"}, "SubjectSourceKey": {"SubjectTypeValue": "user"}}
+
+
 def request(operation) -> dict:
     """The least request that satisfies an operation's constraints."""
     shape = operation.input_shape
     if shape is None:
         return {}
-    return {name: minimal(shape.members[name]) for name in shape.required_members}
+    return {name: VALID.get(name) or minimal(shape.members[name]) for name in shape.required_members}
 
 
 class Entry(str):
@@ -169,6 +180,7 @@ class Member:
         for part in self.path[:-1]:
             target = target[part]
         target.pop(self.path[-1], None)
+        target.update(SIBLINGS.get(self.path[-1], {}))
         return params
 
     def set(self, value) -> dict:
