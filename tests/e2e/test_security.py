@@ -22,7 +22,7 @@ from botocore.credentials import Credentials as Key
 from botocore.exceptions import ClientError
 from check_clients import make_api_key, make_user, policy, signed
 from collector import Collector
-from conftest import ROOT, Credentials
+from conftest import ROOT, Credentials, eventually, metric_at
 from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.ciphers.aead import AESGCMSIV
@@ -348,6 +348,18 @@ def spellings(secret):
 
 def test_planted_secrets_are_in_no_file_backup_log_trace_or_metric(site):
     planted, directory, places = plant(site), site.group.directory, {}
+    snapshots = [(node, metric_at(node.ops, "writ_snapshot_lsn")) for node in site.group.nodes[:2]]
+
+    def have_new_snapshots():
+        site.iam.tag_user(UserName="planted", Tags=[{"Key": "planted", "Value": "again"}])
+        return all(metric_at(node.ops, "writ_snapshot_lsn") > lsn for node, lsn in snapshots)
+
+    def has_trail_file():
+        files = site.writer.data_dir.rglob("*.json.gz")
+        return any(b"planted" in gzip.decompress(file.read_bytes()) for file in files)
+
+    eventually(have_new_snapshots, 60, "snapshots with the secrets")
+    eventually(has_trail_file, 60, "a trail file with the calls")
     site.writer.writ("backup", "create", directory / "backup")
     for node in site.replica, site.writer:
         for route in "metrics", "livez", "readyz?verbose":
@@ -364,7 +376,8 @@ def test_planted_secrets_are_in_no_file_backup_log_trace_or_metric(site):
     assert b"TRACE" in places[site.writer.log] and b"CreateAccessKey" in places["traces"]
     # The search must be able to read the logs, snapshots and audit files.
     readable = " ".join(str(place) for place, content in places.items() if b"planted" in content)
-    assert all(part in readable for part in ("/db", "/snapshots/", ".json.gz", ".decisions"))
+    for part in "/db", "/snapshots/", ".json.gz", ".decisions":
+        assert part in readable
     assert not [
         (name, place)
         for name, secret in planted.items()
