@@ -34,6 +34,26 @@ fn what_failed_once_does_not_fail_again() {
 }
 
 #[test]
+fn only_the_replica_with_a_destroyed_writers_last_writes_leaves() {
+    let plan = r#"{
+        "seed": 1,
+        "setting": {
+            "writers": 3, "replicas": 2, "delay_ms": [0, 9], "flush_ms": [1, 9],
+            "churn": true, "release": "Newer"
+        },
+        "steps": [
+            [3000, {"Split": {"sides": 12}}],
+            [3100, {"Flood": {"at": 2, "calls": 2, "random": 31000}}],
+            [3200, {"Flood": {"at": 0, "calls": 2, "random": 32000}}],
+            [4000, {"Destroy": {"at": 2}}],
+            [7000, "Mend"]
+        ]
+    }"#;
+    let done = run(&plan.parse().unwrap());
+    assert_eq!((done.outcome, done.counts.stranded), (Ok(()), 1));
+}
+
+#[test]
 fn equal_plans_give_equal_runs() {
     for seed in 1_000..1_005 {
         assert_eq!(run(&Plan::of(seed)), run(&Plan::of(seed)));
