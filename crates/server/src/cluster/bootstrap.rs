@@ -7,6 +7,7 @@
 //! **Must not know:** how a running node works.
 
 pub mod seeded;
+pub(crate) mod writer_proof;
 
 use std::{sync::Arc, time::Duration};
 
@@ -124,7 +125,7 @@ pub async fn prepare(config: &Config) -> Result<Ready, BootstrapError> {
         return Ok(Ready { home, store, ahead, kek, init: None });
     }
     if !config.join.addresses.is_empty() {
-        return create(config, join(config).await?, kek, None);
+        return create(config, join(config, kek.as_deref()).await?, kek, None);
     }
     match (config.init, kek) {
         (true, Some(kek)) => {
@@ -204,10 +205,15 @@ fn init(
 }
 
 /// Joins with the configured token.
-async fn join(config: &Config) -> Result<LocalNode, BootstrapError> {
+async fn join(config: &Config, keks: Option<&Keks>) -> Result<LocalNode, BootstrapError> {
     let token = config.join.token.as_ref().ok_or(BootstrapError::NoToken)?;
     let ca_hash = ca_hash(token.expose(), config.join.ca_fingerprint.as_deref())?;
-    let add_token = |request: &mut v1::JoinRequest| request.token = token.expose().trim().into();
+    let add_token = |request: &mut v1::JoinRequest| {
+        request.token = token.expose().trim().into();
+        if let Some(keks) = keks {
+            writer_proof::add(request, keks);
+        }
+    };
     join_through(config, &config.join.addresses, &ca_hash, add_token).await
 }
 
@@ -254,7 +260,8 @@ async fn ask(
     let target = Target {
         address: address.to_owned(),
         trust: Trust::CaHash(ca_hash.to_owned()),
-        name: ServerName::AnyNode,
+        // A token may be for a cluster of release 0.1.0, whose certificates do not show a role.
+        name: if message.token.is_empty() { ServerName::AnyWriter } else { ServerName::AnyNode },
         identity: None,
     };
     let channel = connect(&target).await.map_err(|error| error.to_string())?;

@@ -27,6 +27,7 @@ use super::{
 };
 use crate::{
     cluster::{
+        bootstrap::writer_proof,
         certificates,
         control::{self, CommandError, Rules},
         discovery::Discovery,
@@ -78,6 +79,8 @@ impl Joins {
         let role = check_bounds(&request)?;
         let kek = self.kek.as_ref().ok_or_else(admits_nobody)?;
         let ticket = self.ticket(&request, role).await?;
+        let _permit = self.gate.pass(self.guard.cluster.control.watch(), &ticket).await?;
+        self.check_writer_proof(&request, role)?;
         let v1::JoinRequest {
             region,
             grpc_address,
@@ -86,7 +89,6 @@ impl Joins {
             feature_level,
             ..
         } = request;
-        let _permit = self.gate.pass(self.guard.cluster.control.watch(), &ticket).await?;
         let now = clock::wall();
         let state = &self.guard.cluster.rules().0;
         let authority = certificates::authority(state, kek)?;
@@ -128,6 +130,26 @@ impl Joins {
             ca_history: state.ca_history().cloned(),
             roster: roster.map_err(stopping)?,
         })
+    }
+
+    /// Refuses a writer that has a token but no key-encryption key. The token stays unspent.
+    fn check_writer_proof(
+        &self,
+        request: &v1::JoinRequest,
+        role: node::Role,
+    ) -> Result<(), Status> {
+        let level = self.guard.cluster.control.watch().borrow().0.feature_level();
+        // The control plane refuses a node that is too old to send a proof, with that reason.
+        let is_needed = role == node::Role::Writer
+            && request.bootstrap_proof.is_empty()
+            && level.min(request.feature_level) >= writer_proof::FEATURE_LEVEL;
+        if is_needed && !self.kek.as_ref().is_some_and(|keks| writer_proof::is_valid(request, keks))
+        {
+            return Err(Status::permission_denied(
+                "a writer needs the cluster's key-encryption key",
+            ));
+        }
+        Ok(())
     }
 
     /// Returns the caller's token. For a valid bootstrap proof, the node creates a token itself.
@@ -188,6 +210,7 @@ fn check_bounds(request: &v1::JoinRequest) -> Result<node::Role, Status> {
         certificate_request,
         feature_level: _,
         bootstrap_proof: _,
+        writer_proofs: _,
     } = request;
     let bounds = [
         ("token", token.len(), TOKEN_BYTES_MAX),
@@ -285,6 +308,7 @@ mod tests {
     fn request() -> v1::JoinRequest {
         v1::JoinRequest {
             bootstrap_proof: Vec::new(),
+            writer_proofs: Vec::new(),
             token: "t".repeat(TOKEN_BYTES_MAX),
             role: v1::Role::Replica.into(),
             region: "r".repeat(REGION_BYTES_MAX),

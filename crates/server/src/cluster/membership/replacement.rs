@@ -158,7 +158,8 @@ fn is_alone(cluster: &Cluster) -> bool {
 
 async fn says_removed(cluster: &Cluster, seed: &str) -> Option<bool> {
     let own = cluster.target(crdt::NodeId(cluster.local.node), seed.trim().to_owned());
-    let channel = connect(&Target { name: ServerName::AnyNode, ..own }).await.ok()?;
+    let channel = connect(&Target { name: ServerName::AnyWriter, ..own }).await;
+    let channel = channel.inspect_err(|error| tracing::debug!(%error, "cannot ask a seed")).ok()?;
     let reply = PeerClient::new(channel).standing(v1::StandingRequest {}).await.ok()?;
     Some(reply.into_inner().removed)
 }
