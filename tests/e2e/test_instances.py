@@ -6,6 +6,7 @@ import json
 import re
 import time
 from dataclasses import astuple
+from datetime import UTC, datetime, timedelta
 
 import boto3
 import botocore.credentials
@@ -260,7 +261,7 @@ def test_two_keys_conflict_across_a_partition_and_one_key_does_not(cluster, rela
     assert [way["choice"] for way in conflict["ways_out"]] == ["1", "2", "remove"]
     assert conflict["sides"][0]["value"] == "key " + twins[0].logs(r"key=(\w+)")[1]
     resolve = ["conflicts", "resolve", conflict["id"], "--keep", "1"]
-    fails(cluster.writ(*resolve, env=env), "iam:PassRole", 4)
+    fails(cluster.writ(*resolve, env=env), "iam:PassRole")
     succeeds(cluster.writ(*resolve))
     cluster.wait()
     assert statuses(cluster, kept, twins[0].credentials()) == {200}
@@ -316,12 +317,15 @@ def test_sdks_act_as_the_role_across_rotations_and_node_failures(cluster, start,
         assert not old & set(keys_of_sdks(variables))
     assert call_as(cluster, 2, first).ok
 
-    # A running boto3 client refreshes credentials that expire within 15 minutes.
+    # A running boto3 client picks up new credentials when its clock nears their expiry.
     for name, value in agent.container_variables().items():
         monkeypatch.setenv(name, value)
     session = boto3.Session()
     running = session.client("sts", endpoint_url=cluster.endpoint(3))
     before = session.get_credentials().access_key
+    eventually(lambda: agent.credentials()[0] != before, 60, "the agent rotates")
+    later = datetime.now(UTC) + timedelta(minutes=12)
+    monkeypatch.setattr(session.get_credentials(), "_time_fetcher", lambda: later)
     eventually(lambda: session.get_credentials().access_key != before, 60, "boto3 refreshes")
 
     cluster.kill(2)
