@@ -180,7 +180,9 @@ impl Fetcher {
                 .header(header::CONTENT_TYPE, "application/x-www-form-urlencoded")
                 .body(form),
         };
-        let mut response = request.header(header::ACCEPT, "application/json").send().await?;
+        // kube-apiserver serves its keys only with the second type.
+        let accepted = "application/json, application/jwk-set+json";
+        let mut response = request.header(header::ACCEPT, accepted).send().await?;
         if response.status() != StatusCode::OK {
             return Err(FetchError::Status(response.status()));
         }
