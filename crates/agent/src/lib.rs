@@ -74,6 +74,13 @@ pub async fn run(arguments: Arguments) -> Result<(), Error> {
     }
 }
 
+/// Turns off transparent huge pages, which would add megabytes to the agent's small heap. It does
+/// not shrink memory that the process has already used.
+pub fn use_small_pages() {
+    #[cfg(target_os = "linux")]
+    let _unsupported = rustix::thread::disable_transparent_huge_pages(true);
+}
+
 fn now() -> Timestamp {
     let ms = UNIX_EPOCH.elapsed().unwrap_or_default().as_millis();
     Timestamp::from_ms(u64::try_from(ms).unwrap_or(u64::MAX))

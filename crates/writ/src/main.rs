@@ -95,6 +95,10 @@ enum ServerCommand {
 }
 
 fn main() -> ExitCode {
+    // Parsing the arguments would already touch several huge pages.
+    if std::env::args_os().nth(1).is_some_and(|command| command == "agent") {
+        agent::use_small_pages();
+    }
     let Arguments { command } = Arguments::parse();
     let mut builder = if matches!(command, Command::Agent(_)) {
         // A worker thread for each core would only add to the agent's memory.
