@@ -46,8 +46,7 @@ pub(crate) fn get(
     ctx: &Ctx<'_>,
     GetScopedCredentials { policy, duration_secs, token_bytes_min }: &GetScopedCredentials,
 ) -> Result<ScopedSession, Error> {
-    // A console session's token lacks the sign-in that the session depends on.
-    let session = ctx.caller.session.as_ref().filter(|session| session.console.is_none());
+    let session = ctx.caller.session.as_ref();
     let expires = match duration_secs {
         Some(secs) => ctx.now.plus_ms(u64::from(*secs) * 1000),
         None => session.map_or(ctx.now, |session| session.expires),
@@ -65,6 +64,11 @@ pub(crate) fn get(
     check_session_policy(policy.as_deref())?;
     let claims = v1::SessionClaims::decode(session.claims.expose().as_slice());
     let mut claims = claims.map_err(|_| Error::InvalidClientTokenId)?;
+    // Unlike those of `writ login`, a browser's claims lack the sign-in that must end the copy.
+    if session.console.is_some() && claims.sign_in.is_none() {
+        let message = "Cannot call GetScopedCredentials with a console session".to_owned();
+        return Err(Error::AccessDenied { message: message.into() });
+    }
     claims.padding.clear();
     claims.scope_policies.extend(policy.clone());
     let policies = claims.scope_policies.len();
