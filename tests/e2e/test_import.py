@@ -318,6 +318,30 @@ def test_roles_may_trust_each_other_and_principals_that_are_absent(cluster, acco
     assert refusal(assume, key=account.as_user("late").key, role="ping")[0] == "AccessDenied"
 
 
+def test_a_role_does_not_trust_the_local_namesake_of_a_failed_user(cluster, account):
+    key = account.as_user("ada").key
+    ada = entity("user/ada", document("sts:*", "Deny"))
+    role = entity("role/admin", ALL, AssumeRolePolicyDocument=trust(AWS=ada["Arn"]))
+    account.load(dump(ada, role), failures={"ada": "--update"})
+    sts = cluster.sts(1, key.access_key_id, key.secret_access_key)
+    asked = {"RoleArn": arn("role/admin", account.id), "RoleSessionName": "test"}
+    assert refusal(sts.assume_role, **asked)[0] == "AccessDenied"
+
+
+def test_a_disabled_user_stays_disabled(account):
+    account.load(dump(entity("user/ada", ALL, WritDisabled=True)))
+    account.load(dump(entity("user/ada", document("shop:*"))), "--update")
+    assert not account.allows("user/ada", "shop:GetOrder")
+    assert account.export()["UserDetailList"][0]["WritDisabled"]
+
+
+def test_an_import_waits_for_the_rate_limit(operator, servers):
+    limit = ["--rate-limits-caller-calls-per-s", "1", "--rate-limits-burst-s", "1"]
+    node = servers.writer("--init", *limit).start().ready().create_account()
+    node.writ("import", operator.save(dump(entity("user/ada"), entity("group/g"))))
+    assert len(by_arn(json.loads(node.writ("export")))) == 2
+
+
 def test_default_quotas_stretch_and_configured_quotas_hold(account):
     policies = [policy(f"p{n}", v1=ALL) for n in range(21)]
     long = trust(AWS=[arn("root", f"{n:012}") for n in range(100)])

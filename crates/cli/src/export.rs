@@ -12,7 +12,7 @@ use wire::v1;
 
 use crate::{
     Common, Environment, Error, Exit, Output,
-    session::{Prefer, Session, request},
+    session::{Prefer, Session, request, unthrottled},
 };
 
 const LISTS: [&str; 4] = ["UserDetailList", "GroupDetailList", "RoleDetailList", "Policies"];
@@ -25,12 +25,16 @@ pub(crate) async fn run(
     output: &mut Output<'_>,
 ) -> Result<Exit, Error> {
     let connection = Session::new(environment)?.connect_any(&common, Prefer::Writers).await?;
-    let mut client = TransferClient::new(connection).max_decoding_message_size(PAGE_BYTES_MAX);
+    let client = TransferClient::new(connection).max_decoding_message_size(PAGE_BYTES_MAX);
     let mut lists = BTreeMap::from(LISTS.map(|name| (name, Vec::new())));
-    let (mut marker, mut has_conflicts) = (None, false);
+    let (mut marker, mut has_conflicts) = (None::<String>, false);
     loop {
-        let reply = client.export_entities(request(v1::ExportEntitiesRequest { marker })).await;
-        let reply = reply.map_err(Error::Refused)?.into_inner();
+        let reply = unthrottled(|| {
+            let message = request(v1::ExportEntitiesRequest { marker: marker.clone() });
+            let mut client = client.clone();
+            async move { client.export_entities(message).await }
+        })
+        .await?;
         has_conflicts |= reply.has_conflicts;
         let mut page: Value = serde_json::from_str(&reply.json)
             .map_err(|_| Error::Refused(tonic::Status::internal("the reply is not JSON")))?;

@@ -1,7 +1,8 @@
 //! Connections to the cluster's nodes, with signed calls.
 //!
 //! **Invariants.** A node is verified by the context's CA before anything is sent. A node that
-//! cannot be reached is passed over for the next; a command's own call is never repeated.
+//! cannot be reached is passed over for the next; a command's own call is repeated only if the
+//! node refused it for its rate limit.
 //!
 //! **Must not know:** what is called.
 
@@ -186,6 +187,23 @@ pub(crate) fn unique<'a>(addresses: impl Iterator<Item = &'a String>) -> Vec<Str
 pub(crate) async fn get_status(connection: Connection) -> Result<GetStatusReply, Status> {
     let reply = ClusterClient::new(connection).get_status(request(GetStatusRequest {})).await?;
     Ok(reply.into_inner())
+}
+
+/// Repeats a call for up to a minute while the node's rate limit refuses it. A command that makes
+/// many calls would otherwise stop at the same point in every run.
+pub(crate) async fn unthrottled<T, F>(mut call: impl FnMut() -> F) -> Result<T, Error>
+where
+    F: Future<Output = Result<tonic::Response<T>, Status>>,
+{
+    let mut retries = 0..240;
+    loop {
+        match call().await {
+            Err(status)
+                if status.code() == tonic::Code::ResourceExhausted && retries.next().is_some() => {}
+            result => return result.map(tonic::Response::into_inner).map_err(Error::Refused),
+        }
+        tokio::time::sleep(Duration::from_millis(250)).await;
+    }
 }
 
 /// A request that gives up after [`CALL_WITHIN`].

@@ -59,6 +59,7 @@ struct Owner {
     instance_profile_list: List<Owner>,
     description: Option<String>,
     max_session_duration: Option<i64>,
+    writ_disabled: Option<bool>,
 }
 
 #[derive(Deserialize)]
@@ -169,6 +170,7 @@ fn describe(error: &serde_json::Error, first_line: usize) -> String {
     }
     let message = error.to_string();
     let cause = message.rsplit_once(" at line ").map_or(&*message, |(cause, _)| cause);
+    let cause = cause.replace("field `Name`", "name, such as `UserName` or `RoleName`");
     format!("line {line}, column {}: {cause:.200}; {EXPECTED}", error.column())
 }
 
@@ -246,6 +248,7 @@ impl Owner {
             tags: tags(self.tags),
             trust_policy: self.assume_role_policy_document.map(|one| one.0).unwrap_or_default(),
             description: self.description,
+            disabled: self.writ_disabled == Some(true),
             max_session_seconds: self.max_session_duration,
             ..Default::default()
         };

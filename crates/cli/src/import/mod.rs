@@ -161,8 +161,12 @@ async fn import(
     } else {
         api_key::propagate(sender.token, common, environment, output).await?;
     }
-    let any_failed = results.iter().any(|result| result.outcome() == ImportOutcome::Failed);
-    Ok(if any_failed { Exit::Error } else { Exit::Ok })
+    let failed = results.iter().filter(|one| one.outcome() == ImportOutcome::Failed).count();
+    if failed == 0 {
+        return Ok(Exit::Ok);
+    }
+    output.progress(&format!("{failed} of {} entities cannot be imported\n", results.len()))?;
+    Ok(Exit::Error)
 }
 
 fn map_accounts(

@@ -67,7 +67,7 @@ fn warnings(item: &Item, result: &ImportResult) -> BTreeSet<String> {
         return BTreeSet::new();
     }
     let unbound = result.unbound_arns.iter().map(|arn| {
-        format!("the trust policy names {arn}, which does not exist; import again once it does")
+        format!("the trust policy names {arn}, which is missing; import again after creating it")
     });
     item.warnings.iter().chain(&result.warnings).cloned().chain(unbound).collect()
 }

@@ -8,6 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use policy::{Document, DocumentKind, Principal};
 use rpc::{IMPORT_ENTITIES_MAX, v1::transfer_client::TransferClient};
 use wire::{
     Message as _,
@@ -16,12 +17,18 @@ use wire::{
 };
 
 use super::item::{Item, Key, Kind};
-use crate::{Error, Output, session::Connection};
+use crate::{
+    Error, Output,
+    session::{Connection, unthrottled},
+};
 
 /// A batch ends at this size, so that it delays other writes only briefly.
 const BATCH_BYTES: usize = 256 << 10;
 const BATCH_WITHIN: Duration = Duration::from_secs(60);
 const PROGRESS_EVERY: Duration = Duration::from_secs(1);
+
+/// The dump's entities, each with its ARN once it is imported.
+type Done<'a> = BTreeMap<Key, Option<&'a String>>;
 
 /// One traversal of the dump.
 #[derive(Clone, Copy)]
@@ -55,11 +62,10 @@ impl Sender {
         output: &mut Output<'_>,
     ) -> Result<Vec<ImportResult>, Error> {
         let mut results = Vec::new();
-        // The ARN of each finished entity, or `None` if it failed.
-        let mut done = BTreeMap::new();
+        let mut done: Done<'_> = items.iter().map(|item| (item.key(), None)).collect();
         let stages: Vec<_> = items.chunk_by(|one, other| one.kind == other.kind).collect();
         for stage in stages {
-            let ready: Vec<_> = stage.iter().map(|item| prepare(item, &done)).collect();
+            let ready: Vec<_> = stage.iter().map(|item| self.prepare(item, &done, pass)).collect();
             let entities = ready.iter().flatten().cloned().collect();
             let mut sent =
                 self.send(stage[0].kind.plural(), entities, pass, output).await?.into_iter();
@@ -78,9 +84,10 @@ impl Sender {
         let (mut roles, mut again) = (Vec::new(), Vec::new());
         for (item, result) in items.iter().zip(&mut results) {
             let count = result.unbound_arns.len();
-            result.unbound_arns.retain(|arn| !self.is_imported(arn, &done));
+            result.unbound_arns.retain(|arn| self.is_imported(arn, &done) != Some(true));
             if result.unbound_arns.len() < count && !pass.dry_run {
-                roles.push(item.entity.clone());
+                let withheld_arns = self.withheld(item, &done, pass);
+                roles.push(ImportedEntity { withheld_arns, ..item.entity.clone() });
                 again.push(result);
             }
         }
@@ -95,16 +102,36 @@ impl Sender {
         Ok(results)
     }
 
-    fn is_imported(&self, principal: &str, done: &BTreeMap<Key, Option<&String>>) -> bool {
-        let arn = |kind, name| done.get(&Key::new(kind, name)).copied().flatten();
-        let session =
-            principal.strip_prefix(&format!("arn:aws:sts::{}:assumed-role/", self.account));
-        match session.and_then(|session| session.split_once('/')) {
-            Some((role, _)) => arn(Kind::Role, role).is_some(),
-            None => [Kind::User, Kind::Role]
-                .into_iter()
-                .any(|kind| arn(kind, principal).is_some_and(|arn| arn == principal)),
+    /// Returns the message for an item, or the reason to skip it.
+    fn prepare(&self, item: &Item, done: &Done<'_>, pass: Pass) -> Result<ImportedEntity, String> {
+        let (planned, withheld_arns) = (check(item, done)?, self.withheld(item, done, pass));
+        Ok(ImportedEntity { planned, withheld_arns, ..item.entity.clone() })
+    }
+
+    /// Returns the principals of the dump that a role trusts and that are not imported. A stored
+    /// namesake may lack their restrictions. An update puts such a namesake on hold instead.
+    fn withheld(&self, item: &Item, done: &Done<'_>, pass: Pass) -> Vec<String> {
+        if item.kind != Kind::Role || pass.mode == ImportMode::Update {
+            return Vec::new();
         }
+        let trust = Document::parse(&item.entity.trust_policy, DocumentKind::Trust);
+        let arns = trust.iter().flat_map(Document::principals).filter_map(Principal::bindable_arn);
+        arns.filter(|arn| self.is_imported(arn, done) == Some(false)).map(str::to_owned).collect()
+    }
+
+    /// Returns `None` for a principal that is not in the dump.
+    fn is_imported(&self, principal: &str, done: &Done<'_>) -> Option<bool> {
+        let (_, resource) = principal.split_once(&format!("::{}:", self.account))?;
+        let (kind, name) = match resource.split_once('/')? {
+            ("assumed-role", session) => {
+                return done
+                    .get(&Key::new(Kind::Role, session.split('/').next()?))
+                    .map(Option::is_some);
+            }
+            ("user", name) => (Kind::User, name),
+            (_, name) => (Kind::Role, name),
+        };
+        Some(done.get(&Key::new(kind, name))?.is_some_and(|arn| arn == principal))
     }
 
     /// Sends independent entities in batches, and returns one result for each.
@@ -146,10 +173,13 @@ impl Sender {
         message: v1::ImportEntitiesRequest,
     ) -> Result<Vec<ImportResult>, Error> {
         let count = message.entities.len();
-        let mut request = tonic::Request::new(message);
-        request.set_timeout(BATCH_WITHIN);
-        let reply =
-            self.client.import_entities(request).await.map_err(Error::Refused)?.into_inner();
+        let client = self.client.clone();
+        let reply = unthrottled(move || {
+            let (mut client, mut request) = (client.clone(), tonic::Request::new(message.clone()));
+            request.set_timeout(BATCH_WITHIN);
+            async move { client.import_entities(request).await }
+        })
+        .await?;
         if reply.results.len() != count {
             return Err(Error::Refused(tonic::Status::internal("the reply is incomplete")));
         }
@@ -158,25 +188,25 @@ impl Sender {
     }
 }
 
-/// Returns the message for an item, or the reason to skip it.
-fn prepare(item: &Item, done: &BTreeMap<Key, Option<&String>>) -> Result<ImportedEntity, String> {
+/// Returns the item's imported dependencies, or the reason to skip it.
+fn check(item: &Item, done: &Done<'_>) -> Result<Vec<String>, String> {
     if let Some(fault) = &item.fault {
         return Err(fault.clone());
     }
     if item.entity.encoded_len() > TRANSACTION_BYTES_MAX {
         return Err(format!("it is over the limit of {TRANSACTION_BYTES_MAX} bytes"));
     }
-    let mut entity = item.entity.clone();
+    let mut planned = Vec::new();
     for (key, name) in item.dependencies() {
         match done.get(&key) {
             Some(None) => {
                 return Err(format!("its {} {name} was not imported", key.kind.arn_word()));
             }
             Some(Some(arn)) if *arn == name || key.kind >= Kind::Group => {
-                entity.planned.push(name.clone());
+                planned.push(name.clone());
             }
             Some(Some(_)) | None => {}
         }
     }
-    Ok(entity)
+    Ok(planned)
 }

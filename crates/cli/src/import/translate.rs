@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use model::AccountId;
 use serde_json::Value;
 
 use super::item::{Item, Kind};
@@ -22,6 +23,10 @@ pub(super) fn source_account(items: &[Item]) -> Option<String> {
 /// Replaces account ids. `map` must send the dump's account to `target`.
 pub(super) fn map_accounts(items: &mut [Item], map: &BTreeMap<String, String>, target: &str) {
     for item in items.iter_mut().filter(|item| item.kind != Kind::AwsPolicy) {
+        if item.account().parse::<AccountId>().is_err() {
+            item.fault = Some("its ARN has no 12-digit account id".to_owned());
+            continue;
+        }
         if map.get(item.account()).is_none_or(|account| account != target) {
             let account = item.account();
             item.fault = Some(format!(

@@ -14,12 +14,14 @@ mod trust;
 
 use std::{fmt::Display, str::FromStr};
 
-use model::{Arn, GroupName, InstanceProfileName, RoleName, UserName};
+use model::{AccountId, Arn, GroupName, InstanceProfileName, RoleName, UniqueId, UserName};
 use serde_json::Value;
 use wire::v1::{self, ImportMode, ImportOutcome};
 
 use self::edit::Edit;
-use crate::{Ctx, Error, Identity, Outcome, Reply, authz::authorize::demand};
+use crate::{
+    Ctx, Error, Identity, Outcome, Reply, authz::authorize::demand, state::entity::Entity,
+};
 
 /// The action that permits loading AWS managed policies, for callers of the first account.
 pub const LOAD_POLICIES: &str = "writ:LoadManagedPolicies";
@@ -78,6 +80,12 @@ pub fn dry_run(
     let planned = &entity.planned;
     let job = Job { identity, ctx, wanted: entity, mode: *mode, planned, planned_count };
     run(job).map(|(_, result)| result)
+}
+
+/// Whether an export must mark the user as disabled. A user that is gone counts as disabled.
+pub fn is_disabled(identity: &Identity, account: AccountId, id: UniqueId) -> bool {
+    let user = Entity { account, id };
+    identity.is_disabled(user) || !identity.may_exist(user)
 }
 
 pub(crate) fn import(

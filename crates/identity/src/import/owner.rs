@@ -25,6 +25,7 @@ use crate::{
         policy::PolicyArn,
         role::{MaxSessionDuration, max_session_duration},
         service_linked_role::service_in,
+        user_status::{self, UserStatus},
     },
     merge::reliance::{self, EXISTS},
     state::{
@@ -81,6 +82,18 @@ impl Edit<'_> {
         self.admit("iam:CreateUser", Quota::UsersPerAccount, keys.clone())?;
         self.policies::<UserName>(&keys)?;
         self.memberships()?;
+        let Job { identity, ctx, wanted, .. } = self.job;
+        if wanted.disabled && !identity.is_disabled(self.entity) {
+            self.demand("iam:UpdateUser", Extra::new())?;
+            self.differences.insert("status");
+            user_status::write(
+                &mut self.writes,
+                identity,
+                self.entity,
+                UserStatus::Disabled,
+                ctx.now,
+            );
+        }
         self.replace_tags()?;
         self.finish()
     }

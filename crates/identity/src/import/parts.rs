@@ -12,7 +12,7 @@ use crate::{
     Quota,
     authz::authorize::{Extra, request_tags, tag_keys},
     iam::{
-        instance_profile::SERVICE,
+        instance_profile::passed_to,
         policy::VersionId,
         role::Description,
         service_linked_role::check_modifiable,
@@ -99,11 +99,7 @@ impl Edit<'_> {
         let diff = self.replace("role", &INSTANCE_PROFILE_ROLE, &roles, v1::Edge::eq);
         for role in self.targets(&diff.put) {
             self.demand("iam:AddRoleToInstanceProfile", Extra::new())?;
-            self.demand_on(
-                role,
-                "iam:PassRole",
-                vec![condition_key("iam:PassedToService", SERVICE)],
-            )?;
+            self.demand_on(role, "iam:PassRole", passed_to())?;
         }
         if !diff.removed.is_empty() {
             self.demand("iam:RemoveRoleFromInstanceProfile", Extra::new())?;

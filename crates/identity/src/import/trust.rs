@@ -4,6 +4,8 @@
 //! gives it nothing and a `Deny` still applies to its name. A later import may add a binding, but
 //! only an update moves one to another principal.
 
+use std::collections::BTreeSet;
+
 use model::{Arn, UniqueIdKind};
 use policy::{Document, DocumentKind, Principal};
 use wire::v1;
@@ -37,7 +39,7 @@ impl Edit<'_> {
         let stored = identity.read(&TRUST_POLICY, self.entity);
         let stored = stored.must().filter(|stored| same_json(&stored.text, &text));
         let before = stored.map_or(&[][..], |stored| &stored.bindings);
-        let bindings = bind(identity, &document, before);
+        let bindings = bind(self.job, &document, before);
         let arns = document.principals().filter_map(Principal::bindable_arn);
         let unbound = arns.filter(|arn| bindings.iter().all(|binding| binding.arn != *arn));
         self.result.unbound_arns = unbound.map(str::to_owned).collect();
@@ -56,10 +58,13 @@ impl Edit<'_> {
     }
 }
 
-/// Binds the principals that exist. A deleted or renamed one keeps its earlier binding.
-fn bind(identity: &Identity, document: &Document, before: &[v1::Binding]) -> Vec<v1::Binding> {
+/// Binds the principals that exist. A deleted, renamed or withheld one keeps its earlier binding.
+fn bind(job: Job<'_>, document: &Document, before: &[v1::Binding]) -> Vec<v1::Binding> {
+    let Job { identity, wanted, .. } = job;
+    let withheld: BTreeSet<&str> = wanted.withheld_arns.iter().map(String::as_str).collect();
     let bound = document.bind_principals(|arn| {
-        match find_arn(identity, &arn.parse().ok()?).filter(|(one, _)| identity.can_act(*one)) {
+        let found = find_arn(identity, &arn.parse().ok()?).filter(|_| !withheld.contains(arn));
+        match found.filter(|(one, _)| identity.can_act(*one)) {
             Some((entity, _)) => Some(entity.id),
             None => before.iter().find(|binding| binding.arn == arn)?.unique_id.parse().ok(),
         }

@@ -6,7 +6,8 @@
 use std::sync::Arc;
 
 use futures_util::future::join_all;
-use identity::{Command, Ctx, Page, Reply, import::ImportEntity};
+use identity::{Command, Ctx, Identity, Page, Reply, import::ImportEntity};
+use model::AccountId;
 use node::Refusal;
 use rpc::{
     IMPORT_ENTITIES_MAX,
@@ -59,9 +60,10 @@ impl Transfer for IamCalls {
             let account = signed(&who(&self.guard, &request)?)?.0.account;
             let mut parameters = vec![("MaxItems", "200")];
             parameters.extend(request.get_ref().marker.as_deref().map(|marker| ("Marker", marker)));
-            let (page, _token) =
+            let (mut page, _token) =
                 self.call(&request, "GetAccountAuthorizationDetails", parameters).await?;
             let read = self.guard.cluster.core.read(|node| {
+                mark_disabled_users(node.identity(), account, &mut page);
                 !node.identity().conflicts(account, &Page::default()).items.is_empty()
             });
             let (has_conflicts, _token) = read.await.map_err(stopping)?;
@@ -153,6 +155,16 @@ impl IamCalls {
     }
 }
 
+fn mark_disabled_users(identity: &Identity, account: AccountId, page: &mut Value) {
+    let users = page.get_mut("UserDetailList").and_then(Value::as_array_mut);
+    for user in users.into_iter().flatten() {
+        let id = user["UserId"].as_str().and_then(|id| id.parse().ok());
+        if id.is_some_and(|id| identity::import::is_disabled(identity, account, id)) {
+            user["WritDisabled"] = Value::Bool(true);
+        }
+    }
+}
+
 fn entity_status(refusal: &Refusal) -> Status {
     let status = refusal_status(refusal);
     let of_entity =
@@ -190,5 +202,6 @@ fn audit_parameters(ImportEntity { entity, mode }: &ImportEntity) -> Value {
         "assumeRolePolicyDocument": text(&entity.trust_policy),
         "maxSessionDuration": entity.max_session_seconds,
         "roleName": entity.role_name,
+        "disabled": entity.disabled,
     })
 }
