@@ -404,24 +404,7 @@ impl Origin {
 
 pub(crate) fn read_claims(claims: &v1::SessionClaims) -> Option<Caller> {
     let account = AccountId::from_number(claims.account)?;
-    let id: UniqueId = claims.principal.parse().ok()?;
-    let principal = match id.kind()? {
-        UniqueIdKind::Root if id == UniqueId::root(account) => Principal::Root,
-        UniqueIdKind::User => Principal::User(id),
-        UniqueIdKind::Role => Principal::Role(id),
-        UniqueIdKind::Root
-        | UniqueIdKind::Group
-        | UniqueIdKind::Policy
-        | UniqueIdKind::InstanceProfile
-        | UniqueIdKind::Instance
-        | UniqueIdKind::ServerCertificate
-        | UniqueIdKind::OidcProvider
-        | UniqueIdKind::SamlProvider
-        | UniqueIdKind::MfaDevice
-        | UniqueIdKind::DelegationRequest
-        | UniqueIdKind::AccessKey
-        | UniqueIdKind::SessionKey => return None,
-    };
+    let principal = principal_with_id(account, claims.principal.parse().ok()?)?;
     let issued = Timestamp::from_ms(claims.issued_ms);
     let parse = |text: &String| {
         let parsed = Document::parse(text, DocumentKind::Session);
@@ -475,6 +458,26 @@ pub(crate) fn read_claims(claims: &v1::SessionClaims) -> Option<Caller> {
     let key = claims.access_key_id.parse().ok()?;
     let credential = Credential::Session { key, issued };
     Some(Caller { account, principal, credential, session: Some(session) })
+}
+
+fn principal_with_id(account: AccountId, id: UniqueId) -> Option<Principal> {
+    Some(match id.kind()? {
+        UniqueIdKind::Root if id == UniqueId::root(account) => Principal::Root,
+        UniqueIdKind::User => Principal::User(id),
+        UniqueIdKind::Role => Principal::Role(id),
+        UniqueIdKind::Root
+        | UniqueIdKind::Group
+        | UniqueIdKind::Policy
+        | UniqueIdKind::InstanceProfile
+        | UniqueIdKind::Instance
+        | UniqueIdKind::ServerCertificate
+        | UniqueIdKind::OidcProvider
+        | UniqueIdKind::SamlProvider
+        | UniqueIdKind::MfaDevice
+        | UniqueIdKind::DelegationRequest
+        | UniqueIdKind::AccessKey
+        | UniqueIdKind::SessionKey => return None,
+    })
 }
 
 /// The caller and the secret of a session token.

@@ -300,7 +300,6 @@ mod tests {
             SAML_PRIVATE_KEY.tag(),
         ];
         assert!(providers.into_iter().eq(60..=64));
-        assert_eq!(CONTEXT_PROVIDER.tag(), 200);
         let devices = [MFA_SEED.tag(), MFA_OWNER.tag(), MFA_COUNTER.tag(), KEY_USE.tag()];
         assert!(devices.into_iter().eq(50..=53));
         assert_eq!([ROLE_DELETION.tag(), SERVICE_ACCESS.tag(), ACCOUNT_ACCESS.tag()], [70, 71, 72]);
@@ -325,9 +324,14 @@ mod tests {
         ];
         assert!(organization.into_iter().eq(80..=84));
         assert_eq!(GUARD_RAIL_TAG.tag(), 126);
+        assert_eq!([ACCOUNT_PROPERTY.tag(), ROLE_SOURCE.tag()], [100, 101]);
+    }
+
+    #[test]
+    fn level_2_tags_never_change() {
         assert_eq!([INSTANCE_REGISTRATION.tag(), INSTANCE_KEY.tag()], [150, 151]);
         assert_eq!([AWS_POLICY.tag(), AWS_POLICY_DETAILS.tag()], [190, 191]);
-        assert_eq!([ACCOUNT_PROPERTY.tag(), ROLE_SOURCE.tag()], [100, 101]);
+        assert_eq!(CONTEXT_PROVIDER.tag(), 200);
         let console =
             [SIGN_OUT.tag(), SIGN_IN_FAILURES.tag(), USED_PROOF.tag(), LAST_SIGN_IN.tag()];
         assert!(console.into_iter().eq(140..=143));
