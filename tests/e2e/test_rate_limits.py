@@ -9,7 +9,7 @@ import requests
 from check_clients import Grpc, Http, make_api_key, make_user
 from conftest import eventually
 
-CHECK = {"principal": "arn:aws:iam::123456789012:user/ada", "action": "s3:GetObject"}
+CHECK = {"principal": "arn:aws:iam::123456789012:user/ada", "action": "s3:Get", "resource": "*"}
 BURST = 20
 
 
