@@ -101,7 +101,9 @@ impl ScimHttp {
             Some(token) => self.callers.authenticate_at(&token, &client, &parts, body).await,
             None => self.callers.authenticate(&client, &parts, body).await,
         };
-        let Requester::Caller(caller, request) = &requester.map_err(refusal)? else {
+        let requester = requester.map_err(refusal)?;
+        self.callers.admit_call(&requester).map_err(refusal)?;
+        let Requester::Caller(caller, request) = &requester else {
             return Err(Error::new(401, "SCIM needs an API key"));
         };
         let scheme = if request.secure_transport { "https" } else { "http" };
