@@ -14,7 +14,7 @@ from conftest import START_SECONDS, Credentials, assert_no_alarms, eventually
 from restored import kek_of
 from sign_in import Client, add_user
 from test_partition import QUORUM_SECONDS, deployment  # noqa: F401
-from test_seeds import one_cluster, seeded
+from test_seeds import members, one_cluster, seeded
 
 
 @pytest.fixture(scope="module")
@@ -134,6 +134,13 @@ def test_rotation_survives_restarts_and_admits_only_writers_with_the_new_kek(ser
     succeeds(servers.writ("secret", "--append", servers.kek))
     one.writ("keys", "rotate", "kek", "--no-wait")
     three.logs("lacks the new key-encryption key")
+    only_new = servers.directory / "only-new"
+    only_new.write_text(servers.kek.read_text().split()[-1])
+    token = {"WRIT_JOIN_TOKEN": one.writ("token", "create", "--role", "writer").strip()}
+    early = servers.add("--kek-file", only_new, "--join", one.grpc).start(env=token)
+    assert early.process.wait(START_SECONDS) != 0 and len(members(one)) == 3
+    servers.nodes.remove(early)
+    shutil.rmtree(early.data_dir, ignore_errors=True)
     shutil.copy(servers.kek, own_kek)
 
     def status():

@@ -191,7 +191,7 @@ impl Discovery {
     }
 
     fn writer_keys(&self) -> Vec<hmac::Key> {
-        let keks = self.keks.iter().flat_map(|keks| keks.unreplaced());
+        let keks = self.keks.iter().flat_map(|keks| keks.for_joining());
         keks.map(|kek| kek.bootstrap_key(self.secret.expose())).collect()
     }
 

@@ -100,8 +100,8 @@ pub struct Keks {
 struct Held {
     /// Never empty. Oldest first.
     keys: Vec<KeyEncryptionKey>,
-    /// The ids of the keys that the cluster has replaced.
-    replaced: Vec<String>,
+    /// The key of the newest control state.
+    adopted: Option<KeyEncryptionKey>,
 }
 
 impl Keks {
@@ -113,7 +113,7 @@ impl Keks {
     }
 
     pub(crate) fn new(keys: Vec<KeyEncryptionKey>, source: Source) -> Arc<Self> {
-        Arc::new(Self { source, held: Mutex::new(Held { keys, replaced: Vec::new() }) })
+        Arc::new(Self { source, held: Mutex::new(Held { keys, adopted: None }) })
     }
 
     pub(crate) fn source(&self) -> &Source {
@@ -136,10 +136,18 @@ impl Keks {
         self.held().keys.last().expect("a source yields at least one key").clone()
     }
 
-    /// Returns the keys that the cluster has not replaced, newest first.
-    pub(crate) fn unreplaced(&self) -> Vec<KeyEncryptionKey> {
+    /// Returns the keys for a joining writer's proof, newest first. A member uses only the key in
+    /// use. A node that has no cluster yet uses all of its keys.
+    pub(crate) fn for_joining(&self) -> Vec<KeyEncryptionKey> {
         let held = self.held();
-        held.keys.iter().rev().filter(|key| !held.replaced.contains(&key.id())).cloned().collect()
+        match &held.adopted {
+            Some(key) => vec![key.clone()],
+            None => held.keys.iter().rev().cloned().collect(),
+        }
+    }
+
+    pub(crate) fn by_id(&self, id: &str) -> Option<KeyEncryptionKey> {
+        self.held().keys.iter().find(|key| key.id() == id).cloned()
     }
 
     /// Returns the key that encrypts the key ring of `control`.
@@ -147,10 +155,10 @@ impl Keks {
         in_use(&self.held().keys, control).cloned().ok_or(pki::Error::Sealed { what: "data key" })
     }
 
-    /// Decrypts the key ring of the newest control state, and notes the KEKs that it has replaced.
+    /// Decrypts the key ring of the newest control state, and notes its KEK.
     pub(crate) fn adopt(&self, control: &ControlState) -> Result<Vec<(u32, [u8; 32])>, pki::Error> {
         let kek = self.in_use(control)?;
-        self.held().replaced = control.rotation().kek.replaced;
+        self.held().adopted = Some(kek.clone());
         let open = |key: &v1::DataKey| {
             Ok((key.id, *kek.open_data_key(control.cluster_id(), key)?.expose()))
         };

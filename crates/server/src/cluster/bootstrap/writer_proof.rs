@@ -24,5 +24,5 @@ pub(crate) fn is_valid(request: &JoinRequest, keks: &Keks) -> bool {
 }
 
 fn keys(request: &JoinRequest, keks: &Keks) -> impl Iterator<Item = hmac::Key> {
-    keks.unreplaced().into_iter().map(|kek| kek.bootstrap_key(request.token.as_bytes()))
+    keks.for_joining().into_iter().map(|kek| kek.bootstrap_key(request.token.as_bytes()))
 }

@@ -83,8 +83,7 @@ fn replace_kek(control: &ControlState, keks: &Keks) -> Result<Option<v1::Replace
     let next = rotation.kek.next.filter(|_| control.writers_without_next_kek().is_empty());
     let (Some(next), Some(old_ca_key)) = (next, control.ca_key()) else { return Ok(None) };
     let old = keks.in_use(control)?;
-    let new = keks.unreplaced().into_iter().find(|key| key.id() == next);
-    let new = new.ok_or_else(|| Error::NextKekMissing(keks.source().clone()))?;
+    let new = keks.by_id(&next).ok_or_else(|| Error::NextKekMissing(keks.source().clone()))?;
     let mut keys = Vec::new();
     for key in &control.key_ring().data_keys {
         keys.push(new.seal_data_key(cluster_id, key.id, &old.open_data_key(cluster_id, key)?));
