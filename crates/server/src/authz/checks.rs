@@ -86,9 +86,7 @@ impl Checks {
         checks: &[Check],
     ) -> Result<Served<Vec<Answer>>, Refusal> {
         limits::check_all(checks)?;
-        if let Requester::Caller(caller, _) = requester {
-            self.authenticator.rate_limits.admit_checks(caller, checks.len())?;
-        }
+        self.admit(requester, checks.len())?;
         if checks.iter().any(|check| !check.consistency_token.is_empty()) {
             Box::pin(self.reach(checks)).await?;
         }
@@ -132,6 +130,7 @@ impl Checks {
         request: &ClientRequest,
     ) -> Result<Result<Caller, ApiError>, Refusal> {
         limits::check_request(request)?;
+        self.admit(requester, 1)?;
         self.read(requester, CHECK, |_| ()).await?;
         self.signer(request).await
     }
@@ -149,6 +148,12 @@ impl Checks {
         let (served, lsn) = self.look(requester, &[action], |call| read(call.node))?;
         self.core.durable(lsn).await?;
         served
+    }
+
+    /// Counts checks against the requester's rate limit.
+    fn admit(&self, requester: &Requester, count: usize) -> Result<(), Refusal> {
+        let Requester::Caller(caller, _) = requester else { return Ok(()) };
+        Ok(self.authenticator.rate_limits.admit_checks(caller, count)?)
     }
 
     /// Waits for the checks' tokens. They may cover the requester's own permission.
