@@ -27,8 +27,8 @@ use crate::{
 
 /// The longest wait for a turn, and then for the nodes' pages.
 pub(crate) const ANSWER_WITHIN: Duration = Duration::from_secs(8);
-/// The most consecutive empty pages within one second of the trail.
-const STALLED_PAGES_MAX: u32 = 256;
+/// The most pages that one replica may cut short. An honest replica reads 256 files for each.
+const SHORT_PAGES_MAX: u32 = 512;
 /// The name of the event that lists unsearched nodes. AWS clients drop unknown reply members.
 const NOTICE: &str = "LookupIncomplete";
 /// Lookups that hold other nodes' pages at the same time.
@@ -49,14 +49,16 @@ enum Gap {
     Invalid,
     #[error("this replica reached no writer that could ask the node")]
     NoWriter,
+    #[error("the replica held back too many pages")]
+    HeldBack,
 }
 
 /// The content of `NextToken`. It grants nothing, and is valid at every node.
 #[derive(Debug, Serialize, Deserialize)]
 struct Cursor {
     from: Position,
-    /// Also makes consecutive tokens differ, which the AWS SDKs require.
-    stalled: u32,
+    /// The pages that each node cut short. This also makes tokens differ, as the AWS SDKs require.
+    short_pages: BTreeMap<u32, u32>,
     gaps: BTreeMap<u32, Gap>,
 }
 
@@ -79,13 +81,14 @@ pub(crate) async fn lookup_events(
     });
     let members: Vec<RosterEntry> =
         members.map_err(|error| ApiError::service_unavailable(error.to_string()))?;
-    let (from, own) = (cursor.from, cluster.local.node);
+    let (from, own, progress) = (cursor.from, cluster.local.node, &cursor);
     let replies = members.into_iter().map(|member| async move {
         let reply = async {
             if member.node.0 == own {
                 let reply = audit.searcher.clone().search(account, lookup.clone(), from);
                 return reply.await.map_err(|_| Gap::NoTrail);
             }
+            progress.admit(member.node.0, member.role)?;
             let (account, lookup, from) = (account.number(), lookup.to_json(), Some(from.into()));
             ask(cluster, &member, v1::SearchTrailRequest { account, lookup, from }).await
         };
@@ -112,11 +115,14 @@ async fn ask(cluster: &Cluster, member: &RosterEntry, request: v1::SearchTrailRe
 
 fn merge(lookup: &Lookup, mut cursor: Cursor, replies: Vec<(u32, Reply)>) -> Value {
     let (mut found, mut next, mut gaps) = (BTreeMap::new(), None, BTreeMap::new());
+    let mut slowest = 0;
     for (node, reply) in replies {
         match reply.and_then(|reply| cursor.verify(lookup, node, reply)) {
             Ok(page) => {
                 found.extend(page.events);
-                next = next.max(page.next);
+                if page.next > next {
+                    (next, slowest) = (page.next, node);
+                }
             }
             Err(gap) => gaps.extend([(node, gap)]),
         }
@@ -132,9 +138,11 @@ fn merge(lookup: &Lookup, mut cursor: Cursor, replies: Vec<(u32, Reply)>) -> Val
     cursor.gaps.extend(gaps);
     let mut page = json!({ "UnsearchedNodes": describe(&cursor.gaps) });
     if let Some(from) = next {
-        let is_stalled = events.is_empty() && from.secs == cursor.from.secs;
-        let stalled = if is_stalled { cursor.stalled.saturating_add(1) } else { 0 };
-        let token = postcard::to_stdvec(&Cursor { from, stalled, ..cursor });
+        if events.len() < lookup.max {
+            let count = cursor.short_pages.entry(slowest).or_default();
+            *count = count.saturating_add(1);
+        }
+        let token = postcard::to_stdvec(&Cursor { from, ..cursor });
         page["NextToken"] = BASE64URL_NOPAD.encode(&token.expect("numbers serialize")).into();
     }
     page["Events"] = events.into();
@@ -150,13 +158,23 @@ struct NodePage {
 impl Cursor {
     fn of(lookup: &Lookup) -> Result<Self, ApiError> {
         let Some(token) = &lookup.next else {
-            return Ok(Self { from: Position::NEWEST, stalled: 0, gaps: BTreeMap::new() });
+            return Ok(Self {
+                from: Position::NEWEST,
+                short_pages: BTreeMap::new(),
+                gaps: BTreeMap::new(),
+            });
         };
         let bytes = BASE64URL_NOPAD.decode(token.as_bytes()).unwrap_or_default();
         match postcard::take_from_bytes(&bytes) {
             Ok((cursor, [])) => Ok(cursor),
             _ => Err(ApiError::invalid_next_token("NextToken is not from LookupEvents")),
         }
+    }
+
+    /// Stops a replica from hiding other nodes' events behind a search that never ends.
+    fn admit(&self, node: u32, role: node::Role) -> Result<(), Gap> {
+        let is_over = self.short_pages.get(&node).is_some_and(|count| *count >= SHORT_PAGES_MAX);
+        if is_over && role == node::Role::Replica { Err(Gap::HeldBack) } else { Ok(()) }
     }
 
     /// Checks a reply against the request, and attributes its records to `node`.
@@ -169,9 +187,6 @@ impl Cursor {
         let next = reply.next.map(Position::from);
         if reply.records.len() > lookup.max || next > Some(self.from) {
             return Err(Gap::Invalid);
-        }
-        if self.stalled >= STALLED_PAGES_MAX && next.is_some_and(|at| at.secs == self.from.secs) {
-            return Err(Gap::Late);
         }
         let events = reply.records.into_iter().map(|record| {
             let position = Position::from(record.position?);

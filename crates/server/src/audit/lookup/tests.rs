@@ -70,13 +70,16 @@ fn a_node_cannot_pass_its_events_off_as_those_of_another_node() {
 }
 
 #[test]
-fn a_node_that_makes_no_progress_is_named_and_dropped() {
+fn a_replica_that_creeps_through_its_trail_is_named_and_dropped() {
     let mut lookup = all(1);
-    for count in 0..=STALLED_PAGES_MAX {
+    for count in 0..=SHORT_PAGES_MAX {
         let cursor = Cursor::of(&lookup).unwrap();
-        let reply = v1::SearchTrailReply { records: Vec::new(), next: Some(cursor.from.into()) };
-        let page = merge(&lookup, cursor, vec![(4, Ok(reply))]);
-        assert_eq!(page["Events"][0]["EventName"] == NOTICE, count == STALLED_PAGES_MAX);
+        let next = Some(Position { secs: cursor.from.secs - 1, ..cursor.from }.into());
+        let reply = v1::SearchTrailReply { records: Vec::new(), next };
+        assert_eq!(cursor.admit(4, node::Role::Writer), Ok(()));
+        let reply = cursor.admit(4, node::Role::Replica).map(|()| reply);
+        let page = merge(&lookup, cursor, vec![(4, reply)]);
+        assert_eq!(page["Events"][0]["EventName"] == NOTICE, count == SHORT_PAGES_MAX);
         lookup.next = page["NextToken"].as_str().map(str::to_owned);
     }
     assert_eq!(lookup.next, None);
