@@ -58,7 +58,7 @@ class AgedAccount:
         with signing_clock(days=-100):
             for name in ("idle", "busy", "admin"):
                 self._add_person(iam, name)
-            make_api_key(iam, "robot")
+            self.api_key, _ = make_api_key(iam, "robot")
             assert Client(self).sign_in("idle").status_code == 303
             eventually(lambda: self._use_key("idle"), START_SECONDS, "a recorded use")
         self.node.stop()

@@ -9,7 +9,7 @@ from aged_account import AgedAccount, enable_mfa, report
 from botocore.exceptions import ClientError
 from browser import assert_accessible
 from bucket import Bucket
-from check_clients import make_user
+from check_clients import Http, make_user
 from conftest import ROOT, START_SECONDS, eventually
 from servers import ACCOUNT, Servers
 from sign_in import PASSWORD, Client
@@ -109,6 +109,15 @@ def test_apply_disables_unused_credentials_except_the_callers(account):
     assert Client(account).sign_in("idle").status_code != 303
     assert Client(account).sign_in("admin").status_code == 303
     assert not [check for check in findings(account) if check.startswith(("password", "unused"))]
+
+
+def test_apply_spares_a_key_that_may_explain_its_users_activity(servers):
+    account = AgedAccount(servers)
+    Http(account.endpoint(), account.api_key).check(f"arn:aws:iam::{ACCOUNT}:user/robot")
+    spared = ("skipped", "UpdateAccessKey", "robot")
+    eventually(lambda: spared in apply(account, "admin", "--dry-run"), 30, "a recorded use")
+    assert [change for change in apply(account, "admin") if "robot" in change] == [spared]
+    assert report(servers.writ)["unused-keys"]["status"] == "unknown"
 
 
 def test_the_preset_refuses_short_simple_and_reused_passwords(account):

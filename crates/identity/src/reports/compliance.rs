@@ -63,6 +63,8 @@ struct Held {
     age_days: u64,
     /// The time since then or since its last use. An API key has only its user's last activity.
     idle_days: u64,
+    /// It has no recorded use, but may be the source of its owner's recent activity.
+    is_in_doubt: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -142,7 +144,8 @@ impl Inventory {
     fn unused(&self, kind: Kind) -> impl Iterator<Item = ComplianceFinding> {
         self.all(kind).filter_map(|(owner, held)| {
             if let Some(detail) = held.unused() {
-                return Some(finding(&owner.arn, detail));
+                let unknown = held.is_in_doubt;
+                return Some(ComplianceFinding { unknown, ..finding(&owner.arn, detail) });
             }
             (held.kind == Kind::ApiKey && held.is_old()).then(|| ComplianceFinding {
                 unknown: true,
@@ -161,7 +164,7 @@ impl Owner {
     fn read(identity: &Identity, owner: Entity, name: String, arn: &Arn, now: Timestamp) -> Self {
         let held = |kind, id, set: Timestamp, used: Option<Timestamp>| {
             let idle_days = days(used.unwrap_or(set).max(set), now);
-            Held { kind, id, age_days: days(set, now), idle_days }
+            Held { kind, id, age_days: days(set, now), idle_days, is_in_doubt: false }
         };
         let signed_in = last_sign_in(identity, owner);
         let called = service_access::last_of(identity, owner, now).map(|last| last.at);
@@ -172,12 +175,19 @@ impl Owner {
             let changed = Timestamp::from_ms(profile.changed_ms);
             credentials.push(held(Kind::Password, String::new(), changed, signed_in));
         }
-        for id in identity.index().sources(owner.account, owner.id) {
+        let keys = || identity.index().sources(owner.account, owner.id);
+        let uses = keys().filter_map(|id| key_use::last(identity, Entity { id, ..owner }));
+        let explained = uses.map(|used| used.at).max().max(signed_in).unwrap_or_default();
+        // Replicas of release 0.1.0 recorded the use of a service, but not of the key.
+        let is_unexplained =
+            called.is_some_and(|at| days(at, now) < u64::from(DAYS_MAX) && days(explained, at) > 0);
+        for id in keys() {
             let key = Entity { id, ..owner };
             let used = key_use::last(identity, key).map(|used| used.at);
             last_active = last_active.max(used);
             if let (created, Status::Active) = access_key::state(identity, key) {
-                credentials.push(held(Kind::AccessKey, id.to_string(), created, used));
+                let key = held(Kind::AccessKey, id.to_string(), created, used);
+                credentials.push(Held { is_in_doubt: is_unexplained && used.is_none(), ..key });
             }
         }
         for (id, created) in api_key::usable(identity, owner, now) {
@@ -201,7 +211,8 @@ impl Held {
     /// Describes the credential if it has been unused for too long.
     fn unused(&self) -> Option<String> {
         let days = self.idle_days;
-        (days >= u64::from(DAYS_MAX)).then(|| format!("{self} has been unused for {days} days"))
+        let state = if self.is_in_doubt { "no recorded use" } else { "been unused" };
+        (days >= u64::from(DAYS_MAX)).then(|| format!("{self} has {state} for {days} days"))
     }
 }
 

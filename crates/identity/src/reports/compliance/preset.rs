@@ -49,6 +49,8 @@ impl Inventory {
                     Err("it belongs to the caller")
                 } else if owner.id == self.root.id {
                     Err("it belongs to the root user")
+                } else if held.is_in_doubt {
+                    Err("its user was active with an unknown credential; review the key")
                 } else {
                     Ok(parameters)
                 };

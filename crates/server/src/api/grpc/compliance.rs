@@ -21,6 +21,9 @@ use crate::{
     service::dispatch::{Dispatcher, REACH_WITHIN},
 };
 
+/// The feature level from which replicas report the use of access keys.
+const KEY_USES_LEVEL: u32 = 2;
+
 pub(super) fn server(guard: Arc<Guard>, dispatcher: Arc<Dispatcher>) -> ComplianceServer<Service> {
     ComplianceServer::new(Service { guard, dispatcher })
 }
@@ -105,7 +108,7 @@ async fn apply(
 ) -> Result<v1::ApplyCompliancePresetReply, Status> {
     let (inventory, stale) = read(&guard, &requester, "writ:ApplyCompliancePreset").await?;
     if let Some(cause) = stale {
-        return Err(Status::unavailable(format!("the preset needs every writer: {cause}")));
+        return Err(Status::unavailable(format!("the preset needs current data: {cause}")));
     }
     let iam = IamCalls { guard, dispatcher };
     let mut reply = v1::ApplyCompliancePresetReply::default();
@@ -141,7 +144,11 @@ async fn read(
     let account = signed(requester)?.0.account;
     authorize(guard, requester, action, Concern::Account).await?;
     let current = read_barrier::reached(&guard.cluster, REACH_WITHIN).await;
+    let level = guard.cluster.core.peek(|node| node.control().feature_level());
+    let is_upgrading = level.map_err(super::stopping)? < KEY_USES_LEVEL;
+    let upgrading = "replicas report key uses only after all nodes are upgraded";
     let stale = current.err().map(|cause| cause.to_string());
+    let stale = stale.or_else(|| is_upgrading.then(|| upgrading.to_owned()));
     let read =
         guard.cluster.core.answer(|node| Inventory::of(node.identity(), account, clock::wall()));
     Ok((read.await.map_err(no_answer)?.0, stale))
