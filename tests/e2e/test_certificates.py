@@ -41,8 +41,9 @@ def test_a_dev_cluster_starts_a_year_later(tmp_path, tmp_path_factory):
     }
     with cluster_with(tmp_path, **past) as cluster:
         directories = [Path(cluster.node(number).data_dir) for number in cluster.numbers()]
-    assert all(has_expired(saved(directory)) for directory in directories)
-    with cluster_with(tmp_path) as cluster:
+        cluster.stop()
+        assert all(has_expired(saved(directory)) for directory in directories)
+        cluster.resume()
         cluster.iam(1, prefix="~all").create_user(UserName="ada")
         for number in cluster.numbers():
             assert cluster.metric(number, "writ_certificate_lifetime_seconds") == 7 * 86_400

@@ -12,7 +12,7 @@ use wire::v1::{self, CertificateStatus, NodeCertificate};
 use crate::{
     Environment, Error, Exit, Output,
     admin::{self, Caller},
-    arguments::Admin,
+    arguments::{Admin, Format},
     duration,
     session::request,
     table,
@@ -35,13 +35,16 @@ pub struct RotateCa {
     /// Take only the steps that are possible at once, and exit with 0.
     #[arg(long, conflicts_with_all = ["force", "timeout"])]
     no_wait: bool,
+    /// The output format.
+    #[arg(short, long, default_value = "table")]
+    output: Format,
     #[command(flatten)]
     admin: Admin,
 }
 
 /// Starts or resumes a rotation, and takes it as far as the nodes allow.
 pub(crate) async fn rotate(
-    RotateCa { delay, timeout, force, no_wait, admin }: RotateCa,
+    RotateCa { delay, timeout, force, no_wait, output: format, admin }: RotateCa,
     environment: &Environment,
     output: &mut Output<'_>,
 ) -> Result<Exit, Error> {
@@ -58,7 +61,10 @@ pub(crate) async fn rotate(
         client.retire_ca(request(message)).await.map_err(Error::Refused)?;
         status = wait(caller, timeout).await?;
     }
-    output.result(&text(&status))?;
+    output.result(&match format {
+        Format::Table => text(&status),
+        Format::Json => format!("{:#}\n", json!({ "ca": json(&status) })),
+    })?;
     Ok(if no_wait || can_destroy_previous(&status) { Exit::Ok } else { Exit::NotPropagated })
 }
 

@@ -1,6 +1,7 @@
 //! `writ keys`: starts key rotations and shows their progress.
 //!
 //! **Invariants.** The cluster carries out a rotation, so interrupting the command changes nothing.
+//! Only a CA rotation needs the command again, for its last step.
 
 mod report;
 
@@ -14,7 +15,7 @@ use crate::{
     Admin, CALL_WITHIN, Environment, Error, Exit, Output,
     admin::{self, Caller},
     arguments::Format,
-    duration,
+    certificates, duration,
     session::request,
 };
 
@@ -26,7 +27,7 @@ const ALL_KINDS: &[KeyKind] = &[KeyKind::Kek, KeyKind::Data, KeyKind::Session];
 pub enum Command {
     /// Show each key and the progress of its rotation. Requires writ:GetKeyStatus.
     Status {
-        /// Wait until no rotation is in progress.
+        /// Wait until no rotation of the KEK, the data key or the session key is in progress.
         #[arg(long)]
         wait: bool,
         /// Output and connection options.
@@ -56,6 +57,9 @@ pub enum Rotate {
         #[command(flatten)]
         options: RotateOptions,
     },
+    /// Replace the certificate authority and all node certificates. Exits with 3 if a node has not
+    /// confirmed the change.
+    Ca(certificates::RotateCa),
 }
 
 /// Options of every rotation.
@@ -86,11 +90,25 @@ pub(crate) async fn run(
     environment: &Environment,
     output: &mut Output<'_>,
 ) -> Result<Exit, Error> {
-    let connect = async |admin| admin::caller(admin, environment, None).await.map(KeysClient::new);
     let (kind, revoke_sessions, RotateOptions { no_wait, options }) = match &command {
         Command::Status { wait, options } => {
             let awaited = if *wait { ALL_KINDS } else { &[] };
-            return show(connect(&options.admin).await?, awaited, options, output).await;
+            let caller = admin::caller(&options.admin, environment, None).await?;
+            let (status, exit) =
+                poll(KeysClient::new(caller.clone()), awaited, options, output).await?;
+            let ca = certificates::status(caller).await?;
+            let mut json = report::to_json(&status);
+            json["ca"] = certificates::json(&ca);
+            output.result(&match options.output {
+                Format::Table => {
+                    format!("{}\n{}", report::to_text(&status), certificates::text(&ca))
+                }
+                Format::Json => format!("{json:#}\n"),
+            })?;
+            return Ok(exit);
+        }
+        Command::Rotate(Rotate::Ca(options)) => {
+            return certificates::rotate(options.clone(), environment, output).await;
         }
         Command::Rotate(Rotate::Kek(options)) => (KeyKind::Kek, false, options),
         Command::Rotate(Rotate::Data(options)) => (KeyKind::Data, false, options),
@@ -98,7 +116,7 @@ pub(crate) async fn run(
             (KeyKind::Session, *revoke_sessions, options)
         }
     };
-    let mut client = connect(&options.admin).await?;
+    let mut client = KeysClient::new(admin::caller(&options.admin, environment, None).await?);
     let mut message = request(v1::RotateKeyRequest { kind: kind.into(), revoke_sessions });
     // The node may run `kek_command` before it calls the Raft leader.
     message.set_timeout(2 * CALL_WITHIN);
@@ -106,28 +124,34 @@ pub(crate) async fn run(
         output.progress("this rotation is already in progress\n")?;
     }
     let rotated = if kind == KeyKind::Kek { ALL_KINDS } else { &[kind] };
-    show(client, if *no_wait { &[] } else { rotated }, options, output).await
+    let (status, exit) =
+        poll(client, if *no_wait { &[] } else { rotated }, options, output).await?;
+    output.result(&match options.output {
+        Format::Table => report::to_text(&status),
+        Format::Json => format!("{:#}\n", report::to_json(&status)),
+    })?;
+    Ok(exit)
 }
 
-/// Prints the status once the rotations of the `awaited` keys have finished, or at the timeout.
-async fn show(
+/// Returns the status once the rotations of the `awaited` keys have finished, or at the timeout.
+async fn poll(
     mut client: KeysClient<Caller>,
     awaited: &[KeyKind],
     options: &Options,
     output: &mut Output<'_>,
-) -> Result<Exit, Error> {
+) -> Result<(v1::GetKeyStatusReply, Exit), Error> {
     let (started, mut shown) = (Instant::now(), String::new());
     let is_running = |key: &&v1::KeyStatus| {
         awaited.contains(&key.kind()) && ![Phase::Idle, Phase::Expiring].contains(&key.phase())
     };
-    let (status, exit) = loop {
+    loop {
         let asked = Instant::now();
         let status = client.get_key_status(request(v1::GetKeyStatusRequest {})).await;
         let status = status.map_err(Error::Refused)?.into_inner();
-        let Some(key) = status.keys.iter().find(is_running) else { break (status, Exit::Ok) };
+        let Some(key) = status.keys.iter().find(is_running) else { return Ok((status, Exit::Ok)) };
         let Some(time_left) = options.timeout.checked_sub(started.elapsed()) else {
             output.progress("the rotation continues: run `writ keys status --wait`\n")?;
-            break (status, Exit::NotPropagated);
+            return Ok((status, Exit::NotPropagated));
         };
         let line = format!("{}: {}\n", report::name(key), report::progress(key));
         if line != shown {
@@ -136,10 +160,5 @@ async fn show(
         }
         // The node scans its state for each answer.
         tokio::time::sleep(POLL_EVERY.max(asked.elapsed() * 4).min(time_left)).await;
-    };
-    output.result(&match options.output {
-        Format::Table => report::to_text(&status),
-        Format::Json => format!("{:#}\n", report::to_json(&status)),
-    })?;
-    Ok(exit)
+    }
 }
