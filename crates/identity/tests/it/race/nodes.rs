@@ -14,7 +14,7 @@ use super::{
     plan::{Plan, Step},
     reencryption::{STEP, reencrypt},
     words::{Names, Word, made},
-    world::{BASE, BASE_BARRIER, World},
+    world::{BASE, BASE_BARRIER, BEFORE, World},
 };
 
 /// Most operations of a history: they have at most a few hundred orders.
@@ -129,7 +129,7 @@ struct Node {
 impl Node {
     /// Neighbours use different data keys, as two leaders in successive rotations could.
     fn reencrypt(&mut self, world: &World, at: u32) {
-        let (origin, account) = (NodeId(at + 1), world.root.account);
+        let (origin, account) = (NodeId(BEFORE.0 + 1 + at), world.root.account);
         self.log.extend(reencrypt(world, &mut self.identity, origin, account, 2 + at % 2));
     }
 }

@@ -407,8 +407,9 @@ impl World {
     ) -> Arc<Transaction> {
         let deps = identity.state().vector().clone();
         let dot = Dot::new(origin, deps.get(&origin) + 1);
-        // Who has seen more is later.
-        let hlc = Hlc::from_bits(deps.iter().map(|dot| dot.counter).sum());
+        // The clock counts the calls seen. Re-encryptions have higher origins and do not move it.
+        let calls = deps.iter().filter(|dot| *dot.actor <= BEFORE);
+        let hlc = Hlc::from_bits(calls.map(|dot| dot.counter).sum());
         let meta = Meta::new(hlc, caller.author(), "");
         Arc::new(Transaction { dot, deps, meta: Arc::new(meta), writes })
     }
