@@ -24,6 +24,19 @@ def test_a_replica_at_a_seeds_address_cannot_fence_a_writer(servers):
     first.ready()
 
 
+def test_a_replica_cannot_answer_a_join(servers):
+    (writer,), flags = seeded(servers, 1)
+    writer.start().ready().create_account()
+    replica = servers.add("--role", "replica", *flags).start().ready()
+    replica.kill()
+    env = {"WRIT_JOIN_TOKEN": writer.writ("token", "create", "--role", "writer").strip()}
+    with Peer(replica.data_dir).answering(replica.grpc, "Join/Join", b"") as requests:
+        new = servers.writer("--join", f"{replica.grpc},{writer.grpc}").start(env=env)
+        eventually(lambda: requests or (new.data_dir / "node.toml").exists(), START_SECONDS)
+    assert not requests
+    new.ready()
+
+
 def test_a_replica_with_a_lost_writers_last_write_joins_again_without_it(servers):
     writers, flags = seeded(servers, 3)
     *survivors, lost = writers

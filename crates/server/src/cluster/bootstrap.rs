@@ -14,7 +14,7 @@ use std::{sync::Arc, time::Duration};
 use identity::FEATURE_LEVEL;
 use model::Secret;
 use rpc::{
-    client::{ServerName, Target, Trust, connect},
+    client::{Target, Trust, connect},
     tls::{Identity, certificate_hash},
     v1::join_client::JoinClient,
 };
@@ -260,11 +260,11 @@ async fn ask(
     let target = Target {
         address: address.to_owned(),
         trust: Trust::CaHash(ca_hash.to_owned()),
-        // A token may be for a cluster of release 0.1.0, whose certificates do not show a role.
-        name: if message.token.is_empty() { ServerName::AnyWriter } else { ServerName::AnyNode },
+        name: writer_proof::admitter(&message.token),
         identity: None,
     };
-    let channel = connect(&target).await.map_err(|error| error.to_string())?;
+    let channel =
+        connect(&target).await.map_err(|error| format!("cannot reach a writer: {error}"))?;
     let mut request = Request::new(message.clone());
     request.set_timeout(JOIN_WITHIN);
     let reply = JoinClient::new(channel).join(request).await;

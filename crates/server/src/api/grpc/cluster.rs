@@ -26,6 +26,7 @@ use wire::{
 use super::{Concern, Guard, authorize, changes::recorded, counted, node_report, stopping, who};
 use crate::{
     cluster::{
+        bootstrap::writer_proof,
         control::{self, CommandError},
         membership::{drain, removal},
     },
@@ -106,7 +107,9 @@ impl Clusters {
             0 => TOKEN_VALID_MS,
             ms => ms.min(TOKEN_VALID_MS_MAX),
         };
-        let secret = hex(&random::bytes::<32>());
+        let level = self.guard.cluster.rules().0.feature_level();
+        let mark = if level >= writer_proof::FEATURE_LEVEL { writer_proof::TOKEN_MARK } else { "" };
+        let secret = format!("{mark}{}", hex(&random::bytes::<32>()));
         let create = v1::CreateJoinToken {
             hash: token_hash(&secret).to_vec(),
             role: role.into(),

@@ -40,7 +40,7 @@ use crate::{
     runtime::{clock, random},
 };
 
-/// The longest join token, in bytes: prefix, secret and fingerprint are 139.
+/// The longest join token, in bytes: prefix, secret and fingerprint are 140.
 const TOKEN_BYTES_MAX: usize = 256;
 /// The lifetime of the token that the node creates for a bootstrap proof.
 const OWN_TOKEN_VALID_MS: u64 = 60_000;
