@@ -6,8 +6,8 @@ import hmac
 import random
 from unittest import mock
 
-import botocore.auth
 import pytest
+import requests
 from aged_account import report
 from botocore.exceptions import ClientError
 from client_requests import REPLICA, authorize, create_api_key, create_user, sign, wait_for_day_keys
@@ -260,9 +260,9 @@ def test_forged_heartbeats_neither_fence_nor_stall_a_writer(cluster, peer, write
     ids=["higher-vote", "conflict", "partial-success"],
 )
 def test_forged_raft_replies_neither_depose_nor_crash_the_leader(cluster, peer, reply):
-    with peer.answering(cluster.grpc(REPLICA), "Raft/AppendEntries", raft(*reply)) as requests:
+    with peer.answering(cluster.grpc(REPLICA), "Raft/AppendEntries", raft(*reply)) as calls:
         # Conflicts make the leader search back to the start of its log.
-        eventually(lambda: len(requests) >= (10 if reply == (2,) else 2), 60, "the leader's calls")
+        eventually(lambda: len(calls) >= (10 if reply == (2,) else 2), 60, "the leader's calls")
     assert cluster.writ("token", "create", "--role", "replica").returncode == 0
 
 
@@ -291,18 +291,12 @@ def test_a_limited_replica_gets_no_key_that_signs_at_a_writer(cluster, peer):
         final = [derive(secret, day, *scope, "aws4_request") for day in days for scope in SCOPES]
         assert final and granted.keys == b"".join(final)
 
-    # A correct signature for `s3` is no signature for an IAM call.
-    real = botocore.auth.SigV4Auth
-
-    def for_s3(credentials, region_name, **_):
-        return real(credentials, "s3", region_name)
-
-    for_s3.REQUIRES_REGION, for_s3.REQUIRES_TOKEN = True, False
-    with (
-        mock.patch.dict(botocore.auth.AUTH_TYPE_MAPS, v4=for_s3),
-        pytest.raises(ClientError, match="scoped to correct service"),
-    ):
-        cluster.iam(1).create_user(UserName="intruder")
+    # A correct signature for a listed service is no signature for an IAM call.
+    form = {"Content-Type": "application/x-www-form-urlencoded"}
+    body = "Action=CreateUser&Version=2010-05-08&UserName=intruder"
+    for _, service in SCOPES:
+        call = sign(key, cluster.endpoint(1) + "/", service, method="POST", data=body, headers=form)
+        assert "scoped to correct service" in requests.request(**call, data=body, timeout=60).text
 
 
 def test_a_replica_cannot_mint_a_session(cluster, peer):
@@ -328,6 +322,28 @@ def test_usage_reports_create_no_entity(cluster, peer):
     assert not peer.call(address, "Peer/NoteKeyUses", {"uses": [key]}).ByteSize()
     report = {"account": account, "uses": [service]}
     assert not peer.call(address, "Peer/NoteServiceUses", report).ByteSize()
+
+
+def test_a_usage_report_cannot_make_a_user_look_inactive(cluster, peer, writers):
+    iam = writers[1]
+    user = iam.get_user(UserName="ada")["User"]
+    long_ago = datetime.datetime.now(datetime.UTC) - datetime.timedelta(days=100)
+    use = {
+        "principal": user["UserId"],
+        "action": "iam:GetUser",
+        "used_ms": int(long_ago.timestamp()) * 1000,
+    }
+    report = {"account": int(cluster.account_id), "uses": [use]}
+    peer.call(cluster.grpc(1), "Peer/NoteServiceUses", report)
+
+    def last_use():
+        job = iam.generate_service_last_accessed_details(Arn=user["Arn"])["JobId"]
+        services = iam.get_service_last_accessed_details(JobId=job)["ServicesLastAccessed"]
+        return {one["ServiceNamespace"]: one.get("LastAuthenticated") for one in services}.get(
+            "iam"
+        )
+
+    assert (eventually(last_use, 30, "the recorded use") - long_ago).days >= 98
 
 
 def test_no_join_token_admits_a_writer_without_the_key_encryption_key(cluster, peer):

@@ -34,6 +34,10 @@ use crate::{
 /// waits for the answer.
 const CATCH_UP_WITHIN: Duration = Duration::from_secs(1);
 
+/// The greatest recorded age of a use that a replica reports. Reports replace and evict earlier
+/// ones, so an older date could make an active principal look unused.
+const USE_AGE_MS_MAX: u64 = 86_400_000;
+
 /// The service.
 pub struct Peers {
     guard: Arc<Guard>,
@@ -143,7 +147,12 @@ impl Peers {
     ) -> Result<v1::NoteServiceUsesReply, Status> {
         self.check_member(request)?;
         let uses = service_uses::from_message(request.get_ref());
-        let uses = uses.ok_or_else(|| Status::invalid_argument("the usage events are invalid"))?;
+        let mut uses =
+            uses.ok_or_else(|| Status::invalid_argument("the usage events are invalid"))?;
+        let oldest = model::Timestamp::from_ms(clock::wall().ms().saturating_sub(USE_AGE_MS_MAX));
+        for (_, used) in &mut uses {
+            used.at = used.at.max(oldest);
+        }
         let is_queued = self.guard.service_uses.offer_all(uses);
         is_queued.then_some(v1::NoteServiceUsesReply {}).ok_or_else(queue_full)
     }
