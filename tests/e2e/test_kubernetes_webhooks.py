@@ -176,20 +176,6 @@ def test_a_malformed_review_gets_an_error_that_names_the_field(site):
         assert (reply.status_code, message in reply.json()["message"]) == (400, True), reply.text
 
 
-def test_a_stale_or_unreachable_writ_denies(site, kube):
-    bob = site.user("bob", LIST_PODS)
-    token = get_token(site, bob.credentials)
-    assert kube(STATIC_TOKEN, PODS).status_code == 200
-    site.make_stale()
-    assert review_token(site, bob.credentials).status_code == 503
-    assert review_access(site, user=bob.arn, resourceAttributes={"verb": "get"}).status_code == 503
-    site.replica.kill()
-    assert kube(token, PODS).status_code == 401
-    # RBAC would let every user read /api.
-    assert kube(STATIC_TOKEN, "/api").status_code in (403, 500)
-    assert kube(ADMIN_TOKEN, PODS).status_code == 200
-
-
 def test_a_service_account_token_becomes_role_credentials(site, kube, directory):
     """Follows the recipe for pods in docs/workloads.md."""
     site.writer.stop()
@@ -234,3 +220,17 @@ def test_a_service_account_token_becomes_role_credentials(site, kube, directory)
         assert ":assumed-role/shop/" in done.stdout, done.stderr
     assert "AccessDenied" in as_pod("javascript", "other", "writ").stderr
     assert "InvalidIdentityToken" in as_pod("javascript", "shop", "vault").stderr
+
+
+def test_a_stale_or_unreachable_writ_denies(site, kube):
+    bob = site.user("bob", LIST_PODS)
+    token = get_token(site, bob.credentials)
+    assert kube(STATIC_TOKEN, PODS).status_code == 200
+    site.make_stale()
+    assert review_token(site, bob.credentials).status_code == 503
+    assert review_access(site, user=bob.arn, resourceAttributes={"verb": "get"}).status_code == 503
+    site.replica.kill()
+    assert kube(token, PODS).status_code == 401
+    # RBAC would let every user read /api.
+    assert kube(STATIC_TOKEN, "/api").status_code in (403, 500)
+    assert kube(ADMIN_TOKEN, PODS).status_code == 200
