@@ -5,6 +5,7 @@
 
 import json
 import os
+import re
 import socket
 import subprocess
 from collections import defaultdict
@@ -32,6 +33,12 @@ BY_VERDICT = {
     "password-reuse": "iam_password_policy_reuse_24",
     "password-expiry": "iam_password_policy_expires_passwords_within_90_days_or_less",
 }
+# Writ has no EC2, no organization policies but SCPs, and few built-in AWS managed policies.
+EXPECTED_ERRORS = re.compile(
+    "calling the DescribeRegions operation"
+    "|calling the ListPolicies operation.*SERVICE_CONTROL_POLICY"
+    "|policy/(AWSSupportAccess|SecurityAudit|AWSCloudShellFullAccess) was not found"
+)
 
 
 def scan(account, directory):
@@ -47,7 +54,8 @@ def scan(account, directory):
     flags += " -M json-ocsf -o . -F scan --log-level ERROR --log-file errors.json"
     command = [os.environ["PROWLER"], *flags.split()]
     subprocess.run(command, cwd=directory, env=env, check=True, timeout=1200)
-    assert (directory / "errors.json").read_text() == ""
+    errors = (directory / "errors.json").read_text().splitlines()
+    assert [error for error in errors if not EXPECTED_ERRORS.search(error)] == []
     failed = defaultdict(set)
     for result in json.loads((directory / "scan.ocsf.json").read_text()):
         resources = failed[result["metadata"]["event_code"]]
@@ -64,6 +72,7 @@ def compare(account, directory, only_ours):
         assert sorted(named) == sorted([*theirs[other], *extra]), check
     for check, other in BY_VERDICT.items():
         assert bool(ours[check]["findings"]) == bool(theirs[other]), check
+    assert len(theirs) >= 48
     failing = [check for check in BY_PRINCIPAL | BY_VERDICT if ours[check]["findings"]]
     print(f"agreement {directory.name}: {len(theirs)} checks gave results; both fail {failing}")
     return failing

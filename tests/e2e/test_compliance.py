@@ -44,8 +44,9 @@ def password_policy(account):
 
 def test_iam_reports_the_last_use_of_user_and_root_passwords(account):
     iam, browser = account.node.iam(), Client(account)
-    [busy] = [user for user in iam.list_users()["Users"] if "PasswordLastUsed" in user]
+    busy, idle = [user for user in iam.list_users()["Users"] if "PasswordLastUsed" in user]
     assert iam.get_user(UserName="busy")["User"]["PasswordLastUsed"] == busy["PasswordLastUsed"]
+    assert (busy["PasswordLastUsed"] - idle["PasswordLastUsed"]).days == 100
     token = account.node.writ("account", "root-link", ACCOUNT).strip().split("token=")[1]
     root = {"email": "root@example.com", "password": PASSWORD}
     browser.post("root-setup", token=token, confirm=PASSWORD, **root)
