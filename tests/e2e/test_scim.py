@@ -42,7 +42,7 @@ class Scim:
             assert reply.headers["location"] == reply.json()["meta"]["location"]
         return reply.json() if reply.content else None
 
-    def user(self, name, **more):
+    def user(self, name, /, **more):
         return self.send("POST", "Users", {"userName": name, **more}, 201)["id"]
 
     def group(self, name, *ids, **more):
@@ -248,7 +248,7 @@ def test_a_refused_request_changes_nothing(cluster, scim, iam):
     scim.patch(f"Users/{protected}", ("replace", "active", False), status=403)
     scim.send("DELETE", f"Groups/{ann}", status=404)
     Scim(cluster, scim.key[:-1] + "0").send("DELETE", user, status=401)
-    assert "writer" in Scim(cluster, scim.key, REPLICA).send("DELETE", user, status=400)["detail"]
+    assert "replica" in Scim(cluster, scim.key, REPLICA).send("DELETE", user, status=400)["detail"]
     assert scim.send("POST", ".search", {"count": 1000}) == before
 
 
