@@ -20,8 +20,8 @@ use crate::{
 };
 
 const ACTION: &str = "iam:UpdateUser";
-/// Twice the longest session, which leaves a margin for clock skew.
-const RETAIN_MS: u64 = 72 * 3_600_000;
+/// Longer than any session, and than the seven days for which an approved delegation can wait.
+const RETAIN_MS: u64 = 30 * 86_400_000;
 /// The expired records that one transaction removes.
 const PRUNED_MAX: usize = 32;
 

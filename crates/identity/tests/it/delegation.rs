@@ -166,6 +166,19 @@ fn who_revokes_a_session_revokes_what_it_approved_though_the_token_is_sent_later
 }
 
 #[test]
+fn disabling_a_user_ends_a_delegation_that_it_approved_through_a_role() {
+    let mut history = set_up(&["bob AssociateDelegationRequest key3
+        root CreateRole ops trust:123456789012
+        root AttachRolePolicy ops aws/AdministratorAccess
+        open assumed ann AssumeRole ops"]);
+    history.run("assumed AcceptDelegationRequest key3\nann SendDelegationToken key3");
+    let made = trade_in(&mut history, "root@222222222222").unwrap();
+    history.run("root DisableUser ann");
+    assert!(history.who(0, &made).is_err());
+    assert!(trade_in(&mut history, "root@222222222222").is_err());
+}
+
+#[test]
 fn a_delegate_stays_no_longer_than_a_session_of_who_approved_may() {
     for (approver, hours) in [("ann", 12), ("root", 1), ("short", 1), ("long", 2)] {
         let mut history = set_up(&["root CreateRole ops trust:123456789012

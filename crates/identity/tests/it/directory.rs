@@ -70,6 +70,16 @@ fn a_write_that_races_the_disabling_of_its_author_grants_nothing() {
 }
 
 #[test]
+fn a_key_that_races_the_deprovisioning_of_its_user_does_not_authenticate() {
+    let mut history = with_ann();
+    assert!(history.run("b: root CreateAccessKey ann\nb: auth key2").contains("yes"));
+    let (root, id) = (history.caller(0, "root"), history.ids_of_users(0)[0]);
+    history.execute(0, &root, &Command::Deprovision(Subject { kind: Kind::User, id })).unwrap();
+    assert!(!history.run("sync\na: auth key2\nb: auth key1").contains("yes"));
+    assert!(!SESSIONS.iter().any(|session| acts(&history, session)));
+}
+
+#[test]
 fn lookups_by_name_and_external_id_yield_no_other_candidates() {
     let mut history = with_ann();
     history.run("root CreateUser bob");

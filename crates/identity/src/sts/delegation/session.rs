@@ -113,29 +113,26 @@ pub(super) fn approval(
     } = session;
     // The approval could not end with the sign-in, as it ends with an access key.
     if console.is_some() {
-        let message = "A console session cannot accept a delegation request";
-        return Err(Error::AccessDenied { message: message.to_owned().into() });
+        return Err(denied("A console session cannot accept a delegation request"));
     }
     // Nor could it end with the revocation of an instance.
     if session.instance().is_some() {
-        let message = "An instance's session cannot accept a delegation request";
-        return Err(Error::AccessDenied { message: message.to_owned().into() });
+        return Err(denied("An instance's session cannot accept a delegation request"));
     }
     // The delegate would escape a `Deny` on the origin's condition keys.
     if !origin.is_empty() {
-        let message = "A session with an origin identity cannot accept a delegation request";
-        return Err(Error::AccessDenied { message: message.to_owned().into() });
+        return Err(denied("A session with an origin identity cannot accept a delegation request"));
     }
     let is_limited = !policies.is_empty() || !policy_ids.is_empty() || !scope_policies.is_empty();
     if is_limited || delegation.is_some() || task.is_some() {
-        let message = "A session with session policies cannot accept a delegation request";
-        return Err(Error::AccessDenied { message: message.to_owned().into() });
+        return Err(denied("A session with session policies cannot accept a delegation request"));
     }
     let (provider, provider_keys) = match federation.as_deref() {
         Some(Federation { provider, keys }) => (provider.clone(), keys.iter().map(said).collect()),
         None => Default::default(),
     };
     Ok(v1::DelegationApproval {
+        users: assuming_users(caller),
         key: parent_key.map(|key| key.to_string()).unwrap_or_default(),
         session_name: name.clone(),
         tags: tag_claims(tags),
@@ -144,6 +141,18 @@ pub(super) fn approval(
         provider_keys,
         ..approval
     })
+}
+
+fn assuming_users(caller: &Caller) -> Vec<v1::delegation_approval::User> {
+    let message = |Entity { account, id }| v1::delegation_approval::User {
+        account: account.number(),
+        id: id.to_string(),
+    };
+    caller.users().filter(|user| Some(*user) != caller.entity()).map(message).collect()
+}
+
+fn denied(message: &str) -> Error {
+    Error::AccessDenied { message: message.to_owned().into() }
 }
 
 fn said((name, values): &(String, Vec<String>)) -> v1::DelegationParameter {
@@ -161,6 +170,10 @@ pub(crate) fn trade_in(
         return Err(Error::Delegation(DelegationFault::Token));
     }
     demand(identity, ctx, "sts:GetDelegatedAccessToken", "*", &Extra::new())?;
+    // The delegate's session could not end with the sign-in.
+    if ctx.caller.console().is_some() {
+        return Err(denied("The credentials of `writ login` cannot call GetDelegatedAccessToken"));
+    }
     let found = Found::of(identity, token.expose());
     let expired = || Error::ExpiredTradeInToken;
     let found = found.filter(|found| found.requestor() == ctx.caller.account);
@@ -173,7 +186,8 @@ pub(crate) fn trade_in(
     let lasts = secs_max(identity, account, &grant.approval).min(grant.session_secs);
     let secs = u64::from(lasts) + sent.since_ms(issued) / 1000;
     let secs = u32::try_from(secs).map_err(|_| expired())?;
-    let claims = v1::SessionClaims { assumers: ctx.caller.assumers(), ..claims(found.id(), grant) };
+    let mut claims = claims(found.id(), grant);
+    claims.assumers = [ctx.caller.assumers(), claims.assumers].concat();
     let credentials = mint((issued, ctx.entropy, ctx.keys), account, secs, claims.clone(), 0)?;
     let opened = v1::SessionClaims {
         account: account.number(),
@@ -212,6 +226,7 @@ fn claims(id: UniqueId, Grant { approval, digest, .. }: Grant) -> v1::SessionCla
         provider,
         provider_keys,
         issued_ms: _,
+        users,
     } = approval;
     let key_of =
         |v1::DelegationParameter { name, values, kind: _ }| v1::SessionKey { key: name, values };
@@ -222,6 +237,10 @@ fn claims(id: UniqueId, Grant { approval, digest, .. }: Grant) -> v1::SessionCla
         tags,
         source_identity,
         parent_key: PARENT.to_owned(),
+        assumers: users
+            .into_iter()
+            .map(|user| v1::Assumer { account: user.account, id: user.id })
+            .collect(),
         federated_keys: provider_keys.into_iter().map(key_of).collect(),
         delegation: Some(v1::DelegationClaim { request, approval: digest, key, provider }),
         ..Default::default()
