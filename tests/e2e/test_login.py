@@ -277,3 +277,18 @@ def test_a_wrong_url_or_certificate_fails_before_the_browser_opens(terminal, ser
     trusted = ["login", "--url", url, "--ca-file", tls / "ca.pem"]
     assert "--timeout" in terminal.writ(*trusted, "--timeout", "100ms", status=1)
     assert "standard input" in terminal.writ(*trusted, "--no-browser", status=2)
+
+
+def test_a_profile_selects_its_login_also_after_a_ca_rotation(cluster, terminal):
+    rotated = cluster.writ("keys", "rotate", "ca")
+    assert rotated.returncode == 0, rotated.stderr
+    for node, name in [(1, "first"), (2, "second")]:
+        cluster.iam(1).create_user(UserName=name)
+        cluster.iam(1, prefix="~all").create_login_profile(UserName=name, Password=PASSWORD)
+        terminal.login(signed_in(cluster, name).copy(node))
+    assert "is not authorized" in terminal.writ("status", status=1)
+    terminal.env["AWS_PROFILE"] = "p"
+    for node, name in [(1, "first"), (2, "second")]:
+        command = f"writ credential-process --url {console(cluster, node)}"
+        (terminal.home / "aws").write_text(f"[profile p]\ncredential_process = {command}")
+        assert f"user/{name} is not authorized" in terminal.writ("status", status=1)

@@ -51,14 +51,12 @@ impl Credentials {
         if let Some(profile) = environment.get("AWS_PROFILE") {
             let missing = || Error::Usage(format!("there is no profile `{profile}` with keys"));
             let found = match Self::from_profile(environment, profile)? {
-                None if uses_login(environment, profile) => {
-                    login::credentials_for(environment, context)?
-                }
+                None => from_login_profile(environment, context, profile)?,
                 found => found,
             };
             return found.ok_or_else(missing).map(Some);
         }
-        if let Some(found) = login::credentials_for(environment, context)? {
+        if let Some(found) = login::credentials_for(environment, context, None)? {
             return Ok(Some(found));
         }
         if let Some(own) = &context.credentials {
@@ -129,18 +127,25 @@ impl Credentials {
     }
 }
 
-/// Returns true if a profile in AWS's config file runs `writ credential-process` without a role.
-fn uses_login(environment: &Environment, profile: &str) -> bool {
+/// Returns the login of an AWS profile that runs `writ credential-process` without a role.
+fn from_login_profile(
+    environment: &Environment,
+    context: &Context,
+    profile: &str,
+) -> Result<Option<Credentials>, Error> {
     let home = || Some(Path::new(environment.get("HOME")?).join(".aws/config"));
     let path = environment.get("AWS_CONFIG_FILE").map(PathBuf::from).or_else(home);
     let text = path.and_then(|path| text_file::read(&path).ok()).unwrap_or_default();
     let headings = [format!("[profile {profile}]"), format!("[{profile}]")];
     let lines = text.lines().map(str::trim).skip_while(|line| headings.iter().all(|it| it != line));
-    lines.skip(1).take_while(|line| !line.starts_with('[')).any(|line| {
+    let command = lines.skip(1).take_while(|line| !line.starts_with('[')).find(|line| {
         line.starts_with("credential_process")
             && line.contains("writ credential-process")
             && !line.contains("--role")
-    })
+    });
+    let Some(command) = command else { return Ok(None) };
+    let url = command.split_once("--url").map(|(_, url)| url.trim_matches([' ', '=', '"', '\'']));
+    login::credentials_for(environment, context, url)
 }
 
 #[cfg(test)]

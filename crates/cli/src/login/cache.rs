@@ -54,18 +54,23 @@ pub(super) struct Cache {
     directory: PathBuf,
 }
 
-/// Returns the credentials of the latest login to a context's cluster.
+/// Returns the credentials of the latest login to a context's cluster, at `url` if one is given.
 ///
 /// # Errors
 /// When that login has expired. The command must not go on as another principal.
 pub(crate) fn credentials_for(
     environment: &Environment,
     context: &Context,
+    url: Option<&str>,
 ) -> Result<Option<Credentials>, Error> {
     let Ok(cache) = Cache::new(environment) else { return Ok(None) };
     let trusted = CertificateDer::pem_slice_iter(context.ca_pem.as_bytes()).flatten();
-    let trusted: Vec<String> = trusted.map(|certificate| STANDARD.encode(certificate)).collect();
-    let own = cache.all()?.into_iter().filter(|saved| trusted.contains(&saved.grant.cluster_ca));
+    let trusted: Vec<Vec<u8>> = trusted.filter_map(subject).collect();
+    let own = cache.all()?.into_iter().filter(|saved| {
+        let ca = STANDARD.decode(&saved.grant.cluster_ca).unwrap_or_default();
+        subject(CertificateDer::from(ca)).is_some_and(|name| trusted.contains(&name))
+            && url.is_none_or(|url| parse_url(url).is_ok_and(|url| url == saved.url))
+    });
     let Some(saved) = own.max_by_key(|saved| saved.grant.expires) else { return Ok(None) };
     let Grant { access_key_id, secret_access_key, session_token, .. } = saved.unexpired()?.grant;
     Ok(Some(Credentials {
@@ -160,6 +165,13 @@ impl Cache {
     fn path(&self, url: &str) -> PathBuf {
         self.directory.join(format!("{:.32x}.json", Sha256::digest(url)))
     }
+}
+
+/// Returns a CA's name. It holds the cluster's id, so it survives a rotation of the CA.
+fn subject(certificate: CertificateDer<'_>) -> Option<Vec<u8>> {
+    let mut store = rustls::RootCertStore::empty();
+    store.add(certificate).ok()?;
+    store.roots.pop().map(|anchor| anchor.subject.to_vec())
 }
 
 fn read(path: &Path) -> Result<Option<SavedLogin>, Error> {

@@ -119,8 +119,8 @@ pub(crate) async fn logout(
         && let Err(error) = revoked.await
     {
         output.progress(&format!(
-            "the saved credentials are deleted, but copies may work until {}; sign out of the \
-             console to end them\n",
+            "the saved credentials are deleted, but copies may work until {}; to end them, sign \
+             out of all browsers in the console\n",
             saved.grant.expiry()
         ))?;
         return Err(error);
