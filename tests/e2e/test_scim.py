@@ -178,6 +178,13 @@ def test_entra_forms(scim):
     assert scim.find("Groups", f'displayName eq "R&D (Zürich)" and members eq "{boss}"') == [group]
 
 
+def test_an_invalid_new_name_does_not_block_a_deactivation(scim):
+    name = "a.rather.long.name@subsidiary.example.com"
+    change = {"userName": "0" * 32 + name, "active": False}
+    user = scim.patch(f"Users/{scim.user(name)}", ("replace", None, change))
+    assert (user["userName"], user["active"]) == (name, False)
+
+
 def test_pages_list_each_match_once(scim):
     ids = sorted(scim.user(f"page{number}") for number in range(35))
     pages = [
@@ -230,8 +237,12 @@ def test_a_refused_request_changes_nothing(cluster, scim, iam):
             in scim.patch(group, rename, ("replace", "members", values(*ids)), status=400)["detail"]
         )
         scim.send("POST", "Groups", {"displayName": "new", "members": values(ann, *ids)}, 400)
-    for name, status in [("full", 409), ("o'neil", 400)]:
-        scim.patch(user, ("replace", None, {"active": False, "userName": name}), status=status)
+    for name, active, status in [("full", False, 409), ("o'neil", True, 400)]:
+        scim.patch(
+            user,
+            ("replace", None, {"active": active, "title": "x", "userName": name}),
+            status=status,
+        )
     for error, action in [
         (weak.send("GET", "Users", status=403), "ListUsers"),
         (weak.send("POST", "Users", {"userName": "new"}, 403), "CreateUser"),
@@ -325,8 +336,13 @@ def test_requests_are_audited_as_iam_events_without_attributes(cluster, scim):
     path = f"Users/{scim.user('audited', password=PASSWORD, title='Astronaut')}"
     scim.send("POST", "Users", {"userName": "audited"}, 409)
     scim.patch(path, ("replace", "active", False))
+    scim.patch(
+        f"Groups/{scim.group('watched')}",
+        ("add", "members", values(path.removeprefix("Users/"))),
+        status=204,
+    )
     scim.send("DELETE", path, status=204)
-    records = [one for one in all_records(cluster, 1) if '"audited"' in json.dumps(one)]
+    records = [one for one in all_records(cluster, 1) if '"userName": "audited"' in json.dumps(one)]
     assert {
         (one["eventName"], one["requestParameters"].get("active"), one.get("errorCode"))
         for one in records
@@ -334,6 +350,7 @@ def test_requests_are_audited_as_iam_events_without_attributes(cluster, scim):
         ("CreateUser", None, None),
         ("CreateUser", None, "EntityAlreadyExists"),
         ("GetUser", None, None),
+        ("AddUserToGroup", None, None),
         ("UpdateUser", False, None),
         ("DeleteUser", None, None),
     }

@@ -137,15 +137,19 @@ fn command(kind: ResourceType, old: Option<&Entry>, edit: &Edit) -> Result<Provi
     let profile = Some(profile(kind, edit)).filter(|new| old.is_none_or(|old| old.profile != *new));
     let is_renamed = old.is_some_and(|old| old.name != edit.name);
     if kind == ResourceType::User {
-        let name: UserName = edit.name.parse().map_err(|_| {
+        let name = edit.name.parse::<UserName>().map_err(|_| {
             Error::invalid_value("`userName` must have 1 to 64 ASCII letters, digits or `_+=,.@-`")
-        })?;
+        });
         let status =
             edit.active.map(|on| if on { UserStatus::Enabled } else { UserStatus::Disabled });
         let change = UserChange { profile, status };
         return Ok(match old {
-            None => Provision::CreateUser(name, change),
-            Some(old) => Provision::UpdateUser(old.id, is_renamed.then_some(name), change),
+            None => Provision::CreateUser(name?, change),
+            // A directory may lengthen a leaver's name. That must not block the deactivation.
+            Some(old) if name.is_err() && edit.active == Some(false) => {
+                Provision::UpdateUser(old.id, None, change)
+            }
+            Some(old) => Provision::UpdateUser(old.id, is_renamed.then_some(name?), change),
         });
     }
     if edit.name.chars().count() > DISPLAY_NAME_CHARS_MAX {

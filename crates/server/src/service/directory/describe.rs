@@ -49,8 +49,12 @@ fn provision(change: &Provision, name: &dyn Fn(&UniqueId) -> String) -> (&'stati
         json!({ "userName": own, "newUserName": new, "active": active })
     };
     let group = |own: &str, new: Option<&str>, GroupChange { add, remove, .. }: &GroupChange| {
+        let only = add.first().or(remove.first()).filter(|_| add.len() + remove.len() == 1);
         let [add, remove] = [add, remove].map(|ids| ids.iter().map(name).collect::<Value>());
-        json!({ "groupName": own, "newGroupName": new, "addedUsers": add, "removedUsers": remove })
+        json!({
+            "groupName": own, "newGroupName": new, "userName": only.map(name),
+            "addedUsers": add, "removedUsers": remove,
+        })
     };
     match change {
         Provision::CreateUser(own, change) => {
