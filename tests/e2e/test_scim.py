@@ -179,6 +179,8 @@ def test_entra_forms(scim):
 
 
 def test_an_invalid_new_name_does_not_block_a_deactivation(scim):
+    scim.user("x" * 64)
+    scim.send("POST", "Users", {"userName": "x" * 65}, 400)
     name = "a.rather.long.name@subsidiary.example.com"
     change = {"userName": "0" * 32 + name, "active": False}
     user = scim.patch(f"Users/{scim.user(name)}", ("replace", None, change))

@@ -68,7 +68,7 @@ pub(super) enum Answer {
     /// Nothing that counts.
     None,
     /// It was approved, and that stands.
-    Accepted(v1::DelegationApproval),
+    Accepted(Box<v1::DelegationApproval>),
     /// It was rejected, and why.
     Rejected(String),
 }
@@ -202,7 +202,7 @@ impl<'a> Found<'a> {
         };
         let digest = self.owner().and_then(|_| self.digest());
         match approval.filter(|approval| Some(&approval.asked) == digest.as_ref()) {
-            Some(approval) => Answer::Accepted(approval),
+            Some(approval) => Answer::Accepted(Box::new(approval)),
             None => Answer::None,
         }
     }
@@ -229,7 +229,7 @@ impl<'a> Found<'a> {
         let decision = self.bytes(&DELEGATION_DECISION.key(half.account, half.id))?;
         let digest = Sha256::digest(decision).to_vec();
         let session_secs = self.asked()?.session_secs;
-        Some(Grant { half, approval, digest, sent: self.sent()?, session_secs })
+        Some(Grant { half, approval: *approval, digest, sent: self.sent()?, session_secs })
     }
 
     /// How far it has come.

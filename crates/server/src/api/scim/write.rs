@@ -28,6 +28,8 @@ use super::{
 
 /// The most members that one request adds and removes. They fit into one transaction.
 const MEMBER_CHANGES_MAX: usize = 3000;
+/// IAM's limit for a new name. `UserName` admits longer ones, for lookups.
+const USER_NAME_CHARS_MAX: usize = 64;
 /// The longest `displayName` of a group. Every member's resource repeats it.
 const DISPLAY_NAME_CHARS_MAX: usize = 256;
 
@@ -137,9 +139,13 @@ fn command(kind: ResourceType, old: Option<&Entry>, edit: &Edit) -> Result<Provi
     let profile = Some(profile(kind, edit)).filter(|new| old.is_none_or(|old| old.profile != *new));
     let is_renamed = old.is_some_and(|old| old.name != edit.name);
     if kind == ResourceType::User {
-        let name = edit.name.parse::<UserName>().map_err(|_| {
-            Error::invalid_value("`userName` must have 1 to 64 ASCII letters, digits or `_+=,.@-`")
-        });
+        let name = edit.name.parse::<UserName>().ok();
+        let name =
+            name.filter(|name| name.as_str().len() <= USER_NAME_CHARS_MAX).ok_or_else(|| {
+                Error::invalid_value(
+                    "`userName` must have 1 to 64 ASCII letters, digits or `_+=,.@-`",
+                )
+            });
         let status =
             edit.active.map(|on| if on { UserStatus::Enabled } else { UserStatus::Disabled });
         let change = UserChange { profile, status };
