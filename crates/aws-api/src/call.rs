@@ -239,8 +239,8 @@ fn write(xml: &mut Xml, reply: &Reply) {
         Reply::UpdateRoleDescription(role) => role::write_updated(xml, role),
         Reply::GetRole(role) => role::write_got(xml, role),
         Reply::ListRoles(roles) => role::write_listed(xml, roles),
-Reply::CreateInstanceProfile(profile) => instance_profile::write_created(xml, profile),
-Reply::GetInstanceProfile(profile) => instance_profile::write_got(xml, profile),
+        Reply::CreateInstanceProfile(profile) => instance_profile::write_created(xml, profile),
+        Reply::GetInstanceProfile(profile) => instance_profile::write_got(xml, profile),
         Reply::ListInstanceProfiles(profiles) | Reply::ListInstanceProfilesForRole(profiles) => {
             instance_profile::write_listed(xml, profiles);
         }

@@ -328,7 +328,7 @@ fn what_is_wrong_with_an_assertion_is_said() {
             InvalidIdentityToken (400): SAML Assertion doesn't contain the requested Role and Metadata in the attributes
             InvalidIdentityToken (400): RoleSessionName is required in AuthnResponse
             InvalidIdentityToken (400): RoleSessionName in AuthnResponse must match [a-zA-Z_0-9+=,.@-]{2,64}
-            InvalidIdentityToken (400): Source Identity must match [a-zA-Z_0-9+=,.@-]{2,64} and not begin with "aws:"
+            InvalidIdentityToken (400): Source Identity must match [a-zA-Z_0-9+=,.@-]{2,256} and not begin with "aws:"
             InvalidIdentityToken (400): Response is not valid yet
             ExpiredTokenException (400): Response has expired
             ExpiredTokenException (400): Token must be redeemed within 5 minutes of issuance"#]],

@@ -30,7 +30,8 @@ pub(super) fn map_accounts(items: &mut [Item], map: &BTreeMap<String, String>, t
         if map.get(item.account()).is_none_or(|account| account != target) {
             let account = item.account();
             item.fault = Some(format!(
-                "it belongs to another account; pass `--map-account {account}={target}` to import it"
+                "it belongs to another account; pass `--map-account {account}={target}` \
+                 to import it"
             ));
             continue;
         }

@@ -304,8 +304,9 @@ fn put_metadata(writes: &mut Writes, id: UniqueId, text: &str) -> Result<Timesta
 pub(crate) fn create(
     identity: &Identity,
     ctx: &Ctx<'_>,
-    CreateSamlProvider { name, metadata, tags, encryption, private_key, context }: &CreateSamlProvider,
+    request: &CreateSamlProvider,
 ) -> Result<Outcome, Error> {
+    let CreateSamlProvider { name, metadata, tags, encryption, private_key, context } = request;
     let account = ctx.caller.account;
     let arn = arn(account, KIND, "/", name.as_str());
     let (mut extra, issuers) = (request_tags(tags), issuers(metadata));
@@ -367,8 +368,9 @@ pub(crate) fn list(
 pub(crate) fn update(
     identity: &Identity,
     ctx: &Ctx<'_>,
-    UpdateSamlProvider { arn, metadata, encryption, add_key, remove_key, context }: &UpdateSamlProvider,
+    request: &UpdateSamlProvider,
 ) -> Result<Outcome, Error> {
+    let UpdateSamlProvider { arn, metadata, encryption, add_key, remove_key, context } = request;
     let found = arn.may_find(identity, ctx.caller.account);
     let stored = match found.map(|provider| identity.read(&SAML_METADATA, provider)) {
         Ok(Read::Known(stored)) => ContextValue::Known(issuers(&stored.text)),

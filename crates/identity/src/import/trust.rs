@@ -1,8 +1,8 @@
 //! Imports a trust policy, which may name principals that this cluster lacks.
 //!
-//! **Invariants.** The text is stored unchanged. A missing user or role stays unbound, so an `Allow`
-//! gives it nothing and a `Deny` still applies to its name. A later import may add a binding, but
-//! only an update moves one to another principal.
+//! **Invariants.** The text is stored unchanged. A missing user or role stays unbound, so an
+//! `Allow` gives it nothing and a `Deny` still applies to its name. A later import may add a
+//! binding, but only an update moves one to another principal.
 
 use std::collections::BTreeSet;
 

@@ -75,7 +75,7 @@ fn what_is_contested_cannot_be_used() {
         sync",
     );
     expect![[r#"
-        user=<root_account> arn=arn:aws:iam::123456789012:root user_creation_time=2001-09-09T01:46:40+00:00
+        user=<root_account> arn=arn:aws:iam::123456789012:root user_creation_time=2001-09-09T01:46:40+00:00 password_last_used=no_information
         user=bob arn=arn:aws:iam::123456789012:user/bob user_creation_time=2023-11-14T22:13:21+00:00 access_key_1_last_rotated=2023-11-14T22:13:22+00:00"#]].assert_eq(&report(&history, "root"));
 }
 

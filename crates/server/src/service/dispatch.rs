@@ -218,7 +218,7 @@ async fn recorded(dispatcher: Arc<Dispatcher>, request: Request, _held: impl Sen
         }
     };
     let result = match parsed {
-        Ok(parsed) => carry_out(dispatcher, request, parsed).await,
+        Ok(parsed) => carry_out(dispatcher, Box::new(request), parsed).await,
         Err(error) => Err(error.into()),
     };
     // The audit record is always read from the service's own encoding.
@@ -284,7 +284,11 @@ async fn refused(
     }
 }
 
-async fn carry_out(dispatcher: &Dispatcher, request: Request, call: Call) -> Result<Done, Refused> {
+async fn carry_out(
+    dispatcher: &Dispatcher,
+    request: Box<Request>,
+    call: Call,
+) -> Result<Done, Refused> {
     if let Some(token) = &request.token {
         reached(&dispatcher.cluster.core, token).await?;
     }
@@ -309,7 +313,7 @@ async fn carry_out(dispatcher: &Dispatcher, request: Request, call: Call) -> Res
             );
             Box::pin(answer).await.map(Done::from).map_err(no_session)
         }
-        Call::Instance(proof) => Box::pin(instance::issue(dispatcher, request, *proof)).await,
+        Call::Instance(proof) => Box::pin(instance::issue(dispatcher, *request, *proof)).await,
         Call::Query(mut query) => {
             let caller = caller()?;
             if let Query::GenerateCredentialReport(generate) = &mut query {
@@ -324,7 +328,7 @@ async fn carry_out(dispatcher: &Dispatcher, request: Request, call: Call) -> Res
         }
         Call::Command(command) => {
             let caller = caller()?;
-            Box::pin(write_and_wait(dispatcher, request, caller, command)).await
+            Box::pin(write_and_wait(dispatcher, *request, caller, command)).await
         }
     }
 }
