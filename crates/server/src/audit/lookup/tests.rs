@@ -35,7 +35,7 @@ fn pages_of_any_size_return_each_event_once_and_in_order() {
 #[test]
 fn a_node_with_more_files_than_one_search_reads_holds_back_older_events() {
     let root = TempDir::new().unwrap();
-    (0..600).for_each(|segment| drop(write(&root, 1, segment, &[segment / 10])));
+    (0..600).for_each(|segment| drop(write(&root, 1, segment, &[segment / 20])));
     write(&root, 2, 0, &[0]);
     let found = pages(&root, all(50));
     assert!(found[0].is_empty());
