@@ -282,8 +282,10 @@ def test_an_update_never_combines_old_and_new_permissions(account):
     assert account.allows("role/app", "shop:GetItem")
     assert not account.allows("role/app", "shop:PutOrder")
 
-    account.load(state("*", BROKEN), "--update", failures={"app": "WritImportHold"})
-    assert not account.allows("role/app", "shop:GetItem")
+    done = account.writ("import", account.save(state("*", BROKEN)), "--update")
+    assert done.returncode == 1 and "nothing was changed" in done.stderr
+    assert account.allows("role/app", "shop:GetItem")
+    assert not account.allows("role/app", "s3:GetObject")
     account.load(state("*"), "--update")
     assert account.iam.list_role_policies(RoleName="app")["PolicyNames"] == []
 
@@ -381,6 +383,17 @@ def test_an_import_needs_the_permissions_of_the_equivalent_calls(account):
     )
 
 
+def test_new_tags_and_overwritten_versions_need_their_own_permissions(account):
+    account.load(dump(policy("p", v1=document("shop:*"))))
+    delegate = account.as_user(
+        "delegate",
+        {"Action": ["writ:*", "iam:Get*", "iam:Create*"]},
+        {"Action": "iam:TagRole", "Condition": {"StringEquals": {"aws:ResourceTag/team": "a"}}},
+    )
+    content = dump(policy("p", v1=ALL), entity("role/r", Tags=[{"Key": "team", "Value": "a"}]))
+    delegate.load(content, "--update", failures={"p": "DeletePolicyVersion", "r": "TagRole"})
+
+
 def test_only_an_operator_loads_a_policy_and_every_account_follows_it(operator, account):
     def lines(action):
         return policy_lines({"service-role/Shop": document(action)})
@@ -407,7 +420,9 @@ def test_a_loaded_policy_replaces_the_built_in_one_but_opens_no_writ_action(oper
     account.load(dump(entity("user/ada", attached=[policy("PowerUserAccess", "aws", v1=ALL)])))
     assert account.allows("user/ada", "shop:PutOrder")
     statement = {"Effect": "Allow", "NotAction": "shop:Put*", "Resource": "*"}
-    operator.load(policy_lines({"PowerUserAccess": ALL | {"Statement": statement}}))
+    lines = policy_lines({"PowerUserAccess": ALL | {"Statement": statement}})
+    operator.load(lines, failures={"PowerUserAccess": "--update"})
+    operator.load(lines, "--update")
     asked = ["shop:GetOrder", "shop:PutOrder", "writ:CreateBackup"]
     assert [action for action in asked if account.allows("user/ada", action)] == ["shop:GetOrder"]
 
@@ -417,6 +432,10 @@ def test_a_new_service_linked_role_gets_its_loaded_policy(operator, account):
     account.iam.create_service_linked_role(AWSServiceName="lexv2.amazonaws.com", CustomSuffix="a")
     name = "AWSServiceRoleForLexV2Bots_a"
     assert account.allows(f"role/aws-service-role/lexv2.amazonaws.com/{name}", "shop:GetItem")
+    changed = account.export()
+    changed["RoleDetailList"][0]["RolePolicyList"] = [{"PolicyName": "a", "PolicyDocument": ALL}]
+    account.load(changed, "--update", failures={name: "protected role"})
+    assert account.iam.list_role_policies(RoleName=name)["PolicyNames"] == []
     account.iam.delete_service_linked_role(RoleName=name)
     assert not by_arn(account.export())
 

@@ -4,7 +4,7 @@
 //! `Allow` before the user gains the boundary that limits it.
 //!
 //! **Invariants.** At any moment, a user or role of the dump has its old permissions, the dump's
-//! permissions, or none. One that cannot be updated stays on hold.
+//! permissions, or none. An update that is known to fail for an existing one does not start.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -50,6 +50,25 @@ pub(super) fn needed(items: &[Item], plan: &[ImportResult]) -> BTreeSet<String> 
         }
     }
     arns
+}
+
+/// Refuses an update whose dry run shows that a principal would stay on hold.
+pub(super) fn check_releasable(
+    items: &[Item],
+    plan: &[ImportResult],
+    held: &BTreeSet<String>,
+) -> Result<(), Error> {
+    for (item, result) in items.iter().zip(plan) {
+        let (arn, reason) = (&item.entity.arn, &result.reason);
+        if result.outcome() == ImportOutcome::Failed && held.contains(arn) {
+            let message = format!(
+                "nothing was changed, because {arn} cannot be updated: {reason}; --dry-run lists \
+                 all failures"
+            );
+            return Err(Error::Refused(tonic::Status::failed_precondition(message)));
+        }
+    }
+    Ok(())
 }
 
 /// Places or checks the holds, and returns the ARNs of the principals that exist.

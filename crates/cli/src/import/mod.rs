@@ -208,6 +208,7 @@ async fn apply(
         held = hold::send(sender, hold::needed(items, &results), dry, output).await?;
     }
     if !pass.dry_run {
+        hold::check_releasable(items, &results, &held)?;
         let written = async {
             hold::send(sender, held.clone(), pass, output).await?;
             sender.import(items, pass, output).await
@@ -220,7 +221,11 @@ async fn apply(
     }
     for (item, result) in items.iter().zip(&mut results) {
         if result.outcome() == ImportOutcome::Failed && held.contains(&item.entity.arn) {
-            result.reason += " (on hold: the inline policy WritImportHold denies it everything)";
+            result.reason += if pass.dry_run {
+                " (this stops the whole update)"
+            } else {
+                " (on hold: the inline policy WritImportHold denies it everything)"
+            };
         }
     }
     Ok(results)

@@ -47,7 +47,7 @@ pub(super) fn load(job: Job<'_>, path: &str, name: &str) -> Result<Imported, Fau
     let exists = policy.exists(identity);
     let mut result = result(if exists { ImportOutcome::Updated } else { ImportOutcome::Created });
     if !is_same && ctx.accounts.0.keys().any(|account| policy.is_used_in(identity, *account)) {
-        if policy.loaded(identity).is_some() && mode != ImportMode::Update {
+        if mode != ImportMode::Update {
             return Err(Fault::Rejected(
                 "the cluster uses a different document or path; pass --update to replace it for \
                  all accounts, or `--aws-managed skip` to keep it"

@@ -98,7 +98,7 @@ impl<'a> Edit<'a> {
         Ok(Self { job, entity, is_new, word, tags, writes, result, actions, differences })
     }
 
-    /// Authorizes the creation of a new entity, and checks the account's quota.
+    /// Authorizes the creation of a new entity with its tags, and checks the account's quota.
     pub(super) fn admit(
         &mut self,
         action: &str,
@@ -109,6 +109,9 @@ impl<'a> Edit<'a> {
         let Job { identity, ctx, wanted, planned_count, .. } = self.job;
         keys.extend(request_tags(&self.tags));
         demand(identity, ctx, action, &wanted.arn, &keys)?;
+        if !self.tags.is_empty() {
+            demand(identity, ctx, &format!("iam:Tag{}", self.word), &wanted.arn, &keys)?;
+        }
         self.actions.insert(action.to_owned());
         self.limit(quota, identity.count(self.entity.account, kind) + planned_count + 1)
     }

@@ -20,7 +20,7 @@ use wire::v1::{self, ImportMode, ImportOutcome};
 
 use self::edit::Edit;
 use crate::{
-    Ctx, Error, Identity, Outcome, Reply, authz::authorize::demand, state::entity::Entity,
+    Ctx, Error, Features, Identity, Outcome, Reply, authz::authorize::demand, state::entity::Entity,
 };
 
 /// The action that permits loading AWS managed policies, for callers of the first account.
@@ -67,7 +67,8 @@ struct Job<'a> {
 }
 
 /// Returns the result that the command would have after the planned entities were created.
-/// `planned_count` is the number of those that have the entity's type.
+/// `planned_count` is the number of those that have the entity's type. Also returns the feature
+/// level that the writes need.
 ///
 /// # Errors
 /// As the command.
@@ -76,10 +77,12 @@ pub fn dry_run(
     ctx: &Ctx<'_>,
     ImportEntity { entity, mode }: &ImportEntity,
     planned_count: usize,
-) -> Result<v1::ImportResult, Error> {
+) -> Result<(v1::ImportResult, u32), Error> {
     let planned = &entity.planned;
     let job = Job { identity, ctx, wanted: entity, mode: *mode, planned, planned_count };
-    run(job).map(|(_, result)| result)
+    let (writes, result) = run(job)?;
+    let levels = writes.iter().map(|write| Features::default().level_of(&write.key));
+    Ok((result, levels.max().unwrap_or(0)))
 }
 
 /// Whether an export must mark the user as disabled. A user that is gone counts as disabled.

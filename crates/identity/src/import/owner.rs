@@ -24,7 +24,7 @@ use crate::{
         boundary, inline,
         policy::PolicyArn,
         role::{MaxSessionDuration, max_session_duration},
-        service_linked_role::service_in,
+        service_linked_role::{check_modifiable, service_in},
         user_status::{self, UserStatus},
     },
     merge::reliance::{self, EXISTS},
@@ -37,6 +37,9 @@ use crate::{
 
 /// The name of the inline policy that denies everything during an update.
 const HOLD_POLICY: &str = "WritImportHold";
+/// Starts the ARNs of the policies for service-linked roles.
+const LINKED: &str = "arn:aws:iam::aws:policy/aws-service-role/";
+const ATTACHED: &str = "attached policies";
 
 /// Denies everything to an existing user or role. Its update removes the policy, like any other
 /// inline policy that the dump lacks.
@@ -44,7 +47,9 @@ pub(super) fn hold<N: PolicyOwner>(job: Job<'_>, name: &str) -> Result<Imported,
     let Job { identity, ctx, wanted, .. } = job;
     let account = ctx.caller.account;
     let is_own = wanted.arn.starts_with(&format!("arn:aws:iam::{account}:"));
-    let Some(entity) = identity.find(account, N::KIND, name).filter(|_| is_own) else {
+    // No caller can assume a service-linked role, and no IAM call could release its hold.
+    let found = identity.find(account, N::KIND, name).filter(|_| is_own);
+    let Some(entity) = found.filter(|one| check_modifiable(identity, *one).is_ok()) else {
         return Ok((Vec::new(), result(ImportOutcome::Unchanged)));
     };
     identity.must_be_meant(entity, N::NOUN, name)?;
@@ -108,6 +113,11 @@ impl Edit<'_> {
         }
         self.trust(path)?;
         self.policies::<RoleName>(&keys)?;
+        // AWS itself changes the AWS managed policies of a service-linked role.
+        let of_aws = self.job.wanted.attached_policy_arns.iter().all(|arn| arn.starts_with(LINKED));
+        if !self.is_new && self.differences.iter().any(|part| *part != ATTACHED || !of_aws) {
+            check_modifiable(self.job.identity, self.entity)?;
+        }
         let changes = [self.describe()?, self.limit_sessions()?];
         if changes.contains(&true) && !self.is_new {
             self.demand("iam:UpdateRole", Extra::new())?;
@@ -161,14 +171,14 @@ impl Edit<'_> {
     }
 
     fn policies<N: PolicyOwner>(&mut self, keys: &Extra) -> Result<(), Fault> {
-        const PART: &str = "attached policies";
         let Job { identity, wanted, .. } = self.job;
         self.limit(N::ATTACHED_QUOTA, wanted.attached_policy_arns.len())?;
         let mut attached = BTreeMap::new();
         for arn in &wanted.attached_policy_arns {
-            attached.extend(self.find_policy(PART, arn)?.map(|id| (id.to_string(), v1::Edge {})));
+            attached
+                .extend(self.find_policy(ATTACHED, arn)?.map(|id| (id.to_string(), v1::Edge {})));
         }
-        let diff = self.replace(PART, &ATTACHMENT, &attached, v1::Edge::eq);
+        let diff = self.replace(ATTACHED, &ATTACHMENT, &attached, v1::Edge::eq);
         for (verb, ids) in [("Attach", diff.put), ("Detach", diff.removed)] {
             for policy in self.targets(&ids) {
                 let mut keys = keys.clone();

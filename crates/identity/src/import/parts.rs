@@ -61,11 +61,13 @@ impl Edit<'_> {
             }
         }
         let diff = self.replace("versions", &POLICY_VERSION, &versions, same_document);
+        let stored = |id: &String| self.job.identity.read_of(&POLICY_VERSION, self.entity, id);
+        let overwrites = diff.put.iter().any(|id| stored(id).is_possible());
         let default = v1::Text { text: wanted.default_version.clone() };
         let switches = self.set("default version", &DEFAULT_VERSION, Some(default));
         for (action, needed) in [
             ("iam:CreatePolicyVersion", diff.put.len() > usize::from(self.is_new)),
-            ("iam:DeletePolicyVersion", !diff.removed.is_empty()),
+            ("iam:DeletePolicyVersion", overwrites || !diff.removed.is_empty()),
             ("iam:SetDefaultPolicyVersion", switches && !self.is_new),
         ] {
             if needed {
@@ -133,7 +135,7 @@ impl Edit<'_> {
         };
         let wanted = self.tags.iter().map(stored).collect();
         let diff = self.replace("tags", &TAG, &wanted, v1::Tag::eq);
-        if !diff.put.is_empty() {
+        if !diff.put.is_empty() && !self.is_new {
             let mut put = self.tags.clone();
             put.retain(|tag| diff.put.contains(&tag.key.fold()));
             self.demand(&format!("iam:Tag{}", self.word), request_tags(&put))?;

@@ -113,9 +113,13 @@ impl IamCalls {
             let planned = self.guard.cluster.core.peek(|node| {
                 let (keys, accounts) = (node.keys(), node.accounts());
                 let ctx = Ctx { now: clock::wall(), entropy, caller, request, keys, accounts };
-                identity::import::dry_run(node.identity(), &ctx, &command, planned_count)
+                match identity::import::dry_run(node.identity(), &ctx, &command, planned_count) {
+                    Ok((result, level)) if level <= node.control().feature_level() => result,
+                    Ok(_) => failed(&refusal_status(&Refusal::FeatureLevel)),
+                    Err(error) => failed(&refused(&error)),
+                }
             });
-            let result = planned.map_err(stopping)?.unwrap_or_else(|why| failed(&refused(&why)));
+            let result = planned.map_err(stopping)?;
             planned_count += usize::from(result.outcome() == ImportOutcome::Created);
             results.push(result);
             tokio::task::yield_now().await;
