@@ -38,7 +38,7 @@ def read_digest(root: Path, path: Path) -> dict[str, Any]:
     signed = [
         digest["digestEndTime"],
         f"{digest['digestS3Bucket']}/{path.relative_to(root).as_posix()}",
-        content_hash(path),
+        hashlib.sha256(gzip.decompress(packed)).hexdigest(),
         digest["previousDigestSignature"] or "null",
     ]
     signature = bytes.fromhex(packed[GZIP_HEADER_BYTES:].partition(b"\0")[0].decode())
