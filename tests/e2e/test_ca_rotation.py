@@ -14,6 +14,13 @@ deployment = test_partition.deployment
 ROTATE = ("keys", "rotate", "ca")
 
 
+@pytest.fixture(scope="module", autouse=True)
+def frequent_audit_files(nothing_from_this_machine):
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("WRIT_AUDIT_FILE_EVERY_S", "1")
+        yield
+
+
 @pytest.mark.parametrize("flags", [(), ("--force",)], ids=["resumed", "forced"])
 def test_rotation_under_load_with_a_node_cut_off(deployment, flags):
     def status():
