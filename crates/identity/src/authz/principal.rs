@@ -184,7 +184,8 @@ impl Caller {
     /// Returns the claims that a session inherits from the caller that assumes its role.
     pub(crate) fn inherited_claims(&self) -> v1::SessionClaims {
         let (assumers, sign_in) = (self.assumers(), self.sign_in_claim());
-        v1::SessionClaims { assumers, sign_in, ..Default::default() }
+        let origin = self.origin().map(OriginContext::to_claim).unwrap_or_default();
+        v1::SessionClaims { assumers, sign_in, origin, ..Default::default() }
     }
 
     /// The name of a federated user: a session of a user or of root that `GetFederationToken` made.

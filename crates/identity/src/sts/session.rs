@@ -25,7 +25,7 @@ use crate::{
     iam::{policy::PolicyArn, role::max_session_duration, tag::Tag},
     state::entity::Entity,
     sts::{
-        origin::{self, OriginContext},
+        origin,
         second_factor::{self, SecondFactor, WithCode},
         session_tags::{SessionTags, TRANSITIVE},
         trust_policy::{trust, untrusted},
@@ -352,8 +352,7 @@ fn assume(
         given_to: ctx.caller.arn(identity).to_string(),
         token_bytes_min: query.token_bytes_min,
     };
-    let origin = ctx.caller.origin().map(OriginContext::to_claim).unwrap_or_default();
-    let more = v1::SessionClaims { origin, ..ctx.caller.inherited_claims() };
+    let more = ctx.caller.inherited_claims();
     session.give(identity, (ctx.now, ctx.entropy, ctx.keys), more)
 }
 
