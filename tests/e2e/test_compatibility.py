@@ -26,11 +26,16 @@ def test_the_interface_contains_every_released_name_and_number(own_cluster):
         assert not missing, f"removed or changed since {release}:\n" + "\n".join(missing)
 
 
+# Members that AWS always sends and the release omitted.
+ADDED_MEMBERS = {"get_open_id_connect_provider": {"Tags": []}}
+
+
 def test_reads_of_released_data_return_the_recorded_answers(upgraded, expected):
     for number in upgraded.numbers():
         iam = upgraded.iam(number)
         for call, parameters, recorded in expected["reads"]:
-            assert released.answer(iam, call, parameters) == recorded, (number, call)
+            current = {**ADDED_MEMBERS.get(call, {}), **recorded}
+            assert released.answer(iam, call, parameters) == current, (number, call)
     upgraded.assert_equal_digests()
 
 

@@ -11,6 +11,7 @@ from issuer import Issuer
 from model_journey import ADMINISTRATOR
 from saml_idp import IdentityProvider
 from test_credentials import refusal
+from test_organization import MEMBER, TASK
 
 ISSUER = Issuer("https://idp.example.com")
 IAM = "arn:aws:iam::123456789012:"
@@ -165,6 +166,25 @@ def test_the_origin_survives_scoping_and_role_chaining(iam, api, sts, federate):
     assert (
         api.verdict(key_of(session), "shop:B", context={f"{CLAIMS}team": "red"}) == "implicit_deny"
     )
+
+
+def test_the_origin_survives_assume_root(cluster, iam, sts, federate):
+    cluster.writ("account", "create", MEMBER, "--endpoint", cluster.grpc(1)).check_returncode()
+    iam.enable_organizations_root_credentials_management()
+    organizations = cluster.organizations(1)
+    deny = {"Effect": "Deny", "Action": "*", "Condition": {"StringEquals": {SUBJECT: "repo:eve"}}}
+    created = organizations.create_policy(
+        Name="no-eve", Description="", Type="SERVICE_CONTROL_POLICY", Content=policy(deny)
+    )
+    organizations.attach_policy(PolicyId=created["Policy"]["PolicySummary"]["Id"], TargetId=MEMBER)
+
+    def root(subject):
+        client = sts(federate(claims={"sub": subject}))
+        key = key_of(client.assume_root(TargetPrincipal=MEMBER, TaskPolicyArn={"arn": TASK}))
+        return cluster.iam(1, key.access_key_id, key.secret_access_key, key.session_token)
+
+    assert root("repo:bob").list_access_keys()["AccessKeyMetadata"]
+    assert refusal(root("repo:eve").list_access_keys)[0] == "AccessDenied"
 
 
 def test_a_check_by_name_treats_the_origin_as_unknown(iam, api):
