@@ -22,7 +22,7 @@ from sign_in import (
 from test_audit import all_records
 from totp import Device
 
-LIMIT = 9
+LIMIT = 10
 REPLICA = 4
 
 
