@@ -202,6 +202,9 @@ def secrets_of(shape, value) -> set[str]:
         return found.union(*(secrets_of(*member) for member in members))
     if shape.type_name == "list":
         return set().union(*(secrets_of(shape.member, inner) for inner in value))
+    # These repeat the federated subject and provider, which identify the caller in every record.
+    if shape.name in ("originIdentitySubjectType", "originIdentityIssuerType"):
+        return set()
     # Writ trades in a delegation request's id, which is no secret.
     if not shape.metadata.get("sensitive") or shape.name == "tradeInTokenType":
         return set()
@@ -243,6 +246,7 @@ def test_no_secret_of_any_action_is_recorded(cluster, tmp_path):
     long = {json.dumps(secret)[1:-1] for secret in secrets if len(secret) >= 8}
     assert len(long) > 20
     assert not [secret for secret in long if secret in kept]
+    assert '"originidentity":' not in kept.lower()
 
 
 def test_the_real_cli_verifies_the_chain_and_finds_what_was_changed(cluster):
