@@ -144,7 +144,8 @@ def test_backups_are_authorized_and_audited(cluster, backup, tmp_path):
         events = trail.lookup_events(LookupAttributes=by_name)["Events"]
         return {json.loads(event["CloudTrailEvent"]).get("errorCode") for event in events}
 
-    eventually(lambda: outcomes() == {None, "permission_denied"}, START_SECONDS, "audit records")
+    expected = {None, "permission_denied", "failed_precondition"}
+    eventually(lambda: outcomes() == expected, START_SECONDS, "audit records")
 
 
 def test_the_schedule_keeps_the_newest_files_and_reports_failures(cluster, tmp_path, monkeypatch):
