@@ -73,6 +73,11 @@ SLOWEST_FILES = [
     "test_terraform.py",
     "test_damaged_store.py",
     "test_web_identity.py",
+    "test_login.py",
+    "test_instances.py",
+    "test_scim.py",
+    "test_key_rotation.py",
+    "test_certificates.py",
     "test_damage.py",
 ]
 
