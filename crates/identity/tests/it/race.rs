@@ -299,8 +299,10 @@ fn another_rule_for_any_kind_of_field_widens_access() {
         login_profile: {LastWriter, Adding, Removing}
         password_policy: {LastWriter, Adding, Removing}
         oidc_client_id: {LastWriter, Adding}
+        oidc_thumbprints: {LastWriter, Adding, Removing}
         saml_metadata: {LastWriter, Adding, Removing}
         saml_encryption_mode: {LastWriter, Adding, Removing}
+        context_provider: {Removing}
         mfa_owner: {LastWriter, Adding, Removing}
         credential_status: {LastWriter, Adding, Removing}
         outbound_federation: {LastWriter, Adding, Removing}
