@@ -1,7 +1,8 @@
 //! Finds stored secrets that use an old data key, and encrypts them with the current one.
 //!
 //! **Invariants.** A re-encryption keeps the plaintext and the nonce. It rewrites only a slot whose
-//! siblings are stable and agree. `merge::reencrypted` relies on both facts.
+//! siblings are stable and, except in the password history, agree. `merge::reencrypted` relies on
+//! both facts.
 
 use crdt::{Sibling, Value, Write};
 use model::{Credential, Key, KeyRef};
@@ -109,9 +110,11 @@ fn progress(identity: &Identity, current: u32, key: &[u8]) -> Progress {
     let has_old = stored.iter().chain(doubts.overwritten(key)).any(is_old);
     // A re-encryption that lost a race still holds the secret that the winner replaced.
     let has_loser = stored.iter().any(|one| read.iter().all(|other| other.dot != one.dot));
+    // The password history never enters the conflict inbox, so no operator would resolve it.
+    let is_history = field.tag == field::USED_PASSWORD.tag();
     if !has_old && !has_loser {
         Progress::Done
-    } else if !read.is_sorted_by(|one, other| one.value == other.value) {
+    } else if !is_history && !read.is_sorted_by(|one, other| one.value == other.value) {
         Progress::InConflict
     } else if stored.iter().all(|sibling| doubts.is_stable(&sibling.dot)) {
         Progress::Ready
@@ -123,11 +126,12 @@ fn progress(identity: &Identity, current: u32, key: &[u8]) -> Progress {
 fn rewrite(identity: &Identity, keys: &KeyRing, key: &[u8]) -> Option<Write> {
     let field = SecretField::of(key)?;
     let aad = (field.aad)(&KeyRef::from_bytes(key).ok()?);
-    let value = match &identity.slot(key).first()?.value {
+    // A history entry counts if any sibling has it.
+    let value = match identity.slot(key).iter().find_map(|sibling| sibling.value.as_ref()) {
         Some(value) if field.data_key(value).is_some() => {
             Some(Value::from((field.edit)(value, &mut |sealed| keys.reencrypt(&aad, sealed))?))
         }
-        without_secret => without_secret.clone(),
+        without_secret => without_secret.cloned(),
     };
     Some(Write { key: key.into(), value })
 }

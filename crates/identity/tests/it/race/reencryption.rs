@@ -83,6 +83,15 @@ fn reencryption_changes_no_answer_and_no_conflict() {
 }
 
 #[test]
+fn doubted_password_history_does_not_block_a_rotation() {
+    let world = world(&KEYS);
+    let plan = " | a DeleteAccessKey adm key2; c adm!UpdateLoginProfile ann Battery2staple; \
+                a<c; a DeleteLoginProfile ann";
+    let mut identity = world.race(&plan.parse().unwrap()).merged;
+    assert_eq!(finish(&world, &mut identity), Scan::default());
+}
+
+#[test]
 fn old_key_is_needed_until_every_kind_of_secret_is_reencrypted_and_stable() {
     let mut world = world(&KEYS);
     let plan = " | a UploadServerCertificate site certificate-3.pem certificate-3.key; \
