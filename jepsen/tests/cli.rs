@@ -1,4 +1,4 @@
-//! Tests the commands that need no cluster. `tests/e2e/test_jepsen.py` runs real scenarios.
+//! Tests the commands that need no cluster. `tests/e2e/replication/test_jepsen.py` runs real scenarios.
 #![cfg(test)]
 
 use std::{fs, process::Command};

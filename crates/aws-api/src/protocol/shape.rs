@@ -1,7 +1,7 @@
 //! Texts of AWS's service models: their lengths and patterns.
 //!
 //! **Invariants.** A shape's lengths and the text of its pattern are those of AWS's model, which
-//! `tests/e2e/test_model.py` holds them against, character by character.
+//! `tests/e2e/iam/test_model.py` holds them against, character by character.
 //!
 //! **Must not know:** which action has a member of which shape.
 

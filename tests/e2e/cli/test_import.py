@@ -1,0 +1,469 @@
+"""`writ import`, `writ export` and loaded AWS managed policies. Most tests use a new account."""
+
+import itertools
+import json
+import os
+import random
+import signal
+import subprocess
+import urllib.parse
+from collections import Counter
+from pathlib import Path
+
+import pytest
+import requests
+from iam.test_mfa import refusal
+from support.check_clients import make_api_key, make_user
+from support.cluster import (
+    Cluster,
+    Credentials,
+    assert_no_alarms,
+    binary,
+    free_base_port,
+    start_dev,
+)
+from support.dumps import (
+    ACTIONS,
+    SOURCE,
+    arn,
+    document,
+    dump,
+    entity,
+    generate,
+    policy,
+    policy_lines,
+    trust,
+)
+
+ALL = document("*")
+BROKEN = document("shop:*", "Deny", Condition={"NoSuchOperator": {"a:b": "c"}})
+REPLICA = 4
+ACCOUNT_IDS = map(str, itertools.count(500_000_000_000))
+GENERATED = generate(3)
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory):
+    directory = tmp_path_factory.mktemp("writ")
+    file = directory / "start.json"
+    file.write_text(json.dumps(GENERATED))
+    quotas = {"WRIT_QUOTAS": "GroupsPerAccount=9"}
+    process, started = start_dev(directory, free_base_port(), quotas, ["--import", str(file)])
+    cluster = Cluster(process, directory, started)
+    yield cluster
+    cluster.stop()
+    assert_no_alarms(cluster.output())
+
+
+class Account:
+    """One caller's view of an account."""
+
+    def __init__(self, cluster, account_id, key):
+        self.cluster, self.id, self.key = cluster, account_id, key
+        self.iam = cluster.iam(1, key.access_key_id, key.secret_access_key, prefix="~all")
+        self.file = cluster.directory / "dump.json"
+
+    def writ(self, *arguments):
+        return self.cluster.writ(*arguments, env=self.key.environment())
+
+    def save(self, content):
+        content = content if isinstance(content, str | bytes) else json.dumps(content)
+        self.file.write_bytes(content.encode() if isinstance(content, str) else content)
+        return self.file
+
+    def load(self, content, *flags, failures=None):
+        """Imports, and expects exactly these failures, as a part of the reason by entity name."""
+        done = self.writ("import", self.save(content), "-o", "json", *flags)
+        assert done.stdout, done.stderr
+        results = {one["arn"].split("/")[-1]: one for one in json.loads(done.stdout)["entities"]}
+        failed = {name: one["reason"] for name, one in results.items() if one["reason"]}
+        assert failed.keys() == (failures or {}).keys(), failed
+        assert all(failures[name] in reason for name, reason in failed.items()), failed
+        assert done.returncode == (1 if failures else 0)
+        return results
+
+    def export(self):
+        done = self.writ("export")
+        assert done.returncode == 0, done.stderr
+        return json.loads(done.stdout)
+
+    def allows(self, principal, action):
+        self.cluster.wait()
+        done = self.writ(
+            *("check", "--principal", arn(principal, self.id), "--action", action),
+            *("--resource", "*", "--endpoint", self.cluster.grpc(REPLICA)),
+        )
+        assert done.returncode in (0, 4), done.stderr
+        return done.returncode == 0
+
+    def as_user(self, name, *statements):
+        return Account(self.cluster, self.id, make_user(self.iam, name, *statements)[1])
+
+    def interrupt(self, content, after, *flags):
+        """Kills an import when it reports that it has sent a type of entity."""
+        context = {"WRIT_CONTEXT_FILE": str(self.cluster.directory / "context.toml")}
+        with subprocess.Popen(
+            [binary(), "import", self.save(content), *flags],
+            env=context | self.key.environment(),
+            stderr=subprocess.PIPE,
+            text=True,
+        ) as process:
+            assert any(line.startswith("sent") and after in line for line in process.stderr)
+            process.send_signal(signal.SIGKILL)
+
+
+@pytest.fixture(scope="module")
+def operator(cluster):
+    return Account(cluster, cluster.account_id, cluster.administrator)
+
+
+@pytest.fixture
+def account(cluster):
+    account_id = next(ACCOUNT_IDS)
+    printed = cluster.writ("account", "create", account_id).stdout
+    env = dict(line.split("=", 1) for line in printed.splitlines() if "=" in line)
+    cluster.wait()
+    key = Credentials(env["AWS_ACCESS_KEY_ID"], env["AWS_SECRET_ACCESS_KEY"])
+    return Account(cluster, account_id, key)
+
+
+def outcomes(results):
+    return Counter(one["outcome"] for one in results.values())
+
+
+def comparable(value):
+    """Drops unique ids and dates, and sorts lists."""
+    if isinstance(value, list):
+        return sorted(map(comparable, value), key=json.dumps)
+    if not isinstance(value, dict):
+        return value
+    kept = [key for key in value if "Version" in key or not key.endswith(("Id", "Date"))]
+    return {key: comparable(value[key]) for key in kept}
+
+
+def covers(whole, part):
+    """Whether `whole` has all members of `part`, and lists of the same length."""
+    if isinstance(part, dict):
+        return all(covers(whole.get(key), value) for key, value in part.items())
+    if isinstance(part, list):
+        return len(whole) == len(part) and all(any(covers(w, p) for w in whole) for p in part)
+    return whole == part
+
+
+def by_arn(exported, account_id=SOURCE):
+    lists = json.loads(json.dumps(exported).replace(account_id, SOURCE)).values()
+    return {one["Arn"]: one for one in itertools.chain(*lists)}
+
+
+def verdicts(endpoint, iam, checks):
+    headers = {"Authorization": f"Bearer {make_api_key(iam, 'checker')[0]}"}
+    for start in range(0, len(checks), 1000):
+        body = {"checks": checks[start : start + 1000]}
+        reply = requests.post(f"{endpoint}/v1/check/batch", json=body, headers=headers, timeout=60)
+        yield from (result["verdict"] for result in reply.json()["results"])
+
+
+def test_a_copy_in_an_empty_cluster_has_the_same_export_and_verdicts(cluster, operator, servers):
+    exported = by_arn(operator.export(), operator.id)
+    for name, original in by_arn(GENERATED).items():
+        assert covers(exported[name], original), name
+    # Some of the state comes from IAM calls.
+    operator.iam.attach_group_policy(GroupName="g0", PolicyArn=arn("policy/IAMFullAccess", "aws"))
+    operator.iam.create_service_linked_role(AWSServiceName="rds.amazonaws.com")
+    version = operator.iam.create_policy_version(
+        PolicyArn=arn("policy/app/p0", operator.id),
+        PolicyDocument=json.dumps(ALL, indent=2),
+        SetAsDefault=True,
+    )
+    assert version["PolicyVersion"]["VersionId"] == "v11"
+
+    first = operator.export()
+    assert set(outcomes(operator.load(first))) == {"unchanged"}
+    copy = servers.writer("--init").start().ready().create_account()
+    copy.writ("import", operator.save(first))
+    assert comparable(json.loads(copy.writ("export"))) == comparable(first)
+
+    principals = [one["Arn"] for one in first["UserDetailList"] + first["RoleDetailList"]]
+    orders = [f"arn:aws:shop::{operator.id}:order/{n}" for n in (0, 1, 2, 10, 11, 20, 21)]
+    questions = list(itertools.product(principals, [*ACTIONS, "iam:GetUser"], orders))
+    checks = [
+        {"principal": principal, "action": action, "resource": resource}
+        for principal, action, resource in random.Random(1).sample(questions, 10_000)
+    ]
+    expected = list(verdicts(cluster.endpoint(1), operator.iam, checks))
+    assert list(verdicts(f"http://{copy.aws}", copy.iam(), checks)) == expected
+    assert len(Counter(expected)) == 3 and min(Counter(expected).values()) > 1000
+
+
+def test_an_interrupted_import_leaves_whole_entities_and_finishes_when_run_again(account):
+    assert outcomes(account.load(GENERATED, "--dry-run")) == {"created": 294, "unchanged": 6}
+    assert not by_arn(account.export())
+    account.interrupt(GENERATED, "groups")
+    wanted = by_arn(GENERATED)
+    for name, one in by_arn(account.export(), account.id).items():
+        assert covers(one | {"InstanceProfileList": 0}, wanted[name] | {"InstanceProfileList": 0})
+    account.load(GENERATED)
+    assert covers(by_arn(account.export(), account.id), wanted)
+    assert outcomes(account.load(GENERATED)) == {"unchanged": 300}
+
+
+def test_encodings_pages_and_encoded_documents_give_the_same_account(account):
+    def pages(encode):
+        text = encode(document("shop:Get*", Resource="arn:aws:shop:::a+b %41 é"))
+        shared = policy("p", v3=text)
+        user = entity("user/ada", text, [shared], GroupList=None)
+        return [dump(user, shared) | {"IsTruncated": True, "Marker": "m"}, dump(shared)]
+
+    plain = "\n".join(json.dumps(page, indent=4, ensure_ascii=False) for page in pages(dict))
+    assert outcomes(account.load(plain)) == {"created": 2}
+    for content in (
+        plain.encode("utf-8-sig"),
+        plain.replace("\n", "\r\n").encode("utf-16"),
+        pages(json.dumps),
+        pages(lambda text: urllib.parse.quote(json.dumps(text, indent=1))),
+    ):
+        assert outcomes(account.load(content)) == {"unchanged": 2}
+
+
+def test_a_bad_file_names_its_line_and_changes_nothing(account):
+    good = json.dumps(dump(entity("user/ada"))) + "\n"
+    for content, message in {
+        "": "line 1: the file is empty",
+        good + "\n" + good[:40]: "line 3: the file is cut short",
+        good + '{"Policies": [], "NextToken": "t"}': "line 2: the file is cut short",
+        good + json.dumps(ALL): "line 2: expected the JSON output",
+        good + '{\n"UserDetailList": ["ada"]}': "line 3, column",
+        "USERDETAILLIST\tarn": "line 1, column 1",
+        good.replace("arn:aws:", "arn:aws-cn:"): "only the `aws` partition",
+    }.items():
+        done = account.writ("import", account.save(content))
+        assert done.returncode == 2 and message in done.stderr, done.stderr
+    assert not by_arn(account.export())
+
+
+def test_a_principal_is_left_out_if_any_restriction_on_it_is(account):
+    account.load(dump(policy("stale", v1=ALL)))
+    broken, stale = policy("broken", v1=BROKEN), policy("stale", v1=document("shop:*", "Deny"))
+    by_id = {"StringLike": {"aws:userid": "AIDAEXAMPLEEXAMPLE234"}}
+    content = dump(
+        *(broken, stale, entity("group/limited", attached=[broken])),
+        entity("user/fine", ALL, UserId="AIDAEXAMPLEEXAMPLE234"),
+        entity("user/bounded", ALL, boundary=broken),
+        entity("user/member", ALL, GroupList=["limited"]),
+        entity("user/orphan", ALL, GroupList=["absent"]),
+        entity("user/outdated", ALL, [stale]),
+        entity("user/inline", BROKEN),
+        entity("role/unloaded", ALL, [policy("Absent", "aws", v1=ALL)]),
+        entity("group/by-id", document("*", "Deny", Condition=by_id)),
+        entity("role/foreign", ALL, AssumeRolePolicyDocument=trust(AWS=account.id)),
+        entity("role/aws-service-role/a.b/linked", AssumeRolePolicyDocument=trust(AWS=SOURCE)),
+    )
+    failures = dict.fromkeys(["limited", "bounded", "member", "outdated"], "was not imported") | {
+        "broken": "NoSuchOperator",
+        "stale": "--update",
+        "orphan": "absent",
+        "inline": "inline policy `Own`",
+        "unloaded": "writ import",
+        "by-id": "unique id",
+        "foreign": "--map-account",
+        "linked": "only services",
+    }
+    planned = account.load(content, "--dry-run", failures=failures)
+    assert account.load(content, failures=failures) == planned
+    assert by_arn(account.export(), account.id).keys() == {arn("user/fine"), stale["Arn"]}
+
+
+def test_an_update_never_combines_old_and_new_permissions(account):
+    def state(action, deny=None):
+        shared = policy("shared", v1=document(action))
+        return dump(shared, entity("role/app", deny, [shared]), entity("user/bystander", ALL))
+
+    account.load(state("shop:GetOrder"))
+    new = state("shop:*", document("shop:Put*", "Deny"))
+    # Users are sent between the policy and the role.
+    new["UserDetailList"] += [entity(f"user/u{n}") for n in range(200)]
+    account.interrupt(new, "policies", "--update")
+    assert not account.allows("role/app", "shop:PutOrder")
+    assert account.allows("user/bystander", "shop:PutOrder")
+    account.load(new, "--update")
+    assert account.allows("role/app", "shop:GetItem")
+    assert not account.allows("role/app", "shop:PutOrder")
+
+    done = account.writ("import", account.save(state("*", BROKEN)), "--update")
+    assert done.returncode == 1 and "nothing was changed" in done.stderr
+    assert account.allows("role/app", "shop:GetItem")
+    assert not account.allows("role/app", "s3:GetObject")
+    account.load(state("*"), "--update")
+    assert account.iam.list_role_policies(RoleName="app")["PolicyNames"] == []
+
+    admin = account.as_user("admin", {"Action": "*"})
+    before = account.export()
+    done = admin.writ("import", admin.save([new, dump(entity("user/admin"))]), "--update")
+    assert done.returncode == 1 and "it is the caller" in done.stderr
+    assert account.export() == before
+
+
+def test_roles_may_trust_each_other_and_principals_that_are_absent(cluster, account):
+    absent = ["AROAEXAMPLEDELETED234", arn("user/late"), arn("role/ci", "444455556666")]
+    provider = arn("oidc-provider/ci.example.com")
+    ping = trust(AWS=[arn("user/ada"), arn("role/pong"), *absent], Federated=provider)
+    content = dump(
+        entity("role/ping", AssumeRolePolicyDocument=ping),
+        entity("role/pong", AssumeRolePolicyDocument=trust(AWS=arn("role/ping"))),
+        entity("user/ada"),
+    )
+    results = account.load(content, "--map-account", "444455556666=777788889999")
+    assert (len(results["ping"]["warnings"]), results["pong"]["warnings"]) == (4, [])
+    assert "777788889999:role/ci" in str(results["ping"]["warnings"])
+
+    def assume(key, role):
+        sts = cluster.sts(1, key.access_key_id, key.secret_access_key, key.session_token)
+        made = sts.assume_role(RoleArn=arn(f"role/{role}", account.id), RoleSessionName="test")
+        return Credentials.of(made["Credentials"])
+
+    key = Credentials.of(account.iam.create_access_key(UserName="ada")["AccessKey"])
+    for role in ("ping", "pong", "ping"):
+        key = assume(key, role)
+    assert refusal(assume, key=account.as_user("late").key, role="ping")[0] == "AccessDenied"
+
+
+def test_a_role_does_not_trust_the_local_namesake_of_a_failed_user(cluster, account):
+    key = account.as_user("ada").key
+    ada = entity("user/ada", document("sts:*", "Deny"))
+    role = entity("role/admin", ALL, AssumeRolePolicyDocument=trust(AWS=ada["Arn"]))
+    account.load(dump(ada, role), failures={"ada": "--update"})
+    sts = cluster.sts(1, key.access_key_id, key.secret_access_key)
+    asked = {"RoleArn": arn("role/admin", account.id), "RoleSessionName": "test"}
+    assert refusal(sts.assume_role, **asked)[0] == "AccessDenied"
+
+
+def test_a_disabled_user_stays_disabled(account):
+    account.load(dump(entity("user/ada", ALL, WritDisabled=True)))
+    account.load(dump(entity("user/ada", document("shop:*"))), "--update")
+    assert not account.allows("user/ada", "shop:GetOrder")
+    assert account.export()["UserDetailList"][0]["WritDisabled"]
+
+
+def test_an_import_waits_for_the_rate_limit(operator, servers):
+    limit = ["--rate-limits-caller-calls-per-s", "1", "--rate-limits-burst-s", "1"]
+    node = servers.writer("--init", *limit).start().ready().create_account()
+    node.writ("import", operator.save(dump(entity("user/ada"), entity("group/g"))))
+    assert len(by_arn(json.loads(node.writ("export")))) == 2
+
+
+def test_default_quotas_stretch_and_configured_quotas_hold(account):
+    policies = [policy(f"p{n}", v1=ALL) for n in range(21)]
+    long = trust(AWS=[arn("root", f"{n:012}") for n in range(100)])
+    content = dump(
+        *policies,
+        entity("user/most", attached=policies[:20]),
+        entity("user/over", attached=policies),
+        entity("role/long", AssumeRolePolicyDocument=long),
+    )
+    results = account.load(content, failures={"over": "PoliciesPerUser of 20"})
+    assert "ACLSizePerRole" in results["long"]["warnings"][0]
+    groups = dump(*(entity(f"group/g{n}") for n in range(10)))
+    account.load(groups, "--dry-run", failures={"g9": "GroupsPerAccount of 9"})
+    assert account.writ("import", account.file).returncode == 1
+    assert len(account.export()["GroupDetailList"]) == 9
+
+
+def test_an_import_needs_the_permissions_of_the_equivalent_calls(account):
+    limit, full = policy("limit", v1=ALL), policy("IAMFullAccess", "aws", v1=ALL)
+    done = account.as_user("iam", {"Action": "iam:*"}).writ("import", account.save(dump(limit)))
+    assert done.returncode == 1 and "writ:ImportAccount" in done.stderr
+    unbounded = {"Null": {"iam:PermissionsBoundary": "true"}}
+    delegate = account.as_user(
+        "delegate",
+        {"Action": "*"},
+        {"Effect": "Deny", "Action": "iam:CreateUser", "Condition": unbounded},
+        {"Effect": "Deny", "Action": "*", "Condition": {"ArnLike": {"iam:PolicyARN": full["Arn"]}}},
+    )
+    delegate.load(
+        dump(
+            limit,
+            entity("user/a", ALL, [limit], limit),
+            entity("user/b"),
+            entity("role/c", ALL, [full]),
+        ),
+        failures={"b": "iam:CreateUser", "c": "iam:AttachRolePolicy"},
+    )
+
+
+def test_new_tags_and_overwritten_versions_need_their_own_permissions(account):
+    account.load(dump(policy("p", v1=document("shop:*"))))
+    delegate = account.as_user(
+        "delegate",
+        {"Action": ["writ:*", "iam:Get*", "iam:Create*"]},
+        {"Action": "iam:TagRole", "Condition": {"StringEquals": {"aws:ResourceTag/team": "a"}}},
+    )
+    content = dump(policy("p", v1=ALL), entity("role/r", Tags=[{"Key": "team", "Value": "a"}]))
+    delegate.load(content, "--update", failures={"p": "DeletePolicyVersion", "r": "TagRole"})
+
+
+def test_only_an_operator_loads_a_policy_and_every_account_follows_it(operator, account):
+    def lines(action):
+        return policy_lines({"service-role/Shop": document(action)})
+
+    shop = {"PolicyArn": arn("policy/service-role/Shop", "aws")}
+    account.iam.create_user(UserName="ada")
+    assert "writ import" in refusal(account.iam.attach_user_policy, UserName="ada", **shop)[2]
+    account.load(lines("*"), failures={"Shop": "only an operator"})
+    importer = operator.as_user("importer", {"Action": ["iam:*", "writ:ImportAccount"]})
+    importer.load(lines("*"), failures={"Shop": "writ:LoadManagedPolicies"})
+
+    operator.load(lines("shop:*"))
+    account.iam.attach_user_policy(UserName="ada", **shop)
+    assert account.allows("user/ada", "shop:PutOrder")
+    assert refusal(operator.iam.delete_policy, **shop)[0] == "AccessDenied"
+    operator.load(lines("shop:Get*"), failures={"Shop": "--update"})
+    operator.load(lines("shop:Get*"), "--update")
+    assert not account.allows("user/ada", "shop:PutOrder")
+    [listed] = account.iam.list_policies(Scope="AWS", OnlyAttached=True)["Policies"]
+    assert (listed["Path"], listed["DefaultVersionId"]) == ("/service-role/", "v2")
+
+
+def test_a_loaded_policy_replaces_the_built_in_one_but_opens_no_writ_action(operator, account):
+    account.load(dump(entity("user/ada", attached=[policy("PowerUserAccess", "aws", v1=ALL)])))
+    assert account.allows("user/ada", "shop:PutOrder")
+    statement = {"Effect": "Allow", "NotAction": "shop:Put*", "Resource": "*"}
+    lines = policy_lines({"PowerUserAccess": ALL | {"Statement": statement}})
+    operator.load(lines, failures={"PowerUserAccess": "--update"})
+    operator.load(lines, "--update")
+    asked = ["shop:GetOrder", "shop:PutOrder", "writ:CreateBackup"]
+    assert [action for action in asked if account.allows("user/ada", action)] == ["shop:GetOrder"]
+
+
+def test_a_new_service_linked_role_gets_its_loaded_policy(operator, account):
+    operator.load(policy_lines({"aws-service-role/AmazonLexV2BotPolicy": document("shop:Get*")}))
+    account.iam.create_service_linked_role(AWSServiceName="lexv2.amazonaws.com", CustomSuffix="a")
+    name = "AWSServiceRoleForLexV2Bots_a"
+    assert account.allows(f"role/aws-service-role/lexv2.amazonaws.com/{name}", "shop:GetItem")
+    changed = account.export()
+    changed["RoleDetailList"][0]["RolePolicyList"] = [{"PolicyName": "a", "PolicyDocument": ALL}]
+    account.load(changed, "--update", failures={name: "protected role"})
+    assert account.iam.list_role_policies(RoleName=name)["PolicyNames"] == []
+    account.iam.delete_service_linked_role(RoleName=name)
+    assert not by_arn(account.export())
+
+
+def test_every_policy_of_a_list_loads_and_can_be_attached(operator, account):
+    """`tests/soak policies` passes a list of real policies in WRIT_POLICIES."""
+    huge = document([f"shop:DescribeSomethingLong{n}" for n in range(5000)])
+    text = policy_lines({"team/Huge": huge}) + json.dumps({"name": "NoArn", "document": ALL})
+    if path := os.environ.get("WRIT_POLICIES"):
+        text = Path(path).read_text()
+    operator.load(text)
+    wanted = {
+        line.get("arn", arn(f"policy/{line['name']}", "aws")): line["document"]
+        for line in map(json.loads, text.splitlines())
+    }
+    for n, policy_arn in enumerate(wanted):
+        if n % 10 == 0:
+            account.iam.create_user(UserName=f"u{n // 10}")
+        account.iam.attach_user_policy(UserName=f"u{n // 10}", PolicyArn=policy_arn)
+    exported = account.export()["Policies"]
+    assert {one["Arn"]: one["PolicyVersionList"][0]["Document"] for one in exported} == wanted
+    assert path or account.allows("user/u0", "shop:DescribeSomethingLong4999")
+    account.cluster.assert_equal_digests()
+    print(f"{len(wanted)} policies loaded and attached")

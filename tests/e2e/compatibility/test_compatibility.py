@@ -1,0 +1,138 @@
+"""This build keeps the interface, and reads the data, of each release under tests/released.
+
+The data tests of one release share a cluster. The tests that write come last.
+"""
+
+import json
+import subprocess
+import time
+from pathlib import Path
+
+import interface
+import pytest
+import released
+from iam.test_mfa import refusal
+from support import totp
+from support.certificates import assert_clients_accept
+from support.cluster import ROOT, WRITERS, eventually, token_of
+
+
+def test_the_interface_contains_every_released_name_and_number(own_cluster):
+    current = interface.entries(own_cluster, ROOT / "proto")
+    assert released.RELEASES
+    for release in released.RELEASES:
+        entries = (released.DIRECTORY / release / "interface.txt").read_text().splitlines()
+        missing = [entry for entry in entries if entry not in current]
+        assert not missing, f"removed or changed since {release}:\n" + "\n".join(missing)
+
+
+# Members that AWS always sends and the release omitted.
+ADDED_MEMBERS = {"get_open_id_connect_provider": {"Tags": []}}
+
+
+def test_reads_of_released_data_return_the_recorded_answers(upgraded, expected):
+    for number in upgraded.numbers():
+        iam = upgraded.iam(number)
+        for call, parameters, recorded in expected["reads"]:
+            current = {**ADDED_MEMBERS.get(call, {}), **recorded}
+            assert released.answer(iam, call, parameters) == current, (number, call)
+    upgraded.assert_equal_digests()
+
+
+def test_checks_on_released_data_return_the_recorded_decisions(upgraded, expected):
+    for number in upgraded.numbers():
+        for principal, action, recorded in expected["decisions"]:
+            decision = released.decision(upgraded, number, principal, action)
+            assert decision == recorded, (number, principal, action)
+
+
+def test_released_snapshots_load_without_damage(upgraded):
+    for number in upgraded.numbers():
+        assert upgraded.metric(number, "writ_snapshot_lsn") > 0
+        assert upgraded.metric(number, "writ_snapshots_damaged_total") == 0
+
+
+def test_a_released_access_key_authenticates_only_if_active(upgraded, expected):
+    for number in upgraded.numbers():
+        caller = upgraded.sts(number, *expected["active_key"]).get_caller_identity()
+        assert caller["Arn"] == f"arn:aws:iam::{upgraded.account_id}:user/eng/ada"
+        inactive = upgraded.sts(number, *expected["inactive_key"])
+        assert refusal(inactive.get_caller_identity)[:2] == ("InvalidClientTokenId", 403)
+
+
+def test_a_released_password_hash_accepts_only_its_password(upgraded, expected):
+    change = upgraded.iam(1, *expected["active_key"]).change_password
+    new = "Test-only-password-2"
+    assert refusal(change, OldPassword="Wrong-password-1", NewPassword=new)[1] == 403
+    change(OldPassword=expected["password"], NewPassword=new)
+
+
+def test_a_released_mfa_device_accepts_only_a_current_code(upgraded, expected):
+    start_session = upgraded.sts(2, *expected["active_key"]).get_session_token
+    serial, seed = expected["mfa"]["serial"], expected["mfa"]["seed"].encode()
+    stale = totp.code(seed, 0)
+    assert refusal(start_session, SerialNumber=serial, TokenCode=stale)[0] == "AccessDenied"
+    current = totp.code(seed, int(time.time()) // totp.STEP_SECONDS)
+    start_session(SerialNumber=serial, TokenCode=current)
+
+
+def test_a_released_conflict_stays_open_until_it_is_resolved(upgraded, expected):
+    for number in upgraded.numbers():
+        assert released.conflicts(upgraded, number) == [expected["conflict"]]
+    token = interface.output_of(
+        upgraded, "conflicts", "resolve", expected["conflict"]["id"], "--remove"
+    )
+    upgraded.wait("--token", token.strip())
+    for number in upgraded.numbers():
+        assert released.conflicts(upgraded, number) == []
+
+
+def test_released_certificates_become_short_lived_and_their_ca_rotates(upgraded):
+    def lifetimes():
+        return {upgraded.metric(n, "writ_certificate_lifetime_seconds") for n in upgraded.numbers()}
+
+    eventually(lambda: lifetimes() == {7 * 86_400}, 60, "short-lived certificates")
+    ca = (Path(upgraded.node(1).data_dir) / "ca.pem").read_text()
+    interface.output_of(upgraded, "keys", "rotate", "ca")
+    for number in upgraded.numbers():
+        assert_clients_accept(upgraded.grpc(number), ca)
+
+
+def test_new_writes_on_released_data_reach_every_node_and_survive_a_restart(upgraded):
+    created = []
+    for number in range(1, WRITERS + 1):
+        reply = upgraded.iam(number).create_user(UserName=f"new-at-{number}")
+        # Confirming a name appends to the released Raft log.
+        upgraded.wait("--token", token_of(reply), "--stage", "confirmed", "--timeout", "60s")
+        created.append(reply["User"])
+    assert_users_everywhere(upgraded, created)
+    upgraded.stop()
+    upgraded.resume()
+    assert_users_everywhere(upgraded, created)
+
+
+def assert_users_everywhere(cluster, users):
+    for number in cluster.numbers():
+        iam = cluster.iam(number)
+        assert [iam.get_user(UserName=user["UserName"])["User"] for user in users] == users
+    cluster.assert_equal_digests()
+
+
+@pytest.fixture(scope="module", params=released.RELEASES)
+def release_directory(request):
+    return released.DIRECTORY / request.param
+
+
+@pytest.fixture(scope="module")
+def expected(release_directory):
+    return json.loads((release_directory / "expected.json").read_text())
+
+
+@pytest.fixture(scope="module")
+def upgraded(release_directory, tmp_path_factory):
+    """This build, running on a copy of the release's data directory."""
+    directory = tmp_path_factory.mktemp("released")
+    archive = release_directory / "data.tar.xz"
+    subprocess.run(["tar", "--no-same-owner", "-xf", archive], cwd=directory, check=True)
+    with released.running(directory) as cluster:
+        yield cluster

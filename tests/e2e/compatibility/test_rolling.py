@@ -1,0 +1,158 @@
+"""A rolling upgrade from the released version under load loses no acknowledged write.
+
+`tests/soak rolling` runs this. The upgraded nodes export traces, so the released nodes also receive
+transactions with a field that they do not know.
+"""
+
+import contextlib
+import itertools
+import json
+import os
+import signal
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+from botocore.exceptions import BotoCoreError, ClientError
+from support.cluster import (
+    START_SECONDS,
+    STOP_SECONDS,
+    WRITERS,
+    Cluster,
+    assert_no_alarms,
+    binary,
+    eventually,
+    free_base_port,
+    start_dev,
+)
+from support.collector import Collector
+from support.sign_in import Client, add_user
+
+RELEASED = os.environ.get("WRIT_RELEASED_BIN")
+# Each running node completes this many rounds of load between two steps of the upgrade.
+ROUNDS_PER_STEP = 20
+LIFETIME = "writ_certificate_lifetime_seconds"
+
+pytestmark = pytest.mark.skipif(not RELEASED, reason="tests/soak rolling builds the release")
+
+
+@pytest.fixture
+def cluster(tmp_path):
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("WRIT_BIN", RELEASED)
+        process, started = start_dev(tmp_path, free_base_port())
+    cluster = Cluster(process, tmp_path, started)
+    yield cluster
+    cluster.stop()
+    assert_no_alarms(cluster.output())
+
+
+@pytest.fixture
+def collector():
+    with Collector("grpc") as collector:
+        yield collector
+
+
+def test_a_rolling_upgrade_under_load_loses_nothing(collector, cluster, monkeypatch):
+    monkeypatch.setenv("WRIT_OTLP_ENDPOINT", collector.url)
+    cluster.iam(1).create_user(UserName="before")
+    key = cluster.iam(1, prefix="~all").create_access_key(UserName="before")["AccessKey"]
+    add_user(cluster, "ada")
+    load = Load(cluster)
+    for number in cluster.numbers():
+        with load.running():
+            load.advance()
+            assert program(cluster, number) == Path(RELEASED).resolve()
+            upgrade(cluster, number, load)
+            assert program(cluster, number) == binary()
+            load.advance()
+        if number != cluster.numbers()[-1]:
+            assert Client(cluster).sign_in("ada").status_code == 503
+            assert cluster.metric(number, LIFETIME) > 365 * 86_400
+            assert "upgrade every node" in cluster.writ("keys", "rotate", "ca").stderr
+        # Nodes compare digests only at equal version vectors, so the load pauses here.
+        cluster.wait("--timeout", "60s")
+        cluster.assert_equal_digests()
+        for reader in cluster.numbers():
+            pages = cluster.iam(reader).get_paginator("list_users").paginate()
+            users = set(pages.search("Users[].UserId"))
+            assert not load.kept - users, f"node {reader} lost users"
+            assert not load.deleted & users, f"node {reader} lost deletions"
+            sts = cluster.sts(reader, key["AccessKeyId"], key["SecretAccessKey"])
+            assert sts.get_caller_identity()["Arn"].endswith("/before")
+    eventually(lambda: Client(cluster).sign_in("ada").status_code == 303, START_SECONDS)
+    eventually(lambda: collector.named("apply"), START_SECONDS, "traced transactions")
+    for number in cluster.numbers():
+        eventually(lambda n=number: cluster.metric(n, LIFETIME) == 7 * 86_400, START_SECONDS)
+    print(f"every node has all {len(load.kept)} users and {len(load.deleted)} deletions")
+
+
+def upgrade(cluster, number: int, load: "Load"):
+    command, pid = cluster.node_command(number), cluster.node(number).pid
+    load.down = number
+    os.kill(pid, signal.SIGTERM)
+    eventually(lambda: not cluster._runs(pid), STOP_SECONDS, f"the end of node {number}")
+    # This waits for the node's ports.
+    cluster.kill(number)
+    load.advance()
+    path = cluster.directory / f"command-{number}.json"
+    path.write_text(json.dumps([str(binary()), *command[1:]]))
+    cluster.restart(number)
+    load.down = None
+
+
+def program(cluster, number: int) -> Path:
+    return Path(f"/proc/{cluster.node(number).pid}/exe").resolve()
+
+
+class Load:
+    """One client per node, without retries. Only calls to the node that is down may fail."""
+
+    def __init__(self, cluster):
+        self.clients = {number: cluster.iam(number) for number in cluster.numbers()}
+        self.rounds = dict.fromkeys(self.clients, 0)
+        self.serial = itertools.count()
+        self.kept, self.deleted = set(), set()
+        self.down = None
+        self.stop = threading.Event()
+
+    @contextlib.contextmanager
+    def running(self):
+        self.stop.clear()
+        with ThreadPoolExecutor(len(self.clients)) as pool:
+            workers = [pool.submit(self._work, number) for number in self.clients]
+            try:
+                yield
+            finally:
+                self.stop.set()
+                for worker in workers:
+                    worker.result()
+
+    def advance(self):
+        goals = {n: done + ROUNDS_PER_STEP for n, done in self.rounds.items() if n != self.down}
+        eventually(lambda: all(self.rounds[n] >= goals[n] for n in goals), START_SECONDS, "load")
+
+    def _work(self, number: int):
+        while not self.stop.is_set():
+            was_down = self.down == number
+            try:
+                self._round(number)
+                self.rounds[number] += 1
+            except (BotoCoreError, ClientError):
+                if not was_down and self.down != number:
+                    raise
+                self.stop.wait(0.05)
+
+    def _round(self, number: int):
+        iam = self.clients[number]
+        iam.get_user(UserName="before")
+        if number > WRITERS:
+            return
+        serial = next(self.serial)
+        user = iam.create_user(UserName=f"user-{serial}")["User"]
+        if serial % 3:
+            self.kept.add(user["UserId"])
+        else:
+            iam.delete_user(UserName=user["UserName"])
+            self.deleted.add(user["UserId"])

@@ -1,0 +1,319 @@
+"""Every console route: its session, CSRF and permission checks, and its page in Chromium."""
+
+from dataclasses import dataclass, field
+from urllib.parse import urlencode
+
+import pytest
+from support.agents import create_profile
+from support.console_pages import MARKUP, allow, inspect, page_of, policy, press, signed_in
+from support.saml_idp import IdentityProvider
+from support.sign_in import ADMINISTRATOR, PASSWORD, Client, add_user, console, find
+from support.totp import Device
+
+IAM = "arn:aws:iam::123456789012"
+DOCUMENT = policy(allow("s3:GetObject", resource=f"arn:aws:s3:::{MARKUP}"))
+TRUST = policy(
+    {
+        "Effect": "Allow",
+        "Principal": {"AWS": f"{IAM}:root"},
+        "Action": "sts:AssumeRole",
+        "Condition": {"StringEquals": {"sts:ExternalId": MARKUP}},
+    }
+)
+
+# The routes that need no session.
+PUBLIC = {
+    "GET": "/console assets/{name} routes.json signin signin/{account} root-signin root-setup oidc "
+    "oidc/callback",
+    "POST": "signin root-signin root-setup second-factor saml/{account}/{provider} cli/token "
+    "cli/revoke",
+}
+# The routes of the session itself. The sign-in tests cover their pages and permissions.
+SESSION = {
+    "GET": "password mfa switch-role cli",
+    "POST": "password mfa/totp mfa/totp/enable mfa/totp/cancel mfa/passkey signout switch-role "
+    "switch-back cli",
+}
+# `test_console.py` and `test_console_partition.py` submit these forms.
+SUBMITTED_ELSEWHERE = ["users/new", "conflicts/show"]
+
+
+@dataclass
+class Row:
+    path: str
+    # The actions that GET and POST need. A blank form needs none, and a view has no POST.
+    reads: str | None
+    writes: str | None = None
+    query: dict = field(default_factory=dict)
+    typed: dict = field(default_factory=dict)
+
+
+def entity_rows():
+    user, group, role = {"UserName": "bob"}, {"GroupName": "staff"}, {"RoleName": "deploy"}
+    managed, path = {"PolicyArn": f"{IAM}:policy/reports"}, f"/{MARKUP}/"
+    document, described = {"PolicyDocument": DOCUMENT}, {"Description": MARKUP}
+    yield Row("users/new", None, "CreateUser", {}, {"UserName": "new", "step": "create"})
+    yield Row("groups/new", None, "CreateGroup", {}, group)
+    yield Row(
+        "roles/new",
+        None,
+        "CreateRole",
+        {},
+        role | {"Path": path, "AssumeRolePolicyDocument": TRUST},
+    )
+    yield Row(
+        "policies/new", None, "CreatePolicy", {}, {"PolicyName": "reports"} | described | document
+    )
+    yield Row("users/edit", "GetUser", "UpdateUser", user, {"NewUserName": "bob", "NewPath": path})
+    yield Row(
+        "groups/edit", "GetGroup", "UpdateGroup", group, {"NewGroupName": "staff", "NewPath": path}
+    )
+    yield Row("roles/edit", "GetRole", "UpdateRole", role, described)
+    yield Row("roles/trust", "GetRole", "UpdateAssumeRolePolicy", role, {"PolicyDocument": TRUST})
+    for section, subject, other in [("users/groups", user, group), ("groups/members", group, user)]:
+        yield Row(f"{section}/add", None, "AddUserToGroup", subject, other)
+        yield Row(f"{section}/remove", "ListGroupPolicies", "RemoveUserFromGroup", user | group)
+    yield Row("users/groups/add", None, "AddUserToGroup", user, group)
+
+    kinds = [
+        ("users", "User", user, ["groups", "credentials", "tags"]),
+        ("groups", "Group", group, ["members"]),
+        ("roles", "Role", role, ["trust", "tags"]),
+        ("policies", "Policy", managed, ["usage", "versions", "tags"]),
+    ]
+    undo = []
+    for at, kind, subject, _ in kinds:
+        if kind != "Policy":
+            inline = {"PolicyName": "own"}
+            yield Row(f"{at}/attach", None, f"Attach{kind}Policy", subject, managed)
+            yield Row(f"{at}/inline", None, f"Put{kind}Policy", subject, inline | document)
+            undo += [
+                Row(f"{at}/detach", "GetPolicy", f"Detach{kind}Policy", subject | managed),
+                Row(
+                    f"{at}/inline/delete",
+                    f"Get{kind}Policy",
+                    f"Delete{kind}Policy",
+                    subject | inline,
+                ),
+            ]
+        if kind != "Group":
+            # IAM refuses markup in tags.
+            tag = {"Tags.member.1.Key": "team", "Tags.member.1.Value": "=a"}
+            yield Row(f"{at}/tag", None, f"Tag{kind}", subject, tag)
+            undo += [
+                Row(f"{at}/untag", None, f"Untag{kind}", subject | {"TagKeys.member.1": "team"})
+            ]
+        if kind in ("User", "Role"):
+            boundary, chosen = f"{kind}PermissionsBoundary", {"PermissionsBoundary": ADMINISTRATOR}
+            yield Row(f"{at}/boundary", None, f"Put{boundary}", subject, chosen)
+            undo += [Row(f"{at}/boundary/delete", None, f"Delete{boundary}", subject)]
+    edited = {"PolicyDocument": DOCUMENT.replace("GetObject", "PutObject")}
+    first, second = managed | {"VersionId": "v1"}, managed | {"VersionId": "v2"}
+    yield Row("policies/edit", "GetPolicy", "CreatePolicyVersion", managed, edited)
+    yield Row("policies/versions/default", "GetPolicyVersion", "SetDefaultPolicyVersion", first)
+    for at, kind, subject, tabs in kinds:
+        yield Row(at, f"List{at.capitalize()}")
+        for tab in ["", *tabs]:
+            yield Row(f"{at}/show", f"Get{kind}", None, subject | {"tab": tab, "VersionId": "v2"})
+    question = {"action": "s3:GetObject", "resource": f"arn:aws:s3:::{MARKUP}"}
+    yield Row("explain", "writ:Check", None, question | {"principal": f"{IAM}:user{path}bob"})
+    yield Row("policies/versions/delete", "GetPolicyVersion", "DeletePolicyVersion", second)
+    yield from undo
+    for (at, kind, subject, _), name in zip(
+        kinds, ["bob", "staff", "deploy", "reports"], strict=True
+    ):
+        yield Row(f"{at}/delete", f"Get{kind}", f"Delete{kind}", subject, {"confirm": name})
+
+
+def credential_rows(iam):
+    user = {"UserName": "bob"}
+    yield Row("credentials", "ListAccessKeys")
+    for at, owner, name in [("users", user, "bob"), ("credentials", {}, "admin")]:
+        key = {"AccessKeyId": iam.create_access_key(UserName=name)["AccessKey"]["AccessKeyId"]}
+        yield Row(f"{at}/keys/new", None, "CreateAccessKey", owner)
+        yield Row(f"{at}/keys/deactivate", None, "UpdateAccessKey", owner | key)
+        yield Row(f"{at}/keys/activate", None, "UpdateAccessKey", owner | key)
+        yield Row(f"{at}/keys/delete", None, "DeleteAccessKey", owner | key)
+        made = iam.create_virtual_mfa_device(VirtualMFADeviceName=at)
+        device = user | {"SerialNumber": made["VirtualMFADevice"]["SerialNumber"]}
+        iam.enable_mfa_device(**device | Device(made["VirtualMFADevice"]).two_codes())
+        yield Row(f"{at}/mfa/remove", None, "DeactivateMFADevice", device)
+    yield Row("users/disable", None, "UpdateUser", user)
+    yield Row("users/enable", None, "UpdateUser", user)
+    yield Row("users/password/reset", None, "UpdateLoginProfile", user, {"Password": PASSWORD})
+    yield Row("users/password/delete", None, "DeleteLoginProfile", user)
+    yield Row("users/password/new", None, "CreateLoginProfile", user, {"Password": PASSWORD})
+
+
+def instance_rows(iam):
+    create_profile(iam, "web")
+    instance = {"InstanceName": "web-1"}
+    yield Row(
+        "instances/new", None, "RegisterInstance", {}, instance | {"InstanceProfileName": "web"}
+    )
+    yield Row("instances", "ListInstances")
+    yield Row("instances/revoke", None, "RevokeInstance", instance)
+
+
+def account_rows(metadata):
+    kind, client = "OpenIDConnectProvider", {"ClientID": MARKUP}
+    oidc = {f"{kind}Arn": f"{IAM}:oidc-provider/localhost"}
+    issuer = {"Url": "https://localhost", "ThumbprintList.member.1": "a" * 40}
+    saml, xml = {"SAMLProviderArn": f"{IAM}:saml-provider/corp"}, {"SAMLMetadataDocument": metadata}
+    principal = {"Federated": saml["SAMLProviderArn"]}
+    trust = policy({"Effect": "Allow", "Principal": principal, "Action": "sts:AssumeRoleWithSAML"})
+    role = {"RoleName": "sso", "AssumeRolePolicyDocument": trust}
+    alias, rules = {"AccountAlias": "acme"}, "AccountPasswordPolicy"
+    return [
+        Row("providers/oidc/new", None, f"Create{kind}", {}, issuer),
+        Row("providers/oidc/audiences/add", None, f"AddClientIDTo{kind}", oidc, client),
+        Row("providers/saml/new", None, "CreateSAMLProvider", {}, xml | {"Name": "corp"}),
+        Row("providers/saml/edit", None, "UpdateSAMLProvider", saml, xml),
+        Row("roles/new", None, "CreateRole", {}, role),
+        Row("providers", "ListSAMLProviders"),
+        Row("providers/oidc", f"Get{kind}", None, oidc),
+        Row("providers/saml", "GetSAMLProvider", None, saml),
+        Row(
+            "providers/oidc/audiences/remove",
+            "ListRoles",
+            f"RemoveClientIDFrom{kind}",
+            oidc | client,
+        ),
+        Row("providers/oidc/delete", "ListRoles", f"Delete{kind}", oidc),
+        Row("providers/saml/delete", "ListRoles", "DeleteSAMLProvider", saml),
+        Row("account/alias", None, "CreateAccountAlias", {}, alias),
+        Row("account/password-policy", f"Get{rules}", f"Update{rules}"),
+        Row("account", f"Get{rules}"),
+        Row("account/alias/delete", None, "DeleteAccountAlias", alias),
+        Row("account/password-policy/delete", None, f"Delete{rules}"),
+        Row("report", "GenerateCredentialReport"),
+        Row("report/credentials.csv", "GenerateCredentialReport"),
+        Row("", "GetAccountSummary"),
+        Row("audit", "cloudtrail:LookupEvents"),
+        Row("cluster", "writ:GetClusterStatus"),
+        Row("propagation", "writ:WaitForPropagation"),
+        Row("conflicts", "writ:ListConflicts"),
+        Row(
+            "conflicts/show",
+            "writ:ListConflicts",
+            "writ:ResolveConflict",
+            {"id": "0" * 20},
+            {"choice": "1"},
+        ),
+    ]
+
+
+@pytest.fixture(scope="module")
+def dev_environment():
+    return {"WRIT_AUDIT_FILE_EVERY_S": "1"}
+
+
+@pytest.fixture(scope="module")
+def table(cluster, tmp_path_factory):
+    """The pages, in an order in which each form succeeds."""
+    iam = cluster.iam(1)
+    for name in ["admin", "bob", "powerless"]:
+        add_user(cluster, name)
+    for name in ["bob", "powerless"]:
+        iam.detach_user_policy(UserName=name, PolicyArn=ADMINISTRATOR)
+    metadata = IdentityProvider(tmp_path_factory.mktemp("saml")).metadata
+    # The node keeps its credential report, so the report precedes the deletion of its users.
+    return [*credential_rows(iam), *instance_rows(iam), *account_rows(metadata), *entity_rows()]
+
+
+def routes(paths):
+    return {(method, path) for method in paths for path in paths[method].split()}
+
+
+def private(table):
+    posts = {("POST", row.path) for row in table if row.writes}
+    return routes(SESSION) | posts | {("GET", row.path) for row in table}
+
+
+def test_the_table_has_every_route(cluster, table):
+    served = Client(cluster).get("routes.json").json()
+    served = {(route["method"], route["path"].removeprefix("/console/")) for route in served}
+    assert served == private(table) | routes(PUBLIC)
+
+
+def test_no_cookie_leads_to_sign_in(cluster, table):
+    for method, path in private(table):
+        response = Client(cluster).send(method, path)
+        assert response.status_code == 303, path
+        assert response.headers["location"].startswith("/console/signin"), path
+
+
+def test_a_post_needs_its_csrf_token_and_origin(cluster, table):
+    admin = signed_in(cluster, "admin")
+    own, foreign = (
+        find(c.get("signin"), "//*[@name='csrf']/@value") for c in (admin, Client(cluster))
+    )
+    attempts = [
+        (None, {}),
+        (foreign, {}),
+        (own, {"Origin": cluster.endpoint(2)}),
+        (own, {"Sec-Fetch-Site": "same-site"}),
+    ]
+    for method, path in private(table) | routes(PUBLIC):
+        if method == "POST" and not path.startswith(("saml/", "cli/")):
+            for token, headers in attempts:
+                response = admin.send("POST", path, data={"csrf": token}, headers=headers)
+                assert response.status_code == 403 and "CSRF" in response.text, path
+
+
+def test_no_permission_names_the_missing_action(cluster, table):
+    def assert_names(response, action):
+        action = action if ":" in action else f"iam:{action}"
+        assert f"You need permission for {action}." in find(response, "//main"), response.url
+
+    client = signed_in(cluster, "powerless")
+    for row in table:
+        if row.reads:
+            assert_names(client.get(row.path, **row.query), row.reads)
+        if row.writes:
+            response = client.post(row.path, **row.query | row.typed)
+            assert_names(response, row.writes)
+            assert response.status_code == 403, row.path
+
+
+def test_markup_in_any_field_stays_text_under_a_strict_policy(cluster, table):
+    client = signed_in(cluster, "admin")
+    for row in table:
+        for name in [*row.query, *row.typed, "q", "Marker"]:
+            response = client.get(row.path, **row.query | {name: MARKUP})
+            assert response.status_code < 500 and "<xss" not in response.text, (row.path, name)
+            csp = response.headers["content-security-policy"]
+            assert "default-src 'none'; script-src 'self';" in csp and "unsafe" not in csp
+
+
+def test_every_page_is_accessible_and_every_form_saves(cluster, table, new_page):
+    client = signed_in(cluster, "admin")
+    page = page_of(client, new_page)
+    for number, row in enumerate(table):
+        if row.path in SUBMITTED_ELSEWHERE or row.path.endswith(".csv"):
+            continue
+        # Pages share their components, so alternating covers the contrast of both schemes.
+        page.emulate_media(color_scheme=["light", "dark"][number % 2])
+        assert page.goto(console(cluster, 1, f"{row.path}?{urlencode(row.query)}")).ok, row.path
+        assert page.get_by_role("alert").all_inner_texts() == [], row.path
+        inspect(page, f"{row.path}-{row.query.get('tab', '')}")
+        if row.writes:
+            submit(page, row)
+        else:
+            for link in page.locator("main a").evaluate_all("all => all.map(link => link.href)"):
+                assert client.get(link).status_code == 200, link
+
+
+def submit(page, row):
+    for name, value in row.typed.items():
+        if page.locator(".picker").count():
+            page.get_by_role("radio", name=value.rpartition("/")[2], exact=True).check()
+        else:
+            page.fill(f"[name='{name}']", value)
+    label = page.inner_text("main .primary")
+    press(page, label)
+    if label == "Review changes":
+        inspect(page, f"{row.path}-review")
+        press(page, "Save changes")
+    assert page.get_by_role("alert").all_inner_texts() == [], row.path
+    assert (page.locator(".notice").count(), page.locator("xss").count()) == (1, 0), row.path

@@ -1,0 +1,258 @@
+"""Real nginx, Caddy, Traefik and Envoy ask a read replica, configured by examples/proxies."""
+
+import contextlib
+import hashlib
+import json
+import tomllib
+
+import grpc
+import pytest
+from support.gateways import (
+    EXAMPLES,
+    PROXIES,
+    allow,
+    bearer,
+    deny,
+    document,
+    echo_backend,
+    open_site,
+    send,
+    sign,
+)
+
+CONFIG = EXAMPLES / "proxies/writ.toml"
+SHOP = "arn:aws:shop:::"
+FORWARDED = {
+    "X-Forwarded-Method": "GET",
+    "X-Forwarded-Uri": "/orders/1",
+    "X-Forwarded-Host": "shop.test",
+    "X-Forwarded-Proto": "https",
+    "X-Forwarded-For": "192.0.2.1",
+}
+
+
+@pytest.fixture(scope="module")
+def site(tmp_path_factory):
+    flags = ("--config", CONFIG, "--gateways-s3-hosts", "127.0.0.1")
+    with open_site(tmp_path_factory.mktemp("site"), *flags) as site:
+        yield site
+
+
+@pytest.fixture(scope="module")
+def ports(site):
+    with echo_backend() as backend, contextlib.ExitStack() as stack:
+        yield {name: stack.enter_context(site.proxy(name, backend)) for name in PROXIES}
+
+
+@pytest.fixture(params=PROXIES)
+def port(request, ports):
+    return ports[request.param]
+
+
+@pytest.fixture(scope="module")
+def ada(site):
+    def order(name, operator, key, value):
+        return allow("shop:GetOrder", f"{SHOP}order/{name}", Condition={operator: {key: value}})
+
+    return site.user(
+        "ada",
+        allow("shop:GetOrder", f"{SHOP}order/1"),
+        allow("shop:ChangeOrder", f"{SHOP}order/draft"),
+        allow("shop:ReadCatalog"),
+        deny("shop:ReadCatalog", f"{SHOP}catalog/hidden/*"),
+        order("local", "IpAddress", "aws:SourceIp", "127.0.0.1"),
+        order("remote", "IpAddress", "aws:SourceIp", "192.0.2.1"),
+        order("secure", "Bool", "aws:SecureTransport", "true"),
+    )
+
+
+def signed_get(port, credentials, uri, **options):
+    return send(port, "GET", uri, sign(credentials, port, "GET", uri, **options))
+
+
+def ask_directly(site, headers):
+    headers = {"X-Writ-Gateway-Key": site.gateway.api_key, **FORWARDED, **headers}
+    headers = {name: value for name, value in headers.items() if value is not None}
+    return send(site.replica.port, "GET", "/v1/forward-auth/shop", headers)
+
+
+def principals(reply):
+    return [value for name, value in json.loads(reply.text)["headers"] if "principal" in name]
+
+
+def test_the_backend_gets_the_principal_and_not_the_gateway_key(site, port, ada):
+    for uri in ["/orders/1", "/orders/local", "/catalog/caf%C3%A9%20au%20lait?b=1&a=%2F&b=2"]:
+        for reply in signed_get(port, ada.credentials, uri), send(port, "GET", uri, bearer(ada)):
+            assert reply.status == 200, reply.text
+            assert (json.loads(reply.text)["uri"], principals(reply)) == (uri, [ada.arn])
+            assert site.gateway.api_key not in reply.text
+
+
+def test_denied_unrouted_and_anonymous_requests_stop_at_the_proxy(port, ada):
+    for uri in ["/orders/2", "/catalog/hidden/x", "/unrouted"]:
+        assert signed_get(port, ada.credentials, uri).status == 403
+    anonymous = send(port, "GET", "/orders/1")
+    assert anonymous.status == 401
+    assert "Bearer" in anonymous.headers["WWW-Authenticate"]
+
+
+def test_a_signature_is_bound_to_its_service_uri_and_host(port, ada):
+    assert signed_get(port, ada.credentials, "/orders/1", service="billing").status == 401
+    headers = sign(ada.credentials, port, "GET", "/catalog/a")
+    assert send(port, "GET", "/orders/1", headers).status == 401
+    headers |= {"Host": "other.test", "X-Forwarded-Host": f"127.0.0.1:{port}"}
+    assert send(port, "GET", "/catalog/a", headers).status == 401
+
+
+def test_a_client_cannot_forge_the_method_uri_address_or_scheme(port, ada):
+    forged = {**bearer(ada), **FORWARDED, "X-Real-Ip": "192.0.2.1", "X-Original-Uri": "/orders/1"}
+    assert send(port, "GET", "/orders/local", forged).status == 200
+    for headers in forged, {**forged, "Connection": ", ".join(FORWARDED)}:
+        assert send(port, "DELETE", "/orders/1", headers).status in (400, 403)
+        for uri in ["/orders/2", "/orders/remote", "/orders/secure"]:
+            assert send(port, "GET", uri, headers).status in (400, 403), uri
+
+
+def test_a_client_cannot_forge_or_remove_the_principal(port, ada):
+    for forged in [
+        {"X-Writ-Principal": "root"},
+        {"X_Writ_Principal": "root"},
+        {"Connection": "X-Writ-Principal"},
+    ]:
+        reply = send(port, "GET", "/orders/1", {**bearer(ada), **forged})
+        assert reply.status == 403 or principals(reply) == [ada.arn], forged
+
+
+def test_a_client_cannot_replace_the_gateway_key(port, ada):
+    assert send(port, "GET", "/orders/1", {**bearer(ada), "X-Writ-Gateway-Key": "x"}).status == 200
+
+
+def test_ambiguous_paths_do_not_reach_the_wider_rule(port, ada):
+    for rest in [
+        "../orders/2",
+        "%2e%2e/orders/2",
+        "..%2Forders/2",
+        "..;/orders/2",
+        "/hidden/x",
+        "./hidden/x",
+        "hidden%2Fx",
+        "%68idden/x",
+        "hidden\\x",
+    ]:
+        assert send(port, "GET", f"/catalog/{rest}", bearer(ada)).status in (400, 403), rest
+
+
+def test_signed_bodies(ports, ada):
+    def put(name, sent, headers):
+        request = ports[name], "PUT", "/orders/draft"
+        headers = sign(ada.credentials, *request, data=b"one", headers=headers)
+        return send(*request, headers, sent).status
+
+    declared = {"X-Amz-Content-SHA256": hashlib.sha256(b"one").hexdigest()}
+    for name in PROXIES:
+        assert put(name, b"one", declared) == 200, name
+        assert put(name, b"one", {}) == (200 if name == "envoy" else 401), name
+        if name != "traefik":
+            assert put(name, b"one", {**declared, "Content-Length": "3"}) == 200, name
+    assert put("envoy", b"two", declared) == put("envoy", b"two", {}) == 401
+
+
+def test_session_policies_and_account_boundaries_apply(site, ports):
+    assume = site.role("clerk", allow("shop:*"))
+    session = assume(Policy=document(allow("shop:*", f"{SHOP}order/1")))
+    foreign = site.foreign_root()
+    for port in ports.values():
+        assert principals(signed_get(port, session, "/orders/1"))[0].endswith("/clerk/work")
+        assert signed_get(port, session, "/orders/2").status == 403
+        assert signed_get(port, foreign, "/orders/1").status == 403
+
+
+def test_a_revoked_client_key_is_refused(site, port):
+    user = site.user(f"leaver-{port}", allow("shop:*"))
+    both = bearer(user), sign(user.credentials, port, "GET", "/orders/1")
+    assert [send(port, "GET", "/orders/1", headers).status for headers in both] == [200, 200]
+    site.revoke(user)
+    assert [send(port, "GET", "/orders/1", headers).status for headers in both] == [401, 401]
+
+
+@pytest.mark.parametrize("name", PROXIES)
+def test_the_gateway_needs_permission_and_a_valid_key(site, ada, name):
+    gateway = site.user(name, allow("writ:Check"))
+    with echo_backend() as backend, site.proxy(name, backend, gateway) as port:
+        assert send(port, "GET", "/orders/1", bearer(ada)).status == 200
+        site.iam.delete_user_policy(UserName=name, PolicyName="p")
+        reply = send(port, "GET", "/orders/1", bearer(ada))
+        assert reply.status == (503 if name == "envoy" else 403)
+        assert gateway.arn not in reply.text
+        site.revoke(gateway)
+        reply = send(port, "GET", "/orders/1", bearer(ada))
+        assert reply.status == (503 if name == "envoy" else 401)
+
+
+@pytest.mark.parametrize(
+    ("key", "value", "status"),
+    [
+        ("aws:RequestedRegion", "us-east-1", 403),
+        ("s3:authType", "REST-HEADER", 403),
+        ("s3:x-amz-grant-read", "all", 403),
+        ("s3:x-amz-grant-read", "other", 200),
+        ("s3:ExistingObjectTag/class", "secret", 403),
+    ],
+)
+def test_a_deny_on_an_s3_condition_key_applies(site, key, value, status):
+    user = site.user(value, allow("s3:*"), deny("s3:*", Condition={"StringEquals": {key: value}}))
+    own = {"x-amz-grant-read": "all", "X-Amz-Content-SHA256": "UNSIGNED-PAYLOAD"}
+    headers = sign(user.credentials, 9000, "GET", "/orders/1", "s3", headers=own) | FORWARDED
+    headers |= {"X-Forwarded-Host": "127.0.0.1:9000", "X-Writ-Gateway-Key": site.gateway.api_key}
+    assert send(site.replica.port, "GET", "/v1/forward-auth/s3", headers).status == status
+
+
+def test_a_malformed_subrequest_gets_an_error_that_names_the_field(site, ada):
+    assert ask_directly(site, bearer(ada)).status == 200
+    cases = [({name: None}, 400, f"`{name.lower()}` is missing") for name in FORWARDED]
+    for headers, status, message in [
+        *cases,
+        ({"x-forwarded-uri": "/orders/1"}, 400, "`x-forwarded-uri` is repeated"),
+        ({"X-Forwarded-For": "unknown"}, 400, "not an IP address"),
+        ({"X-Forwarded-Uri": "/" + "a" * 17000}, 403, "`uri` is over its limit of 16384 bytes"),
+        ({"X-Writ-Gateway-Key": None, **bearer(site.gateway)}, 401, "X-Writ-Gateway-Key"),
+    ]:
+        reply = ask_directly(site, {**bearer(ada), **headers})
+        assert (reply.status, message in reply.text) == (status, True), reply.text
+
+
+def ext_authz_error(site, message, caller):
+    metadata = [("authorization", f"Bearer {caller.api_key}")] if caller else []
+    with site.channel() as channel:
+        check = channel.unary_unary("/envoy.service.auth.v3.Authorization/Check")
+        with pytest.raises(grpc.RpcError) as error:
+            check(message, metadata=metadata, timeout=60)
+    return f"{error.value.code().name}: {error.value.details()}"
+
+
+def test_ext_authz_refuses_anonymous_and_malformed_calls(site):
+    assert ext_authz_error(site, b"", None).startswith("UNAUTHENTICATED")
+    missing = "INVALID_ARGUMENT: `attributes.request.http` is missing"
+    assert ext_authz_error(site, b"", site.gateway) == missing
+    assert "4194304" in ext_authz_error(site, bytes(5 << 20), site.gateway)
+
+
+def test_routes_survive_printing_and_a_bad_route_is_reported(site, tmp_path):
+    printed = site.servers.writ("server", "config", "--config", CONFIG)
+    routes = [
+        tomllib.loads(text)["gateways"]["routes"] for text in (printed.stdout, CONFIG.read_text())
+    ]
+    assert routes[0] == routes[1]
+    (tmp_path / "bad.toml").write_text(CONFIG.read_text().replace("{page}", "{typo}"))
+    failed = site.servers.writ("server", "config", "--config", tmp_path / "bad.toml")
+    assert "route /catalog/{*page}: `resource` has a variable that `path` lacks" in failed.stderr
+
+
+def test_a_stale_or_unreachable_writ_denies(site, ports, ada):
+    def statuses():
+        return {name: send(ports[name], "GET", "/orders/1", bearer(ada)).status for name in ports}
+
+    site.make_stale()
+    assert statuses() == {"nginx": 500, "caddy": 503, "traefik": 503, "envoy": 503}
+    site.replica.kill()
+    assert statuses() == {"nginx": 500, "caddy": 502, "traefik": 500, "envoy": 503}

@@ -1,0 +1,46 @@
+"""The README's five minutes, and how to start a cluster by hand, as pasted.
+
+Invariants. What is run is what the documents say, block after block; nothing is edited but where the
+built binary and the AWS command are found.
+
+Must not know: what the commands do.
+"""
+
+import subprocess
+
+import pytest
+from support.cluster import binary, end, wait_for_start
+from support.shell_blocks import blocks, paste
+
+pytestmark = pytest.mark.usefixtures("documented_ports")
+
+
+def test_the_five_minute_tour_works_as_pasted(tmp_path):
+    tour = blocks("README.md", "Five minutes")
+    assert len(tour) == 4
+    directory = tmp_path / "writ-dev"
+    directory.mkdir()
+    with (directory / "output.log").open("wb") as output:
+        process = subprocess.Popen(
+            [str(binary()), "dev"],
+            cwd=tmp_path,
+            stdin=subprocess.DEVNULL,
+            stdout=output,
+            stderr=subprocess.STDOUT,
+        )
+    try:
+        wait_for_start(process, directory)
+        done = paste("\n".join(tour), tmp_path)
+        assert done.returncode == 0, done.stdout
+        done = paste(tour[0] + blocks("docs/checks.md", "Your first check")[0], tmp_path)
+        assert '"verdict":"implicit_deny"' in done.stdout
+    finally:
+        end(process)
+
+
+def test_a_cluster_that_is_started_by_hand_works_as_pasted(tmp_path):
+    by_hand = blocks("docs/operations.md", "A cluster of your own")
+    assert len(by_hand) == 3
+    (tmp_path / "writ").symlink_to(binary())
+    done = paste("PATH=$PWD:$PATH\n" + "\n".join(by_hand), tmp_path)
+    assert done.returncode == 0, done.stdout

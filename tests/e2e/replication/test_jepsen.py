@@ -1,0 +1,91 @@
+"""Three short `jepsen` scenarios against the real binary, and the clean-up after Ctrl-C."""
+
+import contextlib
+import json
+import os
+import shutil
+import signal
+import subprocess
+from pathlib import Path
+
+import pytest
+from support import network
+from support.cluster import ROOT, START_SECONDS, binary, eventually
+
+# The Rust tests build this binary.
+JEPSEN = ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / "debug" / "jepsen"
+
+
+@pytest.fixture
+def namespaces():
+    if reason := network.why_unavailable():
+        pytest.skip(reason)
+
+
+@pytest.fixture
+def disks(namespaces):
+    for program, package in (("xfs_io", "xfsprogs"), ("mkfs.ext4", "e2fsprogs")):
+        if not shutil.which(program) and not network.install(package):
+            pytest.skip(f"{package} is missing")
+    if not Path("/dev/loop-control").exists():
+        pytest.skip("there are no loop devices")
+
+
+def test_partitions(namespaces, tmp_path):
+    assert_valid(tmp_path, "partitions")
+
+
+def test_power_loss(disks, tmp_path):
+    assert_valid(tmp_path, "power-loss")
+
+
+def test_leases_without_namespaces(tmp_path):
+    assert_valid(tmp_path, "leases", "--loopback")
+
+
+def test_ctrl_c_leaves_no_process_mount_or_loop_device(disks, tmp_path):
+    with start(tmp_path, "power-loss", "--time=600") as run:
+        assert any("drop-halves" in line or "power-loss-all" in line for line in run.stdout)
+        assert any("loop" in str(trace) for trace in traces(tmp_path))
+        run.send_signal(signal.SIGINT)
+        assert run.wait(START_SECONDS) == 130
+    assert_clean(tmp_path)
+
+
+@contextlib.contextmanager
+def start(out, scenario, *options):
+    assert JEPSEN.exists(), "run `cargo build -p jepsen` first"
+    command = [JEPSEN, "run", "--scenario", scenario, "--seed=1", "--rate=80", *options]
+    command += ["--binary", binary(), "--out", out]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as run:
+        try:
+            yield run
+        finally:
+            run.terminate()
+
+
+def assert_valid(out, scenario, *options):
+    with start(out, scenario, "--time=1", *options) as run:
+        printed, _ = run.communicate(timeout=900)
+    assert run.returncode == 0, printed
+    assert json.loads((out / "results.json").read_text())["valid"] is True
+    assert_clean(out)
+
+
+def assert_clean(out):
+    eventually(lambda: not traces(out), START_SECONDS, "the release of the run's resources")
+    assert not list(out.glob("scratch-*"))
+
+
+def traces(out):
+    """The processes, mounts and loop devices that refer to the run's scratch directory."""
+    found = []
+    for path in [
+        *(Path("/proc", pid, "cmdline") for pid in os.listdir("/proc") if pid.isdigit()),
+        *(device / "loop/backing_file" for device in Path("/sys/block").iterdir()),
+        Path("/proc/mounts"),
+    ]:
+        with contextlib.suppress(OSError):
+            if bytes(out / "scratch-") in path.read_bytes():
+                found.append(path)
+    return found

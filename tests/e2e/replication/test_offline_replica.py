@@ -1,0 +1,157 @@
+"""A replica without writers keeps verifying signatures, and reports their use afterwards."""
+
+import contextlib
+import csv
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+from support import locks
+from support.client_requests import (
+    REPLICA,
+    authorize,
+    client,
+    create_api_key,
+    create_user,
+    policy,
+    sign,
+    signing_clock,
+    wait_for_day_keys,
+)
+from support.cluster import WRITERS, Cluster, Credentials, eventually, free_base_port, start_dev
+
+EXPIRY = "writ_offline_keys_expiry_timestamp_seconds"
+WRITER_NUMBERS = range(1, WRITERS + 1)
+
+
+def find_libfaketime(directory):
+    pattern = "usr/lib/*/faketime/libfaketimeMT.so.1"
+    if found := next(Path("/").glob(pattern), None):
+        return found
+    if not shutil.which("apt-get"):
+        pytest.skip("libfaketime is missing")
+    with locks.hold("apt"):
+        subprocess.run(["apt-get", "update", "-qq"], check=False)
+        subprocess.run(["apt-get", "download", "-qq", "libfaketime"], cwd=directory, check=True)
+    subprocess.run(["dpkg", "-x", next(directory.glob("libfaketime*.deb")), directory], check=True)
+    return next(directory.glob(pattern))
+
+
+@contextlib.contextmanager
+def cluster_with(directory, **env):
+    process, described = start_dev(directory, free_base_port(), env)
+    cluster = Cluster(process, directory, described)
+    try:
+        yield cluster
+    finally:
+        cluster.stop()
+
+
+def kill_writers(cluster):
+    for number in WRITER_NUMBERS:
+        cluster.kill(number)
+
+
+def test_day_keys_advance_and_last_for_a_day_without_writers(tmp_path, tmp_path_factory):
+    directory = tmp_path_factory.mktemp("clock")
+
+    def jump_to(hours):
+        (directory / "next").write_text(f"+{hours}h")
+        (directory / "next").replace(directory / "offset")
+        return signing_clock(hours=hours)
+
+    jump_to(0)
+    with cluster_with(
+        tmp_path,
+        LD_PRELOAD=str(find_libfaketime(directory)),
+        FAKETIME_TIMESTAMP_FILE=str(directory / "offset"),
+        FAKETIME_NO_CACHE="1",
+        FAKETIME_DONT_FAKE_MONOTONIC="1",
+        NO_FAKE_STAT="1",
+    ) as cluster:
+        api_key, old = create_api_key(cluster, "gateway"), create_user(cluster, "old")
+        wait_for_day_keys(cluster, 3)
+        expiry, presigned = cluster.metric(REPLICA, EXPIRY), sign(old, expires=604_800)
+
+        def ask(request):
+            return authorize(cluster, REPLICA, api_key, request)
+
+        with jump_to(48):
+            # Fetching a new key shows the replica that the days have advanced.
+            new = create_user(cluster, "new")
+            eventually(lambda: cluster.metric(REPLICA, EXPIRY) > expiry, 30, "a later expiry")
+            wait_for_day_keys(cluster, 4)
+            sts = client(cluster, "sts", 1, new)
+            seen, unseen = (
+                Credentials.of(sts.get_session_token(DurationSeconds=36 * 3600)["Credentials"])
+                for _ in range(2)
+            )
+            assert ask(sign(seen)) == "allowed"
+        kill_writers(cluster)
+        with jump_to(72):
+            for key in old, new, seen:
+                assert ask(sign(key, service="notes")) == "allowed"
+            assert ask(presigned) == "allowed"
+            assert "SignatureDoesNotMatch" in ask(sign(Credentials(old.access_key_id, "wrong")))
+            assert ask(sign(unseen)).startswith("503")
+        with jump_to(98):
+            assert ask(sign(old)).startswith("503")
+            assert "ExpiredToken" in ask(sign(seen))
+
+
+def test_without_day_keys_only_used_signing_keys_remain(tmp_path):
+    with cluster_with(tmp_path, WRIT_SIGNING_KEYS_OFFLINE_HOURS="0") as cluster:
+        api_key, key = create_api_key(cluster, "gateway"), create_user(cluster, "ada")
+        with signing_clock(days=-6):
+            used = sign(key, service="notes", expires=604_800)
+        assert authorize(cluster, REPLICA, api_key, used) == "allowed"
+        kill_writers(cluster)
+        assert authorize(cluster, REPLICA, api_key, used) == "allowed"
+        assert authorize(cluster, REPLICA, api_key, sign(key)).startswith("503")
+
+
+def test_keys_beyond_the_limit_are_verified_through_a_writer(tmp_path):
+    with cluster_with(tmp_path, WRIT_SIGNING_KEYS_KEYS_MAX="2") as cluster:
+        first = create_user(cluster, "first")
+        wait_for_day_keys(cluster, 2)
+        client(cluster, "sts", REPLICA, create_user(cluster, "second")).get_caller_identity()
+        eventually(lambda: "signing_keys.keys_max" in cluster.output(), 30, "the warning")
+        cluster.iam(1).delete_access_key(UserName="first", AccessKeyId=first.access_key_id)
+        wait_for_day_keys(cluster, 1)
+
+
+def test_uses_at_a_cut_off_replica_reach_the_reports(own_cluster):
+    cluster, iam = own_cluster, own_cluster.iam(1, prefix="~all")
+    api_key, key = create_api_key(cluster, "gateway"), create_user(cluster, "ada")
+    trust = policy(Action="sts:AssumeRole", Principal={"AWS": cluster.account_id})
+    role = iam.create_role(RoleName="job", AssumeRolePolicyDocument=trust)["Role"]["Arn"]
+    sts = client(cluster, "sts", 1, create_user(cluster, "scheduler"))
+    session = Credentials.of(sts.assume_role(RoleArn=role, RoleSessionName="run")["Credentials"])
+    assert "implicit_deny" in authorize(cluster, REPLICA, api_key, sign(session))
+    eventually(lambda: iam.get_role(RoleName="job")["Role"].get("RoleLastUsed"), 30, "RoleLastUsed")
+
+    wait_for_day_keys(cluster, 4)
+    kill_writers(cluster)
+    assert authorize(cluster, REPLICA, api_key, sign(key)) == "allowed"
+    cluster.restart_together(*WRITER_NUMBERS)
+    iam = cluster.iam(1)
+
+    def key_use():
+        used = iam.get_access_key_last_used(AccessKeyId=key.access_key_id)["AccessKeyLastUsed"]
+        return used["ServiceName"], used["Region"]
+
+    def used_services():
+        job = iam.generate_service_last_accessed_details(
+            Arn=f"arn:aws:iam::{cluster.account_id}:user/ada"
+        )
+        services = iam.get_service_last_accessed_details(JobId=job["JobId"])["ServicesLastAccessed"]
+        return [
+            service["ServiceNamespace"] for service in services if "LastAuthenticated" in service
+        ]
+
+    eventually(lambda: key_use() == ("s3", "eu-west-1"), 30, "the key's last use")
+    eventually(lambda: "s3" in used_services(), 30, "the last-accessed data")
+    iam.generate_credential_report()
+    rows = csv.DictReader(iam.get_credential_report()["Content"].decode().splitlines())
+    assert {row["user"]: row["access_key_1_last_used_service"] for row in rows}["ada"] == "s3"

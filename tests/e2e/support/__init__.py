@@ -1,0 +1,5 @@
+"""Code that the end-to-end tests and the benchmarks share."""
+
+import pytest
+
+pytest.register_assert_rewrite("support.cluster")

@@ -1,0 +1,62 @@
+"""Fixtures that drive the console in Chromium. `conftest.py` registers them."""
+
+import shutil
+
+import pytest
+
+from support import network
+
+TIMEOUT_MS = 60_000
+# Chromium resolves no name but localhost, so its own services cannot reach the network.
+FLAGS = ["--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.0.0.1"]
+
+
+@pytest.fixture(scope="module")
+def chromium(nothing_from_this_machine):
+    from playwright.sync_api import expect, sync_playwright
+
+    if not shutil.which("chromium"):
+        if not shutil.which("apt-get"):
+            pytest.skip("chromium is missing")
+        assert network.install("chromium"), "cannot install the package chromium"
+    expect.set_options(timeout=TIMEOUT_MS)
+    with sync_playwright() as playwright:
+        browser = playwright.chromium.launch(executable_path=shutil.which("chromium"), args=FLAGS)
+        yield browser
+        browser.close()
+
+
+@pytest.fixture
+def new_page(chromium):
+    """Opens pages with separate cookies. A script error or CSP violation fails the test."""
+    contexts, errors = [], []
+
+    def note_violation(message):
+        if "Content Security Policy" in message.text:
+            errors.append(message.text)
+
+    def open_page(**options):
+        contexts.append(chromium.new_context(**options))
+        page = contexts[-1].new_page()
+        page.set_default_timeout(TIMEOUT_MS)
+        page.on("pageerror", lambda error: errors.append(str(error)))
+        page.on("console", note_violation)
+        return page
+
+    yield open_page
+    for context in contexts:
+        context.close()
+    assert not errors
+
+
+def assert_accessible(page):
+    """Fails if axe-core finds a serious or critical violation. The page needs JavaScript on."""
+    from axe_playwright_python.sync_playwright import Axe
+
+    results = Axe().run(page, options={"resultTypes": ["violations"]})
+    serious = [
+        (violation["id"], [node["html"] for node in violation["nodes"]])
+        for violation in results.response["violations"]
+        if violation["impact"] in ("serious", "critical")
+    ]
+    assert not serious, f"{page.url}: {serious}"

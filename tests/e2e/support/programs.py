@@ -1,0 +1,103 @@
+"""Installs third-party servers into the user's cache, and runs them on loopback."""
+
+import contextlib
+import os
+import shutil
+import socket
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from support import locks
+from support.cluster import START_SECONDS, STOP_SECONDS, eventually
+
+CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "writ-programs"
+
+
+def from_debian(package, path):
+    """Only unpacks the package. Installing it would start a server on port 80."""
+
+    def unpack(directory):
+        directory.mkdir(parents=True)
+        download = ["apt-get", "download", "-qq", package]
+        with locks.hold("apt"):
+            if subprocess.run(download, cwd=directory).returncode != 0:
+                subprocess.run(["apt-get", "update", "-qq"])
+                subprocess.run(download, cwd=directory, check=True)
+        subprocess.run(["dpkg", "-x", next(directory.glob("*.deb")), directory], check=True)
+
+    return _find(package, path, "apt-get", unpack)
+
+
+def from_conda(package, program):
+    def create(directory):
+        channel = ["--override-channels", "-c", "conda-forge"]
+        with locks.hold("conda"):
+            subprocess.run(
+                ["micromamba", "create", "-y", "-p", directory, *channel, package], check=True
+            )
+
+    return _find(package, f"bin/{program}", "micromamba", create)
+
+
+def from_npm(package):
+    """Returns a directory for NODE_PATH."""
+
+    def install(directory):
+        quiet = ["--ignore-scripts", "--no-audit", "--no-fund", "--no-update-notifier"]
+        subprocess.run(["npm", "install", "--prefix", directory, *quiet, package], check=True)
+
+    return _find(package.replace("/", "-"), "node_modules", "npm", install)
+
+
+def _find(package, path, installer, install):
+    if found := shutil.which(Path(path).name):
+        return found
+    directory = CACHE / package.replace("=", "-")
+    with locks.hold(f"install-{package}"):
+        if not (directory / "complete").exists():
+            if not shutil.which(installer):
+                give_up = pytest.fail if os.environ.get("CI") else pytest.skip
+                give_up(f"{package} and {installer} are missing")
+            shutil.rmtree(directory, ignore_errors=True)
+            install(directory)
+            (directory / "complete").touch()
+    return directory / path
+
+
+def nginx(directory):
+    """The command for `directory/nginx.conf`. One process keeps access to pytest's directories."""
+    program = from_debian("nginx", "usr/sbin/nginx")
+    return [
+        program,
+        "-p",
+        directory,
+        "-c",
+        "nginx.conf",
+        "-e",
+        "stderr",
+        "-g",
+        "master_process off;",
+    ]
+
+
+@contextlib.contextmanager
+def running(command, directory, port, env=None):
+    """Runs a server in `directory`, from the time that it listens on `port`."""
+    log = directory / f"{Path(command[0]).name}.log"
+    env = {"PATH": os.environ["PATH"], "HOME": str(directory), **(env or {})}
+    with log.open("wb") as output:
+        process = subprocess.Popen(command, cwd=directory, env=env, stdout=output, stderr=output)
+
+    def listens():
+        assert process.poll() is None, log.read_text()[-4000:]
+        with socket.socket() as probe:
+            return probe.connect_ex(("127.0.0.1", port)) == 0
+
+    try:
+        eventually(listens, START_SECONDS, f"{command[0]} listens")
+        yield
+    finally:
+        process.kill()
+        process.wait(STOP_SECONDS)

@@ -1,0 +1,132 @@
+"""Single `writ server` processes on loopback, for tests that choose their flags and start order."""
+
+import json
+import os
+import secrets
+import subprocess
+import tomllib
+
+import boto3
+import botocore.config
+
+from support.cluster import (
+    COMMAND_SECONDS,
+    START_SECONDS,
+    STOP_SECONDS,
+    answers_200,
+    binary,
+    eventually,
+    free_base_port,
+)
+
+ACCOUNT = "123456789012"
+
+
+class Server:
+    """One node. Its ports are `port` (AWS), then gRPC, operations and a spare one."""
+
+    def __init__(self, group, number, flags):
+        self.group, self.flags, self.process = group, list(flags), None
+        self.port = group.base_port + 4 * number
+        self.aws, self.grpc, self.ops = (f"127.0.0.1:{self.port + at}" for at in range(3))
+        self.data_dir = group.directory / f"node{number}"
+        self.log = group.directory / f"node{number}.log"
+
+    def start(self, *flags, wrapper=(), env=None):
+        listen = ["--listen-aws", self.aws, "--listen-grpc", self.grpc, "--listen-ops", self.ops]
+        command = [*wrapper, binary(), "server", "--data-dir", self.data_dir, *listen]
+        with self.log.open("wb") as log:
+            self.process = subprocess.Popen(
+                [*command, *self.flags, *flags],
+                stdout=log,
+                stderr=log,
+                env={**os.environ, **(env or {})},
+            )
+        return self
+
+    def ready(self):
+        def is_ready():
+            assert self.process.poll() is None, self.log.read_text()
+            return answers_200(f"http://{self.ops}/readyz")
+
+        eventually(is_ready, START_SECONDS, f"{self.data_dir} is ready")
+        return self
+
+    def logs(self, text):
+        eventually(lambda: text in self.log.read_text(), START_SECONDS, f"{text!r} in {self.log}")
+
+    def stop(self):
+        self.process.terminate()
+        assert self.process.wait(STOP_SECONDS) == 0, self.log.read_text()
+
+    def kill(self):
+        if self.process:
+            self.process.kill()
+            self.process.wait()
+
+    def identity(self):
+        return tomllib.loads((self.data_dir / "node.toml").read_text())
+
+    def iam(self, prefix=""):
+        return self.group.client(f"http://{self.aws}/{prefix}")
+
+    def writ(self, *arguments):
+        done = self.group.writ(*arguments, "--endpoint", self.grpc)
+        assert done.returncode == 0, done.stdout + done.stderr
+        return done.stdout
+
+    def status(self):
+        return json.loads(self.writ("status", "-o", "json"))
+
+    def create_account(self):
+        printed = self.writ("account", "create", ACCOUNT, "--as-node", self.data_dir)
+        self.group.env = dict(line.split("=", 1) for line in printed.splitlines() if "=" in line)
+        context = self.group.directory / "context.toml"
+        context.write_text(
+            f'ca_pem = """{(self.data_dir / "ca.pem").read_text()}"""\n'
+            f'nodes = [{{ id = 1, role = "writer", region = "local", grpc = "{self.grpc}" }}]\n'
+        )
+        self.group.env["WRIT_CONTEXT_FILE"] = str(context)
+        return self
+
+
+class Servers:
+    """A context manager that kills its nodes on exit."""
+
+    def __init__(self, directory):
+        self.directory, self.base_port = directory, free_base_port()
+        self.nodes, self.env = [], {}
+        self.kek = directory / "kek"
+        self.kek.write_text(secrets.token_hex(32))
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        for node in self.nodes:
+            node.kill()
+
+    def add(self, *flags):
+        self.nodes.append(Server(self, len(self.nodes), flags))
+        return self.nodes[-1]
+
+    def writer(self, *flags):
+        return self.add("--kek-file", self.kek, *flags)
+
+    def writ(self, *arguments):
+        return subprocess.run(
+            [binary(), *arguments],
+            env={**os.environ, **self.env},
+            capture_output=True,
+            text=True,
+            timeout=COMMAND_SECONDS,
+        )
+
+    def client(self, url, attempts=1, **options):
+        root = {
+            name.lower(): self.env[name] for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")
+        }
+        config = botocore.config.Config(retries={"total_max_attempts": attempts})
+        return boto3.session.Session().client(
+            "iam", endpoint_url=url, config=config, **{**root, **options}
+        )

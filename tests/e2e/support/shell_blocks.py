@@ -1,0 +1,60 @@
+"""Runs the shell blocks of the manual as a reader would paste them."""
+
+import contextlib
+import os
+import re
+import signal
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from support import locks
+from support.cluster import ROOT, STOP_SECONDS, binary, eventually, is_free
+
+DOCUMENTED_PORTS = range(7400, 7440)
+
+
+@pytest.fixture
+def documented_ports():
+    """Gives one test at a time the fixed ports that the documents use."""
+    with locks.hold(f"ports-{DOCUMENTED_PORTS.start}"):
+        # The nodes of the previous test may still be exiting.
+        eventually(
+            lambda: all(map(is_free, DOCUMENTED_PORTS)), STOP_SECONDS, f"{DOCUMENTED_PORTS} is free"
+        )
+        yield
+
+
+def blocks(path: str, title: str) -> list[str]:
+    """The shell blocks of a document's section."""
+    text = (ROOT / path).read_text()
+    section = re.split(r"\n#+ ", text.split(f"# {title}\n")[1])[0]
+    return re.findall(r"```sh\n(.*?)```", section, re.DOTALL)
+
+
+def paste(commands: str, directory: Path) -> subprocess.CompletedProcess:
+    """Runs commands in a shell that finds the AWS command and knows nothing else. What they leave
+    running ends with it.
+    """
+    shell = subprocess.Popen(
+        ["bash", "-euxo", "pipefail", "-c", commands],
+        cwd=directory,
+        env={
+            "PATH": f"{binary().parent}:{Path(sys.executable).parent}:{os.environ['PATH']}",
+            "HOME": str(directory),
+            "AWS_EC2_METADATA_DISABLED": "true",
+            "AWS_PAGER": "",
+        },
+        stdout=(directory / "printed").open("wb"),
+        stderr=subprocess.STDOUT,
+        start_new_session=True,
+    )
+    try:
+        shell.wait(timeout=120)
+    finally:
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(shell.pid, signal.SIGKILL)
+    printed = (directory / "printed").read_text(errors="replace")
+    return subprocess.CompletedProcess(shell.args, shell.returncode, printed)
