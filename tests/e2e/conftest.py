@@ -3,8 +3,10 @@
 import os
 
 import pytest
+from support import network
 from support.browser import chromium, new_page  # noqa: F401
 from support.cluster import RESERVED_PORTS, Cluster, assert_no_alarms, free_base_port, start_dev
+from support.deployment import HOSTS, Deployment
 from support.servers import Servers
 from support.shell_blocks import documented_ports  # noqa: F401
 
@@ -104,3 +106,20 @@ def servers(tmp_path):
     """Nodes that the test starts one by one."""
     with Servers(tmp_path) as group:
         yield group
+
+
+@pytest.fixture(scope="module")
+def deployment(tmp_path_factory, nothing_from_this_machine):
+    why = network.why_unavailable()
+    if why is not None:
+        pytest.skip(why)
+    net = network.Network(HOSTS)
+    deployment = Deployment(net, tmp_path_factory.mktemp("deployment"))
+    try:
+        deployment.start()
+        yield deployment
+    finally:
+        deployment.stop()
+        net.remove()
+    for number in deployment.numbers():
+        assert_no_alarms(deployment.output(number))

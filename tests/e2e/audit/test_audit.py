@@ -4,21 +4,27 @@ import gzip
 import json
 import shutil
 import threading
-from pathlib import Path
 
-from support import disk
 import pytest
-from support.aws_model import OPERATIONS, parse
 from botocore.exceptions import BotoCoreError, ClientError
+from support import disk
+from support.aws_model import OPERATIONS, parse
 from support.cluster import Credentials, eventually
 from support.model_journey import journey
+from support.raw_requests import ISSUER, Raw
 from support.saml_idp import IdentityProvider
-from iam.test_model import ISSUER, Raw
+from support.trail import (
+    FILE_SECONDS,
+    all_records,
+    describe,
+    directory,
+    files,
+    recorded,
+    validate,
+)
 
-FILE_SECONDS = 60
 SETTINGS = {"WRIT_AUDIT_FILE_EVERY_S": "1", "WRIT_AUDIT_DIGEST_EVERY_S": "2"}
 TRUST = '{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":{"AWS":"%s"},"Action":"sts:AssumeRole"}]}'
-LONG_AGO = "2020-01-01T00:00:00Z"
 
 
 @pytest.fixture(scope="module")
@@ -33,76 +39,11 @@ def dev_environment(tmp_path_factory):
         yield settings
 
 
-def directory(cluster, number) -> Path:
-    """Where a node has its trail."""
-    return Path(cluster.node(number).data_dir) / "audit"
-
-
-def files(cluster, number, kind="CloudTrail") -> list[Path]:
-    """The files of a node's trail, oldest first."""
-    return sorted(directory(cluster, number).glob(f"AWSLogs/*/{kind}/**/*.json.gz"))
-
-
-def records(cluster, number) -> list[dict]:
-    """All records that are in files."""
-    found = []
-    for path in files(cluster, number):
-        found += json.loads(gzip.decompress(path.read_bytes()))["Records"]
-    return found
-
-
-def recorded(cluster, number, response) -> dict:
-    """The record of a call, once it is in a file."""
-    request = response["ResponseMetadata"]["RequestId"]
-
-    def find():
-        return [one for one in records(cluster, number) if one["requestID"] == request]
-
-    found = eventually(find, FILE_SECONDS, f"a record of {request}")
-    assert len(found) == 1, found
-    return found[0]
-
-
-def all_records(cluster, number) -> list[dict]:
-    """The records of all calls so far.
-
-    Calls of one period go into several files, which appear one by one. They are all there once a
-    call is in a file that was made after the first of them had appeared.
-    """
-    for _ in range(2):
-        recorded(cluster, number, cluster.iam(number).list_account_aliases())
-    return records(cluster, number)
-
-
 def refused(call, **parameters) -> dict:
     """The answer to a call that is refused."""
     with pytest.raises(ClientError) as error:
         call(**parameters)
     return error.value.response
-
-
-def validate(cluster, number):
-    """`aws cloudtrail validate-logs` of a node's whole trail."""
-    trail = describe(cluster, number)
-    return cluster.aws(
-        number,
-        "cloudtrail",
-        "validate-logs",
-        "--verbose",
-        "--trail-arn",
-        trail["TrailARN"],
-        "--start-time",
-        LONG_AGO,
-        env={"AWS_ENDPOINT_URL": cluster.endpoint(number)},
-    )
-
-
-def describe(cluster, number) -> dict:
-    """The one trail of a node."""
-    done = cluster.aws(number, "cloudtrail", "describe-trails")
-    assert done.returncode == 0, done.stderr
-    [trail] = json.loads(done.stdout)["trailList"]
-    return trail
 
 
 def lookup(cluster, number, key, value) -> list[dict]:

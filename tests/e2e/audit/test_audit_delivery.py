@@ -5,10 +5,10 @@ import shutil
 import subprocess
 import sys
 
-from serving.test_tls_and_proxies import certificate
 from support.aged_account import report
 from support.bucket import SECRET, Bucket
 from support.cluster import ROOT, START_SECONDS, eventually, metric_at
+from support.issuer import certificate
 
 
 def files(folder):

@@ -6,8 +6,8 @@ Each test's names are its own, since the tests of a module share a cluster.
 import csv
 import io
 
+from support.calls import device_of, refusal
 from support.cluster import token_of
-from iam.test_mfa import device_of, refusal
 
 
 def test_a_report_is_made_kept_and_read(cluster):

@@ -6,8 +6,7 @@ Each test's names are its own, since the tests of a module share a cluster.
 import datetime
 import time
 
-from iam.test_journey import new_user_key
-from iam.test_mfa import of, refusal
+from support.calls import new_user_key, of, refusal
 
 # A use is written down after the request that it was is answered.
 NOTED_WITHIN_SECONDS = 10

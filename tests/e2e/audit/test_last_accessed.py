@@ -5,9 +5,8 @@ Each test's names are its own, since the tests of a module share a cluster.
 
 import json
 
+from support.calls import new_user_key, of, refusal
 from support.cluster import REPLICAS, WRITERS, eventually, token_of
-from iam.test_journey import new_user_key
-from iam.test_mfa import of, refusal
 
 # A use is written down after it was answered, and the replica's is passed on.
 NOTED_WITHIN_SECONDS = 20

@@ -9,7 +9,7 @@ import grpc
 import pytest
 import requests
 from grpc_health.v1 import health_pb2, health_pb2_grpc
-from iam.test_mfa import device_of
+from support.calls import device_of
 from support.check_clients import Grpc, Http, make_api_key, make_user, policy, signed
 from support.cluster import Credentials, token_of
 

@@ -3,7 +3,7 @@
 import json
 
 import pytest
-from iam.test_credentials import refusal
+from support.calls import refusal
 from support.check_clients import Http, make_api_key, make_user, policy
 from support.model_journey import ADMINISTRATOR, trust
 

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 import requests
-from iam.test_mfa import refusal
+from support.calls import refusal
 from support.check_clients import make_api_key, make_user
 from support.cluster import (
     Cluster,

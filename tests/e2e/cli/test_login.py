@@ -12,11 +12,10 @@ from urllib.parse import parse_qsl, urlsplit
 import pytest
 import requests
 from botocore.exceptions import ClientError
-from serving.test_tls_and_proxies import certificate
 from support.client_requests import client
 from support.cluster import COMMAND_SECONDS, Credentials, binary, eventually
 from support.console_pages import DESKTOP, allow, inspect, policy, press, signed_in
-from support.issuer import encode
+from support.issuer import certificate, encode
 from support.saml_idp import IdentityProvider
 from support.sign_in import NEW_PASSWORD, PASSWORD, Client, add_role, add_user, console, find
 from support.totp import Device

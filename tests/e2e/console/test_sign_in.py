@@ -4,7 +4,6 @@ import json
 import time
 
 import pytest
-from audit.test_audit import all_records
 from botocore.exceptions import ClientError
 from support.cluster import START_SECONDS, Credentials, eventually
 from support.code_flow_idp import CodeFlowProvider
@@ -21,6 +20,7 @@ from support.sign_in import (
     find,
 )
 from support.totp import Device
+from support.trail import all_records
 
 LIMIT = 10
 REPLICA = 4

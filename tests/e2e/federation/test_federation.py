@@ -8,14 +8,8 @@ import json
 
 import pytest
 from botocore.exceptions import ClientError
+from support.calls import allow, error_of
 from support.cluster import Credentials, token_of
-from iam.test_journey import error_of
-
-def allow(*actions) -> str:
-    """A policy that allows actions on everything."""
-    statement = {"Effect": "Allow", "Action": list(actions), "Resource": "*"}
-    return json.dumps({"Version": "2012-10-17", "Statement": statement})
-
 
 FILES = allow("s3:*")
 

@@ -16,9 +16,9 @@ import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, utils
-from federation.test_web_identity import AUDIENCE, DENIED, anonymous, provider, role
-from iam.test_credentials import refusal
+from support.calls import refusal
 from support.cluster import Credentials
+from support.federation import AUDIENCE, DENIED, anonymous, provider, role
 from support.issuer import Host, Issuer, encode, number
 
 GOOGLE, COGNITO = "accounts.google.com", "cognito-identity.amazonaws.com"

@@ -7,13 +7,12 @@ import urllib.error
 import urllib.request
 
 import pytest
-from support.cluster import Credentials, token_of
 from cryptography.exceptions import InvalidSignature
 from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.asymmetric import ec, padding, rsa, utils
-from iam.test_credentials import refusal
-from federation.test_federation import allow
-from federation.test_web_identity import anonymous
+from support.calls import allow, refusal
+from support.cluster import Credentials, token_of
+from support.federation import anonymous
 
 ACCOUNT = "123456789012"
 URL = "https://id.example.com"

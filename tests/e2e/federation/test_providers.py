@@ -4,9 +4,9 @@ The expected codes, status numbers and texts are those of AWS. Each test's names
 the tests of a module share a cluster.
 """
 
+from support.calls import refusal, text
 from support.cluster import token_of
-from iam.test_credentials import refusal, text
-from federation.test_web_identity import without_cause
+from support.federation import without_cause
 
 
 def test_openid_connect_providers_of_an_account(cluster):

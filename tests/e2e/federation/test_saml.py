@@ -5,17 +5,14 @@ the tests of a module share a cluster.
 """
 
 import base64
-import json
 
 import pytest
-from support.cluster import Credentials, token_of
+from support.calls import allow, refusal
+from support.cluster import Credentials
+from support.federation import SIGNATURE, anonymous, attributes, setup, without_cause
 from support.saml_idp import CBC, ENDPOINT, IdentityProvider, write_key
-from iam.test_credentials import refusal
-from federation.test_federation import allow
-from federation.test_web_identity import anonymous, without_cause
 
 OWN = "https://writ.example.com/saml"
-SIGNATURE = ("InvalidIdentityToken", 400, "Response signature invalid")
 DENIED = ("AccessDenied", 403, "Not authorized to perform sts:AssumeRoleWithSAML")
 
 
@@ -29,30 +26,6 @@ def idp(tmp_path_factory):
 def dev_environment():
     """Nodes take assertions that are sent to an endpoint of their own, too."""
     return {"WRIT_WEB_IDENTITY_SAML_ENDPOINT": OWN}
-
-
-def setup(cluster, name, idp, **condition) -> dict:
-    """A provider and a role that trusts it, both known to every node; their ARNs as STS asks."""
-    iam = cluster.iam(1)
-    made = iam.create_saml_provider(Name=name, SAMLMetadataDocument=idp.metadata)
-    statement = {
-        "Effect": "Allow",
-        "Principal": {"Federated": made["SAMLProviderArn"]},
-        "Action": ["sts:AssumeRoleWithSAML", "sts:TagSession", "sts:SetSourceIdentity"],
-        "Condition": condition,
-    }
-    trust = json.dumps({"Version": "2012-10-17", "Statement": statement})
-    role = iam.create_role(RoleName=name, AssumeRolePolicyDocument=trust)["Role"]
-    document = allow("iam:GetRole", "iam:GetUser")
-    done = iam.put_role_policy(RoleName=name, PolicyName="may", PolicyDocument=document)
-    cluster.wait("--token", token_of(done))
-    return {"RoleArn": role["Arn"], "PrincipalArn": made["SAMLProviderArn"]}
-
-
-def attributes(named, **more) -> dict:
-    """What an assertion must say for a role."""
-    pair = f"{named['RoleArn']},{named['PrincipalArn']}"
-    return {"Role": [pair], "RoleSessionName": ["alice"], **more}
 
 
 @pytest.mark.parametrize("signed", [{"assertion"}, {"response"}, {"assertion", "response"}])

@@ -4,9 +4,8 @@ import base64
 import re
 
 import pytest
-from federation.test_saml import SIGNATURE, attributes, setup
-from federation.test_web_identity import anonymous
-from iam.test_credentials import refusal
+from support.calls import refusal
+from support.federation import SIGNATURE, anonymous, attributes, setup
 from support.saml_idp import ATTRIBUTES, ENDPOINT, IdentityProvider, write_key
 
 

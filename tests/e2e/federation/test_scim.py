@@ -8,7 +8,6 @@ from concurrent.futures import ThreadPoolExecutor
 import httpx2
 import pytest
 import requests
-from audit.test_audit import all_records
 from botocore.exceptions import ClientError
 from scim2_client.engines.httpx2 import SyncSCIMClient
 from scim2_tester import Status, check_server
@@ -17,6 +16,7 @@ from support.cluster import ROOT, TOKEN_HEADER, Credentials
 from support.console_pages import signed_in
 from support.sign_in import ADMINISTRATOR, PASSWORD, Client, add_role, add_user, find
 from support.totp import Device
+from support.trail import all_records
 
 CORE = "urn:ietf:params:scim:schemas:core:2.0"
 ENTERPRISE = "urn:ietf:params:scim:schemas:extension:enterprise:2.0:User"

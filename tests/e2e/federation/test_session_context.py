@@ -5,8 +5,7 @@ import datetime
 import json
 
 import pytest
-from iam.test_credentials import refusal
-from iam.test_organization import MEMBER, TASK
+from support.calls import MEMBER, TASK, refusal
 from support.check_clients import Http, make_api_key, make_user, policy
 from support.cluster import Credentials, eventually
 from support.issuer import Issuer

@@ -9,19 +9,15 @@ import socket
 import time
 import urllib.parse
 
-import boto3
-import botocore.config
 import pytest
-from botocore import UNSIGNED
+from support.calls import allow, refusal
 from support.cluster import Credentials, token_of
+from support.federation import AUDIENCE, DENIED, anonymous, provider, role, without_cause
 from support.issuer import Host, Issuer
 from support.oidc_idp import IdentityProvider
-from iam.test_credentials import refusal
-from federation.test_federation import allow
 
 # Its keys are in a file; there is no such host.
 QUIET = Issuer("https://quiet.example.com")
-AUDIENCE = ("InvalidIdentityToken", 400, "Incorrect token audience")
 NO_KEY = (
     "InvalidIdentityToken", 400,
     "Couldn't retrieve verification key from your identity provider, please reference "
@@ -35,7 +31,6 @@ NO_TOKEN = (
     "InvalidIdentityToken", 400,
     "The ID Token provided is not a valid JWT. (You may see this error if you sent an Access Token)",
 )  # fmt: skip
-DENIED = ("AccessDenied", 403, "Not authorized to perform sts:AssumeRoleWithWebIdentity")
 
 
 @pytest.fixture(scope="module")
@@ -64,50 +59,6 @@ def dev_environment(tmp_path_factory, host):
         "WRIT_WEB_IDENTITY_PRIVATE_ADDRESSES": "true",
         "WRIT_WEB_IDENTITY_KEY_FILES": f"{QUIET.url}={keys}",
     }
-
-
-def without_cause(refused):
-    """Removes the cause that must follow AWS's text in a refusal."""
-    code, status, message = refused
-    text, _, cause = message.partition(": ")
-    assert cause, message
-    return code, status, text
-
-
-def anonymous(cluster, number):
-    """STS at a node, by nobody."""
-    return boto3.session.Session().client(
-        "sts",
-        endpoint_url=cluster.endpoint(number),
-        region_name="us-east-1",
-        config=botocore.config.Config(
-            signature_version=UNSIGNED, retries={"total_max_attempts": 1}
-        ),
-    )
-
-
-def provider(cluster, issuer, **given) -> str:
-    """Has the account trust an issuer, for the client `web`; the provider's ARN."""
-    made = cluster.iam(1).create_open_id_connect_provider(
-        Url=issuer.url, ClientIDList=["web"], **given
-    )
-    return made["OpenIDConnectProviderArn"]
-
-
-def role(cluster, name, arn, *actions, **condition) -> str:
-    """A role that trusts a provider, known to every node; its ARN."""
-    iam = cluster.iam(1)
-    statement = {
-        "Effect": "Allow",
-        "Principal": {"Federated": arn},
-        "Action": ["sts:AssumeRoleWithWebIdentity", *actions],
-        "Condition": condition,
-    }
-    trust = json.dumps({"Version": "2012-10-17", "Statement": statement})
-    made = iam.create_role(RoleName=name, AssumeRolePolicyDocument=trust)
-    done = iam.put_role_policy(RoleName=name, PolicyName="may", PolicyDocument=allow("iam:Get*"))
-    cluster.wait("--token", token_of(done))
-    return made["Role"]["Arn"]
 
 
 def delete(cluster, name, arn):

@@ -7,25 +7,8 @@ the tests of a module share a cluster.
 import json
 import re
 
-import pytest
-from botocore.exceptions import ClientError
-from support.cluster import ROOT, Credentials, token_of
-
-FILES = ROOT / "crates/identity/testdata"
-
-
-def text(name: str) -> str:
-    """A key or certificate."""
-    return (FILES / name).read_text()
-
-
-def refusal(call, **params) -> tuple[str, int, str]:
-    """Code, HTTP status and text of a refusal."""
-    with pytest.raises(ClientError) as refused:
-        call(**params)
-    response = refused.value.response
-    error = response["Error"]
-    return error["Code"], response["ResponseMetadata"]["HTTPStatusCode"], error["Message"]
+from support.calls import refusal, text
+from support.cluster import Credentials, token_of
 
 
 def allow(action: str) -> str:

@@ -5,8 +5,8 @@ import re
 
 import pytest
 from botocore.exceptions import ClientError
+from support.calls import refusal
 from support.cluster import Credentials, token_of
-from iam.test_credentials import refusal
 
 PRODUCT = "222222222222"
 USERS = "arn:aws:iam::@{customer}:user/@{users}"

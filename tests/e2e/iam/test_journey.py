@@ -13,6 +13,7 @@ from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials as SigningKey
 from botocore.exceptions import ClientError
 from botocore.httpsession import URLLib3Session
+from support.calls import error_of, new_user_key
 from support.cluster import Credentials, token_in_log, token_of
 
 ADMINISTRATOR_ACCESS = "arn:aws:iam::aws:policy/AdministratorAccess"
@@ -23,21 +24,6 @@ REFUSED_BY_SERVICE = 255
 def user_names(iam) -> set[str]:
     pages = iam.get_paginator("list_users").paginate()
     return {user["UserName"] for page in pages for user in page["Users"]}
-
-
-def error_of(refused) -> tuple[str, int]:
-    """Code and HTTP status of a refusal."""
-    response = refused.value.response
-    return response["Error"]["Code"], response["ResponseMetadata"]["HTTPStatusCode"]
-
-
-def new_user_key(cluster, name) -> Credentials:
-    """A user without policies, known to every node, and its access key."""
-    iam = cluster.iam(1)
-    iam.create_user(UserName=name)
-    created = iam.create_access_key(UserName=name)
-    cluster.wait("--token", token_of(created))
-    return Credentials.of(created["AccessKey"])
 
 
 def test_an_administrator_made_at_one_node_works_at_another(cluster):

@@ -7,10 +7,8 @@ the tests of a module share a cluster.
 import json
 import os
 
-import pytest
-from botocore.exceptions import ClientError
+from support.calls import device_of, new_user_key, of, refusal
 from support.cluster import Credentials, token_of
-from iam.test_journey import error_of, new_user_key
 from support.totp import Device
 
 WRONG_CODE = "MultiFactorAuthentication failed with invalid MFA one time pass code."
@@ -20,29 +18,6 @@ PROVEN = {"Bool": {"aws:MultiFactorAuthPresent": "true"}}
 def document(**statement) -> str:
     """A policy of one statement that allows."""
     return json.dumps({"Version": "2012-10-17", "Statement": {"Effect": "Allow", **statement}})
-
-
-def of(cluster, service, number, key, prefix=""):
-    """A client of a node, by somebody's credentials."""
-    make = getattr(cluster, service)
-    return make(number, key.access_key_id, key.secret_access_key, key.session_token, prefix)
-
-
-def refusal(call, **params) -> tuple[str, int, str]:
-    """Code, HTTP status and text of a refusal."""
-    with pytest.raises(ClientError) as refused:
-        call(**params)
-    return *error_of(refused), refused.value.response["Error"]["Message"]
-
-
-def device_of(cluster, user) -> Device:
-    """A device that is enabled for a user, known to every node."""
-    iam = cluster.iam(1)
-    made = iam.create_virtual_mfa_device(VirtualMFADeviceName=f"phone-of-{user}")
-    device = Device(made["VirtualMFADevice"])
-    enabled = iam.enable_mfa_device(UserName=user, SerialNumber=device.serial, **device.two_codes())
-    cluster.wait("--token", token_of(enabled))
-    return device
 
 
 def test_a_device_is_made_enabled_listed_and_taken_apart(cluster):

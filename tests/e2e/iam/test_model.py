@@ -4,27 +4,21 @@ What a request may hold is tried by a user who may do nothing: a request that sa
 constraints is then denied, and changes nothing.
 """
 
-import http.client
 import json
 import re
-import urllib.parse
 import xml.etree.ElementTree
 
-from support import aws_model
 import pytest
+from support import aws_model
 from support.aws_model import OPERATIONS
-from botocore.auth import SigV4Auth
-from botocore.awsrequest import AWSRequest
-from botocore.credentials import Credentials as SigningKey
 from support.cluster import ROOT, Credentials
-from support.issuer import Issuer
 from support.model_journey import journey, trust
+from support.raw_requests import ISSUER, Raw
 from support.saml_idp import IdentityProvider
 
 # Writ's table of actions, which a unit test holds against the code.
 ACTIONS = (ROOT / "crates/aws-api/testdata/actions.txt").read_text().split()
 LISTS = ROOT / "tests/e2e/iam/model"
-FORM = "application/x-www-form-urlencoded; charset=utf-8"
 # The longest value that is tried; a body is shorter than a mebibyte.
 VALUE_CHARS_MAX = 200_000
 # The greatest least length that a session's token can be asked to have. None is as long by itself.
@@ -55,38 +49,12 @@ MODEL_ERRS = {"GetSSHPublicKey.SSHPublicKey.Fingerprint", "UploadSSHPublicKey.SS
 UNANSWERED = lines("unanswered.txt")
 
 
-# Whose tokens a session is asked for with.
-ISSUER = Issuer("https://idp.example.com/walk")
-
-
 @pytest.fixture(scope="module")
 def dev_environment(tmp_path_factory):
     """Nodes have the issuer's keys in a file."""
     keys = tmp_path_factory.mktemp("keys") / "keys.json"
     keys.write_text(json.dumps(ISSUER.keys.set()))
     return {"WRIT_WEB_IDENTITY_KEY_FILES": f"{ISSUER.url}={keys}"}
-
-
-class Raw:
-    """Signed requests over one connection, as botocore's serializer makes them, unchecked."""
-
-    def __init__(self, cluster, credentials: Credentials):
-        self.address = urllib.parse.urlsplit(cluster.endpoint(1)).netloc
-        self.key = SigningKey(
-            credentials.access_key_id, credentials.secret_access_key, credentials.session_token
-        )
-        self.connection = http.client.HTTPConnection(self.address, timeout=30)
-
-    def send(self, operation, params: dict) -> tuple[int, bytes]:
-        """Status and body of the answer."""
-        body = urllib.parse.urlencode(aws_model.serialize(operation, params)).encode()
-        url = f"http://{self.address}/"
-        request = AWSRequest(method="POST", url=url, data=body, headers={"Content-Type": FORM})
-        service = operation.service_model.service_name
-        SigV4Auth(self.key, service, "us-east-1").add_auth(request)
-        self.connection.request("POST", "/", body, dict(request.headers.items()))
-        answer = self.connection.getresponse()
-        return answer.status, answer.read()
 
 
 @pytest.fixture(scope="module")

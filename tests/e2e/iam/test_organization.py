@@ -6,10 +6,8 @@ import json
 
 import pytest
 from botocore.exceptions import ClientError
+from support.calls import MEMBER, TASK
 from support.cluster import REPLICAS, WRITERS, Credentials
-
-MEMBER = "222222222222"
-TASK = "arn:aws:iam::aws:policy/root-task/IAMDeleteRootUserCredentials"
 
 
 def document(effect: str, action: str) -> str:

@@ -4,9 +4,8 @@ import urllib.error
 import urllib.request
 import xml.etree.ElementTree
 
+from support.calls import allow
 from support.cluster import Credentials, token_of
-from iam.test_credentials import refusal
-from federation.test_federation import allow
 
 
 def ask(url, method="GET", headers=None) -> tuple[int, dict]:

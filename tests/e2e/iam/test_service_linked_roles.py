@@ -4,8 +4,8 @@ Each test's names are its own, since the tests of a module share a cluster.
 """
 
 import pytest
+from support.calls import refusal
 from support.cluster import token_of
-from iam.test_mfa import refusal
 
 
 def test_a_role_is_made_read_and_deleted_while_its_deletion_is_polled_for(cluster):

@@ -4,9 +4,9 @@ import shutil
 
 import pytest
 from botocore.exceptions import ClientError
-from membership.test_seeds import members, one_cluster, seeded
 from support.cluster import START_SECONDS, eventually
 from support.peer import Peer, message
+from support.seeds import members, one_cluster, seeded
 
 
 def test_a_replica_at_a_seeds_address_cannot_fence_a_writer(servers):

@@ -5,32 +5,7 @@ import signal
 
 import pytest
 from support.cluster import START_SECONDS, eventually, metric_at
-
-
-def seeded(servers, count):
-    """Returns writers that are not started, and the flags that all nodes share."""
-    secret = servers.directory / "secret"
-    assert servers.writ("secret", secret).returncode == 0
-    writers = [servers.writer() for _ in range(count)]
-    seeds = [f"localhost:{node.port + 1}" for node in writers]
-    flags = ["--bootstrap-seeds", ",".join(seeds), "--bootstrap-secret-file", secret]
-    for node, seed in zip(writers, seeds, strict=True):
-        node.flags += [*flags, "--advertise-grpc", seed]
-    return writers, flags
-
-
-def members(node):
-    return {one["node"] for one in node.status()["nodes"] if one["state"] != "removed"}
-
-
-def one_cluster(writers):
-    (cluster_id,) = {node.ready().identity()["cluster_id"] for node in writers}
-    eventually(
-        lambda: all(metric_at(node.ops, "writ_raft_voters") == len(writers) for node in writers),
-        START_SECONDS,
-        "all writers vote",
-    )
-    return cluster_id
+from support.seeds import members, one_cluster, seeded
 
 
 @pytest.mark.parametrize("order", [(0, 1, 2), (2, 1, 0)])

@@ -10,7 +10,6 @@ import subprocess
 
 import pytest
 from botocore.exceptions import ClientError
-from replication.test_partition import ACCOUNT, OPS_PORT, Deployment
 from support import network
 from support.cluster import (
     START_SECONDS,
@@ -22,6 +21,7 @@ from support.cluster import (
     metric_at,
     token_of,
 )
+from support.deployment import ACCOUNT, OPS_PORT, Deployment
 
 REPLICA = 4
 OPS = f"127.0.0.1:{OPS_PORT}"

@@ -1,13 +1,8 @@
 """A replica without writers keeps verifying signatures, and reports their use afterwards."""
 
-import contextlib
 import csv
-import shutil
-import subprocess
-from pathlib import Path
 
-import pytest
-from support import locks
+from support import programs
 from support.client_requests import (
     REPLICA,
     authorize,
@@ -19,38 +14,9 @@ from support.client_requests import (
     signing_clock,
     wait_for_day_keys,
 )
-from support.cluster import WRITERS, Cluster, Credentials, eventually, free_base_port, start_dev
+from support.cluster import WRITER_NUMBERS, Credentials, dev_cluster, eventually, kill_writers
 
 EXPIRY = "writ_offline_keys_expiry_timestamp_seconds"
-WRITER_NUMBERS = range(1, WRITERS + 1)
-
-
-def find_libfaketime(directory):
-    pattern = "usr/lib/*/faketime/libfaketimeMT.so.1"
-    if found := next(Path("/").glob(pattern), None):
-        return found
-    if not shutil.which("apt-get"):
-        pytest.skip("libfaketime is missing")
-    with locks.hold("apt"):
-        subprocess.run(["apt-get", "update", "-qq"], check=False)
-        subprocess.run(["apt-get", "download", "-qq", "libfaketime"], cwd=directory, check=True)
-    subprocess.run(["dpkg", "-x", next(directory.glob("libfaketime*.deb")), directory], check=True)
-    return next(directory.glob(pattern))
-
-
-@contextlib.contextmanager
-def cluster_with(directory, **env):
-    process, described = start_dev(directory, free_base_port(), env)
-    cluster = Cluster(process, directory, described)
-    try:
-        yield cluster
-    finally:
-        cluster.stop()
-
-
-def kill_writers(cluster):
-    for number in WRITER_NUMBERS:
-        cluster.kill(number)
 
 
 def test_day_keys_advance_and_last_for_a_day_without_writers(tmp_path, tmp_path_factory):
@@ -62,14 +28,14 @@ def test_day_keys_advance_and_last_for_a_day_without_writers(tmp_path, tmp_path_
         return signing_clock(hours=hours)
 
     jump_to(0)
-    with cluster_with(
-        tmp_path,
-        LD_PRELOAD=str(find_libfaketime(directory)),
+    clock = dict(
+        LD_PRELOAD=programs.libfaketime(),
         FAKETIME_TIMESTAMP_FILE=str(directory / "offset"),
         FAKETIME_NO_CACHE="1",
         FAKETIME_DONT_FAKE_MONOTONIC="1",
         NO_FAKE_STAT="1",
-    ) as cluster:
+    )
+    with dev_cluster(tmp_path, clock) as cluster:
         api_key, old = create_api_key(cluster, "gateway"), create_user(cluster, "old")
         wait_for_day_keys(cluster, 3)
         expiry, presigned = cluster.metric(REPLICA, EXPIRY), sign(old, expires=604_800)
@@ -101,7 +67,7 @@ def test_day_keys_advance_and_last_for_a_day_without_writers(tmp_path, tmp_path_
 
 
 def test_without_day_keys_only_used_signing_keys_remain(tmp_path):
-    with cluster_with(tmp_path, WRIT_SIGNING_KEYS_OFFLINE_HOURS="0") as cluster:
+    with dev_cluster(tmp_path, {"WRIT_SIGNING_KEYS_OFFLINE_HOURS": "0"}) as cluster:
         api_key, key = create_api_key(cluster, "gateway"), create_user(cluster, "ada")
         with signing_clock(days=-6):
             used = sign(key, service="notes", expires=604_800)
@@ -112,7 +78,7 @@ def test_without_day_keys_only_used_signing_keys_remain(tmp_path):
 
 
 def test_keys_beyond_the_limit_are_verified_through_a_writer(tmp_path):
-    with cluster_with(tmp_path, WRIT_SIGNING_KEYS_KEYS_MAX="2") as cluster:
+    with dev_cluster(tmp_path, {"WRIT_SIGNING_KEYS_KEYS_MAX": "2"}) as cluster:
         first = create_user(cluster, "first")
         wait_for_day_keys(cluster, 2)
         client(cluster, "sts", REPLICA, create_user(cluster, "second")).get_caller_identity()

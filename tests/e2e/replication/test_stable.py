@@ -1,8 +1,7 @@
 """What every node has is agreed to be stable, and forgotten where only concurrency needed it."""
 
 
-from support.cluster import eventually, token_of
-from replication.test_wait import NOT_PROPAGATED
+from support.cluster import NOT_PROPAGATED, eventually, token_of
 
 # A barrier is agreed on every two seconds.
 STABLE_SECONDS = 60

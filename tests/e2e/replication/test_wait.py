@@ -6,9 +6,8 @@ import time
 
 import pytest
 from botocore.exceptions import ClientError
-from support.cluster import WRITERS, Credentials, token_of
+from support.cluster import NOT_PROPAGATED, PROPAGATED, WRITERS, Credentials, token_of
 
-PROPAGATED, NOT_PROPAGATED = 0, 3
 DEAD = WRITERS
 
 

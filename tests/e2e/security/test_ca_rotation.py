@@ -7,10 +7,9 @@ import uuid
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from replication import test_partition
 from support.cluster import Credentials, eventually
+from support.deployment import has_user
 
-deployment = test_partition.deployment
 ROTATE = ("keys", "rotate", "ca")
 
 
@@ -47,7 +46,7 @@ def test_rotation_under_load_with_a_node_cut_off(deployment, flags):
     assert trusted.count("BEGIN") == 1
     deployment.wait()
     deployment.assert_equal_digests()
-    assert test_partition.has_user(deployment, 1, far)
+    assert has_user(deployment, 1, far)
 
 
 def test_rotation_needs_permission_and_is_audited(deployment, monkeypatch):

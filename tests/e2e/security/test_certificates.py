@@ -10,9 +10,9 @@ import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
-from replication.test_offline_replica import cluster_with, find_libfaketime
+from support import programs
 from support.certificates import assert_clients_accept, call, saved, served
-from support.cluster import eventually
+from support.cluster import dev_cluster, eventually
 
 
 def test_nodes_renew_without_a_quorum_and_reconnect_with_the_new_certificate(servers):
@@ -32,14 +32,14 @@ def test_nodes_renew_without_a_quorum_and_reconnect_with_the_new_certificate(ser
     first.writ("wait", "--stage", "confirmed", "--timeout", "60s")
 
 
-def test_a_dev_cluster_starts_a_year_later(tmp_path, tmp_path_factory):
+def test_a_dev_cluster_starts_a_year_later(tmp_path):
     past = {
-        "LD_PRELOAD": str(find_libfaketime(tmp_path_factory.mktemp("faketime"))),
+        "LD_PRELOAD": programs.libfaketime(),
         "FAKETIME": "-365d",
         "FAKETIME_DONT_FAKE_MONOTONIC": "1",
         "NO_FAKE_STAT": "1",
     }
-    with cluster_with(tmp_path, **past) as cluster:
+    with dev_cluster(tmp_path, past) as cluster:
         directories = [Path(cluster.node(number).data_dir) for number in cluster.numbers()]
         cluster.stop()
         assert all(has_expired(saved(directory)) for directory in directories)

@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 from botocore.exceptions import ClientError
-from membership.test_seeds import members, one_cluster, seeded
-from replication.test_partition import QUORUM_SECONDS, deployment  # noqa: F401
 from support.cluster import START_SECONDS, Credentials, assert_no_alarms, eventually
+from support.deployment import QUORUM_SECONDS
 from support.restored import kek_of
+from support.seeds import members, one_cluster, seeded
 from support.sign_in import Client, add_user
 
 
@@ -78,7 +78,7 @@ def load(hosts):
         call.result()
 
 
-def test_rotations_under_load_with_a_writer_cut_off(deployment):  # noqa: F811
+def test_rotations_under_load_with_a_writer_cut_off(deployment):
     hosts, before = deployment, deployment.directory / "before.backup"
 
     def writ(*arguments):

@@ -23,12 +23,12 @@ from botocore.exceptions import ClientError
 from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.ciphers.aead import AESGCMSIV
-from membership.test_seeds import seeded
-from security.test_stolen_replica import DENIED, REFUSED, REQUESTS, derive, key_request, rpcs
 from support.check_clients import make_api_key, make_user, policy, signed
 from support.cluster import ROOT, Credentials, eventually, metric_at
 from support.collector import Collector
 from support.peer import Peer, message, path, random_fields, schema
+from support.rpcs import DENIED, REFUSED, REQUESTS, derive, key_request, rpcs
+from support.seeds import seeded
 from support.servers import ACCOUNT, Servers
 from support.sign_in import ADMINISTRATOR, Client, alert
 from support.totp import Device

@@ -2,18 +2,15 @@
 
 import base64
 import datetime
-import hmac
 import random
 from unittest import mock
 
 import pytest
 import requests
-from audit.test_audit import validate
 from botocore.exceptions import ClientError
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
-from replication.test_offline_replica import WRITER_NUMBERS, cluster_with, kill_writers
 from support.aged_account import report
 from support.client_requests import (
     REPLICA,
@@ -23,9 +20,11 @@ from support.client_requests import (
     sign,
     wait_for_day_keys,
 )
-from support.cluster import Credentials, eventually
+from support.cluster import WRITER_NUMBERS, Credentials, dev_cluster, eventually, kill_writers
 from support.peer import U64_MAX, Peer, message, raft, random_fields, schema, vector
+from support.rpcs import DENIED, REFUSED, REQUESTS, derive, key_request, rpcs
 from support.sign_in import Client
+from support.trail import validate
 
 # Every RPC must be in one of these two tables. An open RPC needs a test of its own below.
 OPEN = {
@@ -37,51 +36,14 @@ OPEN = {
     "Renewal": "Renew",  # Tested in test_certificates.py.
     "Discovery": "Discover",
 }
-REFUSED = {
-    "Access": "WhoCan WhatCan CompareAccess",
-    "ApiKeys": "CreateApiKey ListApiKeys RevokeApiKey",
-    "Instances": "RegisterInstance ListInstances RevokeInstance",
-    "AuditTrail": "SearchTrail",
-    "Authorization": "Check BatchCheck StreamCheck",
-    "Keys": "GetKeyStatus RotateKey",
-    "Backup": "CreateBackup",
-    "Certificates": "GetCertificateStatus RotateCa RetireCa",
-    "Cluster": "GetStatus GetNodeReport CreateJoinToken CreateAccount RemoveNode",
-    "Compliance": "GetComplianceReport ApplyCompliancePreset ListNodeControls GetNodeControls",
-    "Conflicts": "ListConflicts ShowConflict ResolveConflict WatchConflicts",
-    "Console": "CreateRootLink Forward",
-    "Peer": "Leave",
-    "Propagation": "WaitForPropagation CompareTokens",
-    "Raft": "AppendEntries Vote InstallSnapshot",
-    "Reads": "Query",
-    "Transfer": "ImportEntities ExportEntities",
-    "Renewal": "DescribeCertificate",
-}
-# Well-formed requests, for the RPCs that validate before they authorize.
-REQUESTS = {
-    "Access/CompareAccess": {"group": {"group": "arn:aws:iam::123456789012:group/any"}},
-    "ApiKeys/CreateApiKey": {"user": "any"},
-    "ApiKeys/RevokeApiKey": {"user": "any", "id": "APIK" + "A" * 17},
-    "Instances/RegisterInstance": {"name": "any", "instance_profile": "any"},
-    "Instances/RevokeInstance": {"name": "any"},
-    "Conflicts/ShowConflict": {"id": "0" * 20},
-    "Conflicts/ResolveConflict": {"id": "0" * 20, "choice": "1"},
-    "Console/CreateRootLink": {"account_id": "123456789012"},
-    "Reads/Query": {"form": b"Action=ListUsers&Version=2010-05-08"},
-}
-DENIED = ("PERMISSION_DENIED", "UNAUTHENTICATED")
 LIMIT = {"WRIT_SIGNING_KEYS_SERVICES": "s3,notes", "WRIT_SIGNING_KEYS_REGIONS": "eu-west-1"}
 SCOPES = [("eu-west-1", "notes"), ("eu-west-1", "s3")]
 FORGED_TERM = 1_000_000
 
 
-def rpcs(table):
-    return [f"{service}/{name}" for service, names in table.items() for name in names.split()]
-
-
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
-    with cluster_with(tmp_path_factory.mktemp("writ"), **LIMIT) as cluster:
+    with dev_cluster(tmp_path_factory.mktemp("writ"), LIMIT) as cluster:
         yield cluster
 
 
@@ -131,24 +93,8 @@ def propose(cluster, peer, command):
     return eventually(at_leader, 60, "a leader")
 
 
-def derive(key, *steps):
-    for step in steps:
-        key = hmac.digest(key, step.encode(), "sha256")
-    return key
-
-
 def date_of(day):
     return f"{datetime.date(1970, 1, 1) + datetime.timedelta(day):%Y%m%d}"
-
-
-def key_request(key, service):
-    return {
-        "access_key_id": key.access_key_id,
-        "session_token": key.session_token,
-        "date": f"{datetime.datetime.now(datetime.UTC):%Y%m%d}",
-        "region": "us-east-1",
-        "service": service,
-    }
 
 
 def test_every_rpc_is_listed():

@@ -12,8 +12,8 @@ import pytest
 from botocore.auth import SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
-from federation.test_web_identity import provider, role
 from support.cluster import eventually
+from support.federation import provider, role
 from support.issuer import Host
 
 FORM = {"Content-Type": "application/x-www-form-urlencoded"}

@@ -11,7 +11,7 @@ import pytest
 from botocore.exceptions import ClientError
 from support import locks, network
 from support.cluster import end, eventually
-from support.issuer import Host
+from support.issuer import certificate
 
 PROXY = "127.0.0.9"
 FORGED = {"X-Forwarded-For": "192.0.2.1", "X-Forwarded-Proto": "https"}
@@ -38,13 +38,6 @@ http {{
     }}
 }}
 """
-
-
-def certificate(directory):
-    """Writes ca.pem, chain.pem and key.pem."""
-    directory.mkdir()
-    Host(directory).stop()
-    return directory
 
 
 def find_nginx(directory):

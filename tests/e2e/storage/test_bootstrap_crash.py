@@ -9,9 +9,16 @@ from pathlib import Path
 
 from support import snapshot_file
 from support.cluster import (
-    PORTS_PER_CLUSTER, START_SECONDS, all_equal, answers_200, binary, end, eventually, metric_at,
+    PORTS_PER_CLUSTER,
+    START_SECONDS,
+    all_equal,
+    answers_200,
+    binary,
+    end,
+    eventually,
+    metric_at,
 )  # fmt: skip
-from storage.test_snapshot import SNAPSHOT_SECONDS
+from support.snapshot_file import SNAPSHOT_SECONDS
 
 POLICIES = 600
 # A managed policy has 6,144 characters at most; a snapshot of these is many pieces long.

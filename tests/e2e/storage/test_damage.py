@@ -7,7 +7,7 @@ import re
 import pytest
 from support import snapshot_file
 from support.cluster import DIGEST_SECONDS, all_equal, eventually
-from storage.test_snapshot import EVERY_RECORDS, SNAPSHOT_SECONDS
+from support.snapshot_file import EVERY_RECORDS, SNAPSHOT_SECONDS
 
 ROUNDS = 3
 

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 from support.cluster import START_SECONDS, WRITERS, answers_200, eventually
-from storage.test_crash import PROGRESS_SECONDS, Client, check, wait_for_writes
+from support.writers import PROGRESS_SECONDS, Client, check, wait_for_writes
 
 DAMAGES = int(os.environ.get("WRIT_DAMAGES", "4"))
 SEED = int(os.environ.get("WRIT_SEED", random.randrange(2**32)))

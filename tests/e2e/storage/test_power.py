@@ -12,8 +12,8 @@ import os
 import random
 import subprocess
 
-from support import disk
 import pytest
+from support import disk
 from support.cluster import (
     REPLICAS,
     STOP_SECONDS,
@@ -24,7 +24,7 @@ from support.cluster import (
     free_base_port,
     start_dev,
 )
-from storage.test_crash import PROGRESS_SECONDS, Client, check, wait_for_writes
+from support.writers import PROGRESS_SECONDS, Client, check, wait_for_writes
 
 CUTS = int(os.environ.get("WRIT_CUTS", "3"))
 FULL_DISKS = int(os.environ.get("WRIT_FULL_DISKS", "1"))

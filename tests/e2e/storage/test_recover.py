@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from botocore.exceptions import BotoCoreError, ClientError
 from support.cluster import eventually
-from storage.test_snapshot import EVERY_RECORDS
+from support.snapshot_file import EVERY_RECORDS
 
 WRITE_SECONDS = 30
 

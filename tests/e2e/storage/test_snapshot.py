@@ -4,11 +4,15 @@ import os
 import subprocess
 
 from support.cluster import (
-    PORTS_PER_CLUSTER, START_SECONDS, all_equal, answers_200, binary, end, eventually,
+    PORTS_PER_CLUSTER,
+    START_SECONDS,
+    all_equal,
+    answers_200,
+    binary,
+    end,
+    eventually,
 )  # fmt: skip
-
-EVERY_RECORDS = 5
-SNAPSHOT_SECONDS = 60
+from support.snapshot_file import EVERY_RECORDS, SNAPSHOT_SECONDS
 
 
 def test_a_node_starts_from_its_snapshot_and_the_log_behind_it(cluster, monkeypatch):

@@ -1,7 +1,6 @@
 """An account whose credentials were created 100 days ago, and a reader for its report."""
 
 import json
-import sysconfig
 from unittest import mock
 
 from support import programs
@@ -11,11 +10,6 @@ from support.cluster import START_SECONDS, eventually
 from support.servers import ACCOUNT
 from support.sign_in import PASSWORD, Client
 from support.totp import Device
-
-
-def libfaketime():
-    folder = sysconfig.get_config_var("MULTIARCH")
-    return str(programs.from_debian("libfaketime", f"usr/lib/{folder}/faketime/libfaketimeMT.so.1"))
 
 
 class AgedAccount:
@@ -50,7 +44,7 @@ class AgedAccount:
 
     def _create_in_the_past(self):
         self.servers.env = {
-            "LD_PRELOAD": libfaketime(),
+            "LD_PRELOAD": programs.libfaketime(),
             "FAKETIME": "-100d",
             "FAKETIME_DONT_FAKE_MONOTONIC": "1",
         }

@@ -19,13 +19,15 @@ import sys
 import time
 import urllib.parse
 import urllib.request
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
 import boto3
 import botocore.config
-from support import locks
 import pytest
+
+from support import locks
 
 ROOT = Path(__file__).resolve().parents[3]
 WRITERS = 3
@@ -52,6 +54,9 @@ def binary() -> Path:
     """The program under test: the release build, or what WRIT_BIN names."""
     target = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
     return Path(os.environ.get("WRIT_BIN", target / "release" / "writ")).resolve()
+
+PROPAGATED, NOT_PROPAGATED = 0, 3
+WRITER_NUMBERS = range(1, WRITERS + 1)
 
 
 def eventually(condition, seconds, what="the condition"):
@@ -426,6 +431,23 @@ def described(directory: Path) -> dict | None:
     return content if len(content.get("nodes", [])) >= WRITERS else None
 
 
+@contextlib.contextmanager
+def dev_cluster(
+    directory: Path,
+    env: dict[str, str] | None = None,
+    flags: Sequence[str] = (),
+    base_port: int | None = None,
+) -> Iterator[Cluster]:
+    """Runs `writ dev`, stops it, and checks its log for panics and alarms."""
+    process, started = start_dev(directory, base_port or free_base_port(), env, flags)
+    cluster = Cluster(process, directory, started)
+    try:
+        yield cluster
+    finally:
+        cluster.stop()
+    assert_no_alarms(cluster.output())
+
+
 def start_dev(directory: Path, base_port: int, env=None, flags=()) -> tuple[subprocess.Popen, dict]:
     """Starts `writ dev`; returns it and the content of dev.json."""
     assert binary().is_file(), f"{binary()} is missing: run `cargo build --release`"
@@ -463,3 +485,8 @@ def wait_for_start(process: subprocess.Popen, directory: Path) -> dict:
     output = (directory / "output.log").read_text(errors="replace")
     # Every test of the module reports this: the text is enough, a traceback would bury it.
     pytest.fail(f"the cluster did not start; writ dev {state}:\n{output}", pytrace=False)
+
+
+def kill_writers(cluster):
+    for number in WRITER_NUMBERS:
+        cluster.kill(number)

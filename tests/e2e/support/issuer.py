@@ -177,3 +177,10 @@ class Host:
         """Ends it."""
         self.server.shutdown()
         self.server.server_close()
+
+
+def certificate(directory):
+    """Writes ca.pem, chain.pem and key.pem."""
+    directory.mkdir()
+    Host(directory).stop()
+    return directory

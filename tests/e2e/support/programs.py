@@ -5,6 +5,7 @@ import os
 import shutil
 import socket
 import subprocess
+import sysconfig
 from pathlib import Path
 
 import pytest
@@ -64,6 +65,12 @@ def _find(package, path, installer, install):
             install(directory)
             (directory / "complete").touch()
     return directory / path
+
+
+def libfaketime():
+    """The library for LD_PRELOAD."""
+    path = f"usr/lib/{sysconfig.get_config_var('MULTIARCH')}/faketime/libfaketimeMT.so.1"
+    return f"/{path}" if Path("/", path).exists() else str(from_debian("libfaketime", path))
 
 
 def nginx(directory):

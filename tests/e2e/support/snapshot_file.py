@@ -19,6 +19,9 @@ HEADER = len(MAGIC) + 1 + 8 + 16
 PIECE = 64 << 10
 BUCKETS = 256
 
+EVERY_RECORDS = 5
+SNAPSHOT_SECONDS = 60
+
 
 def newest(directory: Path) -> Path:
     """The newest snapshot below a node's directory."""

@@ -1,0 +1,58 @@
+"""The RPCs that a replica's key must not call, and valid requests for them."""
+
+import datetime
+import hmac
+
+REFUSED = {
+    "Access": "WhoCan WhatCan CompareAccess",
+    "ApiKeys": "CreateApiKey ListApiKeys RevokeApiKey",
+    "Instances": "RegisterInstance ListInstances RevokeInstance",
+    "AuditTrail": "SearchTrail",
+    "Authorization": "Check BatchCheck StreamCheck",
+    "Keys": "GetKeyStatus RotateKey",
+    "Backup": "CreateBackup",
+    "Certificates": "GetCertificateStatus RotateCa RetireCa",
+    "Cluster": "GetStatus GetNodeReport CreateJoinToken CreateAccount RemoveNode",
+    "Compliance": "GetComplianceReport ApplyCompliancePreset ListNodeControls GetNodeControls",
+    "Conflicts": "ListConflicts ShowConflict ResolveConflict WatchConflicts",
+    "Console": "CreateRootLink Forward",
+    "Peer": "Leave",
+    "Propagation": "WaitForPropagation CompareTokens",
+    "Raft": "AppendEntries Vote InstallSnapshot",
+    "Reads": "Query",
+    "Transfer": "ImportEntities ExportEntities",
+    "Renewal": "DescribeCertificate",
+}
+# Well-formed requests, for the RPCs that validate before they authorize.
+REQUESTS = {
+    "Access/CompareAccess": {"group": {"group": "arn:aws:iam::123456789012:group/any"}},
+    "ApiKeys/CreateApiKey": {"user": "any"},
+    "ApiKeys/RevokeApiKey": {"user": "any", "id": "APIK" + "A" * 17},
+    "Instances/RegisterInstance": {"name": "any", "instance_profile": "any"},
+    "Instances/RevokeInstance": {"name": "any"},
+    "Conflicts/ShowConflict": {"id": "0" * 20},
+    "Conflicts/ResolveConflict": {"id": "0" * 20, "choice": "1"},
+    "Console/CreateRootLink": {"account_id": "123456789012"},
+    "Reads/Query": {"form": b"Action=ListUsers&Version=2010-05-08"},
+}
+DENIED = ("PERMISSION_DENIED", "UNAUTHENTICATED")
+
+
+def rpcs(table):
+    return [f"{service}/{name}" for service, names in table.items() for name in names.split()]
+
+
+def derive(key, *steps):
+    for step in steps:
+        key = hmac.digest(key, step.encode(), "sha256")
+    return key
+
+
+def key_request(key, service):
+    return {
+        "access_key_id": key.access_key_id,
+        "session_token": key.session_token,
+        "date": f"{datetime.datetime.now(datetime.UTC):%Y%m%d}",
+        "region": "us-east-1",
+        "service": service,
+    }
