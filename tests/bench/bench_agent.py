@@ -13,7 +13,7 @@ import time
 from pathlib import Path
 
 from support.agents import ROLES, TOKEN, Agent, create_profile, register
-from support.cluster import Cluster, free_base_port, start_dev
+from support.cluster import dev_cluster
 
 
 def fetch_ms(port: int, request: bytes) -> float:
@@ -43,15 +43,11 @@ def main(count: int) -> None:
     os.environ.update(AWS_EC2_METADATA_DISABLED="true", NO_PROXY="*", no_proxy="*")
     with tempfile.TemporaryDirectory() as name:
         directory = Path(name)
-        process, started = start_dev(directory, free_base_port())
-        cluster = Cluster(process, directory, started)
-        try:
+        with dev_cluster(directory) as cluster:
             create_profile(cluster.iam(1), "web")
             flags = ["--token", register(cluster, "web-1"), "--refresh-every-s", "1"]
             with Agent(directory / "agent", [cluster.endpoint(1)], *flags) as agent:
                 measure(agent, count)
-        finally:
-            cluster.stop()
 
 
 if __name__ == "__main__":

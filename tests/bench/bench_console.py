@@ -14,7 +14,7 @@ from pathlib import Path
 from botocore.auth import SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
-from support.cluster import Cluster, free_base_port, start_dev
+from support.cluster import Cluster, dev_cluster
 from support.console_pages import signed_in
 from support.sign_in import Client, add_user, find
 
@@ -74,12 +74,8 @@ def run(cluster: Cluster, users: int) -> None:
 def main(users: int = 100_000) -> None:
     with tempfile.TemporaryDirectory() as directory:
         quota = {"WRIT_QUOTAS": f"UsersPerAccount={users + 1}"}
-        process, started = start_dev(Path(directory), free_base_port(), quota)
-        cluster = Cluster(process, Path(directory), started)
-        try:
+        with dev_cluster(Path(directory), quota) as cluster:
             run(cluster, users)
-        finally:
-            cluster.stop()
 
 
 if __name__ == "__main__":

@@ -10,7 +10,7 @@ import time
 from pathlib import Path
 
 from support import dumps
-from support.cluster import Cluster, free_base_port, start_dev
+from support.cluster import Cluster, dev_cluster
 
 
 def measure(cluster: Cluster, label: str, *commands: list[str]) -> None:
@@ -27,15 +27,11 @@ def main(entities: int = 10_000) -> None:
         file = directory / "dump.json"
         file.write_text(json.dumps(dumps.generate(entities // 100), indent=4))
         print(f"{entities} entities, {file.stat().st_size >> 20} MiB, 3 writers and 1 replica")
-        process, started = start_dev(directory, free_base_port())
-        cluster = Cluster(process, directory, started)
-        try:
+        with dev_cluster(directory) as cluster:
             measure(cluster, "dry run", ["import", "--dry-run", str(file)])
             measure(cluster, "import, until visible at all nodes", ["import", str(file)], ["wait"])
             measure(cluster, "import again", ["import", str(file)])
             measure(cluster, "export", ["export"])
-        finally:
-            cluster.stop()
 
 
 if __name__ == "__main__":

@@ -16,7 +16,7 @@ from typing import Any
 from urllib.parse import quote
 
 from support.client_requests import create_api_key
-from support.cluster import Cluster, free_base_port, start_dev
+from support.cluster import Cluster, dev_cluster
 
 SAMPLES = 5
 
@@ -74,12 +74,8 @@ def run(cluster: Cluster, users: int, connections: int) -> None:
 def main(users: int = 10_000, connections: int = 4) -> None:
     with tempfile.TemporaryDirectory() as directory:
         quota = {"WRIT_QUOTAS": f"UsersPerAccount={users + 1}"}
-        process, started = start_dev(Path(directory), free_base_port(), quota)
-        cluster = Cluster(process, Path(directory), started)
-        try:
+        with dev_cluster(Path(directory), quota) as cluster:
             run(cluster, users, connections)
-        finally:
-            cluster.stop()
 
 
 if __name__ == "__main__":

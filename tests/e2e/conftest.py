@@ -5,7 +5,10 @@ import os
 import pytest
 from support import network
 from support.browser import chromium, new_page  # noqa: F401
-from support.cluster import RESERVED_PORTS, Cluster, assert_no_alarms, free_base_port, start_dev
+from support.cluster import (
+    RESERVED_PORTS,
+    dev_cluster,
+)
 from support.deployment import HOSTS, Deployment
 from support.servers import Servers
 from support.shell_blocks import documented_ports  # noqa: F401
@@ -84,21 +87,15 @@ def dev_environment() -> dict[str, str]:
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory, nothing_from_this_machine, dev_environment):
     """A cluster that lives as long as the module's tests."""
-    directory = tmp_path_factory.mktemp("writ")
-    process, started = start_dev(directory, free_base_port(), dev_environment)
-    cluster = Cluster(process, directory, started)
-    yield cluster
-    cluster.stop()
-    assert_no_alarms(cluster.output())
+    with dev_cluster(tmp_path_factory.mktemp("writ"), dev_environment) as cluster:
+        yield cluster
 
 
 @pytest.fixture
 def own_cluster(tmp_path, nothing_from_this_machine):
     """A cluster for one test, which may do to it what it likes."""
-    process, started = start_dev(tmp_path, free_base_port())
-    cluster = Cluster(process, tmp_path, started)
-    yield cluster
-    cluster.stop()
+    with dev_cluster(tmp_path) as cluster:
+        yield cluster
 
 
 @pytest.fixture
@@ -121,5 +118,3 @@ def deployment(tmp_path_factory, nothing_from_this_machine):
     finally:
         deployment.stop()
         net.remove()
-    for number in deployment.numbers():
-        assert_no_alarms(deployment.output(number))

@@ -15,12 +15,9 @@ import requests
 from support.calls import refusal
 from support.check_clients import make_api_key, make_user
 from support.cluster import (
-    Cluster,
     Credentials,
-    assert_no_alarms,
     binary,
-    free_base_port,
-    start_dev,
+    dev_cluster,
 )
 from support.dumps import (
     ACTIONS,
@@ -48,11 +45,8 @@ def cluster(tmp_path_factory):
     file = directory / "start.json"
     file.write_text(json.dumps(GENERATED))
     quotas = {"WRIT_QUOTAS": "GroupsPerAccount=9"}
-    process, started = start_dev(directory, free_base_port(), quotas, ["--import", str(file)])
-    cluster = Cluster(process, directory, started)
-    yield cluster
-    cluster.stop()
-    assert_no_alarms(cluster.output())
+    with dev_cluster(directory, quotas, ["--import", str(file)]) as cluster:
+        yield cluster
 
 
 class Account:

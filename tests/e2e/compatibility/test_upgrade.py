@@ -15,7 +15,7 @@ from support.cluster import START_SECONDS, answers_200, eventually
 
 NEWER = os.environ.get("WRIT_NEWER_BIN")
 
-pytestmark = pytest.mark.skipif(NEWER is None, reason="tests/upgrade/run builds the newer version")
+pytestmark = pytest.mark.soak("WRIT_NEWER_BIN")
 
 
 def change_version(cluster, number: int, program: str):

@@ -6,11 +6,10 @@ built binary and the AWS command are found.
 Must not know: what the commands do.
 """
 
-import subprocess
 
 import pytest
-from support.cluster import binary, end, wait_for_start
-from support.shell_blocks import blocks, paste
+from support.cluster import binary
+from support.shell_blocks import blocks, documented_dev, paste
 
 pytestmark = pytest.mark.usefixtures("documented_ports")
 
@@ -18,24 +17,11 @@ pytestmark = pytest.mark.usefixtures("documented_ports")
 def test_the_five_minute_tour_works_as_pasted(tmp_path):
     tour = blocks("README.md", "Five minutes")
     assert len(tour) == 4
-    directory = tmp_path / "writ-dev"
-    directory.mkdir()
-    with (directory / "output.log").open("wb") as output:
-        process = subprocess.Popen(
-            [str(binary()), "dev"],
-            cwd=tmp_path,
-            stdin=subprocess.DEVNULL,
-            stdout=output,
-            stderr=subprocess.STDOUT,
-        )
-    try:
-        wait_for_start(process, directory)
+    with documented_dev(tmp_path):
         done = paste("\n".join(tour), tmp_path)
         assert done.returncode == 0, done.stdout
         done = paste(tour[0] + blocks("docs/checks.md", "Your first check")[0], tmp_path)
         assert '"verdict":"implicit_deny"' in done.stdout
-    finally:
-        end(process)
 
 
 def test_a_cluster_that_is_started_by_hand_works_as_pasted(tmp_path):

@@ -1,8 +1,6 @@
 """A writer that is gone for longer than the cluster allows is removed, and comes back to nothing."""
 
-import os
 import shutil
-import subprocess
 import urllib.error
 import urllib.request
 from pathlib import Path
@@ -33,7 +31,7 @@ def test_a_node_that_is_gone_for_too_long_is_removed_and_cannot_come_back(cluste
     # Waits are about those who are left.
     cluster.iam(1, prefix="~all").create_user(UserName="after-the-eviction")
 
-    late = start(cluster, 3)
+    late = cluster.start_again(3)
     fence = Path(cluster.node(3).data_dir) / "fenced"
     eventually(fence.exists, NOTICE_SECONDS, "node 3 finds out")
     # What it shows to anybody may be outdated: keys of tokens that were replaced, for one.
@@ -42,7 +40,7 @@ def test_a_node_that_is_gone_for_too_long_is_removed_and_cannot_come_back(cluste
         urllib.request.urlopen(keys, timeout=10)
     assert refused.value.code == 503
     end(late)
-    again = start(cluster, 3)
+    again = cluster.start_again(3)
     assert again.wait(START_SECONDS) != 0
     assert "must not start again: this node was removed" in cluster.output()
 
@@ -51,7 +49,7 @@ def test_a_node_that_is_gone_for_too_long_is_removed_and_cannot_come_back(cluste
     created = cluster.writ("token", "create", "--role", "writer")
     assert created.returncode == 0, created.stderr
     monkeypatch.setenv("WRIT_JOIN_TOKEN", created.stdout.strip())
-    new = start(cluster, 3)
+    new = cluster.start_again(3)
     command = cluster.node_command(3)
     ready = f"http://{command[command.index('--listen-ops') + 1]}/readyz"
     eventually(lambda: answers_200(ready), START_SECONDS, "the new node is ready")
@@ -59,15 +57,6 @@ def test_a_node_that_is_gone_for_too_long_is_removed_and_cannot_come_back(cluste
     assert cluster.iam(3).get_user(UserName="after-the-eviction")
     cluster.iam(3, prefix="~all").create_user(UserName="from-the-new-node")
     end(new)
-
-
-def start(cluster, number: int) -> subprocess.Popen:
-    """Starts a node that was killed."""
-    with (cluster.directory / "output.log").open("ab") as output:
-        return subprocess.Popen(
-            cluster.node_command(number), env={**os.environ, "WRIT_LOG": "warn"},
-            stdin=subprocess.DEVNULL, stdout=output, stderr=subprocess.STDOUT,
-        )  # fmt: skip
 
 
 def test_a_time_that_a_restart_takes_is_refused(cluster):

@@ -3,13 +3,12 @@
 import contextlib
 import json
 import os
-import shutil
 import signal
 import subprocess
 from pathlib import Path
 
 import pytest
-from support import network
+from support import network, programs
 from support.cluster import ROOT, START_SECONDS, binary, eventually
 
 # The Rust tests build this binary.
@@ -25,8 +24,7 @@ def namespaces():
 @pytest.fixture
 def disks(namespaces):
     for program, package in (("xfs_io", "xfsprogs"), ("mkfs.ext4", "e2fsprogs")):
-        if not shutil.which(program) and not network.install(package):
-            pytest.skip(f"{package} is missing")
+        programs.from_system(package, program)
     if not Path("/dev/loop-control").exists():
         pytest.skip("there are no loop devices")
 

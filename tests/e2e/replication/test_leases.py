@@ -4,18 +4,15 @@ Needs root, for network namespaces.
 """
 
 import json
-import os
 import signal
-import subprocess
 
 import pytest
 from botocore.exceptions import ClientError
-from support import network
+from support import network, nodes
 from support.cluster import (
     START_SECONDS,
     Credentials,
     answers_200,
-    assert_no_alarms,
     binary,
     eventually,
     metric_at,
@@ -52,9 +49,8 @@ class Site(Deployment):
             "--listen-aws", self.aws(REPLICA), "--listen-grpc", self.grpc(REPLICA),
             "--listen-ops", OPS, *flags,
         )  # fmt: skip
-        with self.log(REPLICA).open("wb") as log:
-            env = {**os.environ, "WRIT_LOG": "info", **environment}
-            self.replica = subprocess.Popen(command, env=env, stdout=log, stderr=log)
+        self.log(REPLICA).unlink(missing_ok=True)
+        self.replica = nodes.start(command, self.log(REPLICA), {"WRIT_LOG": "info", **environment})
         self.processes.append(self.replica)
 
     def is_ready(self, number=REPLICA):
@@ -106,8 +102,6 @@ def site(tmp_path_factory, nothing_from_this_machine):
     finally:
         site.stop()
         site.network.remove()
-    for number in range(1, REPLICA + 1):
-        assert_no_alarms(site.output(number))
 
 
 def test_a_cut_off_replica_allows_nothing_after_the_wait(site):

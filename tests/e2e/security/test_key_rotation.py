@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 from botocore.exceptions import ClientError
-from support.cluster import START_SECONDS, Credentials, assert_no_alarms, eventually
+from support.cluster import START_SECONDS, Credentials, eventually
 from support.deployment import QUORUM_SECONDS
 from support.restored import kek_of
 from support.seeds import members, one_cluster, seeded
@@ -197,7 +197,6 @@ def test_sessions_survive_rotations_until_they_are_revoked(cluster):
         kek.write_text(text)
         fails(cluster.writ("keys", "rotate", "kek"), error)
     assert old not in cluster.output() and new not in cluster.output()
-    assert_no_alarms(cluster.output())
 
 
 def is_accepted(sts):

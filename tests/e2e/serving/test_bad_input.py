@@ -201,21 +201,21 @@ def elsewhere(command, data_dir) -> list[str]:
 
 def test_a_directory_that_is_in_use_is_refused(cluster):
     refused = run_server(elsewhere(cluster.node_command(1), cluster.node(1).data_dir))
-    assert refused.returncode != 0
+    assert refused.returncode != 0 and "panicked at" not in refused.stderr
     assert cluster.node(1).data_dir in refused.stdout + refused.stderr
 
 
 def test_a_directory_of_another_kind_of_node_is_refused(cluster):
     replica = cluster.node(len(cluster.nodes))
     refused = run_server(elsewhere(cluster.node_command(1), replica.data_dir))
-    assert refused.returncode != 0
+    assert refused.returncode != 0 and "panicked at" not in refused.stderr
     assert "belongs to a replica" in refused.stdout + refused.stderr
 
 
 def test_a_damaged_directory_is_refused_with_the_files_name(cluster, tmp_path):
     (tmp_path / "node.toml").write_text("format = 1\nnode = ")
     refused = run_server(elsewhere(cluster.node_command(1), tmp_path))
-    assert refused.returncode != 0
+    assert refused.returncode != 0 and "panicked at" not in refused.stderr
     assert str(tmp_path / "node.toml") in refused.stdout + refused.stderr
 
 

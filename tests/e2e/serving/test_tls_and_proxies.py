@@ -5,12 +5,10 @@ import json
 import shutil
 import socket
 import ssl
-import subprocess
 
-import pytest
 from botocore.exceptions import ClientError
-from support import locks, network
-from support.cluster import end, eventually
+from support import programs
+from support.cluster import eventually
 from support.issuer import certificate
 
 PROXY = "127.0.0.9"
@@ -22,7 +20,7 @@ DENIALS = {
     "ListRoles": {"NotIpAddress": {"aws:SourceIp": ["192.0.2.1/32", f"{PROXY}/32"]}},
 }
 NGINX = """
-daemon off; master_process off; pid nginx.pid; error_log stderr; events {{}}
+daemon off; pid nginx.pid; error_log stderr; events {{}}
 http {{
     access_log off; client_body_temp_path t; proxy_temp_path t;
     fastcgi_temp_path t; uwsgi_temp_path t; scgi_temp_path t;
@@ -38,19 +36,6 @@ http {{
     }}
 }}
 """
-
-
-def find_nginx(directory):
-    """Unpacks Debian's nginx if there is none. Installing it would start a server on port 80."""
-    if found := shutil.which("nginx"):
-        return found
-    if not shutil.which("apt-get"):
-        pytest.skip("nginx is missing")
-    with locks.hold("apt"):
-        network.run("apt-get", "update", "-qq", check=False)
-        subprocess.run(["apt-get", "download", "-qq", "nginx"], cwd=directory, check=True)
-    network.run("dpkg", "-x", next(directory.glob("nginx*.deb")), directory)
-    return directory / "usr/sbin/nginx"
 
 
 def restricted_user(iam):
@@ -109,7 +94,6 @@ def test_node_serves_tls_and_reloads_only_a_matching_pair(servers, tmp_path):
 
 
 def test_forwarding_headers_count_only_from_the_trusted_proxy(servers, tmp_path):
-    program = find_nginx(tmp_path)
     tls = certificate(tmp_path / "tls")
     node = servers.writer("--init", "--trusted-proxies", PROXY, "--audit-file-every-s", "1")
     user = restricted_user(node.start().ready().create_account().iam())
@@ -117,17 +101,13 @@ def test_forwarding_headers_count_only_from_the_trusted_proxy(servers, tmp_path)
     (tls / "nginx.conf").write_text(
         NGINX.format(plain=plain, secure=secure, node=node.aws, proxy=PROXY)
     )
-    nginx = subprocess.Popen([program, "-p", tls, "-c", "nginx.conf", "-e", "stderr"])
-    try:
-        eventually((tls / "nginx.pid").exists, 30, "nginx listens")
+    with programs.running(programs.nginx(tls), tls, secure):
         for url, expected in {
             f"https://127.0.0.1:{secure}": {"ListUsers", "ListGroups"},
             f"http://127.0.0.1:{plain}": {"ListGroups"},
             f"http://{node.aws}": {"ListGroups"},
         }.items():
             assert allowed(servers.client(url, verify=str(tls / "ca.pem"), **user)) == expected, url
-    finally:
-        end(nginx)
 
     def sources():
         files = node.data_dir.glob("audit/AWSLogs/*/CloudTrail/**/*.json.gz")

@@ -6,6 +6,7 @@ import socket
 import subprocess
 
 import pytest
+from support import nodes
 from support.cluster import START_SECONDS, answers_200, binary, end, eventually, free_base_port
 from support.collector import Collector
 
@@ -29,8 +30,8 @@ class Server:
     @contextlib.contextmanager
     def running(self, **variables):
         """Starts the node and sends it one request. Stopping the node flushes its spans."""
-        with self.log.open("wb") as log:
-            process = subprocess.Popen(self.command, env=os.environ | variables, stderr=log)
+        self.log.unlink(missing_ok=True)
+        process = nodes.start(self.command, self.log, variables)
         try:
             ready = f"http://127.0.0.1:{self.port + 2}/readyz"
             eventually(lambda: process.poll() is not None or answers_200(ready), START_SECONDS)
@@ -40,7 +41,6 @@ class Server:
         finally:
             end(process)
         assert process.returncode == 0, self.log.read_text()
-        assert "panicked" not in self.log.read_text()
 
     def run(self, **variables) -> str:
         """Serves one request, and returns the log."""

@@ -1,13 +1,11 @@
 """A snapshot goes on where it was when who fetches it and who sends it have crashed."""
 
 import json
-import os
 import signal
-import subprocess
 import time
 from pathlib import Path
 
-from support import snapshot_file
+from support import nodes, snapshot_file
 from support.cluster import (
     PORTS_PER_CLUSTER,
     START_SECONDS,
@@ -54,11 +52,7 @@ class Late:
         self.process = None
 
     def start(self):
-        with self.log.open("ab") as output:
-            self.process = subprocess.Popen(
-                self.command, env={**os.environ, **self.environment},
-                stdin=subprocess.DEVNULL, stdout=output, stderr=output,
-            )  # fmt: skip
+        self.process = nodes.start(self.command, self.log, self.environment)
 
     def partial(self) -> tuple[int, int] | None:
         """How much of a peer's snapshot is there, and how much of it there is."""

@@ -11,6 +11,8 @@ from support.snapshot_file import EVERY_RECORDS, SNAPSHOT_SECONDS
 
 ROUNDS = 3
 
+pytestmark = pytest.mark.expects_alarm(r"\balarm\b")
+
 
 @pytest.fixture
 def cluster(own_cluster):

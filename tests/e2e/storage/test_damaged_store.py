@@ -18,6 +18,9 @@ from support.writers import PROGRESS_SECONDS, Client, check, wait_for_writes
 DAMAGES = int(os.environ.get("WRIT_DAMAGES", "4"))
 SEED = int(os.environ.get("WRIT_SEED", random.randrange(2**32)))
 
+# sled may panic on a damaged file. A panic in Writ fails the test.
+pytestmark = pytest.mark.expects_alarm(r"\balarm\b|/sled-")
+
 
 @pytest.fixture
 def cluster(own_cluster):

@@ -10,7 +10,6 @@ WRIT_SEED repeats the choice of victims.
 
 import os
 import random
-import subprocess
 
 import pytest
 from support import disk
@@ -18,11 +17,8 @@ from support.cluster import (
     REPLICAS,
     STOP_SECONDS,
     WRITERS,
-    Cluster,
-    assert_no_alarms,
+    dev_cluster,
     eventually,
-    free_base_port,
-    start_dev,
 )
 from support.writers import PROGRESS_SECONDS, Client, check, wait_for_writes
 
@@ -30,6 +26,9 @@ CUTS = int(os.environ.get("WRIT_CUTS", "3"))
 FULL_DISKS = int(os.environ.get("WRIT_FULL_DISKS", "1"))
 SEED = int(os.environ.get("WRIT_SEED", random.randrange(2**32)))
 DISK_MEBIBYTES = 128
+
+# sled panics on a thread of its own when its file fails; the store then is poisoned.
+pytestmark = pytest.mark.expects_alarm("/sled-")
 
 
 @pytest.fixture(scope="module")
@@ -53,17 +52,11 @@ def disks(tmp_path_factory):
 @pytest.fixture(scope="module")
 def cluster(disks, nothing_from_this_machine):
     """A cluster whose nodes stand on the disks."""
-    directory = disks[1].path.parent
-    process, started = start_dev(directory, free_base_port())
-    cluster = Cluster(process, directory, started)
-    for number in cluster.numbers():
-        # A node whose disk fails ends by itself: how it was started cannot be read later.
-        cluster.node_command(number)
-    yield cluster
-    cluster.stop()
-    # sled panics on a thread of its own when its file fails; the store then is poisoned.
-    lines = cluster.output().splitlines()
-    assert_no_alarms("\n".join(line for line in lines if "/sled-" not in line))
+    with dev_cluster(disks[1].path.parent) as cluster:
+        for number in cluster.numbers():
+            # A node whose disk fails ends by itself: how it was started cannot be read later.
+            cluster.node_command(number)
+        yield cluster
 
 
 @pytest.fixture
@@ -113,18 +106,6 @@ def test_acknowledged_writes_survive_power_cuts(cluster, disks, clients):
     assert_kept(cluster, clients, f"seed {SEED}")
 
 
-def start_without_waiting(cluster, number) -> subprocess.Popen:
-    """Starts a node that was killed, and does not wait until it is ready."""
-    with (cluster.directory / "output.log").open("ab") as output:
-        return subprocess.Popen(
-            cluster.node_command(number),
-            env={**os.environ, "WRIT_LOG": "warn"},
-            stdin=subprocess.DEVNULL,
-            stdout=output,
-            stderr=subprocess.STDOUT,
-        )
-
-
 def test_a_full_disk_ends_the_node_and_loses_nothing(cluster, disks, clients):
     choice = random.Random(SEED)
     for time in range(FULL_DISKS):
@@ -142,7 +123,7 @@ def test_a_full_disk_ends_the_node_and_loses_nothing(cluster, disks, clients):
 
         # It does not start without room, and says how much it needs.
         told = cluster.output()
-        process = start_without_waiting(cluster, victim)
+        process = cluster.start_again(victim)
         assert process.wait(STOP_SECONDS) != 0
         assert "free" in cluster.output()[len(told) :]
 

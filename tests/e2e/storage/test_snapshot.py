@@ -1,8 +1,7 @@
 """Nodes start from snapshots, and their logs are cut short."""
 
-import os
-import subprocess
 
+from support import nodes
 from support.cluster import (
     PORTS_PER_CLUSTER,
     START_SECONDS,
@@ -92,11 +91,8 @@ def test_a_node_joins_though_no_log_begins_at_the_beginning(cluster, tmp_path):
         "--listen-aws", f"127.0.0.1:{ports[0]}", "--listen-grpc", f"127.0.0.1:{ports[1]}",
         "--listen-ops", f"127.0.0.1:{ports[2]}", "--join", cluster.grpc(1),
     ]  # fmt: skip
-    environment = {**os.environ, "WRIT_LOG": "info", "WRIT_JOIN_TOKEN": created.stdout.strip()}
-    with (tmp_path / "late.log").open("ab") as output:
-        late = subprocess.Popen(
-            command, env=environment, stdin=subprocess.DEVNULL, stdout=output, stderr=output
-        )
+    environment = {"WRIT_LOG": "info", "WRIT_JOIN_TOKEN": created.stdout.strip()}
+    late = nodes.start(command, tmp_path / "late.log", environment)
     try:
         ready = f"http://127.0.0.1:{ports[2]}/readyz"
         eventually(lambda: answers_200(ready), START_SECONDS, "the late node is ready")

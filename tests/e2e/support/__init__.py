@@ -2,4 +2,4 @@
 
 import pytest
 
-pytest.register_assert_rewrite("support.cluster")
+pytest.register_assert_rewrite("support.cluster", "support.trail", "support.writers")

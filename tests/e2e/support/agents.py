@@ -9,7 +9,7 @@ from pathlib import Path
 
 import requests
 
-from support import programs
+from support import nodes, programs
 from support.cluster import COMMAND_SECONDS, START_SECONDS, binary, end, eventually
 from support.restored import succeeds
 
@@ -73,11 +73,9 @@ class Agent:
     def __init__(self, directory, endpoints, *flags, env=None, wrapper=()):
         self.directory, self.log = directory, directory.with_suffix(".log")
         command = [binary(), "agent", "--state-dir", directory, "--endpoint", ",".join(endpoints)]
-        env = os.environ | {"WRIT_AGENT_LISTEN": "127.0.0.1:0", "NO_COLOR": "1"} | (env or {})
-        with self.log.open("wb") as log:
-            self.process = subprocess.Popen(
-                [*wrapper, *command, *flags], env=env, stdout=log, stderr=log
-            )
+        env = {"WRIT_AGENT_LISTEN": "127.0.0.1:0", "NO_COLOR": "1"} | (env or {})
+        self.log.unlink(missing_ok=True)
+        self.process = nodes.start([*wrapper, *command, *flags], self.log, env)
 
     def __enter__(self):
         return self

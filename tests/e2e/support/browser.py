@@ -1,10 +1,8 @@
 """Fixtures that drive the console in Chromium. `conftest.py` registers them."""
 
-import shutil
-
 import pytest
 
-from support import network
+from support import programs
 
 TIMEOUT_MS = 60_000
 # Chromium resolves no name but localhost, so its own services cannot reach the network.
@@ -15,13 +13,10 @@ FLAGS = ["--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.
 def chromium(nothing_from_this_machine):
     from playwright.sync_api import expect, sync_playwright
 
-    if not shutil.which("chromium"):
-        if not shutil.which("apt-get"):
-            pytest.skip("chromium is missing")
-        assert network.install("chromium"), "cannot install the package chromium"
+    program = programs.from_system("chromium", "chromium")
     expect.set_options(timeout=TIMEOUT_MS)
     with sync_playwright() as playwright:
-        browser = playwright.chromium.launch(executable_path=shutil.which("chromium"), args=FLAGS)
+        browser = playwright.chromium.launch(executable_path=program, args=FLAGS)
         yield browser
         browser.close()
 

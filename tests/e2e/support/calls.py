@@ -1,11 +1,14 @@
 """Common IAM calls and their refusals."""
 
 import json
+from collections.abc import Callable
+from typing import Any
 
 import pytest
 from botocore.exceptions import ClientError
 
-from support.cluster import ROOT, Credentials, token_of
+from support.clients import AwsClient
+from support.cluster import ROOT, Cluster, Credentials, token_of
 from support.totp import Device
 
 FILES = ROOT / "crates/identity/testdata"
@@ -18,7 +21,7 @@ def text(name: str) -> str:
     return (FILES / name).read_text()
 
 
-def refusal(call, **params) -> tuple[str, int, str]:
+def refusal(call: Callable[..., object], **params: Any) -> tuple[str, int, str]:
     """Code, HTTP status and text of a refusal."""
     with pytest.raises(ClientError) as refused:
         call(**params)
@@ -27,19 +30,19 @@ def refusal(call, **params) -> tuple[str, int, str]:
     return error["Code"], response["ResponseMetadata"]["HTTPStatusCode"], error["Message"]
 
 
-def allow(*actions) -> str:
+def allow(*actions: str) -> str:
     """A policy that allows actions on everything."""
     statement = {"Effect": "Allow", "Action": list(actions), "Resource": "*"}
     return json.dumps({"Version": "2012-10-17", "Statement": statement})
 
 
-def error_of(refused) -> tuple[str, int]:
+def error_of(refused: pytest.ExceptionInfo[ClientError]) -> tuple[str, int]:
     """Code and HTTP status of a refusal."""
     response = refused.value.response
     return response["Error"]["Code"], response["ResponseMetadata"]["HTTPStatusCode"]
 
 
-def new_user_key(cluster, name) -> Credentials:
+def new_user_key(cluster: Cluster, name: str) -> Credentials:
     """A user without policies, known to every node, and its access key."""
     iam = cluster.iam(1)
     iam.create_user(UserName=name)
@@ -48,13 +51,15 @@ def new_user_key(cluster, name) -> Credentials:
     return Credentials.of(created["AccessKey"])
 
 
-def of(cluster, service, number, key, prefix=""):
+def of(
+    cluster: Cluster, service: str, number: int, key: Credentials, prefix: str = ""
+) -> AwsClient:
     """A client of a node, by somebody's credentials."""
     make = getattr(cluster, service)
     return make(number, key.access_key_id, key.secret_access_key, key.session_token, prefix)
 
 
-def device_of(cluster, user) -> Device:
+def device_of(cluster: Cluster, user: str) -> Device:
     """A device that is enabled for a user, known to every node."""
     iam = cluster.iam(1)
     made = iam.create_virtual_mfa_device(VirtualMFADeviceName=f"phone-of-{user}")

@@ -23,11 +23,9 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-import boto3
-import botocore.config
 import pytest
 
-from support import locks
+from support import clients, locks, nodes
 
 ROOT = Path(__file__).resolve().parents[3]
 WRITERS = 3
@@ -175,17 +173,12 @@ class Cluster:
         credentials = self.administrator
         if access_key is not None:
             credentials = Credentials(access_key, secret, token)
-        return boto3.session.Session().client(
+        return clients.client(
             service,
-            endpoint_url=self.endpoint(number, prefix),
-            region_name="us-east-1",
+            self.endpoint(number, prefix),
             aws_access_key_id=credentials.access_key_id,
             aws_secret_access_key=credentials.secret_access_key,
             aws_session_token=credentials.session_token,
-            # A retry would turn a refusal that must not happen into a success.
-            config=botocore.config.Config(
-                retries={"total_max_attempts": 1}, connect_timeout=5, read_timeout=60
-            ),
         )
 
     def aws(self, number, *arguments, env=None, prefix="") -> subprocess.CompletedProcess:
@@ -274,19 +267,13 @@ class Cluster:
             )
             assert process.poll() is None, f"node {number} ended:\n{self.output()}"
 
-    def start_again(self, number: int):
+    def start_again(self, number: int) -> subprocess.Popen:
         """Starts a killed node again on its directory, and does not wait for it."""
         command = self.node_command(number)
-        with (self.directory / "output.log").open("ab") as output:
-            process = subprocess.Popen(
-                command,
-                env={**os.environ, "WRIT_LOG": "warn"},
-                stdin=subprocess.DEVNULL,
-                stdout=output,
-                stderr=subprocess.STDOUT,
-            )
+        process = nodes.start(command, self.directory / "output.log", {"WRIT_LOG": "warn"})
         self.restarted[number] = process
         self.nodes[number - 1] = dataclasses.replace(self.node(number), pid=process.pid)
+        return process
 
     def stop(self):
         """Ends the cluster: asks `writ dev` to stop, then ends what is left by process id."""
@@ -348,12 +335,6 @@ class Cluster:
         is_zombie = status.rpartition(")")[2].split()[0] == "Z"
         ours = str(binary()).encode() in command or str(self.directory).encode() in command
         return ours and not is_zombie
-
-
-def assert_no_alarms(output: str):
-    """Fails if a node panicked or found that replicas differ, even if no client noticed."""
-    alarms = [line for line in output.splitlines() if re.search(r"panicked at|\balarm\b", line)]
-    assert not alarms, alarms
 
 
 def all_equal(status: dict) -> bool:
@@ -445,7 +426,7 @@ def dev_cluster(
         yield cluster
     finally:
         cluster.stop()
-    assert_no_alarms(cluster.output())
+    nodes.check()
 
 
 def start_dev(directory: Path, base_port: int, env=None, flags=()) -> tuple[subprocess.Popen, dict]:
@@ -456,14 +437,7 @@ def start_dev(directory: Path, base_port: int, env=None, flags=()) -> tuple[subp
         "--nodes", str(WRITERS), "--replicas", str(REPLICAS),
         "--data-dir", str(directory), "--base-port", str(base_port), *flags,
     ]  # fmt: skip
-    with (directory / "output.log").open("ab") as output:
-        process = subprocess.Popen(
-            command,
-            env={**os.environ, **(env or {})},
-            stdin=subprocess.DEVNULL,
-            stdout=output,
-            stderr=subprocess.STDOUT,
-        )
+    process = nodes.start(command, directory / "output.log", env)
     try:
         return process, wait_for_start(process, directory)
     except BaseException:

@@ -13,8 +13,9 @@ import struct
 import tempfile
 from pathlib import Path
 
+from support import programs
 from support.cluster import eventually
-from support.network import install, run
+from support.network import run
 
 # EXT4_IOC_SHUTDOWN of fs/ext4/ext4.h, `_IOR('X', 125, __u32)`, and its flag that not even the
 # journal is flushed.
@@ -26,9 +27,8 @@ UNMOUNT_SECONDS = 30
 def why_unavailable() -> str | None:
     """Why there can be no disks here; installs what is missing where that is possible."""
     if os.geteuid() != 0:
-        return "mounting needs root"
-    if shutil.which("mkfs.ext4") is None and not install("e2fsprogs"):
-        return "`mkfs.ext4` is missing: install e2fsprogs"
+        return "mounting needs root: run ./test as root"
+    programs.from_system("e2fsprogs", "mkfs.ext4")
     with tempfile.TemporaryDirectory() as directory:
         probe = Disk(Path(directory) / "probe", 4)
         made = run("mount", "-o", "loop", probe.image, probe.path, check=False)

@@ -180,9 +180,7 @@ def _proxy_command(name, directory):
 @contextlib.contextmanager
 def open_site(directory, *replica_flags):
     with Servers(directory) as servers:
-        site = Site(servers, replica_flags)
-        yield site
-        assert "panicked at" not in site.replica.log.read_text()
+        yield Site(servers, replica_flags)
 
 
 class _Echo(http.server.BaseHTTPRequestHandler):

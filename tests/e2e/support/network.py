@@ -8,11 +8,10 @@ Must not know: what runs on the hosts.
 
 import ctypes
 import os
-import shutil
 import subprocess
 import threading
 
-from support import locks
+from support import programs
 
 CLONE_NEWNET = 0x40000000
 SUBNET = "10.77.0"
@@ -22,27 +21,15 @@ LIBC = ctypes.CDLL(None, use_errno=True)
 def why_unavailable() -> str | None:
     """Why there can be no hosts here; installs what is missing where that is possible."""
     if os.geteuid() != 0:
-        return "network namespaces need root"
+        return "network namespaces need root: run ./test as root"
     for tool, package in (("ip", "iproute2"), ("nft", "nftables"), ("nsenter", "util-linux")):
-        if shutil.which(tool) is None and not install(package):
-            return f"`{tool}` is missing: install {package}"
+        programs.from_system(package, tool)
     probe = f"writ-{os.getpid()}-probe"
     made = run("ip", "netns", "add", probe, check=False)
     if made.returncode != 0:
         return f"no network namespaces: {made.stderr.strip()}"
     run("ip", "netns", "del", probe)
     return None
-
-
-def install(package: str) -> bool:
-    """Installs a Debian package."""
-    if shutil.which("apt-get") is None:
-        return False
-    # apt-get fails if another worker is running it.
-    with locks.hold("apt"):
-        for command in (("update", "-qq"), ("install", "-y", "-qq", package)):
-            done = run("apt-get", *command, check=False)
-    return done.returncode == 0
 
 
 def run(*command, check=True) -> subprocess.CompletedProcess:

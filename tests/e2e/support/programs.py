@@ -1,4 +1,7 @@
-"""Installs third-party servers into the user's cache, and runs them on loopback."""
+"""Installs third-party servers into the user's cache, and runs them on loopback.
+
+If the user cannot install a program, its tests are skipped with the command that installs it.
+"""
 
 import contextlib
 import os
@@ -14,6 +17,24 @@ from support import locks
 from support.cluster import START_SECONDS, STOP_SECONDS, eventually
 
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "writ-programs"
+# The advice for a user who lacks an installer.
+ADVICE = {
+    "apt-get": "install your distribution's package {}",
+    "micromamba": "install micromamba, or run `conda install -c conda-forge {}`",
+    "npm": "sudo apt-get install npm",
+}
+
+
+def from_system(package, program):
+    """A program that needs a system-wide installation, which only root attempts."""
+    if not shutil.which(program) and os.geteuid() == 0 and shutil.which("apt-get"):
+        env = os.environ | {"DEBIAN_FRONTEND": "noninteractive"}
+        with locks.hold("apt"):
+            subprocess.run(["apt-get", "update", "-qq"])
+            subprocess.run(["apt-get", "install", "-y", "-qq", package], env=env, check=True)
+    return shutil.which(program) or pytest.skip(
+        f"{program} is missing: sudo apt-get install {package}"
+    )
 
 
 def from_debian(package, path):
@@ -24,6 +45,8 @@ def from_debian(package, path):
         download = ["apt-get", "download", "-qq", package]
         with locks.hold("apt"):
             if subprocess.run(download, cwd=directory).returncode != 0:
+                if os.geteuid() != 0:
+                    pytest.skip(f"cannot download {package}: sudo apt-get update")
                 subprocess.run(["apt-get", "update", "-qq"])
                 subprocess.run(download, cwd=directory, check=True)
         subprocess.run(["dpkg", "-x", next(directory.glob("*.deb")), directory], check=True)
@@ -59,8 +82,7 @@ def _find(package, path, installer, install):
     with locks.hold(f"install-{package}"):
         if not (directory / "complete").exists():
             if not shutil.which(installer):
-                give_up = pytest.fail if os.environ.get("CI") else pytest.skip
-                give_up(f"{package} and {installer} are missing")
+                pytest.skip(f"{package} is missing: {ADVICE[installer].format(package)}")
             shutil.rmtree(directory, ignore_errors=True)
             install(directory)
             (directory / "complete").touch()

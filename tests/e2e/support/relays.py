@@ -4,7 +4,12 @@ import asyncio
 import contextlib
 import threading
 
-from support.cluster import REPLICAS, WRITERS, Cluster, assert_no_alarms, free_base_port, start_dev
+from support.cluster import (
+    REPLICAS,
+    WRITERS,
+    dev_cluster,
+    free_base_port,
+)
 
 
 class Relays:
@@ -43,8 +48,4 @@ def relayed_cluster(directory, relays, env=None):
     with contextlib.ExitStack() as cleanup:
         cleanup.callback(thread.join)
         cleanup.callback(relays.done.set)
-        process, started = start_dev(directory, port, env, flags=["--relayed"])
-        cluster = Cluster(process, directory, started)
-        cleanup.callback(cluster.stop)
-        yield cluster
-    assert_no_alarms(cluster.output())
+        yield cleanup.enter_context(dev_cluster(directory, env, ["--relayed"], port))

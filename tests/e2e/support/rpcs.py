@@ -3,6 +3,9 @@
 import datetime
 import hmac
 
+from support.clients import Json
+from support.cluster import Credentials
+
 REFUSED = {
     "Access": "WhoCan WhatCan CompareAccess",
     "ApiKeys": "CreateApiKey ListApiKeys RevokeApiKey",
@@ -38,17 +41,17 @@ REQUESTS = {
 DENIED = ("PERMISSION_DENIED", "UNAUTHENTICATED")
 
 
-def rpcs(table):
+def rpcs(table: dict[str, str]) -> list[str]:
     return [f"{service}/{name}" for service, names in table.items() for name in names.split()]
 
 
-def derive(key, *steps):
+def derive(key: bytes, *steps: str) -> bytes:
     for step in steps:
         key = hmac.digest(key, step.encode(), "sha256")
     return key
 
 
-def key_request(key, service):
+def key_request(key: Credentials, service: str) -> Json:
     return {
         "access_key_id": key.access_key_id,
         "session_token": key.session_token,

@@ -1,9 +1,12 @@
 """Forms a cluster from bootstrap seeds."""
 
+from pathlib import Path
+
 from support.cluster import START_SECONDS, eventually, metric_at
+from support.servers import Server, Servers
 
 
-def seeded(servers, count):
+def seeded(servers: Servers, count: int) -> tuple[list[Server], list[str | Path]]:
     """Returns writers that are not started, and the flags that all nodes share."""
     secret = servers.directory / "secret"
     assert servers.writ("secret", secret).returncode == 0
@@ -15,11 +18,11 @@ def seeded(servers, count):
     return writers, flags
 
 
-def members(node):
+def members(node: Server) -> set[int]:
     return {one["node"] for one in node.status()["nodes"] if one["state"] != "removed"}
 
 
-def one_cluster(writers):
+def one_cluster(writers: list[Server]) -> str:
     (cluster_id,) = {node.ready().identity()["cluster_id"] for node in writers}
     eventually(
         lambda: all(metric_at(node.ops, "writ_raft_voters") == len(writers) for node in writers),

@@ -6,9 +6,9 @@ import secrets
 import subprocess
 import tomllib
 
-import boto3
 import botocore.config
 
+from support import clients, nodes
 from support.cluster import (
     COMMAND_SECONDS,
     START_SECONDS,
@@ -35,13 +35,8 @@ class Server:
     def start(self, *flags, wrapper=(), env=None):
         listen = ["--listen-aws", self.aws, "--listen-grpc", self.grpc, "--listen-ops", self.ops]
         command = [*wrapper, binary(), "server", "--data-dir", self.data_dir, *listen]
-        with self.log.open("wb") as log:
-            self.process = subprocess.Popen(
-                [*command, *self.flags, *flags],
-                stdout=log,
-                stderr=log,
-                env={**os.environ, **(env or {})},
-            )
+        self.log.unlink(missing_ok=True)
+        self.process = nodes.start([*command, *self.flags, *flags], self.log, env)
         return self
 
     def ready(self):
@@ -127,6 +122,4 @@ class Servers:
             name.lower(): self.env[name] for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")
         }
         config = botocore.config.Config(retries={"total_max_attempts": attempts})
-        return boto3.session.Session().client(
-            "iam", endpoint_url=url, config=config, **{**root, **options}
-        )
+        return clients.client("iam", endpoint_url=url, config=config, **{**root, **options})

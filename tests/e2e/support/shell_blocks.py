@@ -6,18 +6,19 @@ import re
 import signal
 import subprocess
 import sys
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from support import locks
-from support.cluster import ROOT, STOP_SECONDS, binary, eventually, is_free
+from support import locks, nodes
+from support.cluster import ROOT, STOP_SECONDS, binary, end, eventually, is_free, wait_for_start
 
 DOCUMENTED_PORTS = range(7400, 7440)
 
 
 @pytest.fixture
-def documented_ports():
+def documented_ports() -> Iterator[None]:
     """Gives one test at a time the fixed ports that the documents use."""
     with locks.hold(f"ports-{DOCUMENTED_PORTS.start}"):
         # The nodes of the previous test may still be exiting.
@@ -27,6 +28,19 @@ def documented_ports():
         yield
 
 
+@contextlib.contextmanager
+def documented_dev(directory: Path, *flags: str) -> Iterator[None]:
+    """Runs `writ dev` in a directory, with its default ports and data directory."""
+    data = directory / "writ-dev"
+    data.mkdir()
+    process = nodes.start([binary(), "dev", *flags], data / "output.log", cwd=directory)
+    try:
+        wait_for_start(process, data)
+        yield
+    finally:
+        end(process)
+
+
 def blocks(path: str, title: str) -> list[str]:
     """The shell blocks of a document's section."""
     text = (ROOT / path).read_text()
@@ -34,10 +48,11 @@ def blocks(path: str, title: str) -> list[str]:
     return re.findall(r"```sh\n(.*?)```", section, re.DOTALL)
 
 
-def paste(commands: str, directory: Path) -> subprocess.CompletedProcess:
+def paste(commands: str, directory: Path) -> subprocess.CompletedProcess[str]:
     """Runs commands in a shell that finds the AWS command and knows nothing else. What they leave
     running ends with it.
     """
+    (directory / "printed").unlink(missing_ok=True)
     shell = subprocess.Popen(
         ["bash", "-euxo", "pipefail", "-c", commands],
         cwd=directory,
@@ -51,6 +66,7 @@ def paste(commands: str, directory: Path) -> subprocess.CompletedProcess:
         stderr=subprocess.STDOUT,
         start_new_session=True,
     )
+    nodes.watch(directory / "printed")
     try:
         shell.wait(timeout=120)
     finally:

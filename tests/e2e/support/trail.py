@@ -2,25 +2,27 @@
 
 import gzip
 import json
+import subprocess
 from pathlib import Path
 
-from support.cluster import eventually
+from support.clients import Json
+from support.cluster import Cluster, eventually
 
 FILE_SECONDS = 60
 LONG_AGO = "2020-01-01T00:00:00Z"
 
 
-def directory(cluster, number) -> Path:
+def directory(cluster: Cluster, number: int) -> Path:
     """Where a node has its trail."""
     return Path(cluster.node(number).data_dir) / "audit"
 
 
-def files(cluster, number, kind="CloudTrail") -> list[Path]:
+def files(cluster: Cluster, number: int, kind: str = "CloudTrail") -> list[Path]:
     """The files of a node's trail, oldest first."""
     return sorted(directory(cluster, number).glob(f"AWSLogs/*/{kind}/**/*.json.gz"))
 
 
-def records(cluster, number) -> list[dict]:
+def records(cluster: Cluster, number: int) -> list[Json]:
     """All records that are in files."""
     found = []
     for path in files(cluster, number):
@@ -28,11 +30,11 @@ def records(cluster, number) -> list[dict]:
     return found
 
 
-def recorded(cluster, number, response) -> dict:
+def recorded(cluster: Cluster, number: int, response: Json) -> Json:
     """The record of a call, once it is in a file."""
     request = response["ResponseMetadata"]["RequestId"]
 
-    def find():
+    def find() -> list[Json]:
         return [one for one in records(cluster, number) if one["requestID"] == request]
 
     found = eventually(find, FILE_SECONDS, f"a record of {request}")
@@ -40,7 +42,7 @@ def recorded(cluster, number, response) -> dict:
     return found[0]
 
 
-def all_records(cluster, number) -> list[dict]:
+def all_records(cluster: Cluster, number: int) -> list[Json]:
     """The records of all calls so far.
 
     Calls of one period go into several files, which appear one by one. They are all there once a
@@ -51,7 +53,7 @@ def all_records(cluster, number) -> list[dict]:
     return records(cluster, number)
 
 
-def validate(cluster, number):
+def validate(cluster: Cluster, number: int) -> subprocess.CompletedProcess[str]:
     """`aws cloudtrail validate-logs` of a node's whole trail."""
     trail = describe(cluster, number)
     return cluster.aws(
@@ -67,7 +69,7 @@ def validate(cluster, number):
     )
 
 
-def describe(cluster, number) -> dict:
+def describe(cluster: Cluster, number: int) -> Json:
     """The one trail of a node."""
     done = cluster.aws(number, "cloudtrail", "describe-trails")
     assert done.returncode == 0, done.stderr

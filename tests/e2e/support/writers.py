@@ -5,7 +5,8 @@ import time
 
 from botocore.exceptions import BotoCoreError, ClientError
 
-from support.cluster import eventually
+from support.clients import AwsClient
+from support.cluster import Cluster, eventually
 
 USERS_PER_CLIENT = 40
 GROUPS_PER_CLIENT = 10
@@ -22,7 +23,7 @@ class Client(threading.Thread):
     It alone writes the names that it uses. A call that failed may have taken effect or not.
     """
 
-    def __init__(self, cluster, number, prefix="client"):
+    def __init__(self, cluster: Cluster, number: int, prefix: str = "client") -> None:
         super().__init__(name=f"{prefix}-{number}", daemon=True)
         self.iam = cluster.iam(number)
         self.stopped = threading.Event()
@@ -35,7 +36,7 @@ class Client(threading.Thread):
         # The last value that was acknowledged, and the last that was tried, of each user's tag.
         self.tags: dict[str, list[int]] = {}
 
-    def run(self):
+    def run(self) -> None:
         step = 0
         while not self.stopped.is_set():
             step += 1
@@ -50,7 +51,7 @@ class Client(threading.Thread):
             except BotoCoreError:
                 time.sleep(0.02)
 
-    def write(self, step):
+    def write(self, step: int) -> None:
         """One call, acknowledged if it returns."""
         name = f"{self.name}-{step}"
         if len(self.users) < USERS_PER_CLIENT and step % 3 == 0:
@@ -77,7 +78,7 @@ class Client(threading.Thread):
             seen[0] = step
 
 
-def wait_for_writes(clients, what):
+def wait_for_writes(clients: list[Client], what: str) -> None:
     """Waits until each of the clients has had some more writes acknowledged."""
     goals = [(client, client.acknowledged + WRITES_BETWEEN_KILLS) for client in clients]
     eventually(
@@ -85,7 +86,7 @@ def wait_for_writes(clients, what):
     )
 
 
-def check(iam, client, where):
+def check(iam: AwsClient, client: Client, where: str) -> None:
     """Everything that the client was promised is there."""
     users = names(iam, "list_users", "Users", "UserName")
     assert set(client.users) <= users, where
@@ -101,6 +102,6 @@ def check(iam, client, where):
         assert acknowledged <= tags.get(TAG, 0) <= tried, (where, user)
 
 
-def names(iam, operation, field, name) -> set[str]:
+def names(iam: AwsClient, operation: str, field: str, name: str) -> set[str]:
     pages = iam.get_paginator(operation).paginate()
     return {item[name] for page in pages for item in page[field]}
