@@ -197,7 +197,7 @@ def test_a_scheduled_backup_restores_the_cluster_after_all_volumes_are_lost(load
 
 
 def test_three_releases_form_one_cluster_with_the_documented_values():
-    (Path.home() / "region.yaml").write_text(values_in(ROOT / "docs/deployment.md"))
+    (Path.home() / "region.yaml").write_text(values_in(ROOT / "docs/operate/deployment.md"))
     secrets = blocks(CHART / "README.md", "Secrets")[0].replace("-n writ", "-n $region")
     sh(f"""
         helm uninstall writ

@@ -72,7 +72,7 @@ impl Federated {
 pub(crate) struct Action {
     pub(crate) name: &'static str,
     pub(crate) read: fn(Params<'_>) -> Result<Call, ApiError>,
-    /// How it is not as AWS has it, for `docs/aws-actions.md`.
+    /// How it is not as AWS has it, for `docs/reference/aws-actions.md`.
     #[cfg_attr(not(test), expect(dead_code, reason = "a test writes the documentation"))]
     pub(crate) note: &'static str,
 }

@@ -1,4 +1,4 @@
-//! Generates the tables of `docs/aws-actions.md`.
+//! Generates the tables of `docs/reference/aws-actions.md`.
 //!
 //! **Invariants.** What an action asks its caller for is what enforcement told the tests of
 //! `identity`; how it differs from AWS stands where it is declared. Nobody writes either by hand.
@@ -14,7 +14,7 @@ use crate::{
 };
 
 const ASKED: &str = include_str!("../../identity/testdata/authorization.out");
-const PAGE: &str = include_str!("../../../docs/aws-actions.md");
+const PAGE: &str = include_str!("../../../docs/reference/aws-actions.md");
 const BEGIN: &str = "<!-- `UPDATE_EXPECT=1 cargo test -p aws-api compatibility` writes this. -->\n";
 const END: &str = "<!-- It ends here. -->\n";
 
@@ -49,7 +49,7 @@ fn the_documentation_has_each_action_as_it_is() {
     let (iam, sts) = (table(Service::Iam), table(Service::Sts));
     let tables = format!("## Not supported\n\n{}\n## IAM\n\n{iam}\n## STS\n\n{sts}", unsupported());
     let page = format!("{before}{BEGIN}\n{tables}\n{END}{after}");
-    expect_file!["../../../docs/aws-actions.md"].assert_eq(&page);
+    expect_file!["../../../docs/reference/aws-actions.md"].assert_eq(&page);
 }
 
 #[test]

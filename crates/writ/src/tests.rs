@@ -50,7 +50,7 @@ fn configuration_page_matches_the_settings() {
         let value = value.as_ref().map_or("unset".to_owned(), |value| format!("`{value}`"));
         page += &format!("| `{key}` | `--{flag}`, `{variable}` | {value} | {description} |\n");
     }
-    expect_file!["../../../docs/configuration.md"].assert_eq(&page);
+    expect_file!["../../../docs/reference/configuration.md"].assert_eq(&page);
 }
 
 #[test]
@@ -61,7 +61,7 @@ fn cli_page_matches_the_commands() {
     page += COMMON;
     page += &table(common().get_arguments());
     page.extend(writ.get_subcommands().map(section));
-    expect_file!["../../../docs/cli.md"].assert_eq(&page);
+    expect_file!["../../../docs/reference/cli.md"].assert_eq(&page);
 }
 
 #[test]

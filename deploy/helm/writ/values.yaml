@@ -32,7 +32,7 @@ tls:
 # CIDRs of the proxies whose X-Forwarded-For and X-Forwarded-Proto headers the nodes accept.
 trustedProxies: []
 
-# Environment variables for all nodes, as in a pod spec. See docs/configuration.md.
+# Environment variables for all nodes, as in a pod spec. See docs/reference/configuration.md.
 extraEnv: []
 # How long a terminating pod keeps serving, so that Services and load balancers can drop it first.
 drainSeconds: 5
@@ -65,7 +65,7 @@ replicas:
   # The writers remove a replica that has been silent this long: at least 10, or 0 for never.
   evictAfterSeconds: 60
   # A cut-off replica stops serving after this time, and waits report it as fenced: 500 to 60000,
-  # or 0 to keep serving. See docs/consistency.md.
+  # or 0 to keep serving. See docs/integrate/consistency.md.
   leaseMs: 0
   resources:
     requests: {cpu: 250m, memory: 1Gi}

@@ -88,7 +88,7 @@ def scim(cluster, iam):
     """A directory with the policy of the documented recipe."""
     key = create_api_key(cluster, "directory")
     recipe = re.search(
-        r"scim --policy-document '(.*?)'", (ROOT / "docs/federation.md").read_text(), re.S
+        r"scim --policy-document '(.*?)'", (ROOT / "docs/integrate/federation.md").read_text(), re.S
     )
     iam.put_user_policy(UserName="directory", PolicyName="scim", PolicyDocument=recipe[1])
     iam.update_user(UserName="directory", NewPath="/system/")

@@ -67,7 +67,7 @@ def nobody(cluster):
 
 
 def test_each_action_is_implemented_or_documented_as_not_supported(nobody):
-    page = (ROOT / "docs/aws-actions.md").read_text()
+    page = (ROOT / "docs/reference/aws-actions.md").read_text()
     table = page.split("## Not supported")[1].split("##")[0]
     unsupported = set(re.findall(r"\w+", table)) & set(OPERATIONS)
     assert sorted([*ACTIONS, *unsupported]) == sorted(OPERATIONS)

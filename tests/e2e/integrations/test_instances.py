@@ -367,7 +367,7 @@ def statuses(cluster, *keys):
 
 
 def proof(token, key, action, skew=0):
-    """Builds a request from the description of the protocol in docs/workloads.md."""
+    """Builds a request from the description of the protocol in docs/integrate/workloads.md."""
     _, account, instance, secret, _ = token.split("_", 4)
     signed = {
         "Action": action,

@@ -177,7 +177,7 @@ def test_a_malformed_review_gets_an_error_that_names_the_field(site):
 
 
 def test_a_service_account_token_becomes_role_credentials(site, kube, directory):
-    """Follows the recipe for pods in docs/workloads.md."""
+    """Follows the recipe for pods in docs/integrate/workloads.md."""
     site.writer.stop()
     trust_issuer = {
         "WRIT_WEB_IDENTITY_CA_FILE": site.ca_file,

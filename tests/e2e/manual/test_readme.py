@@ -20,12 +20,12 @@ def test_the_five_minute_tour_works_as_pasted(tmp_path):
     with documented_dev(tmp_path):
         done = paste("\n".join(tour), tmp_path)
         assert done.returncode == 0, done.stdout
-        done = paste(tour[0] + blocks("docs/checks.md", "Your first check")[0], tmp_path)
+        done = paste(tour[0] + blocks("docs/integrate/checks.md", "Your first check")[0], tmp_path)
         assert '"verdict":"implicit_deny"' in done.stdout
 
 
 def test_a_cluster_that_is_started_by_hand_works_as_pasted(tmp_path):
-    by_hand = blocks("docs/operations.md", "A cluster of your own")
+    by_hand = blocks("docs/operate/operations.md", "A cluster of your own")
     assert len(by_hand) == 3
     (tmp_path / "writ").symlink_to(binary())
     done = paste("PATH=$PWD:$PATH\n" + "\n".join(by_hand), tmp_path)

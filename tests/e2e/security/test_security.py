@@ -1,4 +1,4 @@
-"""The cases of docs/security-tests.md that no other file covers, and the search for secrets.
+"""The cases of docs/reference/security-tests.md that no other file covers, and the secret search.
 
 One writer and one replica run under umask 0, log at trace level and export every span.
 """
@@ -87,7 +87,7 @@ def signed_rpc(peer, node, rpc, key, fields):
 
 def test_the_table_has_every_case_and_names_only_existing_tests():
     rows = re.findall(
-        r"^\| T(\d+) \|.*?\|(.*)", (ROOT / "docs/security-tests.md").read_text(), re.M
+        r"^\| T(\d+) \|.*?\|(.*)", (ROOT / "docs/reference/security-tests.md").read_text(), re.M
     )
     assert [int(number) for number, _ in rows] == list(range(1, 53))
     for number, evidence in rows:

@@ -1,7 +1,7 @@
 //! The settings as flags and environment variables.
 //!
 //! A flag's doc comment is the one description of its setting: `--help`, `writ server config` and
-//! `docs/configuration.md` all show it.
+//! `docs/reference/configuration.md` all show it.
 
 use std::{net::SocketAddr, path::PathBuf};
 

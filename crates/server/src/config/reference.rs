@@ -1,4 +1,4 @@
-//! Describes the settings, as a commented TOML file and as the table in `docs/configuration.md`.
+//! Describes the settings, as a commented TOML file and for `docs/reference/configuration.md`.
 //!
 //! **Invariants.** Every flag but `--config` has one setting. The join token is never shown.
 

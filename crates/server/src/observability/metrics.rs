@@ -85,7 +85,7 @@ pub type Count = Gauge<u64, AtomicU64>;
 /// A gauge of seconds.
 pub type Seconds = Gauge<f64, AtomicU64>;
 
-/// All metrics of the process. `docs/metrics.md` says what they tell.
+/// All metrics of the process. `docs/reference/metrics.md` says what they tell.
 pub struct Metrics {
     registry: Registry,
     /// Requests answered.
@@ -434,7 +434,7 @@ mod tests {
             .filter_map(|line| line.strip_prefix("# TYPE ")?.split_once(' '))
             .map(|(name, kind)| format!("| `{name}` | {kind} |"))
             .collect();
-        let documented: BTreeSet<String> = include_str!("../../../../docs/metrics.md")
+        let documented: BTreeSet<String> = include_str!("../../../../docs/reference/metrics.md")
             .lines()
             .filter(|line| line.starts_with("| `writ_"))
             .map(|line| line.split_inclusive('|').take(3).collect())

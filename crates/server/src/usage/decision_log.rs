@@ -23,7 +23,7 @@ use crate::{config::DecisionLogSettings, runtime::shutdown::Stop};
 const QUEUE_MAX: usize = 8192;
 const BATCH_MAX: usize = 1024;
 
-/// One line of the log. `docs/decision-log.md` describes the fields.
+/// One line of the log. `docs/operate/decision-log.md` describes the fields.
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct Entry {
     pub(crate) time_ms: u64,
