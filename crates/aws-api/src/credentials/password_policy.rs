@@ -23,8 +23,7 @@ use crate::{
 const MINIMUM_LENGTH_DEFAULT: u32 = 6;
 
 pub(crate) const ACTIONS: &[Action] = &[
-    Action::new("UpdateAccountPasswordPolicy", update)
-        .but("`MaxPasswordAge` and `HardExpiry` are stored but not enforced yet"),
+    Action::new("UpdateAccountPasswordPolicy", update),
     Action::new("GetAccountPasswordPolicy", |params| {
         params.finish()?;
         Ok(Call::Query(Query::GetAccountPasswordPolicy(GetPasswordPolicy)))

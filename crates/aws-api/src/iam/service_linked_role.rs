@@ -23,7 +23,7 @@ const TASK_CHARS_MAX: usize = 1000;
 
 pub(crate) const ACTIONS: &[Action] = &[
     Action::new("CreateServiceLinkedRole", create)
-        .but("only for services with self-hosted equivalents; the role has no policies"),
+        .but("some services are missing; the role gets its AWS managed policy only if loaded"),
     Action::new("DeleteServiceLinkedRole", |p| {
         let command = DeleteServiceLinkedRole { name: only_owner(p)? };
         Ok(Call::Command(Command::DeleteServiceLinkedRole(command)))
