@@ -1,11 +1,13 @@
 # The Writ image. Build it from the repository's root:
-#   docker build -f deploy/docker/Dockerfile -t writ:0.1.0 .
+#   docker build -f deploy/docker/Dockerfile -t writ:0.3.0 .
 # `deploy/docker/build` sets ORIGIN=prebuilt to package an existing binary instead.
 ARG ORIGIN=source
 
 FROM rust:1.95-bookworm AS source
 WORKDIR /src
 COPY . .
+# For `writ version`. The context has no .git: pass --build-arg WRIT_COMMIT=$(git rev-parse HEAD).
+ARG WRIT_COMMIT
 RUN cargo build --release --locked -p writ && deploy/docker/rootfs target/release/writ /rootfs
 
 FROM scratch AS prebuilt

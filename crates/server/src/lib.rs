@@ -28,3 +28,4 @@ pub mod usage;
 
 #[doc(hidden)]
 pub use compat::*;
+pub use identity::FEATURE_LEVEL;

@@ -81,7 +81,7 @@ enum Command {
         /// The shell.
         shell: Shell,
     },
-    /// Print the version.
+    /// Print the version, the commit and the highest supported feature level.
     Version,
 }
 
@@ -111,7 +111,7 @@ fn main() -> ExitCode {
         Err(error) => return fail(&format!("cannot start: {error}")),
     };
     match command {
-        Command::Version => show(concat!("writ ", env!("CARGO_PKG_VERSION"), "\n")),
+        Command::Version => show(&version()),
         Command::Server { flags: _, command: Some(ServerCommand::Config { flags }) } => {
             match Config::load(*flags) {
                 Ok(config) => show(&config.documented()),
@@ -150,6 +150,11 @@ fn main() -> ExitCode {
         Command::Recover(arguments) => runtime.block_on(recover(&arguments)),
         Command::Operator(command) => runtime.block_on(operate(command)),
     }
+}
+
+fn version() -> String {
+    let (version, commit) = (env!("CARGO_PKG_VERSION"), env!("BUILD_COMMIT"));
+    format!("writ {version} (commit {commit}, feature level {})\n", server::FEATURE_LEVEL)
 }
 
 fn completion(shell: Shell) -> String {
