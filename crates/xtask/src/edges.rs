@@ -30,10 +30,11 @@ const TABLE: &[(&str, May)] = &[
     ("node", May::Use(&["crdt", "identity", "model", "policy", "replication", "wire"])),
     ("aws-api", May::Use(&["identity", "model", "policy"])),
     ("web-console", May::Use(&["model", "policy"])),
-    ("agent", May::Use(&["model"])),
+    ("https", May::Use(&["model"])),
+    ("agent", May::Use(&["https", "model"])),
     ("store", May::Use(&["wire"])),
     ("rpc", May::Use(&["aws-api", "crdt", "identity", "model", "node", "policy", "wire"])),
-    ("cli", May::Use(&["aws-api", "model", "policy", "rpc", "wire"])),
+    ("cli", May::Use(&["aws-api", "https", "model", "policy", "rpc", "wire"])),
     (
         "sim",
         May::Use(&["crdt", "identity", "model", "node", "policy", "replication", "store", "wire"]),
