@@ -1,15 +1,12 @@
 //! Requests sessions from the cluster, and fails over between its nodes.
 
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use http::header::{ACCEPT, CONTENT_TYPE};
 use model::instance::{IN_CONFLICT, INVALID_TOKEN, NOT_ENROLLED, REVOKED, SessionRequest};
 use reqwest::Url;
-use rustls::{
-    ClientConfig, RootCertStore,
-    pki_types::{CertificateDer, pem::PemObject as _},
-};
+use rustls::RootCertStore;
 use serde::Deserialize as _;
 use serde_json::Value;
 
@@ -42,11 +39,7 @@ pub(crate) enum Failure {
 
 impl From<reqwest::Error> for Failure {
     fn from(error: reqwest::Error) -> Self {
-        let mut cause: &dyn std::error::Error = &error;
-        while let Some(source) = cause.source() {
-            cause = source;
-        }
-        Self::Unavailable(cause.to_string())
+        Self::Unavailable(https::root_cause(&error).to_string())
     }
 }
 
@@ -59,16 +52,8 @@ pub(crate) struct Client {
 
 impl Client {
     pub(crate) fn new(arguments: &Arguments) -> Result<Self, Error> {
-        let ring = Arc::new(rustls::crypto::ring::default_provider());
-        let tls = ClientConfig::builder_with_provider(ring)
-            .with_safe_default_protocol_versions()
-            .expect("ring supports the default versions")
-            .with_root_certificates(authorities(arguments)?)
-            .with_no_client_auth();
-        let http = reqwest::Client::builder()
-            .tls_backend_preconfigured(tls)
-            // A redirect or a proxy could disclose the enrolment token to another host.
-            .redirect(reqwest::redirect::Policy::none())
+        let http = https::client(authorities(arguments)?)
+            // A proxy could disclose the enrolment token to another host.
             .no_proxy()
             .pool_max_idle_per_host(0)
             .connect_timeout(CONNECT_WITHIN)
@@ -169,16 +154,10 @@ fn signed_form(state: &State, request: &SessionRequest) -> String {
 }
 
 fn authorities(arguments: &Arguments) -> Result<RootCertStore, Error> {
-    let mut roots = RootCertStore::empty();
     if let Some(path) = &arguments.ca_file {
-        let pem = state::read(path)?;
-        let certificates = CertificateDer::pem_slice_iter(pem.as_bytes());
-        roots.add_parsable_certificates(certificates.map_while(Result::ok));
-        if roots.is_empty() {
-            return Err(state::invalid(path, "the file has no PEM certificate"));
-        }
-    } else if arguments.endpoint.iter().any(|url| url.scheme() == "https") {
-        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+        return https::usable_roots(&state::read(path)?)
+            .ok_or_else(|| state::invalid(path, "the file has no PEM certificate"));
     }
-    Ok(roots)
+    let needs_roots = arguments.endpoint.iter().any(|url| url.scheme() == "https");
+    Ok(if needs_roots { https::system_roots() } else { RootCertStore::empty() })
 }

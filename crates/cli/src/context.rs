@@ -10,11 +10,8 @@ pub(crate) mod store;
 
 use std::path::{Path, PathBuf};
 
+use https::BundleError;
 use model::Secret;
-use rustls::{
-    RootCertStore,
-    pki_types::{CertificateDer, pem::PemObject as _},
-};
 use serde::{Deserialize, Serialize};
 
 use self::store::Store;
@@ -99,19 +96,17 @@ fn parse_address(text: &str) -> Result<String, &'static str> {
 
 /// Normalizes and checks a CA bundle. TLS would skip a damaged one and report an unknown issuer.
 fn ca_certificates(text: &str) -> Result<String, &'static str> {
-    const DAMAGED: &str = "holds a damaged PEM certificate";
     let pem = model::pem::normalize(text);
     if pem.contains("PRIVATE KEY-----") {
         return Err("holds a private key; expected only the cluster's CA certificate");
     }
-    let mut roots = RootCertStore::empty();
-    for certificate in CertificateDer::pem_slice_iter(pem.as_bytes()) {
-        roots.add(certificate.map_err(|_| DAMAGED)?).map_err(|_| DAMAGED)?;
+    match https::roots(&pem) {
+        Ok(_) => Ok(pem),
+        Err(BundleError::Empty) => {
+            Err("holds no PEM certificate; expected the output of `writ node ca`")
+        }
+        Err(_) => Err("holds a damaged PEM certificate"),
     }
-    if roots.is_empty() {
-        return Err("holds no PEM certificate; expected the output of `writ node ca`");
-    }
-    Ok(pem)
 }
 
 impl Context {

@@ -2,7 +2,7 @@
 //!
 //! **Invariants.** The client follows no redirect, because the requests hold secrets.
 
-use std::{path::Path, sync::Arc};
+use std::path::Path;
 
 use aws_api::{
     protocol::encode_form,
@@ -10,10 +10,7 @@ use aws_api::{
 };
 use model::{Arn, Secret};
 use reqwest::{RequestBuilder, Url};
-use rustls::{
-    ClientConfig, RootCertStore,
-    pki_types::{CertificateDer, pem::PemObject as _},
-};
+use rustls::RootCertStore;
 use serde_json::Value;
 
 use super::{cache::Grant, now, refused};
@@ -35,24 +32,16 @@ pub(super) fn parse_url(text: &str) -> Result<String, &'static str> {
 
 impl Endpoint {
     pub(super) fn new(url: &str, ca_file: Option<&Path>) -> Result<Self, Error> {
-        let broken = |cause: String| Error::Usage(format!("cannot set up TLS: {cause}"));
-        let mut builder = reqwest::Client::builder().redirect(reqwest::redirect::Policy::none());
-        let roots = if url.starts_with("https:") {
-            roots(ca_file)?
+        let builder = if url.starts_with("https:") {
+            https::client(roots(ca_file)?)
         } else {
             // A proxy would see the credentials.
-            builder = builder.no_proxy();
-            RootCertStore::empty()
+            https::client(RootCertStore::empty()).no_proxy()
         };
-        let tls =
-            ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
-                .with_safe_default_protocol_versions()
-                .map_err(|error| broken(error.to_string()))?
-                .with_root_certificates(roots)
-                .with_no_client_auth();
         let builder = builder.user_agent(concat!("writ/", env!("CARGO_PKG_VERSION")));
-        let client = builder.timeout(CALL_WITHIN).tls_backend_preconfigured(tls).build();
-        Ok(Self { url: url.to_owned(), client: client.map_err(|error| broken(error.to_string()))? })
+        let client = builder.timeout(CALL_WITHIN).build();
+        let client = client.map_err(|error| Error::Usage(format!("cannot set up TLS: {error}")))?;
+        Ok(Self { url: url.to_owned(), client })
     }
 
     /// Fails before the user signs in if the URL is wrong or its certificate is not trusted.
@@ -130,10 +119,7 @@ impl Endpoint {
 
     async fn send(&self, request: RequestBuilder) -> Result<Value, Error> {
         let unreachable = |error: reqwest::Error| {
-            let first: &dyn std::error::Error = &error;
-            let cause =
-                std::iter::successors(Some(first), |&it| it.source()).last().unwrap_or(first);
-            Error::Unreachable(format!("{}: {cause}", self.url))
+            Error::Unreachable(format!("{}: {}", self.url, https::root_cause(&error)))
         };
         let mut response =
             request.header("accept", "application/json").send().await.map_err(unreachable)?;
@@ -166,17 +152,7 @@ impl Endpoint {
 }
 
 fn roots(ca_file: Option<&Path>) -> Result<RootCertStore, Error> {
-    let mut roots = RootCertStore::empty();
-    let Some(path) = ca_file else {
-        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-        return Ok(roots);
-    };
-    let pem = model::pem::normalize(&text_file::read(path).map_err(failed("read", path))?);
-    roots.add_parsable_certificates(
-        CertificateDer::pem_slice_iter(pem.as_bytes()).map_while(Result::ok),
-    );
-    if roots.is_empty() {
-        return Err(Error::Usage(format!("`{}` holds no PEM certificate", path.display())));
-    }
-    Ok(roots)
+    let Some(path) = ca_file else { return Ok(https::system_roots()) };
+    https::usable_roots(&text_file::read(path).map_err(failed("read", path))?)
+        .ok_or_else(|| Error::Usage(format!("`{}` holds no PEM certificate", path.display())))
 }

@@ -3,17 +3,14 @@
 //! **Invariants.** An upload counts only if the server answers 200 with an `ETag`. No error quotes
 //! the credentials or the reply's text, which can repeat a session token.
 
-use std::{error::Error as _, net::IpAddr, path::PathBuf, sync::Arc, time::Duration};
+use std::{net::IpAddr, path::PathBuf, time::Duration};
 
 use aws_api::sigv4::{self, HttpRequest, Scope, SigningCredentials};
 use cli::{Credentials, text_file};
 use data_encoding::{BASE64, HEXLOWER};
 use model::Secret;
-use reqwest::{Client, Response, StatusCode, Url, header, redirect};
-use rustls::{
-    ClientConfig, RootCertStore,
-    pki_types::{CertificateDer, pem::PemObject as _},
-};
+use reqwest::{Client, Response, StatusCode, Url, header};
+use rustls::RootCertStore;
 use thiserror::Error;
 
 use crate::{config::AuditDeliverySettings, runtime::clock};
@@ -44,8 +41,7 @@ pub enum DeliveryError {
 
 impl From<reqwest::Error> for DeliveryError {
     fn from(error: reqwest::Error) -> Self {
-        let cause = std::iter::successors(error.source(), |&cause| cause.source()).last();
-        Self::Unreachable(cause.map_or_else(|| error.to_string(), ToString::to_string))
+        Self::Unreachable(https::root_cause(&error).to_string())
     }
 }
 
@@ -63,10 +59,9 @@ impl Bucket {
         let (Some(url), Some(file)) = (settings.bucket_url(), &settings.credentials_file) else {
             return Ok(None);
         };
-        let tls = tls(settings).map_err(|error| DeliveryError::Certificates(error.to_string()))?;
-        let client = Client::builder()
-            .tls_backend_preconfigured(tls)
-            .redirect(redirect::Policy::none())
+        let roots =
+            roots(settings).map_err(|error| DeliveryError::Certificates(error.to_string()))?;
+        let client = https::client(roots)
             .connect_timeout(CONNECT_WITHIN)
             .timeout(UPLOAD_WITHIN)
             .user_agent("writ")
@@ -146,23 +141,9 @@ impl Bucket {
     }
 }
 
-fn tls(settings: &AuditDeliverySettings) -> Result<ClientConfig, Box<dyn std::error::Error>> {
-    let mut roots = RootCertStore::empty();
-    if let Some(path) = &settings.ca_file {
-        let text = text_file::read(path)?;
-        for certificate in CertificateDer::pem_slice_iter(model::pem::normalize(&text).as_bytes()) {
-            roots.add(certificate?)?;
-        }
-        if roots.is_empty() {
-            return Err("the file holds no PEM certificate".into());
-        }
-    } else {
-        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-    }
-    let ring = Arc::new(rustls::crypto::ring::default_provider());
-    let builder =
-        ClientConfig::builder_with_provider(ring).with_safe_default_protocol_versions()?;
-    Ok(builder.with_root_certificates(roots).with_no_client_auth())
+fn roots(settings: &AuditDeliverySettings) -> Result<RootCertStore, Box<dyn std::error::Error>> {
+    let Some(path) = &settings.ca_file else { return Ok(https::system_roots()) };
+    Ok(https::roots(&text_file::read(path)?)?)
 }
 
 async fn error_code(mut response: Response) -> Option<String> {

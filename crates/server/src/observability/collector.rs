@@ -7,11 +7,9 @@
 use std::time::Duration;
 
 use http::Uri;
+use https::BundleError;
 use opentelemetry_otlp::{OTEL_EXPORTER_OTLP_TIMEOUT_DEFAULT, Protocol};
-use rustls::{
-    RootCertStore,
-    pki_types::{CertificateDer, pem::PemObject as _},
-};
+use rustls::RootCertStore;
 
 use super::telemetry::TelemetryError;
 use crate::config::Otlp;
@@ -128,23 +126,13 @@ fn timeout() -> Result<Duration, TelemetryError> {
 }
 
 fn roots() -> Result<RootCertStore, TelemetryError> {
-    let mut roots = RootCertStore::empty();
-    let Some(setting) = Setting::otlp("CERTIFICATE") else {
-        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-        return Ok(roots);
-    };
+    let Some(setting) = Setting::otlp("CERTIFICATE") else { return Ok(https::system_roots()) };
     let path = &setting.value;
     let unreadable = |why: String| setting.invalid(format!("cannot read `{path}`: {why}"));
     let text =
         cli::text_file::read(path.as_ref()).map_err(|error| unreadable(error.to_string()))?;
-    let text = model::pem::normalize(&text);
-    let pem = text.trim_start_matches('\u{feff}').as_bytes();
-    for certificate in CertificateDer::pem_slice_iter(pem) {
-        let certificate = certificate.map_err(|error| unreadable(error.to_string()))?;
-        roots.add(certificate).map_err(|error| unreadable(error.to_string()))?;
-    }
-    if roots.is_empty() {
-        return Err(setting.invalid(format!("`{path}` holds no PEM certificate")));
-    }
-    Ok(roots)
+    https::roots(&text).map_err(|error| match error {
+        BundleError::Empty => setting.invalid(format!("`{path}` holds no PEM certificate")),
+        BundleError::Pem(_) | BundleError::Certificate(_) => unreadable(error.to_string()),
+    })
 }

@@ -2,7 +2,7 @@
 //!
 //! **Invariants.** Requests never wait for the collector. The SDK drops spans when its queue fills.
 
-use std::{error::Error, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use http::{Request, Response};
@@ -18,7 +18,6 @@ use opentelemetry_sdk::{
     resource::{EnvResourceDetector, TelemetryResourceDetector},
     trace::{SdkTracerProvider, SpanData},
 };
-use rustls::{ClientConfig, RootCertStore};
 use tokio::runtime::Handle;
 use tonic::transport::ClientTlsConfig;
 
@@ -43,7 +42,9 @@ pub(super) fn provider(collector: Collector) -> Result<SdkTracerProvider, Teleme
         builder.with_endpoint(url).with_timeout(timeout).build()
     } else {
         let builder = builder.with_http().with_protocol(protocol).with_timeout(timeout);
-        Client::new(roots)
+        https::client(roots)
+            .build()
+            .map(Client)
             .map_err(|error| ExporterBuildError::InternalFailure(error.to_string()))
             .and_then(|client| builder.with_endpoint(url).with_http_client(client).build())
     };
@@ -98,26 +99,12 @@ impl opentelemetry_sdk::trace::SpanExporter for Exporter {
 #[derive(Debug)]
 struct Client(reqwest::Client);
 
-impl Client {
-    fn new(roots: RootCertStore) -> Result<Self, HttpError> {
-        let ring = Arc::new(rustls::crypto::ring::default_provider());
-        let tls = ClientConfig::builder_with_provider(ring)
-            .with_safe_default_protocol_versions()?
-            .with_root_certificates(roots)
-            .with_no_client_auth();
-        // A redirect could send the headers, which often hold an API key, to another host.
-        let builder = reqwest::Client::builder().redirect(reqwest::redirect::Policy::none());
-        Ok(Self(builder.tls_backend_preconfigured(tls).build()?))
-    }
-}
-
 #[tonic::async_trait]
 impl HttpClient for Client {
     async fn send_bytes(&self, request: Request<Bytes>) -> Result<Response<Bytes>, HttpError> {
         self.0.send_bytes(request).await.inspect_err(|error| {
             // The outermost error quotes the URL, which may hold a secret.
-            let causes = std::iter::successors(error.source(), |&cause| Error::source(cause));
-            if let Some(cause) = causes.last() {
+            if let Some(cause) = error.source().map(|source| https::root_cause(source)) {
                 tracing::warn!(%cause, "cannot reach the trace collector");
             }
         })

@@ -19,9 +19,9 @@ use http::{StatusCode, Uri, header};
 use hyper_util::client::proxy::matcher::{Intercept, Matcher};
 use identity::sts::web_identity::Voucher;
 use reqwest::{
-    Client, Proxy, Url,
+    Proxy, Url,
     dns::{Addrs, Name, Resolve, Resolving},
-    redirect, retry,
+    retry,
 };
 use thiserror::Error;
 use tokio::time::timeout;
@@ -161,9 +161,7 @@ impl Fetcher {
         let tls_proxy = tls_proxy.filter(|uri| uri.scheme_str() == Some("https")).map(host);
         let handshake = Handshake::new(Arc::clone(&self.authorities), tls_proxy, check);
         // INVARIANT: each client makes one connection, so the voucher belongs to this response.
-        let client = Client::builder()
-            .tls_backend_preconfigured(handshake.client_config()?)
-            .redirect(redirect::Policy::none())
+        let client = https::client_with_verifier(Arc::<Handshake>::clone(&handshake))
             .retry(retry::never())
             // The client divides this time among the addresses, so it gets past a dead one.
             .connect_timeout(FETCH_WITHIN)

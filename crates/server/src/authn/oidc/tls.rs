@@ -14,15 +14,14 @@ use std::{
 use identity::{iam::oidc_provider::Thumbprint, sts::web_identity::Voucher};
 use ring::digest;
 use rustls::{
-    CertificateError, ClientConfig, DigitallySignedStruct, Error as TlsError, RootCertStore,
-    SignatureScheme,
+    CertificateError, DigitallySignedStruct, Error as TlsError, RootCertStore, SignatureScheme,
     client::{
-        Resumption, WebPkiServerVerifier,
+        WebPkiServerVerifier,
         danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
         verify_server_name,
     },
     crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature},
-    pki_types::{CertificateDer, ServerName, UnixTime, pem::PemObject as _},
+    pki_types::{CertificateDer, ServerName, UnixTime},
     server::ParsedCertificate,
 };
 use thiserror::Error;
@@ -53,24 +52,13 @@ pub(super) struct Authorities {
 impl Authorities {
     /// Loads the certificates in the file, or else the system's.
     pub(super) fn load(ca_file: Option<&Path>) -> Result<Self, TrustError> {
-        let (mut roots, mut configured) = (RootCertStore::empty(), Vec::new());
-        if let Some(path) = ca_file {
-            let wrong = |error: &dyn std::fmt::Display| TrustError::CaFile(error.to_string());
-            let text = cli::text_file::read(path).map_err(|error| wrong(&error))?;
-            let pem = model::pem::normalize(&text).into_bytes();
-            for certificate in CertificateDer::pem_slice_iter(pem.as_ref()) {
-                let certificate = certificate.map_err(|error| wrong(&error))?;
-                roots.add(certificate.clone()).map_err(|error| wrong(&error))?;
-                configured.push(certificate);
-            }
-            if roots.is_empty() {
-                return Err(wrong(&"the file has no PEM certificate"));
-            }
-        } else {
-            let loaded = rustls_native_certs::load_native_certs();
-            let (added, ignored) = roots.add_parsable_certificates(loaded.certs);
-            tracing::debug!(added, ignored, "read the system's certificates");
-        }
+        let Some(path) = ca_file else {
+            return Ok(Self { verifier: verifier(https::system_roots()), configured: Vec::new() });
+        };
+        let wrong = |error: &dyn std::fmt::Display| TrustError::CaFile(error.to_string());
+        let text = cli::text_file::read(path).map_err(|error| wrong(&error))?;
+        let roots = https::roots(&text).map_err(|error| wrong(&error))?;
+        let configured = https::certificates(&text).flatten().collect();
         Ok(Self { verifier: verifier(roots), configured })
     }
 
@@ -112,17 +100,6 @@ impl Handshake {
     ) -> Arc<Self> {
         let tls_proxy = tls_proxy.and_then(|host| host.to_owned().try_into().ok());
         Arc::new(Self { authorities, tls_proxy, check, voucher: Mutex::default() })
-    }
-
-    pub(super) fn client_config(self: &Arc<Self>) -> Result<ClientConfig, TlsError> {
-        let mut config = ClientConfig::builder_with_provider(provider())
-            .with_safe_default_protocol_versions()?
-            .dangerous()
-            .with_custom_certificate_verifier(Arc::<Self>::clone(self))
-            .with_no_client_auth();
-        // A resumed session would skip the verifier.
-        config.resumption = Resumption::disabled();
-        Ok(config)
     }
 
     pub(super) fn voucher(&self) -> Result<Voucher, TlsError> {
