@@ -14,9 +14,7 @@ use tower::{ServiceExt as _, util::BoxCloneService};
 use wire::v1::{self, compare_tokens_reply::Order};
 
 use crate::{
-    Common, Environment, Exit, Output,
-    arguments::{self, Admin},
-    duration,
+    Admin, Common, Environment, Exit, Output, arguments, duration,
     exit::Error,
     node,
     session::{CALL_WITHIN, Prefer, Session, request},

@@ -11,8 +11,8 @@ use serde_json::{Value, json};
 use wire::v1;
 
 use crate::{
-    Common, Environment, Error, Exit, Output,
-    arguments::{self, Format},
+    Common, Environment, Error, Exit, Output, arguments,
+    options::Format,
     session::{Connection, Prefer, Session, request},
     table, wait,
 };

@@ -1,4 +1,4 @@
-//! What can be typed after `writ`.
+//! The arguments of the commands that do not declare their own. This file imports no command.
 //!
 //! **Invariants.** What a message cannot carry is refused here, before anything is sent.
 //!
@@ -9,95 +9,7 @@ use std::{path::PathBuf, time::Duration};
 use clap::{Args, Subcommand, ValueEnum, builder::NonEmptyStringValueParser};
 use model::{AccountId, Constraint};
 
-use crate::duration;
-
-/// A command of an operator.
-#[derive(Clone, Debug, Subcommand)]
-pub enum Command {
-    /// Show the cluster's nodes: roles, feature levels, lag, leader and digest agreement.
-    Status(Status),
-    /// Check every member's clock, disks, certificates, version and lag, and the quorum. Exits
-    /// with 1 on a problem. Requires writ:GetClusterStatus.
-    Doctor(Status),
-    /// Check an account and the nodes against PCI DSS v4.0.1, and apply a preset.
-    #[command(subcommand)]
-    Compliance(crate::compliance::Command),
-    /// Save clusters' addresses under names, and choose the cluster that commands use.
-    #[command(subcommand)]
-    Context(crate::context::command::Command),
-    /// Sign in through the browser, and save temporary credentials for `writ` and the AWS tools.
-    Login(crate::login::Login),
-    /// Revoke and delete the credentials of `writ login`.
-    Logout(crate::login::Cluster),
-    /// Print the credentials of `writ login` for an AWS profile's `credential_process`.
-    CredentialProcess(crate::login::CredentialProcess),
-    /// Wait for writes to propagate. Exits with 0 if they did, 3 if they did not.
-    Wait(Wait),
-    /// Check whether a principal may perform an action. Exits with 0 if allowed, 4 if denied.
-    Check(Check),
-    /// Check policy documents in local files.
-    #[command(subcommand)]
-    Policy(Policy),
-    /// Analyze principals' access and preview the effect of policy changes.
-    #[command(subcommand)]
-    Access(Access),
-    /// Inspect and resolve conflicts between concurrent changes.
-    #[command(subcommand)]
-    Conflicts(Conflicts),
-    /// Register, list and revoke the machines that get role credentials through `writ agent`.
-    #[command(subcommand)]
-    Instance(crate::instance::Command),
-    /// Import an AWS account's users, groups, roles and policies, or load AWS managed policies.
-    /// Exits with 1 if an entity was not imported. Requires writ:ImportAccount.
-    Import(crate::import::Arguments),
-    /// Print the account in the format that `writ import` reads. Requires
-    /// iam:GetAccountAuthorizationDetails.
-    Export(Common),
-    /// Create, list and revoke the bearer keys that services use to call Writ.
-    #[command(subcommand)]
-    ApiKey(crate::api_key::Command),
-    /// Show and rotate the cluster's encryption keys.
-    #[command(subcommand)]
-    Keys(crate::keys::Command),
-    /// Create join tokens and compare consistency tokens.
-    #[command(subcommand)]
-    Token(Token),
-    /// Create accounts.
-    #[command(subcommand)]
-    Account(Account),
-    /// Remove nodes, and print the cluster's CA certificate.
-    #[command(subcommand)]
-    Node(Node),
-}
-
-/// Options of every command that calls a node.
-#[derive(Clone, Debug, Default, Args)]
-pub struct Common {
-    /// Call the node at this gRPC address (`host:port`) instead of those in the context file.
-    #[arg(long)]
-    pub endpoint: Option<String>,
-}
-
-/// Options of the commands that change the cluster.
-#[derive(Clone, Debug, Default, Args)]
-pub struct Admin {
-    /// Connection options.
-    #[command(flatten)]
-    pub common: Common,
-    /// Authenticate with the node certificate in this data directory. Use it on the first node's
-    /// machine, before any account has an access key.
-    #[arg(long, value_name = "DATA_DIR", requires = "endpoint")]
-    pub as_node: Option<PathBuf>,
-}
-
-/// The output format.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum Format {
-    /// Human-readable text.
-    Table,
-    /// Machine-readable JSON.
-    Json,
-}
+use crate::{Admin, Common, duration, options::Format};
 
 /// `writ status` and `writ doctor`.
 #[derive(Clone, Debug, Args)]
@@ -473,23 +385,6 @@ mod tests {
         for bad in ["", "every", "region:", "node:x", "node:", "node:1,", "rack:1", "all:1"] {
             assert!(parse_scope(bad).is_err(), "{bad}");
         }
-    }
-
-    #[test]
-    fn whoever_calls_as_a_node_says_which_node_to_ask() {
-        #[derive(clap::Parser)]
-        struct Line {
-            #[command(subcommand)]
-            command: Command,
-        }
-        let parse = |line: &str| <Line as clap::Parser>::try_parse_from(line.split(' '));
-        let create = "writ account create 123456789012";
-        assert!(parse(&format!("{create} --as-node d")).is_err());
-        let line = parse(&format!("{create} --as-node d --endpoint h:1")).map(|l| l.command);
-        let Ok(Command::Account(Account::Create { admin, .. })) = line else {
-            panic!("another command");
-        };
-        assert_eq!(admin.as_node, Some(PathBuf::from("d")));
     }
 
     #[test]

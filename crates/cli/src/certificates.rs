@@ -10,10 +10,10 @@ use tokio::time::{Instant, sleep};
 use wire::v1::{self, CertificateStatus, NodeCertificate};
 
 use crate::{
-    Environment, Error, Exit, Output,
+    Admin, Environment, Error, Exit, Output,
     admin::{self, Caller},
-    arguments::{Admin, Format},
     duration,
+    options::Format,
     session::request,
     table,
 };

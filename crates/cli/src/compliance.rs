@@ -15,7 +15,7 @@ use wire::v1;
 use self::report::Report;
 use crate::{
     Common, Environment, Error, Exit, Output, api_key,
-    arguments::Format,
+    options::Format,
     session::{Connection, Prefer, Session, request},
     table,
 };

@@ -15,8 +15,9 @@ use wire::v1::{
 
 use crate::{
     Common, Environment, Exit, Output,
-    arguments::{Conflicts, Format},
+    arguments::Conflicts,
     exit::{Error, is_unavailable},
+    options::Format,
     session::{Connection, Prefer, Session, request},
 };
 

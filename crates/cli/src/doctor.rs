@@ -10,11 +10,7 @@ use serde_json::json;
 
 use self::checks::{Finding, Level};
 use crate::{
-    Environment, Exit, Output,
-    arguments::{self, Format},
-    exit::Error,
-    session::Session,
-    table,
+    Environment, Exit, Output, arguments, exit::Error, options::Format, session::Session, table,
 };
 
 pub(crate) async fn run(

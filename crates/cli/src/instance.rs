@@ -13,8 +13,8 @@ use wire::v1;
 use crate::{
     Common, Environment, Error, Exit, Output,
     api_key::propagate,
-    arguments::Format,
     duration,
+    options::Format,
     session::{Connection, Prefer, Session, request},
     table,
 };

@@ -14,8 +14,8 @@ use wire::v1::{self, KeyKind, key_status::Phase};
 use crate::{
     Admin, CALL_WITHIN, Environment, Error, Exit, Output,
     admin::{self, Caller},
-    arguments::Format,
     certificates, duration,
+    options::Format,
     session::request,
 };
 

@@ -14,6 +14,7 @@ mod arguments;
 mod backup;
 mod certificates;
 mod check;
+mod command;
 mod compliance;
 mod conflicts;
 pub mod context;
@@ -28,6 +29,7 @@ mod instance;
 mod keys;
 mod login;
 mod node;
+mod options;
 mod policy;
 mod session;
 mod status;
@@ -38,12 +40,13 @@ mod wait;
 
 use std::io::Write;
 
-pub use arguments::{Admin, Command, Common};
 pub use backup::request_backup;
+pub use command::Command;
 pub use credentials::Credentials;
 pub use environment::Environment;
 pub use exit::{Error, Exit};
 pub use import::Dump;
+pub use options::{Admin, Common};
 pub use session::CALL_WITHIN;
 pub use status::{Known, known};
 

@@ -12,9 +12,9 @@ use wire::v1::{
 };
 
 use crate::{
-    Common, Environment, Exit, Output,
-    arguments::{self, Format},
+    Common, Environment, Exit, Output, arguments,
     exit::Error,
+    options::Format,
     session::{Prefer, Session, request},
 };
 

@@ -14,9 +14,9 @@ use super::{
 };
 use crate::{
     Common, Environment, Exit, Output,
-    arguments::Format,
     credentials::Credentials,
     exit::Error,
+    options::Format,
     session::{self, Prefer, Session},
     table, text_file,
 };

@@ -26,7 +26,7 @@ use self::{
 };
 use crate::{
     Common, Environment, Error, Exit, Output, api_key,
-    arguments::Format,
+    options::Format,
     session::{Prefer, Session},
     text_file,
 };

@@ -1,0 +1,89 @@
+//! The list of commands. It imports the commands, so none of them may import it.
+
+use clap::Subcommand;
+
+use crate::{
+    Common,
+    arguments::{Access, Account, Check, Conflicts, Node, Policy, Status, Token, Wait},
+};
+
+/// A command of an operator.
+#[derive(Clone, Debug, Subcommand)]
+pub enum Command {
+    /// Show the cluster's nodes: roles, feature levels, lag, leader and digest agreement.
+    Status(Status),
+    /// Check every member's clock, disks, certificates, version and lag, and the quorum. Exits
+    /// with 1 on a problem. Requires writ:GetClusterStatus.
+    Doctor(Status),
+    /// Check an account and the nodes against PCI DSS v4.0.1, and apply a preset.
+    #[command(subcommand)]
+    Compliance(crate::compliance::Command),
+    /// Save clusters' addresses under names, and choose the cluster that commands use.
+    #[command(subcommand)]
+    Context(crate::context::command::Command),
+    /// Sign in through the browser, and save temporary credentials for `writ` and the AWS tools.
+    Login(crate::login::Login),
+    /// Revoke and delete the credentials of `writ login`.
+    Logout(crate::login::Cluster),
+    /// Print the credentials of `writ login` for an AWS profile's `credential_process`.
+    CredentialProcess(crate::login::CredentialProcess),
+    /// Wait for writes to propagate. Exits with 0 if they did, 3 if they did not.
+    Wait(Wait),
+    /// Check whether a principal may perform an action. Exits with 0 if allowed, 4 if denied.
+    Check(Check),
+    /// Check policy documents in local files.
+    #[command(subcommand)]
+    Policy(Policy),
+    /// Analyze principals' access and preview the effect of policy changes.
+    #[command(subcommand)]
+    Access(Access),
+    /// Inspect and resolve conflicts between concurrent changes.
+    #[command(subcommand)]
+    Conflicts(Conflicts),
+    /// Register, list and revoke the machines that get role credentials through `writ agent`.
+    #[command(subcommand)]
+    Instance(crate::instance::Command),
+    /// Import an AWS account's users, groups, roles and policies, or load AWS managed policies.
+    /// Exits with 1 if an entity was not imported. Requires writ:ImportAccount.
+    Import(crate::import::Arguments),
+    /// Print the account in the format that `writ import` reads. Requires
+    /// iam:GetAccountAuthorizationDetails.
+    Export(Common),
+    /// Create, list and revoke the bearer keys that services use to call Writ.
+    #[command(subcommand)]
+    ApiKey(crate::api_key::Command),
+    /// Show and rotate the cluster's encryption keys.
+    #[command(subcommand)]
+    Keys(crate::keys::Command),
+    /// Create join tokens and compare consistency tokens.
+    #[command(subcommand)]
+    Token(Token),
+    /// Create accounts.
+    #[command(subcommand)]
+    Account(Account),
+    /// Remove nodes, and print the cluster's CA certificate.
+    #[command(subcommand)]
+    Node(Node),
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn whoever_calls_as_a_node_says_which_node_to_ask() {
+        #[derive(clap::Parser)]
+        struct Line {
+            #[command(subcommand)]
+            command: Command,
+        }
+        let parse = |line: &str| <Line as clap::Parser>::try_parse_from(line.split(' '));
+        let create = "writ account create 123456789012";
+        assert!(parse(&format!("{create} --as-node d")).is_err());
+        let line = parse(&format!("{create} --as-node d --endpoint h:1")).map(|l| l.command);
+        let Ok(Command::Account(Account::Create { admin, .. })) = line else {
+            panic!("another command");
+        };
+        assert_eq!(admin.as_node, Some("d".into()));
+    }
+}

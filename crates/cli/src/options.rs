@@ -1,0 +1,34 @@
+//! The options that several commands share.
+
+use std::path::PathBuf;
+
+use clap::{Args, ValueEnum};
+
+/// Options of every command that calls a node.
+#[derive(Clone, Debug, Default, Args)]
+pub struct Common {
+    /// Call the node at this gRPC address (`host:port`) instead of those in the context file.
+    #[arg(long)]
+    pub endpoint: Option<String>,
+}
+
+/// Options of the commands that change the cluster.
+#[derive(Clone, Debug, Default, Args)]
+pub struct Admin {
+    /// Connection options.
+    #[command(flatten)]
+    pub common: Common,
+    /// Authenticate with the node certificate in this data directory. Use it on the first node's
+    /// machine, before any account has an access key.
+    #[arg(long, value_name = "DATA_DIR", requires = "endpoint")]
+    pub as_node: Option<PathBuf>,
+}
+
+/// The output format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum Format {
+    /// Human-readable text.
+    Table,
+    /// Machine-readable JSON.
+    Json,
+}
