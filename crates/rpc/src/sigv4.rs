@@ -233,6 +233,11 @@ pub trait Credentials: Send + Sync + 'static {
     fn admit_call(&self, _caller: &Self::Caller) -> Result<(), Status> {
         Ok(())
     }
+
+    /// Observes a call with a credential that the layer refused. No service sees that call.
+    fn refused(&self, _head: &Request<()>, _status: &Status) -> impl Future<Output = ()> + Send {
+        async {}
+    }
 }
 
 /// In a call's extensions: who signed it.
@@ -315,39 +320,44 @@ where
         let mut inner = std::mem::replace(&mut self.inner, clone);
         let layer = self.layer.clone();
         Box::pin(async move {
-            match layer.verify(request).await {
-                Ok(request) => inner.call(request).await,
-                Err(status) => Ok(status.into_http()),
+            let (head, body) = request.into_parts();
+            let mut head = Request::from_parts(head, ());
+            match layer.verify(&head, body).await {
+                Ok((caller, body)) => {
+                    head.extensions_mut().insert(AuthenticatedBy(caller));
+                    inner.call(head.map(|()| body)).await
+                }
+                Err(status) => {
+                    Box::pin(layer.credentials.refused(&head, &status)).await;
+                    Ok(status.into_http())
+                }
             }
         })
     }
 }
 
 impl<C: Credentials> VerifyLayer<C> {
-    async fn verify(&self, request: Request<Body>) -> Result<Request<Body>, Status> {
-        let Some(key) = bearer_key(request.headers()) else {
-            return Box::pin(self.verify_signature(request)).await;
+    async fn verify(&self, head: &Request<()>, body: Body) -> Result<(C::Caller, Body), Status> {
+        let (caller, body) = match bearer_key(head.headers()) {
+            None => Box::pin(self.verify_signature(head, body)).await?,
+            Some(key) if is_among(&BEARER_SERVICES, head.uri().path()) => {
+                (self.credentials.authenticate_bearer(key).await?, body)
+            }
+            Some(_) => {
+                return Err(Status::unauthenticated("this method does not accept an API key"));
+            }
         };
-        if !is_among(&BEARER_SERVICES, request.uri().path()) {
-            return Err(Status::unauthenticated("this method does not accept an API key"));
-        }
-        let caller = self.credentials.authenticate_bearer(key).await?;
-        self.admit(request, caller)
-    }
-
-    fn admit(
-        &self,
-        mut request: Request<Body>,
-        caller: C::Caller,
-    ) -> Result<Request<Body>, Status> {
-        if !is_among(&CHECK_SERVICES, request.uri().path()) {
+        if !is_among(&CHECK_SERVICES, head.uri().path()) {
             self.credentials.admit_call(&caller)?;
         }
-        request.extensions_mut().insert(AuthenticatedBy(caller));
-        Ok(request)
+        Ok((caller, body))
     }
 
-    async fn verify_signature(&self, request: Request<Body>) -> Result<Request<Body>, Status> {
+    async fn verify_signature(
+        &self,
+        request: &Request<()>,
+        body: Body,
+    ) -> Result<(C::Caller, Body), Status> {
         let path = request.uri().path();
         if path.ends_with("/StreamCheck") {
             return Err(Status::unauthenticated("a stream cannot be signed: use an API key"));
@@ -355,15 +365,14 @@ impl<C: Credentials> VerifyLayer<C> {
         if !is_among(SIGNED_SERVICES, path) {
             return Err(Status::unauthenticated("this method requires a node certificate"));
         }
-        let address = address(&request);
-        let (parts, body) = request.into_parts();
+        let address = address(request);
         let refused = |error: AuthError| Status::unauthenticated(error.to_string());
         let head = SignedHead::parse(
             &HttpRequest {
-                method: parts.method.as_str(),
-                path: parts.uri.path(),
-                query: parts.uri.query().unwrap_or_default(),
-                headers: &signable_headers(&parts),
+                method: request.method().as_str(),
+                path,
+                query: request.uri().query().unwrap_or_default(),
+                headers: &signable_headers(request),
                 body: &[],
             },
             RPC_SERVICES,
@@ -376,7 +385,7 @@ impl<C: Credentials> VerifyLayer<C> {
         drop(awaited);
         let signed = head.with_body(&body.bytes).map_err(refused)?;
         let caller = self.credentials.authenticate(&signed).await?;
-        self.admit(Request::from_parts(parts, Body::new(Full::new(body.bytes))), caller)
+        Ok((caller, Body::new(Full::new(body.bytes))))
     }
 }
 
@@ -405,9 +414,9 @@ fn is_among(services: &[&str], path: &str) -> bool {
 
 /// Headers as SigV4 sees them. HTTP/2 carries the host as `:authority`; one that stands beside a
 /// `host` header makes two, which is refused.
-fn signable_headers(parts: &http::request::Parts) -> Vec<(String, Vec<u8>)> {
-    let host = parts.uri.authority().map(|host| ("host".to_owned(), host.as_str().into()));
-    let rest = parts.headers.iter();
+fn signable_headers(request: &Request<()>) -> Vec<(String, Vec<u8>)> {
+    let host = request.uri().authority().map(|host| ("host".to_owned(), host.as_str().into()));
+    let rest = request.headers().iter();
     host.into_iter()
         .chain(rest.map(|(name, value)| (name.as_str().to_owned(), value.as_bytes().to_vec())))
         .collect()

@@ -3,6 +3,7 @@
 //! **Invariants.** Every source file is in a listed folder, and names only its own folder and
 //! earlier ones. So there is no cycle, and no struct can hand a later folder's parts to an earlier
 //! one. The hidden re-exports of released paths are not folders, so they are findings too.
+//! Under `api`, no protocol names another, and no file executes a command or writes a record.
 
 use crate::workspace::{Error, Workspace};
 
@@ -24,6 +25,16 @@ const ORDER: &[&str] = &[
     "api",
     "commands",
 ];
+
+/// The modules of `api` that each serve one protocol.
+const PROTOCOLS: &[&str] = &["aws", "checks", "console", "gateways", "grpc", "ops", "scim"];
+/// The modules of `api` that protocols may use.
+const SHARED: &[&str] = &["edge", "listener"];
+/// The files of `api` that declare the protocols and route to them.
+const ROUTERS: &[&str] = &["api/mod.rs", "api/http.rs"];
+/// Code that would bypass `service/call.rs`.
+const BYPASSES: &[&str] =
+    &[".execute(", "::execute", ".root_key(", ".begin(", "Audit::begin", "audit::call"];
 
 /// The files beside the folders.
 const ROOT_FILES: &[&str] = &["lib.rs", "compat.rs"];
@@ -60,7 +71,29 @@ fn faults(path: &str, text: &str) -> Vec<String> {
         .chain(relative.into_iter().filter(|name| ORDER.contains(name)))
         .filter(|name| !ORDER[..=rank].contains(name))
         .map(|name| format!("`{folder}` may not use `{name}`"))
+        .chain(api_faults(path, &code, depth))
         .collect()
+}
+
+fn api_faults(path: &str, code: &str, depth: usize) -> Vec<String> {
+    let Some(rest) = path.strip_prefix("api/") else { return Vec::new() };
+    let product = code.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
+    let bypasses = BYPASSES.iter().filter(|call| product.contains(**call));
+    let mut faults: Vec<_> =
+        bypasses.map(|call| format!("`{call}` belongs in `service`")).collect();
+    if ROUTERS.contains(&path) {
+        return faults;
+    }
+    let own = rest.split(['/', '.']).next().unwrap_or_default();
+    if !PROTOCOLS.contains(&own) && !SHARED.contains(&own) {
+        faults.push("is neither a protocol nor shared by the protocols".to_owned());
+    }
+    let product = product.replace("aws_api::", "");
+    let relative = names_after(&product, &"super::".repeat(depth - 1));
+    let names = names_after(&product, "api::").into_iter().chain(relative);
+    let others = names.filter(|name| *name != own && (PROTOCOLS.contains(name) || *name == "*"));
+    faults.extend(others.map(|name| format!("`api/{own}` may not use `api/{name}`")));
+    faults
 }
 
 /// Returns the first segment of each path that follows `prefix`, inside braces too.
@@ -103,6 +136,35 @@ mod tests {
         ] {
             assert_eq!(faults("engine/scrub.rs", code), ["`engine` may not use `api`"], "{code}");
             assert!(faults("commands/dev.rs", code).is_empty(), "{code}");
+        }
+    }
+
+    #[test]
+    fn import_between_protocols_is_found_in_every_spelling() {
+        for (path, code) in [
+            ("api/scim/read.rs", "use crate::api::grpc::Guard;"),
+            ("api/scim/read.rs", "use crate::{api::{edge::{a, b}, grpc}, runtime};"),
+            ("api/scim/read.rs", "super::super::grpc::status(error)"),
+            ("api/scim/mod.rs", "use super::{edge, grpc::Guard};"),
+            ("api/scim.rs", "use super::grpc;"),
+        ] {
+            assert_eq!(faults(path, code), ["`api/scim` may not use `api/grpc`"], "{code}");
+        }
+        let import = "use crate::api::aws;";
+        assert_eq!(faults("api/edge/mod.rs", import), ["`api/edge` may not use `api/aws`"]);
+        assert!(faults("api/http.rs", import).is_empty());
+        assert!(faults("api/grpc/router.rs", "use super::console::ConsoleCalls;").is_empty());
+        assert_eq!(
+            faults("api/ldap.rs", ""),
+            ["is neither a protocol nor shared by the protocols"]
+        );
+    }
+
+    #[test]
+    fn protocol_that_executes_or_records_by_itself_is_found() {
+        for code in ["core.execute(command)", "audit\n    .begin(event, account, None)"] {
+            assert_eq!(faults("api/grpc/keys.rs", code).len(), 1, "{code}");
+            assert!(faults("service/call.rs", code).is_empty(), "{code}");
         }
     }
 

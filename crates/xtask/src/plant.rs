@@ -82,7 +82,7 @@ const BUGS: &[Bug] = &[
         checker: "tokens",
         edits: &[(
             DISPATCH,
-            "core.reached(token, REACH_WITHIN).await.map_err(not_reached)",
+            "core.reached(token, REACH_WITHIN).await.map_err(|error| Error::from(error).api)",
             "Ok(())",
         )],
     },

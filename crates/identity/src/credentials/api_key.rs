@@ -6,7 +6,7 @@
 //! **Invariants.** Only a SHA-256 hash is stored. The secret has 260 random bits, so a slow hash
 //! would add nothing. A key that is inactive, expired or in conflict does not authenticate.
 
-use model::{Credential, Entropy, Key, KeyRef, Secret, Timestamp, UniqueId};
+use model::{AccountId, Credential, Entropy, Key, KeyRef, Secret, Timestamp, UniqueId};
 use sha2::{Digest as _, Sha256};
 use wire::v1;
 
@@ -52,9 +52,14 @@ impl PresentedKey {
         self.id
     }
 
+    /// Returns the account of the user that the key names. The key may still be invalid.
+    pub fn account(&self, identity: &Identity) -> Option<AccountId> {
+        identity.index().account_of(self.user)
+    }
+
     /// Returns the key's user, if the secret is correct and the key is usable.
     pub fn verify(&self, identity: &Identity, now: Timestamp) -> Option<ValidCaller> {
-        let account = identity.index().account_of(self.user)?;
+        let account = self.account(identity)?;
         let record = active(identity, Entity { account, id: self.user }, self.id)?;
         let credential = Credential::ApiKey { key: self.id, version: version(&record)? };
         let stored: [u8; 32] = record.secret_sha256.try_into().ok()?;

@@ -6,49 +6,52 @@
 //!
 //! **Must not know:** what an action does.
 
-pub(super) mod forward_lookup;
+pub(crate) mod forward_lookup;
 pub(super) mod throttled;
-pub(super) mod trail;
+mod trail;
 
-use std::{
-    net::SocketAddr,
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use aws_api::{
     ApiError, Fault, Service,
     protocol::{form::Form, json::Format},
-    sigv4::{API_SERVICES, AuthError, HttpRequest, SignedHead, SignedRequest},
+    sigv4::{API_SERVICES, AuthError, SignedHead},
 };
 use bytes::Bytes;
 use http::{HeaderValue, Method, Request, Response, StatusCode, header, request::Parts};
 use http_body_util::Full;
 use hyper::body::{Body as _, Incoming};
-use identity::{Caller, RequestContext};
 use model::AccountId;
 use node::Scope;
 use rpc::{
     bodies::{Bodies, BodyError, BodyLimits, Held},
     shares::{Share, Shares},
 };
-use tracing::{Instrument as _, field::Empty};
+use tracing::Instrument as _;
 
+pub use super::edge::request::TOKEN;
+use super::{
+    edge::{
+        callers::{Attempt, Callers, Credential},
+        json_response::json_response,
+        observation::Observation,
+        request::{as_signed, body_error, request_context, signable_headers, tokens},
+    },
+    listener::{Client, Handler, Limits},
+};
 use crate::{
-    api::listener::{Client, Handler, Limits},
-    audit::{Audit, call::unproven},
+    audit::{Audit, record::Action},
     authn::{
         outbound_federation::{self, Page},
-        sigv4::{Authenticator, Unauthenticated},
+        sigv4::Authenticator,
     },
     engine::handle::Core,
-    observability::metrics,
     runtime::random,
-    service::dispatch::{self, Answer, Dispatcher, Until},
+    service::{
+        call::Guard,
+        dispatch::{self, Answer, Dispatcher, Until},
+    },
 };
-
-/// The longest user agent that conditions see, in bytes.
-const USER_AGENT_BYTES_MAX: usize = 1024;
 
 /// The longest body of an unsigned request, in bytes. A SAML assertion of 100,000 characters, a
 /// policy of 2,048 and ten ARNs fit, all escaped.
@@ -63,9 +66,6 @@ const UNSIGNED_BODIES_BYTES_MAX: usize = 8 << 20;
 const UNSIGNED_LIMITS: &str = " for an unsigned request. A WebIdentityToken has at most 20000 \
     characters, and a SAMLAssertion at most 100000";
 const REQUEST_ID: &str = "x-amzn-requestid";
-/// Carries the token of the state that an answer is from, or those of the states that a request is
-/// to be answered from.
-pub const TOKEN: &str = "x-writ-consistency-token";
 /// The ids of the open conflicts about what an answer shows, with commas between them.
 const CONTESTED: &str = "x-writ-contested";
 /// Lists the read replicas that a wait reported as fenced.
@@ -85,9 +85,7 @@ enum Signer {
 pub struct AwsHttp {
     core: Core,
     dispatcher: Arc<Dispatcher>,
-    audit: Option<Arc<Audit>>,
-    authenticator: Arc<Authenticator>,
-    bodies: Bodies,
+    callers: Callers,
     /// Of requests that nobody signed: they take no room from the others.
     unsigned_bodies: Bodies,
     /// What each address has under way of them.
@@ -109,40 +107,37 @@ impl AwsHttp {
             all_bytes_max: UNSIGNED_BODIES_BYTES_MAX,
             ..limits.bodies
         });
-        let (bodies, unsigned) = (Bodies::new(limits.bodies), Shares::new(UNSIGNED_UNDER_WAY_MAX));
-        Self { core, dispatcher, audit, authenticator, bodies, unsigned_bodies, unsigned }
+        let Guard { cluster, service_uses, .. } = &*dispatcher.guard;
+        let guard = Arc::new(Guard::new(cluster.clone(), audit, service_uses.clone()));
+        let callers = Callers::new(guard, authenticator, limits.bodies);
+        let unsigned = Shares::new(UNSIGNED_UNDER_WAY_MAX);
+        Self { core, dispatcher, callers, unsigned_bodies, unsigned }
     }
 
-    /// What services outside are shown of an account's tokens; nobody signs these.
+    /// Serves the discovery document or the public keys of an account. They need no signature.
     async fn issuer_page(
         &self,
         account: AccountId,
         page: Page,
-        started: Instant,
+        observation: Observation,
     ) -> Response<Full<Bytes>> {
         let (status, code, text) = match outbound_federation::page(&self.core, account, page).await
         {
-            Ok(Some(text)) => (StatusCode::OK, "ok", text),
-            Ok(None) => (StatusCode::NOT_FOUND, "NotFound", "{}".to_owned()),
-            Err(_) => (StatusCode::SERVICE_UNAVAILABLE, "ServiceUnavailable", "{}".to_owned()),
+            Ok(Some(text)) => (200, "ok", text),
+            Ok(None) => (404, "NotFound", "{}".to_owned()),
+            Err(_) => (503, "ServiceUnavailable", "{}".to_owned()),
         };
-        let labels = metrics::Request { api: "aws", op: "WellKnown", code };
-        self.core.metrics().answered(labels, started.elapsed());
-        let mut response = Response::new(Full::from(text));
-        *response.status_mut() = status;
-        let json = HeaderValue::from_static("application/json");
-        response.headers_mut().insert(header::CONTENT_TYPE, json);
-        response
+        observation.with_action("WellKnown").finish(self.core.metrics(), code);
+        json_response(status, text)
     }
 
     async fn answer(&self, client: Client, request: Request<Incoming>, request_id: &str) -> Answer {
-        let peer = client.address;
         let (parts, body) = request.into_parts();
         let format = reply_format(&parts);
         let length = body.size_hint().exact();
         let body = match check_head(&parts, length) {
             Ok((until, signer)) => {
-                let body = self.read(peer, &signer, body).await;
+                let body = self.read(&client, &signer, body).await;
                 body.map(|body| (until, signer, body))
             }
             Err(error) => Err(error),
@@ -171,22 +166,22 @@ impl AwsHttp {
     /// Reads a body. An unsigned request also takes one of its address's slots.
     async fn read(
         &self,
-        peer: SocketAddr,
+        client: &Client,
         signer: &Signer,
         body: Incoming,
     ) -> Result<(Held, Option<Share>), ApiError> {
-        let (bodies, share) = match signer {
-            Signer::Somebody(_) => (&self.bodies, None),
-            Signer::Nobody => (&self.unsigned_bodies, Some(self.unsigned_slot(peer)?)),
-        };
-        let body = bodies.read(peer.ip(), body).await.map_err(|cause| {
+        if let Signer::Somebody(_) = signer {
+            return Ok((self.callers.body(client, body).await?, None));
+        }
+        let (bodies, share) = (&self.unsigned_bodies, self.unsigned_slot(client.address)?);
+        let body = bodies.read(client.address.ip(), body).await.map_err(|cause| {
             let mut error = body_error(cause, bodies.limits());
-            if cause == BodyError::TooLarge && share.is_some() {
+            if cause == BodyError::TooLarge {
                 error.message += UNSIGNED_LIMITS;
             }
             error
         })?;
-        Ok((body, share))
+        Ok((body, Some(share)))
     }
 
     fn unsigned_slot(&self, peer: SocketAddr) -> Result<Share, ApiError> {
@@ -226,21 +221,21 @@ impl AwsHttp {
                 let signed = head.with_body(body).map_err(|error| wrong(error.into()))?;
                 check_scope(signed.scope().service, &form).map_err(|error| wrong(error.into()))?;
                 signed.scope().region.clone_into(&mut context.region);
-                match self.authenticate(client.address, &signed, token.as_deref()).await {
-                    Ok(caller) => {
-                        let admitted = self.authenticator.rate_limits.admit_call(&caller);
-                        admitted.map_err(|throttled| wrong(throttled.for_query_api()))?;
-                        Some(caller)
+                let (action, request_id) = (Action::Form(&form), Some(request_id));
+                let attempt = Attempt { action, context: &context, request_id };
+                let missing = match token.as_deref() {
+                    Some(token) if self.core.reached(token, Duration::ZERO).await.is_err() => {
+                        Some(token)
                     }
-                    Err(error) => {
-                        let key = signed.access_key_id();
-                        let audit = self.audit.as_deref();
-                        let noted =
-                            unproven(audit, &self.core, key, &context, request_id, &form, &error);
-                        Box::pin(noted).await;
-                        return Err(wrong(error));
-                    }
-                }
+                    _ => None,
+                };
+                let catch_up = self.catch_up(client.address, missing);
+                let caller =
+                    self.callers.identify(Credential::Signature(&signed), attempt, catch_up);
+                let caller = caller.await.map_err(wrong)?;
+                let admitted = self.callers.authenticator.rate_limits.admit_call(&caller);
+                admitted.map_err(|throttled| wrong(throttled.for_query_api()))?;
+                Some(caller)
             }
         };
         let request_id = request_id.to_owned();
@@ -255,26 +250,11 @@ impl AwsHttp {
         })
     }
 
-    /// Who signed. A key that is not known may be part of what the request's token stands for, and
-    /// is waited for then: as long as that takes, the caller is nobody, and has the room of those.
-    async fn authenticate(
-        &self,
-        peer: SocketAddr,
-        signed: &SignedRequest,
-        token: Option<&str>,
-    ) -> Result<Caller, ApiError> {
-        let is_here = match token {
-            Some(token) => self.core.reached(token, Duration::ZERO).await.is_ok(),
-            None => true,
-        };
-        match (self.authenticator.authenticate(signed).await, token) {
-            (Err(Unauthenticated::InvalidKey), Some(token)) if !is_here => {
-                let _share = self.unsigned_slot(peer)?;
-                dispatch::reached(&self.core, token).await?;
-                Ok(self.authenticator.authenticate(signed).await?)
-            }
-            (result, _) => Ok(result?),
-        }
+    /// Waits for a token that may cover the caller's key. Meanwhile the request counts as unsigned.
+    async fn catch_up(&self, peer: SocketAddr, token: Option<&str>) -> Result<bool, ApiError> {
+        let Some(token) = token else { return Ok(false) };
+        let _share = self.unsigned_slot(peer)?;
+        Box::pin(dispatch::reached(&self.core, token)).await.map(|()| true)
     }
 }
 
@@ -282,22 +262,18 @@ impl Handler for AwsHttp {
     async fn handle(&self, client: Client, request: Request<Incoming>) -> Response<Full<Bytes>> {
         if trail::is_for_trail(&request) {
             // As with a call's task: what few requests need takes no room in all.
-            return Box::pin(self.read_trail(&client, request)).await;
+            return Box::pin(trail::serve(&self.callers, &client, request)).await;
         }
-        let started = Instant::now();
+        let request_id = random::uuid();
+        let observation = Observation::aws(&request_id, request.headers());
         if request.method() == Method::GET
             && let Some((account, page)) = Page::of(request.uri().path())
         {
-            return Box::pin(self.issuer_page(account, page, started)).await;
+            return Box::pin(self.issuer_page(account, page, observation)).await;
         }
-        let request_id = random::uuid();
-        let span = tracing::info_span!("aws", request_id, action = Empty, code = Empty);
-        crate::observability::traces::continue_trace(&span, request.headers());
-        let answer = self.answer(client, request, &request_id).instrument(span.clone()).await;
+        let answer = self.answer(client, request, &request_id).instrument(observation.span()).await;
         let Answer { body, content_type, status, token, action, code, contested, fenced } = answer;
-        span.record("action", action).record("code", code);
-        let labels = metrics::Request { api: "aws", op: action, code };
-        self.core.metrics().answered(labels, started.elapsed());
+        observation.with_action(action).finish(self.core.metrics(), code);
         tracing::debug!(request_id, action, code, "answered");
         let mut response = Response::new(Full::from(body));
         // Codes come from the table of errors; each is a status.
@@ -348,72 +324,12 @@ fn check_scope(scope: &str, form: &Form) -> Result<(), AuthError> {
     own.filter(|own| *own != scope).map_or(Ok(()), |own| Err(AuthError::ScopeService(own)))
 }
 
-/// A request's head as it was signed.
-pub(super) fn as_signed<'a>(parts: &'a Parts, headers: &'a [(String, Vec<u8>)]) -> HttpRequest<'a> {
-    HttpRequest {
-        method: parts.method.as_str(),
-        path: parts.uri.path(),
-        query: parts.uri.query().unwrap_or_default(),
-        headers,
-        body: &[],
-    }
-}
-
-pub(super) fn request_context(client: &Client, parts: &Parts, region: &str) -> RequestContext {
-    RequestContext {
-        source_ip: Some(client.address.ip()),
-        secure_transport: client.secure,
-        region: region.to_owned(),
-        user_agent: user_agent(parts),
-    }
-}
-
 fn reply_format(parts: &Parts) -> Format {
     Format::of_accept(text(parts, header::ACCEPT.as_str()).unwrap_or_default())
 }
 
-pub(super) fn body_error(error: BodyError, limits: BodyLimits) -> ApiError {
-    let (bytes_max, seconds) = (limits.bytes_max, limits.within.as_secs());
-    let (code, status, message) = match error {
-        BodyError::TooLarge => (
-            "RequestEntityTooLarge",
-            413,
-            format!("The body is over the limit of {bytes_max} bytes"),
-        ),
-        BodyError::NoRoom => {
-            return ApiError::service_unavailable("too many requests are under way");
-        }
-        BodyError::Incomplete => {
-            ("RequestTimeout", 408, format!("The body was not received within {seconds} seconds"))
-        }
-    };
-    ApiError { code, status, fault: Fault::Sender, message, encoded_message: None }
-}
-
-/// As much of the user agent as conditions see.
-pub(super) fn user_agent(parts: &Parts) -> String {
-    let agent = text(parts, header::USER_AGENT.as_str()).unwrap_or_default();
-    agent.get(..USER_AGENT_BYTES_MAX).unwrap_or(agent).to_owned()
-}
-
 fn text<'a>(parts: &'a Parts, name: &str) -> Option<&'a str> {
     parts.headers.get(name).and_then(|value| value.to_str().ok())
-}
-
-/// The consistency tokens of a request: the header may be repeated, and hold several.
-pub(super) fn tokens(parts: &Parts) -> Option<String> {
-    // What is no text is no token: it is refused as one, not passed over.
-    let values = parts.headers.get_all(TOKEN).iter();
-    let values = values.map(|value| String::from_utf8_lossy(value.as_bytes()));
-    let values = values.collect::<Vec<_>>().join(",");
-    let tokens = values.split(',').map(str::trim).filter(|token| !token.is_empty());
-    let tokens = tokens.collect::<Vec<_>>().join(",");
-    (!tokens.is_empty()).then_some(tokens)
-}
-
-pub(super) fn signable_headers(parts: &Parts) -> Vec<(String, Vec<u8>)> {
-    let headers = parts.headers.iter();
-    headers.map(|(name, value)| (name.as_str().to_owned(), value.as_bytes().to_vec())).collect()
 }
 
 /// What a path may ask for.
@@ -498,22 +414,6 @@ mod tests {
     }
 
     #[test]
-    fn tokens_are_one_list_however_they_came() {
-        let check = |values: &[&[u8]], expected: Option<&str>| {
-            let request = values.iter().fold(Request::post("/"), |request, value| {
-                request.header(TOKEN, HeaderValue::from_bytes(value).unwrap())
-            });
-            let (parts, ()) = request.body(()).unwrap().into_parts();
-            assert_eq!(tokens(&parts).as_deref(), expected, "{values:?}");
-        };
-        check(&[], None);
-        check(&[b"", b" , "], None);
-        check(&[b"a"], Some("a"));
-        check(&[b"a, b", b"c"], Some("a,b,c"));
-        check(&[b"a\xff"], Some("a\u{fffd}"));
-    }
-
-    #[test]
     fn a_signature_is_for_the_service_that_is_called() {
         let check = |version: &str, scope: &str, is_good| {
             let query = format!("Action=GetUser&Version={version}");
@@ -527,13 +427,6 @@ mod tests {
             // There is nothing to call.
             check("", called, true);
         }
-    }
-
-    #[test]
-    fn a_body_that_is_too_large_is_a_413() {
-        assert_eq!(body_error(BodyError::TooLarge, Limits::default().bodies).status, 413);
-        assert_eq!(body_error(BodyError::Incomplete, Limits::default().bodies).status, 408);
-        assert_eq!(body_error(BodyError::NoRoom, Limits::default().bodies).status, 503);
     }
 
     const CREDENTIAL: &str = "AWS4-HMAC-SHA256 \

@@ -1,14 +1,13 @@
 //! The listeners, one module per protocol. A listener decodes a request, calls `service` or
-//! `authz`, and encodes the reply.
+//! `authz`, and encodes the reply. `edge` holds the steps that they share.
 
 pub mod aws;
-pub(crate) mod callers;
 pub(crate) mod checks;
 pub mod console;
+pub(crate) mod edge;
 pub(crate) mod gateways;
 pub mod grpc;
 pub(crate) mod http;
-mod json_response;
 pub mod listener;
 pub mod ops;
 pub(crate) mod scim;

@@ -1,24 +1,14 @@
-//! The records of calls to IAM and STS: who made them, in whose trail they are.
-//!
-//! **Invariants.** A call that nobody can be held to, for lack of an account of this cluster, is in
-//! nobody's trail.
-//!
-//! **Must not know:** how records are kept, what an action does.
+//! Describes a call of the AWS API for its audit record, and ends that record with the reply.
 
-use aws_api::{
-    ApiError, Call, Service,
-    audit::event::{Asked, Event, Who},
-    protocol::form::Form,
-};
-use identity::{
-    Caller, RequestContext,
-    reports::user_identity::{UserIdentity, account_of_key},
-};
-use model::{AccountId, instance::SessionRequest};
+use aws_api::{ApiError, Call, audit::event::Who, protocol::form::Form};
+use identity::{Caller, RequestContext};
 
-use super::{Audit, CannotRecord, Recording};
+use super::{
+    Audit, CannotRecord, Recording,
+    record::{Action, Actor, Effect, Record},
+};
 use crate::{
-    engine::handle::{Core, Stopping},
+    engine::handle::Core,
     runtime::{clock, random},
 };
 
@@ -43,71 +33,36 @@ pub enum Outcome<'a> {
     Refused(&'a ApiError),
 }
 
-/// Takes note of a call that will be carried out; `None` if it is in nobody's trail.
+impl Request<'_> {
+    /// Returns the record of the request. `call` is `None` if the form is invalid.
+    pub(crate) fn record(&self, call: Option<&Call>) -> (Record<'_>, Effect) {
+        let Self { caller, context: request, request_id, form } = *self;
+        let actor = match (caller, call) {
+            (Some(caller), _) => Actor::Caller(caller),
+            (None, Some(Call::Federated(call))) => {
+                let account = call.role_arn().account().parse();
+                account.map_or(Actor::Anonymous, |account| Actor::Outsider(account, Who::Federated))
+            }
+            (None, _) => Actor::Anonymous,
+        };
+        let effect =
+            if matches!(call, Some(Call::Command(_))) { Effect::Change } else { Effect::Read };
+        (Record { actor, action: Action::Form(form), request, request_id }, effect)
+    }
+}
+
+/// Begins the record of a call. Returns `None` if the call belongs in no trail.
 ///
 /// # Errors
-/// When it cannot be recorded: it must be refused.
+/// When the node cannot write the record, and so must refuse the call.
 pub async fn begin(
     audit: Option<&Audit>,
     core: &Core,
     request: &Request<'_>,
     call: Option<&Call>,
 ) -> Result<Option<Recording>, CannotRecord> {
-    let Some(audit) = audit else { return Ok(None) };
-    let known = core.peek(|node| match (&request.caller, call) {
-        (Some(caller), _) => {
-            let identity = UserIdentity::of(node.identity(), caller);
-            Some((caller.account, Who::Caller(Box::new(identity)), node.applied_lsn()))
-        }
-        (None, Some(Call::Federated(call))) => {
-            let account: AccountId = call.role_arn().account().parse().ok()?;
-            let is_here = node.accounts().0.contains_key(&account);
-            is_here.then(|| (account, Who::Federated, node.applied_lsn()))
-        }
-        (None, Some(Call::Command(_) | Call::Query(_) | Call::Instance(_)) | None) => None,
-    });
-    let Some((account, who, lsn)) = known.map_err(|Stopping| CannotRecord)? else {
-        return Ok(None);
-    };
-    let service = request.form.service().unwrap_or(Service::Iam);
-    let asked = (account, &who, request.context, request.request_id);
-    let event = event(audit, asked, service, request.form);
-    let writes_after = matches!(call, Some(Call::Command(_))).then_some(lsn);
-    audit.begin(event, account, writes_after).await.map(Some)
-}
-
-/// Like [`begin`], for an instance's request. Only an authenticated enrolment syncs the journal.
-pub(crate) async fn begin_instance(
-    audit: Option<&Audit>,
-    core: &Core,
-    request: &Request<'_>,
-    signed: &SessionRequest,
-    who: Who,
-) -> Result<Option<Recording>, CannotRecord> {
-    let account = signed.account;
-    let lsn =
-        core.peek(|node| node.accounts().0.contains_key(&account).then(|| node.applied_lsn()));
-    let (Some(audit), Some(lsn)) = (audit, lsn.map_err(|Stopping| CannotRecord)?) else {
-        return Ok(None);
-    };
-    let asked = (account, &who, request.context, request.request_id);
-    let event = event(audit, asked, Service::Sts, request.form);
-    let writes = matches!(who, Who::Instance(_)) && signed.enrolment_secret.is_some();
-    audit.begin(event, account, writes.then_some(lsn)).await.map(Some)
-}
-
-fn event(
-    audit: &Audit,
-    (account, who, request, request_id): (AccountId, &Who, &RequestContext, &str),
-    service: Service,
-    form: &Form,
-) -> Event {
-    let (event_id, region) = (random::uuid(), audit.names.region.as_str());
-    let (event_id, at) = (event_id.as_str(), clock::wall());
-    let asked = Asked { event_id, request_id, account, region, who, request, at };
-    let mut event = Event::of_form(&asked, service, form);
-    event.add("node", audit.names.node);
-    event
+    let (record, effect) = request.record(call);
+    record.begin(audit, core, effect).await
 }
 
 /// Records a call with what it came to, and the token of the state that it was answered from.
@@ -146,16 +101,6 @@ pub async fn unproven(
     form: &Form,
     error: &ApiError,
 ) {
-    let Some(audit) = audit else { return };
-    let account = core.peek(|node| {
-        let account = account_of_key(node.identity(), key_id)?;
-        node.accounts().0.contains_key(&account).then_some(account)
-    });
-    let Ok(Some(account)) = account else { return };
-    let who = Who::Claimed(key_id.to_owned());
-    let service = form.service().unwrap_or(Service::Iam);
-    let mut event = event(audit, (account, &who, request, request_id), service, form);
-    let at = clock::wall();
-    event.refused(at, error);
-    audit.end(Recording { event, account, call: 0 }, at).await;
+    let (actor, action) = (Actor::RefusedAccessKey(key_id), Action::Form(form));
+    Record { actor, action, request, request_id }.refuse(audit, core, error).await;
 }

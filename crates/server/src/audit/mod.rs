@@ -16,6 +16,7 @@ pub mod files;
 pub mod journal;
 pub(crate) mod lookup;
 mod outbox;
+pub(crate) mod record;
 pub(crate) mod search;
 pub mod trail;
 mod writer;

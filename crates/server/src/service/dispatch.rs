@@ -17,36 +17,34 @@ use std::{
 };
 
 use aws_api::{
-    ApiError, Call, Fault, Service,
+    ApiError, Call, Service,
     protocol::{form::Form, json::Format},
     sigv4::AuthError,
 };
 use identity::{
-    Caller, Command, ConflictId, Ctx, MfaRefusal, Query, Reply, RequestContext,
+    Caller, Command, ConflictId, MfaRefusal, Query, Reply, RequestContext,
     reports::credential_report::{Generated, Report},
 };
 use model::AccountId;
 use node::{Refusal, Scope, WaitOutcome};
 use tracing::Instrument as _;
-use wire::v1::ControlRefusal;
 
 use self::passwords::{guess, hash_passwords, too_many};
+use super::{
+    Error,
+    call::{Guard, Written, with_ctx},
+};
 use crate::{
     audit::{self, Audit, call::Outcome},
     authn::{
-        federation::{self, Federation, NoSession},
+        federation::{self, Federation},
         instance::UsedProofs,
         outbound_federation,
         throttle::Throttle,
     },
-    cluster::{
-        Cluster,
-        control::{self, CommandError},
-        raft::ProposeError,
-        read_barrier,
-    },
-    engine::handle::{Core, Execute, Executed, NoAnswer, NotReached, Stopping},
-    runtime::{clock, random},
+    cluster::{Cluster, read_barrier},
+    engine::handle::{Core, Execute, Stopping},
+    runtime::clock,
     usage::{
         credential_reports::{NoReport, ReportCache},
         service_uses::ServiceUses,
@@ -58,9 +56,7 @@ pub const REACH_WITHIN: Duration = Duration::from_secs(5);
 
 /// The state that the execution of calls needs.
 pub struct Dispatcher {
-    pub(crate) cluster: Arc<Cluster>,
-    audit: Option<Arc<Audit>>,
-    service_uses: Arc<ServiceUses>,
+    pub(crate) guard: Arc<Guard>,
     pub(super) federation: Federation,
     throttle: Throttle,
     used_proofs: UsedProofs,
@@ -77,7 +73,8 @@ impl Dispatcher {
     ) -> Self {
         let (throttle, reports) = (Throttle::default(), ReportCache::default());
         let used_proofs = UsedProofs::default();
-        Self { cluster, audit, service_uses, federation, throttle, used_proofs, reports }
+        let guard = Arc::new(Guard::new(cluster, audit, service_uses));
+        Self { guard, federation, throttle, used_proofs, reports }
     }
 }
 
@@ -153,45 +150,47 @@ struct Refused {
     token: Option<String>,
 }
 
-impl From<ApiError> for Refused {
-    fn from(error: ApiError) -> Self {
-        Self { error, token: None }
+impl<E: Into<Error>> From<E> for Refused {
+    fn from(error: E) -> Self {
+        Self { error: error.into().api, token: None }
     }
 }
 
-impl From<NoAnswer> for Refused {
-    fn from(error: NoAnswer) -> Self {
-        ApiError::service_unavailable(error.to_string()).into()
-    }
-}
-
-impl From<Stopping> for Refused {
-    fn from(error: Stopping) -> Self {
-        ApiError::service_unavailable(error.to_string()).into()
-    }
-}
-
-/// Carries a call out, also if who asked goes away meanwhile: its record tells how it ended. What
-/// the request takes up of what all share is held until then.
+/// Runs a call to its end, even if the client disconnects. It keeps `held`, the request's share of
+/// the listener's capacity, until then.
 pub async fn call(
     dispatcher: &Arc<Dispatcher>,
     request: Request,
     held: impl Send + 'static,
 ) -> Answer {
+    run(dispatcher, request, held).await.0
+}
+
+/// As [`call`], and also returns the error that the answer encodes.
+pub(super) async fn run(
+    dispatcher: &Arc<Dispatcher>,
+    request: Request,
+    held: impl Send + 'static,
+) -> (Answer, Option<ApiError>) {
     let service = request.form.service().unwrap_or(Service::Iam);
     let (request_id, format) = (request.request_id.clone(), request.format);
     let carried_out =
-        tokio::spawn(recorded(Arc::clone(dispatcher), request, held).in_current_span());
+        tokio::spawn(recorded(Arc::clone(dispatcher), request, Box::new(held)).in_current_span());
     match carried_out.await {
         Ok(answer) => answer,
         Err(_) => {
-            refuse(dispatcher, service, format, &Refused::from(Stopping).error, &request_id).await
+            let error = Error::from(Stopping).api;
+            (refuse(dispatcher, service, format, &error, &request_id).await, Some(error))
         }
     }
 }
 
-async fn recorded(dispatcher: Arc<Dispatcher>, request: Request, _held: impl Send) -> Answer {
-    let dispatcher = &dispatcher;
+async fn recorded(
+    dispatcher: Arc<Dispatcher>,
+    request: Request,
+    _held: Box<dyn Send>,
+) -> (Answer, Option<ApiError>) {
+    let (dispatcher, guard) = (&dispatcher, &dispatcher.guard);
     let service = request.form.service().unwrap_or(Service::Iam);
     let (request_id, format) = (request.request_id.clone(), request.format);
     let parsed = aws_api::parse(service, &request.form);
@@ -199,23 +198,20 @@ async fn recorded(dispatcher: Arc<Dispatcher>, request: Request, _held: impl Sen
     let action = action.unwrap_or("Unknown");
     if let (Ok(_), Some(caller)) = (&parsed, &request.caller) {
         let used = format!("{}:{action}", service.name());
-        dispatcher.service_uses.called(caller, &used, &request.context.region);
+        guard.service_uses.called(caller, &used, &request.context.region);
     }
-    let (audit, caller) = (dispatcher.audit.as_deref(), request.caller.as_ref());
+    let caller = request.caller.as_ref();
     let Request { context, form, .. } = &request;
     let audited = audit::call::Request { caller, context, request_id: &request_id, form };
-    let core = &dispatcher.cluster.core;
     let (begun, parsed) = if let Ok(Call::Instance(proof)) = parsed {
         Box::pin(instance::admit(dispatcher, &audited, proof)).await
     } else {
-        (audit::call::begin(audit, core, &audited, parsed.as_ref().ok()).await, parsed)
+        let (record, effect) = audited.record(parsed.as_ref().ok());
+        (guard.begin(record, effect).await, parsed)
     };
-    let recording = match begun {
-        Ok(recording) => recording,
-        Err(error) => {
-            let error = ApiError::service_unavailable(error.to_string());
-            return refused(dispatcher, service, format, action, &error, None, &request_id).await;
-        }
+    let (recording, parsed) = match begun {
+        Ok(recording) => (recording, parsed),
+        Err(error) => (None, Err(error.api)),
     };
     let result = match parsed {
         Ok(parsed) => carry_out(dispatcher, Box::new(request), parsed).await,
@@ -238,9 +234,9 @@ async fn recorded(dispatcher: Arc<Dispatcher>, request: Request, _held: impl Sen
     };
     if let Some(recording) = recording {
         let outcome = error.as_ref().map_or(Outcome::Done(&answer.body), Outcome::Refused);
-        audit::call::end(audit, recording, outcome, &answer.token).await;
+        audit::call::end(guard.audit.as_deref(), recording, outcome, &answer.token).await;
     }
-    Answer { body: converted.unwrap_or(answer.body), ..answer }
+    (Answer { body: converted.unwrap_or(answer.body), ..answer }, error)
 }
 
 /// The answer to what is refused before anybody is known to ask.
@@ -265,9 +261,14 @@ async fn refused(
 ) -> Answer {
     let token = match token {
         Some(token) => token,
-        None => {
-            dispatcher.cluster.core.read(|_| ()).await.map(|((), token)| token).unwrap_or_default()
-        }
+        None => dispatcher
+            .guard
+            .cluster
+            .core
+            .read(|_| ())
+            .await
+            .map(|((), token)| token)
+            .unwrap_or_default(),
     };
     let body = format.error_response(service, error, request_id);
     let content_type = format.content_type(service);
@@ -290,12 +291,13 @@ async fn carry_out(
     call: Call,
 ) -> Result<Done, Refused> {
     if let Some(token) = &request.token {
-        reached(&dispatcher.cluster.core, token).await?;
+        reached(&dispatcher.guard.cluster.core, token).await?;
     }
     // INVARIANT: who is nobody yet does not make this node ask others.
     if request.until.latest && request.caller.is_some() {
-        let reached = Box::pin(read_barrier::reached(&dispatcher.cluster, REACH_WITHIN)).await;
-        reached.map_err(|why| ApiError::service_unavailable(why.to_string()))?;
+        let reached =
+            Box::pin(read_barrier::reached(&dispatcher.guard.cluster, REACH_WITHIN)).await;
+        reached.map_err(Error::unavailable)?;
     }
     let caller = || {
         let missing = || ApiError::from(AuthError::MissingAuthenticationToken);
@@ -306,12 +308,12 @@ async fn carry_out(
     match call {
         Call::Federated(call) => {
             let answer = federation::answer(
-                &dispatcher.cluster.core,
+                &dispatcher.guard.cluster.core,
                 &dispatcher.federation,
                 &request.context,
                 &call,
             );
-            Box::pin(answer).await.map(Done::from).map_err(no_session)
+            Ok(Box::pin(answer).await?.into())
         }
         Call::Instance(proof) => Box::pin(instance::issue(dispatcher, *request, *proof)).await,
         Call::Query(mut query) => {
@@ -321,7 +323,7 @@ async fn carry_out(
             }
             let answered = answer(dispatcher, &request, &caller, &query).await;
             if request.until.propagated {
-                Box::pin(until::everywhere(&dispatcher.cluster, &caller, answered)).await
+                Box::pin(until::everywhere(&dispatcher.guard.cluster, &caller, answered)).await
             } else {
                 answered
             }
@@ -340,7 +342,7 @@ async fn write_and_wait(
     caller: Caller,
     command: Command,
 ) -> Result<Done, Refused> {
-    let cluster = &dispatcher.cluster;
+    let cluster = &dispatcher.guard.cluster;
     let Until { latest: _, visible, confirmed, propagated: _ } = request.until.clone();
     visible.iter().try_for_each(|scope| until::can_propagate(cluster, scope))?;
     let call = (caller.clone(), request.context.clone(), request.request_id.clone());
@@ -356,7 +358,7 @@ async fn write_and_wait(
         if confirmed { until::confirmed(cluster, &token).await } else { Ok(()) }
     };
     if let Err(mut refused) = waited.await {
-        withdraw::withdraw(cluster, call, &reply, &mut refused).await;
+        withdraw::withdraw(&dispatcher.guard, call, &reply, &mut refused).await;
         return Err(refused);
     }
     Ok(Done { reply, token, contested: Vec::new(), fenced })
@@ -367,22 +369,7 @@ async fn write_and_wait(
 /// # Errors
 /// When the token is none, or that takes too long.
 pub async fn reached(core: &Core, token: &str) -> Result<(), ApiError> {
-    core.reached(token, REACH_WITHIN).await.map_err(not_reached)
-}
-
-fn not_reached(error: NotReached) -> ApiError {
-    match error {
-        NotReached::Token(error) => ApiError::invalid_input(error.to_string()),
-        behind @ NotReached::Behind { .. } => ApiError::service_unavailable(behind.to_string()),
-        NotReached::Stopping(error) => ApiError::service_unavailable(error.to_string()),
-    }
-}
-
-fn no_session(why: NoSession) -> Refused {
-    match why {
-        NoSession::Refused(refusal) => aws_api::error_of(&refusal).into(),
-        NoSession::NoAnswer(error) => error.into(),
-    }
+    core.reached(token, REACH_WITHIN).await.map_err(|error| Error::from(error).api)
 }
 
 async fn answer(
@@ -391,22 +378,13 @@ async fn answer(
     caller: &Caller,
     query: &Query,
 ) -> Result<Done, Refused> {
-    let entropy = random::entropy();
-    let read = dispatcher.cluster.core.answer(|node| {
-        let ctx = Ctx {
-            now: clock::wall(),
-            entropy: &entropy,
-            caller,
-            request: &request.context,
-            keys: node.keys(),
-            accounts: node.accounts(),
-        };
-        let result = identity::query(node.identity(), &ctx, query);
+    let read = with_ctx(caller, &request.context, |node, ctx| {
+        let result = identity::query(node.identity(), ctx, query);
         let contested = |reply| node.identity().contested_in(caller.account, query, reply);
         let contested = result.as_ref().map(contested).unwrap_or_default();
         (result, contested)
     });
-    let ((result, contested), token) = read.await?;
+    let ((result, contested), token) = dispatcher.guard.cluster.core.answer(read).await?;
     let reply = result.map_err(|error| aws_api::error_of(&error));
     let reply =
         reply.and_then(|reply| with_report(dispatcher, caller.account, reply)).and_then(signed);
@@ -459,94 +437,28 @@ async fn write(
     request: Request,
     caller: Caller,
     command: Command,
-) -> Result<(Reply, String), Refused> {
+) -> Result<Written, Refused> {
     let Request { context, request_id, .. } = request;
-    let scheme = if context.secure_transport { "https" } else { "http" };
     let tries = guess(&command).map(|guess| (caller.account, caller.unique_id(), guess));
     if let Some(who @ (_, _, guess)) = tries {
         dispatcher.throttle.begin(who, Instant::now()).map_err(|wait| too_many(guess, wait))?;
     }
     let command = hash_passwords(dispatcher, &caller, &context, command).await?;
     let (core, issuer_url) =
-        (&dispatcher.cluster.core, dispatcher.federation.issuer_url.as_deref());
+        (&dispatcher.guard.cluster.core, dispatcher.federation.issuer_url.as_deref());
     let command =
         outbound_federation::prepare(core, issuer_url, &caller, &context, command).await?;
-    if core.is_closing() {
-        // The reply might not leave in time, and the client would repeat the write.
-        return Err(Stopping.into());
-    }
-    let execute = Execute { caller, request: context, request_id, command };
-    let executed = dispatcher.cluster.core.execute(execute).await?.map_err(|refusal| {
+    let execute = Execute { caller, request: context.clone(), request_id, command };
+    let written = dispatcher.guard.execute(execute).await?.map_err(|refusal| {
         use identity::Error as E;
         let wrong = [E::Mfa(MfaRefusal::Code), E::WrongPassword].map(Refusal::Identity);
         if !wrong.contains(&refusal) {
             tries.into_iter().for_each(|who| dispatcher.throttle.was_none(who));
         }
-        refusal_error(&refusal, scheme)
+        Error::for_http(&refusal, &context)
     })?;
-    match executed {
-        Executed::Done(node::Answer { reply, token, lsn: _ }) => {
-            tries.into_iter().for_each(|who| dispatcher.throttle.succeeded(who));
-            Ok((reply, token))
-        }
-        Executed::Propose { change, reply } => {
-            let command = control::change_command(&change);
-            control::propose(&dispatcher.cluster.control, command)
-                .await
-                .map_err(|error| command_error(&error, &change))?;
-            let ((), token) = dispatcher.cluster.core.read(|_| ()).await?;
-            Ok((reply, token))
-        }
-    }
-}
-
-pub(super) fn refusal_error(refusal: &Refusal, scheme: &str) -> ApiError {
-    match refusal {
-        Refusal::Identity(error) => aws_api::error_of(error),
-        Refusal::NotAWriter { writer } => {
-            let writer =
-                writer.as_ref().map(|writer| format!(": ask {scheme}://{}", writer.aws_address));
-            let message = format!("{refusal}{}", writer.unwrap_or_default());
-            // Of the sender: a client that tried again here would be refused again.
-            ApiError {
-                code: "NotAWriter",
-                status: 400,
-                fault: Fault::Sender,
-                message,
-                encoded_message: None,
-            }
-        }
-        Refusal::NotReady
-        | Refusal::Leaving
-        | Refusal::Removed
-        | Refusal::CutOff
-        | Refusal::FeatureLevel => ApiError::service_unavailable(refusal.to_string()),
-        Refusal::TooLarge => ApiError::limit_exceeded(refusal.to_string()),
-        Refusal::NoAccount(_) => ApiError::no_such_entity(refusal.to_string()),
-        Refusal::AccountInUse(_) => ApiError::entity_already_exists(refusal.to_string()),
-    }
-}
-
-fn command_error(error: &CommandError, change: &identity::ControlChange) -> ApiError {
-    use identity::ControlChange::{RemoveAlias, SetAlias};
-    let (SetAlias { alias, .. } | RemoveAlias { alias, .. }) = change;
-    let (noun, name) = (identity::EntityType::AccountAlias, alias.to_string());
-    match error {
-        CommandError::Refused(ControlRefusal::AliasTaken) => {
-            aws_api::error_of(&identity::Error::EntityAlreadyExists { noun, name })
-        }
-        CommandError::Refused(ControlRefusal::AliasUnknown) => {
-            aws_api::error_of(&identity::Error::NoSuchEntity { noun, name })
-        }
-        CommandError::Refused(_) => ApiError::invalid_input(error.to_string()),
-        CommandError::Unanswered(
-            ProposeError::NoLeader
-            | ProposeError::Unknown
-            | ProposeError::Stopped
-            | ProposeError::Forbidden
-            | ProposeError::TooLarge { .. },
-        ) => ApiError::service_unavailable(error.to_string()),
-    }
+    tries.into_iter().for_each(|guesser| dispatcher.throttle.succeeded(guesser));
+    Ok(written)
 }
 
 /// How a wait ended, as metrics name it.
@@ -568,7 +480,7 @@ mod tests {
         fn size<F>(_: impl FnOnce(Arc<Dispatcher>, Request) -> F) -> usize {
             size_of::<F>()
         }
-        let size = size(|dispatcher, request| recorded(dispatcher, request, ()));
+        let size = size(|dispatcher, request| recorded(dispatcher, request, Box::new(())));
         assert!(size <= 6 << 10, "{size}");
     }
 }

@@ -1,6 +1,21 @@
-//! Executes IAM and STS calls for every protocol, so that no listener can skip authorization or the
-//! audit trail.
+//! The operations behind every protocol. Each runs through `call`, so no listener can skip
+//! authorization or the audit trail.
+//!
+//! **Must not know:** HTTP, gRPC statuses, pages.
 
+pub(crate) mod access;
+pub(crate) mod admin;
+pub(crate) mod call;
+pub(crate) mod compliance;
+pub(crate) mod conflicts;
 pub(crate) mod directory;
 pub mod dispatch;
+pub(crate) mod error;
+pub(crate) mod iam;
 pub mod sign_in;
+pub(crate) mod status;
+pub(crate) mod trail;
+pub(crate) mod transfer;
+pub(crate) mod waits;
+
+pub(crate) use self::{call::Call, error::Error};

@@ -12,9 +12,8 @@ mod terminal;
 
 use std::sync::Arc;
 
-use aws_api::ApiError;
 use identity::{
-    Caller, Command, Password, Principal, Reply, RequestContext,
+    Command, Password, Reply, RequestContext,
     console::{
         Limits,
         login::{self, Attempt, Factor, Login, Pending, Proof},
@@ -22,25 +21,23 @@ use identity::{
         session::{self, SignedIn},
     },
 };
-use model::{AccountId, Credential, Secret, UniqueId};
+use model::{AccountId, Secret, UniqueId};
 use node::Node;
 
 use self::admission::Admission;
 pub use self::federated::{OIDC_CALLBACK, OidcStart, SamlOutcome, SamlPost};
-use super::dispatch::{Dispatcher, refusal_error};
+use super::{Call, Error, call::Guard, dispatch::Dispatcher};
 use crate::{
     audit::Audit,
     cluster::Cluster,
     config::Config,
-    engine::handle::{Execute, Executed},
     runtime::{clock, random},
 };
 
 /// The sign-in service.
 pub struct SignIn {
-    cluster: Arc<Cluster>,
+    guard: Arc<Guard>,
     dispatcher: Arc<Dispatcher>,
-    audit: Option<Arc<Audit>>,
     admission: Admission,
     limits: Limits,
     /// `console.url`, or this node's advertised address.
@@ -75,9 +72,8 @@ impl SignIn {
         };
         let (admission, limits) = (Admission::default(), config.console.limits());
         Self {
-            cluster,
+            guard: Arc::new(Guard::new(cluster, audit, dispatcher.guard.service_uses.clone())),
             dispatcher,
-            audit,
             admission,
             limits,
             origin,
@@ -91,7 +87,7 @@ impl SignIn {
     }
 
     /// Opens a session cookie. Returns `None` if it is forged, timed out or revoked.
-    pub(crate) async fn authenticate(&self, cookie: &str) -> Result<Option<SignedIn>, ApiError> {
+    pub(crate) async fn authenticate(&self, cookie: &str) -> Result<Option<SignedIn>, Error> {
         self.read(|node| {
             let sealing = (clock::wall(), &random::entropy(), node.keys());
             session::open(node.identity(), sealing, &self.limits, cookie)
@@ -105,10 +101,11 @@ impl SignIn {
         request: &RequestContext,
         name: LoginName<'_>,
         password: &str,
-    ) -> Result<Stepped, ApiError> {
+    ) -> Result<Stepped, Error> {
         self.admission.admit(request)?;
         let found = self.read(|node| find(node, name)).await?;
-        let (account, owner) = found.ok_or_else(|| unavailable("the cluster has no account"))?;
+        let (account, owner) =
+            found.ok_or_else(|| Error::unavailable("the cluster has no account"))?;
         let password =
             self.hash(request, password, owner.unwrap_or(UniqueId::root(account))).await?;
         let stepped = self.step(request, account, Proof::Password(owner, password)).await;
@@ -116,7 +113,7 @@ impl SignIn {
     }
 
     /// Opens the token of a sign-in that awaits its second factor.
-    pub(crate) async fn pending(&self, token: &str) -> Result<Option<Pending>, ApiError> {
+    pub(crate) async fn pending(&self, token: &str) -> Result<Option<Pending>, Error> {
         self.read(|node| login::pending(node.identity(), node.keys(), token, clock::wall())).await
     }
 
@@ -126,7 +123,7 @@ impl SignIn {
         request: &RequestContext,
         (token, pending): (&str, &Pending),
         factor: Factor,
-    ) -> Result<Stepped, ApiError> {
+    ) -> Result<Stepped, Error> {
         self.admission.admit(request)?;
         let method = match factor {
             Factor::Code(_) => "TOTP",
@@ -145,10 +142,10 @@ impl SignIn {
         (account, token): (AccountId, &str),
         email: Email,
         password: &str,
-    ) -> Result<String, ApiError> {
+    ) -> Result<String, Error> {
         let password = self.hash(request, password, UniqueId::root(account)).await?;
         let set = SetRootPassword { token: Secret::new(token.to_owned()), email, password };
-        self.change(request, &self.as_node(account), Command::SetRootPassword(set)).await
+        self.change(request, &self.guard.as_node(account), Command::SetRootPassword(set)).await
     }
 
     /// Hashes a password on a blocking thread.
@@ -157,13 +154,13 @@ impl SignIn {
         request: &RequestContext,
         password: &str,
         owner: UniqueId,
-    ) -> Result<Password, ApiError> {
+    ) -> Result<Password, Error> {
         self.admission.hash(request, Password::new(Secret::new(password.to_owned())), owner).await
     }
 
     /// Reads durable state at a serving node.
-    pub(crate) async fn read<T>(&self, read: impl FnOnce(&Node) -> T) -> Result<T, ApiError> {
-        Ok(self.cluster.core.answer(read).await.map_err(unavailable)?.0)
+    pub(crate) async fn read<T>(&self, read: impl FnOnce(&Node) -> T) -> Result<T, Error> {
+        Ok(self.guard.cluster.core.answer(read).await?.0)
     }
 
     async fn step(
@@ -171,33 +168,14 @@ impl SignIn {
         request: &RequestContext,
         account: AccountId,
         proof: Proof,
-    ) -> Result<Stepped, ApiError> {
+    ) -> Result<Stepped, Error> {
         let command = Command::ConsoleLogin(Login { proof, limits: self.limits });
-        match self.execute(request, self.as_node(account), random::uuid(), command).await? {
+        // The record needs the attempt's result, so `record_login` writes it afterwards.
+        let call = Call::by(&self.guard, &self.guard.as_node(account), request);
+        match call.execute(command).await?.map_err(|refusal| Error::for_http(&refusal, request))? {
             (Reply::ConsoleLogin(attempt), token) => Ok((attempt, token)),
             _ => unreachable!("a command has its own reply"),
         }
-    }
-
-    async fn execute(
-        &self,
-        request: &RequestContext,
-        caller: Caller,
-        request_id: String,
-        command: Command,
-    ) -> Result<(Reply, String), ApiError> {
-        let scheme = if request.secure_transport { "https" } else { "http" };
-        let execute = Execute { caller, request: request.clone(), request_id, command };
-        let executed = self.cluster.core.execute(execute).await.map_err(unavailable)?;
-        match executed.map_err(|refusal| refusal_error(&refusal, scheme))? {
-            Executed::Done(answer) => Ok((answer.reply, answer.token)),
-            Executed::Propose { .. } => unreachable!("sign-in never changes the control plane"),
-        }
-    }
-
-    fn as_node(&self, account: AccountId) -> Caller {
-        let credential = Credential::Node(self.cluster.local.node);
-        Caller { account, principal: Principal::Root, credential, session: None }
     }
 }
 
@@ -212,8 +190,4 @@ fn find(node: &Node, name: LoginName<'_>) -> Option<(AccountId, Option<UniqueId>
             .map(|account| (account, login::find_user(identity, account, user.trim()))),
     };
     found.or_else(|| Some((node.control().first_account()?, None)))
-}
-
-fn unavailable(cause: impl ToString) -> ApiError {
-    ApiError::service_unavailable(cause.to_string())
 }

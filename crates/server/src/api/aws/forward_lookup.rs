@@ -3,7 +3,7 @@
 //!
 //! **Invariants.** The writer takes the caller from the client's signature, never from the replica.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use aws_api::{ApiError, audit::trail::Call, sigv4::SignedRequest};
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
@@ -14,13 +14,19 @@ use tokio::time::timeout;
 use wire::v1;
 
 use super::{
-    TARGET, as_signed, signable_headers, text,
-    trail::{Found, Reader},
-    user_agent,
+    TARGET, text,
+    trail::{self, Found},
 };
 use crate::{
-    api::listener::Client, audit::lookup::ANSWER_WITHIN, authn::sigv4::Authenticator,
-    cluster::Cluster, runtime::random,
+    api::edge::{
+        callers::Callers,
+        forwarded::{self, ForwardedHandler},
+        request::{as_signed, signable_headers},
+    },
+    audit::lookup::ANSWER_WITHIN,
+    cluster::Cluster,
+    runtime::random,
+    service::Error,
 };
 
 /// The time that the writers have to show that they serve.
@@ -30,8 +36,8 @@ const RESPONSE_BYTES_MAX: usize = 64 << 20;
 /// Runs at the replica. Returns `None` if no writer answers.
 pub(super) async fn forward(
     cluster: &Cluster,
-    client: &Client,
     parts: &Parts,
+    context: &RequestContext,
     body: &[u8],
 ) -> Option<Found> {
     let mut probes = FuturesUnordered::new();
@@ -42,15 +48,7 @@ pub(super) async fn forward(
             matches!(serves, Ok(Ok(_))).then_some(channel)
         });
     }
-    let headers = signable_headers(parts).into_iter();
-    let request = v1::ConsoleRequest {
-        method: parts.method.to_string(),
-        target: parts.uri.to_string(),
-        headers: headers.map(|(name, value)| v1::ConsoleHeader { name, value }).collect(),
-        body: body.to_vec(),
-        source_ip: client.address.ip().to_string(),
-        secure: client.secure,
-    };
+    let request = forwarded::encode(parts, context, body);
     let first_answer = async {
         loop {
             let Some(channel) = probes.next().await? else { continue };
@@ -65,33 +63,23 @@ pub(super) async fn forward(
 }
 
 /// Runs at the writer.
-pub(crate) async fn serve(
-    reader: &Reader<'_>,
-    authenticator: &Authenticator,
-    request: v1::ConsoleRequest,
-) -> v1::ConsoleResponse {
-    let v1::ConsoleRequest { method, target, headers, body, source_ip, secure } = request;
-    let mut head = http::Request::builder().method(method.as_str()).uri(target);
-    for header in headers {
-        head = head.header(header.name, header.value);
-    }
-    let request_id = random::uuid();
-    let found = async {
-        let malformed = |_| ApiError::invalid_input("The HTTP request is malformed");
-        let (parts, ()) = head.body(()).map_err(malformed)?.into_parts();
-        let signed = signed_lookup(&parts, &body)?;
-        let caller = authenticator.authenticate(&signed).await?;
-        authenticator.rate_limits.admit_call(&caller)?;
-        let context = RequestContext {
-            source_ip: source_ip.parse().ok(),
-            secure_transport: secure,
-            region: signed.scope().region.to_owned(),
-            user_agent: user_agent(&parts),
+pub(crate) struct ForwardedLookups(pub(crate) Arc<Callers>);
+
+#[tonic::async_trait]
+impl ForwardedHandler for ForwardedLookups {
+    async fn serve_forwarded(
+        &self,
+        request: v1::ConsoleRequest,
+    ) -> Result<v1::ConsoleResponse, Error> {
+        let request_id = random::uuid();
+        let found = async {
+            let (parts, context, body) = forwarded::decode(request)?;
+            let signed = signed_lookup(&parts, &body)?;
+            let read = Call::of_cloudtrail(text(&parts, TARGET).unwrap_or_default(), &body);
+            trail::answer(&self.0, &signed, context, read, &request_id).await
         };
-        let call = Call::of_cloudtrail(text(&parts, TARGET).unwrap_or_default(), &body);
-        reader.answer(&caller, &context, call, &request_id).await
-    };
-    found.await.unwrap_or_else(|error| Found::json_error(&error)).into_message(request_id)
+        Ok(found.await.unwrap_or_else(|error| Found::json_error(&error)).into_message(request_id))
+    }
 }
 
 pub(super) fn is_lookup(parts: &Parts) -> bool {

@@ -3,26 +3,29 @@
 mod reply;
 mod request;
 
-use std::{sync::Arc, time::Instant};
+use std::sync::Arc;
 
 use aws_api::ApiError;
 use bytes::Bytes;
-use http::{Method, Request, Response, request::Parts};
+use http::{Request, Response, request::Parts};
 use http_body_util::Full;
 use hyper::body::Incoming;
-use tonic::{Code, Status};
 use tracing::Instrument as _;
 
 use self::request::Call;
 use super::{
-    aws, callers::Callers, grpc::Propagations, json_response::json_response, listener::Client,
+    edge::{
+        callers::Callers,
+        json_response::json_response,
+        observation::Observation,
+        request::{check_post, not_found, tokens},
+    },
+    listener::Client,
 };
 use crate::{
-    authz::checks::{Checks, Requester},
-    observability::{
-        metrics::{self, Metrics},
-        traces,
-    },
+    audit::record::Action,
+    authz::checks::Checks,
+    service::{call::WRIT, waits},
 };
 
 pub(super) const PREFIX: &str = "/v1/";
@@ -34,8 +37,6 @@ type Parser = fn(&[u8]) -> Result<Call, ApiError>;
 pub(crate) struct ChecksHttp {
     pub(crate) callers: Arc<Callers>,
     pub(crate) checks: Arc<Checks>,
-    pub(crate) waits: Propagations,
-    pub(crate) metrics: Arc<Metrics>,
 }
 
 impl ChecksHttp {
@@ -44,7 +45,6 @@ impl ChecksHttp {
         client: Client,
         request: Request<Incoming>,
     ) -> Response<Full<Bytes>> {
-        let started = Instant::now();
         let (parts, body) = request.into_parts();
         let (op, parse): (_, Parser) = match parts.uri.path() {
             "/v1/check" => ("Check", request::check),
@@ -52,17 +52,13 @@ impl ChecksHttp {
             "/v1/authorize" => ("Authorize", request::authorize),
             "/v1/wait" => ("Wait", request::wait),
             "/v1/openapi.json" => return json_response(200, OPENAPI),
-            _ => return refuse(&error(404, "NotFound", "No such path: see /v1/openapi.json")),
+            _ => return refuse(&not_found("No such path: see /v1/openapi.json")),
         };
-        let span = if traces::is_exported() {
-            tracing::info_span!("http", op)
-        } else {
-            tracing::Span::none()
-        };
-        traces::continue_trace(&span, &parts.headers);
-        let answer = self.answer(&client, &parts, body, parse).instrument(span).await;
+        let observation = Observation::http(op, &parts.headers);
+        let answer =
+            self.answer(&client, &parts, body, op, parse).instrument(observation.span()).await;
         let code = answer.as_ref().map_or_else(|error| error.code, |_| "ok");
-        self.metrics.answered(metrics::Request { api: "http", op, code }, started.elapsed());
+        observation.finish(self.callers.metrics(), code);
         answer.map_or_else(|error| refuse(&error), |body| json_response(200, body))
     }
 
@@ -71,63 +67,27 @@ impl ChecksHttp {
         client: &Client,
         parts: &Parts,
         body: Incoming,
+        op: &str,
         parse: Parser,
     ) -> Result<Vec<u8>, ApiError> {
-        if parts.method != Method::POST {
-            return Err(error(405, "MethodNotAllowed", "This path takes POST requests only"));
-        }
+        check_post(parts)?;
         let body = self.callers.body(client, body).await?;
-        let (requester, call) = self.read(client, parts, &body.bytes, parse).await?;
+        let (action, body) = (Action::unread(WRIT, op, "HTTP"), &body.bytes);
+        let token = || tokens(parts).or_else(|| request::token(body));
+        let requester = self.callers.authenticate(client, parts, body, action, &token).await?;
+        let mut call = parse(body)?;
+        call.add_token(&tokens(parts).unwrap_or_default());
         Ok(match call {
             Call::One(check) => reply::one(&check, self.checks.decide(&requester, &check).await?),
             Call::Batch(checks) => {
                 reply::batch(&checks, self.checks.decide(&requester, &checks).await?)
             }
             Call::Wait(wait) => {
-                self.callers.admit_call(&requester)?;
-                reply::wait(&Box::pin(self.waits.wait(&requester, &wait)).await.map_err(of_status)?)
+                let wait = Box::pin(waits::begin(self.callers.admit(requester)?, &wait)).await?;
+                reply::wait(&Box::pin(wait.finish(|_progress| async {})).await?)
             }
         })
     }
-
-    async fn read(
-        &self,
-        client: &Client,
-        parts: &Parts,
-        body: &[u8],
-        parse: Parser,
-    ) -> Result<(Requester, Call), ApiError> {
-        let read = || {
-            let mut call = parse(body)?;
-            if let Some(tokens) = aws::tokens(parts) {
-                call.add_token(&tokens);
-            }
-            Ok::<_, ApiError>(call)
-        };
-        match self.callers.authenticate(client, parts, body).await {
-            Ok(requester) => Ok((requester, read()?)),
-            Err(error) if error.code == "InvalidClientTokenId" => {
-                let token = aws::tokens(parts).or_else(|| request::token(body)).ok_or(error)?;
-                let again = self.callers.authenticate_at(&token, client, parts, body);
-                Ok((Box::pin(again).await?, read()?))
-            }
-            Err(error) => Err(error),
-        }
-    }
-}
-
-fn of_status(status: Status) -> ApiError {
-    if status.code() == Code::InvalidArgument {
-        ApiError::invalid_input(status.message())
-    } else if status.code() == Code::PermissionDenied {
-        error(403, "AccessDenied", status.message())
-    } else {
-        ApiError::service_unavailable(status.message())
-    }
-}
-
-fn error(status: u16, code: &'static str, message: &str) -> ApiError {
-    ApiError { status, code, ..ApiError::invalid_input(message) }
 }
 
 pub(super) fn refuse(error: &ApiError) -> Response<Full<Bytes>> {

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use wire::v1;
 
 use crate::{
-    api::grpc::check_messages,
+    api::edge::check_messages,
     authz::check::{Answer, Check, Served},
 };
 

@@ -14,7 +14,7 @@ use serde_json::value::RawValue;
 use wire::v1;
 
 use crate::{
-    api::grpc::check_messages,
+    api::edge::check_messages,
     authz::{check::Check, limits::BadField},
 };
 

@@ -5,7 +5,6 @@
 
 use std::time::Duration;
 
-use http::HeaderMap;
 use http_body_util::{BodyExt as _, Full};
 use identity::RequestContext;
 use rpc::v1::{console_client::ConsoleClient, peer_client::PeerClient};
@@ -15,7 +14,10 @@ use web_console::Failure;
 use wire::v1;
 
 use super::{Console, REGION, render::HttpResponse, visit::Visit};
-use crate::api::aws::user_agent;
+use crate::{
+    api::edge::forwarded::{self, ForwardedHandler},
+    service::{Error, call::detached},
+};
 
 /// The time that a writer has to show that it serves.
 const PROBE_WITHIN: Duration = Duration::from_secs(3);
@@ -33,14 +35,7 @@ impl Console {
         let channel = self.serving_writer().await.ok_or_else(|| {
             Failure::new(503, "The console needs a writer, and this read replica cannot reach one.")
         })?;
-        let request = v1::ConsoleRequest {
-            method: visit.head.method.to_string(),
-            target: visit.head.uri.to_string(),
-            headers: encode(&visit.head.headers),
-            body: body.to_vec(),
-            source_ip: visit.context.source_ip.map(|ip| ip.to_string()).unwrap_or_default(),
-            secure: visit.context.secure_transport,
-        };
+        let request = forwarded::encode(&visit.head, &visit.context, body);
         let mut client = ConsoleClient::new(channel).max_decoding_message_size(RESPONSE_BYTES_MAX);
         let lost = || {
             Failure::new(503, "The writer did not answer. It may have made the requested change.")
@@ -61,30 +56,6 @@ impl Console {
         response.body(Full::from(body)).map_err(|_| lost())
     }
 
-    /// Runs at the writer. Returns `None` if the request is not valid HTTP.
-    pub(crate) async fn serve_forwarded(
-        self,
-        request: v1::ConsoleRequest,
-    ) -> Option<v1::ConsoleResponse> {
-        let v1::ConsoleRequest { method, target, headers, body, source_ip, secure } = request;
-        let head = http::Request::builder().method(method.as_str()).uri(target);
-        let head = headers.into_iter().fold(head, |it, one| it.header(one.name, one.value));
-        let (head, ()) = head.body(()).ok()?.into_parts();
-        let context = RequestContext {
-            source_ip: source_ip.parse().ok(),
-            secure_transport: secure,
-            region: REGION.to_owned(),
-            user_agent: user_agent(&head),
-        };
-        let visit = Visit::new(self.services.clone(), context, head);
-        let (head, body) = self.respond(visit, &body).await.into_parts();
-        Some(v1::ConsoleResponse {
-            status: head.status.as_u16().into(),
-            headers: encode(&head.headers),
-            body: body.collect().await.ok()?.to_bytes().into(),
-        })
-    }
-
     async fn serving_writer(&self) -> Option<Channel> {
         for (writer, channel) in self.writers.active_channels(&self.services.cluster) {
             // Only a serving node answers `Members`.
@@ -98,7 +69,22 @@ impl Console {
     }
 }
 
-fn encode(headers: &HeaderMap) -> Vec<v1::ConsoleHeader> {
-    let headers = headers.iter().map(|(name, value)| (name.to_string(), value.as_bytes().to_vec()));
-    headers.map(|(name, value)| v1::ConsoleHeader { name, value }).collect()
+#[tonic::async_trait]
+impl ForwardedHandler for Console {
+    async fn serve_forwarded(
+        &self,
+        request: v1::ConsoleRequest,
+    ) -> Result<v1::ConsoleResponse, Error> {
+        let (head, context, body) = forwarded::decode(request)?;
+        let context = RequestContext { region: REGION.to_owned(), ..context };
+        let (console, visit) = (self.clone(), Visit::new(self.services.clone(), context, head));
+        let response = detached(async move { console.respond(visit, Ok(&body)).await });
+        let (head, body) = response.await?.into_parts();
+        let Ok(body) = body.collect().await;
+        Ok(v1::ConsoleResponse {
+            status: head.status.as_u16().into(),
+            headers: forwarded::encode_headers(&head.headers),
+            body: body.to_bytes().into(),
+        })
+    }
 }

@@ -15,10 +15,7 @@ mod signin;
 mod views;
 pub mod visit;
 
-use std::{
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use http::{Method, Request};
@@ -34,17 +31,19 @@ use self::{
 };
 use crate::{
     api::{
-        aws::request_context,
-        grpc::in_process::InProcess,
+        edge::{
+            observation::{Observation, UNKNOWN},
+            request::request_context,
+        },
         listener::{Client, Handler, Limits},
     },
     audit::Audit,
     authn::rate_limits::RateLimits,
+    authz::checks::Checks,
     cluster::{Cluster, writer_client::WriterClient},
     config::Role,
     engine::handle::NotReached,
-    observability::metrics,
-    service::{directory::Directory, dispatch::Dispatcher, sign_in::SignIn},
+    service::{call::detached, dispatch::Dispatcher, sign_in::SignIn},
 };
 
 /// The `aws:RequestedRegion` of console calls. AWS reports this region for IAM.
@@ -64,8 +63,7 @@ pub struct Services {
     pub sign_in: SignIn,
     /// The audit trail, unless it is turned off.
     pub audit: Option<Arc<Audit>>,
-    pub(crate) directory: Arc<Directory>,
-    pub(crate) grpc: InProcess,
+    pub(crate) checks: Arc<Checks>,
     pub(crate) pages: pages::Pages,
     pub(crate) rate_limits: Arc<RateLimits>,
 }
@@ -105,33 +103,33 @@ impl Console {
         let (head, body) = request.into_parts();
         let visit =
             Visit::new(self.services.clone(), request_context(&client, &head, REGION), head);
-        let needs_writer = self.services.cluster.local.role == Role::Replica
-            && !visit.head.uri.path().starts_with("/console/assets/");
-        match self.read_body(&client, body).await {
-            Ok(body) if needs_writer => self
-                .forward(&visit, &body.bytes)
-                .await
-                .unwrap_or_else(|failure| render::render(&self.templates, &visit, failure.into())),
-            Ok(body) => self.respond(visit, &body.bytes).await,
-            Err(failure) => render::render(&self.templates, &visit, failure.into()),
-        }
+        let body = self.read_body(&client, body).await;
+        self.respond(visit, body.as_ref().map(|body| &*body.bytes).map_err(Failure::clone)).await
     }
 
-    async fn respond(&self, mut visit: Visit, body: &[u8]) -> render::HttpResponse {
-        let started = Instant::now();
+    async fn respond(
+        &self,
+        mut visit: Visit,
+        body: Result<&[u8], Failure>,
+    ) -> render::HttpResponse {
         let route = routes::find(&visit.head.method, visit.head.uri.path(), &mut visit.fields);
-        let op = route.as_ref().map_or("Unknown", |route| route.path);
-        let response = async { run(route?, &mut visit, body).await }.await;
-        let response = response.unwrap_or_else(Response::from);
-        let response = render::render(&self.templates, &visit, response);
-        let code = match response.status().as_u16() {
-            ..400 => "ok",
-            400..500 => "refused",
-            500.. => "failed",
+        let op = route.as_ref().map_or(UNKNOWN, |route| route.path);
+        let observation = Observation::console(op, &visit.head.headers);
+        let needs_writer = self.services.cluster.local.role == Role::Replica
+            && !visit.head.uri.path().starts_with("/console/assets/");
+        let response = async {
+            let body = body?;
+            if needs_writer {
+                return self.forward(&visit, body).await;
+            }
+            let response = run(route?, &mut visit, body).await?;
+            Ok(render::render(&self.templates, &visit, response))
         };
-        tracing::Span::current().record("op", op).record("code", code);
-        let labels = metrics::Request { api: "console", op, code };
-        self.services.cluster.core.metrics().answered(labels, started.elapsed());
+        let response = response.instrument(observation.span()).await;
+        let response = response
+            .unwrap_or_else(|failure| render::render(&self.templates, &visit, failure.into()));
+        observation
+            .finish_with_status(self.services.cluster.core.metrics(), response.status().as_u16());
         response
     }
 
@@ -153,9 +151,7 @@ impl Handler for Console {
         client: Client,
         request: Request<Incoming>,
     ) -> http::Response<Full<Bytes>> {
-        use tracing::field::Empty;
-        let span = tracing::info_span!("console", op = Empty, code = Empty);
-        let served = tokio::spawn(self.clone().serve(client, request).instrument(span));
+        let served = detached(self.clone().serve(client, request));
         served.await.unwrap_or_else(|_| render::internal_error())
     }
 }

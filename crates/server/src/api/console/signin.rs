@@ -71,7 +71,9 @@ pub(super) async fn identify(visit: &mut Visit) -> Result<Caller, Response> {
     let redirect =
         |path| terminal::remember(visit, Response::redirect(url(path, &[("next", next)])));
     let cookie = visit.cookie(SESSION_COOKIE).ok_or_else(|| redirect(SIGN_IN))?;
-    let Some(session) = visit.services.sign_in.authenticate(&cookie).await.map_err(failure)? else {
+    let Some(session) =
+        visit.services.sign_in.authenticate(&cookie).await.map_err(Failure::from)?
+    else {
         if visit.head.uri.path() == SIGN_OUT {
             let notice = "This session had already ended. To sign out other browsers, sign in.";
             return Err(with_session(redirect(SIGN_IN).with_notice(notice), ""));

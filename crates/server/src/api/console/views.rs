@@ -1,7 +1,13 @@
-//! Converts gRPC replies into template variables. Enums keep their protobuf names.
+//! Converts the results of operations into template variables. Enums keep their protobuf names.
 
+use identity::{
+    AccessChange, Listing,
+    merge::conflict::{Conflict, ConflictEntity},
+};
 use serde_json::{Value, json};
 use wire::v1;
+
+use crate::api::edge::check_messages::verdict;
 
 /// The silence after which the console shows a node as unreachable.
 const SILENT_AFTER_MS: u64 = 5_000;
@@ -40,25 +46,29 @@ pub(super) fn progress(nodes: Vec<v1::NodeWait>) -> Value {
     json!({ "members": members })
 }
 
-pub(super) fn conflicts(reply: v1::ListConflictsReply) -> Value {
-    let conflicts: Value = reply.conflicts.into_iter().map(conflict).collect();
-    json!({ "conflicts": conflicts, "marker": reply.marker })
+pub(super) fn conflicts(listing: Listing<Conflict>) -> Value {
+    let conflicts: Value = listing.items.into_iter().map(conflict).collect();
+    json!({ "conflicts": conflicts, "marker": listing.next.unwrap_or_default() })
 }
 
-pub(super) fn conflict(conflict: v1::Conflict) -> Value {
-    let v1::Conflict { id, kind, noun, name, arn, unique_id, field, sides, withheld, ways_out } =
-        conflict;
+pub(super) fn conflict(conflict: Conflict) -> Value {
+    let Conflict { id, kind, entity, field, sides, withheld, ways_out } = conflict;
+    let ConflictEntity { noun, name, arn, id: unique_id } = entity;
+    let (id, kind, unique_id) = (id.to_string(), kind.word(), unique_id.to_string());
     let sides = list(&sides, |side| {
         json!({
-            "node": side.node,
-            "author": if side.author_arn.is_empty() { &side.author } else { &side.author_arn },
-            "at": side.at_ms / 1000,
+            "node": side.node.0,
+            "author": side.author_arn.clone().unwrap_or_else(|| side.author.to_string()),
+            "at": side.at.secs(),
             "action": side.action,
             "value": side.value,
             "document": side.document,
         })
     });
-    let options = list(&ways_out, |way| json!({ "choice": way.choice, "actions": way.actions }));
+    let options = list(&ways_out, |way| {
+        let choice = way.choice.as_ref().map(ToString::to_string).unwrap_or_default();
+        json!({ "choice": choice, "actions": way.actions })
+    });
     json!({
         "id": id, "kind": kind, "noun": noun, "name": name, "arn": arn, "field": field,
         "unique_id": unique_id, "sides": sides, "withheld": withheld, "options": options,
@@ -91,14 +101,14 @@ pub(super) fn decision(reply: v1::CheckReply) -> Value {
     })
 }
 
-pub(super) fn differences(reply: v1::CompareAccessReply) -> Value {
-    let rows = list(&reply.differences, |row| {
+pub(super) fn differences(listing: Listing<AccessChange>) -> Value {
+    let rows = list(&listing.items, |row| {
         json!({
-            "principal": row.principal, "action": row.action, "resource": row.resource,
-            "before": row.before().as_str_name(), "after": row.after().as_str_name(),
+            "principal": row.principal.as_str(), "action": row.action, "resource": row.resource,
+            "before": verdict(row.before).as_str_name(), "after": verdict(row.after).as_str_name(),
         })
     });
-    json!({ "rows": rows, "partial": !reply.marker.is_empty() })
+    json!({ "rows": rows, "partial": listing.next.is_some() })
 }
 
 fn list<T>(items: &[T], view: impl Fn(&T) -> Value) -> Value {

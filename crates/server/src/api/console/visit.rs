@@ -2,20 +2,14 @@
 
 use std::sync::Arc;
 
-use aws_api::{
-    ApiError, Service,
-    protocol::{form::Form, json::Format},
-};
+use aws_api::{ApiError, Service};
 use http::{header, request::Parts};
 use identity::{Caller, RequestContext, console::session::SignedIn};
-use serde_json::Value;
 use web_console::{Cookie, Failure, Fields};
 
 use super::Services;
-use crate::{
-    runtime::random,
-    service::dispatch::{self, Until},
-};
+pub use crate::service::iam::Called;
+use crate::service::{Call, Error, iam};
 
 /// A request to the console.
 #[derive(Clone)]
@@ -36,16 +30,6 @@ pub struct Visit {
     pub set_cookies: Vec<Cookie>,
     /// True if this node lacks one of the browser's writes.
     pub behind: bool,
-}
-
-/// The result of a successful API call.
-pub struct Called {
-    /// The members of the action's result.
-    pub result: Value,
-    /// The consistency token.
-    pub token: String,
-    /// The ids of open conflicts that affect the result.
-    pub contested: Vec<String>,
 }
 
 impl Visit {
@@ -103,26 +87,17 @@ impl Visit {
         action: &str,
         parameters: &[(&str, &str)],
     ) -> Result<Called, Failure> {
-        let request = dispatch::Request {
-            caller: Some(caller.clone()),
-            context: self.context.clone(),
-            request_id: random::uuid(),
-            form: form(service, action, parameters)?,
-            token: None,
-            until: Until::default(),
-            format: Format::Json,
-        };
-        let answer = dispatch::call(&self.services.dispatcher, request, ()).await;
-        if answer.status != 200 {
-            let message = member(&answer.body, "/Error/Message");
-            return Err(Failure {
-                code: answer.code.to_owned(),
-                action: format!("{}:{action}", service.name()),
-                ..Failure::new(answer.status, message.as_str().unwrap_or(answer.code))
-            });
-        }
-        let contested = answer.contested.iter().map(ToString::to_string).collect();
-        Ok(Called { result: result_of(action, &answer.body), token: answer.token, contested })
+        let called =
+            iam::run(&self.services.dispatcher, self.start(caller), service, action, parameters);
+        called.await.map_err(|error| Failure {
+            action: format!("{}:{action}", service.name()),
+            ..error.into()
+        })
+    }
+
+    /// Starts a call as `caller`.
+    pub(super) fn start(&self, caller: &Caller) -> Call {
+        Call::by(&self.services.dispatcher.guard, caller, &self.context)
     }
 
     pub(super) fn cookie_prefix(&self) -> &'static str {
@@ -135,23 +110,8 @@ pub fn failure(error: ApiError) -> Failure {
     Failure { code: error.code.to_owned(), ..Failure::new(error.status, error.message) }
 }
 
-pub(super) fn form(
-    service: Service,
-    action: &str,
-    parameters: &[(&str, &str)],
-) -> Result<Form, Failure> {
-    let body = form_urlencoded::Serializer::new(String::new())
-        .extend_pairs([("Action", action), ("Version", service.version())])
-        .extend_pairs(parameters)
-        .finish();
-    Form::parse("application/x-www-form-urlencoded", body.as_bytes()).map_err(failure)
-}
-
-pub(super) fn result_of(action: &str, body: &str) -> Value {
-    member(body, &format!("/{action}Response/{action}Result"))
-}
-
-fn member(body: &str, pointer: &str) -> Value {
-    let mut body: Value = serde_json::from_str(body).unwrap_or_default();
-    body.pointer_mut(pointer).map(Value::take).unwrap_or_default()
+impl From<Error> for Failure {
+    fn from(error: Error) -> Self {
+        failure(error.api)
+    }
 }

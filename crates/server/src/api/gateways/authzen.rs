@@ -14,17 +14,15 @@ use model::{AccountId, UniqueId};
 use node::Node;
 use serde_json::Value;
 
-use super::{GatewaysHttp, invalid, named_check, not_found, verdict};
+use super::{GatewaysHttp, Protocol, invalid, named_check, not_found, verdict};
 use crate::{
     api::listener::Client,
     authz::checks::{Check, Detail, Refusal, Requester, Served},
     runtime::clock,
+    service::access::{GET_ACCESS, LIST_PRINCIPALS},
 };
 
 pub(super) const PREFIX: &str = "/access/v1/";
-
-const LIST_PRINCIPALS: &str = "writ:ListPrincipalsWithAccess";
-const GET_ACCESS: &str = "writ:GetPrincipalAccess";
 
 impl GatewaysHttp {
     pub(super) async fn authzen(
@@ -38,7 +36,7 @@ impl GatewaysHttp {
         }
         let endpoint = Endpoint::at(parts.uri.path())
             .ok_or_else(|| not_found(&format!("No such path: see {METADATA_PATH}")))?;
-        let (requester, held) = self.read_post(client, parts, body).await?;
+        let (requester, held) = self.read_post(Protocol::AuthZen, client, parts, body).await?;
         let account = requester.account().ok_or_else(|| not_found("The caller has no account"))?;
         let (requester, body, id) = (&requester, &held.bytes, &account.to_string());
         Ok(match endpoint {

@@ -13,7 +13,7 @@ use hyper::body::Incoming;
 use identity::{Caller, Identity, Principal};
 use serde_json::Value;
 
-use super::{GatewaysHttp, invalid, named_check, not_found, verdict};
+use super::{GatewaysHttp, Protocol, invalid, named_check, not_found, verdict};
 use crate::{
     api::listener::Client,
     authz::checks::{CHECK, Refusal, Requester},
@@ -31,7 +31,7 @@ impl GatewaysHttp {
         parts: &Parts,
         body: Incoming,
     ) -> Result<Value, ApiError> {
-        let (requester, body) = self.read_post(client, parts, body).await?;
+        let (requester, body) = self.read_post(Protocol::Kubernetes, client, parts, body).await?;
         match parts.uri.path().strip_prefix(PREFIX).and_then(|rest| rest.split_once('/')) {
             Some((cluster, "token-review")) => {
                 let cluster = ClusterId::parse(cluster).map_err(invalid)?;

@@ -8,26 +8,32 @@ mod authzen;
 mod kubernetes;
 mod proxy;
 
-use std::{sync::Arc, time::Instant};
+use std::sync::Arc;
 
 use aws_api::ApiError;
 use bytes::Bytes;
 use gateways::{InvalidField, Permission, Question, Verdict};
-use http::{Method, Request, Response, StatusCode, request::Parts};
+use http::{Request, Response, StatusCode, request::Parts};
 use http_body_util::Full;
 use hyper::body::Incoming;
 use rpc::bodies::Held;
 use serde_json::Value;
-use tracing::{Instrument as _, Span};
+use tracing::Instrument as _;
 
 pub(crate) use self::proxy::ProxyChecks;
-use super::{aws, callers::Callers, json_response::json_response, listener::Client};
-use crate::{
-    authz::checks::{Answer, Check, Checks, Requester, Subject},
-    observability::{
-        metrics::{self, Metrics},
-        traces,
+use super::{
+    edge::{
+        callers::Callers,
+        json_response::json_response,
+        observation::Observation,
+        request::{check_post, not_found},
     },
+    listener::Client,
+};
+use crate::{
+    audit::record::Action,
+    authz::checks::{Answer, Check, Checks, Requester, Subject},
+    service::call::WRIT,
 };
 
 type HttpResponse = Response<Full<Bytes>>;
@@ -37,7 +43,6 @@ pub(crate) struct GatewaysHttp {
     pub(crate) callers: Arc<Callers>,
     pub(crate) checks: Arc<Checks>,
     pub(crate) proxies: Arc<ProxyChecks>,
-    pub(crate) metrics: Arc<Metrics>,
 }
 
 #[derive(Clone, Copy)]
@@ -68,6 +73,11 @@ impl Protocol {
         }
     }
 
+    /// Returns the action for the record of a refused credential.
+    fn action(self) -> Action<'static> {
+        Action::unread(WRIT, self.label(), "HTTP")
+    }
+
     fn refuse(self, parts: &Parts, error: &ApiError) -> HttpResponse {
         let body = match self {
             Self::AuthZen => Value::from(error.message.as_str()),
@@ -85,11 +95,8 @@ impl GatewaysHttp {
         client: Client,
         request: Request<Incoming>,
     ) -> HttpResponse {
-        let (started, op) = (Instant::now(), protocol.label());
         let (parts, body) = request.into_parts();
-        let span =
-            if traces::is_exported() { tracing::info_span!("http", op) } else { Span::none() };
-        traces::continue_trace(&span, &parts.headers);
+        let observation = Observation::http(protocol.label(), &parts.headers);
         let answer = async {
             match protocol {
                 Protocol::AuthZen => self.authzen(&client, &parts, body).await.map(json),
@@ -97,9 +104,9 @@ impl GatewaysHttp {
                 Protocol::Kubernetes => self.kubernetes(&client, &parts, body).await.map(json),
             }
         };
-        let answer = answer.instrument(span).await;
+        let answer = answer.instrument(observation.span()).await;
         let code = answer.as_ref().map_or_else(|error| error.code, |_| "ok");
-        self.metrics.answered(metrics::Request { api: "http", op, code }, started.elapsed());
+        observation.finish(self.callers.metrics(), code);
         let mut response = answer.unwrap_or_else(|error| protocol.refuse(&parts, &error));
         // AuthZEN requires this echo.
         if let Some(id) = parts.headers.get("x-request-id") {
@@ -111,19 +118,17 @@ impl GatewaysHttp {
     /// Reads a `POST`, waits for its consistency token and authenticates its sender.
     async fn read_post(
         &self,
+        protocol: Protocol,
         client: &Client,
         parts: &Parts,
         body: Incoming,
     ) -> Result<(Requester, Held), ApiError> {
-        if parts.method != Method::POST {
-            let error = ApiError::invalid_input("This path takes POST requests only");
-            return Err(ApiError { status: 405, code: "MethodNotAllowed", ..error });
-        }
+        check_post(parts)?;
         let body = self.callers.body(client, body).await?;
-        let requester = match aws::tokens(parts) {
-            Some(token) => self.callers.authenticate_at(&token, client, parts, &body.bytes).await,
-            None => self.callers.authenticate(client, parts, &body.bytes).await,
-        };
+        let requester = self
+            .callers
+            .reach_and_authenticate(client, parts, &body.bytes, protocol.action())
+            .await;
         Ok((requester?, body))
     }
 }
@@ -146,10 +151,6 @@ fn verdict(answer: &Answer) -> Verdict {
 
 fn invalid(field: InvalidField) -> ApiError {
     ApiError::invalid_input(field.to_string())
-}
-
-fn not_found(message: &str) -> ApiError {
-    ApiError { status: 404, code: "NotFound", ..ApiError::invalid_input(message) }
 }
 
 fn status_code(status: u16) -> StatusCode {

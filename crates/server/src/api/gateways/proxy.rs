@@ -15,9 +15,12 @@ use http_body_util::Full;
 use identity::Caller;
 use thiserror::Error;
 
-use super::{GatewaysHttp, HttpResponse, check, invalid, status_code};
+use super::{GatewaysHttp, HttpResponse, Protocol, check, invalid, status_code};
 use crate::{
-    api::listener::Client,
+    api::{
+        edge::{callers::Credential, forwarded::ProxyHandler},
+        listener::Client,
+    },
     authn::sigv4::Authenticator,
     authz::checks::{CHECK, Checks, Refusal, Requester, Subject},
 };
@@ -39,9 +42,9 @@ enum Failure {
     Gateway(#[from] Refusal),
 }
 
-impl ProxyChecks {
-    /// Returns the reply for the client. An error concerns the gateway or the node.
-    pub(crate) async fn decide(
+#[tonic::async_trait]
+impl ProxyHandler for ProxyChecks {
+    async fn decide(
         &self,
         gateway: &Requester,
         service: &str,
@@ -57,7 +60,9 @@ impl ProxyChecks {
             }
         }
     }
+}
 
+impl ProxyChecks {
     /// Returns the ARN of an authorized client.
     async fn authorize(
         &self,
@@ -127,7 +132,9 @@ impl GatewaysHttp {
     ) -> Result<HttpResponse, ApiError> {
         let mut keys = parts.headers.get_all(KEY_HEADER).iter();
         let key = keys.next().filter(|_| keys.next().is_none()).and_then(|key| key.to_str().ok());
-        let gateway = self.callers.bearer(client, parts, key.unwrap_or_default()).await?;
+        let (key, action) =
+            (Credential::ApiKey(key.unwrap_or_default()), Protocol::ForwardAuth.action());
+        let gateway = self.callers.requester(client, parts, key, action, &|| None).await?;
         let headers = parts.headers.iter().map(|(name, value)| {
             (name.to_string(), String::from_utf8_lossy(value.as_bytes()).into_owned())
         });

@@ -2,38 +2,33 @@
 //!
 //! **Invariants.** Each call runs as an IAM action, with that action's authorization and audit.
 
-use std::sync::Arc;
-
 use identity::credentials::api_key::{ID_PREFIX, SERVICE};
 use model::Timestamp;
-use rpc::v1::api_keys_server::{ApiKeys, ApiKeysServer};
+use rpc::v1::api_keys_server::ApiKeys;
 use serde_json::Value;
-use tonic::{Request, Response, Status};
+use tonic::Request;
 use wire::v1;
 
 use super::{
-    Guard, counted,
+    Reply,
     iam_calls::{IamCalls, text},
+    serve,
 };
-use crate::service::dispatch::Dispatcher;
-
-pub(super) fn server(guard: Arc<Guard>, dispatcher: Arc<Dispatcher>) -> ApiKeysServer<IamCalls> {
-    ApiKeysServer::new(IamCalls { guard, dispatcher })
-}
+use crate::service::Error;
 
 #[tonic::async_trait]
 impl ApiKeys for IamCalls {
     async fn create_api_key(
         &self,
         request: Request<v1::CreateApiKeyRequest>,
-    ) -> Result<Response<v1::CreateApiKeyReply>, Status> {
-        counted(&self.guard, "CreateApiKey", async {
-            let v1::CreateApiKeyRequest { user, valid_days } = request.get_ref();
+    ) -> Reply<v1::CreateApiKeyReply> {
+        serve(&self.guard, "CreateApiKey", request, |call, message| async move {
+            let v1::CreateApiKeyRequest { user, valid_days } = &message;
             let days = valid_days.map(|days| days.to_string());
             let mut parameters = vec![("ServiceName", SERVICE), ("UserName", user)];
             parameters.extend(days.as_deref().map(|days| ("CredentialAgeDays", days)));
             let (result, consistency_token) =
-                self.call(&request, "CreateServiceSpecificCredential", parameters).await?;
+                self.run(call, "CreateServiceSpecificCredential", parameters).await?;
             let credential = &result["ServiceSpecificCredential"];
             let secret = text(&credential["ServiceCredentialSecret"]);
             Ok(v1::CreateApiKeyReply { key: Some(api_key(credential)), secret, consistency_token })
@@ -44,14 +39,14 @@ impl ApiKeys for IamCalls {
     async fn list_api_keys(
         &self,
         request: Request<v1::ListApiKeysRequest>,
-    ) -> Result<Response<v1::ListApiKeysReply>, Status> {
-        counted(&self.guard, "ListApiKeys", async {
-            let v1::ListApiKeysRequest { user, marker } = request.get_ref();
+    ) -> Reply<v1::ListApiKeysReply> {
+        serve(&self.guard, "ListApiKeys", request, |call, message| async move {
+            let v1::ListApiKeysRequest { user, marker } = &message;
             let owners = user.as_deref().map_or(("AllUsers", "true"), |user| ("UserName", user));
             let mut parameters = vec![("ServiceName", SERVICE), owners];
             parameters.extend(marker.as_deref().map(|marker| ("Marker", marker)));
             let (result, _token) =
-                self.call(&request, "ListServiceSpecificCredentials", parameters).await?;
+                self.run(call, "ListServiceSpecificCredentials", parameters).await?;
             let credentials = result["ServiceSpecificCredentials"].as_array().into_iter().flatten();
             let marker = result["Marker"].as_str().map(str::to_owned);
             Ok(v1::ListApiKeysReply { keys: credentials.map(api_key).collect(), marker })
@@ -62,15 +57,15 @@ impl ApiKeys for IamCalls {
     async fn revoke_api_key(
         &self,
         request: Request<v1::RevokeApiKeyRequest>,
-    ) -> Result<Response<v1::RevokeApiKeyReply>, Status> {
-        counted(&self.guard, "RevokeApiKey", async {
-            let v1::RevokeApiKeyRequest { user, id } = request.get_ref();
+    ) -> Reply<v1::RevokeApiKeyReply> {
+        serve(&self.guard, "RevokeApiKey", request, |call, message| async move {
+            let v1::RevokeApiKeyRequest { user, id } = &message;
             if !id.starts_with(ID_PREFIX) {
-                return Err(Status::invalid_argument(format!("`id` must begin with {ID_PREFIX}")));
+                return Err(Error::invalid(format!("`id` must begin with {ID_PREFIX}")));
             }
             let parameters = vec![("UserName", user.as_str()), ("ServiceSpecificCredentialId", id)];
             let (_, consistency_token) =
-                self.call(&request, "DeleteServiceSpecificCredential", parameters).await?;
+                self.run(call, "DeleteServiceSpecificCredential", parameters).await?;
             Ok(v1::RevokeApiKeyReply { consistency_token })
         })
         .await

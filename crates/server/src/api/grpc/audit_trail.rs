@@ -11,24 +11,19 @@ use tonic::{Request, Response, Status};
 use wire::v1;
 
 use super::{Guard, counted, peer::member};
-use crate::{
-    api::aws::{forward_lookup, trail::Reader},
-    audit::Audit,
-    authn::sigv4::Authenticator,
-    config::{Role, SigningKeySettings},
-};
+use crate::{api::edge::forwarded::ForwardedHandler, audit::Audit, config::SigningKeySettings};
 
 pub(super) fn server(
     guard: Arc<Guard>,
-    authenticator: Arc<Authenticator>,
+    lookups: Arc<dyn ForwardedHandler>,
     signing_keys: SigningKeySettings,
 ) -> AuditTrailServer<Service> {
-    AuditTrailServer::new(Service { guard, authenticator, signing_keys })
+    AuditTrailServer::new(Service { guard, lookups, signing_keys })
 }
 
 pub(super) struct Service {
     guard: Arc<Guard>,
-    authenticator: Arc<Authenticator>,
+    lookups: Arc<dyn ForwardedHandler>,
     signing_keys: SigningKeySettings,
 }
 
@@ -72,11 +67,9 @@ impl AuditTrail for Service {
                 // Its claims about the client must not satisfy a policy condition.
                 (request.source_ip, request.secure) = (String::new(), false);
             }
-            if self.guard.cluster.local.role != Role::Writer {
-                return Err(Status::failed_precondition("only a writer answers this call"));
-            }
-            let reader = Reader { cluster: &self.guard.cluster, audit: Some(self.audit()?) };
-            Ok(forward_lookup::serve(&reader, &self.authenticator, request).await)
+            self.guard.check_writer()?;
+            self.audit()?;
+            Ok(self.lookups.serve_forwarded(request).await?)
         })
         .await
     }

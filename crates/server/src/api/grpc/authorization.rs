@@ -11,10 +11,13 @@ use rpc::v1::authorization_server::Authorization;
 use tonic::{Request, Response, Status, Streaming};
 use wire::v1;
 
-use super::{Guard, check_messages, counted, who};
-use crate::authz::{
-    checks::{CHECK, Check, Checks, Refusal, Requester, Served},
-    limits,
+use super::{Guard, counted, requester, status};
+use crate::{
+    api::edge::check_messages,
+    authz::{
+        checks::{CHECK, Check, Checks, Refusal, Requester, Served},
+        limits,
+    },
 };
 
 /// A stream decides up to this many waiting checks together.
@@ -60,7 +63,7 @@ impl Authorization for Authorizations {
         request: Request<v1::CheckRequest>,
     ) -> Result<Response<v1::CheckReply>, Status> {
         counted(&self.guard, "Check", async {
-            let requester = who(&self.guard, &request)?;
+            let requester = requester(&self.guard, &request)?;
             let mut replies = self.batch(&requester, vec![request.into_inner()]).await?;
             replies.pop().ok_or_else(|| Status::internal("a check has one answer"))
         })
@@ -72,7 +75,7 @@ impl Authorization for Authorizations {
         request: Request<v1::BatchCheckRequest>,
     ) -> Result<Response<v1::BatchCheckReply>, Status> {
         counted(&self.guard, "BatchCheck", async {
-            let requester = who(&self.guard, &request)?;
+            let requester = requester(&self.guard, &request)?;
             let replies = self.batch(&requester, request.into_inner().checks).await?;
             Ok(v1::BatchCheckReply { replies })
         })
@@ -84,7 +87,7 @@ impl Authorization for Authorizations {
         request: Request<Streaming<v1::CheckRequest>>,
     ) -> Result<Response<Self::StreamCheckStream>, Status> {
         counted(&self.guard, "StreamCheck", async {
-            let requester = Arc::new(who(&self.guard, &request)?);
+            let requester = Arc::new(requester(&self.guard, &request)?);
             self.checks.read(&requester, CHECK, |_| ()).await?;
             let checks = Arc::clone(&self.checks);
             let chunks = request.into_inner().ready_chunks(CHUNK_MAX);
@@ -163,11 +166,6 @@ pub(super) fn question_limits(
 
 impl From<Refusal> for Status {
     fn from(refusal: Refusal) -> Self {
-        match refusal {
-            Refusal::Invalid(message) => Self::invalid_argument(message),
-            Refusal::Denied(error) => Self::permission_denied(error.message),
-            Refusal::Throttled(throttled) => throttled.into(),
-            Refusal::Unavailable(message) => Self::unavailable(message),
-        }
+        status(refusal)
     }
 }

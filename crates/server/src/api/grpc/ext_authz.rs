@@ -19,13 +19,13 @@ use tonic::{
 use tonic_prost::ProstCodec;
 use tower::{Service, service_fn};
 
-use super::{Guard, counted, who};
-use crate::api::gateways::ProxyChecks;
+use super::{Guard, counted, requester};
+use crate::api::edge::forwarded::ProxyHandler;
 
 #[derive(Clone)]
 pub(super) struct ExtAuthz {
     pub(super) guard: Arc<Guard>,
-    pub(super) proxies: Arc<ProxyChecks>,
+    pub(super) proxies: Arc<dyn ProxyHandler>,
 }
 
 impl ExtAuthz {
@@ -34,7 +34,7 @@ impl ExtAuthz {
         request: Request<CheckRequest>,
     ) -> Result<Response<CheckResponse>, Status> {
         counted(&self.guard, "ExtAuthz", async {
-            let gateway = who(&self.guard, &request)?;
+            let gateway = requester(&self.guard, &request)?;
             let parsed = request.into_inner().parse();
             let (service, request) =
                 parsed.map_err(|field| Status::invalid_argument(field.to_string()))?;

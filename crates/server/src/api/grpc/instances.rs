@@ -1,38 +1,31 @@
 //! `Instances`: manages instances over gRPC, for `writ instance`.
 
-use std::sync::Arc;
-
 use model::Timestamp;
-use rpc::v1::instances_server::{Instances, InstancesServer};
+use rpc::v1::instances_server::Instances;
 use serde_json::Value;
-use tonic::{Request, Response, Status};
+use tonic::Request;
 use wire::v1;
 
 use super::{
-    Guard, counted,
+    Reply,
     iam_calls::{IamCalls, text},
+    serve,
 };
-use crate::service::dispatch::Dispatcher;
-
-pub(super) fn server(guard: Arc<Guard>, dispatcher: Arc<Dispatcher>) -> InstancesServer<IamCalls> {
-    InstancesServer::new(IamCalls { guard, dispatcher })
-}
 
 #[tonic::async_trait]
 impl Instances for IamCalls {
     async fn register_instance(
         &self,
         request: Request<v1::RegisterInstanceRequest>,
-    ) -> Result<Response<v1::RegisterInstanceReply>, Status> {
-        counted(&self.guard, "RegisterInstance", async {
-            let v1::RegisterInstanceRequest { name, instance_profile, token_valid_s } =
-                request.get_ref();
+    ) -> Reply<v1::RegisterInstanceReply> {
+        serve(&self.guard, "RegisterInstance", request, |call, message| async move {
+            let v1::RegisterInstanceRequest { name, instance_profile, token_valid_s } = &message;
             let secs = token_valid_s.map(|secs| secs.to_string());
             let mut parameters =
                 vec![("InstanceName", name.as_str()), ("InstanceProfileName", instance_profile)];
             parameters.extend(secs.as_deref().map(|secs| ("DurationSeconds", secs)));
             let (result, consistency_token) =
-                self.call(&request, "RegisterInstance", parameters).await?;
+                self.run(call, "RegisterInstance", parameters).await?;
             Ok(v1::RegisterInstanceReply {
                 instance: Some(instance(&result["Instance"])),
                 enrolment_token: text(&result["EnrolmentToken"]),
@@ -45,11 +38,11 @@ impl Instances for IamCalls {
     async fn list_instances(
         &self,
         request: Request<v1::ListInstancesRequest>,
-    ) -> Result<Response<v1::ListInstancesReply>, Status> {
-        counted(&self.guard, "ListInstances", async {
+    ) -> Reply<v1::ListInstancesReply> {
+        serve(&self.guard, "ListInstances", request, |call, message| async move {
             let mut parameters = vec![("MaxItems", "1000")];
-            parameters.extend(request.get_ref().marker.as_deref().map(|marker| ("Marker", marker)));
-            let (result, _token) = self.call(&request, "ListInstances", parameters).await?;
+            parameters.extend(message.marker.as_deref().map(|marker| ("Marker", marker)));
+            let (result, _token) = self.run(call, "ListInstances", parameters).await?;
             let instances = result["Instances"].as_array().into_iter().flatten();
             let marker = result["Marker"].as_str().map(str::to_owned);
             Ok(v1::ListInstancesReply { instances: instances.map(instance).collect(), marker })
@@ -60,10 +53,10 @@ impl Instances for IamCalls {
     async fn revoke_instance(
         &self,
         request: Request<v1::RevokeInstanceRequest>,
-    ) -> Result<Response<v1::RevokeInstanceReply>, Status> {
-        counted(&self.guard, "RevokeInstance", async {
-            let parameters = vec![("InstanceName", request.get_ref().name.as_str())];
-            let (_, consistency_token) = self.call(&request, "RevokeInstance", parameters).await?;
+    ) -> Reply<v1::RevokeInstanceReply> {
+        serve(&self.guard, "RevokeInstance", request, |call, message| async move {
+            let parameters = vec![("InstanceName", message.name.as_str())];
+            let (_, consistency_token) = self.run(call, "RevokeInstance", parameters).await?;
             Ok(v1::RevokeInstanceReply { consistency_token })
         })
         .await

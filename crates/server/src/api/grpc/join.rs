@@ -17,14 +17,7 @@ use tokio::sync::{Semaphore, SemaphorePermit, watch};
 use tonic::{Request, Response, Status};
 use wire::v1::{self, ControlRefusal, control_command::Command};
 
-use super::{
-    Guard,
-    cluster::{TOKEN_PREFIX, command_status, token_hash},
-    counted,
-    discovery::not_configured,
-    in_time::InTime,
-    stopping, too_long,
-};
+use super::{Guard, counted, discovery::not_configured, in_time::InTime, status, too_long};
 use crate::{
     cluster::{
         bootstrap::writer_proof,
@@ -38,6 +31,7 @@ use crate::{
         pki::{self, CERTIFICATE_REQUEST_BYTES_MAX},
     },
     runtime::{clock, random},
+    service::admin::members::{TOKEN_PREFIX, token_hash},
 };
 
 /// The longest join token, in bytes: prefix, secret and fingerprint are 140.
@@ -91,7 +85,7 @@ impl Joins {
         } = request;
         let now = clock::wall();
         let state = &self.guard.cluster.rules().0;
-        let authority = certificates::authority(state, kek)?;
+        let authority = certificates::authority(state, kek).map_err(status)?;
         let cluster_id = &self.guard.cluster.local.cluster_id;
         let fingerprint = pki::request_fingerprint(&certificate_request)
             .map_err(|error| Status::invalid_argument(error.to_string()))?;
@@ -128,7 +122,7 @@ impl Joins {
             certificate,
             ca_certificate: authority.certificate().to_vec(),
             ca_history: state.ca_history().cloned(),
-            roster: roster.map_err(stopping)?,
+            roster: roster.map_err(status)?,
         })
     }
 
@@ -161,7 +155,7 @@ impl Joins {
         }
         self.discovery.as_ref().ok_or_else(not_configured)?.verify_join(request)?;
         let cluster = &self.guard.cluster;
-        if !cluster.serves().map_err(stopping)? {
+        if !cluster.serves().map_err(status)? {
             return Err(Status::unavailable("this seed is not serving yet"));
         }
         let retired = replacement::retire_predecessor(cluster, &request.grpc_address, role).await;
@@ -170,7 +164,7 @@ impl Joins {
         let expires_ms = clock::wall().plus_ms(OWN_TOKEN_VALID_MS).ms();
         let create = v1::CreateJoinToken { hash: hash.to_vec(), role: request.role, expires_ms };
         let created = control::propose(&cluster.control, Command::CreateJoinToken(create)).await;
-        created.map(|_| Ticket { hash, role }).map_err(|error| command_status(&error))
+        created.map(|_| Ticket { hash, role }).map_err(status)
     }
 }
 
@@ -195,7 +189,7 @@ fn add_status(error: &CommandError) -> Status {
         CommandError::Refused(
             ControlRefusal::TokenUnknown | ControlRefusal::TokenExpired | ControlRefusal::TokenRole,
         ) => bad_token(),
-        CommandError::Refused(_) | CommandError::Unanswered(_) => command_status(error),
+        CommandError::Refused(_) | CommandError::Unanswered(_) => status(error.clone()),
     }
 }
 

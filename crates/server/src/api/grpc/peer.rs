@@ -16,7 +16,7 @@ use rpc::{peer, v1::peer_server::Peer};
 use tonic::{Request, Response, Status};
 use wire::{Message as _, transaction, v1};
 
-use super::{Guard, counted, no_answer, not_reached, stopping};
+use super::{Guard, counted, status};
 use crate::{
     authn::sigv4::{day_keys, is_near},
     cluster::membership::drain,
@@ -63,7 +63,7 @@ impl Peers {
             // A node that is itself cut off from the others is not to be believed.
             node.serves() && node.control().removed(fingerprint.as_str()).is_some()
         });
-        Ok(v1::StandingReply { removed: removed.map_err(stopping)? })
+        Ok(v1::StandingReply { removed: removed.map_err(status)? })
     }
 
     async fn derive(
@@ -109,12 +109,12 @@ impl Peers {
             let secret = |id: &str| key_feed::secret(node.identity(), node.keys(), id);
             ids.iter().filter_map(|id| Some((id, secret(id)?))).collect()
         };
-        let (mut secrets, _token) = core.answer(decrypt).await.map_err(no_answer)?;
+        let (mut secrets, _token) = core.answer(decrypt).await.map_err(status)?;
         if secrets.len() < ids.len() {
             // Another writer may have created a key that has not arrived here yet.
             let seen = seen.as_ref().map(transaction::decode_vector).unwrap_or_default();
-            core.covers(&seen, CATCH_UP_WITHIN).await.map_err(not_reached)?;
-            (secrets, _) = core.answer(decrypt).await.map_err(no_answer)?;
+            core.covers(&seen, CATCH_UP_WITHIN).await.map_err(status)?;
+            (secrets, _) = core.answer(decrypt).await.map_err(status)?;
         }
         let Range { start, end } =
             day_keys::granted_days(clock::wall(), self.settings.offline_hours);
@@ -159,7 +159,7 @@ impl Peers {
 
     fn latest(&self, request: &Request<v1::LatestRequest>) -> Result<v1::LatestReply, Status> {
         self.check_member(request)?;
-        self.guard.cluster.core.peek(latest).map_err(stopping)?.map_err(Status::unavailable)
+        self.guard.cluster.core.peek(latest).map_err(status)?.map_err(Status::unavailable)
     }
 
     fn members(&self, request: &Request<v1::MembersRequest>) -> Result<v1::MembersReply, Status> {
@@ -168,7 +168,7 @@ impl Peers {
             // As in `standing`.
             node.serves().then(|| node.control().present().map(RosterEntry::to_message).collect())
         });
-        let members = members.map_err(stopping)?;
+        let members = members.map_err(status)?;
         let members = members.ok_or_else(|| Status::unavailable("this node does not serve"))?;
         Ok(v1::MembersReply { members })
     }
@@ -180,7 +180,7 @@ impl Peers {
             Role::Replica => return Err(Status::permission_denied("only writers may ask this")),
         }
         let v1::LeaveRequest { epoch } = *request.get_ref();
-        let durable = drain::leave(&self.guard.cluster, epoch).await.map_err(stopping)?;
+        let durable = drain::leave(&self.guard.cluster, epoch).await.map_err(status)?;
         let durable = durable.map_err(Status::unavailable)?;
         Ok(v1::LeaveReply { durable: Some(transaction::encode_vector(&durable)) })
     }
@@ -195,7 +195,7 @@ impl Peers {
 pub(super) fn member<T>(guard: &Guard, request: &Request<T>) -> Result<RosterEntry, Status> {
     let no_member = || Status::unauthenticated("this call needs a node's certificate");
     let fingerprint = peer::fingerprint(request).ok_or_else(no_member)?;
-    let member = guard.cluster.member(&fingerprint).map_err(stopping)?;
+    let member = guard.cluster.member(&fingerprint).map_err(status)?;
     member.filter(|entry| entry.state != NodeState::Removed).ok_or_else(no_member)
 }
 
@@ -227,14 +227,14 @@ async fn derive_as_seen(
     limit: Duration,
 ) -> Result<v1::DeriveSigningKeyReply, Status> {
     let first = core.answer(|node| (derive(node, request, scopes), is_hopeless(node, request)));
-    let ((reply, is_hopeless), _token) = first.await.map_err(no_answer)?;
+    let ((reply, is_hopeless), _token) = first.await.map_err(status)?;
     if reply.signing_key.is_some() || is_hopeless {
         return Ok(reply);
     }
     let seen = request.seen.as_ref().map(transaction::decode_vector).unwrap_or_default();
-    core.covers(&seen, limit).await.map_err(not_reached)?;
+    core.covers(&seen, limit).await.map_err(status)?;
     let (reply, _token) =
-        core.answer(|node| derive(node, request, scopes)).await.map_err(no_answer)?;
+        core.answer(|node| derive(node, request, scopes)).await.map_err(status)?;
     Ok(reply)
 }
 

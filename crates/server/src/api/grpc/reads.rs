@@ -15,7 +15,7 @@ use rpc::v1::reads_server::Reads;
 use tonic::{Request, Response, Status};
 use wire::v1;
 
-use super::{Guard, Requester, counted, who};
+use super::{Guard, Requester, counted, requester};
 use crate::{
     runtime::random,
     service::dispatch::{self, Answer, Dispatcher},
@@ -100,8 +100,7 @@ impl Reads for ReadCalls {
         request: Request<v1::QueryRequest>,
     ) -> Result<Response<v1::QueryReply>, Status> {
         counted(&self.guard, "Query", async {
-            let who = who(&self.guard, &request)?;
-            self.answer(who, request.into_inner()).await
+            self.answer(requester(&self.guard, &request)?, request.into_inner()).await
         })
         .await
     }

@@ -6,23 +6,28 @@ use rpc::{
     MESSAGE_BYTES_MAX,
     sigv4::VerifyLayer,
     v1::{
-        access_server::AccessServer, authorization_server::AuthorizationServer,
-        backup_server::BackupServer, cluster_server::ClusterServer,
-        conflicts_server::ConflictsServer, console_server::ConsoleServer, peer_server::PeerServer,
+        access_server::AccessServer, api_keys_server::ApiKeysServer,
+        authorization_server::AuthorizationServer, backup_server::BackupServer,
+        cluster_server::ClusterServer, compliance_server::ComplianceServer,
+        conflicts_server::ConflictsServer, console_server::ConsoleServer,
+        instances_server::InstancesServer, peer_server::PeerServer,
         propagation_server::PropagationServer, reads_server::ReadsServer,
-        replication_server::ReplicationServer,
+        replication_server::ReplicationServer, transfer_server::TransferServer,
     },
 };
 use tokio::net::TcpListener;
 use tonic::{Request, Status, service::interceptor::InterceptedService, transport::Error};
 
 use super::{
-    AccessQuestions, Authorizations, Clusters, ConflictInbox, Guard, Joins, Peers, Propagations,
-    ReadCalls, backup::Backups, console::ConsoleCalls, ext_authz::ExtAuthz, listener,
+    AccessQuestions, Authorizations, Clusters, ConflictInbox, Joins, Peers, Propagations,
+    ReadCalls, backup::Backups, compliance::ComplianceCalls, console::ConsoleCalls,
+    ext_authz::ExtAuthz, iam_calls::IamCalls, listener,
 };
 use crate::{
-    api::{console::Console, gateways::ProxyChecks},
-    authn::sigv4::Authenticator,
+    api::edge::{
+        callers::Callers,
+        forwarded::{ForwardedHandler, ProxyHandler},
+    },
     authz::checks::Checks,
     cluster::{backup, discovery::Discovery, raft_peers, streams::Streams},
     crypto::{kek::Keks, server_certificate::ServerCertificate},
@@ -39,17 +44,20 @@ const PUBLIC_BYTES_MAX: usize = 4096;
 
 /// The dependencies of the gRPC services. Each service receives only its own.
 pub(crate) struct Router {
-    pub(crate) guard: Arc<Guard>,
     pub(crate) peer: Peers,
-    pub(crate) authenticator: Arc<Authenticator>,
+    pub(crate) callers: Arc<Callers>,
     pub(crate) dispatcher: Arc<Dispatcher>,
     pub(crate) checks: Arc<Checks>,
-    pub(crate) proxies: Arc<ProxyChecks>,
+    pub(crate) proxies: Arc<dyn ProxyHandler>,
     pub(crate) tls: Option<Arc<ServerCertificate>>,
     pub(crate) discovery: Option<Arc<Discovery>>,
     pub(crate) kek: Option<Arc<Keks>>,
     pub(crate) backups: Option<backup::Source>,
-    pub(crate) console: Console,
+    pub(crate) console: Arc<dyn ForwardedHandler>,
+    /// The origin for links to the console.
+    pub(crate) console_origin: String,
+    pub(crate) lookups: Arc<dyn ForwardedHandler>,
+    pub(crate) controls: wire::v1::NodeControls,
 }
 
 /// Serves until shutdown.
@@ -59,23 +67,15 @@ pub(crate) async fn serve(
     connections_max: usize,
     stop: Stop,
 ) -> Result<(), Error> {
-    let Router {
-        guard,
-        peer,
-        authenticator,
-        dispatcher,
-        checks,
-        proxies,
-        tls,
-        discovery,
-        kek,
-        backups,
-        console,
-    } = router;
-    let cluster = &guard.cluster;
+    let Router { peer, callers, dispatcher, checks, proxies, tls, discovery, kek, .. } = router;
+    let Router { backups, console, console_origin: origin, lookups, controls, .. } = router;
+    let cluster = &callers.guard.cluster;
     let peers = raft_peers(cluster);
-    let own = || Arc::clone(&guard);
-    let console = ConsoleCalls { guard: own(), console, signing_keys: peer.settings.clone() };
+    let own = || Arc::clone(&callers.guard);
+    let iam = IamCalls { guard: own(), dispatcher: dispatcher.clone() };
+    let compliance = ComplianceCalls { guard: own(), dispatcher: dispatcher.clone(), controls };
+    let console =
+        ConsoleCalls { guard: own(), console, origin, signing_keys: peer.settings.clone() };
     let replication = ReplicationServer::new(Streams::new(Arc::clone(cluster), stop.clone()))
         .max_decoding_message_size(MESSAGE_BYTES_MAX)
         .max_encoding_message_size(MESSAGE_BYTES_MAX);
@@ -86,11 +86,11 @@ pub(crate) async fn serve(
     let certificates = super::certificates::Service { guard: own(), kek: kek.clone() };
     let router = rpc::tls::transport()
         .layer(crate::observability::traces::grpc_layer())
-        .layer(VerifyLayer::new(authenticator.clone()))
+        .layer(VerifyLayer::new(callers.clone()))
         .add_service(known(cluster.control.service(peers)))
         .add_service(known(replication))
-        .add_service(known(super::api_keys::server(own(), dispatcher.clone())))
-        .add_service(known(super::instances::server(own(), dispatcher.clone())))
+        .add_service(known(ApiKeysServer::new(iam.clone())))
+        .add_service(known(InstancesServer::new(iam.clone())))
         .add_service(known(super::keys::server(own(), kek.clone())))
         .add_service(health.max_decoding_message_size(PUBLIC_BYTES_MAX))
         .add_service(current.max_decoding_message_size(PUBLIC_BYTES_MAX))
@@ -104,11 +104,11 @@ pub(crate) async fn serve(
         .add_service(known(AccessServer::new(AccessQuestions::new(own()))))
         .add_service(known(PropagationServer::new(Propagations::new(own()))))
         .add_service(known(ClusterServer::new(Clusters::new(own(), tls))))
-        .add_service(known(super::transfer::server(own(), dispatcher.clone())))
-        .add_service(known(BackupServer::new(Backups::new(own(), backups))))
-        .add_service(known(super::audit_trail::server(own(), authenticator, peer.settings.clone())))
+        .add_service(known(TransferServer::new(iam)))
+        .add_service(known(BackupServer::new(Backups { guard: own(), source: backups })))
+        .add_service(known(super::audit_trail::server(own(), lookups, peer.settings.clone())))
         .add_service(known(PeerServer::new(peer)))
-        .add_service(known(super::compliance::server(own(), dispatcher.clone())))
+        .add_service(known(ComplianceServer::new(compliance)))
         .add_service(known(ConflictsServer::new(ConflictInbox::new(own()))))
         .add_service(known(ConsoleServer::new(console)))
         .add_service(known(ReadsServer::new(ReadCalls::new(own(), dispatcher))));

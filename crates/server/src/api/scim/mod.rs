@@ -7,7 +7,7 @@ mod read;
 mod resource;
 mod write;
 
-use std::{sync::Arc, time::Instant};
+use std::sync::Arc;
 
 use aws_api::ApiError;
 use bytes::Bytes;
@@ -19,24 +19,35 @@ use serde_json::Value;
 use tracing::Instrument as _;
 
 use self::write::UpdateLocks;
-use super::{aws, callers::Callers, listener::Client};
-use crate::{
-    authz::check::Requester,
-    observability::{metrics, traces},
-    service::directory::{Directory, DirectoryCalls},
+use super::{
+    edge::{
+        callers::Callers,
+        observation::{Observation, UNKNOWN},
+        request::TOKEN,
+    },
+    listener::Client,
 };
+use crate::{
+    audit::record::Action,
+    service::{
+        call::{WRIT, detached},
+        directory::DirectoryCalls,
+    },
+};
+
+/// The `protocol` in audit records.
+const PROTOCOL: &str = "SCIM";
 
 /// The HTTP handler.
 #[derive(Clone)]
 pub(crate) struct ScimHttp {
     callers: Arc<Callers>,
-    directory: Arc<Directory>,
     locks: Arc<UpdateLocks>,
 }
 
 /// One authenticated request.
 struct Exchange<'a> {
-    calls: DirectoryCalls<'a>,
+    calls: DirectoryCalls,
     locks: &'a UpdateLocks,
     /// The service's URL as the client addressed it.
     base: String,
@@ -51,8 +62,8 @@ struct Answer {
 }
 
 impl ScimHttp {
-    pub(crate) fn new(callers: Arc<Callers>, directory: Arc<Directory>) -> Self {
-        Self { callers, directory, locks: Arc::default() }
+    pub(crate) fn new(callers: Arc<Callers>) -> Self {
+        Self { callers, locks: Arc::default() }
     }
 
     /// Returns true if the path belongs to SCIM.
@@ -65,26 +76,19 @@ impl ScimHttp {
         client: Client,
         request: Request<Incoming>,
     ) -> Response<Full<Bytes>> {
-        let (started, (parts, body)) = (Instant::now(), request.into_parts());
+        let (parts, body) = request.into_parts();
         let (uri, route) =
             (parts.uri.clone(), Route::find(parts.method.as_str(), parts.uri.path()));
-        let op = route.as_ref().map_or("Unknown", Route::label);
-        let span = tracing::info_span!("scim", op);
-        traces::continue_trace(&span, &parts.headers);
+        let op = route.as_ref().map_or(UNKNOWN, Route::label);
+        let observation = Observation::scim(op, &parts.headers);
         let this = self.clone();
         let served = async move { this.serve(route?, client, parts, body).await };
-        let answer = match tokio::spawn(served.instrument(span)).await {
+        let answer = match detached(served).instrument(observation.span()).await {
             Ok(Ok(answer)) => answer,
             Ok(Err(error)) => Answer::refusal(&error, uri.path()),
             Err(_) => Answer::refusal(&Error::new(503, "the node is stopping"), uri.path()),
         };
-        let code = match answer.status {
-            ..400 => "ok",
-            400..500 => "refused",
-            500.. => "failed",
-        };
-        let labels = metrics::Request { api: "scim", op, code };
-        self.directory.cluster.core.metrics().answered(labels, started.elapsed());
+        observation.finish_with_status(self.callers.metrics(), answer.status);
         answer.into_http()
     }
 
@@ -97,19 +101,13 @@ impl ScimHttp {
     ) -> Result<Answer, Error> {
         let held = self.callers.body(&client, body).await.map_err(refusal)?;
         let body: &[u8] = &held.bytes;
-        let requester = match aws::tokens(&parts) {
-            Some(token) => self.callers.authenticate_at(&token, &client, &parts, body).await,
-            None => self.callers.authenticate(&client, &parts, body).await,
-        };
-        let requester = requester.map_err(refusal)?;
-        self.callers.admit_call(&requester).map_err(refusal)?;
-        let Requester::Caller(caller, request) = &requester else {
-            return Err(Error::new(401, "SCIM needs an API key"));
-        };
-        let scheme = if request.secure_transport { "https" } else { "http" };
+        let action = Action::unread(WRIT, route.label(), PROTOCOL);
+        let requester = self.callers.reach_and_authenticate(&client, &parts, body, action).await;
+        let call = requester.and_then(|it| self.callers.admit(it)).map_err(refusal)?;
+        let scheme = if client.secure { "https" } else { "http" };
         let host = parts.headers.get(header::HOST).and_then(|host| host.to_str().ok());
         let exchange = Exchange {
-            calls: DirectoryCalls { service: &self.directory, caller, request, protocol: "SCIM" },
+            calls: DirectoryCalls { call, protocol: PROTOCOL },
             locks: &self.locks,
             // Responses repeat the URL for each member, so the host gets the length limit of DNS.
             base: format!("{scheme}://{:.260}{}", host.unwrap_or("localhost"), scim::PREFIX),
@@ -137,7 +135,7 @@ impl Answer {
     }
 
     fn no_content(token: String) -> Self {
-        Self { status: 204, body: None, headers: vec![(aws::TOKEN, token)] }
+        Self { status: 204, body: None, headers: vec![(TOKEN, token)] }
     }
 
     fn refusal(error: &Error, path: &str) -> Self {
@@ -165,7 +163,8 @@ impl Answer {
     }
 }
 
-fn refusal(error: ApiError) -> Error {
+fn refusal(error: impl Into<ApiError>) -> Error {
+    let error = error.into();
     match error.code {
         "EntityAlreadyExists" => Error::uniqueness(error.message),
         // IAM's status is 409, which directories read as "already exists".

@@ -114,9 +114,9 @@ impl Exchange<'_> {
         let has_members =
             matches!(provision, Provision::CreateGroup(..) | Provision::UpdateGroup(..));
         let result = self.calls.change(Command::Provision(Box::new(provision))).await;
-        result.map_err(|error| match error.status {
+        result.map_err(|error| match error.api.status {
             // The missing entity is a member. A 404 would say that the group is gone.
-            404 if has_members => Error::invalid_value(error.message),
+            404 if has_members => Error::invalid_value(error.api.message),
             _ => refusal(error),
         })
     }

@@ -43,6 +43,8 @@ const DELAYED_RENEW_AT_PERCENT: u64 = 30;
 enum Error {
     #[error(transparent)]
     Key(#[from] pki::Error),
+    #[error(transparent)]
+    Authority(#[from] super::CaError),
     #[error("{}", reason(.0))]
     Refused(#[from] Status),
     #[error("the new certificate is unusable (check the clocks): {0}")]

@@ -9,9 +9,9 @@ use rpc::{
     v1::renewal_client::RenewalClient,
 };
 use tokio::{task::JoinSet, time::timeout};
-use tonic::Status;
 use wire::v1;
 
+use super::CaError;
 use crate::{
     cluster::{Cluster, writer_client::reason},
     crypto::{
@@ -30,18 +30,18 @@ pub(crate) fn command(
     state: &ControlState,
     kek: &Keks,
     delay_ms: u64,
-) -> Result<v1::RotateCa, Status> {
+) -> Result<v1::RotateCa, CaError> {
     if state.feature_level() < CERTIFICATES_LEVEL {
-        return Err(Status::failed_precondition("upgrade every node before you rotate the CA"));
+        return Err(CaError::FeatureLevel);
     }
     let (cluster_id, now) = (state.cluster_id(), clock::wall());
     let successor = super::authority(state, kek)?.successor(cluster_id, now);
-    let (ca, cross_certificate) = successor.map_err(|error| Status::internal(error.to_string()))?;
+    let (ca, cross_certificate) = successor.map_err(|error| CaError::Crypto(error.to_string()))?;
     Ok(v1::RotateCa {
         replaced_key: state.ca_key().cloned(),
         certificate: ca.certificate().to_vec(),
         key: Some(
-            kek.seal_authority(state, &ca).map_err(|error| Status::internal(error.to_string()))?,
+            kek.seal_authority(state, &ca).map_err(|error| CaError::Crypto(error.to_string()))?,
         ),
         cross_certificate,
         reissue_ms: if delay_ms == 0 { 0 } else { now.plus_ms(delay_ms).ms() },

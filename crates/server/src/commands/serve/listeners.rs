@@ -71,8 +71,8 @@ impl Listeners {
         config: &Config,
         stop: &Stop,
     ) -> Clients {
-        let services = Services::start(tasks, started, federation, config, stop);
         let limits = http_limits(config, self.budget.aws);
+        let services = Services::start(tasks, started, federation, config, limits, stop);
         let console = services.console(config, limits);
         let router = services.grpc(config, console.clone(), self.transport.certificate.clone());
         let grpc = router::serve(self.grpc, router, self.budget.grpc, stop.clone());

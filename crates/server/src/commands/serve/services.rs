@@ -7,12 +7,12 @@ use store::StoreHandle;
 use super::{ServerError, background::done};
 use crate::{
     api::{
-        aws::AwsHttp,
-        callers::Callers,
+        aws::{AwsHttp, forward_lookup::ForwardedLookups},
         checks::ChecksHttp,
         console::{self, Console},
+        edge::callers::Callers,
         gateways::{GatewaysHttp, ProxyChecks},
-        grpc::{Guard, Peers, Propagations, in_process::InProcess, router::Router},
+        grpc::{Peers, router::Router},
         http::Routes,
         listener::Limits,
         scim::ScimHttp,
@@ -29,7 +29,7 @@ use crate::{
     crypto::{kek::Keks, server_certificate::ServerCertificate},
     observability::metrics::Metrics,
     runtime::{shutdown::Stop, supervisor::Supervisor},
-    service::{directory::Directory, dispatch::Dispatcher, sign_in::SignIn},
+    service::{compliance::node_controls, dispatch::Dispatcher, sign_in::SignIn},
     usage::{
         decision_log::{self, DecisionLog},
         key_uses::{self, KeyUses},
@@ -59,10 +59,8 @@ pub(super) fn check_files(config: &Config) -> Result<(), ServerError> {
 pub(super) struct Services {
     pub(super) started: Started,
     keys: Arc<KeyUses>,
-    authenticator: Arc<Authenticator>,
+    callers: Arc<Callers>,
     dispatcher: Arc<Dispatcher>,
-    directory: Arc<Directory>,
-    guard: Arc<Guard>,
     checks: Arc<Checks>,
     proxies: Arc<ProxyChecks>,
 }
@@ -74,6 +72,7 @@ impl Services {
         started: Started,
         federation: Federation,
         config: &Config,
+        limits: Limits,
         stop: &Stop,
     ) -> Self {
         let Started { cluster, audit, metrics, .. } = &started;
@@ -95,14 +94,9 @@ impl Services {
         }
         let dispatcher =
             Arc::new(Dispatcher::new(cluster.clone(), audit.clone(), services.clone(), federation));
-        let directory = Arc::new(Directory {
-            cluster: cluster.clone(),
-            audit: audit.clone(),
-            service_uses: services.clone(),
-        });
+        let callers =
+            Arc::new(Callers::new(dispatcher.guard.clone(), authenticator.clone(), limits.bodies));
         let cache = PolicyCache::new(config.checks.prepared_bytes_max, metrics.clone());
-        let guard = Guard::new(cluster.clone(), audit.clone(), services.clone());
-        let guard = Arc::new(guard.with_controls(config));
         let log = DecisionLog::new(&config.decision_log, metrics.decision_log_dropped.clone());
         let log = log.map(|(log, writer)| {
             tasks.spawn("decision log", done(writer.run(stop.clone())));
@@ -115,7 +109,7 @@ impl Services {
             authenticator: authenticator.clone(),
             checks: checks.clone(),
         });
-        Self { started, keys, authenticator, dispatcher, directory, guard, checks, proxies }
+        Self { started, keys, callers, dispatcher, checks, proxies }
     }
 
     /// Both listeners serve the console, because read replicas forward its requests over gRPC.
@@ -124,12 +118,11 @@ impl Services {
         let console = console::Services {
             cluster: cluster.clone(),
             dispatcher: dispatcher.clone(),
-            directory: self.directory.clone(),
             sign_in: SignIn::new(cluster.clone(), dispatcher.clone(), audit.clone(), config),
             audit: audit.clone(),
-            grpc: InProcess::new(&self.guard, self.checks.clone()),
+            checks: self.checks.clone(),
             pages: console::pages::Pages::default(),
-            rate_limits: self.authenticator.rate_limits.clone(),
+            rate_limits: self.callers.authenticator.rate_limits.clone(),
         };
         Console::new(console, limits)
     }
@@ -143,14 +136,20 @@ impl Services {
         let Started { cluster, kek, discovery, store, .. } = &self.started;
         let source = |kek| backup::Source { cluster: cluster.clone(), store: store.clone(), kek };
         Router {
-            peer: Peers::new(self.guard.clone(), self.keys.clone(), config.signing_keys.clone()),
-            guard: self.guard.clone(),
-            authenticator: self.authenticator.clone(),
+            peer: Peers::new(
+                self.callers.guard.clone(),
+                self.keys.clone(),
+                config.signing_keys.clone(),
+            ),
+            callers: self.callers.clone(),
             dispatcher: self.dispatcher.clone(),
             checks: self.checks.clone(),
             proxies: self.proxies.clone(),
             tls,
-            console,
+            console_origin: console.origin().to_owned(),
+            console: Arc::new(console),
+            lookups: Arc::new(ForwardedLookups(self.callers.clone())),
+            controls: node_controls::configured(config),
             discovery: discovery.clone(),
             backups: kek.clone().map(source),
             kek: kek.clone(),
@@ -158,10 +157,9 @@ impl Services {
     }
 
     pub(super) fn http(&self, limits: Limits, console: Console) -> Routes {
-        let Self { authenticator, dispatcher, guard, checks, .. } = self;
-        let Started { cluster, audit, metrics, .. } = &self.started;
-        let core = &cluster.core;
-        let callers = Arc::new(Callers::new(core.clone(), authenticator.clone(), limits.bodies));
+        let Self { callers, dispatcher, checks, .. } = self;
+        let Started { cluster, audit, .. } = &self.started;
+        let (core, authenticator) = (&cluster.core, &callers.authenticator);
         Routes {
             rate_limits: authenticator.rate_limits.clone(),
             aws: AwsHttp::new(
@@ -172,19 +170,13 @@ impl Services {
                 limits,
             ),
             console,
-            scim: ScimHttp::new(callers.clone(), self.directory.clone()),
+            scim: ScimHttp::new(callers.clone()),
             gateways: GatewaysHttp {
                 callers: callers.clone(),
                 checks: checks.clone(),
                 proxies: self.proxies.clone(),
-                metrics: metrics.clone(),
             },
-            checks: ChecksHttp {
-                callers,
-                checks: checks.clone(),
-                waits: Propagations::new(guard.clone()),
-                metrics: metrics.clone(),
-            },
+            checks: ChecksHttp { callers: callers.clone(), checks: checks.clone() },
         }
     }
 }

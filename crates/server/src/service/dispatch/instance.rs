@@ -5,15 +5,17 @@
 
 use aws_api::{ApiError, Call, InstanceProof, audit::event::Who};
 use identity::{
-    Caller, Command, Principal, Reply,
+    Command, Reply,
     credentials::instance::{Instance, InstanceRefusal},
     sts,
 };
-use model::Credential;
 
-use super::{Dispatcher, Done, REACH_WITHIN, Refused, Request, no_session, not_reached, write};
+use super::{Dispatcher, Done, Error, REACH_WITHIN, Refused, Request, write};
 use crate::{
-    audit::{self, CannotRecord, Recording},
+    audit::{
+        self, Recording,
+        record::{Actor, Effect, Record},
+    },
     authn::{self, federation},
     engine::handle::NotReached,
     runtime::clock,
@@ -24,13 +26,16 @@ pub(super) async fn admit(
     dispatcher: &Dispatcher,
     request: &audit::call::Request<'_>,
     proof: Box<InstanceProof>,
-) -> (Result<Option<Recording>, CannotRecord>, Result<Call, ApiError>) {
+) -> (Result<Option<Recording>, Error>, Result<Call, ApiError>) {
     let (who, admitted) = match authenticate(dispatcher, &proof).await {
         Ok(instance) => (Who::Instance(Box::new(instance)), Ok(())),
         Err(refused) => (Who::ClaimedInstance, Err(refused.error)),
     };
-    let (audit, core) = (dispatcher.audit.as_deref(), &dispatcher.cluster.core);
-    let begun = audit::call::begin_instance(audit, core, request, &proof.request, who).await;
+    // Only an authenticated enrolment may make the node sync its journal.
+    let enrols = admitted.is_ok() && proof.request.enrolment_secret.is_some();
+    let effect = if enrols { Effect::Change } else { Effect::Read };
+    let actor = Actor::Outsider(proof.request.account, who);
+    let begun = dispatcher.guard.begin(Record { actor, ..request.record(None).0 }, effect).await;
     (begun, admitted.map(|()| Call::Instance(proof)))
 }
 
@@ -40,21 +45,20 @@ pub(super) async fn issue(
     request: Request,
     proof: InstanceProof,
 ) -> Result<Done, Refused> {
-    let (cluster, signed) = (&dispatcher.cluster, proof.request);
+    let (cluster, signed) = (&dispatcher.guard.cluster, proof.request);
     if signed.enrolment_secret.is_some() {
-        let (account, credential) = (signed.account, Credential::Node(cluster.local.node));
-        let node = Caller { account, principal: Principal::Root, credential, session: None };
+        let node = dispatcher.guard.as_node(signed.account);
         let enrolled = write(dispatcher, request, node, Command::EnrolInstance(signed)).await;
         return enrolled.map(Done::from);
     }
     let session = federation::decide(&cluster.core, &request.context, |identity, unsigned| {
         sts::instance::assume(identity, unsigned, &signed).map(Box::new).map(Reply::InstanceSession)
     });
-    session.await.map(Done::from).map_err(no_session)
+    Ok(session.await?.into())
 }
 
 async fn authenticate(dispatcher: &Dispatcher, proof: &InstanceProof) -> Result<Instance, Refused> {
-    let (core, now) = (&dispatcher.cluster.core, clock::wall());
+    let (core, now) = (&dispatcher.guard.cluster.core, clock::wall());
     authn::instance::verify(proof, now)?;
     let find =
         |node: &node::Node| sts::instance::authenticate(node.identity(), &proof.request, now);
@@ -64,7 +68,7 @@ async fn authenticate(dispatcher: &Dispatcher, proof: &InstanceProof) -> Result<
             Ok(()) => (found, _) = core.answer(find).await?,
             // The token of another cluster cannot explain the missing instance.
             Err(NotReached::Token(_)) => {}
-            Err(error) => return Err(not_reached(error).into()),
+            Err(error) => return Err(error.into()),
         }
     }
     let instance = found.map_err(|refusal| aws_api::error_of(&refusal.into()))?;

@@ -3,15 +3,11 @@
 use std::time::Duration;
 
 use aws_api::ApiError;
-use identity::{Caller, Command, Ctx, RequestContext};
+use identity::{Caller, Command, RequestContext};
 use tokio::sync::Semaphore;
 
-use super::{Dispatcher, Refused};
-use crate::{
-    authn::throttle::Guess,
-    engine::handle::Stopping,
-    runtime::{clock, random},
-};
+use super::{Dispatcher, Refused, with_ctx};
+use crate::{authn::throttle::Guess, engine::handle::Stopping};
 
 /// What a command tries that can be guessed. Two codes of an MFA device in a row cannot.
 pub(super) fn guess(command: &Command) -> Option<Guess> {
@@ -39,13 +35,8 @@ pub(super) async fn hash_passwords(
     mut command: Command,
 ) -> Result<Command, Refused> {
     static HASHING: Semaphore = Semaphore::const_new(1);
-    let entropy = random::entropy();
-    let owner = dispatcher.cluster.core.peek(|node| {
-        let (keys, accounts) = (node.keys(), node.accounts());
-        let ctx = Ctx { now: clock::wall(), entropy: &entropy, caller, request, keys, accounts };
-        command.password_owner(node.identity(), &ctx)
-    })?;
-    let Some(owner) = owner else { return Ok(command) };
+    let owner = with_ctx(caller, request, |node, ctx| command.password_owner(node.identity(), ctx));
+    let Some(owner) = dispatcher.guard.cluster.core.peek(owner)? else { return Ok(command) };
     let _turn = HASHING.acquire().await.expect("nobody closes it");
     let hashed = tokio::task::spawn_blocking(move || {
         for password in command.passwords() {

@@ -12,11 +12,11 @@ use crdt::NodeId;
 use identity::{Caller, NameVerdict, NamesOf};
 use node::{Scope, Stage, WaitOutcome};
 
-use super::{Done, Refused, outcome_name};
+use super::{Done, Refused};
 use crate::{
     cluster::{Cluster, name_claims},
     engine::handle::{Stopping, WaitRequest},
-    observability::metrics,
+    service::waits,
 };
 
 /// How long an answer waits until all that it was read from has propagated, where the endpoint's
@@ -104,12 +104,9 @@ async fn wait(
     let stage = Stage::Visible;
     let wait = cluster.core.wait(WaitRequest { token: vector, scope, stage, timeout }).await?;
     let outcome = cluster.core.unless_closing(wait.outcome).await?.map_err(|_| Stopping)?;
-    let metrics = cluster.core.metrics();
-    let result = outcome_name(&outcome);
-    metrics.waits.get_or_create(&metrics::Outcome { result }).inc();
+    waits::count(&cluster.core, &outcome, started);
     Ok(match outcome {
         WaitOutcome::Propagated | WaitOutcome::PropagatedWithFenced { .. } => {
-            metrics.propagation.observe(started.elapsed().as_secs_f64());
             Ok(outcome.fenced().iter().map(|node| node.node).collect())
         }
         WaitOutcome::TimedOut { missing } => {

@@ -4,7 +4,7 @@
 //! can read most results again, but a secret is shown only once and must not travel in an error.
 
 use identity::{
-    Caller, Command, Principal, Reply, RequestContext,
+    Caller, Command, Reply, RequestContext,
     credentials::{
         access_key::DeleteAccessKey,
         instance::RevokeInstance,
@@ -12,18 +12,14 @@ use identity::{
         service_credential::OneServiceCredential,
     },
 };
-use model::Credential;
 
-use super::Refused;
-use crate::{
-    cluster::Cluster,
-    engine::handle::{Execute, Executed},
-};
+use super::{Guard, Refused};
+use crate::engine::handle::{Execute, Executed};
 
 /// Deletes the credential in `reply`, if it has one, and adds the outcome to the error. The
 /// deletion has the call's request id, and the call's audit record has the error's text.
 pub(super) async fn withdraw(
-    cluster: &Cluster,
+    guard: &Guard,
     (caller, context, request_id): (Caller, RequestContext, String),
     reply: &Reply,
     refused: &mut Refused,
@@ -33,14 +29,12 @@ pub(super) async fn withdraw(
         *message += ". The old password is invalid and the new one is lost: reset it again";
     }
     let Some((name, command)) = deletion(reply) else { return };
-    let credential = Credential::Node(cluster.local.node);
-    let node =
-        Caller { account: caller.account, principal: Principal::Root, credential, session: None };
     // The caller may lack the permission, and a service control policy may deny it to the root.
-    for caller in [node, caller] {
+    for caller in [guard.as_node(caller.account), caller] {
         let (request, request_id) = (context.clone(), request_id.clone());
         let execute = Execute { caller, request, request_id, command: command.clone() };
-        if let Ok(Ok(Executed::Done(answer))) = cluster.core.execute(execute).await {
+        // Shutdown ends waits, so this deletion must run when `Guard::execute` already refuses.
+        if let Ok(Ok(Executed::Done(answer))) = guard.cluster.core.execute(execute).await {
             *message += &format!(". The node deleted {name} again, so the call can be repeated");
             refused.token = Some(answer.token);
             return;

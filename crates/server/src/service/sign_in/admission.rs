@@ -10,7 +10,7 @@ use model::UniqueId;
 use rpc::shares::Shares;
 use tokio::sync::Semaphore;
 
-use super::unavailable;
+use super::Error;
 use crate::runtime::token_buckets::TokenBuckets;
 
 /// An address may make 200 attempts at once, and then two per second.
@@ -41,7 +41,7 @@ impl Default for Admission {
 
 impl Admission {
     /// Counts an attempt against its address's rate.
-    pub(super) fn admit(&self, request: &RequestContext) -> Result<(), ApiError> {
+    pub(super) fn admit(&self, request: &RequestContext) -> Result<(), Error> {
         self.attempts.take(&address(request), 1, Instant::now()).then_some(()).ok_or_else(throttled)
     }
 
@@ -50,16 +50,16 @@ impl Admission {
         request: &RequestContext,
         mut password: Password,
         owner: UniqueId,
-    ) -> Result<Password, ApiError> {
+    ) -> Result<Password, Error> {
         let _share = self.queued_by_address.take(address(request)).ok_or_else(throttled)?;
         let _place = self.queued.try_acquire().map_err(|_| throttled())?;
-        let turn = Arc::clone(&self.hashing).acquire_owned().await.map_err(unavailable)?;
+        let turn = Arc::clone(&self.hashing).acquire_owned().await.map_err(Error::unavailable)?;
         let hashed = tokio::task::spawn_blocking(move || {
             let _turn = turn;
             password.hash_ahead(owner);
             password
         });
-        hashed.await.map_err(unavailable)
+        hashed.await.map_err(Error::unavailable)
     }
 }
 
@@ -67,9 +67,9 @@ fn address(request: &RequestContext) -> IpAddr {
     request.source_ip.map_or(IpAddr::from([0; 4]), identity::console::client_network)
 }
 
-fn throttled() -> ApiError {
-    let error = unavailable("There are too many sign-in attempts. Try again in a minute.");
-    ApiError { code: "Throttling", status: 429, ..error }
+fn throttled() -> Error {
+    let error = Error::unavailable("There are too many sign-in attempts. Try again in a minute.");
+    ApiError { code: "Throttling", status: 429, ..error.api }.into()
 }
 
 #[cfg(test)]

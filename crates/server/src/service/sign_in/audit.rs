@@ -3,20 +3,20 @@
 //! **Invariants.** Only failures that count towards a lockout name their principal in
 //! `userIdentity`. The trail rate-limits all other failures, so strangers cannot fill it.
 
-use aws_api::{
-    ApiError,
-    audit::event::{Asked, Event, Who},
-};
+use aws_api::audit::event::Who;
 use identity::{
-    Caller, Command, Principal, Reply, RequestContext,
+    Caller, Command, Principal, RequestContext,
     console::{login::Attempt, session::SignOut},
-    reports::user_identity::UserIdentity,
 };
 use model::{AccountId, UniqueId};
 use serde_json::{Value, json};
 
-use super::{SignIn, Stepped, unavailable};
-use crate::runtime::{clock, random};
+use super::{Call, Error, SignIn, Stepped};
+use crate::{
+    audit::record::{Action, Actor, Effect, Record},
+    runtime::random,
+    service::call::{Operation, Permission, Written},
+};
 
 impl SignIn {
     /// Records and executes a command. Returns its consistency token.
@@ -25,7 +25,7 @@ impl SignIn {
         request: &RequestContext,
         caller: &Caller,
         command: Command,
-    ) -> Result<String, ApiError> {
+    ) -> Result<String, Error> {
         Ok(self.recorded(request, caller, command).await?.1)
     }
 
@@ -35,29 +35,10 @@ impl SignIn {
         request: &RequestContext,
         caller: &Caller,
         command: Command,
-    ) -> Result<(Reply, String), ApiError> {
-        let id = random::uuid();
-        let Some(audit) = &self.audit else {
-            return self.execute(request, caller.clone(), id, command).await;
-        };
-        let (account, who) = (caller.account, &self.describe(caller)?);
-        let (event_id, region, at) = (&random::uuid(), &audit.names.region, clock::wall());
-        let asked = Asked { event_id, request_id: &id, account, region, who, request, at };
-        let mut event = Event::new(&asked, "signin", command.action(), parameters(&command));
-        event.add("node", audit.names.node);
-        let lsn = self.cluster.core.peek(node::Node::applied_lsn).map_err(unavailable)?;
-        let mut recording = audit.begin(event, account, Some(lsn)).await.map_err(unavailable)?;
-        let result = self.execute(request, caller.clone(), id, command).await;
-        if let Ok((Reply::GetSessionToken(issued), _)) = &result {
-            recording.event().add("issuedAccessKeyId", issued.access_key_id.as_str());
-        }
-        let at = clock::wall();
-        match &result {
-            Ok(_) => recording.event().done(at),
-            Err(error) => recording.event().refused(at, error),
-        }
-        audit.end(recording, at).await;
-        result
+    ) -> Result<Written, Error> {
+        let operation =
+            Operation::new("signin", command.action(), Permission::InBody, parameters(&command));
+        Call::by(&self.guard, caller, request).command(operation, command).await
     }
 
     /// Records a step of a sign-in, and passes its result on.
@@ -66,15 +47,14 @@ impl SignIn {
         request: &RequestContext,
         (account, owner): (AccountId, Option<UniqueId>),
         method: &str,
-        stepped: Result<Stepped, ApiError>,
-    ) -> Result<Stepped, ApiError> {
-        let Some(audit) = &self.audit else { return stepped };
+        stepped: Result<Stepped, Error>,
+    ) -> Result<Stepped, Error> {
         let named = owner.map(|id| {
             let is_root = id == UniqueId::root(account);
             let principal = if is_root { Principal::Root } else { Principal::User(id) };
-            Caller { principal, ..self.as_node(account) }
+            Caller { principal, ..self.guard.as_node(account) }
         });
-        let failed = |message| Some(ApiError::access_denied(message));
+        let failed = |message| Some(Error::denied(message));
         let attempt = stepped.as_ref().map(|(attempt, _)| attempt);
         let (caller, error) = match attempt {
             Ok(Attempt::SignedIn(cookie)) => {
@@ -88,27 +68,23 @@ impl SignIn {
             Err(error) => (None, Some(error.clone())),
         };
         let has_mfa = caller.iter().flat_map(|it| &it.session).any(|it| it.second_factor.is_some());
-        let who = &caller.map_or(Ok(Who::Claimed(String::new())), |it| self.describe(&it))?;
-        let (id, region, at) = (&random::uuid(), &audit.names.region, clock::wall());
-        let asked = Asked { event_id: id, request_id: id, account, region, who, request, at };
+        let mfa_used = if has_mfa { "Yes" } else { "No" };
+        let mut details = vec![("method", method.to_owned()), ("MFAUsed", mfa_used.to_owned())];
+        details.extend(owner.map(|owner| ("principalId", owner.to_string())));
         let is_partial = matches!(attempt, Ok(Attempt::NeedsSecondFactor(_)));
-        let action = if is_partial { "CheckMfa" } else { "ConsoleLogin" };
-        let mut event = Event::sign_in(&asked, action, error.as_ref());
-        event.add("node", audit.names.node);
-        event.add("method", method);
-        event.add("MFAUsed", if has_mfa { "Yes" } else { "No" });
-        if let Some(owner) = owner {
-            event.add("principalId", owner.to_string());
-        }
-        // `Some(0)` waits for the disk without naming a position in the node's log.
-        let recording = audit.begin(event, account, error.is_none().then_some(0)).await;
-        audit.end(recording.map_err(unavailable)?, at).await;
+        let name = if is_partial { "CheckMfa" } else { "ConsoleLogin" };
+        let stranger = Actor::Outsider(account, Who::Claimed(String::new()));
+        let record = Record {
+            actor: caller.as_ref().map_or(stranger, Actor::Caller),
+            action: Action::SignIn { name, error: error.as_ref().map(|it| &it.api), details },
+            request,
+            request_id: &random::uuid(),
+        };
+        let effect = if error.is_none() { Effect::Credential } else { Effect::Read };
+        let recording = self.guard.begin(record, effect).await?;
+        // The event already holds the error.
+        self.guard.end(recording, None).await;
         stepped
-    }
-
-    fn describe(&self, caller: &Caller) -> Result<Who, ApiError> {
-        let identity = self.cluster.core.peek(|node| UserIdentity::of(node.identity(), caller));
-        Ok(Who::Caller(Box::new(identity.map_err(unavailable)?)))
     }
 }
 

@@ -3,7 +3,7 @@
 //! **Invariants.** The rules of `AssumeRoleWithSAML` and `AssumeRoleWithWebIdentity` decide. The
 //! client chooses its Host header, so an origin counts only if it is configured or advertised.
 
-use aws_api::{ApiError, Federated, error_of};
+use aws_api::{Federated, error_of};
 use data_encoding::BASE64URL_NOPAD;
 use identity::{
     Reply, RequestContext,
@@ -17,13 +17,9 @@ use identity::{
 use model::{AccountId, Arn, Secret};
 use wire::v1::OidcFlow;
 
-use super::{SignIn, Stepped, unavailable};
+use super::{Error, SignIn, Stepped};
 use crate::{
-    authn::{
-        federation::{self, NoSession},
-        oidc::code_flow::Provider,
-        saml,
-    },
+    authn::{federation, oidc::code_flow::Provider, saml},
     runtime::{clock, random},
 };
 
@@ -67,16 +63,13 @@ impl SignIn {
         &self,
         request: &RequestContext,
         post: &SamlPost<'_>,
-    ) -> Result<SamlOutcome, ApiError> {
+    ) -> Result<SamlOutcome, Error> {
         self.admission.admit(request)?;
         let stepped = match self.try_saml(request, post).await {
             Ok(SamlOutcome::Done(stepped)) => Ok(stepped),
             Ok(choice @ SamlOutcome::Choose(_)) => return Ok(choice),
             Err(error) => Err(error),
         };
-        if !self.read(|node| node.accounts().0.contains_key(&post.account)).await? {
-            return stepped.map(SamlOutcome::Done);
-        }
         let stepped = self.record_login(request, (post.account, None), "SAML", stepped).await;
         stepped.map(SamlOutcome::Done)
     }
@@ -86,7 +79,7 @@ impl SignIn {
         &self,
         request: &RequestContext,
         start: &OidcStart<'_>,
-    ) -> Result<(String, Secret<String>), ApiError> {
+    ) -> Result<(String, Secret<String>), Error> {
         self.admission.admit(request)?;
         self.check_origin(start.origin).await?;
         let (provider, _) = self.provider(start.role, start.issuer)?;
@@ -95,7 +88,7 @@ impl SignIn {
             .await?;
         ids.retain(|id| start.client_id.is_empty() || id == start.client_id);
         let Ok([client_id]) = <[String; 1]>::try_from(ids) else {
-            return Err(ApiError::invalid_input(
+            return Err(Error::invalid(
                 "The role's account has no provider with this URL and client ID.",
             ));
         };
@@ -113,7 +106,7 @@ impl SignIn {
         };
         let url = provider.authorization_url(&mut flow).await?;
         let sealed = self.read(|node| federated::seal_flow(node.keys(), &random::entropy(), &flow));
-        Ok((url, sealed.await?.map_err(|error| error_of(&error))?))
+        Ok((url, sealed.await??))
     }
 
     /// Completes the flow in the browser's cookie with the provider's `state` and `code`.
@@ -122,17 +115,17 @@ impl SignIn {
         request: &RequestContext,
         cookie: &str,
         (state, code): (&str, &str),
-    ) -> Result<Stepped, ApiError> {
+    ) -> Result<Stepped, Error> {
         self.admission.admit(request)?;
         let flow =
             self.read(|node| federated::open_flow(node.keys(), cookie, clock::wall())).await?;
         let flow = flow.filter(|flow| flow.state == state).ok_or_else(|| {
-            ApiError::access_denied("This sign-in has expired, or began in another browser.")
+            Error::denied("This sign-in has expired, or began in another browser.")
         })?;
         let (provider, role) = self.provider(&flow.role, &flow.issuer)?;
         let stepped = async {
             if code.is_empty() {
-                return Err(ApiError::access_denied("The identity provider refused the sign-in."));
+                return Err(Error::denied("The identity provider refused the sign-in."));
             }
             let (token, session_name) = provider.redeem(&flow, code).await?;
             let call = AssumeRoleWithWebIdentity {
@@ -141,8 +134,9 @@ impl SignIn {
                 token,
             };
             let (call, settings) = (Federated::WebIdentity(call), &self.dispatcher.federation);
-            let answer = federation::answer(&self.cluster.core, settings, request, &call).await;
-            let (Reply::AssumeRoleWithWebIdentity(session), _) = answer.map_err(no_session)? else {
+            let answer =
+                federation::answer(&self.guard.cluster.core, settings, request, &call).await;
+            let (Reply::AssumeRoleWithWebIdentity(session), _) = answer? else {
                 unreachable!("a call has its own reply");
             };
             let proof = Proof::Federated(session.role.credentials, flow.nonce.clone());
@@ -155,7 +149,7 @@ impl SignIn {
         &self,
         request: &RequestContext,
         post: &SamlPost<'_>,
-    ) -> Result<SamlOutcome, ApiError> {
+    ) -> Result<SamlOutcome, Error> {
         let SamlPost { origin, account, provider, role, .. } = *post;
         self.check_origin(origin).await?;
         let (mut call, verified) = self.verify_saml(post).await?;
@@ -172,7 +166,7 @@ impl SignIn {
             let unsigned = Unsigned { now: clock::wall(), entropy, request, keys, accounts };
             saml_assertion::assume(node.identity(), &unsigned, &call, &verified, Some(&endpoint))
         });
-        let session = session.await?.map_err(|error| error_of(&error))?;
+        let session = session.await??;
         let proof = Proof::Federated(session.role.credentials, verified.assertion.replay_key());
         self.step(request, account, proof).await.map(SamlOutcome::Done)
     }
@@ -180,10 +174,10 @@ impl SignIn {
     async fn verify_saml(
         &self,
         SamlPost { account, provider, response, .. }: &SamlPost<'_>,
-    ) -> Result<(AssumeRoleWithSaml, VerifiedAssertion), ApiError> {
+    ) -> Result<(AssumeRoleWithSaml, VerifiedAssertion), Error> {
         if response.len() > SAML_BYTES_MAX {
             let message = format!("SAMLResponse is over the limit of {SAML_BYTES_MAX} bytes.");
-            return Err(ApiError::invalid_input(message));
+            return Err(Error::invalid(message));
         }
         let provider = format!("arn:aws:iam::{account}:saml-provider/{provider}").parse();
         let call = AssumeRoleWithSaml {
@@ -192,23 +186,23 @@ impl SignIn {
             provider: provider.map_err(|_| error_of(&AssertionRefusal::NoProvider.into()))?,
             response: Secret::new((*response).to_owned()),
         };
-        let verified = saml::verify(&self.cluster.core, &call).await.map_err(no_session)?;
+        let verified = saml::verify(&self.guard.cluster.core, &call).await?;
         Ok((call, verified))
     }
 
-    fn provider(&self, role: &str, issuer: &str) -> Result<(Provider<'_>, Arn), ApiError> {
+    fn provider(&self, role: &str, issuer: &str) -> Result<(Provider<'_>, Arn), Error> {
         let role =
             role.parse::<Arn>().ok().and_then(|arn| Some((arn.account().parse().ok()?, arn)));
         let (account, role) = role.ok_or_else(|| {
-            ApiError::invalid_input("Role ARN must have the form arn:aws:iam::ACCOUNT:role/NAME.")
+            Error::invalid("Role ARN must have the form arn:aws:iam::ACCOUNT:role/NAME.")
         })?;
         let issuer = issuer.trim_start_matches("https://").parse();
-        let issuer = issuer.map_err(|_| ApiError::invalid_input("Provider URL is not valid."))?;
-        let (verifier, core) = (&self.dispatcher.federation.verifier, &self.cluster.core);
+        let issuer = issuer.map_err(|_| Error::invalid("Provider URL is not valid."))?;
+        let (verifier, core) = (&self.dispatcher.federation.verifier, &self.guard.cluster.core);
         Ok((Provider { verifier, core, account, issuer }, role))
     }
 
-    async fn check_origin(&self, origin: &str) -> Result<(), ApiError> {
+    async fn check_origin(&self, origin: &str) -> Result<(), Error> {
         let address = origin.split_once("://").map_or("", |(_, address)| address);
         let address = address.replace("localhost:", "127.0.0.1:");
         let is_advertised = self.read(|node| {
@@ -220,9 +214,7 @@ impl SignIn {
         if is_advertised.await? || origin == self.origin {
             return Ok(());
         }
-        Err(ApiError::invalid_input(
-            "Single sign-on at this address needs the setting console.url.",
-        ))
+        Err(Error::invalid("Single sign-on at this address needs the setting console.url."))
     }
 }
 
@@ -233,12 +225,5 @@ fn wanted(role_arn: Arn) -> RoleRequest {
         policy: None,
         policy_arns: Vec::new(),
         token_bytes_min: 0,
-    }
-}
-
-fn no_session(cause: NoSession) -> ApiError {
-    match cause {
-        NoSession::Refused(error) => error_of(&error),
-        NoSession::NoAnswer(error) => unavailable(error),
     }
 }

@@ -1,6 +1,5 @@
 //! The calls of `writ login` and `writ logout`.
 
-use aws_api::{ApiError, error_of};
 use identity::{
     Command, Reply, RequestContext, SessionError,
     console::{
@@ -11,7 +10,7 @@ use identity::{
 };
 use model::{Arn, Secret};
 
-use super::SignIn;
+use super::{Error, SignIn};
 use crate::runtime::clock;
 
 impl SignIn {
@@ -20,13 +19,13 @@ impl SignIn {
         &self,
         request: &RequestContext,
         command: RedeemLoginCode,
-    ) -> Result<(Credentials, Arn), ApiError> {
+    ) -> Result<(Credentials, Arn), Error> {
         self.admission.admit(request)?;
         let approver = self.read(|node| {
             let caller = terminal::approver(node.identity(), node.keys(), &command, clock::wall());
             caller.map(|caller| (caller.arn(node.identity()), caller))
         });
-        let (arn, caller) = approver.await?.map_err(|error| error_of(&error))?;
+        let (arn, caller) = approver.await??;
         match self.recorded(request, &caller, Command::RedeemLoginCode(command)).await? {
             (Reply::GetSessionToken(credentials), _) => Ok((credentials, arn)),
             _ => unreachable!("a command has its own reply"),
@@ -40,7 +39,7 @@ impl SignIn {
         key_id: &str,
         secret: &str,
         token: &str,
-    ) -> Result<(), ApiError> {
+    ) -> Result<(), Error> {
         self.admission.admit(request)?;
         let opened = self.read(|node| {
             identity::open_session(node.identity(), node.keys(), token, key_id, clock::wall())
@@ -52,7 +51,7 @@ impl SignIn {
                 self.change(request, &caller, command).await.map(drop)
             }
             Ok(_) | Err(SessionError::Invalid) => {
-                Err(ApiError::access_denied("The credentials are not from this cluster."))
+                Err(Error::denied("The credentials are not from this cluster."))
             }
             Err(_) => Ok(()),
         }

@@ -2,7 +2,7 @@
 
 use web_console::Failure;
 
-use super::{Handled, Visit, failure, page, password::proceed, submit};
+use super::{Handled, Visit, page, password::proceed, submit};
 use crate::service::sign_in::{OidcStart, SamlOutcome, SamlPost};
 
 /// Binds an OpenID Connect flow to the browser that started it.
@@ -17,7 +17,7 @@ pub(super) async fn saml(visit: &Visit) -> Handled {
         response: visit.fields.get("SAMLResponse"),
         role: visit.fields.get("role"),
     };
-    match visit.services.sign_in.saml(&visit.context, &post).await.map_err(failure)? {
+    match visit.services.sign_in.saml(&visit.context, &post).await? {
         SamlOutcome::Done(stepped) => proceed(visit, stepped).await,
         SamlOutcome::Choose(roles) => {
             let roles: Vec<_> = roles.iter().map(ToString::to_string).collect();
@@ -40,7 +40,7 @@ pub(super) async fn start_oidc(visit: &Visit) -> Handled {
             client_id: visit.fields.get("client_id").trim(),
         };
         let started = visit.services.sign_in.start_oidc(&visit.context, &start).await;
-        let (url, flow) = started.map_err(failure)?;
+        let (url, flow) = started?;
         Ok(form.with("authorization_url", url).with_cookie(FLOW_COOKIE, flow.expose()))
     })
     .await
@@ -51,7 +51,7 @@ pub(super) async fn finish_oidc(visit: &Visit) -> Handled {
         let flow = visit.cookie(FLOW_COOKIE).unwrap_or_default();
         let reply = (visit.fields.get("state"), visit.fields.get("code"));
         let stepped = visit.services.sign_in.finish_oidc(&visit.context, &flow, reply).await;
-        Ok(proceed(visit, stepped.map_err(failure)?).await?.with_cookie(FLOW_COOKIE, ""))
+        Ok(proceed(visit, stepped?).await?.with_cookie(FLOW_COOKIE, ""))
     })
     .await
 }

@@ -13,14 +13,14 @@ use model::Secret;
 use serde_json::json;
 use web_console::{Failure, Response};
 
-use super::{Handled, Visit, current, failure, in_field, page, password::proceed, submit};
+use super::{Handled, Visit, current, in_field, page, password::proceed, submit};
 use crate::authn::webauthn::{Expected, PasskeyResponse};
 
 const CREDENTIALS: &str = "/console/credentials";
 
 /// Returns a sign-in that awaits its second factor, and its form.
 pub(super) async fn prompt(visit: &Visit, token: &str) -> Result<(Pending, Response), Failure> {
-    let pending = visit.services.sign_in.pending(token).await.map_err(failure)?;
+    let pending = visit.services.sign_in.pending(token).await?;
     let pending =
         pending.ok_or_else(|| Failure::new(403, "The sign-in has expired. Start again."))?;
     let data = json!({
@@ -45,7 +45,7 @@ pub(super) async fn verify(visit: &Visit) -> Handled {
             Factor::Code(Secret::new(code(visit, "code")))
         };
         let step = visit.services.sign_in.second_factor(&visit.context, (token, &pending), factor);
-        proceed(visit, step.await.map_err(failure)?).await
+        proceed(visit, step.await?).await
     })
     .await
 }
@@ -53,7 +53,7 @@ pub(super) async fn verify(visit: &Visit) -> Handled {
 pub(super) async fn add_form(visit: &Visit) -> Handled {
     let session = current(visit)?;
     let own = visit.services.sign_in.read(|node| passkey::usable(node.identity(), &session.caller));
-    let passkeys = credential_ids(&own.await.map_err(failure)?);
+    let passkeys = credential_ids(&own.await?);
     Ok(page("signin/mfa.html").with("passkeys", passkeys).with("challenge", &*session.session_id))
 }
 
@@ -115,9 +115,7 @@ pub(super) async fn add_passkey(visit: &Visit) -> Handled {
         let command = Command::RegisterPasskey(RegisterPasskey { label, credential, sign_count });
         let token = visit.services.sign_in.change(&visit.context, &session.caller, command).await;
         let notice = "The passkey is added. Use it at your next sign-in.";
-        Ok(Response::redirect(CREDENTIALS)
-            .with_notice(notice)
-            .with_written(token.map_err(failure)?))
+        Ok(Response::redirect(CREDENTIALS).with_notice(notice).with_written(token?))
     })
     .await
 }

@@ -8,7 +8,7 @@ use identity::console::{
 use model::AccountId;
 use web_console::{Cookie, Failure, Response, url};
 
-use super::{Handled, Visit, current, enter, failure, in_field, mfa, page, submit};
+use super::{Handled, Visit, current, enter, in_field, mfa, page, submit};
 use crate::{
     runtime::{clock, random},
     service::sign_in::{LoginName, Stepped},
@@ -60,7 +60,7 @@ pub(super) async fn set_up_root(visit: &Visit) -> Handled {
         })?;
         let (link, password) = ((account, visit.fields.get("token")), new_password(visit)?);
         let set = visit.services.sign_in.set_root_password(&visit.context, link, email, password);
-        let token = set.await.map_err(|error| in_field("password", failure(error)))?;
+        let token = set.await.map_err(|error| in_field("password", error.into()))?;
         Ok(Response::redirect(url("/console/root-signin", &[("email", typed.trim())]))
             .with_notice("The root user's password is set.")
             .with_written(token))
@@ -80,7 +80,7 @@ pub(super) async fn change(visit: &Visit) -> Handled {
             return Err(Failure::in_field("password", "Choose a different password."));
         }
         let hashed = sign_in.hash(&visit.context, new, session.caller.unique_id());
-        let hashed = hashed.await.map_err(failure)?;
+        let hashed = hashed.await?;
         let parameters = [("OldPassword", old), ("NewPassword", new)];
         let called = visit.call(&session.caller, Service::Iam, "ChangePassword", &parameters).await;
         let called = called.map_err(|failure| {
@@ -92,7 +92,7 @@ pub(super) async fn change(visit: &Visit) -> Handled {
         let cookie = sign_in.read(|node| {
             session.with_password(node.identity(), (node.keys(), &random::entropy()), &hashed)
         });
-        let cookie = cookie.await.map_err(failure)?;
+        let cookie = cookie.await?;
         Ok(enter(visit, cookie.as_ref().map_or("", |cookie| cookie.expose()))
             .with_notice("Your password is changed.")
             .with_written(called.token))
@@ -117,7 +117,7 @@ pub(super) async fn proceed(visit: &Visit, (attempt, token): Stepped) -> Handled
 async fn sign_in(visit: &Visit, name: LoginName<'_>) -> Handled {
     let password = visit.fields.get("password");
     let stepped = visit.services.sign_in.password(&visit.context, name, password).await;
-    proceed(visit, stepped.map_err(failure)?).await
+    proceed(visit, stepped?).await
 }
 
 /// Returns the link's account and its form.
@@ -127,7 +127,7 @@ async fn open_link(visit: &Visit) -> Result<(AccountId, Response), Failure> {
     });
     let message = "This link is invalid, expired or already used. \
                    The command \"writ account root-link\" creates a new one.";
-    let (account, link) = link.await.map_err(failure)?.ok_or_else(|| Failure::new(403, message))?;
+    let (account, link) = link.await?.ok_or_else(|| Failure::new(403, message))?;
     let form = page("signin/root_setup.html").with("reset_mfa", link.reset_mfa);
     Ok((account, form.with("account", account.to_string())))
 }

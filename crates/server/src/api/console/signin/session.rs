@@ -7,9 +7,7 @@ use identity::{
 };
 use web_console::{Failure, Response};
 
-use super::{
-    Handled, SIGN_IN, Visit, current, enter, failure, page, refused, submit, with_session,
-};
+use super::{Handled, SIGN_IN, Visit, current, enter, page, refused, submit, with_session};
 use crate::runtime::{clock, random};
 
 pub(super) async fn sign_out(visit: &Visit) -> Handled {
@@ -22,8 +20,8 @@ pub(super) async fn sign_out(visit: &Visit) -> Handled {
     let response = match visit.services.sign_in.change(&visit.context, caller, command).await {
         Ok(token) => Response::redirect(SIGN_IN).with_notice(notice).with_written(token),
         Err(error) => {
-            let message = format!("Only this browser is signed out: {}", error.message);
-            Failure::new(error.status, message).into()
+            let message = format!("Only this browser is signed out: {}", error.api.message);
+            Failure::new(error.api.status, message).into()
         }
     };
     Ok(with_session(response, ""))
@@ -39,7 +37,7 @@ pub(super) async fn switch_role(visit: &Visit) -> Handled {
         let (session, sign_in) = (current(visit)?, &visit.services.sign_in);
         let typed = visit.fields.get("account").trim();
         let account = sign_in.read(|node| find_account(node.accounts(), typed)).await;
-        let account = account.map_err(failure)?.map_or("0".repeat(12), |id| id.to_string());
+        let account = account?.map_or("0".repeat(12), |id| id.to_string());
         let role = visit.fields.get("roleName").trim().trim_start_matches('/');
         let name = session.switched_from.as_ref().unwrap_or(&session.name);
         // A session name has at least two characters, and no slash or space.
@@ -57,7 +55,7 @@ pub(super) async fn switch_role(visit: &Visit) -> Handled {
             let sealing = (clock::wall(), &random::entropy(), node.keys());
             session.switch_role(sealing, member("SessionToken"), member("AccessKeyId"))
         });
-        let cookie = cookie.await.map_err(failure)?.map_err(refused)?;
+        let cookie = cookie.await?.map_err(refused)?;
         Ok(enter(visit, cookie.expose()).with_written(called.token))
     })
     .await
@@ -66,5 +64,5 @@ pub(super) async fn switch_role(visit: &Visit) -> Handled {
 pub(super) async fn switch_back(visit: &Visit) -> Handled {
     let (session, entropy) = (current(visit)?, random::entropy());
     let cookie = visit.services.sign_in.read(|node| session.switch_back(node.keys(), &entropy));
-    Ok(enter(visit, cookie.await.map_err(failure)?.map_err(refused)?.expose()))
+    Ok(enter(visit, cookie.await?.map_err(refused)?.expose()))
 }

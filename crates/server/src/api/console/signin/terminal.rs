@@ -10,7 +10,7 @@ use model::Secret;
 use serde_json::{Value, json};
 use web_console::{Cookie, Failure, Response, url};
 
-use super::{Handled, Visit, current, failure, page, refused};
+use super::{Handled, Visit, current, page, refused};
 use crate::runtime::{clock, random};
 
 pub(super) const APPROVE: &str = "/console/cli";
@@ -66,7 +66,7 @@ pub(super) fn resume(visit: &Visit) -> Option<Response> {
 pub(super) async fn approval_form(visit: &Visit) -> Handled {
     let (request, session) = (LoginRequest::of(visit)?, current(visit)?);
     let arn = visit.services.sign_in.read(|node| session.original.arn(node.identity()).to_string());
-    let arn = arn.await.map_err(failure)?;
+    let arn = arn.await?;
     Ok(page("signin/terminal.html")
         .with("arn", arn)
         .with("expires", terminal::expiry(session, clock::wall()).secs())
@@ -84,7 +84,7 @@ pub(super) async fn decide(visit: &Visit) -> Handled {
             let sealing = (clock::wall(), &random::entropy(), node.keys());
             terminal::approve(session, sealing, request.challenge)
         });
-        code.clone_from(approved.await.map_err(failure)?.map_err(refused)?.expose());
+        code.clone_from(approved.await?.map_err(refused)?.expose());
     }
     let callback = request.callback.map(|(port, state)| {
         url(&format!("http://127.0.0.1:{port}/callback"), &[("state", state), ("code", &code)])
@@ -116,7 +116,7 @@ pub(super) async fn revoke(visit: &Visit) -> Handled {
     let [key_id, secret, token] =
         ["access_key_id", "secret_access_key", "session_token"].map(|it| visit.fields.get(it));
     let revoked = visit.services.sign_in.revoke(&visit.context, key_id, secret, token).await;
-    Ok(json_response(revoked.map(|()| json!({}))))
+    Ok(json_response(revoked.map(|()| json!({})).map_err(ApiError::from)))
 }
 
 fn json_response(result: Result<Value, ApiError>) -> Response {

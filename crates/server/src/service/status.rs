@@ -1,20 +1,45 @@
-//! Builds a node's report on itself, which `writ doctor` collects from every member.
+//! Reports on the cluster for `writ status`, and on this node for `writ doctor`.
 
 use std::{os::unix::fs::MetadataExt as _, path::Path};
 
-use tonic::Status;
-use wire::v1::{CertificateReport, DiskReport, GetNodeReportReply};
+use node::{DigestState, NodeStatus};
+use wire::{
+    transaction::encode_vector,
+    v1::{self, CertificateReport, DiskReport, GetNodeReportReply},
+};
 
+use super::{Call, Error, call::Permission};
 use crate::{
-    cluster::Cluster,
     crypto::{chain::Validity, server_certificate::ServerCertificate},
     runtime::clock,
 };
 
-pub(super) async fn build(
-    cluster: &Cluster,
+pub(super) const GET_STATUS: Permission = Permission::Cluster("writ:GetClusterStatus");
+
+pub(crate) async fn cluster(call: Call) -> Result<v1::GetStatusReply, Error> {
+    call.authorize(&GET_STATUS, "").await?;
+    let cluster = &call.guard.cluster;
+    cluster.survey().await?;
+    let core = &cluster.core;
+    let nodes = core.peek(|node| node.status(core.now()))?;
+    let raft = cluster.control.metrics();
+    Ok(v1::GetStatusReply {
+        cluster_id: cluster.local.cluster_id.clone(),
+        node: cluster.local.node,
+        leader: raft.leader.unwrap_or_default(),
+        term: raft.term,
+        control_plane_stalled: cluster.control.is_stalled(),
+        nodes: nodes.into_iter().map(node_status).collect(),
+    })
+}
+
+/// Reports on this node. `tls` is the certificate of the AWS listener.
+pub(crate) async fn node(
+    call: Call,
     tls: Option<&ServerCertificate>,
-) -> Result<GetNodeReportReply, Status> {
+) -> Result<GetNodeReportReply, Error> {
+    call.authorize(&GET_STATUS, "").await?;
+    let cluster = &call.guard.cluster;
     let data_dir = cluster.data_dir.clone();
     let disks = tokio::task::spawn_blocking(move || disks(&data_dir)).await;
     let own = cluster.tls().current();
@@ -29,7 +54,7 @@ pub(super) async fn build(
         node: cluster.local.node,
         wall_ms: clock::wall().ms(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
-        disks: disks.map_err(|_| Status::unavailable("the node is stopping"))?,
+        disks: disks.map_err(|_| Error::unavailable("the node is stopping"))?,
         certificates,
         voters: cluster.control.metrics().voters,
     })
@@ -71,4 +96,22 @@ fn expires_ms(pem: &str) -> Option<u64> {
     let (_, block) = x509_parser::pem::parse_x509_pem(pem.as_bytes()).ok()?;
     let secs = block.parse_x509().ok()?.validity().not_after.timestamp();
     u64::try_from(secs).ok()?.checked_mul(1000)
+}
+
+fn node_status(status: NodeStatus) -> v1::NodeStatus {
+    let NodeStatus { entry, connected, visible, durable, heard_ms, lag, digest } = status;
+    let digest = match digest {
+        DigestState::Unknown => v1::node_status::DigestState::Unknown,
+        DigestState::Equal => v1::node_status::DigestState::Equal,
+        DigestState::Different => v1::node_status::DigestState::Different,
+    };
+    v1::NodeStatus {
+        entry: Some(entry.to_message()),
+        connected,
+        visible: Some(encode_vector(&visible)),
+        durable: Some(encode_vector(&durable)),
+        heard_ms,
+        lag,
+        digest: digest.into(),
+    }
 }

@@ -9,20 +9,20 @@ use futures_util::future::join_all;
 use node::RosterEntry;
 use rpc::v1::compliance_client::ComplianceClient;
 use tokio::time::timeout;
-use tonic::{Code, Status};
+use tonic::Code;
 use wire::v1;
 
-use super::{Guard, stopping};
 use crate::{
     config::{Config, Role},
     runtime::clock,
+    service::{Call, Error, call::Guard, status::GET_STATUS},
 };
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(8);
 const ANSWER_BYTES_MAX: usize = 4096;
 
 /// Returns the controls that do not change while the node runs.
-pub(super) fn configured(config: &Config) -> v1::NodeControls {
+pub(crate) fn configured(config: &Config) -> v1::NodeControls {
     v1::NodeControls {
         plaintext: config.tls.cert.is_none() && !config.listen.aws.ip().is_loopback(),
         idle_timeout_s: config.console.idle_timeout_s,
@@ -33,8 +33,8 @@ pub(super) fn configured(config: &Config) -> v1::NodeControls {
     }
 }
 
-pub(super) async fn own(guard: &Guard) -> v1::NodeControls {
-    let mut controls = v1::NodeControls { wall_ms: clock::wall().ms(), ..guard.controls.clone() };
+pub(crate) async fn own(guard: &Guard, configured: &v1::NodeControls) -> v1::NodeControls {
+    let mut controls = v1::NodeControls { wall_ms: clock::wall().ms(), ..configured.clone() };
     let Some(audit) = &guard.audit else { return controls };
     controls.audit_recording = !audit.is_failing();
     if let Some(delivery) = &audit.delivery {
@@ -43,16 +43,21 @@ pub(super) async fn own(guard: &Guard) -> v1::NodeControls {
     controls
 }
 
-pub(super) async fn list(guard: &Guard) -> Result<v1::ListNodeControlsReply, Status> {
+pub(crate) async fn list(
+    call: Call,
+    configured: &v1::NodeControls,
+) -> Result<v1::ListNodeControlsReply, Error> {
+    call.authorize(&GET_STATUS, "").await?;
+    let guard = &call.guard;
     if guard.cluster.local.role != Role::Writer {
-        return Err(Status::failed_precondition("only a writer can ask the other nodes"));
+        return Err(Error::precondition("only a writer can ask the other nodes"));
     }
     let members = guard.cluster.core.peek(|node| node.control().present().cloned().collect());
-    let members: Vec<RosterEntry> = members.map_err(stopping)?;
+    let members: Vec<RosterEntry> = members?;
     let members = members.into_iter().map(|member| async move {
         let mut entry = v1::MemberControls { node: member.node.0, ..Default::default() };
         let sent_ms = clock::wall().ms();
-        match timeout(ANSWER_WITHIN, ask(guard, &member)).await {
+        match timeout(ANSWER_WITHIN, ask(guard, configured, &member)).await {
             Ok(Ok(controls)) => {
                 let ahead_ms = controls.wall_ms.saturating_sub(clock::wall().ms());
                 entry.clock_offset_ms = ahead_ms.max(sent_ms.saturating_sub(controls.wall_ms));
@@ -66,9 +71,13 @@ pub(super) async fn list(guard: &Guard) -> Result<v1::ListNodeControlsReply, Sta
     Ok(v1::ListNodeControlsReply { members: join_all(members).await })
 }
 
-async fn ask(guard: &Guard, member: &RosterEntry) -> Result<v1::NodeControls, Code> {
+async fn ask(
+    guard: &Guard,
+    configured: &v1::NodeControls,
+    member: &RosterEntry,
+) -> Result<v1::NodeControls, Code> {
     if member.node.0 == guard.cluster.local.node {
-        return Ok(own(guard).await);
+        return Ok(own(guard, configured).await);
     }
     let target = guard.cluster.target(member.node, member.grpc_address.clone());
     let channel = rpc::client::connect(&target).await.map_err(|_| Code::Unavailable)?;

@@ -105,7 +105,7 @@ pub(crate) fn reply(check: &Check, answer: Answer) -> v1::CheckReply {
     reply
 }
 
-pub(super) fn verdict(verdict: Verdict) -> v1::Verdict {
+pub(crate) fn verdict(verdict: Verdict) -> v1::Verdict {
     match verdict {
         Verdict::Allow => v1::Verdict::Allow,
         Verdict::ExplicitDeny { .. } => v1::Verdict::ExplicitDeny,
@@ -113,7 +113,7 @@ pub(super) fn verdict(verdict: Verdict) -> v1::Verdict {
     }
 }
 
-pub(super) fn policy_name(label: SourceLabel) -> String {
+pub(crate) fn policy_name(label: SourceLabel) -> String {
     match label {
         SourceLabel::Managed { arn } => arn,
         SourceLabel::Inline { owner_arn, name } => format!("{owner_arn}/inline/{name}"),
@@ -124,7 +124,7 @@ pub(super) fn policy_name(label: SourceLabel) -> String {
     }
 }
 
-pub(super) fn statement(statement: MatchedStatement) -> v1::Statement {
+pub(crate) fn statement(statement: MatchedStatement) -> v1::Statement {
     let MatchedStatement { label, sid, index, effect } = statement;
     v1::Statement {
         policy: policy_name(label),

@@ -1,0 +1,94 @@
+//! The span and the metrics of one request.
+
+use std::time::Instant;
+
+use http::HeaderMap;
+use tracing::{Span, field::Empty, info_span};
+
+use crate::observability::{
+    metrics::{self, Metrics},
+    traces,
+};
+
+/// The `op` of a request that names no valid operation, or that the node refused before reading it.
+pub(crate) const UNKNOWN: &str = "Unknown";
+
+/// A request in progress. Each span keeps its protocol's module as the target, for log filters.
+#[must_use]
+pub(crate) struct Observation {
+    api: &'static str,
+    op: &'static str,
+    span: Span,
+    started: Instant,
+}
+
+impl Observation {
+    /// The action is in the body, so [`Self::with_action`] adds it later.
+    pub(crate) fn aws(request_id: &str, headers: &HeaderMap) -> Self {
+        let span =
+            info_span!(target: "server::api::aws", "aws", request_id, action = Empty, code = Empty);
+        Self::start("aws", UNKNOWN, span).continuing(headers)
+    }
+
+    /// A layer of the gRPC listener has already read `traceparent`.
+    pub(crate) fn grpc(op: &'static str) -> Self {
+        let span = || info_span!(target: "server::api::grpc", "grpc", op, code = Empty);
+        Self::start("grpc", op, if op == "Check" { if_exported(span) } else { span() })
+    }
+
+    /// For the JSON API and the gateways.
+    pub(crate) fn http(op: &'static str, headers: &HeaderMap) -> Self {
+        let span = || info_span!(target: "server::api::checks", "http", op, code = Empty);
+        Self::start("http", op, if_exported(span)).continuing(headers)
+    }
+
+    pub(crate) fn scim(op: &'static str, headers: &HeaderMap) -> Self {
+        let span = info_span!(target: "server::api::scim", "scim", op, code = Empty);
+        Self::start("scim", op, span).continuing(headers)
+    }
+
+    pub(crate) fn console(op: &'static str, headers: &HeaderMap) -> Self {
+        let span = info_span!(target: "server::api::console", "console", op, code = Empty);
+        Self::start("console", op, span).continuing(headers)
+    }
+
+    pub(crate) fn span(&self) -> Span {
+        self.span.clone()
+    }
+
+    pub(crate) fn with_action(self, op: &'static str) -> Self {
+        self.span.record("action", op);
+        Self { op, ..self }
+    }
+
+    /// Counts the request. `code` is `ok` or the protocol's error code.
+    pub(crate) fn finish(self, metrics: &Metrics, code: &'static str) {
+        let Self { api, op, span, started } = self;
+        span.record("code", code);
+        metrics.answered(metrics::Request { api, op, code }, started.elapsed());
+    }
+
+    /// Counts a request of a protocol that has HTTP statuses, but no error codes.
+    pub(crate) fn finish_with_status(self, metrics: &Metrics, status: u16) {
+        let code = match status {
+            ..400 => "ok",
+            400..500 => "refused",
+            500.. => "failed",
+        };
+        self.finish(metrics, code);
+    }
+
+    fn start(api: &'static str, op: &'static str, span: Span) -> Self {
+        Self { api, op, span, started: Instant::now() }
+    }
+
+    fn continuing(self, headers: &HeaderMap) -> Self {
+        traces::continue_trace(&self.span, headers);
+        self
+    }
+}
+
+/// A check is so short that a span which only the log could show is not worth its cost.
+fn if_exported(span: impl FnOnce() -> Span) -> Span {
+    if traces::is_exported() { span() } else { Span::none() }
+}

@@ -1,0 +1,87 @@
+//! Connects the gRPC listener's verification layer to the record, span and metric of a refusal.
+
+use std::net::IpAddr;
+
+use aws_api::{ApiError, sigv4::SignedRequest};
+use http::{Request, header::AUTHORIZATION};
+use identity::Caller;
+use rpc::sigv4::{Credentials, bearer_key};
+use tonic::{Code, Status};
+
+use super::code_name;
+use crate::{
+    api::edge::{
+        callers::{Attempt, Callers, Credential},
+        observation::{Observation, UNKNOWN},
+        request::context,
+    },
+    audit::record::{Action, Actor},
+    service::call::WRIT,
+};
+
+/// The longest method name that a record repeats. The client chooses the name.
+const METHOD_BYTES_MAX: usize = 64;
+
+impl Credentials for Callers {
+    /// The caller, and the region of its signature.
+    type Caller = (Caller, String);
+
+    fn admit_address(&self, address: IpAddr) -> Result<(), Status> {
+        self.authenticator.admit_address(address)
+    }
+
+    fn admit_call(&self, caller: &Self::Caller) -> Result<(), Status> {
+        self.authenticator.admit_call(caller)
+    }
+
+    async fn authenticate(&self, request: &SignedRequest) -> Result<Self::Caller, Status> {
+        Credentials::authenticate(&*self.authenticator, request).await
+    }
+
+    async fn authenticate_bearer(&self, key: &str) -> Result<Self::Caller, Status> {
+        Credentials::authenticate_bearer(&*self.authenticator, key).await
+    }
+
+    async fn refused(&self, head: &Request<()>, status: &Status) {
+        let (observation, code) = (Observation::grpc(UNKNOWN), code_name(status.code()));
+        if status.code() == Code::Unauthenticated {
+            let context =
+                &context(Some(rpc::peer::address(head).to_canonical()), true, head.headers());
+            let action = Action::unread(WRIT, method(head.uri().path()), "gRPC");
+            let error = ApiError { code, ..ApiError::access_denied(status.message()) };
+            self.record_refusal(claim(head), Attempt { action, context, request_id: None }, &error)
+                .await;
+        }
+        observation.finish(self.metrics(), code);
+    }
+}
+
+fn claim(head: &Request<()>) -> Actor<'_> {
+    if let Some(key) = bearer_key(head.headers()) {
+        return Credential::ApiKey(key).claim();
+    }
+    let header = head.headers().get(AUTHORIZATION).and_then(|header| header.to_str().ok());
+    let key_id = header.and_then(|header| header.split_once("Credential=")?.1.split('/').next());
+    key_id.map_or(Actor::Anonymous, Actor::RefusedAccessKey)
+}
+
+fn method(path: &str) -> &str {
+    let name = path.rsplit('/').next().unwrap_or_default();
+    let is_name = (1..=METHOD_BYTES_MAX).contains(&name.len())
+        && name.bytes().all(|byte| byte.is_ascii_alphanumeric());
+    if is_name { name } else { UNKNOWN }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_record_repeats_only_a_plausible_method_name() {
+        let longest = "a".repeat(METHOD_BYTES_MAX);
+        assert_eq!(method(&format!("/writ.v1.Cluster/{longest}")), longest);
+        for name in ["", "=1+1", &format!("{longest}a")] {
+            assert_eq!(method(&format!("/writ.v1.Cluster/{name}")), UNKNOWN);
+        }
+    }
+}

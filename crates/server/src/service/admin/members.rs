@@ -1,0 +1,147 @@
+//! Creates join tokens and removes nodes.
+//!
+//! **Invariants.** The cluster stores only a join token's hash. The caller sees the token once.
+
+use std::time::Duration;
+
+use crdt::NodeId;
+use data_encoding::HEXLOWER;
+use node::{Node, NodeState, RosterEntry, control::TokenHash};
+use serde_json::json;
+use sha2::{Digest as _, Sha256};
+use wire::v1::{self, ControlRefusal, control_command::Command};
+
+use super::{check_writer, operation};
+use crate::{
+    cluster::{
+        Cluster,
+        bootstrap::writer_proof,
+        control::{self, CommandError},
+        membership::{drain, removal},
+    },
+    crypto::chain::Lineage,
+    runtime::{clock, random},
+    service::{Call, Error},
+};
+
+/// How long a join token is good for unless its maker says.
+const TOKEN_VALID_MS: u64 = 3_600_000;
+/// The longest that it may be good for.
+const TOKEN_VALID_MS_MAX: u64 = 7 * 24 * 3_600_000;
+/// How often a node is drained anew because others came, went or moved meanwhile.
+const DRAINS_MAX: usize = 5;
+/// How long the voters may take to go on without a node that was removed.
+const GO_ON_WITHIN: Duration = Duration::from_secs(5);
+/// The start of every join token, so that people and secret scanners recognize one.
+pub(crate) const TOKEN_PREFIX: &str = "writ-join-";
+
+pub(crate) async fn create_join_token(
+    call: Call,
+    request: v1::CreateJoinTokenRequest,
+) -> Result<v1::CreateJoinTokenReply, Error> {
+    let parameters = json!({ "role": request.role().as_str_name(), "validMs": request.valid_ms });
+    let body = move |call: Call| async move { join_token(&call.guard.cluster, request).await };
+    call.change(operation("writ:CreateJoinToken", parameters), body).await
+}
+
+pub(crate) async fn remove_node(call: Call, node: u32) -> Result<v1::RemoveNodeReply, Error> {
+    let body = move |call: Call| async move { remove(&call.guard.cluster, node).await };
+    call.change(operation("writ:RemoveNode", json!({ "node": node })), body).await
+}
+
+/// Returns the hash that the cluster stores for a token.
+pub(crate) fn token_hash(secret: &str) -> TokenHash {
+    Sha256::digest(secret.as_bytes()).into()
+}
+
+async fn join_token(
+    cluster: &Cluster,
+    request: v1::CreateJoinTokenRequest,
+) -> Result<v1::CreateJoinTokenReply, Error> {
+    let role = request.role();
+    if role == v1::Role::Unspecified {
+        return Err(Error::invalid("a role is writer or replica"));
+    }
+    let valid_ms = match request.valid_ms {
+        0 => TOKEN_VALID_MS,
+        ms => ms.min(TOKEN_VALID_MS_MAX),
+    };
+    let level = cluster.rules().0.feature_level();
+    let mark = if level >= writer_proof::FEATURE_LEVEL { writer_proof::TOKEN_MARK } else { "" };
+    let secret = format!("{mark}{}", HEXLOWER.encode(&random::bytes::<32>()));
+    let create = v1::CreateJoinToken {
+        hash: token_hash(&secret).to_vec(),
+        role: role.into(),
+        expires_ms: clock::wall().plus_ms(valid_ms).ms(),
+    };
+    check_writer(cluster)?;
+    control::propose(&cluster.control, Command::CreateJoinToken(create)).await?;
+    let ca = cluster.core.peek(|node| Lineage::of(node.control()).pinned().to_vec());
+    let fingerprint = rpc::tls::certificate_hash(&ca?);
+    Ok(v1::CreateJoinTokenReply { token: format!("{TOKEN_PREFIX}{secret}.{fingerprint}") })
+}
+
+async fn remove(cluster: &Cluster, node: u32) -> Result<v1::RemoveNodeReply, Error> {
+    check_writer(cluster)?;
+    let look = |own: &Node| {
+        let is_removed = |entry: &RosterEntry| entry.state == NodeState::Removed;
+        let is_removed = own.control().node(NodeId(node)).is_some_and(is_removed);
+        let mut writers = own.control().writers();
+        (writers.any(|entry| entry.node.0 != node), is_removed)
+    };
+    let (has_others, is_removed) = cluster.core.peek(look)?;
+    if cluster.local.node == node && has_others {
+        // It would not be told when the others can do without it.
+        let message = format!("node {node} does not remove itself: ask another writer");
+        return Err(Error::precondition(message));
+    }
+    if is_removed {
+        voters_without(cluster, node).await?;
+        return Ok(v1::RemoveNodeReply::default());
+    }
+    for _ in 0..DRAINS_MAX {
+        let voters = removal::agree_without(cluster, node)?;
+        voters.map_err(Error::precondition)?;
+        let drained = drain::drain(cluster, NodeId(node)).await?;
+        // Who cannot be drained is removed whatever the others have.
+        let epoch = *drained.as_ref().unwrap_or(&0);
+        let command = Command::RemoveNode(v1::RemoveNode { node, epoch });
+        match control::propose(&cluster.control, command).await {
+            Ok(_) => {
+                voters_without(cluster, node).await?;
+                let not_drained = drained.err().unwrap_or_default();
+                return Ok(v1::RemoveNodeReply { not_drained });
+            }
+            Err(CommandError::Refused(ControlRefusal::RosterChanged)) => {
+                roster_after(cluster, epoch).await?;
+            }
+            Err(CommandError::Refused(ControlRefusal::NodeUnknown)) => {
+                let message = format!("there is no node {node} in the cluster");
+                return Err(Error::not_found(message));
+            }
+            Err(error) => return Err(error.into()),
+        }
+    }
+    Err(CommandError::Refused(ControlRefusal::RosterChanged).into())
+}
+
+/// Waits until the voters can agree without a node that was removed: before, it must not be
+/// stopped.
+async fn voters_without(cluster: &Cluster, node: u32) -> Result<(), Error> {
+    let without = tokio::time::timeout(GO_ON_WITHIN, cluster.control.until_without(node));
+    without.await.map_err(|_| {
+        Error::unavailable(format!(
+            "node {node} is removed, but the voters have not gone on without it yet: leave it \
+                 running, and ask again"
+        ))
+    })
+}
+
+/// Waits until this node knows a newer roster than this one.
+async fn roster_after(cluster: &Cluster, epoch: u64) -> Result<(), Error> {
+    let newer = cluster.core.until(|own| own.control().epoch() > epoch);
+    match tokio::time::timeout(control::PROPOSE_WITHIN, newer).await {
+        Ok(result) => result.map_err(Error::from),
+        Err(_) => Err(Error::unavailable("this node has not received the latest membership")),
+    }
+}

@@ -1,0 +1,416 @@
+//! The path of every call that is not a check: begin the audit record, reach the consistency token,
+//! record the usage, authorize, execute, and end the record.
+//!
+//! An operation passes its body to [`Call::read`] or [`Call::change`]. Reads that the trail omits,
+//! such as the cluster's status, start with [`Call::authorize`]. Calls of the AWS API can be
+//! unsigned, so `dispatch` takes the same steps directly from [`Guard`].
+//!
+//! **Invariants.** The start of a change's record is on disk before the change is authorized. A
+//! change runs to its end even if the client disconnects. No result or refusal leaves before the
+//! state behind it is durable.
+
+use std::sync::Arc;
+
+use aws_api::ApiError;
+use identity::{Caller, Command, ControlChange, Ctx, Principal, Reply, RequestContext};
+use model::{AccountId, Credential};
+use node::{Node, Refusal};
+use serde_json::Value;
+use tracing::Instrument as _;
+use wire::v1::ControlRefusal;
+
+use super::{Error, dispatch::REACH_WITHIN};
+use crate::{
+    audit::{
+        Audit, Recording,
+        record::{Action, Actor, Effect, Record},
+    },
+    authz::{self, check::Requester},
+    cluster::{
+        Cluster,
+        control::{self, CommandError},
+    },
+    config::Role,
+    engine::handle::{Execute, Executed, Stopping},
+    runtime::{clock, random},
+    usage::service_uses::ServiceUses,
+};
+
+/// The event source of Writ's own operations.
+pub(crate) const WRIT: &str = "writ";
+
+/// Authorizes, records and executes the calls of every protocol.
+pub struct Guard {
+    pub(crate) cluster: Arc<Cluster>,
+    pub(crate) audit: Option<Arc<Audit>>,
+    pub(crate) service_uses: Arc<ServiceUses>,
+}
+
+/// One call by an authenticated requester.
+#[derive(Clone)]
+pub(crate) struct Call {
+    pub(super) guard: Arc<Guard>,
+    pub(super) requester: Requester,
+    pub(super) request_id: String,
+}
+
+/// The permission that a call needs. The operator, with a writer's own certificate, needs no policy.
+#[derive(Clone)]
+pub(super) enum Permission {
+    /// A `writ:` action on the caller's own account. The operator has none, and is refused.
+    Account(&'static str),
+    /// A `writ:` action that callers of every account may be given.
+    Shared(&'static str),
+    /// A `writ:` action on the whole cluster. Only the first account's callers may be given it.
+    Cluster(&'static str),
+    /// An action and its resource.
+    Resource(String, String),
+    /// The body authorizes the caller, usually through a command or query of `identity`.
+    InBody,
+}
+
+/// The description of a recorded call.
+pub(super) struct Operation {
+    /// The record's event source, without its domain.
+    pub(super) service: &'static str,
+    pub(super) name: String,
+    /// The record's `requestParameters`. They must hold no secret.
+    pub(super) parameters: Value,
+    pub(super) permission: Permission,
+    /// The consistency token to reach first; may be empty.
+    pub(super) token: String,
+    /// The record's `additionalEventData.protocol`.
+    pub(super) protocol: Option<&'static str>,
+    /// False for a read that the node still serves when it cannot write records.
+    pub(super) needs_record: bool,
+}
+
+/// A command's reply and consistency token.
+pub(crate) type Written = (Reply, String);
+
+impl Operation {
+    pub(super) fn new(
+        service: &'static str,
+        name: &str,
+        permission: Permission,
+        parameters: Value,
+    ) -> Self {
+        let (name, token) = (name.to_owned(), String::new());
+        Self { service, name, parameters, permission, token, protocol: None, needs_record: true }
+    }
+}
+
+impl Call {
+    pub(crate) fn new(guard: &Arc<Guard>, requester: Requester) -> Self {
+        Self { guard: Arc::clone(guard), requester, request_id: random::uuid() }
+    }
+
+    pub(crate) fn by(guard: &Arc<Guard>, caller: &Caller, request: &RequestContext) -> Self {
+        Self::new(guard, Requester::Caller(Box::new(caller.clone()), request.clone()))
+    }
+
+    /// Uses the id that the protocol sends to the client.
+    pub(crate) fn with_id(self, request_id: &str) -> Self {
+        Self { request_id: request_id.to_owned(), ..self }
+    }
+
+    /// Returns another call by the same requester, with an id of its own.
+    pub(super) fn another(&self) -> Self {
+        Self::new(&self.guard, self.requester.clone())
+    }
+
+    /// Records and authorizes a read, then awaits `body`.
+    pub(super) async fn read<T>(
+        &self,
+        operation: Operation,
+        body: impl Future<Output = Result<T, Error>>,
+    ) -> Result<T, Error> {
+        let begun = self.begin(operation, Effect::Read).await?;
+        let result = body.await;
+        self.end(begun, result.as_ref().err()).await;
+        result
+    }
+
+    /// Records and authorizes a change, then runs `body`.
+    pub(super) async fn change<T, F>(
+        self,
+        operation: Operation,
+        body: impl FnOnce(Self) -> F + Send + 'static,
+    ) -> Result<T, Error>
+    where
+        T: Send + 'static,
+        F: Future<Output = Result<T, Error>> + Send + 'static,
+    {
+        detached(async move {
+            let begun = self.begin(operation, Effect::Change).await?;
+            let result = body(self.clone()).await;
+            self.end(begun, result.as_ref().err()).await;
+            result
+        })
+        .await?
+    }
+
+    /// Makes a change that is one command, and adds its result to the record.
+    pub(super) async fn command(
+        self,
+        operation: Operation,
+        command: Command,
+    ) -> Result<Written, Error> {
+        detached(async move {
+            let mut begun = self.begin(operation, Effect::Change).await?;
+            let result = match self.execute(command).await {
+                Ok(Err(refusal)) if begun.service == WRIT => Err(Error::for_grpc(&refusal)),
+                Ok(Err(refusal)) => Err(Error::for_http(&refusal, self.caller()?.1)),
+                Ok(Ok(written)) => Ok(written),
+                Err(error) => Err(error),
+            };
+            if let (Some(recording), Ok((reply, token))) = (&mut begun.recording, &result) {
+                recording.event().add("consistencyToken", token.as_str());
+                if let Reply::GetSessionToken(issued) = reply {
+                    recording.event().add("issuedAccessKeyId", issued.access_key_id.as_str());
+                }
+            }
+            self.end(begun, result.as_ref().err()).await;
+            result
+        })
+        .await?
+    }
+
+    /// Reaches `token`, which may be empty, then records the usage and checks the permission.
+    pub(super) async fn authorize(
+        &self,
+        permission: &Permission,
+        token: &str,
+    ) -> Result<(), Error> {
+        let core = &self.guard.cluster.core;
+        // The token may cover the grant or the revocation of this permission.
+        if !token.is_empty() {
+            core.reached(token, REACH_WITHIN).await?;
+        }
+        let Some(action) = permission.action() else { return Ok(()) };
+        if let Requester::Caller(caller, request) = &self.requester {
+            self.guard.service_uses.called(caller, action, &request.region);
+        }
+        let permits = |node: &Node| {
+            self.permits(node, permission)?;
+            // Operators need the other calls most when the node does not serve.
+            if matches!(permission, Permission::Account(_)) {
+                core.check_serving(node)?;
+            }
+            Ok(())
+        };
+        core.read(permits).await?.0
+    }
+
+    /// Checks a permission against one state.
+    pub(super) fn permits(&self, node: &Node, permission: &Permission) -> Result<(), Error> {
+        let is_operator = matches!(self.requester, Requester::Own);
+        if is_operator && !matches!(permission, Permission::Account(_)) {
+            return Ok(());
+        }
+        let (caller, request) = self.caller()?;
+        let (action, resource) = match permission {
+            Permission::Cluster(_) if node.control().first_account() != Some(caller.account) => {
+                return Err(Error::denied(
+                    "only callers of the cluster's first account may be given this action",
+                ));
+            }
+            Permission::Account(action)
+            | Permission::Shared(action)
+            | Permission::Cluster(action) => (*action, self.guard.cluster.cluster_arn()),
+            Permission::Resource(action, resource) => (action.as_str(), resource.clone()),
+            Permission::InBody => return Ok(()),
+        };
+        Ok(authz::authorize(node, caller, request, action, &resource, clock::wall())?)
+    }
+
+    /// Reads durable state at a serving node. Also returns that state's consistency token.
+    pub(super) async fn query<T>(
+        &self,
+        read: impl FnOnce(&Node, &Ctx<'_>) -> Result<T, identity::Error>,
+    ) -> Result<(T, String), Error> {
+        let (caller, request) = self.caller()?;
+        let answer = self.guard.cluster.core.answer(with_ctx(caller, request, read));
+        let (result, token) = answer.await?;
+        Ok((result?, token))
+    }
+
+    /// Executes a command as the caller. See [`Guard::execute`].
+    pub(super) async fn execute(
+        &self,
+        command: Command,
+    ) -> Result<Result<Written, Refusal>, Error> {
+        let (caller, request) = self.caller()?;
+        let (caller, request, request_id) =
+            (caller.clone(), request.clone(), self.request_id.clone());
+        self.guard.execute(Execute { caller, request, request_id, command }).await
+    }
+
+    /// Returns the principal, or refuses the operator.
+    pub(super) fn caller(&self) -> Result<(&Caller, &RequestContext), Error> {
+        match &self.requester {
+            Requester::Caller(caller, request) => Ok((caller, request)),
+            Requester::Own => {
+                Err(Error::unauthenticated("this call must be signed with an access key"))
+            }
+        }
+    }
+
+    /// Begins the record and authorizes the call. A refusal ends the record.
+    async fn begin(&self, operation: Operation, effect: Effect) -> Result<Begun, Error> {
+        let Operation { service, name, parameters, permission, token, protocol, needs_record } =
+            operation;
+        let unknown = RequestContext::default();
+        let (actor, request) = match &self.requester {
+            Requester::Caller(caller, request) => (Actor::Caller(caller), request),
+            Requester::Own => (Actor::Operator, &unknown),
+        };
+        let action = Action::Named { service, name: &name, parameters, protocol };
+        let record = Record { actor, action, request, request_id: &self.request_id };
+        let recording = match self.guard.begin(record, effect).await {
+            Err(_) if !needs_record => None,
+            recording => recording?,
+        };
+        let begun = Begun { service, recording };
+        if let Err(error) = self.authorize(&permission, &token).await {
+            self.end(begun, Some(&error)).await;
+            return Err(error);
+        }
+        Ok(begun)
+    }
+
+    async fn end(&self, Begun { service, recording }: Begun, error: Option<&Error>) {
+        let error = error.map(|Error { kind, api }| {
+            let code = if service == WRIT { kind.name() } else { api.code };
+            ApiError { code, ..api.clone() }
+        });
+        self.guard.end(recording, error.as_ref()).await;
+    }
+}
+
+/// An authorized call whose record is open.
+struct Begun {
+    service: &'static str,
+    recording: Option<Recording>,
+}
+
+impl Permission {
+    fn action(&self) -> Option<&str> {
+        match self {
+            Self::Account(action) | Self::Shared(action) | Self::Cluster(action) => Some(action),
+            Self::Resource(action, _) => Some(action),
+            Self::InBody => None,
+        }
+    }
+}
+
+impl Guard {
+    /// Returns a guard. `audit` is `None` if the audit trail is turned off.
+    pub fn new(
+        cluster: Arc<Cluster>,
+        audit: Option<Arc<Audit>>,
+        service_uses: Arc<ServiceUses>,
+    ) -> Self {
+        Self { cluster, audit, service_uses }
+    }
+
+    /// Records a request whose credential the node refused.
+    pub(crate) async fn record_refusal(&self, record: Record<'_>, error: &ApiError) {
+        record.refuse(self.audit.as_deref(), &self.cluster.core, error).await;
+    }
+
+    /// Refuses a call at a read replica.
+    pub(crate) fn check_writer(&self) -> Result<(), Error> {
+        match self.cluster.local.role {
+            Role::Writer => Ok(()),
+            Role::Replica => Err(Error::precondition("only a writer answers this call")),
+        }
+    }
+
+    /// Begins a record. Returns `None` if the call belongs in no trail.
+    pub(super) async fn begin(
+        &self,
+        record: Record<'_>,
+        effect: Effect,
+    ) -> Result<Option<Recording>, Error> {
+        Ok(record.begin(self.audit.as_deref(), &self.cluster.core, effect).await?)
+    }
+
+    pub(super) async fn end(&self, recording: Option<Recording>, error: Option<&ApiError>) {
+        let (Some(audit), Some(mut recording)) = (&self.audit, recording) else { return };
+        let at = clock::wall();
+        match error {
+            None => recording.event().done(at),
+            Some(error) => recording.event().refused(at, error),
+        }
+        audit.end(recording, at).await;
+    }
+
+    /// Executes a command and waits until it is durable. The inner error is the node's refusal.
+    pub(super) async fn execute(
+        &self,
+        execute: Execute,
+    ) -> Result<Result<Written, Refusal>, Error> {
+        let core = &self.cluster.core;
+        if core.is_closing() {
+            // The reply might not leave in time, and the client would repeat the write.
+            return Err(Stopping.into());
+        }
+        Ok(match core.execute(execute).await? {
+            Ok(Executed::Done(answer)) => Ok((answer.reply, answer.token)),
+            Ok(Executed::Propose { change, reply }) => {
+                let command = control::change_command(&change);
+                let proposed = Box::pin(control::propose(&self.cluster.control, command)).await;
+                proposed.map_err(|error| alias_error(error, &change))?;
+                Ok((reply, core.read(|_| ()).await?.1))
+            }
+            Err(refusal) => Err(refusal),
+        })
+    }
+
+    /// Returns the author of the commands that the node runs by itself in an account.
+    pub(super) fn as_node(&self, account: AccountId) -> Caller {
+        let credential = Credential::Node(self.cluster.local.node);
+        Caller { account, principal: Principal::Root, credential, session: None }
+    }
+}
+
+/// Turns a read that needs a caller's [`Ctx`] into a read of the node.
+pub(super) fn with_ctx<T>(
+    caller: &Caller,
+    request: &RequestContext,
+    read: impl FnOnce(&Node, &Ctx<'_>) -> T,
+) -> impl FnOnce(&Node) -> T {
+    let entropy = random::entropy();
+    move |node| {
+        let (now, keys, accounts) = (clock::wall(), node.keys(), node.accounts());
+        read(node, &Ctx { now, entropy: &entropy, caller, request, keys, accounts })
+    }
+}
+
+/// Runs `work` in a task of its own, so that dropping the returned future does not cancel it.
+pub(crate) async fn detached<T: Send + 'static>(
+    work: impl Future<Output = T> + Send + 'static,
+) -> Result<T, Stopping> {
+    let (sender, receiver) = tokio::sync::oneshot::channel();
+    // One boxed type compiles tokio's task code once for all operations.
+    let task: futures_util::future::BoxFuture<'static, ()> =
+        Box::pin(async move { drop(sender.send(work.await)) });
+    tokio::spawn(task.in_current_span());
+    receiver.await.map_err(|_| Stopping)
+}
+
+fn alias_error(error: CommandError, change: &ControlChange) -> Error {
+    let (ControlChange::SetAlias { alias, .. } | ControlChange::RemoveAlias { alias, .. }) = change;
+    let (noun, name) = (identity::EntityType::AccountAlias, alias.to_string());
+    match error {
+        CommandError::Refused(ControlRefusal::AliasTaken) => {
+            identity::Error::EntityAlreadyExists { noun, name }.into()
+        }
+        CommandError::Refused(ControlRefusal::AliasUnknown) => {
+            identity::Error::NoSuchEntity { noun, name }.into()
+        }
+        CommandError::Refused(_) => Error::invalid(error),
+        CommandError::Unanswered(_) => error.into(),
+    }
+}
