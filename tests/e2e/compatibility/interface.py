@@ -10,6 +10,7 @@ import tempfile
 import urllib.request
 from pathlib import Path
 
+import http_routes
 from botocore.exceptions import ClientError
 from google.protobuf.descriptor_pb2 import FieldDescriptorProto, FileDescriptorSet
 from support.cluster import Cluster, answers_200
@@ -34,6 +35,7 @@ PREFIXES = [
 def entries(cluster: Cluster, proto_directory: Path) -> set[str]:
     """The interface of the cluster's binary and of the proto files. Writes to the cluster."""
     found = {*commands(cluster), *settings(cluster), *protos(proto_directory), *prefixes(cluster)}
+    found.update(http_routes.entries(cluster))
     # Some metrics appear only after the first write or wait.
     cluster.wait()
     return found | set(operations(cluster))

@@ -3,11 +3,13 @@
 import contextlib
 import datetime
 import json
+import subprocess
+from collections.abc import Iterator
 from pathlib import Path
 
 from interface import output_of
 from support import locks
-from support.cluster import ROOT, Cluster, assert_no_alarms, start_dev
+from support.cluster import PORT_RANGE, PORTS_PER_CLUSTER, ROOT, Cluster, dev_cluster
 
 DIRECTORY = ROOT / "tests" / "released"
 RELEASES = sorted(path.parent.name for path in DIRECTORY.glob("*/interface.txt"))
@@ -17,16 +19,21 @@ BASE_PORT = 19900
 
 
 @contextlib.contextmanager
-def running(directory: Path):
-    """Runs `writ dev` on the ports of the recorded data directories."""
-    with locks.hold(f"ports-{BASE_PORT}"):
-        process, started = start_dev(directory, BASE_PORT)
-        cluster = Cluster(process, directory, started)
-        try:
-            yield cluster
-        finally:
-            cluster.stop()
-    assert_no_alarms(cluster.output())
+def running(directory: Path, base_port: int = BASE_PORT) -> Iterator[Cluster]:
+    """Runs `writ dev` on the ports of a recorded data directory."""
+    with locks.hold(f"ports-{base_port}"), dev_cluster(directory, base_port=base_port) as cluster:
+        yield cluster
+
+
+@contextlib.contextmanager
+def upgraded(recording: Path, directory: Path) -> Iterator[Cluster]:
+    """Runs this build on a copy of a release's data directory."""
+    archive = recording / "data.tar.xz"
+    subprocess.run(["tar", "--no-same-owner", "-xf", archive], cwd=directory, check=True)
+    base_port = json.loads((recording / "expected.json").read_text()).get("base_port", BASE_PORT)
+    assert base_port + PORTS_PER_CLUSTER <= PORT_RANGE.start, "other tests may use these ports"
+    with running(directory, base_port) as cluster:
+        yield cluster
 
 
 def answer(client, call: str, parameters: dict) -> dict:

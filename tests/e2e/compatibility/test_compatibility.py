@@ -4,15 +4,15 @@ The data tests of one release share a cluster. The tests that write come last.
 """
 
 import json
-import subprocess
 import time
 from pathlib import Path
 
+import http_routes
 import interface
 import pytest
 import released
-from iam.test_mfa import refusal
 from support import totp
+from support.calls import refusal
 from support.certificates import assert_clients_accept
 from support.cluster import ROOT, WRITERS, eventually, token_of
 
@@ -24,6 +24,12 @@ def test_the_interface_contains_every_released_name_and_number(own_cluster):
         entries = (released.DIRECTORY / release / "interface.txt").read_text().splitlines()
         missing = [entry for entry in entries if entry not in current]
         assert not missing, f"removed or changed since {release}:\n" + "\n".join(missing)
+
+
+def test_the_probe_finds_no_route_that_is_absent(own_cluster):
+    absent = [route.replace(" /", " /absent/") for route in http_routes.ROUTES]
+    absent += [f"{route}-absent" for route in http_routes.ROUTES if not route.endswith("}")]
+    assert list(http_routes.served(own_cluster, absent)) == []
 
 
 # Members that AWS always sends and the release omitted.
@@ -46,8 +52,8 @@ def test_checks_on_released_data_return_the_recorded_decisions(upgraded, expecte
             assert decision == recorded, (number, principal, action)
 
 
-def test_released_snapshots_load_without_damage(upgraded):
-    for number in upgraded.numbers():
+def test_released_snapshots_load_without_damage(upgraded, expected):
+    for number in expected.get("nodes_with_snapshot", upgraded.numbers()):
         assert upgraded.metric(number, "writ_snapshot_lsn") > 0
         assert upgraded.metric(number, "writ_snapshots_damaged_total") == 0
 
@@ -61,6 +67,7 @@ def test_a_released_access_key_authenticates_only_if_active(upgraded, expected):
 
 
 def test_a_released_password_hash_accepts_only_its_password(upgraded, expected):
+    upgraded.iam(1).update_account_password_policy(AllowUsersToChangePassword=True)
     change = upgraded.iam(1, *expected["active_key"]).change_password
     new = "Test-only-password-2"
     assert refusal(change, OldPassword="Wrong-password-1", NewPassword=new)[1] == 403
@@ -77,12 +84,12 @@ def test_a_released_mfa_device_accepts_only_a_current_code(upgraded, expected):
 
 
 def test_a_released_conflict_stays_open_until_it_is_resolved(upgraded, expected):
+    recorded = [expected["conflict"]] if "conflict" in expected else []
     for number in upgraded.numbers():
-        assert released.conflicts(upgraded, number) == [expected["conflict"]]
-    token = interface.output_of(
-        upgraded, "conflicts", "resolve", expected["conflict"]["id"], "--remove"
-    )
-    upgraded.wait("--token", token.strip())
+        assert released.conflicts(upgraded, number) == recorded
+    for conflict in recorded:
+        token = interface.output_of(upgraded, "conflicts", "resolve", conflict["id"], "--remove")
+        upgraded.wait("--token", token.strip())
     for number in upgraded.numbers():
         assert released.conflicts(upgraded, number) == []
 
@@ -130,9 +137,5 @@ def expected(release_directory):
 
 @pytest.fixture(scope="module")
 def upgraded(release_directory, tmp_path_factory):
-    """This build, running on a copy of the release's data directory."""
-    directory = tmp_path_factory.mktemp("released")
-    archive = release_directory / "data.tar.xz"
-    subprocess.run(["tar", "--no-same-owner", "-xf", archive], cwd=directory, check=True)
-    with released.running(directory) as cluster:
+    with released.upgraded(release_directory, tmp_path_factory.mktemp("released")) as cluster:
         yield cluster
