@@ -6,6 +6,8 @@
 //! **Invariants.** Each handshake uses the newest credentials, also when an old channel reconnects.
 //! A replacement closes no connection, and no earlier TLS session can be resumed after it.
 
+mod links;
+
 use std::{
     fmt, io,
     sync::{Arc, PoisonError, RwLock},
@@ -21,12 +23,13 @@ use rustls::{
 };
 use tokio::{
     io::{AsyncRead, AsyncWrite},
-    net::TcpStream,
     time::timeout,
 };
 use tokio_rustls::{TlsAcceptor, TlsConnector, client, server};
 use tower::{BoxError, ServiceExt as _, service_fn, util::BoxService};
 
+use self::links::Link;
+pub use self::links::{Links, Peers};
 use crate::tls::{HANDSHAKE_TIMEOUT, Identity, provider};
 
 /// One version of a node's certificate and trusted CAs.
@@ -37,6 +40,7 @@ pub struct Credentials {
     pub ca_pem: String,
     acceptor: TlsAcceptor,
     connector: TlsConnector,
+    anonymous: TlsConnector,
 }
 
 impl Credentials {
@@ -53,14 +57,16 @@ impl Credentials {
             .with_safe_default_protocol_versions()?
             .with_client_cert_verifier(clients.allow_unauthenticated().build().map_err(unusable)?)
             .with_single_cert(chain.clone(), key.clone_key())?;
-        let mut client = ClientConfig::builder_with_provider(provider())
+        let client = ClientConfig::builder_with_provider(provider())
             .with_safe_default_protocol_versions()?
-            .with_root_certificates(roots)
-            .with_client_auth_cert(chain, key)?;
+            .with_root_certificates(roots);
+        let mut anonymous = client.clone().with_no_client_auth();
+        let mut client = client.with_client_auth_cert(chain, key)?;
         server.alpn_protocols = vec![b"h2".to_vec()];
         client.alpn_protocols = vec![b"h2".to_vec()];
+        anonymous.alpn_protocols = vec![b"h2".to_vec()];
         let (acceptor, connector) = (Arc::new(server).into(), Arc::new(client).into());
-        Ok(Self { identity, ca_pem, acceptor, connector })
+        Ok(Self { identity, ca_pem, acceptor, connector, anonymous: Arc::new(anonymous).into() })
     }
 
     /// Checks that a client that trusts `ca_pem` would accept this certificate for `name`.
@@ -79,24 +85,40 @@ impl Credentials {
 
 /// A shared handle on a node's current [`Credentials`].
 #[derive(Clone)]
-pub struct NodeTls(Arc<RwLock<Arc<Credentials>>>);
+pub struct NodeTls {
+    credentials: Arc<RwLock<Arc<Credentials>>>,
+    links: Arc<Links>,
+    is_anonymous: bool,
+}
 
-pub(crate) type Connector = BoxService<Uri, TokioIo<client::TlsStream<TcpStream>>, BoxError>;
+pub(crate) type Connector = BoxService<Uri, TokioIo<client::TlsStream<Link>>, BoxError>;
 
 impl NodeTls {
     /// Returns a handle that starts with `credentials`.
     pub fn new(credentials: Credentials) -> Self {
-        Self(Arc::new(RwLock::new(Arc::new(credentials))))
+        let credentials = Arc::new(RwLock::new(Arc::new(credentials)));
+        Self { credentials, links: Arc::default(), is_anonymous: false }
+    }
+
+    /// Returns a handle for the same node that shows no certificate when it connects.
+    #[must_use]
+    pub fn anonymous(&self) -> Self {
+        Self { is_anonymous: true, ..self.clone() }
+    }
+
+    /// Returns the node's outgoing connections.
+    pub fn links(&self) -> &Links {
+        &self.links
     }
 
     /// Returns the credentials in use.
     pub fn current(&self) -> Arc<Credentials> {
-        self.0.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.credentials.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Uses `credentials` for all later handshakes.
     pub fn replace(&self, credentials: Credentials) {
-        *self.0.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(credentials);
+        *self.credentials.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(credentials);
     }
 
     /// Performs the server's side of a handshake.
@@ -121,13 +143,15 @@ impl NodeTls {
         self,
         uri: Uri,
         name: String,
-    ) -> Result<TokioIo<client::TlsStream<TcpStream>>, BoxError> {
+    ) -> Result<TokioIo<client::TlsStream<Link>>, BoxError> {
         let mut tcp = HttpConnector::new();
         tcp.enforce_http(false);
         tcp.set_nodelay(true);
         tcp.set_connect_timeout(Some(HANDSHAKE_TIMEOUT));
-        let stream = tcp.oneshot(uri).await?.into_inner();
-        let handshake = self.current().connector.connect(ServerName::try_from(name)?, stream);
+        let stream = self.links.admit(&name, tcp.oneshot(uri).await?.into_inner())?;
+        let current = self.current();
+        let connector = if self.is_anonymous { &current.anonymous } else { &current.connector };
+        let handshake = connector.connect(ServerName::try_from(name)?, stream);
         let stream = timeout(HANDSHAKE_TIMEOUT, handshake).await;
         Ok(TokioIo::new(stream.map_err(|_| "the TLS handshake timed out")??))
     }
@@ -141,7 +165,8 @@ impl fmt::Debug for NodeTls {
 
 impl PartialEq for NodeTls {
     fn eq(&self, other: &Self) -> bool {
-        Arc::ptr_eq(&self.0, &other.0)
+        Arc::ptr_eq(&self.credentials, &other.credentials)
+            && self.is_anonymous == other.is_anonymous
     }
 }
 

@@ -165,7 +165,7 @@ impl Renewer {
         let (mut calls, mut failures) = (JoinSet::new(), Vec::new());
         for RosterEntry { node, grpc_address, .. } in writers {
             // The writer would refuse an expired client certificate, so this node shows none.
-            let trust = Trust::Ca(self.cluster.tls().current().ca_pem.clone());
+            let trust = Trust::Member(self.cluster.tls().anonymous());
             let target =
                 Target { trust, identity: None, ..self.cluster.target(node, grpc_address) };
             let call = timeout(self.cluster.control.call_timeout(), call(target, self.request()?));
