@@ -13,7 +13,10 @@ use clap::{CommandFactory as _, Parser, Subcommand};
 use clap_complete::Shell;
 use mimalloc::MiMalloc;
 use server::{
-    commands::{dev::DevArguments, health, secret},
+    commands::{
+        dev::{DevArguments, partition},
+        health, secret,
+    },
     config::{Config, Flags, Log, LogFormat, Otlp},
     observability::telemetry,
 };
@@ -34,7 +37,13 @@ struct Arguments {
 #[derive(Subcommand)]
 enum Command {
     /// Run a whole cluster on this machine, for development.
-    Dev(DevArguments),
+    #[command(args_conflicts_with_subcommands = true)]
+    Dev {
+        #[command(flatten)]
+        arguments: DevArguments,
+        #[command(subcommand)]
+        command: Option<partition::Command>,
+    },
     /// Run a node.
     #[command(args_conflicts_with_subcommands = true)]
     Server {
@@ -145,7 +154,10 @@ fn main() -> ExitCode {
             Err(error) => fail(&format!("cannot write to `{}`: {error}", directory.display())),
         },
         Command::Agent(arguments) => runtime.block_on(agent(*arguments)),
-        Command::Dev(arguments) => runtime.block_on(dev(arguments)),
+        Command::Dev { arguments, command: None } => runtime.block_on(dev(arguments)),
+        Command::Dev { arguments: _, command: Some(command) } => runtime
+            .block_on(partition::run(command))
+            .map_or_else(|error| fail(&error.to_string()), |text| show(&text)),
         Command::Backup(command) => runtime.block_on(backup(command)),
         Command::Recover(arguments) => runtime.block_on(recover(&arguments)),
         Command::Operator(command) => runtime.block_on(operate(command)),

@@ -10,6 +10,8 @@
 mod child;
 mod layout;
 mod operator;
+pub mod partition;
+pub(super) mod switch;
 
 use std::{path::PathBuf, time::Duration};
 
@@ -25,6 +27,7 @@ use crate::{config::Role, engine::data_dir::DataDirError};
 const READY_WITHIN: Duration = Duration::from_secs(90);
 /// Nodes of one kind, at most: ports and processes of one machine.
 const NODES_MAX: u32 = 16;
+const DEFAULT_DIRECTORY: &str = "writ-dev";
 
 /// What can be set.
 #[derive(Clone, Debug, Args)]
@@ -36,7 +39,7 @@ pub struct DevArguments {
     #[arg(long, value_parser = clap::value_parser!(u32).range(0..=i64::from(NODES_MAX)))]
     replicas: Option<u32>,
     /// The directory for all nodes' data and for the credentials.
-    #[arg(long, default_value = "writ-dev")]
+    #[arg(long, default_value = DEFAULT_DIRECTORY)]
     data_dir: PathBuf,
     /// The first node's AWS port; each further node's is 10 higher. A node serves gRPC and health
     /// checks on the two ports after its AWS port.

@@ -21,6 +21,7 @@ use tokio::{
 use super::{
     DevError, Place,
     layout::{Layout, REGION},
+    switch,
 };
 use crate::{commands::health::ask, config::Role};
 
@@ -72,6 +73,7 @@ pub(super) fn spawn(
     {
         command.env(ISSUER_URL, format!("http://{}", layout.address(first, 0)));
     }
+    command.env(switch::VARIABLE, switch::name(&layout.node_dir(place)));
     let flag = |command: &mut Command, name: &str, value: String| {
         command.arg(name).arg(value);
     };

@@ -24,7 +24,7 @@ use crate::{
 const KEK_FILE: &str = "kek";
 const SHAPE_FILE: &str = "shape.json";
 const ACCOUNT_FILE: &str = "account.json";
-const RESULT_FILE: &str = "dev.json";
+pub(super) const RESULT_FILE: &str = "dev.json";
 const CONTEXT_FILE: &str = "context.toml";
 /// What a shell reads to use the cluster: `. DIRECTORY/env`.
 const ENV_FILE: &str = "env";
@@ -101,7 +101,7 @@ impl Layout {
     }
 
     pub(super) fn node_dir(&self, place: &Place) -> PathBuf {
-        self.directory.join(format!("node{}", place.number))
+        node_dir(&self.directory, place.number)
     }
 
     /// `host:port` of a node's AWS API (0), gRPC (1) or operations (2).
@@ -222,6 +222,7 @@ impl Layout {
         }
         line(format_args!("\n{}", self.exports(account)));
         // These lines are shell comments, so users can paste them together with the exports.
+        line(format_args!("# Try a partition: `writ dev cut NODE`, then `writ dev heal`"));
         if let Some(first) = self.places.first() {
             let url = with_host_name(&format!("http://{}/console/", self.address(first, 0)));
             line(format_args!("# Web console: {url}"));
@@ -264,6 +265,11 @@ impl Layout {
     fn damaged(&self, name: &str, why: String) -> DevError {
         DevError::Damaged { path: self.directory.join(name), why }
     }
+}
+
+/// Returns a node's data directory within the cluster's directory.
+pub(super) fn node_dir(directory: &Path, number: u32) -> PathBuf {
+    directory.join(format!("node{number}"))
 }
 
 /// Replaces the loopback address in a URL, because passkeys need a host name.

@@ -13,6 +13,7 @@ use crate::{
         membership::{activation, drain, fence, lease, removal, replacement},
         name_claims, streams,
     },
+    commands::dev::switch,
     config::{Config, Role},
     crypto::kek::Keks,
     engine::{huge_pages, scrub, snapshots},
@@ -31,6 +32,9 @@ pub(super) fn spawn(
         let source = backup::Source { cluster: Arc::clone(cluster), store: store.clone(), kek };
         let schedule = backup::schedule::run(source, config.backup.clone(), stop.clone());
         tasks.spawn("backups", done(schedule));
+    }
+    if let Some(switch) = switch::listen(Arc::clone(cluster), stop.clone()) {
+        tasks.spawn("development switch", done(switch));
     }
     spawn_key_rotation(&mut tasks, cluster, kek.as_ref(), stop);
     tasks.spawn("control feed", feed_control(Arc::clone(cluster), kek, stop.clone()));
