@@ -88,7 +88,8 @@ fn api_faults(path: &str, code: &str, depth: usize) -> Vec<String> {
     if !PROTOCOLS.contains(&own) && !SHARED.contains(&own) {
         faults.push("is neither a protocol nor shared by the protocols".to_owned());
     }
-    let product = product.replace("aws_api::", "");
+    // Another crate's path and the target of a span are not imports.
+    let product = product.replace("aws_api::", "").replace("target: \"server::api::", "");
     let relative = names_after(&product, &"super::".repeat(depth - 1));
     let names = names_after(&product, "api::").into_iter().chain(relative);
     let others = names.filter(|name| *name != own && (PROTOCOLS.contains(name) || *name == "*"));

@@ -54,7 +54,7 @@ pub(crate) struct Call {
     pub(super) request_id: String,
 }
 
-/// The permission that a call needs. The operator, with a writer's own certificate, needs no policy.
+/// The permission that a call needs. The operator, with the writer's certificate, needs no policy.
 #[derive(Clone)]
 pub(super) enum Permission {
     /// A `writ:` action on the caller's own account. The operator has none, and is refused.
