@@ -1,6 +1,6 @@
 //! Checks of the workspace's own rules: dependencies between crates and folders, the purity of the
-//! core, and the shape of source files. Each check is a `#[test]`. `cargo xtask tidy` runs the same
-//! checks without building any other crate.
+//! core, the shape of source files, and the links of the manual. Each check is a `#[test]`.
+//! `cargo xtask tidy` runs the same checks without building any other crate.
 //!
 //! `cargo xtask mutate` breaks a copy of the product in known ways, and fails unless the tests
 //! notice each one.
@@ -11,6 +11,7 @@
 pub mod edges;
 pub mod files;
 pub mod folders;
+mod links;
 pub mod lints;
 pub mod mutate;
 mod mutations;
@@ -34,5 +35,6 @@ pub fn tidy(workspace: &Workspace) -> Result<Vec<String>, Error> {
     findings.extend(lints::check(workspace)?);
     findings.extend(words::check(workspace)?);
     findings.extend(nouns::check(workspace)?);
+    findings.extend(links::check(workspace)?);
     Ok(findings)
 }
