@@ -165,6 +165,6 @@ def test_a_hardened_account_passes(account, tmp_path):
 def test_the_docs_name_every_check_and_only_tests_that_exist(account):
     text = (ROOT / "docs/administer/pci-dss.md").read_text()
     assert all(f"`{check}`" in text for check in report(account.servers.writ))
-    tests = re.findall(r"\[`(\w+)`\]\(\.\./([^)]+)\)", text)
+    tests = re.findall(r"\[`(\w+)`\]\(\.\./\.\./([^)]+)\)", text)
     assert len(tests) > 20
     assert [it for it in tests if f" {it[0]}(" not in (ROOT / it[1]).read_text()] == []

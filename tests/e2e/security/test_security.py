@@ -91,7 +91,7 @@ def test_the_table_has_every_case_and_names_only_existing_tests():
     )
     assert [int(number) for number, _ in rows] == list(range(1, 53))
     for number, evidence in rows:
-        tests = re.findall(r"\[`(\w+)`\]\(\.\./(.*?)\)", evidence)
+        tests = re.findall(r"\[`(\w+)`\]\(\.\./\.\./(.*?)\)", evidence)
         assert tests or "Does not apply:" in evidence, number
         for name, file in tests:
             assert re.search(rf"(fn|def) {name}\(", (ROOT / file).read_text()), (number, name)
