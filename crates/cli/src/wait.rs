@@ -174,7 +174,7 @@ async fn wait(
     request.set_timeout(Duration::from_millis(u64::from(message.timeout_ms)) + CALL_WITHIN);
     let stream = client.wait_for_propagation(request).await.map_err(Error::Refused)?;
     let mut stream = stream.into_inner();
-    let mut shown = String::new();
+    let mut shown = Vec::new();
     loop {
         let event = stream.message().await.map_err(lost)?;
         let Some(WaitEvent { event }) = event else {
@@ -182,10 +182,9 @@ async fn wait(
         };
         match event {
             Some(Event::Progress(progress)) => {
-                let line = progress_line(&progress.nodes);
-                if line != shown {
-                    output.progress(&line)?;
-                    shown = line;
+                if is_news(&progress.nodes, &shown) {
+                    output.progress(&progress_line(&progress.nodes))?;
+                    shown = progress.nodes;
                 }
             }
             Some(Event::Outcome(outcome)) => return Ok(outcome),
@@ -201,6 +200,12 @@ fn lost(status: tonic::Status) -> Error {
         return Error::Unreachable(format!("the wait was cut off: {}", status.message()));
     }
     Error::Refused(status)
+}
+
+/// Ignores the numbers in a reason, because a disconnection's duration grows with every event.
+fn is_news(nodes: &[NodeWait], shown: &[NodeWait]) -> bool {
+    let state = |it: &NodeWait| (it.node, it.reached, it.lag, it.why.replace(char::is_numeric, ""));
+    nodes.iter().map(state).ne(shown.iter().map(state))
 }
 
 fn progress_line(nodes: &[NodeWait]) -> String {
@@ -289,6 +294,15 @@ mod tests {
         assert_eq!(render(&outcome), (expected, Exit::NotPropagated));
         let nodes = [node(1, true), node(3, false)];
         assert_eq!(progress_line(&nodes), "1 of 2 nodes; node 3: 2 transactions behind\n");
+    }
+
+    #[test]
+    fn progress_is_not_repeated_when_only_time_passes() {
+        let at = |lag, why: &str| [NodeWait { node: 3, reached: false, lag, why: why.to_owned() }];
+        let shown = at(1, "not connected since 900 ms");
+        assert!(!is_news(&at(1, "not connected since 1100 ms"), &shown));
+        assert!(is_news(&at(2, "not connected since 900 ms"), &shown));
+        assert!(is_news(&at(1, "joining"), &shown));
     }
 
     #[test]
