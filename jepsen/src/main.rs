@@ -13,6 +13,7 @@ mod report;
 mod run;
 mod sandbox;
 mod scenarios;
+mod stalls;
 mod system;
 mod workloads;
 

@@ -16,6 +16,7 @@ use crate::{
     history::{Fault, Function, Host, Recorder, Status, Value},
     nemeses,
     sandbox::Job,
+    stalls,
     system::retry,
     workloads::Workloads,
 };
@@ -83,9 +84,16 @@ pub(crate) async fn run(job: &Job, cluster: &Cluster<'_>) -> Result<()> {
     let recorder = Recorder::create(&job.out)?.into();
     let run = Run { plan: &job.plan, cluster, recorder, serial: Cell::new(0) };
     fastrand::seed(!job.plan.seed);
-    let workloads = Workloads::prepare(&run).await?;
+    tokio::select! {
+        never = stalls::record(&run.recorder) => match never {},
+        outcome = Box::pin(apply_load_and_faults(&run)) => outcome,
+    }
+}
+
+async fn apply_load_and_faults(run: &Run<'_>) -> Result<()> {
+    let workloads = Workloads::prepare(run).await?;
     let faults = async {
-        let outcome = nemeses::run(&run, &workloads).await;
+        let outcome = nemeses::run(run, &workloads).await;
         workloads.stop();
         outcome
     };
@@ -144,8 +152,19 @@ impl Run<'_> {
         let outcome = perform(&mut event.value).await;
         event.status = outcome.as_ref().map_or_else(|failure| failure.status, |_| Status::Ok);
         event.error = outcome.as_ref().err().map(Failure::to_string);
+        self.record_rejoins();
         let value = self.recorder.borrow_mut().complete(event);
         Ok((value, outcome?))
+    }
+
+    /// INVARIANT: in the history, a replica's restart precedes every reply of its new process.
+    fn record_rejoins(&self) {
+        let nodes = self.cluster.rejoined.take();
+        if !nodes.is_empty() {
+            self.recorder
+                .borrow_mut()
+                .nemesis(Function::Rejoin, Value { nodes, ..Value::default() });
+        }
     }
 
     /// Sends a request that is not part of the history, and requires a success.

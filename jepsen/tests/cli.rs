@@ -7,12 +7,21 @@ const PLAN: &str = r#"{"scenario": "steady", "version": "writ", "writers": 3, "r
     "time_s": 1, "rate": 20, "seed": 1, "namespaces": false, "faults": [], "freshness": "unbounded"}"#;
 const REFUSED_WRITE: &str = r#"{"index":0,"type":"invoke","process":0,"f":"add","value":{},"time":1,"node":1}
 {"index":1,"type":"fail","process":0,"f":"add","value":{},"time":2,"node":1,"error":"<script>"}"#;
+const LATE_WRITE: &str = r#"{"index":0,"type":"invoke","process":0,"f":"add","value":{},"time":1,"node":1}
+{"index":1,"type":"info","process":"nemesis","f":"stall","value":{"duration_ms":11000},"time":11000000000}
+{"index":2,"type":"info","process":0,"f":"add","value":{},"time":12000000000,"node":1,"error":"Broken pipe"}"#;
 
 #[test]
 fn an_anomaly_exits_with_1_and_is_escaped_in_the_report() {
     let (code, _, report) = check(REFUSED_WRITE);
     assert_eq!(code, 1);
     assert!(report.contains("Anomalies: availability") && report.contains("&lt;script>"));
+}
+
+#[test]
+fn the_report_counts_an_excused_write() {
+    let (_, _, report) = check(LATE_WRITE);
+    assert!(report.contains("1 excused by stalls of the harness"), "{report}");
 }
 
 #[test]

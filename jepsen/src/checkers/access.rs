@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Verdict, state::may_be_lost};
+use super::{Excuse, Verdict, state::may_be_lost};
 use crate::history::{Fault, Function::*, History, Op};
 
 /// Allows for a message that reached the replica's socket before the cut and was read after it.
@@ -42,7 +42,7 @@ pub(super) fn races<'h>(history: &'h History, verdict: &mut Verdict<'h>) {
             let message = "a grant survived a revocation that it had not seen";
             verdict.require_or_excuse(
                 !check.is_true(),
-                || may_be_lost(history, revoke),
+                || may_be_lost(history, revoke).then_some(Excuse::DestroyedDisk),
                 &ops,
                 message,
             );

@@ -1,6 +1,6 @@
 //! Checkers of progress, by the cluster and by the test itself.
 
-use super::Verdict;
+use super::{Excuse, Verdict};
 use crate::history::{Function, History, NEVER, Op, Window, name};
 
 /// The number of operations that clients must begin while a fault is in force.
@@ -12,26 +12,39 @@ const SUCCESSES_MIN: usize = 100;
 /// A plain write succeeds unless a fault targets the writer's process, disk or membership.
 pub(super) fn availability<'h>(history: &'h History, verdict: &mut Verdict<'h>) {
     let writes = history.ops.iter().filter(|op| op.f == Function::Add && op.is_local());
-    for write in writes.filter(|write| write.end != NEVER && !may_be_sent_late(write)) {
-        let mut faults =
-            history.windows.iter().filter(|window| window.overlaps(write.start, write.end));
-        if write.is_ok()
-            || !faults
-                .any(|window| window.fault.stops_target() && window.nodes.contains(&write.node))
-        {
-            verdict.require(write.is_ok(), &[write], "a running writer did not accept a write");
-        }
+    for write in writes.filter(|write| write.end != NEVER) {
+        verdict.require_or_excuse(
+            write.is_ok(),
+            || excuse_for_failure(history, write),
+            &[write],
+            "a running writer did not accept a write",
+        );
+    }
+    if verdict.excuses.get(&Excuse::StalledHarness).is_some_and(|late| *late > verdict.examined) {
+        verdict.gap = Some("the harness sent most writes too late".to_owned());
     }
 }
 
+fn excuse_for_failure(history: &History, write: &Op) -> Option<Excuse> {
+    let mut faults =
+        history.windows.iter().filter(|window| window.overlaps(write.start, write.end));
+    if faults.any(|window| window.fault.stops_target() && window.nodes.contains(&write.node)) {
+        return Some(Excuse::StoppedWriter);
+    }
+    was_sent_late(history, write).then_some(Excuse::StalledHarness)
+}
+
 /// A node closes a connection that carries no request for 10 seconds. A starved harness can take
-/// that long, part of it in its connection pool. A blocked writer gives a timeout or a 5xx instead.
-fn may_be_sent_late(write: &Op) -> bool {
+/// that long, part of it in its connection pool. Its recorded stalls then cover most of the call.
+fn was_sent_late(history: &History, write: &Op) -> bool {
     let error = write.error.as_deref().unwrap_or_default();
     let was_closed = ["connection", "Connection reset", "Broken pipe"]
         .iter()
         .any(|start| error.starts_with(start));
-    was_closed && write.end - write.start > 5_000_000_000
+    let duration_ns = write.end - write.start;
+    was_closed
+        && duration_ns > 5_000_000_000
+        && history.stalled_ns(write.start, write.end) > duration_ns / 2
 }
 
 /// Counts each healed fault and the final phase as a case.

@@ -5,14 +5,16 @@
 
 mod access;
 mod control;
+mod excuse;
 mod liveness;
 mod state;
 #[cfg(test)]
 mod tests;
 mod visibility;
 
-use std::{fmt, process::ExitCode};
+use std::{collections::BTreeMap, fmt, process::ExitCode};
 
+use self::excuse::Excuse;
 pub(crate) use self::{
     access::FRESHNESS_GRACE_MS,
     liveness::{OPS_PER_FAULT_MIN, SUCCESSES_PER_FAULT_MIN},
@@ -71,8 +73,8 @@ pub(crate) fn overall(verdicts: &Verdicts<'_>) -> Validity {
 pub(crate) struct Verdict<'h> {
     /// The number of cases in which the promise applied.
     pub(crate) examined: usize,
-    /// The number of apparent violations that the destruction of a disk explains.
-    pub(crate) excused: usize,
+    /// The number of apparent violations that each excuse explains.
+    pub(crate) excuses: BTreeMap<Excuse, usize>,
     pub(crate) anomalies: usize,
     pub(crate) examples: Vec<Anomaly<'h>>,
     /// The reason why the history cannot show that the promise held.
@@ -97,13 +99,15 @@ impl<'h> Verdict<'h> {
     }
 
     pub(crate) fn summary(&self) -> String {
-        let Self { examined, excused, anomalies, examples, gap } = self;
-        match (examples.first(), gap) {
+        let Self { examined, excuses, anomalies, examples, gap } = self;
+        let mut summary = match (examples.first(), gap) {
             (Some(first), _) => format!("{anomalies} of {examined} failed: {}", first.message),
             (None, Some(gap)) => gap.clone(),
-            (None, None) if *excused == 0 => format!("{examined} examined"),
-            (None, None) => format!("{examined} examined, {excused} excused by destroyed disks"),
-        }
+            (None, None) => format!("{examined} examined"),
+        };
+        summary
+            .extend(excuses.iter().map(|(excuse, count)| format!(", {count} excused by {excuse}")));
+        summary
     }
 
     /// Counts one case, which is an anomaly unless it `holds`.
@@ -115,16 +119,16 @@ impl<'h> Verdict<'h> {
         }
     }
 
-    /// Like `require`, for a promise that depends on the survival of a disk.
+    /// Like `require`, but counts an excused violation separately.
     fn require_or_excuse(
         &mut self,
         holds: bool,
-        excuse: impl FnOnce() -> bool,
+        excuse: impl FnOnce() -> Option<Excuse>,
         ops: &[&'h Op],
         message: &str,
     ) {
-        if !holds && excuse() {
-            self.excused += 1;
+        if !holds && let Some(excuse) = excuse() {
+            *self.excuses.entry(excuse).or_default() += 1;
         } else {
             self.require(holds, ops, message);
         }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use super::Verdict;
+use super::{Excuse, Verdict};
 use crate::history::{Fault, Function::*, History, NEVER, Op, Status};
 
 /// Every final read has the acknowledged users, and no deleted, refused or invented user.
@@ -19,7 +19,7 @@ pub(super) fn durability<'h>(history: &'h History, verdict: &mut Verdict<'h>) {
             let message = "an acknowledged write is missing from a node's state";
             verdict.require_or_excuse(
                 holds,
-                || may_be_lost(history, write),
+                || may_be_lost(history, write).then_some(Excuse::DestroyedDisk),
                 &[write, read],
                 message,
             );

@@ -25,6 +25,9 @@ fn each_checker_gives_its_samples_the_stated_verdict() {
                 "{}: {title}: got {found}",
                 checker.name
             );
+            let stated = title.find('{').map_or("{}", |start| &title[start..]);
+            let stated: Value = serde_json::from_str(stated).unwrap();
+            assert_eq!(json!(verdict.excuses), stated, "{}: {title}", checker.name);
             seen.insert(found == Validity::Valid);
         }
         assert_eq!(seen.len(), 2, "{} needs a good and a bad sample", checker.name);

@@ -1,6 +1,9 @@
 //! Checkers of the point from which a read must find a user. Clients never read deleted users.
 
-use super::{Verdict, state::lost_its_disk};
+use super::{
+    Excuse, Verdict,
+    state::{lost_its_disk, may_be_lost},
+};
 use crate::history::{Function::*, History, Op};
 
 pub(super) fn waits<'h>(history: &'h History, verdict: &mut Verdict<'h>) {
@@ -18,7 +21,7 @@ pub(super) fn waits<'h>(history: &'h History, verdict: &mut Verdict<'h>) {
             } else if wait.value.prefix == format!("region:n{}", read.node) {
                 verdict.require_or_excuse(
                     read.is_true(),
-                    || was_replaced(history, wait, read),
+                    || excuse_for_loss(history, wait, read),
                     &[wait, read],
                     message,
                 );
@@ -30,7 +33,7 @@ pub(super) fn waits<'h>(history: &'h History, verdict: &mut Verdict<'h>) {
             let message = "a read through /~latest/ missed an acknowledged write";
             verdict.require_or_excuse(
                 read.is_true(),
-                || lost_its_disk(history, add, read.end),
+                || lost_its_disk(history, add, read.end).then_some(Excuse::DestroyedDisk),
                 &[add, read],
                 message,
             );
@@ -53,7 +56,11 @@ fn quorum<'h>(
     // Replacing or adding a writer changes the set whose majority the wait counted.
     let is_replica = |host| host > writers && history.plan.hosts().contains(&host);
     let mut losses = misses.iter().flat_map(|read| history.data_losses(wait.start, read.end));
-    let excuse = || losses.any(|loss| !loss.nodes.iter().all(|host| is_replica(*host)));
+    let excuse = || {
+        losses
+            .any(|loss| !loss.nodes.iter().all(|host| is_replica(*host)))
+            .then_some(Excuse::DestroyedDisk)
+    };
     let ops = [&[wait], misses.as_slice()].concat();
     verdict.require_or_excuse(
         holds,
@@ -69,7 +76,7 @@ pub(super) fn tokens<'h>(history: &'h History, verdict: &mut Verdict<'h>) {
             let message = "a read missed a write that its token covers";
             verdict.require_or_excuse(
                 read.is_true(),
-                || lost_its_disk(history, add, read.end),
+                || lost_its_disk(history, add, read.end).then_some(Excuse::DestroyedDisk),
                 &[add, read],
                 message,
             );
@@ -84,17 +91,20 @@ pub(super) fn causal<'h>(history: &'h History, verdict: &mut Verdict<'h>) {
             history.ok_on(Read, &add.value.key).filter(|read| read.is_true()).collect();
         sightings.extend(add.is_ok().then_some(add));
         sightings.sort_by_key(|op| (op.node, op.end));
-        sightings.dedup_by_key(|op| op.node);
-        for seen in sightings {
+        for at_node in sightings.chunk_by(|one, other| one.node == other.node) {
+            let first = at_node[0];
             for (key, message) in [
                 (&add.value.key, "a node forgot a write that it had shown"),
                 (&add.value.after, "a node showed a write without its dependency"),
             ] {
-                for read in reads_after(history, seen, key).filter(|read| read.node == seen.node) {
+                for read in reads_after(history, first, key).filter(|read| read.node == first.node)
+                {
+                    // A loss of data before the latest sighting explains nothing.
+                    let seen = at_node[at_node.partition_point(|op| op.end < read.start) - 1];
                     let ops = &[add, seen, read][usize::from(seen.f == Add)..];
                     verdict.require_or_excuse(
                         read.is_true(),
-                        || was_replaced(history, seen, read),
+                        || excuse_for_loss(history, seen, read),
                         ops,
                         message,
                     );
@@ -109,10 +119,15 @@ fn reads_after<'h>(history: &'h History, op: &'h Op, key: &'h str) -> impl Itera
     history.ok_on(Read, key).filter(|read| read.start > op.end && !read.is_wait())
 }
 
-/// Whether the reading node lost its data between the two operations. A replica also starts over
-/// if it has a write that the writers lost.
-fn was_replaced(history: &History, earlier: &Op, read: &Op) -> bool {
-    let is_lost = |add: &Op| lost_its_disk(history, add, read.end);
-    (read.node > history.plan.writers && history.on(Add, &read.value.key).any(is_lost))
-        || history.data_losses(earlier.start, read.end).any(|loss| loss.nodes.contains(&read.node))
+/// The evidence that the reading node lost the user between the two operations.
+fn excuse_for_loss(history: &History, earlier: &Op, read: &Op) -> Option<Excuse> {
+    if history.data_losses(earlier.start, read.end).any(|loss| loss.nodes.contains(&read.node)) {
+        return Some(Excuse::DestroyedDisk);
+    }
+    let user = &read.value.key;
+    let is_lost = |add| lost_its_disk(history, add, read.end) && may_be_lost(history, add);
+    let was_stranded = history.rejoined(read.node, earlier.start, read.end)
+        && history.on(Add, user).any(is_lost)
+        && !history.ok(FinalRead).any(|listing| listing.value.keys.contains(user));
+    was_stranded.then_some(Excuse::StrandedReplica)
 }

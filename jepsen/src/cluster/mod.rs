@@ -5,7 +5,13 @@ pub(crate) mod network;
 mod node;
 mod proxy;
 
-use std::{cell::OnceCell, fs, io::Write as _, path::Path, process::Stdio};
+use std::{
+    cell::{OnceCell, RefCell},
+    fs,
+    io::Write as _,
+    path::Path,
+    process::Stdio,
+};
 
 use anyhow::{Context as _, Result, ensure};
 use tokio::process::Command;
@@ -26,6 +32,8 @@ pub(crate) struct Cluster<'a> {
     /// The writers, then the replicas, then a spare of each role if the scenario adds nodes.
     pub(crate) nodes: Vec<Node>,
     pub(crate) network: Network,
+    /// The stranded replicas whose restart is not in the history yet.
+    pub(crate) rejoined: RefCell<Vec<Host>>,
     job: &'a Job,
     client: Client,
     root: OnceCell<AccessKey>,
@@ -52,7 +60,8 @@ impl<'a> Cluster<'a> {
             node.set_clock(0)?;
             nodes.push(node);
         }
-        Ok(Self { nodes, network, job, client: Client::new(), root: OnceCell::new() })
+        let rejoined = RefCell::default();
+        Ok(Self { nodes, network, rejoined, job, client: Client::new(), root: OnceCell::new() })
     }
 
     /// Starts the nodes and creates the first account.
@@ -166,6 +175,7 @@ impl<'a> Cluster<'a> {
         let log = fs::read_to_string(&path)?;
         if log.rfind("this replica is stranded") > log.rfind(MARK) {
             writeln!(fs::File::options().append(true).open(path)?, "{MARK}")?;
+            self.rejoined.borrow_mut().push(host);
             self.start(host)?;
         }
         Ok(())

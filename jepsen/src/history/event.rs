@@ -88,6 +88,10 @@ pub(crate) enum Function {
     Heal,
     /// The fault's targets serve again.
     Healed,
+    /// The harness restarted the stranded replicas in `nodes`, which join again without their data.
+    Rejoin,
+    /// The harness ran late for the past `duration_ms`.
+    Stall,
     /// The cluster did not recover, for the reason in `text`.
     Stuck,
     /// The run reached its end.
@@ -123,6 +127,8 @@ pub(crate) struct Value {
     pub(crate) fault: Option<Fault>,
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) nodes: Vec<Host>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) duration_ms: u64,
 }
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {

@@ -8,6 +8,7 @@ use std::{
     collections::{BTreeMap, HashMap},
     fs::File,
     io::{BufRead as _, BufReader},
+    ops::Range,
     path::Path,
 };
 
@@ -94,6 +95,9 @@ pub(crate) struct History {
     pub(crate) finished: bool,
     /// The time of the last event.
     pub(crate) end: u64,
+    /// Each restart of a stranded replica, with its time.
+    rejoins: Vec<(Host, u64)>,
+    stalls: Vec<Range<u64>>,
     by_key: HashMap<String, Vec<usize>>,
     pending: BTreeMap<Process, usize>,
 }
@@ -178,12 +182,28 @@ impl History {
             .filter(move |window| window.fault.destroys_data() && window.overlaps(start, end))
     }
 
+    /// Whether a stranded replica was restarted in a span of time.
+    pub(crate) fn rejoined(&self, replica: Host, start: u64, end: u64) -> bool {
+        self.rejoins.iter().any(|(host, time)| *host == replica && (start..=end).contains(time))
+    }
+
+    /// The part of a span of time in which the harness ran late.
+    pub(crate) fn stalled_ns(&self, start: u64, end: u64) -> u64 {
+        let overlap =
+            |stall: &Range<u64>| stall.end.min(end).saturating_sub(stall.start.max(start));
+        self.stalls.iter().map(overlap).fold(0, u64::saturating_add)
+    }
+
     fn push_nemesis(&mut self, f: Function, value: Value, time: u64) -> Result<()> {
-        let Value { fault, nodes, text, result, .. } = value;
+        let Value { fault, nodes, text, result, duration_ms, .. } = value;
         let latest = self.windows.iter_mut().rev().find(|window| Some(window.fault) == fault);
         match (f, fault, latest) {
             (Function::Finish, ..) => self.finished = true,
             (Function::Stuck, ..) => self.stuck = Some(text),
+            (Function::Rejoin, ..) => self.rejoins.extend(nodes.iter().map(|host| (*host, time))),
+            (Function::Stall, ..) => {
+                self.stalls.push(time.saturating_sub(duration_ms.saturating_mul(1_000_000))..time);
+            }
             (Function::Inject, Some(fault), _) => self.windows.push(Window {
                 fault,
                 nodes,

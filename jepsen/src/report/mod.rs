@@ -45,7 +45,8 @@ fn to_json(verdict: &Verdict<'_>) -> Value {
         "valid": valid(verdict.validity()),
         "summary": verdict.summary(),
         "examined": verdict.examined,
-        "excused": verdict.excused,
+        "excused": verdict.excuses.values().sum::<usize>(),
+        "excuses": verdict.excuses,
         "anomalies": verdict.anomalies,
         "examples": examples.collect::<Value>(),
     })

@@ -22,7 +22,7 @@ use tokio::{
 
 use self::{access::Grant, register::Register};
 pub(crate) use self::{call::Call, final_reads::dump};
-use crate::{history::Host, run::Run, system::retry};
+use crate::{history::Host, run::Run, stalls, system::retry};
 
 #[derive(Clone, Copy, Debug)]
 enum Workload {
@@ -123,9 +123,7 @@ impl<'a> Workloads<'a> {
                 _ = stopped.wait_for(|stopped| *stopped) => return,
                 () = sleep_until(turn) => {}
             }
-            // The empty task queues behind the connections' tasks, and so measures their backlog.
-            let _ = tokio::spawn(async {}).await;
-            if turn.elapsed() > LATENESS_MAX {
+            if stalls::lateness(turn).await > LATENESS_MAX {
                 continue;
             }
             // A round ends at its first failure, which the history has recorded.
