@@ -38,7 +38,7 @@ pub mod text_file;
 pub mod toml_file;
 mod wait;
 
-use std::io::Write;
+use std::{io::Write, pin::Pin};
 
 pub use backup::request_backup;
 pub use command::Command;
@@ -69,6 +69,16 @@ impl Output<'_> {
             .and_then(|()| self.progress.flush())
             .map_err(Error::Output)
     }
+}
+
+/// [`run`], compiled in this crate instead of the caller's, so that it builds beside `server`.
+#[inline(never)]
+pub fn run_boxed<'a>(
+    command: Command,
+    environment: &'a Environment,
+    output: &'a mut Output<'_>,
+) -> Pin<Box<dyn Future<Output = Result<Exit, Error>> + 'a>> {
+    Box::pin(run(command, environment, output))
 }
 
 /// Runs a command.

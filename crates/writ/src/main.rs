@@ -198,7 +198,7 @@ async fn serve(flags: Flags) -> ExitCode {
         Ok(telemetry) => telemetry,
         Err(error) => return fail(&error.to_string()),
     };
-    let result = server::commands::serve::run(config).await;
+    let result = server::commands::serve::run_boxed(config).await;
     if let Err(error) = &result {
         tracing::error!(%error, "the node ends");
     }
@@ -256,7 +256,7 @@ async fn operate(command: cli::Command) -> ExitCode {
     let environment = cli::Environment::of_process();
     let (mut out, mut progress) = (stdout(), stderr());
     let mut output = cli::Output { out: &mut out, progress: &mut progress };
-    match cli::run(command, &environment, &mut output).await {
+    match cli::run_boxed(command, &environment, &mut output).await {
         Ok(exit) => exit.code().into(),
         Err(error) => {
             fail(&error.to_string());

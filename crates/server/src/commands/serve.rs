@@ -12,6 +12,7 @@ mod services;
 
 use std::{pin::pin, sync::Arc, time::Duration};
 
+use futures_util::future::LocalBoxFuture;
 use node::Node;
 use rpc::node_tls::Credentials;
 use store::{Store, StoreHandle};
@@ -48,6 +49,13 @@ use crate::{
 
 /// The time that tasks get to end at shutdown, after the AWS listener has drained.
 const STOP_WITHIN: Duration = Duration::from_secs(10);
+
+/// [`run`], compiled in this crate. An `async fn` is compiled in the crate that polls it, which
+/// would repeat much of this crate's generic code, at that crate's optimization level.
+#[inline(never)]
+pub fn run_boxed(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
+    Box::pin(run(config))
+}
 
 /// Runs a node until it is told to stop by SIGINT or SIGTERM.
 ///

@@ -5,6 +5,7 @@
 
 use std::{collections::VecDeque, time::Duration};
 
+use futures_util::FutureExt as _;
 use thiserror::Error;
 use tokio::task::{Id, JoinError, JoinSet};
 
@@ -38,7 +39,8 @@ impl<E: From<TaskError> + std::error::Error + Send + 'static> Supervisor<E> {
         name: &'static str,
         task: impl Future<Output = Result<(), E>> + Send + 'static,
     ) {
-        let task = self.set.spawn(task);
+        // With one boxed type, tokio's task code is compiled once instead of once for each task.
+        let task = self.set.spawn(task.boxed());
         self.names.push_back((task.id(), name));
     }
 
