@@ -181,12 +181,11 @@ async fn wait(
             return Err(Error::Unreachable("the node ended the wait without a result".to_owned()));
         };
         match event {
-            Some(Event::Progress(progress)) => {
-                if is_news(&progress.nodes, &shown) {
-                    output.progress(&progress_line(&progress.nodes))?;
-                    shown = progress.nodes;
-                }
+            Some(Event::Progress(progress)) if is_news(&progress.nodes, &shown) => {
+                output.progress(&progress_line(&progress.nodes))?;
+                shown = progress.nodes;
             }
+            Some(Event::Progress(_)) => (),
             Some(Event::Outcome(outcome)) => return Ok(outcome),
             // A newer node's event: what it means is not known, that it is not the end is.
             None => (),

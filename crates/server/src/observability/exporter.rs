@@ -104,7 +104,7 @@ impl HttpClient for Client {
     async fn send_bytes(&self, request: Request<Bytes>) -> Result<Response<Bytes>, HttpError> {
         self.0.send_bytes(request).await.inspect_err(|error| {
             // The outermost error quotes the URL, which may hold a secret.
-            if let Some(cause) = error.source().map(|source| https::root_cause(source)) {
+            if let Some(cause) = error.source().map(https::root_cause) {
                 tracing::warn!(%cause, "cannot reach the trace collector");
             }
         })
