@@ -18,6 +18,7 @@ mod mutations;
 pub mod nouns;
 pub mod plant;
 pub mod purity;
+mod unused;
 pub mod words;
 pub mod workspace;
 
@@ -30,6 +31,7 @@ pub use workspace::{Error, Workspace};
 pub fn tidy(workspace: &Workspace) -> Result<Vec<String>, Error> {
     let mut findings = edges::check(workspace)?;
     findings.extend(purity::check(workspace)?);
+    findings.extend(unused::check(workspace)?);
     findings.extend(files::check(workspace)?);
     findings.extend(folders::check(workspace)?);
     findings.extend(lints::check(workspace)?);
