@@ -1,6 +1,6 @@
-"""A rolling upgrade from the released version under load loses no acknowledged write.
+"""A rolling upgrade from a released version under load loses no acknowledged write.
 
-`tests/soak rolling` runs this. The upgraded nodes export traces, so the released nodes also receive
+`tests/soak rolling` runs this. The upgraded nodes export traces, so nodes of 22b2128 also receive
 transactions with a field that they do not know.
 """
 
@@ -15,37 +15,27 @@ from pathlib import Path
 
 import pytest
 from botocore.exceptions import BotoCoreError, ClientError
-from support.cluster import (
-    START_SECONDS,
-    STOP_SECONDS,
-    WRITERS,
-    Cluster,
-    assert_no_alarms,
-    binary,
-    eventually,
-    free_base_port,
-    start_dev,
-)
+from support.cluster import START_SECONDS, STOP_SECONDS, WRITERS, binary, dev_cluster, eventually
 from support.collector import Collector
 from support.sign_in import Client, add_user
 
 RELEASED = os.environ.get("WRIT_RELEASED_BIN")
+# This release has feature level 1, so the console and certificate renewal wait for the last node.
+RAISES_LEVEL = os.environ.get("WRIT_RELEASE") == "22b2128"
 # Each running node completes this many rounds of load between two steps of the upgrade.
 ROUNDS_PER_STEP = 20
 LIFETIME = "writ_certificate_lifetime_seconds"
 
-pytestmark = pytest.mark.skipif(not RELEASED, reason="tests/soak rolling builds the release")
+pytestmark = pytest.mark.soak("WRIT_RELEASED_BIN")
 
 
 @pytest.fixture
 def cluster(tmp_path):
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setenv("WRIT_BIN", RELEASED)
-        process, started = start_dev(tmp_path, free_base_port())
-    cluster = Cluster(process, tmp_path, started)
-    yield cluster
-    cluster.stop()
-    assert_no_alarms(cluster.output())
+    with contextlib.ExitStack() as stack:
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setenv("WRIT_BIN", RELEASED)
+            cluster = stack.enter_context(dev_cluster(tmp_path))
+        yield cluster
 
 
 @pytest.fixture
@@ -59,6 +49,9 @@ def test_a_rolling_upgrade_under_load_loses_nothing(collector, cluster, monkeypa
     cluster.iam(1).create_user(UserName="before")
     key = cluster.iam(1, prefix="~all").create_access_key(UserName="before")["AccessKey"]
     add_user(cluster, "ada")
+    browser = Client(cluster)
+    if not RAISES_LEVEL:
+        assert browser.sign_in("ada").status_code == 303
     load = Load(cluster)
     for number in cluster.numbers():
         with load.running():
@@ -67,7 +60,12 @@ def test_a_rolling_upgrade_under_load_loses_nothing(collector, cluster, monkeypa
             upgrade(cluster, number, load)
             assert program(cluster, number) == binary()
             load.advance()
-        if number != cluster.numbers()[-1]:
+        if not RAISES_LEVEL:
+            # Both versions accept a session from the release, and one from this build.
+            later = Client(cluster)
+            assert later.sign_in("ada").status_code == 303
+            assert browser.names_at_all_nodes() == later.names_at_all_nodes() == {"ada"}
+        elif number != cluster.numbers()[-1]:
             assert Client(cluster).sign_in("ada").status_code == 503
             assert cluster.metric(number, LIFETIME) > 365 * 86_400
             assert "upgrade every node" in cluster.writ("keys", "rotate", "ca").stderr
