@@ -140,8 +140,17 @@ def _implementation(printer: Printer, body: Json) -> Facts:
     elif not _mentions_private_item(printer, [trait, body["for"]]):
         name = f": impl {printer.path(trait)} for {target}"
         yield name, header
-        types = [member for member in members if "assoc_type" in member["inner"]]
+        types = [member for member in members if _is_nameable_type(printer, member)]
         yield from ((name + member, signature) for member, signature in _members(printer, types))
+
+
+def _is_nameable_type(printer: Printer, member: Json) -> bool:
+    """Whether the member is an associated type that callers can also name directly."""
+    kind, body = variant(member["inner"])
+    if kind != "assoc_type":
+        return False
+    path = body["type"].get("resolved_path")
+    return not (path and _mentions_private_item(printer, {"id": path["id"]}))
 
 
 def _mentions_private_item(printer: Printer, value: Json) -> bool:

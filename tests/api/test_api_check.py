@@ -43,6 +43,10 @@ BREAKS = {
         "#[derive([Clone|])] pub struct S;",
         "removed S: impl core::clone::Clone for upper::derive::S",
     ),
+    "assoc": (
+        "pub trait T { type X; } pub struct S; impl T for S { type X = Vec<[u8|u16]>; }",
+        "changed S: impl upper::assoc::T for upper::assoc::S::X",
+    ),
     "sync": ("pub struct S([u8|std::cell::Cell<u8>]);", "removed S: impl Sync"),
     "moved_and_changed": (
         "[pub struct S(pub u16);|pub use lower::Other as S;]",
@@ -59,6 +63,8 @@ COMPATIBLE = {
     " pub fn f(_: S) {}",
     "aliased": "pub struct [S|T](u8); [|pub type S = T;] impl S { pub fn f(_: S) {} }",
     "other_crate": "[pub struct Moved(pub u8);|pub use lower::*;] pub fn f(_: Moved) {}",
+    "opaque": "mod m { pub struct [A|B]; } pub trait T { type X; } pub struct S;"
+    " impl T for S { type X = m::[A|B]; }",
     "cycle": "pub mod m { pub use super::*; } pub use m::*;",
 }
 FILES = {
