@@ -169,7 +169,7 @@ PROTOCOLS = [
         ("DescribeTrails", SIGNATURE, "DescribeTrails", SIGNATURE),
     ),
     Protocol(
-        scim, "scim", ("Create", "ok", "CreateUser", None), ("Create", "refused", "Create", KEY)
+        scim, "scim", ("Create", "ok", "CreateUser", None), ("Create", "refused", "CreateUser", KEY)
     ),
     Protocol(
         grpc_change,

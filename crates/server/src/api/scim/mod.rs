@@ -101,7 +101,8 @@ impl ScimHttp {
     ) -> Result<Answer, Error> {
         let held = self.callers.body(&client, body).await.map_err(refusal)?;
         let body: &[u8] = &held.bytes;
-        let action = Action::unread(WRIT, route.label(), PROTOCOL);
+        let name = event_name(&route);
+        let action = Action::unread(WRIT, &name, PROTOCOL);
         let requester = self.callers.reach_and_authenticate(&client, &parts, body, action).await;
         let call = requester.and_then(|it| self.callers.admit(it)).map_err(refusal)?;
         let scheme = if client.secure { "https" } else { "http" };
@@ -160,6 +161,19 @@ impl Answer {
             }
         }
         response
+    }
+}
+
+/// Names a refused request like its IAM counterpart, so that one search of the trail finds both.
+fn event_name(route: &Route) -> String {
+    let noun = |kind| resource::entity_kind(kind).word();
+    match *route {
+        Route::List(kind) => format!("List{}s", noun(kind)),
+        Route::Replace(kind, _) | Route::Patch(kind, _) => format!("Update{}", noun(kind)),
+        Route::Create(kind) | Route::Get(kind, _) | Route::Delete(kind, _) => {
+            format!("{}{}", route.label(), noun(kind))
+        }
+        Route::Discover(_) | Route::Search(_) => route.label().to_owned(),
     }
 }
 
