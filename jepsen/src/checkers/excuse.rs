@@ -1,4 +1,4 @@
-//! The reasons for which a checker accepts an apparent violation. Each needs evidence in the history.
+//! The reasons to accept an apparent violation. Each needs evidence in the history.
 
 use std::fmt;
 
