@@ -40,6 +40,9 @@ LIMIT = {"WRIT_SIGNING_KEYS_SERVICES": "s3,notes", "WRIT_SIGNING_KEYS_REGIONS": 
 SCOPES = [("eu-west-1", "notes"), ("eu-west-1", "s3")]
 FORGED_TERM = 1_000_000
 
+# Writers raise alarms about the forged messages, which come from node 4.
+pytestmark = pytest.mark.expects_alarm(r'alarm what="(divergence: )?node 4 ')
+
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
