@@ -41,8 +41,8 @@ DIGEST_SECONDS = 30
 
 # `writ dev` takes the ports it needs from its base upwards.
 PORTS_PER_CLUSTER = 64
-# Below the range from which Linux picks ports for outgoing connections.
-PORT_RANGE = range(20000, 32000, PORTS_PER_CLUSTER)
+# Above the ports of tests/released, and below those that Linux picks for outgoing connections.
+PORT_RANGE = range(23680, 32000, PORTS_PER_CLUSTER)
 # The locks on the port blocks that the current module uses.
 RESERVED_PORTS = contextlib.ExitStack()
 
