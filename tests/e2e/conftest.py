@@ -15,6 +15,7 @@ from support.shell_blocks import documented_ports  # noqa: F401
 
 # The slowest files, longest first, as `./test --durations=0` measures them.
 SLOWEST_FILES = [
+    "test_terraform.py",
     "test_partition.py",
     "test_jepsen.py",
     "test_console_routes.py",
@@ -34,7 +35,6 @@ SLOWEST_FILES = [
     "test_compatibility.py",
     "test_snapshot.py",
     "test_mfa.py",
-    "test_terraform.py",
     "test_damaged_store.py",
     "test_web_identity.py",
     "test_login.py",

@@ -54,7 +54,7 @@ def from_debian(package, path):
     return _find(package, path, "apt-get", unpack)
 
 
-def from_conda(package, program):
+def from_conda(package, name, folder="bin"):
     def create(directory):
         channel = ["--override-channels", "-c", "conda-forge"]
         with locks.hold("conda"):
@@ -62,7 +62,7 @@ def from_conda(package, program):
                 ["micromamba", "create", "-y", "-p", directory, *channel, package], check=True
             )
 
-    return _find(package, f"bin/{program}", "micromamba", create)
+    return _find(package, f"{folder}/{name}", "micromamba", create)
 
 
 def from_npm(package):

@@ -1,4 +1,4 @@
-# Every IAM resource type that the provider offers, at least once, and every IAM data source.
+# The provider's resources and data sources for IAM entities, and a service control policy.
 
 terraform {
   required_providers {
@@ -42,8 +42,6 @@ variable "generation" {
 provider "aws" {
   region                  = "us-east-1"
   skip_metadata_api_check = true
-  # It would ask EC2, which is not here.
-  skip_get_ec2_platforms = true
 
   endpoints {
     iam           = var.endpoint

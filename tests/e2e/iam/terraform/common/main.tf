@@ -8,7 +8,6 @@ variable "endpoint" {
 provider "aws" {
   region                  = "us-east-1"
   skip_metadata_api_check = true
-  skip_get_ec2_platforms  = true
 
   endpoints {
     iam = var.endpoint
