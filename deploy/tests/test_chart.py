@@ -8,7 +8,10 @@ import pytest
 import yaml
 from support import CHART, DEPLOY, ROOT, VERSION, sh
 
-pytestmark = pytest.mark.skipif(not shutil.which("helm"), reason="install helm or micromamba")
+pytestmark = pytest.mark.skipif(
+    not shutil.which("helm"),
+    reason="install micromamba, or run `conda install -c conda-forge kubernetes-helm`",
+)
 EVERYTHING = f"-f '{DEPLOY}/tests/values.yaml'"
 
 
@@ -25,7 +28,7 @@ def test_the_default_images_have_the_workspace_version():
 def test_every_variable_is_a_documented_setting():
     paths = ["compose/compose.yaml", "docker/Dockerfile", "systemd/README.md"]
     text = str(render(EVERYTHING)) + "".join((DEPLOY / path).read_text() for path in paths)
-    documented = re.findall(r"WRIT_\w+", (ROOT / "docs/configuration.md").read_text())
+    documented = re.findall(r"WRIT_\w+", (ROOT / "docs/reference/configuration.md").read_text())
     unknown = set(re.findall(r"WRIT_\w+", text)) - {*documented, "WRIT_SUBNET"}
     assert not unknown
 

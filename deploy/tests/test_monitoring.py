@@ -18,7 +18,9 @@ SUFFIXES = {
 }
 
 
-@pytest.mark.skipif(not shutil.which("promtool"), reason="install promtool")
+@pytest.mark.skipif(
+    not shutil.which("promtool"), reason="promtool is missing: sudo apt-get install prometheus"
+)
 def test_the_rules_pass_their_promtool_tests():
     sh("promtool check rules alerts.yaml; promtool test rules alerts.test.yaml", cwd=MONITORING)
 
@@ -38,7 +40,7 @@ def test_every_alert_names_its_runbook_entry():
 
 @pytest.mark.parametrize("file", ["alerts.yaml", "dashboard.json", "runbook.md"])
 def test_every_metric_is_in_the_reference(file):
-    rows = re.findall(r"\n\| `(writ_\w+)` \| (\w+) ", (ROOT / "docs/metrics.md").read_text())
+    rows = re.findall(r"\n\| `(writ_\w+)` \| (\w+) ", (ROOT / "docs/reference/metrics.md").read_text())
     documented = {name + suffix for name, kind in rows for suffix in SUFFIXES[kind]}
     unknown = set(re.findall(r"\bwrit_\w+", (MONITORING / file).read_text())) - documented
     assert not unknown

@@ -250,7 +250,7 @@ fn kind(verdict: Verdict) -> &'static str {
 }
 
 fn from_environment(name: &str) -> Option<u64> {
-    std::env::var(name).ok().and_then(|text| text.parse().ok())
+    std::env::var(name).ok().map(|text| text.parse().expect("the variable holds a number"))
 }
 
 /// A small generator of numbers: xorshift.

@@ -1,6 +1,11 @@
 //! Texts that were kept: what fuzzing began with and found, and real policies.
 
-use std::{fs, path::Path, sync::Arc};
+use std::{
+    env, fs,
+    io::{self, Write},
+    path::Path,
+    sync::Arc,
+};
 
 use policy::{
     Compiled, Context, Document, DocumentKind, Layers, Request, Source, SourceLabel, Verdict,
@@ -32,12 +37,9 @@ fn what_fuzzing_checks_holds_for_all_that_was_kept_of_it() {
     }
 }
 
-/// Where the corpus lies beside the checkout; elsewhere there is nothing to read.
 #[test]
 fn real_policies_are_read_and_decided_by_both_engines_alike() {
-    let path =
-        concat!(env!("CARGO_MANIFEST_DIR"), "/../../../shared/corpus/managed-policies.jsonl");
-    let Ok(corpus) = fs::read_to_string(path) else { return };
+    let Some(corpus) = managed_policies() else { return };
     let (mut documents, mut refused) = (Vec::new(), Vec::new());
     for line in corpus.lines() {
         let entry: serde_json::Value = serde_json::from_str(line).expect("each line is JSON");
@@ -74,4 +76,25 @@ fn real_policies_are_read_and_decided_by_both_engines_alike() {
         }
     }
     assert!(allowed * 2 > asked && allowed < asked, "{allowed} of {asked}");
+}
+
+/// Reads AWS's managed policies, which the repository does not contain. If the default file is
+/// missing, reports a skip, or fails in CI.
+fn managed_policies() -> Option<String> {
+    let default =
+        concat!(env!("CARGO_MANIFEST_DIR"), "/../../../shared/corpus/managed-policies.jsonl");
+    let named = env::var("WRIT_POLICIES").ok();
+    let path = named.as_deref().unwrap_or(default);
+    let error = match fs::read_to_string(path) {
+        Ok(corpus) => return Some(corpus),
+        Err(error) => error,
+    };
+    let reason =
+        format!("{path}: {error}; set WRIT_POLICIES to the absolute path of a policy list");
+    let is_required = named.is_some() || env::var_os("CI").is_some_and(|ci| !ci.is_empty());
+    assert!(!is_required && error.kind() == io::ErrorKind::NotFound, "{reason}");
+    // The test harness would hide the output of `eprintln!`.
+    let line = format!("\nSKIPPED AWS's managed policies: {reason}\n");
+    io::stderr().write_all(line.as_bytes()).expect("standard error is open");
+    None
 }
