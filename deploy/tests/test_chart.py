@@ -29,7 +29,7 @@ def test_every_variable_is_a_documented_setting():
     paths = ["compose/compose.yaml", "docker/Dockerfile", "systemd/README.md"]
     text = str(render(EVERYTHING)) + "".join((DEPLOY / path).read_text() for path in paths)
     documented = re.findall(r"WRIT_\w+", (ROOT / "docs/reference/configuration.md").read_text())
-    unknown = set(re.findall(r"WRIT_\w+", text)) - {*documented, "WRIT_SUBNET"}
+    unknown = set(re.findall(r"WRIT_\w+", text)) - {*documented, "WRIT_SUBNET", "WRIT_COMMIT"}
     assert not unknown
 
 

@@ -40,7 +40,9 @@ def test_every_alert_names_its_runbook_entry():
 
 @pytest.mark.parametrize("file", ["alerts.yaml", "dashboard.json", "runbook.md"])
 def test_every_metric_is_in_the_reference(file):
-    rows = re.findall(r"\n\| `(writ_\w+)` \| (\w+) ", (ROOT / "docs/reference/metrics.md").read_text())
+    rows = re.findall(
+        r"\n\| `(writ_\w+)` \| (\w+) ", (ROOT / "docs/reference/metrics.md").read_text()
+    )
     documented = {name + suffix for name, kind in rows for suffix in SUFFIXES[kind]}
     unknown = set(re.findall(r"\bwrit_\w+", (MONITORING / file).read_text())) - documented
     assert not unknown
