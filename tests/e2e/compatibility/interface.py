@@ -10,9 +10,9 @@ import tempfile
 import urllib.request
 from pathlib import Path
 
-import http_routes
 from botocore.exceptions import ClientError
 from google.protobuf.descriptor_pb2 import FieldDescriptorProto, FileDescriptorSet
+from support import http_routes
 from support.cluster import Cluster, answers_200
 
 # A node cannot list its paths, so this module probes them. Add new paths here.

@@ -7,11 +7,10 @@ import json
 import time
 from pathlib import Path
 
-import http_routes
 import interface
 import pytest
 import released
-from support import totp
+from support import http_routes, totp
 from support.calls import refusal
 from support.certificates import assert_clients_accept
 from support.cluster import ROOT, WRITERS, eventually, token_of

@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 
 import requests
+
 from support.cluster import Cluster
 
 # Only the console can list its routes, so this module probes the others. Add new routes here.
