@@ -18,7 +18,7 @@ from support import dumps, programs
 from support.cluster import ROOT
 
 CONFIGURATION = Path(__file__).parent / "terraform"
-APPLY_SECONDS = 300
+APPLY_SECONDS = 600
 # What `terraform plan -detailed-exitcode` ends with.
 NO_CHANGES, CHANGES = 0, 2
 
@@ -40,6 +40,8 @@ class Terraform:
         (directory / "main.tf").symlink_to(CONFIGURATION / file)
         (directory / "terraform.tfvars.json").write_text(json.dumps(variables))
         self.environment = {**os.environ, **environment, "TF_CLI_CONFIG_FILE": str(settings)}
+        # Each command starts the provider several times, and Go's collector slows each start.
+        self.environment |= {"GOGC": "off", "GOMEMLIMIT": "1GiB"}
 
     def run(self, command: str, *arguments: str, ends: int = 0) -> str:
         """Runs a command; returns what it printed. Fails unless it ends with that exit code."""
