@@ -187,9 +187,12 @@ class _Echo(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         self.rfile.read(int(self.headers.get("Content-Length", 0)))
         headers = [(name.lower(), value) for name, value in self.headers.items()]
+        body = json.dumps({"uri": self.path, "headers": headers}).encode()
         self.send_response(200)
+        # Without a length, a proxy streams the reply, and cuts it off if the connection resets.
+        self.send_header("Content-Length", str(len(body)))
         self.end_headers()
-        self.wfile.write(json.dumps({"uri": self.path, "headers": headers}).encode())
+        self.wfile.write(body)
 
     do_PUT = do_DELETE = do_POST = do_GET
 
