@@ -393,6 +393,7 @@ impl Node {
         });
         self.accounts = Accounts(accounts.collect());
         self.identity.set_organization(control.organization());
+        self.identity.set_feature_level(control.feature_level());
         let roster = roster(&control);
         self.conflicts.extend(self.identity.set_names(Arc::clone(control.names())));
         self.note_joining(&control);

@@ -90,7 +90,7 @@ use crate::credentials::api_key;
 
 /// The data format that this version supports. It grows by one with each release that adds fields
 /// or changes how they are read.
-pub const FEATURE_LEVEL: u32 = 2;
+pub const FEATURE_LEVEL: u32 = 3;
 
 /// The fields added after level 1, each with the level that introduced it.
 const SINCE: &[(u16, u32)] = &[

@@ -28,7 +28,7 @@ use crate::{
     state::{
         changes::Changes,
         entity::Entity,
-        field::{ACCESS_KEY, Field, HEAD, NAME, POLICY_VERSION},
+        field::{ACCESS_KEY, FEATURE_LEVEL, Field, HEAD, NAME, POLICY_VERSION},
         index::{Index, Indexing, Sides},
         read::read,
     },
@@ -46,6 +46,8 @@ pub struct Identity {
     undecided: Undecided,
     organization: Option<Organization>,
     quotas: Quotas,
+    /// The cluster's feature level, if the node has set it.
+    feature_level: Option<u32>,
     changes: Changes,
     /// Those of the transactions that were applied.
     calls: Calls,
@@ -112,11 +114,13 @@ impl Identity {
         self.changes = other.changes.renewed();
         self.organization.clone_from(&other.organization);
         self.quotas.clone_from(&other.quotas);
+        self.feature_level = other.feature_level;
         self
     }
 
     /// The same, with its indexes derived anew.
     fn reindexed(self) -> Self {
+        let feature_level = self.feature_level;
         // The old ones are let go of first.
         let Self { state, mut doubts, names, organization, quotas, changes, calls, .. } = { self };
         doubts.view_all(&state);
@@ -140,6 +144,7 @@ impl Identity {
             undecided,
             organization,
             quotas,
+            feature_level,
             changes,
             calls,
         };
@@ -338,6 +343,16 @@ impl Identity {
     /// Sets them. They should be the same at every node.
     pub fn set_quotas(&mut self, quotas: Quotas) {
         self.quotas = quotas;
+    }
+
+    /// Returns the cluster's feature level. A command stores only data that this level knows.
+    pub fn feature_level(&self) -> u32 {
+        self.feature_level.unwrap_or(FEATURE_LEVEL)
+    }
+
+    /// Sets the cluster's feature level. The default is the level of this version.
+    pub fn set_feature_level(&mut self, level: u32) {
+        self.feature_level = Some(level);
     }
 
     /// The organization; `None` before the control plane has told of its first account.
