@@ -8,6 +8,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let files = [
         "transaction",
         "replication",
+        "authority",
         "control",
         "certificates",
         "keys",

@@ -202,6 +202,7 @@ fn write(xml: &mut Xml, reply: &Reply) {
         Reply::Done
         | Reply::ImportEntity(_)
         | Reply::ConsoleLogin(_)
+        | Reply::Issued(_)
         // Organizations answers in JSON.
         | Reply::DescribeOrganization(_)
         | Reply::ListRoots(_)

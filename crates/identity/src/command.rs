@@ -12,6 +12,7 @@ use model::{
 
 use crate::{
     Ctx, Error, Identity, ListByPath, Listing, Organization, Rename,
+    authority::{self, revocation},
     authz::{authorization_message, simulate},
     console,
     credentials::{
@@ -137,7 +138,8 @@ macro_rules! commands {
 
 macro_rules! queries {
     ($($name:ident($parameters:ty) -> $reply:ty => $run:path;)*) => {
-        /// A reading action of IAM, or an action of STS that brings no code: those write nothing.
+        /// A reading action of IAM, or an action of STS that brings no MFA code. A node runs the
+        /// latter as [`Command::Issue`] if [`Query::issues`] is true.
         #[derive(Clone, Debug, PartialEq, Eq)]
         pub enum Query {
             $(
@@ -217,6 +219,9 @@ macro_rules! queries {
             ImportEntity(wire::v1::ImportResult),
             /// A step of a console sign-in.
             ConsoleLogin(console::login::Attempt),
+            /// The encoded [`crate::Authority`] to store with a credential. It is empty below feature
+            /// level 3.
+            Issued(Vec<u8>),
             $(
                 #[doc = concat!("AWS: `", stringify!($name), "`.")]
                 $name($reply),
@@ -374,6 +379,8 @@ commands! {
     DeleteAccountAlias(account::Alias) => account::delete_alias;
     AssumeRole(WithCode<sts::AssumeRole>) => sts::assume_role_with_code;
     GetSessionToken(WithCode<sts::GetSessionToken>) => sts::session_token_with_code;
+    Issue(Box<authority::Issue>) => authority::issue;
+    RevokeRoleSessions(sts::RevokeRoleSessions) => revocation::revoke_role_sessions;
     SetSecurityTokenServicePreferences(account::SetTokenVersion) => account::set_token_version;
     EnableOrganizationsRootCredentialsManagement(RootFeatures)
         => root_access::enable_credentials_management;

@@ -13,6 +13,7 @@
 //! Start reading at [`execute`], then `iam/user.rs`.
 #![deny(clippy::indexing_slicing, clippy::string_slice)]
 
+mod authority;
 pub mod authz;
 mod command;
 mod compat;
@@ -32,6 +33,7 @@ mod state;
 pub mod sts;
 mod uuid;
 
+pub use authority::{Authority, Issue};
 pub use authz::access::{
     AccessChange, CHANGES_PER_PAGE_MAX, CompareAccess, EXAMPLES_MAX, Holder, NewVersion,
     PRINCIPALS_PER_PAGE_MAX, PolicyChange, PrincipalAccess, WhoCan, compare_access, what_can,
@@ -50,6 +52,7 @@ pub use credentials::credential::{
     FoundKey, KeyRing, SessionError, authenticate_key, find_key, open_claims, open_session,
     session_caller,
 };
+pub use credentials::first_key::{is_unclaimed, issue_first_root_key};
 pub use credentials::password::Password;
 pub use credentials::valid_caller::ValidCaller;
 pub use error::{Denial, EntityType, Error, KeyRefusal, Obstacle, Quota, SimulationFault};

@@ -49,7 +49,8 @@ pub struct ControlState {
     epoch: u64,
     next_node: u32,
     roster: BTreeMap<NodeId, RosterEntry>,
-    join_tokens: BTreeMap<TokenHash, JoinToken>,
+    /// Each token, with the encoded authority that issued it.
+    join_tokens: BTreeMap<TokenHash, (JoinToken, Vec<u8>)>,
     key_rotation: Option<v1::KeyRotation>,
     key_ring: v1::KeyRing,
     ca_certificate: Vec<u8>,

@@ -28,6 +28,8 @@ pub enum Input {
         ticket: u64,
         /// The account.
         account: AccountId,
+        /// The encoded [`identity::Authority`] of the account's creator, or nothing.
+        authority: Vec<u8>,
         /// As in [`Execute`].
         wall: Timestamp,
         /// Fresh.

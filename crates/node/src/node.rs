@@ -89,6 +89,8 @@ struct CallIds<'a> {
 impl Node {
     /// A node with an empty log that knows nobody.
     pub fn new(me: NodeId, cluster_id: String, role: Role) -> Self {
+        let mut identity = Identity::default();
+        identity.set_node(me);
         Self {
             me,
             replication: Replication::new(me, cluster_id.clone()),
@@ -96,7 +98,7 @@ impl Node {
             role,
             features: Features::default(),
             limits: FreshnessLimits::default(),
-            identity: Identity::default(),
+            identity,
             control: ControlState::default(),
             keys: KeyRing::default(),
             accounts: Accounts::default(),
@@ -154,9 +156,9 @@ impl Node {
         let mut joined = None;
         let effects = match input {
             Input::Execute(execute) => return self.execute(now, *execute, traceparent),
-            Input::RootKey { ticket, account, wall, entropy, request_id } => {
+            Input::RootKey { ticket, account, authority, wall, entropy, request_id } => {
                 let ids = CallIds { request_id: &request_id, traceparent };
-                return self.root_key(now, wall, ticket, account, &entropy, ids);
+                return self.root_key(now, wall, ticket, (account, &authority), &entropy, ids);
             }
             Input::PeerFrame { peer, session, frame } => self.peer_frame(now, peer, session, frame),
             Input::Control { state, data_keys } => {
@@ -265,11 +267,11 @@ impl Node {
         now: Timestamp,
         wall: Timestamp,
         ticket: u64,
-        account: AccountId,
+        request: (AccountId, &[u8]),
         entropy: &Entropy,
         ids: CallIds<'_>,
     ) -> Vec<Effect> {
-        match self.write_root_key(now, wall, account, entropy, ids) {
+        match self.write_root_key(now, wall, request, entropy, ids) {
             Ok((persist, key)) => {
                 let result = Ok(self.answer(key, persist.is_some()));
                 persist.into_iter().chain([Effect::RootKeyReply { ticket, result }]).collect()
@@ -282,7 +284,7 @@ impl Node {
         &mut self,
         now: Timestamp,
         wall: Timestamp,
-        account: AccountId,
+        request @ (account, _): (AccountId, &[u8]),
         entropy: &Entropy,
         ids: CallIds<'_>,
     ) -> Result<(Option<Effect>, NewAccessKey), Refusal> {
@@ -290,11 +292,12 @@ impl Node {
         if !self.accounts.0.contains_key(&account) {
             return Err(Refusal::NoAccount(account));
         }
-        if !identity::is_untouched(&self.identity, account) {
+        if !identity::is_unclaimed(&self.identity, account) {
             return Err(Refusal::AccountInUse(account));
         }
-        let (writes, key) = identity::first_root_key(account, entropy, &self.keys, wall)
-            .map_err(Refusal::Identity)?;
+        let (writes, key) =
+            identity::issue_first_root_key(&self.identity, request, (wall, entropy, &self.keys))
+                .map_err(Refusal::Identity)?;
         let principal = UniqueId::root(account);
         let author = Author { principal, credential: Credential::Node(self.me.0) };
         Ok((self.commit(now, author, ids, "CreateAccount", writes)?, key))

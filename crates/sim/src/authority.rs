@@ -107,6 +107,7 @@ impl Authority {
         let entry = self.entry(role, release);
         let token_hash = vec![u8::try_from(self.certificates % 256).unwrap_or_default(); 32];
         self.propose(Command::CreateJoinToken(v1::CreateJoinToken {
+            authority: Vec::new(),
             hash: token_hash.clone(),
             role: role.to_message().into(),
             expires_ms: 9,

@@ -92,6 +92,7 @@ impl Call {
         match self.command(identity) {
             Some(command) => execute(ticket, wall, self.caller(identity), command, self.random),
             None => Input::RootKey {
+                authority: Vec::new(),
                 ticket,
                 account: account(),
                 wall,

@@ -34,7 +34,7 @@ const SHARED: &[&str] = &["edge", "listener"];
 const ROUTERS: &[&str] = &["api/mod.rs", "api/http.rs"];
 /// Code that would bypass `service/call.rs`.
 const BYPASSES: &[&str] =
-    &[".execute(", "::execute", ".root_key(", ".begin(", "Audit::begin", "audit::call"];
+    &[".execute(", "::execute", ".root_key", ".begin(", "Audit::begin", "audit::call"];
 
 /// The files beside the folders.
 const ROOT_FILES: &[&str] = &["lib.rs", "compat.rs"];

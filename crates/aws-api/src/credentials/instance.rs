@@ -128,7 +128,7 @@ pub(crate) fn refusal(refusal: InstanceRefusal) -> ApiError {
         R::Unknown | R::OtherKey => instance::REVOKED,
         R::NotEnrolled => instance::NOT_ENROLLED,
         R::Conflict => instance::IN_CONFLICT,
-        R::WrongToken | R::UsedToken | R::ExpiredToken => instance::INVALID_TOKEN,
+        R::WrongToken | R::UsedToken | R::ExpiredToken | R::RevokedToken => instance::INVALID_TOKEN,
         R::NotTrusted => "AccessDenied",
         R::NoRole => return ApiError::invalid_input(refusal.to_string()),
     };

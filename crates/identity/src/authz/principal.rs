@@ -15,7 +15,7 @@ use policy::{Context, Document};
 use wire::v1;
 
 use crate::{
-    Error, Identity, KeyRing,
+    Authority, Error, Identity, KeyRing,
     console::session::ConsoleSession,
     credentials::{api_key, credential::find_key},
     iam::tag::Tag,
@@ -85,6 +85,8 @@ pub struct Session {
     pub task: Option<Box<RootTask>>,
     /// The sign-in behind a session of the web console or of `writ login`.
     pub console: Option<Box<ConsoleSession>>,
+    /// The authority that issued it. The tokens of earlier releases have none.
+    pub authority: Option<Arc<Authority>>,
 }
 
 /// What an identity provider says of whom it vouches for.
@@ -247,7 +249,8 @@ impl Caller {
             self.is_approved(identity) && self.task().is_none_or(|task| task.stands(identity));
         let signed_in = self.console().is_none_or(|console| console.is_valid(identity));
         let stands = stands && self.has_valid_instance(identity);
-        if principal && stands && signed_in && self.has_usable_key(identity) {
+        let is_usable = principal && stands && signed_in && self.has_usable_key(identity);
+        if is_usable && self.has_authority(identity) {
             Ok(())
         } else {
             Err(Error::InvalidClientTokenId)

@@ -15,7 +15,8 @@ use super::{
     prune, refusal, session,
 };
 use crate::{
-    Accounts, Caller, Ctx, Error, Identity, KeyRing, Outcome, Password, Reply, SecondFactor,
+    Accounts, Authority, Caller, Ctx, Error, Identity, KeyRing, Outcome, Password, Reply,
+    SecondFactor,
     credentials::{mfa_device, password_policy::Rules},
     state::{
         Writes,
@@ -259,6 +260,7 @@ impl Step<'_> {
             expires_ms: ctx.now.plus_ms(valid_ms).ms(),
             parent_key: session::PARENT.to_owned(),
             mfa,
+            authority: Authority::without_grant(identity).encode(),
             ..Default::default()
         };
         Ok(v1::ConsoleCookie {

@@ -2,15 +2,16 @@
 //!
 //! **Invariants.** The address is part of the login profile, so a contested profile has no address.
 //! An address that two accounts took concurrently signs in to neither. A link is bound to the
-//! password history, so any new password ends all of the account's links.
+//! password history, so any new password ends all of the account's links. A link that a key requested
+//! works only while that key could request it again.
 
-use model::{AccountId, Entropy, Secret, Timestamp, UniqueId};
+use model::{AccountId, Arn, Entropy, Secret, Timestamp, UniqueId};
 use sha2::{Digest as _, Sha256};
 use wire::{Message as _, v1};
 
 use super::{Purpose, calling_node, login, refusal};
 use crate::{
-    Accounts, Ctx, Error, Identity, KeyRing, Outcome, Password, Reply,
+    Accounts, Authority, Ctx, Error, Identity, KeyRing, Outcome, Password, Reply,
     credentials::{login_profile, mfa_device},
     state::{
         Writes,
@@ -21,6 +22,8 @@ use crate::{
 
 /// The lifetime of a link.
 pub const LINK_VALID_MS: u64 = 24 * 3_600_000;
+/// The action that a service control policy can deny.
+pub const LINK_ACTION: &str = "writ:CreateRootLink";
 /// RFC 5321, 4.5.3.1.3.
 const EMAIL_BYTES_MAX: usize = 254;
 
@@ -50,26 +53,51 @@ pub struct SetRootPassword {
     pub password: Password,
 }
 
-/// Returns the token of a new link. The shell authorizes the request.
+/// Returns the token of a link that rests on no caller. The shell authorizes the request.
 ///
 /// # Errors
 /// When the node has no data key.
 pub fn create_link(
     identity: &Identity,
-    (now, entropy, keys): (Timestamp, &Entropy, &KeyRing),
+    sealing: (Timestamp, &Entropy, &KeyRing),
     account: AccountId,
     reset_mfa: bool,
+) -> Result<Secret<String>, Error> {
+    seal_link(identity, sealing, (account, reset_mfa), Vec::new())
+}
+
+/// Like [`create_link`], for a caller that the shell authorized for [`LINK_ACTION`] on the root user.
+///
+/// # Errors
+/// When the node has no data key.
+pub fn create_link_for_caller(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    account: AccountId,
+    reset_mfa: bool,
+) -> Result<Secret<String>, Error> {
+    let root = Arn::iam(account, "root");
+    let authority = Authority::while_permitted(identity, ctx, LINK_ACTION, root.as_str());
+    seal_link(identity, (ctx.now, ctx.entropy, ctx.keys), (account, reset_mfa), authority.encode())
+}
+
+fn seal_link(
+    identity: &Identity,
+    (now, entropy, keys): (Timestamp, &Entropy, &KeyRing),
+    (account, reset_mfa): (AccountId, bool),
+    authority: Vec<u8>,
 ) -> Result<Secret<String>, Error> {
     let link = v1::RootLink {
         account: account.number(),
         expires_ms: now.plus_ms(LINK_VALID_MS).ms(),
         history: history(identity, account),
         reset_mfa,
+        authority,
     };
     Purpose::RootLink.seal(keys, entropy, &link)
 }
 
-/// Opens a link's token, unless it is forged, expired or used.
+/// Opens a link's token, unless it is forged, expired, used or revoked.
 pub fn open_link(
     identity: &Identity,
     keys: &KeyRing,
@@ -78,7 +106,9 @@ pub fn open_link(
 ) -> Option<(AccountId, v1::RootLink)> {
     let link: v1::RootLink = Purpose::RootLink.open(keys, token)?;
     let account = AccountId::from_number(link.account)?;
-    let is_valid = now.ms() < link.expires_ms && link.history == history(identity, account);
+    let is_valid = now.ms() < link.expires_ms
+        && link.history == history(identity, account)
+        && Authority::admits(identity, &link.authority);
     is_valid.then_some((account, link))
 }
 
@@ -110,6 +140,9 @@ pub(crate) fn set_password(
     writes.put(&LOGIN_PROFILE, root.id, &v1::LoginProfile { email: email.0.clone(), ..profile });
     // This field also makes the transaction wait for feature level 2.
     login::mark_used(&mut writes, identity, root, token.expose(), ctx.now);
+    if let Some(authority) = Authority::decode(&link.authority) {
+        authority.vouch_for(identity, &mut writes);
+    }
     for device in mfa_device::of(identity, root).filter(|_| link.reset_mfa) {
         mfa_device::remove_owner(&mut writes, identity, device);
     }

@@ -12,6 +12,7 @@ use wire::{Message as _, v1};
 use super::{Limits, Purpose, fingerprint, prune, refusal};
 use crate::{
     Caller, Ctx, Error, Identity, KeyRing, Outcome, Password, Reply,
+    authority::drop_grant,
     credentials::{credential::read_claims, mfa_device, password, password_policy::Rules},
     merge::reliance::{SIGNED_IN, SIGNED_IN_BY_PASSWORD, SIGNED_IN_WITHOUT_MFA},
     open_claims,
@@ -309,7 +310,12 @@ pub(super) fn seal(
     entropy: &Entropy,
     cookie: &v1::ConsoleCookie,
 ) -> Result<Secret<String>, Error> {
-    let sealed = Purpose::Session.seal(keys, entropy, cookie)?;
+    let mut sealed = Purpose::Session.seal(keys, entropy, cookie)?;
+    if sealed.expose().len() > COOKIE_BYTES_MAX {
+        let mut smaller = cookie.clone();
+        smaller.switched.iter_mut().chain(&mut smaller.signed_in).for_each(drop_grant);
+        sealed = Purpose::Session.seal(keys, entropy, &smaller)?;
+    }
     if sealed.expose().len() > COOKIE_BYTES_MAX {
         return Err(refusal(format!(
             "The session exceeds the cookie limit of {COOKIE_BYTES_MAX} bytes. Send fewer tags."

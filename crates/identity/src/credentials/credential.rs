@@ -19,7 +19,7 @@ use thiserror::Error;
 use wire::{Message, v1};
 
 use crate::{
-    Caller, Identity, Principal, Session,
+    Authority, Caller, Identity, Principal, Session,
     authz::principal::{FEDERATED_PROVIDER, Federation},
     console,
     credentials::access_key::Status,
@@ -257,7 +257,8 @@ pub enum SessionError {
     /// `InvalidClientTokenId`.
     #[error("the access key that the session was made with is gone or not active")]
     KeyGone,
-    /// The user or role was deleted, even contestedly, or has a rival. AWS: `InvalidClientTokenId`.
+    /// The user or role is deleted or in conflict, or a revocation ended the session. AWS:
+    /// `InvalidClientTokenId`.
     #[error("the session's principal is gone or contested")]
     PrincipalGone,
     /// What was delegated was taken back, or is contested. AWS: `InvalidClientTokenId`.
@@ -426,6 +427,10 @@ pub(crate) fn read_claims(claims: &v1::SessionClaims) -> Option<Caller> {
         Some(claim) => Some(SecondFactor::from_claim(claim)?),
         None => None,
     };
+    let authority = match claims.authority.as_slice() {
+        [] => None,
+        bytes => Some(Arc::new(Authority::decode(bytes)?)),
+    };
     let session = Session {
         name: claims.session_name.clone(),
         policies: match &task {
@@ -454,6 +459,7 @@ pub(crate) fn read_claims(claims: &v1::SessionClaims) -> Option<Caller> {
         delegation,
         task,
         console: console::session::of_claims(claims)?,
+        authority,
     };
     let key = claims.access_key_id.parse().ok()?;
     let credential = Credential::Session { key, issued };

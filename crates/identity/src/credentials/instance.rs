@@ -12,7 +12,8 @@ use sha2::{Digest as _, Sha256};
 use wire::v1;
 
 use crate::{
-    Ctx, EntityType, Error, Identity, ListByPath, Listing, Outcome, Quota, Read, Reply,
+    Authority, Ctx, EntityType, Error, Identity, ListByPath, Listing, Outcome, Quota, Read, Reply,
+    authority,
     authz::authorize::{demand, demand_entity, demand_named},
     iam::instance_profile::{passed_to, usable_role},
     merge::reliance::{EXISTS, ROLE_IN},
@@ -52,7 +53,7 @@ pub struct Instance {
 pub enum Status {
     /// The token is unused.
     Pending,
-    /// The token expired unused.
+    /// The token expired or was revoked before its use.
     Expired,
     /// The instance has one key.
     Enrolled,
@@ -117,6 +118,8 @@ pub enum InstanceRefusal {
     UsedToken,
     #[error("the enrolment token has expired")]
     ExpiredToken,
+    #[error("the enrolment token was revoked together with the access of its creator")]
+    RevokedToken,
     #[error("the instance profile has no role, was deleted, or has a conflict")]
     NoRole,
     #[error("the role's trust policy does not allow sts:AssumeRole for ec2.amazonaws.com")]
@@ -145,7 +148,11 @@ pub(crate) fn register(
 
     let id = UniqueId::generate(KIND, ctx.entropy, "instance-id");
     let token = EnrolmentToken::generate(account, id, ctx.entropy);
+    // The registration is a write, so a concurrent revocation doubts it without a record.
+    let authority = (identity.feature_level() >= authority::FEATURE_LEVEL)
+        .then(|| Authority::without_grant(identity).issued_by(identity, ctx).encode());
     let registration = v1::InstanceRegistration {
+        authority: authority.unwrap_or_default(),
         profile: profile.id.to_string(),
         secret_sha256: hash(&token.secret),
         token_expires_ms: ctx.now.plus_ms(u64::from(*token_valid_secs) * 1000).ms(),
@@ -215,7 +222,12 @@ pub(crate) fn show(identity: &Identity, instance: Entity, now: Timestamp) -> Ins
     let status = match (registration(identity, instance), &key) {
         (None, _) | (_, Read::Contested(_)) => Status::Conflict,
         (Some(_), Read::Known(_)) => Status::Enrolled,
-        (Some(record), Read::Absent) if now.ms() < record.token_expires_ms => Status::Pending,
+        (Some(record), Read::Absent)
+            if now.ms() < record.token_expires_ms
+                && Authority::admits(identity, &record.authority) =>
+        {
+            Status::Pending
+        }
         (Some(_), Read::Absent) => Status::Expired,
     };
     let (face, profile) = (identity.face(instance), profile(identity, instance));

@@ -4,6 +4,7 @@ pub mod access_key;
 pub mod api_key;
 pub(crate) mod certificate;
 pub(crate) mod credential;
+pub(crate) mod first_key;
 pub mod instance;
 pub mod key_feed;
 pub mod login_profile;

@@ -9,7 +9,7 @@ use super::api_key;
 use crate::{
     Caller, Identity,
     state::{
-        changes::{Bucket, of_entity, of_name},
+        changes::{Bucket, ENDED_SESSIONS, of_entity, of_name},
         entity::Entity,
     },
 };
@@ -66,7 +66,8 @@ fn dependencies(identity: &Identity, caller: &Caller) -> Option<Vec<Bucket>> {
         (Credential::Session { .. }, Some(session))
             if session.delegation.is_none()
                 && session.task.is_none()
-                && session.console.is_none() =>
+                && session.console.is_none()
+                && caller.authority().is_none_or(|own| own.is_sound(identity)) =>
         {
             session.parent_key
         }
@@ -74,6 +75,7 @@ fn dependencies(identity: &Identity, caller: &Caller) -> Option<Vec<Bucket>> {
     };
     let access_key = access_key.map(|id| Entity { account: caller.account, id });
     let mut buckets: Vec<Bucket> = access_key.into_iter().map(of_entity).collect();
+    buckets.extend(caller.session.as_ref().map(|_| ENDED_SESSIONS));
     // The record that ends sessions changes only together with a field of their user.
     buckets.extend(caller.users().filter(|user| Some(*user) != caller.entity()).map(of_entity));
     let instance = caller.session.as_ref().and_then(|session| session.instance());

@@ -4,26 +4,22 @@
 //! A disabled user keeps its name, policies and credentials, but nothing authenticates as the user
 //! or as a session that the user started. Sessions from before the disabling stay ended afterwards.
 
-use model::{KeyRef, Timestamp, UniqueId, UniqueIdKind, UserName};
+use model::{Timestamp, UniqueIdKind, UserName};
 use wire::v1;
 
 use crate::{
     Caller, Ctx, Error, Identity, Outcome, Reply,
+    authority::revocation,
     iam::user::named_or_own,
     merge::reliance,
     state::{
         Writes,
         entity::Entity,
         field::{SESSIONS_ENDED, USER_DISABLED},
-        read::read,
     },
 };
 
 const ACTION: &str = "iam:UpdateUser";
-/// Longer than any session, and than the seven days for which an approved delegation can wait.
-const RETAIN_MS: u64 = 30 * 86_400_000;
-/// The expired records that one transaction removes.
-const PRUNED_MAX: usize = 32;
 
 /// Whether a user's credentials work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,8 +54,9 @@ impl Caller {
         self.users().any(|user| {
             identity.is_disabled(user)
                 || self.session.as_ref().is_some_and(|session| {
-                    let ended = sessions_ended(identity, user);
-                    ended.is_some_and(|at| session.issued <= at || !identity.may_exist(user))
+                    let mark = revocation::key(&SESSIONS_ENDED, user.account, user.id.as_str());
+                    identity.slot(&mark).iter().any(|side| side.value.is_some())
+                        && (session.is_ended_by(identity, &mark) || !identity.may_exist(user))
                 })
         })
     }
@@ -112,28 +109,7 @@ pub(crate) fn write(
     }
 }
 
-/// Ends the user's sessions for good. The root user holds the record, because role sessions would
-/// otherwise return when the user's deletion removes its fields.
+/// Ends the user's sessions and tokens for good.
 pub(crate) fn end_sessions(writes: &mut Writes, identity: &Identity, user: Entity, now: Timestamp) {
-    let root = UniqueId::root(user.account);
-    // Pruning only among similar ids keeps a mass deactivation fast.
-    let similar = user.id.as_str().get(..5).unwrap_or_default();
-    let prefix = SESSIONS_ENDED.key_of(user.account, root, similar);
-    let expired = identity.slots(&prefix).filter(|(_, sides)| {
-        let at = read::<v1::Number, _>(sides).may().map(|at| at.number).max();
-        at.is_some_and(|at| now.ms().saturating_sub(at) > RETAIN_MS)
-    });
-    for (key, _) in expired.take(PRUNED_MAX) {
-        if let Ok(key) = KeyRef::from_bytes(&key) {
-            writes.remove_of(&SESSIONS_ENDED, root, key.qualifier);
-        }
-    }
-    let number = sessions_ended(identity, user).unwrap_or(now).max(now).ms();
-    writes.put_of(&SESSIONS_ENDED, root, user.id.as_str(), &v1::Number { number });
-}
-
-fn sessions_ended(identity: &Identity, user: Entity) -> Option<Timestamp> {
-    let root = Entity { id: UniqueId::root(user.account), ..user };
-    let sides = identity.read_of(&SESSIONS_ENDED, root, user.id.as_str());
-    sides.may().map(|at| Timestamp::from_ms(at.number)).max()
+    revocation::mark(writes, identity, (&SESSIONS_ENDED, user.id.as_str()), now);
 }

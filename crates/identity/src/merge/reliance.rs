@@ -74,6 +74,8 @@ pub(crate) const SIGNED_IN_BY_PASSWORD: &str = "password of ";
 pub(crate) const SIGNED_IN_WITHOUT_MFA: &str = "no mfa of ";
 /// Precedes a unique id and a qualifier: that sign-out would end the author's console session.
 pub(crate) const SIGNED_IN: &str = "signed in ";
+/// Precedes the qualifier of an issue's record: the call used the credential of that issue.
+pub(crate) const ISSUED_AS: &str = "issued as ";
 
 /// What can be called otherwise, or moved: all else keeps its name and path.
 const RENAMED: [UniqueIdKind; 3] =
@@ -122,6 +124,8 @@ pub(crate) fn tell(
     let mut relied: Vec<Write> = given.chain(assumers).collect();
     let sign_in = ctx.caller.console().into_iter().flat_map(|console| console.relied_on());
     relied.extend(sign_in.map(|part| said(author, &part)));
+    let issue = ctx.caller.authority().and_then(|own| own.relied_on(identity));
+    relied.extend(issue.map(|part| said(author, &part)));
     let instance = ctx.caller.session.as_ref().and_then(|session| session.instance());
     let profile = instance.and_then(|instance| instance::profile(identity, instance));
     relied.extend(profile.map(|profile| said(author, &format!("{ROLE_IN}{}", profile.id))));

@@ -12,7 +12,10 @@ use crate::{
     NameKey,
     state::{
         entity::Entity,
-        field::{ACCESS_KEY, AWS_POLICY, SERVICE_ACCESS, SIGN_IN_FAILURES},
+        field::{
+            ACCESS_KEY, AWS_POLICY, ISSUED, RELIED_ON, SERVICE_ACCESS, SESSIONS_REVOKED,
+            SIGN_IN_FAILURES,
+        },
     },
 };
 
@@ -27,6 +30,9 @@ const ACCESS_KEYS_MAX: usize = 4096;
 /// A place among [`Changes`]; several entities and names share one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Bucket(u32);
+
+/// Changes when an issue becomes doubted, or a role's sessions are revoked. Both are rare.
+pub(crate) const ENDED_SESSIONS: Bucket = Bucket(1);
 
 /// When each bucket last changed.
 #[derive(Clone)]
@@ -64,11 +70,16 @@ impl Changes {
         self.now
     }
 
-    /// Notes that a slot changed. No decision depends on usage records or failed sign-ins.
+    /// Notes that a slot changed. No decision depends on usage records, failed sign-ins, or the
+    /// tombstones that record an issue or a dependency.
     pub(crate) fn note_slot(&mut self, key: &[u8]) {
         let Some(entity) = Key::entity_part(key) else { return };
-        if ![Some(SERVICE_ACCESS.tag()), Some(SIGN_IN_FAILURES.tag())].contains(&Key::tag_of(key)) {
+        let unread = [SERVICE_ACCESS.tag(), SIGN_IN_FAILURES.tag(), ISSUED.tag(), RELIED_ON.tag()];
+        if Key::tag_of(key).is_none_or(|tag| !unread.contains(&tag)) {
             self.note(of_entity_prefix(entity));
+        }
+        if Key::tag_of(key) == Some(SESSIONS_REVOKED.tag()) {
+            self.note(ENDED_SESSIONS);
         }
         if Key::tag_of(key) == Some(AWS_POLICY.tag())
             && let Ok(KeyRef { id, .. }) = KeyRef::from_bytes(key)
@@ -82,6 +93,13 @@ impl Changes {
                 self.access_keys.pop_front();
             }
             self.access_keys.push_back((self.now, id));
+        }
+    }
+
+    /// Notes that a write to a slot may have become doubted.
+    pub(crate) fn note_view(&mut self, key: &[u8]) {
+        if Key::tag_of(key) == Some(ISSUED.tag()) {
+            self.note(ENDED_SESSIONS);
         }
     }
 

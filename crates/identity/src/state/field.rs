@@ -67,6 +67,8 @@
 //! | 160 | disabled | user | | disabled |
 //! | 161 | end of a user's sessions | root user | the user's id | the last |
 //! | 162 | directory profile | user, group | | shown, no more |
+//! | 210 | record of an issue | root user | time and dot | the node decides the grant again |
+//! | 211 | end of a role's sessions | root user | role's id, subject | each side ends some |
 //!
 //! Entities are users, groups, roles, instance profiles, server certificates, virtual MFA devices,
 //! identity providers, delegation requests
@@ -107,6 +109,9 @@ const SINCE: &[(u16, u32)] = &[
     (USER_DISABLED.tag(), 2),
     (SESSIONS_ENDED.tag(), 2),
     (DIRECTORY_PROFILE.tag(), 2),
+    // Level 3.
+    (ISSUED.tag(), 3),
+    (SESSIONS_REVOKED.tag(), 3),
 ];
 
 /// What a version knows of fields. The default is this version; a simulator of upgrades has others.
@@ -242,6 +247,10 @@ pub(crate) const USER_DISABLED: Field<v1::Edge> = Field::new(160);
 /// In milliseconds since 1970.
 pub(crate) const SESSIONS_ENDED: Field<v1::Number> = Field::new(161);
 pub(crate) const DIRECTORY_PROFILE: Field<v1::DirectoryProfile> = Field::new(162);
+/// Never has a value. The view of its tombstone shows that the issue of a credential is doubted.
+pub(crate) const ISSUED: Field<v1::Edge> = Field::new(210);
+/// In milliseconds since 1970.
+pub(crate) const SESSIONS_REVOKED: Field<v1::Number> = Field::new(211);
 
 /// The fields that a deletion leaves to garbage collection. A busy entity can have more sign-outs
 /// and used proofs than one transaction can remove.
@@ -337,5 +346,10 @@ mod tests {
         assert!(console.into_iter().eq(140..=143));
         let directory = [USER_DISABLED.tag(), SESSIONS_ENDED.tag(), DIRECTORY_PROFILE.tag()];
         assert!(directory.into_iter().eq(160..=162));
+    }
+
+    #[test]
+    fn tags_of_derived_authority_never_change() {
+        assert_eq!([ISSUED.tag(), SESSIONS_REVOKED.tag()], [210, 211]);
     }
 }

@@ -29,8 +29,8 @@ use crate::{
             DELEGATED_POLICY, DELEGATION_CHANGED, DELEGATION_DECISION, DELEGATION_TOKEN,
             DIRECTORY_PROFILE, GUARD_RAIL, HEAD, INLINE_POLICY, INSTANCE_PROFILE_ROLE, KEY_USE,
             LAST_SIGN_IN, MEMBERSHIP, MFA_COUNTER, MFA_OWNER, NAME, POLICY_VERSION, ROLE_DELETION,
-            ROLE_SOURCE, SERVICE_ACCESS, SESSIONS_ENDED, SIGN_IN_FAILURES, SIGN_OUT, TRUST_POLICY,
-            USED_PASSWORD, USED_PROOF,
+            ROLE_SOURCE, SERVICE_ACCESS, SESSIONS_ENDED, SESSIONS_REVOKED, SIGN_IN_FAILURES,
+            SIGN_OUT, TRUST_POLICY, USED_PASSWORD, USED_PROOF,
         },
         read::read,
         small_set::{SmallSet, take},
@@ -450,6 +450,7 @@ fn is_contested(key: &KeyRef<'_>, siblings: &[Sibling<Meta>]) -> bool {
         USED_PROOF.tag(),
         LAST_SIGN_IN.tag(),
         SESSIONS_ENDED.tag(),
+        SESSIONS_REVOKED.tag(),
     ];
     differ(siblings) && !facts.contains(&key.tag)
 }

@@ -8,8 +8,8 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use crdt::{
-    ApplyError, Barrier, Dot, Doubter, Fate, Moment, Sibling, Slot, State, Value, VersionVector,
-    Write,
+    ApplyError, Barrier, Dot, Doubter, Fate, Moment, NodeId, Sibling, Slot, State, Value,
+    VersionVector, Write,
 };
 use model::{AccountId, Key, KeyRef, UniqueId, UniqueIdKind};
 use wire::{
@@ -48,6 +48,8 @@ pub struct Identity {
     quotas: Quotas,
     /// The cluster's feature level, if the node has set it.
     feature_level: Option<u32>,
+    /// The node that makes transactions from this state, if it has said so.
+    node: Option<NodeId>,
     changes: Changes,
     /// Those of the transactions that were applied.
     calls: Calls,
@@ -114,13 +116,13 @@ impl Identity {
         self.changes = other.changes.renewed();
         self.organization.clone_from(&other.organization);
         self.quotas.clone_from(&other.quotas);
-        self.feature_level = other.feature_level;
+        (self.feature_level, self.node) = (other.feature_level, other.node);
         self
     }
 
     /// The same, with its indexes derived anew.
     fn reindexed(self) -> Self {
-        let feature_level = self.feature_level;
+        let (feature_level, node) = (self.feature_level, self.node);
         // The old ones are let go of first.
         let Self { state, mut doubts, names, organization, quotas, changes, calls, .. } = { self };
         doubts.view_all(&state);
@@ -145,6 +147,7 @@ impl Identity {
             organization,
             quotas,
             feature_level,
+            node,
             changes,
             calls,
         };
@@ -198,6 +201,7 @@ impl Identity {
         let mut followers = Followers { index, undecided, changes, renamed };
         for key in stale {
             followers.renamed.note_doubted(&key);
+            followers.changes.note_view(&key);
             let siblings = state.get(&key);
             doubts.look_again(&key, siblings);
             let siblings = doubts.view(&key).map_or(siblings, Vec::as_slice);
@@ -353,6 +357,17 @@ impl Identity {
     /// Sets the cluster's feature level. The default is the level of this version.
     pub fn set_feature_level(&mut self, level: u32) {
         self.feature_level = Some(level);
+    }
+
+    /// Returns the node that makes transactions from this state.
+    pub fn node(&self) -> Option<NodeId> {
+        self.node
+    }
+
+    /// Sets that node. Credentials then name its next transaction as the record of their issue, so
+    /// it must issue them with [`crate::Command::Issue`].
+    pub fn set_node(&mut self, node: NodeId) {
+        self.node = Some(node);
     }
 
     /// The organization; `None` before the control plane has told of its first account.
@@ -539,6 +554,11 @@ pub(crate) struct Writes {
 impl Writes {
     pub(crate) fn new(account: AccountId) -> Self {
         Self { account, writes: BTreeMap::new() }
+    }
+
+    /// Returns the account whose fields these are.
+    pub(crate) fn account(&self) -> AccountId {
+        self.account
     }
 
     /// Sets a field.

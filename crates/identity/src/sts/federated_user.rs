@@ -13,7 +13,7 @@ use model::{Arn, Constraint, Credential, SessionName};
 use wire::v1;
 
 use crate::{
-    Ctx, Error, Identity, Quota,
+    Authority, Ctx, Error, Identity, Quota,
     authz::{
         authorize::{demand, request_tags},
         principal::federated_user_arn,
@@ -93,10 +93,9 @@ pub(crate) fn token(
     let (account, name) = (ctx.caller.account, name.to_string());
     let arn = federated_user_arn(account, &name);
     let extra = request_tags(tags);
-    demand(identity, ctx, "sts:GetFederationToken", arn.as_str(), &extra)?;
-    if !tags.is_empty() {
-        demand(identity, ctx, "sts:TagSession", arn.as_str(), &extra)?;
-    }
+    let mut actions = vec!["sts:GetFederationToken"];
+    actions.extend(tags.first().map(|_| "sts:TagSession"));
+    actions.iter().try_for_each(|action| demand(identity, ctx, action, arn.as_str(), &extra))?;
     tag::check(tags)?;
     let chars = check_session_policy(policy.as_deref())?;
     let policy_ids = session_policies(identity, policy_arns, account)?;
@@ -109,6 +108,7 @@ pub(crate) fn token(
         policy_ids: policy_ids.iter().map(ToString::to_string).collect(),
         tags: tag_claims(tags),
         federation_key: key.to_string(),
+        authority: Authority::permitted(identity, ctx, &actions, arn.as_str(), &extra).encode(),
         ..v1::SessionClaims::default()
     };
     Ok(FederatedUser {

@@ -6,24 +6,31 @@
 //!
 //! **Must not know:** tokens, assertions.
 
-use model::{AccountId, Arn, Entropy, SessionName, SourceIdentity, Timestamp, UniqueIdKind};
+use model::{AccountId, Arn, Entropy, SessionName, SourceIdentity, Timestamp, UniqueIdKind, fold};
 use policy::{Context, ContextValue, Request, Verdict, evaluate_federated};
 use wire::v1;
 
 use crate::{
-    Accounts, Error, Identity, KeyRing, RequestContext,
+    Accounts, Authority, Caller, Error, Identity, KeyRing, RequestContext,
+    authority::grant::trust_keys,
     authz::{
         authorize::{find_arn, resource_tags},
         principal::{FEDERATED_PROVIDER, request_context},
     },
     iam::{policy::PolicyArn, role::max_session_duration},
-    state::{entity::Entity, field::TRUST_POLICY},
+    state::{
+        entity::Entity,
+        field::{
+            CONTEXT_PROVIDER, OIDC_CLIENT_ID, OIDC_THUMBPRINTS, SAML_ENCRYPTION, SAML_METADATA,
+            TRUST_POLICY,
+        },
+    },
     sts::{
         AssumedRole, Duration, RoleSession,
         origin::{OriginContext, SET_CONTEXT},
         saml_assertion,
         session_tags::SessionTags,
-        web_identity,
+        web_identity::{self, built_in},
     },
 };
 
@@ -73,6 +80,8 @@ pub(crate) struct Vouched<'a> {
     pub(crate) alias: Option<&'a str>,
     /// The provider's entity, if the account has one.
     pub(crate) entity: Option<Entity>,
+    /// The client id that an OpenID Connect provider must list. Empty for SAML.
+    pub(crate) client_id: &'a str,
     /// Unless this is empty, the trust policy must depend on one of these condition keys.
     pub(crate) tenant_keys: &'a [&'static str],
     /// What the session is called.
@@ -111,7 +120,8 @@ pub(crate) fn assume(
     wanted: &RoleRequest,
     vouched: Vouched<'_>,
 ) -> Result<AssumedRole, Error> {
-    let role = permit(identity, unsigned, wanted, &vouched)?;
+    let role = permit(identity, unsigned, &wanted.role_arn, &vouched)?;
+    let authority = Authority::unsigned(identity, unsigned, role, grant(identity, role, &vouched));
     let Vouched { provider, entity, session_name, keys, tags, source_identity, secs_max, .. } =
         vouched;
     let tags = tags.for_session(None)?;
@@ -139,9 +149,80 @@ pub(crate) fn assume(
         origin: vouched.origin.to_claim(),
         federated_keys: keys.into_iter().map(to_message).collect(),
         assumers: entity.into_iter().map(assumer).collect(),
+        authority: authority.encode(),
         ..v1::SessionClaims::default()
     };
     session.give(identity, (unsigned.now, unsigned.entropy, unsigned.keys), vouched)
+}
+
+/// Decides again the request that gave the session `issued`. `None` means no. The token or
+/// assertion is gone, so the settings that verified it must be unchanged.
+pub(crate) fn assumes_again(
+    identity: &Identity,
+    unsigned: &Unsigned<'_>,
+    issued: &Caller,
+    v1::grant::Federated { client_id, alias, keys, absent_keys }: &v1::grant::Federated,
+) -> Option<bool> {
+    let (role, session) = (issued.entity()?, issued.session.as_ref()?);
+    let (authority, federation) = (issued.authority()?, session.federation.as_ref()?);
+    let entity = session.assumers.first().map(|&(account, id)| Entity { account, id });
+    let is_saml = entity.is_some_and(|one| one.id.kind() == Some(UniqueIdKind::SamlProvider));
+    let registered = built_in::registered(identity, role.account, &federation.provider);
+    let verifies = |provider @ Entity { account, id }| {
+        let settings = [
+            OIDC_THUMBPRINTS.key(account, id),
+            SAML_METADATA.key(account, id),
+            SAML_ENCRYPTION.key(account, id),
+            CONTEXT_PROVIDER.key(account, id),
+        ];
+        identity.can_act(provider)
+            && settings.iter().all(|key| authority.saw(identity, key))
+            && (is_saml || identity.read_of(&OIDC_CLIENT_ID, provider, client_id).must().is_some())
+    };
+    entity.into_iter().chain(registered).all(verifies).then_some(())?;
+    let mut more_keys: Keys =
+        keys.iter().map(|one| (one.key.clone(), one.values.clone())).collect();
+    let unknown = unanswered(identity, role, [&federation.keys, &more_keys]);
+    let unknown = unknown.into_iter().filter(|key| !absent_keys.contains(key));
+    more_keys.extend(unknown.map(|key| (key, Vec::new())));
+    let source_identity = session.source_identity.parse().ok();
+    let vouched = Vouched {
+        action: if is_saml { "sts:AssumeRoleWithSAML" } else { "sts:AssumeRoleWithWebIdentity" },
+        provider: &federation.provider,
+        alias: Some(alias.as_str()).filter(|alias| !alias.is_empty()),
+        entity,
+        client_id,
+        tenant_keys: built_in::tenant_keys(&federation.provider),
+        session_name: &session.name.parse().ok()?,
+        keys: federation.keys.clone(),
+        more_keys,
+        tags: &session.tags,
+        source_identity: source_identity.as_ref(),
+        origin: &session.origin,
+        secs_max: None,
+    };
+    let permitted = permit(identity, unsigned, &identity.face(role).arn, &vouched).ok()?;
+    Some(permitted == role && session.fits(identity, role))
+}
+
+/// A token can have dozens of claims, so the grant keeps those that the trust policy mentions.
+fn grant(identity: &Identity, role: Entity, vouched: &Vouched<'_>) -> v1::grant::Kind {
+    let mentioned = trust_keys(identity, role);
+    let keys = vouched.more_keys.iter().filter(|(key, _)| mentioned.contains(&fold(key)));
+    v1::grant::Kind::Federated(v1::grant::Federated {
+        client_id: vouched.client_id.to_owned(),
+        alias: vouched.alias.unwrap_or_default().to_owned(),
+        keys: keys.cloned().map(|(key, values)| v1::SessionKey { key, values }).collect(),
+        absent_keys: unanswered(identity, role, [&vouched.keys, &vouched.more_keys]),
+    })
+}
+
+/// Returns the providers' condition keys that the trust policy mentions and `given` lacks.
+fn unanswered(identity: &Identity, role: Entity, given: [&Keys; 2]) -> Vec<String> {
+    let mut keys = trust_keys(identity, role);
+    keys.retain(|key| !["aws:", "iam:", "sts:"].iter().any(|own| key.starts_with(own)));
+    given.into_iter().flatten().for_each(|(key, _)| _ = keys.remove(&fold(key)));
+    keys.into_iter().collect()
 }
 
 /// Asks the role's trust policy for all that the provider says. A role that there is not trusts
@@ -149,7 +230,7 @@ pub(crate) fn assume(
 fn permit(
     identity: &Identity,
     unsigned: &Unsigned<'_>,
-    RoleRequest { role_arn, .. }: &RoleRequest,
+    role_arn: &Arn,
     vouched: &Vouched<'_>,
 ) -> Result<Entity, Error> {
     let mut actions = vec![vouched.action];

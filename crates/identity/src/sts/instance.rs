@@ -13,7 +13,7 @@ use policy::{ContextValue, Request, evaluate_service};
 use wire::v1;
 
 use crate::{
-    Caller, Ctx, Error, Identity, Outcome, Read, Reply, Session,
+    Authority, Caller, Ctx, Error, Identity, Outcome, Read, Reply, Session,
     authz::{authorize::resource_tags, principal::request_context},
     credentials::instance::{self, Instance, InstanceRefusal, Status},
     iam::{
@@ -64,8 +64,11 @@ pub fn authenticate(
     match (identity.read(&INSTANCE_KEY, entity), &request.enrolment_secret) {
         // This includes an enrolment that is repeated after a lost reply.
         (Read::Known(key), _) if key.ed25519 == request.public_key => {}
-        (Read::Absent, Some(_)) if now.ms() < registration.token_expires_ms => {}
-        (Read::Absent, Some(_)) => return Err(InstanceRefusal::ExpiredToken),
+        (Read::Absent, Some(_)) if now.ms() >= registration.token_expires_ms => {
+            return Err(InstanceRefusal::ExpiredToken);
+        }
+        (Read::Absent, Some(_)) if Authority::admits(identity, &registration.authority) => {}
+        (Read::Absent, Some(_)) => return Err(InstanceRefusal::RevokedToken),
         (Read::Absent, None) => return Err(InstanceRefusal::NotEnrolled),
         (Read::Known(_), Some(_)) => return Err(InstanceRefusal::UsedToken),
         (Read::Known(_), None) => return Err(InstanceRefusal::OtherKey),
@@ -104,7 +107,9 @@ pub fn assume(
     };
     let assumer = |id| v1::Assumer { account: entity.account.number(), id };
     let assumers = [entity.id.to_string(), key_marker(&request.public_key)].map(assumer).into();
-    let claims = v1::SessionClaims { assumers, ..Default::default() };
+    let grant = v1::grant::Kind::Instance(v1::grant::Instance {});
+    let authority = Authority::unsigned(identity, unsigned, role, grant).encode();
+    let claims = v1::SessionClaims { assumers, authority, ..Default::default() };
     Ok(InstanceSession {
         role: session.give(identity, (unsigned.now, unsigned.entropy, unsigned.keys), claims)?,
         instance,
@@ -113,7 +118,25 @@ pub fn assume(
     })
 }
 
-/// Stores the key and returns the first session. A refused session leaves the token unused.
+/// Decides again the request that gave the session `issued`. `None` means no.
+pub(crate) fn assumes_again(
+    identity: &Identity,
+    unsigned: &Unsigned<'_>,
+    issued: &Caller,
+) -> Option<bool> {
+    let (role, session) = (issued.entity()?, issued.session.as_ref()?);
+    let entity = session.instance()?;
+    Some(
+        usable_role(identity, instance::profile(identity, entity)?)? == role
+            && trusts(identity, unsigned, role, &instance::show(identity, entity, unsigned.now))
+            && session.fits(identity, role),
+    )
+}
+
+/// Stores the key. A refused session leaves the token unused.
+///
+/// The reply's session has no record, so a node discards it and issues another. With the record in
+/// this transaction, any concurrent edit of the role would suspend the instance.
 pub(crate) fn enrol(
     identity: &Identity,
     ctx: &Ctx<'_>,
@@ -129,6 +152,15 @@ pub(crate) fn enrol(
     let mut writes = Writes::new(enrolment.account);
     let key = v1::InstanceKey { ed25519: enrolment.public_key.to_vec() };
     writes.put(&INSTANCE_KEY, enrolment.instance, &key);
+    let entity = Entity { account: enrolment.account, id: enrolment.instance };
+    let registration = instance::registration(identity, entity);
+    let authority = registration.and_then(|own| Authority::decode(&own.authority));
+    // A repeated enrolment does not use the token's authority.
+    if let Some(authority) =
+        authority.filter(|_| !identity.read(&INSTANCE_KEY, entity).is_possible())
+    {
+        authority.rely_on_origin(&mut writes);
+    }
     Ok(Outcome::written(writes, Reply::InstanceSession(Box::new(session))))
 }
 

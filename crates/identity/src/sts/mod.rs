@@ -1,7 +1,7 @@
 //! Temporary credentials: role sessions, federation and delegation.
 //!
 //! **Invariants.** A session exists only in its sealed token. The node looks up the entities that a
-//! session depends on at every use.
+//! session depends on at every use, and `authority` judges its issue.
 
 pub mod delegation;
 pub mod federated_user;
@@ -19,3 +19,4 @@ pub(crate) mod trust_policy;
 pub mod web_identity;
 
 pub use self::session::*;
+pub use crate::authority::revocation::RevokeRoleSessions;

@@ -15,7 +15,7 @@ use policy::{ContextValue, Document, DocumentKind};
 use wire::v1;
 
 use crate::{
-    Caller, Ctx, Error, Identity, OrganizationRefusal, Principal,
+    Authority, Caller, Ctx, Error, Identity, OrganizationRefusal, Principal,
     authz::{
         authorize::{Extra, allowed, demand, denied},
         check::principal_of,
@@ -222,6 +222,7 @@ pub(crate) fn assume(
         source_identity: source_identity.clone().unwrap_or_default(),
         assumed_by: ctx.caller.arn(identity).to_string(),
         root_task: Some(task.to_claim()),
+        authority: Authority::permitted(identity, ctx, &[ACTION], &resource, &extra).encode(),
         ..ctx.caller.inherited_claims()
     };
     let secs = duration_secs.map_or(SECS_MAX, |secs| secs.min(SECS_MAX));

@@ -239,6 +239,7 @@ pub fn assume(
         provider: provider.as_str(),
         alias: None,
         entity: Some(entity),
+        client_id: "",
         tenant_keys: &[],
         session_name: &session_name,
         origin: &origin,

@@ -1,8 +1,8 @@
 //! Sessions. AWS STS: `GetCallerIdentity`, `AssumeRole`, `GetSessionToken`; and whose keys are,
 //! `GetAccessKeyInfo`.
 //!
-//! **Invariants.** A session is in its token alone: any node that has the data key opens it, and
-//! nothing is written but which code of an MFA device was used for it. What a role session may do
+//! **Invariants.** Any node that has the session key opens a token. The state holds only the record
+//! of its issue, and the MFA code that it used. What a role session may do
 //! is what both the role's policies and the session's allow. A session dies with its principal, and
 //! one of `GetSessionToken` is usable only while the access key is that asked for it. Whether a
 //! role exists shows only to those whom it trusts.
@@ -19,14 +19,16 @@ use policy::{ContextValue, Decision, Document, DocumentKind, TrustGrant, Verdict
 use wire::v1;
 
 use crate::{
-    Ctx, EntityType, Error, Identity, KeyRing, Outcome, Principal, Quota, Reply,
+    Authority, Caller, Ctx, EntityType, Error, Identity, KeyRing, Outcome, Principal, Quota, Reply,
+    Session,
+    authority::{drop_grant, record_session},
     authz::authorize::{Extra, decide, demand, demand_granted, denied, find_arn, resource_tags},
     credentials::credential::{find_key, fresh_secret, seal_claims},
     iam::{policy::PolicyArn, role::max_session_duration, tag::Tag},
     state::entity::Entity,
     sts::{
         origin,
-        second_factor::{self, SecondFactor, WithCode},
+        second_factor::{self, Presence, SecondFactor, WithCode},
         session_tags::{SessionTags, TRANSITIVE},
         trust_policy::{trust, untrusted},
     },
@@ -185,7 +187,7 @@ pub(crate) fn session_token(
     query: &GetSessionToken,
 ) -> Result<Credentials, Error> {
     ctx.caller.check_can_act(identity)?;
-    token(ctx, query, v1::SessionClaims::default())
+    token(identity, ctx, query, v1::SessionClaims::default())
 }
 
 /// The same with a second factor.
@@ -197,12 +199,13 @@ pub(crate) fn session_token_with_code(
     ctx.caller.check_can_act(identity)?;
     let (factor, writes) = SecondFactor::take(identity, ctx, command)?;
     let claims = v1::SessionClaims { mfa: Some(factor.to_claim()), ..Default::default() };
-    let credentials = token(ctx, &command.call, claims)?;
+    let credentials = token(identity, ctx, &command.call, claims)?;
     Ok(Outcome::written(writes, Reply::GetSessionToken(credentials)))
 }
 
 /// A session for long-term credentials, whose claims have what is proven besides.
 fn token(
+    identity: &Identity,
     ctx: &Ctx<'_>,
     GetSessionToken { duration, token_bytes_min }: &GetSessionToken,
     proven: v1::SessionClaims,
@@ -215,6 +218,7 @@ fn token(
     let claims = v1::SessionClaims {
         principal: ctx.caller.unique_id().to_string(),
         parent_key: parent.to_string(),
+        authority: Authority::without_grant(identity).encode(),
         ..proven
     };
     issue(ctx, ctx.caller.account, secs, claims, *token_bytes_min)
@@ -284,7 +288,7 @@ pub(crate) fn mint_until(
     let secret = fresh_secret(entropy, "session-key-secret");
     let latest = claims.sign_in.as_ref().map_or(u64::MAX, |sign_in| sign_in.expires_ms);
     let expires = expires.min(Timestamp::from_ms(latest));
-    let claims = v1::SessionClaims {
+    let mut claims = v1::SessionClaims {
         account: account.number(),
         access_key_id: id.to_string(),
         secret_access_key: secret.expose().clone().into_bytes(),
@@ -292,7 +296,12 @@ pub(crate) fn mint_until(
         expires_ms: expires.ms(),
         ..claims
     };
-    let token = seal_claims(keys, entropy, claims, token_bytes_min).ok_or(Error::NoDataKey)?;
+    let seal = |claims| seal_claims(keys, entropy, claims, token_bytes_min).ok_or(Error::NoDataKey);
+    let mut token = seal(claims.clone())?;
+    if token.len() > Quota::SessionTokenSize.max() {
+        drop_grant(&mut claims);
+        token = seal(claims)?;
+    }
     Quota::SessionTokenSize.allow(token.len())?;
     Ok(Credentials {
         access_key_id: id,
@@ -308,7 +317,7 @@ pub(crate) fn assume_role(
     query: &AssumeRole,
 ) -> Result<AssumedRole, Error> {
     check_may_assume(identity, ctx)?;
-    assume(identity, ctx, query, &Extra::new())
+    assume(identity, ctx, query, None)
 }
 
 /// The same with a second factor, which the trust policy may ask for. AWS: the session itself does
@@ -319,8 +328,9 @@ pub(crate) fn assume_role_with_code(
     command: &WithCode<AssumeRole>,
 ) -> Result<Outcome, Error> {
     check_may_assume(identity, ctx)?;
-    let (_, writes) = SecondFactor::take(identity, ctx, command)?;
-    let assumed = assume(identity, ctx, &command.call, &second_factor::just_given())?;
+    let (factor, mut writes) = SecondFactor::take(identity, ctx, command)?;
+    let assumed = assume(identity, ctx, &command.call, Some(&factor))?;
+    record_session(identity, ctx, &assumed.credentials, &mut writes)?;
     Ok(Outcome::written(writes, Reply::AssumeRole(assumed)))
 }
 
@@ -330,17 +340,23 @@ fn check_may_assume(identity: &Identity, ctx: &Ctx<'_>) -> Result<(), Error> {
         let message = "Roles may not be assumed by root accounts.".to_owned();
         return Err(Error::AccessDenied { message: message.into() });
     }
+    // A session outlasts `DeleteUser`, as at AWS, but it must not renew itself for ever.
+    if !ctx.caller.users().all(|user| identity.may_exist(user)) {
+        let message = "The user that began this session was deleted.".to_owned();
+        return Err(Error::AccessDenied { message: message.into() });
+    }
     ctx.caller.check_may_call(identity, "sts:AssumeRole")
 }
 
-/// A role's session; conditions of who may have it see `factor` besides.
+/// Returns a role's session. `factor` is the second factor that came with the call.
 fn assume(
     identity: &Identity,
     ctx: &Ctx<'_>,
     query: &AssumeRole,
-    factor: &Extra,
+    factor: Option<&SecondFactor>,
 ) -> Result<AssumedRole, Error> {
-    let role = permit(identity, ctx, query, factor)?;
+    let keys = factor.map(|_| second_factor::just_given()).unwrap_or_default();
+    let role = permit(identity, ctx, query, &keys)?;
     let session = RoleSession {
         role,
         name: &query.session_name,
@@ -352,8 +368,50 @@ fn assume(
         given_to: ctx.caller.arn(identity).to_string(),
         token_bytes_min: query.token_bytes_min,
     };
-    let more = ctx.caller.inherited_claims();
+    let grant = v1::grant::Kind::Role(v1::grant::Role {
+        external_id: query.external_id.as_ref().map(|id| id.0.clone()).unwrap_or_default(),
+        mfa: factor.map(SecondFactor::to_claim),
+    });
+    let authority = Authority::signed(identity, ctx, Some(role), grant).encode();
+    let more = v1::SessionClaims { authority, ..ctx.caller.inherited_claims() };
     session.give(identity, (ctx.now, ctx.entropy, ctx.keys), more)
+}
+
+/// Decides again the request that gave the caller the session `issued`. `None` means no.
+pub(crate) fn assumes_again(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    issued: &Caller,
+    v1::grant::Role { external_id, mfa }: &v1::grant::Role,
+) -> Option<bool> {
+    let (role, session) = (issued.entity()?, issued.session.as_ref()?);
+    let mut keys = Extra::new();
+    if let Some(claim) = mfa {
+        let presence = second_factor::presence(identity, Some(&SecondFactor::from_claim(claim)?));
+        keys = matches!(presence, Presence::Present(_)).then(second_factor::just_given)?;
+    }
+    let secs = i64::try_from(session.expires.since_ms(session.issued) / 1000).ok()?;
+    let query = AssumeRole {
+        role_arn: identity.face(role).arn,
+        session_name: session.name.parse().ok()?,
+        duration: Duration::new(secs).ok(),
+        policy: None,
+        policy_arns: Vec::new(),
+        tags: session.tags.passed_by(ctx.caller),
+        external_id: external_id.parse().ok(),
+        source_identity: session.source_identity.parse().ok(),
+        token_bytes_min: 0,
+    };
+    check_may_assume(identity, ctx).ok()?;
+    Some(permit(identity, ctx, &query, &keys).ok()? == role && session.fits(identity, role))
+}
+
+impl Session {
+    /// Returns true if the role allows a session of this length.
+    pub(super) fn fits(&self, identity: &Identity, role: Entity) -> bool {
+        let secs = self.expires.since_ms(self.issued) / 1000;
+        secs <= u64::from(max_session_duration(identity, role).secs())
+    }
 }
 
 /// A role's session that somebody may have.

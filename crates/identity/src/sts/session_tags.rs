@@ -46,6 +46,15 @@ impl SessionTags {
         extra
     }
 
+    /// Returns the tags of a session that its caller passed, without those that it inherited.
+    pub(crate) fn passed_by(&self, caller: &Caller) -> Self {
+        let inherited = folded(of(Some(caller)).into_iter().flat_map(|own| &own.transitive));
+        let mut passed = self.clone();
+        passed.tags.retain(|tag| !inherited.contains(&tag.key.fold()));
+        passed.transitive.retain(|key| !inherited.contains(&key.fold()));
+        passed
+    }
+
     /// Whether a session has tags that somebody asks for with these.
     pub(crate) fn are_any(&self, caller: Option<&Caller>) -> bool {
         !self.tags.is_empty() || of(caller).is_some_and(|tags| !tags.transitive.is_empty())

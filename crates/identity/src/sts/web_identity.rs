@@ -305,6 +305,7 @@ fn assume_registered(
         provider: &provider,
         alias: built_in::host(claims),
         entity: Some(entity),
+        client_id: audience,
         tenant_keys: &[],
         session_name: &claims.session_name(session_name.as_ref())?,
         origin: &origin,

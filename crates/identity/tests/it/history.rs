@@ -78,7 +78,7 @@ pub(crate) struct History {
     pub(crate) request: RequestContext,
     pub(crate) made_keys: Vec<String>,
     /// Sessions that were kept, by name.
-    opened: BTreeMap<String, Caller>,
+    pub(crate) opened: BTreeMap<String, Caller>,
     steps: u64,
 }
 
@@ -122,6 +122,15 @@ impl History {
             opened: BTreeMap::new(),
             steps: 0,
         }
+    }
+
+    /// Like `new`, but the replicas record each issue in a transaction, as nodes do.
+    pub(crate) fn recording() -> Self {
+        let mut history = Self::new();
+        for (replica, node) in history.replicas.iter_mut().zip(1..) {
+            replica.identity.set_node(NodeId(node));
+        }
+        history
     }
 
     pub(crate) fn now(&self) -> Timestamp {
@@ -396,6 +405,7 @@ impl History {
                     federation: None,
                     delegation: None,
                     task: None,
+                    authority: None,
                 };
                 (Principal::Role(find(UniqueIdKind::Role, role)), Some(session))
             }
@@ -495,6 +505,12 @@ impl History {
     pub(crate) fn call(&mut self, node: usize, caller: &str, call: &Call) -> Result<Reply, Error> {
         let caller = self.caller(node, caller);
         match call {
+            Call::Query(asked)
+                if asked.issues() && self.replicas[node].identity.node().is_some() =>
+            {
+                let issue = identity::Issue::Signed(Box::new(asked.clone()));
+                self.execute(node, &caller, &Command::Issue(Box::new(issue)))
+            }
             Call::Query(asked) => self.query(node, &caller, asked),
             Call::Command(command) => self.execute(node, &caller, command),
         }
@@ -625,6 +641,7 @@ impl History {
             anew.set_names(Arc::clone(names));
             anew.set_organization(identity.organization().cloned());
             anew.set_quotas(identity.quotas().clone());
+            identity.node().into_iter().for_each(|node| anew.set_node(node));
             assert_eq!(format!("{anew:?}"), format!("{identity:?}"));
         }
     }

@@ -17,6 +17,7 @@ mod console;
 mod credential_reports;
 mod delegation;
 mod delegation_races;
+mod derived;
 mod directory;
 mod escalation;
 mod federated_users;

@@ -27,9 +27,15 @@ impl History {
         action: &str,
         resource: &str,
     ) -> Result<(), Error> {
+        self.with_ctx(caller, |ctx| {
+            authorize(&self.replicas[0].identity, ctx, action, resource, &[])
+        })
+    }
+
+    /// Runs `call` with the context of a request by the caller.
+    pub(crate) fn with_ctx<T>(&self, caller: &Caller, call: impl FnOnce(&Ctx<'_>) -> T) -> T {
         let Self { request, keys, accounts, .. } = self;
         let (now, entropy) = (self.now(), &Entropy::new([0; 32]));
-        let ctx = Ctx { now, entropy, caller, request, keys, accounts };
-        authorize(&self.replicas[0].identity, &ctx, action, resource, &[])
+        call(&Ctx { now, entropy, caller, request, keys, accounts })
     }
 }

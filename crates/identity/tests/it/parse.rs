@@ -149,6 +149,7 @@ pub(crate) fn parse(action: &str, a: &[&str], made: &[String]) -> Call {
     command(action, a, made)
         .or_else(|| password_command(action, a))
         .or_else(|| crate::console::command(action, a))
+        .or_else(|| crate::derived::command(action, a))
         .or_else(|| crate::directory::command(action, a))
         .or_else(|| profile_command(action, a))
         .or_else(|| parse_credentials::command(action, a, made))

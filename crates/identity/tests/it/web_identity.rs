@@ -27,7 +27,7 @@ fn setup(actions: &str, condition: &str) -> String {
 const ASSUME: &str = r#""sts:AssumeRoleWithWebIdentity""#;
 
 /// A token's claims; `more` replaces or adds some.
-fn claims(more: &str) -> TokenClaims {
+pub(crate) fn claims(more: &str) -> TokenClaims {
     let base = r#"{"iss":"https://idp.example.com/a","sub":"repo:bob","aud":"web",
         "exp":1800000000,"iat":1600000000}"#;
     let mut claims: serde_json::Map<String, serde_json::Value> =

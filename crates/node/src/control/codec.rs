@@ -69,7 +69,8 @@ impl ControlState {
             roster: roster.values().map(RosterEntry::to_message).collect(),
             join_tokens: join_tokens
                 .iter()
-                .map(|(hash, token)| v1::CreateJoinToken {
+                .map(|(hash, (token, authority))| v1::CreateJoinToken {
+                    authority: authority.clone(),
                     hash: hash.to_vec(),
                     role: token.role.to_message().into(),
                     expires_ms: token.expires.ms(),

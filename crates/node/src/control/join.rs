@@ -29,11 +29,17 @@ impl ControlState {
     /// looked at, each to its last byte: how long it takes tells nothing of them.
     pub fn admits(&self, hash: &TokenHash, role: Role, now: Timestamp) -> bool {
         let mut admits = false;
-        for (known, token) in &self.join_tokens {
+        for (known, (token, _)) in &self.join_tokens {
             let differ = known.iter().zip(hash).fold(0, |differ, (a, b)| differ | (a ^ b));
             admits |= (differ == 0) & (token.role == role) & (now < token.expires);
         }
         admits
+    }
+
+    /// Returns the encoded [`identity::Authority`] of a token, or nothing. The admitting node judges
+    /// it, because the control plane does not know the identities.
+    pub fn token_authority(&self, hash: &TokenHash) -> &[u8] {
+        self.join_tokens.get(hash).map_or(&[], |(_, authority)| authority)
     }
 
     pub(super) fn create_join_token(&mut self, create: &v1::CreateJoinToken) -> Applied {
@@ -42,7 +48,7 @@ impl ControlState {
             return Err(ControlRefusal::Malformed);
         }
         if self.join_tokens.len() >= JOIN_TOKENS_MAX {
-            let first = self.join_tokens.iter().min_by_key(|(_, token)| token.expires);
+            let first = self.join_tokens.iter().min_by_key(|(_, (token, _))| token.expires);
             if let Some(hash) = first.map(|(hash, _)| *hash) {
                 self.join_tokens.remove(&hash);
             }
@@ -51,16 +57,19 @@ impl ControlState {
         done()
     }
 
-    pub(super) fn join_token(message: &v1::CreateJoinToken) -> Option<(TokenHash, JoinToken)> {
+    pub(super) fn join_token(
+        message: &v1::CreateJoinToken,
+    ) -> Option<(TokenHash, (JoinToken, Vec<u8>))> {
         let hash = TokenHash::try_from(message.hash.as_slice()).ok()?;
         let role = Role::from_message(message.role())?;
-        Some((hash, JoinToken { role, expires: Timestamp::from_ms(message.expires_ms) }))
+        let token = JoinToken { role, expires: Timestamp::from_ms(message.expires_ms) };
+        Some((hash, (token, message.authority.clone())))
     }
 
     pub(super) fn add_node(&mut self, add: &v1::AddNode) -> Applied {
         let hash = TokenHash::try_from(add.token_hash.as_slice())
             .map_err(|_| ControlRefusal::TokenUnknown)?;
-        let token = *self.join_tokens.get(&hash).ok_or(ControlRefusal::TokenUnknown)?;
+        let token = self.join_tokens.get(&hash).ok_or(ControlRefusal::TokenUnknown)?.0;
         if Timestamp::from_ms(add.now_ms) >= token.expires {
             return Err(ControlRefusal::TokenExpired);
         }

@@ -50,6 +50,7 @@ pub(super) fn command(line: &str) -> v1::ControlCommand {
     let command = match words[0] {
         "init" => C::InitCluster(init(words[1])),
         "token" => C::CreateJoinToken(v1::CreateJoinToken {
+            authority: Vec::new(),
             hash: vec![words[1].as_bytes()[0]; 32],
             role: role(words[2]),
             expires_ms: number(3),
@@ -423,7 +424,8 @@ fn join_tokens_are_limited_and_the_first_to_expire_makes_room() {
         let mut hash = vec![0; 32];
         hash[..8].copy_from_slice(&(number as u64).to_be_bytes());
         let expires_ms = 1_000_000 - number as u64;
-        let token = v1::CreateJoinToken { hash, role: role("writer"), expires_ms };
+        let token =
+            v1::CreateJoinToken { authority: Vec::new(), hash, role: role("writer"), expires_ms };
         let command = Some(C::CreateJoinToken(token));
         v1::ControlCommand { command, request_id: Vec::new() }
     };

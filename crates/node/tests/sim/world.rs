@@ -116,7 +116,12 @@ fn control() -> ControlState {
         let hash = vec![u8::try_from(index).unwrap(); 32];
         let role = role(index).to_message().into();
         commands.extend([
-            C::CreateJoinToken(v1::CreateJoinToken { hash: hash.clone(), role, expires_ms: 9 }),
+            C::CreateJoinToken(v1::CreateJoinToken {
+                authority: Vec::new(),
+                hash: hash.clone(),
+                role,
+                expires_ms: 9,
+            }),
             C::AddNode(v1::AddNode { token_hash: hash, entry: Some(entry(index)), now_ms: 1 }),
             C::ActivateNode(v1::ActivateNode { node: id(index).0 }),
         ]);
@@ -564,6 +569,7 @@ impl World {
         let name = format!("user{}", self.rng.below(3));
         let input = match self.rng.below(6) {
             0 => Input::RootKey {
+                authority: Vec::new(),
                 ticket,
                 account: model::AccountId::from_number(ACCOUNT).unwrap(),
                 wall: Timestamp::default(),

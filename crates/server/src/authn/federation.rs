@@ -1,22 +1,24 @@
 //! Answers whom an identity provider vouches for: there is no caller.
 //!
-//! **Invariants.** What vouches is verified first; then all is decided in one state, and nobody is
-//! told before that is durable.
+//! **Invariants.** The node verifies the token or assertion first. It then decides in one state, and
+//! replies once the record of the issue is durable.
 //!
 //! **Must not know:** tokens, assertions, AWS's words.
 
 use aws_api::Federated;
 use identity::{
-    Error, Identity, Reply, RequestContext,
-    sts::{federation::Unsigned, saml_assertion, web_identity},
+    Caller, Command, Error, Issue, Principal, Reply, RequestContext,
+    sts::{saml_assertion::AssumeRoleWithSaml, web_identity::AssumeRoleWithWebIdentity},
 };
+use model::{AccountId, Credential};
+use node::Refusal;
 
 pub use super::refusal::NoSession;
 use crate::{
     authn::oidc::{TrustError, Verifier},
     config::WebIdentity,
-    engine::handle::Core,
-    runtime::{clock, random},
+    engine::handle::{Core, Execute, Executed},
+    runtime::random,
 };
 
 /// This node's federation settings and its cache of providers' keys.
@@ -52,40 +54,49 @@ pub async fn answer(
     request: &RequestContext,
     call: &Federated,
 ) -> Result<(Reply, String), NoSession> {
+    answer_with_id(core, federation, (request, random::uuid()), call).await
+}
+
+/// Like [`answer`], for a call that has a request id.
+pub(crate) async fn answer_with_id(
+    core: &Core,
+    federation: &Federation,
+    request: (&RequestContext, String),
+    call: &Federated,
+) -> Result<(Reply, String), NoSession> {
     core.peek(|node| core.check_serving(node))??;
-    match call {
+    let (role, verified) = match call {
         Federated::WebIdentity(call) => {
             let token = federation.verifier.verify(core, call).await?;
-            let assume = |identity: &Identity, unsigned: &Unsigned<'_>| {
-                let session = web_identity::assume(identity, unsigned, call, &token)?;
-                Ok(Reply::AssumeRoleWithWebIdentity(Box::new(session)))
-            };
-            decide(core, request, assume).await
+            let call = AssumeRoleWithWebIdentity::clone(call);
+            (call.wanted.role_arn.clone(), Issue::WebIdentity(Box::new((call, token))))
         }
         Federated::Saml(call) => {
             let assertion = crate::authn::saml::verify(core, call).await?;
-            let endpoint = federation.saml_endpoint.as_deref();
-            let assume = |identity: &Identity, unsigned: &Unsigned<'_>| {
-                let session =
-                    saml_assertion::assume(identity, unsigned, call, &assertion, endpoint)?;
-                Ok(Reply::AssumeRoleWithSAML(Box::new(session)))
-            };
-            decide(core, request, assume).await
+            let (call, endpoint) =
+                (AssumeRoleWithSaml::clone(call), federation.saml_endpoint.clone());
+            (call.wanted.role_arn.clone(), Issue::Saml(Box::new((call, assertion, endpoint))))
         }
-    }
+    };
+    // Verification has found a provider in this account.
+    let account = role.account().parse().map_err(|_| Error::InvalidClientTokenId)?;
+    issue(core, account, request, verified).await
 }
 
-pub(crate) async fn decide(
+/// Issues a session of a role in `account`, for a request that this node has verified.
+pub(crate) async fn issue(
     core: &Core,
-    request: &RequestContext,
-    assume: impl FnOnce(&Identity, &Unsigned<'_>) -> Result<Reply, Error>,
+    account: AccountId,
+    (request, request_id): (&RequestContext, String),
+    verified: Issue,
 ) -> Result<(Reply, String), NoSession> {
-    let entropy = random::entropy();
-    let read = core.answer(|node| {
-        let (keys, accounts) = (node.keys(), node.accounts());
-        let unsigned = Unsigned { now: clock::wall(), entropy: &entropy, request, keys, accounts };
-        assume(node.identity(), &unsigned)
-    });
-    let (result, token) = read.await?;
-    Ok((result?, token))
+    let credential = Credential::Node(core.peek(|node| node.id().0)?);
+    let caller = Caller { account, principal: Principal::Root, credential, session: None };
+    let (request, command) = (request.clone(), Command::Issue(Box::new(verified)));
+    match core.execute(Execute { caller, request, request_id, command }).await? {
+        Ok(Executed::Done(answer)) => Ok((answer.reply, answer.token)),
+        Ok(Executed::Propose { .. }) => unreachable!("an issue changes only the data plane"),
+        Err(Refusal::Identity(error)) => Err(error.into()),
+        Err(refusal) => Err(NoSession::NotRecorded(refusal)),
+    }
 }

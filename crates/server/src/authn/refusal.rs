@@ -14,6 +14,8 @@ pub enum NoSession {
     Refused(Error),
     /// The node does not know who is trusted, or is stopping.
     NoAnswer(NoAnswer),
+    /// The node cannot record the issue, for example because it is a read replica.
+    NotRecorded(node::Refusal),
 }
 
 impl From<NoAnswer> for NoSession {

@@ -102,6 +102,7 @@ pub struct Execute {
 /// The first key of a new account.
 struct RootKey {
     account: AccountId,
+    authority: Vec<u8>,
     request_id: String,
 }
 
@@ -395,8 +396,18 @@ impl Core {
         account: AccountId,
         request_id: String,
     ) -> Result<Result<Answer<NewAccessKey>, Refusal>, Stopping> {
+        self.root_key_by(Vec::new(), account, request_id).await
+    }
+
+    /// Like [`Self::root_key`], for the encoded authority of the account's creator.
+    pub(crate) async fn root_key_by(
+        &self,
+        authority: Vec<u8>,
+        account: AccountId,
+        request_id: String,
+    ) -> Result<Result<Answer<NewAccessKey>, Refusal>, Stopping> {
         let (reply, answer) = oneshot::channel();
-        let request = RootKey { account, request_id };
+        let request = RootKey { account, authority, request_id };
         self.send(Message::RootKey { request, traceparent: traces::traceparent(), reply }).await?;
         answer.await.map_err(|_| Stopping)
     }
@@ -571,8 +582,8 @@ fn execute_input(ticket: u64, wall: Timestamp, request: Execute) -> Input {
 }
 
 fn root_key_input(ticket: u64, wall: Timestamp, request: RootKey) -> Input {
-    let RootKey { account, request_id } = request;
-    Input::RootKey { ticket, account, wall, entropy: random::entropy(), request_id }
+    let RootKey { account, authority, request_id } = request;
+    Input::RootKey { ticket, account, authority, wall, entropy: random::entropy(), request_id }
 }
 
 fn wait_input(ticket: u64, request: WaitRequest, now: Timestamp) -> Input {

@@ -12,7 +12,7 @@
 use std::sync::Arc;
 
 use aws_api::ApiError;
-use identity::{Caller, Command, ControlChange, Ctx, Principal, Reply, RequestContext};
+use identity::{Caller, Command, ControlChange, Ctx, Issue, Principal, Reply, RequestContext};
 use model::{AccountId, Credential};
 use node::{Node, Refusal};
 use serde_json::Value;
@@ -244,6 +244,21 @@ impl Call {
         let (caller, request, request_id) =
             (caller.clone(), request.clone(), self.request_id.clone());
         self.guard.execute(Execute { caller, request, request_id, command }).await
+    }
+
+    /// Records the issue of a credential that needs a cluster-wide action. Returns the encoded
+    /// authority to store with it. The operator's credentials rest on none.
+    pub(super) async fn issue(&self, action: &str) -> Result<Vec<u8>, Error> {
+        if matches!(self.requester, Requester::Own) {
+            return Ok(Vec::new());
+        }
+        let (action, resource) = (action.to_owned(), self.guard.cluster.cluster_arn());
+        let command = Command::Issue(Box::new(Issue::Permission { action, resource }));
+        let written = self.execute(command).await?.map_err(|refusal| Error::for_grpc(&refusal))?;
+        let (Reply::Issued(authority), _) = written else {
+            return Err(Error::internal("the node did not record the credential's issue"));
+        };
+        Ok(authority)
     }
 
     /// Returns the principal, or refuses the operator.

@@ -22,7 +22,7 @@ use aws_api::{
     sigv4::AuthError,
 };
 use identity::{
-    Caller, Command, ConflictId, MfaRefusal, Query, Reply, RequestContext,
+    Caller, Command, ConflictId, Issue, MfaRefusal, Query, Reply, RequestContext,
     reports::credential_report::{Generated, Report},
 };
 use model::AccountId;
@@ -307,10 +307,10 @@ async fn carry_out(
     // calls read: what others need is put elsewhere.
     match call {
         Call::Federated(call) => {
-            let answer = federation::answer(
+            let answer = federation::answer_with_id(
                 &dispatcher.guard.cluster.core,
                 &dispatcher.federation,
-                &request.context,
+                (&request.context, request.request_id.clone()),
                 &call,
             );
             Ok(Box::pin(answer).await?.into())
@@ -321,7 +321,11 @@ async fn carry_out(
             if let Query::GenerateCredentialReport(generate) = &mut query {
                 generate.kept = dispatcher.reports.has(caller.account, clock::wall());
             }
-            let answered = answer(dispatcher, &request, &caller, &query).await;
+            let answered = if query.issues() {
+                Box::pin(issue(dispatcher, &request, &caller, query)).await
+            } else {
+                answer(dispatcher, &request, &caller, &query).await
+            };
             if request.until.propagated {
                 Box::pin(until::everywhere(&dispatcher.guard.cluster, &caller, answered)).await
             } else {
@@ -333,6 +337,20 @@ async fn carry_out(
             Box::pin(write_and_wait(dispatcher, *request, caller, command)).await
         }
     }
+}
+
+/// Issues a session. Like a read, it waits for no scope: the session works at other nodes at once.
+async fn issue(
+    dispatcher: &Dispatcher,
+    Request { context, request_id, .. }: &Request,
+    caller: &Caller,
+    query: Query,
+) -> Result<Done, Refused> {
+    let command = Command::Issue(Box::new(Issue::Signed(Box::new(query))));
+    let (caller, request, request_id) = (caller.clone(), context.clone(), request_id.clone());
+    let written =
+        dispatcher.guard.execute(Execute { caller, request, request_id, command }).await?;
+    Ok(written.map_err(|refusal| Error::for_http(&refusal, context))?.into())
 }
 
 /// Makes a write, then waits as the path prefix asks.

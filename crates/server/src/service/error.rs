@@ -191,6 +191,9 @@ impl From<NoSession> for Error {
         match cause {
             NoSession::Refused(error) => error.into(),
             NoSession::NoAnswer(error) => error.into(),
+            NoSession::NotRecorded(refusal) => {
+                Self::refused(&refusal, &|writer| writer.aws_address.clone())
+            }
         }
     }
 }

@@ -28,7 +28,7 @@ use crate::{
     organizations::scp,
     state::{
         entity::Entity,
-        field::{ACCESS_KEY, NAME, RELIED_ON},
+        field::{ACCESS_KEY, ISSUED, NAME, RELIED_ON},
     },
 };
 
@@ -313,12 +313,12 @@ pub(super) fn review(identity: &Identity, transaction: &Transaction) -> Review {
     let Meta { hlc, call } = &**meta;
     let Call { author, action } = &**call;
     let keys = || writes.iter().filter_map(|write| Key::from_bytes(&write.key).ok());
-    // What the author relied on is no change.
-    let relied = Some(RELIED_ON.tag());
+    // The records of a dependency and of an issue change no field.
+    let records = [RELIED_ON.tag(), ISSUED.tag()].map(Some);
     let account = identity.index().account_of(author.principal);
     // A root user is its account.
     let account = account.or_else(|| keys().next().map(|key| key.account));
-    let changes = writes.iter().filter(|write| Key::tag_of(&write.key) != relied);
+    let changes = writes.iter().filter(|write| !records.contains(&Key::tag_of(&write.key)));
     let shown = changes.filter_map(|write| {
         let key = Key::from_bytes(&write.key).ok()?;
         let slot = Slot::of(&key);

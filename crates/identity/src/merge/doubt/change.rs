@@ -13,8 +13,8 @@ use wire::{Message, v1};
 use crate::{
     credentials::{access_key::Status, api_key},
     merge::reliance::{
-        EXISTS, IS_FREE, IS_THERE, ITS_PASSWORD, PASSWORD_RULES, RIGHTS_IN, ROLE_IN, SAYS,
-        SIGNED_IN, SIGNED_IN_BY_PASSWORD, SIGNED_IN_WITHOUT_MFA, STAYS, TAGS_OF, THE_WHOLE,
+        EXISTS, IS_FREE, IS_THERE, ISSUED_AS, ITS_PASSWORD, PASSWORD_RULES, RIGHTS_IN, ROLE_IN,
+        SAYS, SIGNED_IN, SIGNED_IN_BY_PASSWORD, SIGNED_IN_WITHOUT_MFA, STAYS, TAGS_OF, THE_WHOLE,
         WAS_MADE, WHAT_WAS_CLEARED,
     },
     organizations::organization::whole,
@@ -22,10 +22,11 @@ use crate::{
         ACCESS_KEY, ACCESS_KEY_STATUS, ATTACHMENT, AWS_POLICY, BOUNDARY, CONTEXT_PROVIDER,
         DEFAULT_VERSION, DELEGATION_DECISION, DELEGATION_OWNER, DELEGATION_TOKEN,
         FULL_ACCESS_DETACHED, GUARD_RAIL, GUARD_RAIL_EDGE, GUARD_RAIL_TAG, HEAD, INLINE_POLICY,
-        INSTANCE_KEY, INSTANCE_PROFILE_ROLE, LOGIN_PROFILE, MAX_SESSION_DURATION, MEMBERSHIP,
-        MFA_OWNER, NAME, OIDC_CLIENT_ID, OIDC_THUMBPRINTS, PASSWORD_POLICY, PATH, POLICY_VERSION,
-        ROOT_FEATURE, SAML_ENCRYPTION, SAML_METADATA, SAML_PRIVATE_KEY, SERVICE_CREDENTIAL,
-        SIGN_OUT, SIGNING_CERTIFICATE, SSH_PUBLIC_KEY, TAG, TRUST_POLICY, USER_DISABLED,
+        INSTANCE_KEY, INSTANCE_PROFILE_ROLE, ISSUED, LOGIN_PROFILE, MAX_SESSION_DURATION,
+        MEMBERSHIP, MFA_OWNER, NAME, OIDC_CLIENT_ID, OIDC_THUMBPRINTS, PASSWORD_POLICY, PATH,
+        POLICY_VERSION, ROOT_FEATURE, SAML_ENCRYPTION, SAML_METADATA, SAML_PRIVATE_KEY,
+        SERVICE_CREDENTIAL, SESSIONS_REVOKED, SIGN_OUT, SIGNING_CERTIFICATE, SSH_PUBLIC_KEY, TAG,
+        TRUST_POLICY, USER_DISABLED,
     },
 };
 
@@ -97,6 +98,7 @@ pub(super) fn changes(
         .chain(swapped_role(key, found).map(|id| (id, Change::MayTake)))
         .chain(existing(key, value, found))
         .chain(left(key, value, found))
+        .chain(derived(key, value))
         .chain(gives)
 }
 
@@ -127,6 +129,9 @@ fn stands_for((account, id): (AccountId, UniqueId), part: &str) -> Option<Unique
     }
     if let Some(sign_out) = part.strip_prefix(SIGNED_IN) {
         return hashed('O', sign_out);
+    }
+    if let Some(record) = part.strip_prefix(ISSUED_AS) {
+        return hashed('I', record);
     }
     if let Some(profile) = part.strip_prefix(ROLE_IN) {
         return profile_role(profile.parse().ok()?);
@@ -229,6 +234,17 @@ fn signed_out(key: &[u8], value: Option<&[u8]>) -> Option<UniqueId> {
     value.filter(|_| Key::tag_of(key) == Some(SIGN_OUT.tag()))?;
     let KeyRef { id, qualifier, .. } = KeyRef::from_bytes(key).ok()?;
     hashed('O', &format!("{id} {qualifier}"))
+}
+
+/// Returns the marker of the issue that a write records, or the role whose sessions it revokes.
+fn derived(key: &[u8], value: Option<&[u8]>) -> Option<(UniqueId, Change)> {
+    let tag = Key::tag_of(key)?;
+    let qualifier = || Some(KeyRef::from_bytes(key).ok()?.qualifier);
+    if tag == ISSUED.tag() {
+        return Some((hashed('I', qualifier()?)?, Change::Gives));
+    }
+    value.filter(|_| tag == SESSIONS_REVOKED.tag())?;
+    Some((qualifier()?.split(' ').next()?.parse().ok()?, Change::MayTake))
 }
 
 /// What stands for the password policy of a root user's account.

@@ -23,7 +23,7 @@ use super::{
     found::{Found, Grant},
 };
 use crate::{
-    Ctx, Error, Identity, Quota, Session,
+    Authority, Ctx, Error, Identity, Quota, Session,
     authz::{
         authorize::{Extra, demand},
         principal::{Caller, Federation},
@@ -110,6 +110,8 @@ pub(super) fn approval(
         delegation,
         task,
         console,
+        // The approval is a write, so it is doubted with the session's issue.
+        authority: _,
     } = session;
     // The approval could not end with the sign-in, as it ends with an access key.
     if console.is_some() {
@@ -169,7 +171,8 @@ pub(crate) fn trade_in(
     if id.is_none_or(|id| id.kind() != Some(UniqueIdKind::DelegationRequest)) {
         return Err(Error::Delegation(DelegationFault::Token));
     }
-    demand(identity, ctx, "sts:GetDelegatedAccessToken", "*", &Extra::new())?;
+    let action = "sts:GetDelegatedAccessToken";
+    demand(identity, ctx, action, "*", &Extra::new())?;
     // The delegate's session could not end with the sign-in.
     if ctx.caller.console().is_some() {
         return Err(denied("The credentials of `writ login` cannot call GetDelegatedAccessToken"));
@@ -188,6 +191,7 @@ pub(crate) fn trade_in(
     let secs = u32::try_from(secs).map_err(|_| expired())?;
     let mut claims = claims(found.id(), grant);
     claims.assumers = [ctx.caller.assumers(), claims.assumers].concat();
+    claims.authority = Authority::permitted(identity, ctx, &[action], "*", &Extra::new()).encode();
     let credentials = mint((issued, ctx.entropy, ctx.keys), account, secs, claims.clone(), 0)?;
     let opened = v1::SessionClaims {
         account: account.number(),

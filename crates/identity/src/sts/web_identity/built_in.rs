@@ -89,16 +89,13 @@ pub(super) fn assume(
     }
     claims.check_time(unsigned.now)?;
     let audience = claims.audience(|_| true).ok_or(TokenRefusal::Audience)?;
-    // This includes providers in conflict, so a race cannot lift the restriction.
-    let providers = identity.all(account, kind).map(|(_, provider)| provider);
-    let registered: Vec<_> = providers.filter(|one| identity.face(*one).name == host).collect();
-    let lists = |one: &Entity| {
+    let registered = registered(identity, account, host);
+    let listed = |one: &Entity| {
         let mut ids = claims.audiences.iter().chain(&claims.authorized);
-        ids.any(|id| identity.read_of(&OIDC_CLIENT_ID, *one, id).must().is_some())
+        ids.find(|id| identity.read_of(&OIDC_CLIENT_ID, *one, id).must().is_some())
     };
-    if !registered.iter().all(lists) {
-        return Err(TokenRefusal::Audience.into());
-    }
+    let listed: Option<Vec<_>> = registered.iter().map(listed).collect();
+    let listed = listed.ok_or(TokenRefusal::Audience)?;
     let origins = registered.iter().map(|provider| super::origin_of(identity, *provider, claims));
     let origins = origins.collect::<Result<Vec<_>, _>>()?;
     let origin = origins.into_iter().find(|origin| !origin.is_empty()).unwrap_or_default();
@@ -109,7 +106,8 @@ pub(super) fn assume(
         provider: host,
         alias: Some(alias.as_str()),
         entity: registered.first().copied(),
-        tenant_keys: if host == COGNITO { COGNITO_TENANT_KEYS } else { GOOGLE_TENANT_KEYS },
+        client_id: listed.first().map_or(audience, |id| id.as_str()),
+        tenant_keys: tenant_keys(host),
         session_name: &claims.session_name(call.session_name.as_ref())?,
         origin: &origin,
         keys,
@@ -125,6 +123,22 @@ pub(super) fn assume(
         audience: audience.to_owned(),
         origin,
     })
+}
+
+/// Returns the account's providers for a built-in host. This includes providers in conflict, so a
+/// race cannot lift their restrictions.
+pub(crate) fn registered(identity: &Identity, account: AccountId, host: &str) -> Vec<Entity> {
+    let providers = identity.all(account, UniqueIdKind::OidcProvider).map(|(_, one)| one);
+    providers.filter(|one| identity.face(*one).name == host).collect()
+}
+
+/// Returns the condition keys of which a trust policy must test one, if the provider is built in.
+pub(crate) fn tenant_keys(provider: &str) -> &'static [&'static str] {
+    match provider {
+        GOOGLE => GOOGLE_TENANT_KEYS,
+        COGNITO => COGNITO_TENANT_KEYS,
+        _ => &[],
+    }
 }
 
 /// Returns the session's condition keys, and the keys that only the trust policy sees.

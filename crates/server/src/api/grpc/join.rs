@@ -10,6 +10,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use identity::Authority;
 use model::Timestamp;
 use node::control::{ADDRESS_BYTES_MAX, CERTIFICATES_LEVEL, REGION_BYTES_MAX, TokenHash};
 use rpc::v1::join_server::{Join, JoinServer};
@@ -74,6 +75,7 @@ impl Joins {
         let kek = self.kek.as_ref().ok_or_else(admits_nobody)?;
         let ticket = self.ticket(&request, role).await?;
         let _permit = self.gate.pass(self.guard.cluster.control.watch(), &ticket).await?;
+        self.check_authority(&ticket)?;
         self.check_writer_proof(&request, role)?;
         let v1::JoinRequest {
             region,
@@ -126,6 +128,22 @@ impl Joins {
         })
     }
 
+    /// Refuses a token whose creator was disabled, or lost the permission while creating it.
+    fn check_authority(&self, ticket: &Ticket) -> Result<(), Status> {
+        let (core, rules) = (&self.guard.cluster.core, self.guard.cluster.rules());
+        let authority = rules.0.token_authority(&ticket.hash);
+        if authority.is_empty() {
+            return Ok(());
+        }
+        let admits = core.look_to_answer(|node| Authority::admits(node.identity(), authority));
+        if admits.map_err(status)?.0 {
+            return Ok(());
+        }
+        Err(Status::permission_denied(
+            "the join token was revoked together with the access of its creator",
+        ))
+    }
+
     /// Refuses a writer that has a token but no key-encryption key. The token stays unspent.
     fn check_writer_proof(
         &self,
@@ -162,7 +180,12 @@ impl Joins {
         retired.map_err(Status::failed_precondition)?;
         let hash: TokenHash = random::bytes();
         let expires_ms = clock::wall().plus_ms(OWN_TOKEN_VALID_MS).ms();
-        let create = v1::CreateJoinToken { hash: hash.to_vec(), role: request.role, expires_ms };
+        let create = v1::CreateJoinToken {
+            authority: Vec::new(),
+            hash: hash.to_vec(),
+            role: request.role,
+            expires_ms,
+        };
         let created = control::propose(&cluster.control, Command::CreateJoinToken(create)).await;
         created.map(|_| Ticket { hash, role }).map_err(status)
     }
@@ -381,6 +404,7 @@ mod tests {
     /// A state with these tokens of writers, by their hash's bytes and expiry.
     fn rules(tokens: &[(u8, u64)]) -> Arc<Rules> {
         let token = |(byte, expires_ms): &(u8, u64)| v1::CreateJoinToken {
+            authority: Vec::new(),
             hash: vec![*byte; 32],
             role: v1::Role::Writer.into(),
             expires_ms: *expires_ms,

@@ -69,8 +69,12 @@ async fn of_two_at_once_one_has_the_token_and_one_the_alias() {
         first_node: Some(rules_entry(1)),
         ..v1::InitCluster::default()
     };
-    let token =
-        v1::CreateJoinToken { hash: vec![9; 32], role: v1::Role::Writer.into(), expires_ms: 10 };
+    let token = v1::CreateJoinToken {
+        authority: Vec::new(),
+        hash: vec![9; 32],
+        role: v1::Role::Writer.into(),
+        expires_ms: 10,
+    };
     let propose = async |command_: C| {
         let reply = plane.propose(&command(command_), LIMIT).await.unwrap();
         reply.reply.unwrap()

@@ -72,8 +72,12 @@ fn control_of(two: bool) -> Input {
     let create = v1::CreateAccount { account: account().number(), created_ms: 1 };
     let mut state = node::ControlState::default();
     let token = vec![3; 32];
-    let invite =
-        v1::CreateJoinToken { hash: token.clone(), role: v1::Role::Writer.into(), expires_ms: 2 };
+    let invite = v1::CreateJoinToken {
+        authority: Vec::new(),
+        hash: token.clone(),
+        role: v1::Role::Writer.into(),
+        expires_ms: 2,
+    };
     let add = v1::AddNode { token_hash: token, entry: Some(writer(2)), now_ms: 1 };
     use v1::control_command::Command;
     let mut commands = vec![Command::InitCluster(init), Command::CreateAccount(create)];

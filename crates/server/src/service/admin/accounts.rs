@@ -1,10 +1,10 @@
 //! Creates accounts, and the links that set a root user's password.
 //!
-//! **Invariants.** An account gets a root key only while it is empty, so repeating an interrupted
-//! `CreateAccount` completes it. No policy can grant a root link, because the link gives control of
+//! **Invariants.** An account gets a root key only while it holds nothing beyond doubt, so repeating
+//! an interrupted or doubted `CreateAccount` completes it. No policy can grant a root link, because the link gives control of
 //! a root user.
 
-use identity::{NewAccessKey, Principal, console::root};
+use identity::{Ctx, NewAccessKey, Principal, console::root};
 use model::{AccountId, Credential};
 use node::{Answer, Node, Refusal};
 use serde_json::json;
@@ -21,11 +21,13 @@ use crate::{
     },
 };
 
+const CREATE: &str = "writ:CreateAccount";
+
 pub(crate) async fn create(
     call: Call,
     request: v1::CreateAccountRequest,
 ) -> Result<v1::CreateAccountReply, Error> {
-    let operation = operation("writ:CreateAccount", json!({ "accountId": request.account_id }));
+    let operation = operation(CREATE, json!({ "accountId": request.account_id }));
     call.change(operation, |call| create_with_root_key(call, request.account_id)).await
 }
 
@@ -43,7 +45,7 @@ pub(crate) async fn create_root_link(
     call.change(operation, move |call| async move {
         let link = call.guard.cluster.core.answer(|node| {
             permit(node, &call, account)?;
-            link(node, &origin, account, reset_mfa)
+            link(node, &call, &origin, account, reset_mfa)
         });
         link.await?.0
     })
@@ -57,6 +59,7 @@ fn parse_id(text: &str) -> Result<AccountId, Error> {
 async fn create_with_root_key(call: Call, id: String) -> Result<v1::CreateAccountReply, Error> {
     let (cluster, account) = (&call.guard.cluster, parse_id(&id)?);
     check_writer(cluster)?;
+    let authority = call.issue(CREATE).await?;
     let create = v1::CreateAccount { account: account.number(), created_ms: clock::wall().ms() };
     let existed = match control::propose(&cluster.control, Command::CreateAccount(create)).await {
         Ok(_) => false,
@@ -74,7 +77,7 @@ async fn create_with_root_key(call: Call, id: String) -> Result<v1::CreateAccoun
         ));
     }
     let Answer { reply: NewAccessKey { id, secret, .. }, token, lsn: _ } =
-        match cluster.core.root_key(account, call.request_id).await? {
+        match cluster.core.root_key_by(authority, account, call.request_id).await? {
             Err(in_use @ Refusal::AccountInUse(_)) => return Err(Error::already_exists(in_use)),
             written => written.map_err(Error::precondition)?,
         };
@@ -98,11 +101,12 @@ fn permit(node: &Node, call: &Call, account: AccountId) -> Result<(), Error> {
     }
     // A service control policy can still deny the action.
     let resource = model::Arn::iam(account, "root");
-    call.permits(node, &Permission::Resource("writ:CreateRootLink".into(), resource.to_string()))
+    call.permits(node, &Permission::Resource(root::LINK_ACTION.into(), resource.to_string()))
 }
 
 fn link(
     node: &Node,
+    call: &Call,
     origin: &str,
     account: AccountId,
     reset_mfa: bool,
@@ -111,8 +115,16 @@ fn link(
         return Err(Error::not_found(format!("account {account} does not exist")));
     }
     let now = clock::wall();
-    let sealing = (now, &random::entropy(), node.keys());
-    let token = root::create_link(node.identity(), sealing, account, reset_mfa)?;
+    let (entropy, keys, accounts) = (&random::entropy(), node.keys(), node.accounts());
+    let token = match &call.requester {
+        Requester::Own => {
+            root::create_link(node.identity(), (now, entropy, keys), account, reset_mfa)
+        }
+        Requester::Caller(caller, request) => {
+            let ctx = Ctx { now, entropy, caller, request, keys, accounts };
+            root::create_link_for_caller(node.identity(), &ctx, account, reset_mfa)
+        }
+    }?;
     Ok(v1::CreateRootLinkReply {
         url: format!("{origin}/console/root-setup?token={}", token.expose()),
         expires_ms: now.plus_ms(root::LINK_VALID_MS).ms(),

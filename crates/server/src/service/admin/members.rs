@@ -32,6 +32,7 @@ const TOKEN_VALID_MS_MAX: u64 = 7 * 24 * 3_600_000;
 const DRAINS_MAX: usize = 5;
 /// How long the voters may take to go on without a node that was removed.
 const GO_ON_WITHIN: Duration = Duration::from_secs(5);
+const CREATE_TOKEN: &str = "writ:CreateJoinToken";
 /// The start of every join token, so that people and secret scanners recognize one.
 pub(crate) const TOKEN_PREFIX: &str = "writ-join-";
 
@@ -40,8 +41,8 @@ pub(crate) async fn create_join_token(
     request: v1::CreateJoinTokenRequest,
 ) -> Result<v1::CreateJoinTokenReply, Error> {
     let parameters = json!({ "role": request.role().as_str_name(), "validMs": request.valid_ms });
-    let body = move |call: Call| async move { join_token(&call.guard.cluster, request).await };
-    call.change(operation("writ:CreateJoinToken", parameters), body).await
+    let body = move |call: Call| async move { join_token(&call, request).await };
+    call.change(operation(CREATE_TOKEN, parameters), body).await
 }
 
 pub(crate) async fn remove_node(call: Call, node: u32) -> Result<v1::RemoveNodeReply, Error> {
@@ -55,10 +56,10 @@ pub(crate) fn token_hash(secret: &str) -> TokenHash {
 }
 
 async fn join_token(
-    cluster: &Cluster,
+    call: &Call,
     request: v1::CreateJoinTokenRequest,
 ) -> Result<v1::CreateJoinTokenReply, Error> {
-    let role = request.role();
+    let (cluster, role) = (&call.guard.cluster, request.role());
     if role == v1::Role::Unspecified {
         return Err(Error::invalid("a role is writer or replica"));
     }
@@ -69,12 +70,13 @@ async fn join_token(
     let level = cluster.rules().0.feature_level();
     let mark = if level >= writer_proof::FEATURE_LEVEL { writer_proof::TOKEN_MARK } else { "" };
     let secret = format!("{mark}{}", HEXLOWER.encode(&random::bytes::<32>()));
+    check_writer(cluster)?;
     let create = v1::CreateJoinToken {
         hash: token_hash(&secret).to_vec(),
         role: role.into(),
         expires_ms: clock::wall().plus_ms(valid_ms).ms(),
+        authority: call.issue(CREATE_TOKEN).await?,
     };
-    check_writer(cluster)?;
     control::propose(&cluster.control, Command::CreateJoinToken(create)).await?;
     let ca = cluster.core.peek(|node| Lineage::of(node.control()).pinned().to_vec());
     let fingerprint = rpc::tls::certificate_hash(&ca?);

@@ -5,7 +5,7 @@
 
 use aws_api::{ApiError, Call, InstanceProof, audit::event::Who};
 use identity::{
-    Command, Reply,
+    Command, Issue,
     credentials::instance::{Instance, InstanceRefusal},
     sts,
 };
@@ -46,15 +46,18 @@ pub(super) async fn issue(
     proof: InstanceProof,
 ) -> Result<Done, Refused> {
     let (cluster, signed) = (&dispatcher.guard.cluster, proof.request);
+    let (account, context, id) =
+        (signed.account, request.context.clone(), request.request_id.clone());
+    let mut enrolled = None;
     if signed.enrolment_secret.is_some() {
-        let node = dispatcher.guard.as_node(signed.account);
-        let enrolled = write(dispatcher, request, node, Command::EnrolInstance(signed)).await;
-        return enrolled.map(Done::from);
+        let (node, enrol) =
+            (dispatcher.guard.as_node(account), Command::EnrolInstance(signed.clone()));
+        enrolled = Some(write(dispatcher, request, node, enrol).await?.1);
     }
-    let session = federation::decide(&cluster.core, &request.context, |identity, unsigned| {
-        sts::instance::assume(identity, unsigned, &signed).map(Box::new).map(Reply::InstanceSession)
-    });
-    Ok(session.await?.into())
+    let verified = Issue::Instance(Box::new(signed));
+    let (reply, token) =
+        federation::issue(&cluster.core, account, (&context, id), verified).await?;
+    Ok((reply, enrolled.unwrap_or(token)).into())
 }
 
 async fn authenticate(dispatcher: &Dispatcher, proof: &InstanceProof) -> Result<Instance, Refused> {

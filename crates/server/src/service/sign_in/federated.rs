@@ -6,11 +6,11 @@
 use aws_api::{Federated, error_of};
 use data_encoding::BASE64URL_NOPAD;
 use identity::{
-    Reply, RequestContext,
+    Issue, Reply, RequestContext,
     console::{federated, login::Proof},
     sts::{
-        federation::{RoleRequest, Unsigned},
-        saml_assertion::{self, AssertionRefusal, AssumeRoleWithSaml, VerifiedAssertion},
+        federation::RoleRequest,
+        saml_assertion::{AssertionRefusal, AssumeRoleWithSaml, VerifiedAssertion},
         web_identity::AssumeRoleWithWebIdentity,
     },
 };
@@ -161,13 +161,14 @@ impl SignIn {
         call.wanted.role_arn =
             roles.pop().ok_or_else(|| error_of(&AssertionRefusal::Role.into()))?;
         let endpoint = format!("{origin}/console/saml/{account}/{provider}");
-        let session = self.read(|node| {
-            let (keys, accounts, entropy) = (node.keys(), node.accounts(), &random::entropy());
-            let unsigned = Unsigned { now: clock::wall(), entropy, request, keys, accounts };
-            saml_assertion::assume(node.identity(), &unsigned, &call, &verified, Some(&endpoint))
-        });
-        let session = session.await??;
-        let proof = Proof::Federated(session.role.credentials, verified.assertion.replay_key());
+        let replay_key = verified.assertion.replay_key();
+        let issue = Issue::Saml(Box::new((call, verified, Some(endpoint))));
+        let core = &self.guard.cluster.core;
+        let issued = federation::issue(core, account, (request, random::uuid()), issue).await;
+        let (Reply::AssumeRoleWithSAML(session), _) = issued? else {
+            unreachable!("a call has its own reply");
+        };
+        let proof = Proof::Federated(session.role.credentials, replay_key);
         self.step(request, account, proof).await.map(SamlOutcome::Done)
     }
 

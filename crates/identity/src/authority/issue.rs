@@ -1,0 +1,187 @@
+//! Issuing a credential as a transaction.
+//!
+//! The transaction writes only tombstones. Garbage collection drops them once they are stable, so
+//! an issue leaves nothing behind unless it is doubted.
+//!
+//! **Invariants.** The transaction depends on everything that the grant read. Only a node can vouch
+//! for a token, an assertion or an instance's signature.
+
+use model::{Credential, KeyRef, Timestamp, UniqueId, UniqueIdKind, instance::SessionRequest};
+
+use super::{Authority, FEATURE_LEVEL, Record, rely_on_rights, revocation::RETAIN_MS};
+use crate::{
+    Caller, Ctx, Error, Identity, Outcome, Query, Reply,
+    authz::authorize::{Extra, demand},
+    credentials::{credential::read_claims, instance},
+    merge::reliance::{IS_FREE, ROLE_IN},
+    open_claims,
+    state::{
+        Writes,
+        field::{ISSUED, RELIED_ON},
+    },
+    sts::{
+        self, Credentials,
+        federation::Unsigned,
+        saml_assertion::{self, AssumeRoleWithSaml, VerifiedAssertion},
+        web_identity::{self, AssumeRoleWithWebIdentity, VerifiedToken},
+    },
+};
+
+/// The expired records that one issue removes.
+const PRUNED_MAX: usize = 32;
+
+/// A request for a credential. For the unsigned kinds, the caller is a node in the role's account.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Issue {
+    /// A call for which [`Query::issues`] is true.
+    Signed(Box<Query>),
+    /// `AssumeRoleWithWebIdentity`, with its verified token.
+    WebIdentity(Box<(AssumeRoleWithWebIdentity, VerifiedToken)>),
+    /// `AssumeRoleWithSAML`, with its verified assertion and this node's own endpoint.
+    Saml(Box<(AssumeRoleWithSaml, VerifiedAssertion, Option<String>)>),
+    /// An enrolled instance's verified request.
+    Instance(Box<SessionRequest>),
+    /// A credential that the shell creates, such as a join token. The reply is [`Reply::Issued`].
+    Permission {
+        /// The action that the caller needs.
+        action: String,
+        /// Its resource.
+        resource: String,
+    },
+}
+
+impl Query {
+    /// Returns true if a node must run this query as [`Issue::Signed`]. `GetSessionToken` needs no
+    /// permission, and `GetScopedCredentials` copies the caller's authority.
+    pub fn issues(&self) -> bool {
+        matches!(
+            self,
+            Self::AssumeRole(_)
+                | Self::AssumeRoot(_)
+                | Self::GetFederationToken(_)
+                | Self::GetDelegatedAccessToken(_)
+        )
+    }
+}
+
+pub(crate) fn issue(identity: &Identity, ctx: &Ctx<'_>, issue: &Issue) -> Result<Outcome, Error> {
+    let mut writes = Writes::new(ctx.caller.account);
+    let reply = match issue {
+        Issue::Signed(query) => crate::query(identity, ctx, query)?,
+        Issue::WebIdentity(verified) => {
+            let (call, token) = &**verified;
+            let session = web_identity::assume(identity, &unsigned(ctx)?, call, token)?;
+            Reply::AssumeRoleWithWebIdentity(Box::new(session))
+        }
+        Issue::Saml(verified) => {
+            let ((call, assertion, endpoint), unsigned) = (&**verified, &unsigned(ctx)?);
+            let session =
+                saml_assertion::assume(identity, unsigned, call, assertion, endpoint.as_deref())?;
+            Reply::AssumeRoleWithSAML(Box::new(session))
+        }
+        Issue::Instance(request) => {
+            let session = sts::instance::assume(identity, &unsigned(ctx)?, request)?;
+            Reply::InstanceSession(Box::new(session))
+        }
+        Issue::Permission { action, resource } => {
+            Reply::Issued(permit(identity, ctx, (action, resource), &mut writes)?)
+        }
+    };
+    if let Some(credentials) = credentials_in(&reply) {
+        record_session(identity, ctx, credentials, &mut writes)?;
+    }
+    Ok(Outcome::written(writes, reply))
+}
+
+/// Adds the record of a session that this call has just issued.
+pub(crate) fn record_session(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    credentials: &Credentials,
+    writes: &mut Writes,
+) -> Result<(), Error> {
+    let (token, key_id) = (credentials.session_token.expose(), credentials.access_key_id.as_str());
+    // A session that has expired here may still be valid by another node's clock.
+    let claims = open_claims(ctx.keys, token, key_id, Timestamp::from_ms(0)).ok();
+    let session = claims.as_ref().and_then(read_claims).ok_or(Error::InvalidClientTokenId)?;
+    let Some(record) = session.authority().and_then(|own| own.record.as_ref()) else {
+        return Ok(());
+    };
+    if record.account != ctx.caller.account {
+        return Err(Error::InvalidClientTokenId);
+    }
+    write_record(identity, ctx, record, writes);
+    rely_on_rights(writes, session.chain());
+    rely_on_source(identity, ctx, &session, writes);
+    Ok(())
+}
+
+/// Returns the encoded authority, or nothing while some node could not store it.
+fn permit(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    (action, resource): (&str, &str),
+    writes: &mut Writes,
+) -> Result<Vec<u8>, Error> {
+    demand(identity, ctx, action, resource, &Extra::new())?;
+    let authority = Authority::permitted(identity, ctx, &[action], resource, &Extra::new());
+    if let Some(record) = &authority.record {
+        write_record(identity, ctx, record, writes);
+    }
+    let is_stored = identity.feature_level() >= FEATURE_LEVEL;
+    Ok(if is_stored { authority.issued_by(identity, ctx).encode() } else { Vec::new() })
+}
+
+fn unsigned<'a>(ctx: &Ctx<'a>) -> Result<Unsigned<'a>, Error> {
+    let Ctx { now, entropy, caller, request, keys, accounts } = *ctx;
+    let is_node = matches!(caller.credential, Credential::Node(_));
+    is_node
+        .then_some(Unsigned { now, entropy, request, keys, accounts })
+        .ok_or(Error::InvalidClientTokenId)
+}
+
+#[expect(clippy::wildcard_enum_match_arm, reason = "few replies hold a session")]
+fn credentials_in(reply: &Reply) -> Option<&Credentials> {
+    Some(match reply {
+        Reply::AssumeRole(role) => &role.credentials,
+        Reply::AssumeRoot(root) => &root.credentials,
+        Reply::GetFederationToken(user) => &user.credentials,
+        Reply::GetDelegatedAccessToken(access) => &access.credentials,
+        Reply::AssumeRoleWithWebIdentity(session) => &session.role.credentials,
+        Reply::AssumeRoleWithSAML(session) => &session.role.credentials,
+        Reply::InstanceSession(session) => &session.role.credentials,
+        _ => return None,
+    })
+}
+
+/// Writes the tombstone, and overwrites doubted ones whose credentials expired long ago.
+fn write_record(identity: &Identity, ctx: &Ctx<'_>, record: &Record, writes: &mut Writes) {
+    let root = UniqueId::root(record.account);
+    let all = ISSUED.key(record.account, root);
+    for (key, siblings) in identity.state().range(&all).take(PRUNED_MAX) {
+        let Ok(KeyRef { qualifier, .. }) = KeyRef::from_bytes(&key) else { continue };
+        let issued_ms = qualifier.split(' ').next().and_then(|ms| ms.parse().ok());
+        if issued_ms.is_none_or(|ms| ctx.now.ms().saturating_sub(ms) <= RETAIN_MS) {
+            break;
+        }
+        if siblings.iter().any(|sibling| identity.doubter(&key, &sibling.dot).is_some()) {
+            writes.remove_of(&ISSUED, root, qualifier);
+        }
+    }
+    writes.remove_of(&ISSUED, root, &record.qualifier());
+}
+
+/// Records the facts of an unsigned request that no principal stands for: the role in an instance's
+/// profile, or that the account had not registered a built-in provider.
+fn rely_on_source(identity: &Identity, ctx: &Ctx<'_>, caller: &Caller, writes: &mut Writes) {
+    let Some(session) = &caller.session else { return };
+    if let Some(profile) = session.instance().and_then(|one| instance::profile(identity, one)) {
+        let root = UniqueId::root(writes.account());
+        writes.remove_of(&RELIED_ON, root, &format!("{ROLE_IN}{}", profile.id));
+    }
+    if let Some(federation) = session.federation.as_ref().filter(|_| session.assumers.is_empty()) {
+        // Only the kind of this id matters.
+        let any = UniqueId::generate(UniqueIdKind::OidcProvider, ctx.entropy, "absent-provider");
+        writes.remove_of(&RELIED_ON, any, &format!("{IS_FREE}{}", federation.provider));
+    }
+}

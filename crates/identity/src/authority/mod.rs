@@ -1,0 +1,253 @@
+//! Derived authority: one rule for every credential that another credential obtained.
+//!
+//! A session, join token, enrolment token or root link holds an [`Authority`]. A transaction
+//! records its issue, so a concurrent revocation doubts the issue like any other write.
+//! `docs/design/derived-authority.md` explains the rule.
+//!
+//! **Invariants.** A credential is valid only if this node has its issue and nothing doubts it, or
+//! if this node would grant the same request again. Disabling a user or revoking a role's sessions
+//! ends every credential whose issuing node had not seen that change.
+//!
+//! **Must not know:** how a credential is sealed or stored.
+
+pub(crate) mod grant;
+mod issue;
+pub(crate) mod revocation;
+
+use crdt::{Dot, NodeId, VersionVector, covers};
+use model::{AccountId, Secret, Timestamp, UniqueId, UniqueIdKind};
+use wire::{
+    Message as _,
+    transaction::{decode_vector, encode_vector},
+    v1,
+};
+
+pub use self::issue::Issue;
+pub(crate) use self::issue::{issue, record_session};
+use crate::{
+    Caller, Ctx, Identity,
+    merge::reliance::{ISSUED_AS, RIGHTS_IN, THE_WHOLE},
+    organizations::organization::whole,
+    state::{
+        Writes,
+        entity::Entity,
+        field::{ISSUED, RELIED_ON},
+    },
+};
+
+/// The feature level from which nodes record issues and store authorities.
+pub(crate) const FEATURE_LEVEL: u32 = 3;
+/// The largest grant that a credential holds. Each request repeats its session token in a header.
+const GRANT_BYTES_MAX: usize = 4096;
+
+/// The authority that issued a credential.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Authority {
+    /// The transactions that the issuing node had applied.
+    seen: VersionVector,
+    record: Option<Record>,
+    /// An encoded [`v1::Grant`], or nothing. It can hold the text of session policies.
+    grant: Secret<Vec<u8>>,
+    /// The qualifier of the revocation for the federated subject behind the issuer, or nothing.
+    subject: String,
+    /// The issuer and the principals that led to its session. A session has its own list.
+    origin: Vec<Entity>,
+    issuer: String,
+}
+
+/// The transaction that records an issue.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Record {
+    dot: Dot,
+    account: AccountId,
+    issued: Timestamp,
+    /// The slot of the transaction's tombstone.
+    key: Box<[u8]>,
+}
+
+impl Authority {
+    /// Reads a stored authority. Returns `None` if it is empty or malformed.
+    pub fn decode(bytes: &[u8]) -> Option<Self> {
+        let v1::Authority { seen, record, grant, subject, origin, issuer } =
+            v1::Authority::decode(bytes).ok()?;
+        let seen = decode_vector(&seen?);
+        let record = match record {
+            Some(v1::IssueRecord { node, account, issued_ms }) => {
+                let account = AccountId::from_number(account)?;
+                Some(Record::new(&seen, NodeId(node), account, Timestamp::from_ms(issued_ms)))
+            }
+            None => None,
+        };
+        let entity = |v1::Assumer { account, id }| {
+            Some(Entity { account: AccountId::from_number(account)?, id: id.parse().ok()? })
+        };
+        let origin = origin.into_iter().map(entity).collect::<Option<_>>()?;
+        Some(Self { seen, record, grant: Secret::new(grant), subject, origin, issuer })
+    }
+
+    /// Returns true if the credential that stores these bytes is valid. It stores none if a node's
+    /// certificate or an earlier release issued it.
+    pub fn admits(identity: &Identity, stored: &[u8]) -> bool {
+        stored.is_empty() || Self::decode(stored).is_some_and(|own| own.stands(identity))
+    }
+
+    /// Returns true if a credential that is not a session is valid.
+    pub fn stands(&self, identity: &Identity) -> bool {
+        let can_act = |entity: &Entity| {
+            let kinds = [UniqueIdKind::User, UniqueIdKind::Role, UniqueIdKind::Instance];
+            !entity.id.kind().is_some_and(|kind| kinds.contains(&kind))
+                || identity.can_authenticate(*entity)
+        };
+        self.origin.iter().all(can_act)
+            && !revocation::ends_token(identity, self)
+            && (self.is_sound(identity) || grant::holds(identity, self, None))
+    }
+
+    /// Returns the ARN that the issuer had. It is empty for a session.
+    pub fn issuer(&self) -> &str {
+        &self.issuer
+    }
+
+    /// For a credential whose dependencies the node looks up at every use.
+    pub(crate) fn without_grant(identity: &Identity) -> Self {
+        Self {
+            seen: identity.state().vector().clone(),
+            record: None,
+            grant: Secret::new(Vec::new()),
+            subject: String::new(),
+            origin: Vec::new(),
+            issuer: String::new(),
+        }
+    }
+
+    /// For a credential that this node's next transaction records in `account`.
+    fn recorded(
+        identity: &Identity,
+        (account, now): (AccountId, Timestamp),
+        grant: impl FnOnce() -> v1::Grant,
+    ) -> Self {
+        let plain = Self::without_grant(identity);
+        let node = identity.node().filter(|_| identity.feature_level() >= FEATURE_LEVEL);
+        let Some(node) = node else { return plain };
+        let grant = Some(grant().encode_to_vec()).filter(|bytes| bytes.len() <= GRANT_BYTES_MAX);
+        let record = Some(Record::new(&plain.seen, node, account, now));
+        Self { record, grant: Secret::new(grant.unwrap_or_default()), ..plain }
+    }
+
+    /// Names the issuer of a credential that is not a session.
+    pub(crate) fn issued_by(self, identity: &Identity, ctx: &Ctx<'_>) -> Self {
+        Self {
+            subject: revocation::subject_of(ctx.caller),
+            origin: ctx.caller.chain().collect(),
+            issuer: ctx.caller.arn(identity).to_string(),
+            ..self
+        }
+    }
+
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        let Self { seen, record, grant, subject, origin, issuer } = self;
+        let record = record.as_ref().map(|record| v1::IssueRecord {
+            node: record.dot.actor.0,
+            account: record.account.number(),
+            issued_ms: record.issued.ms(),
+        });
+        let assumer =
+            |one: &Entity| v1::Assumer { account: one.account.number(), id: one.id.to_string() };
+        let message = v1::Authority {
+            seen: Some(encode_vector(seen)),
+            record,
+            grant: grant.expose().clone(),
+            subject: subject.clone(),
+            origin: origin.iter().map(assumer).collect(),
+            issuer: issuer.clone(),
+        };
+        message.encode_to_vec()
+    }
+
+    /// Returns true if the credential is valid without a second look at its grant.
+    pub(crate) fn is_sound(&self, identity: &Identity) -> bool {
+        match &self.record {
+            Some(Record { dot, key, .. }) => {
+                covers(identity.state().vector(), dot) && identity.doubts().view(key).is_none()
+            }
+            None => self.grant.expose().is_empty(),
+        }
+    }
+
+    /// Returns the qualifier with which a write records that it relied on this issue. No new doubt
+    /// can reach a stable issue.
+    pub(crate) fn relied_on(&self, identity: &Identity) -> Option<String> {
+        let record = self.record.as_ref().filter(|it| !identity.doubts().is_stable(&it.dot))?;
+        Some(format!("{ISSUED_AS}{}", record.qualifier()))
+    }
+
+    /// Makes a node's writes depend on this authority, as if the issuer made them now.
+    pub(crate) fn vouch_for(&self, identity: &Identity, writes: &mut Writes) {
+        let root = UniqueId::root(writes.account());
+        rely_on_rights(writes, self.origin.iter().copied());
+        writes.remove_of(&RELIED_ON, whole(), THE_WHOLE);
+        if let Some(qualifier) = self.relied_on(identity) {
+            writes.remove_of(&RELIED_ON, root, &qualifier);
+        }
+    }
+
+    /// Makes a node's writes depend on the users and roles in the origin, but not on their policies.
+    pub(crate) fn rely_on_origin(&self, writes: &mut Writes) {
+        let is_principal = |entity: &&Entity| {
+            matches!(entity.id.kind(), Some(UniqueIdKind::User | UniqueIdKind::Role))
+        };
+        for entity in self.origin.iter().filter(is_principal) {
+            writes.remove_of(&RELIED_ON, entity.id, THE_WHOLE);
+        }
+    }
+}
+
+impl Record {
+    fn new(seen: &VersionVector, node: NodeId, account: AccountId, issued: Timestamp) -> Self {
+        let dot = Dot::new(node, seen.get(&node).saturating_add(1));
+        let record = Self { dot, account, issued, key: Box::default() };
+        let key = ISSUED.key_of(account, UniqueId::root(account), &record.qualifier());
+        Self { key, ..record }
+    }
+
+    /// The time comes first, so that the oldest records sort first.
+    fn qualifier(&self) -> String {
+        format!("{:016} {} {}", self.issued.ms(), self.dot.actor, self.dot.counter)
+    }
+}
+
+impl Caller {
+    /// Returns the caller's principal, and the principals and policies that led to its session.
+    pub(crate) fn chain(&self) -> impl Iterator<Item = Entity> {
+        let assumers = self.session.iter().flat_map(|session| &session.assumers);
+        let own = Entity { account: self.account, id: self.unique_id() };
+        assumers.map(|&(account, id)| Entity { account, id }).chain([own])
+    }
+
+    pub(crate) fn authority(&self) -> Option<&Authority> {
+        self.session.as_ref()?.authority.as_deref()
+    }
+
+    /// Returns false if a revocation ended the caller's session, or raced its issue.
+    pub(crate) fn has_authority(&self, identity: &Identity) -> bool {
+        let holds =
+            |own: &Authority| own.is_sound(identity) || grant::holds(identity, own, Some(self));
+        !revocation::ends_role_session(identity, self) && self.authority().is_none_or(holds)
+    }
+}
+
+/// Removes the grant from claims that are too large with it. The session then works only at nodes
+/// that have its issue and do not doubt it.
+pub(crate) fn drop_grant(claims: &mut v1::SessionClaims) {
+    if let Some(authority) = Authority::decode(&claims.authority) {
+        claims.authority = Authority { grant: Secret::new(Vec::new()), ..authority }.encode();
+    }
+}
+
+/// Makes the writes depend on the credentials and permissions of these principals.
+fn rely_on_rights(writes: &mut Writes, principals: impl Iterator<Item = Entity>) {
+    let root = UniqueId::root(writes.account());
+    for Entity { account, id } in principals {
+        writes.remove_of(&RELIED_ON, root, &format!("{RIGHTS_IN}{account} {id}"));
+    }
+}

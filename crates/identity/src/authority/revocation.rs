@@ -1,0 +1,148 @@
+//! Marks that end the credentials derived from a user, a role or a role's federated subject.
+//!
+//! The account's root user holds the marks, because the credentials would otherwise return when a
+//! deletion removes the principal's fields.
+//!
+//! **Invariants.** A mark ends each credential whose issuing node had not seen it. A clock decides
+//! only for a token that has no version vector, or that counts as issued earlier than it was.
+
+use crdt::covers;
+use model::{AccountId, KeyRef, RoleName, Timestamp, UniqueId, UniqueIdKind};
+use sha2::{Digest as _, Sha256};
+use wire::{Message as _, v1};
+
+use super::Authority;
+use crate::{
+    Caller, Ctx, Error, Identity, Outcome, Principal, Reply, Session,
+    authz::authorize::demand_named,
+    iam::boundary,
+    merge::reliance,
+    state::{
+        Writes,
+        entity::Entity,
+        field::{Field, SESSIONS_ENDED, SESSIONS_REVOKED},
+        read::read,
+    },
+};
+
+/// AWS's console revokes sessions with an inline policy, so the same permission applies.
+const ACTION: &str = "iam:PutRolePolicy";
+/// No derived credential lasts longer. An unused enrolment token can last this long.
+pub(super) const RETAIN_MS: u64 = 30 * 86_400_000;
+/// The expired marks that one transaction removes.
+const PRUNED_MAX: usize = 32;
+
+/// Ends a role's sessions and the credentials derived from them. New sessions are not affected.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RevokeRoleSessions {
+    /// The role.
+    pub role: RoleName,
+    /// Limits the revocation to one subject: an ID token's `sub` or an assertion's `NameID`.
+    pub subject: Option<String>,
+}
+
+pub(crate) fn revoke_role_sessions(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    RevokeRoleSessions { role, subject }: &RevokeRoleSessions,
+) -> Result<Outcome, Error> {
+    let account = ctx.caller.account;
+    demand_named(identity, ctx, ACTION, role, boundary::of_owner(identity, account, role))?;
+    let role = identity.may_find(account, role)?.id;
+    let qualifier = subject.as_ref().map_or(role.to_string(), |text| subject_mark(role, text));
+    let mut writes = Writes::new(account);
+    mark(&mut writes, identity, (&SESSIONS_REVOKED, &qualifier), ctx.now);
+    let mut writes = writes.finish();
+    reliance::tell(identity, ctx, &[ACTION], &mut writes)?;
+    Ok(Outcome::Write { writes, reply: Reply::Done })
+}
+
+/// Writes a mark, whose qualifier begins with a unique id, and removes some expired ones.
+pub(crate) fn mark(
+    writes: &mut Writes,
+    identity: &Identity,
+    (field, qualifier): (&Field<v1::Number>, &str),
+    now: Timestamp,
+) {
+    let (account, root) = (writes.account(), UniqueId::root(writes.account()));
+    let latest = |sides| read::<v1::Number, _>(sides).may().map(|at| at.number).max();
+    // Pruning only among similar ids keeps a mass deactivation fast.
+    let similar = field.key_of(account, root, qualifier.get(..5).unwrap_or_default());
+    let expired = identity.slots(&similar).filter(|(_, sides)| {
+        latest(sides).is_some_and(|at| now.ms().saturating_sub(at) > RETAIN_MS)
+    });
+    for (key, _) in expired.take(PRUNED_MAX) {
+        if let Ok(key) = KeyRef::from_bytes(&key) {
+            writes.remove_of(field, root, key.qualifier);
+        }
+    }
+    let before = latest(identity.slot(&field.key_of(account, root, qualifier)));
+    let number = before.unwrap_or_default().max(now.ms());
+    writes.put_of(field, root, qualifier, &v1::Number { number });
+}
+
+impl Session {
+    /// Returns true if a mark ends this session.
+    pub(crate) fn is_ended_by(&self, identity: &Identity, key: &[u8]) -> bool {
+        let sides = identity.slot(key).iter();
+        sides.filter_map(|side| Some((side.dot, side.value.as_deref()?))).any(|(dot, value)| {
+            let is_older =
+                || v1::Number::decode(value).is_ok_and(|at| self.issued.ms() <= at.number);
+            match &self.authority {
+                // A delegate counts as issued with the approver's session.
+                Some(own) => !covers(&own.seen, &dot) || self.delegation.is_some() && is_older(),
+                None => is_older(),
+            }
+        })
+    }
+}
+
+/// Returns true if the sessions of a role in the caller's chain were revoked.
+pub(super) fn ends_role_session(identity: &Identity, caller: &Caller) -> bool {
+    let Some(session) = &caller.session else { return false };
+    caller.chain().filter(|entity| entity.id.kind() == Some(UniqueIdKind::Role)).any(|role| {
+        let whole_role = key(&SESSIONS_REVOKED, role.account, role.id.as_str());
+        // The key is also the prefix of the role's subjects. Most roles have no mark at all.
+        identity.state().range(&whole_role).next().is_some()
+            && (session.is_ended_by(identity, &whole_role)
+                || subject_key(role, &subject_of(caller))
+                    .is_some_and(|key| session.is_ended_by(identity, &key)))
+    })
+}
+
+/// Returns true if a mark ends a credential that is not a session.
+pub(super) fn ends_token(identity: &Identity, authority: &Authority) -> bool {
+    let keys = authority.origin.iter().flat_map(|entity| {
+        let of = |field| key(field, entity.account, entity.id.as_str());
+        let subject = subject_key(*entity, &authority.subject);
+        [of(&SESSIONS_ENDED), of(&SESSIONS_REVOKED)].into_iter().chain(subject)
+    });
+    let mut sides = keys.flat_map(|key| identity.slot(&key));
+    sides.any(|side| side.value.is_some() && !covers(&authority.seen, &side.dot))
+}
+
+/// Returns the qualifier of the mark for the federated subject behind a caller, or nothing.
+pub(super) fn subject_of(caller: &Caller) -> String {
+    let federation = caller.session.as_ref().and_then(|session| session.federation.as_deref());
+    let (Principal::Role(role), Some(federation)) = (caller.principal, federation) else {
+        return caller.authority().map(|own| own.subject.clone()).unwrap_or_default();
+    };
+    let subject = federation.keys.iter().find(|(key, _)| key.ends_with(":sub"));
+    let subject = subject.and_then(|(_, values)| values.first());
+    subject.map(|text| subject_mark(role, text)).unwrap_or_default()
+}
+
+/// Returns the slot of a mark.
+pub(crate) fn key(field: &Field<v1::Number>, account: AccountId, qualifier: &str) -> Box<[u8]> {
+    field.key_of(account, UniqueId::root(account), qualifier)
+}
+
+fn subject_key(role: Entity, mark: &str) -> Option<Box<[u8]>> {
+    mark.starts_with(role.id.as_str()).then(|| key(&SESSIONS_REVOKED, role.account, mark))
+}
+
+/// A subject can be long, and can be an e-mail address, so the mark holds a hash of it.
+fn subject_mark(role: UniqueId, subject: &str) -> String {
+    let hash = format!("{:x}", Sha256::digest(subject));
+    format!("{role} {hash:.32}")
+}

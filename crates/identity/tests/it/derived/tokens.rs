@@ -1,0 +1,171 @@
+//! Join tokens, new accounts' keys, root links, enrolment tokens and the sessions of instances.
+
+use identity::{
+    Authority, Command, Error, Issue, Password, Reply, authenticate_key,
+    console::root::{self, Email, SetRootPassword},
+    credentials::instance::{InstanceRefusal, RegisterInstance},
+    is_unclaimed, issue_first_root_key,
+};
+use model::{Entropy, Secret, instance::SessionRequest};
+
+use super::{EDITS, REVOCATIONS, must, node_caller, open_unsigned, with_eve, working};
+use crate::{
+    history::{self, ACCOUNT, History},
+    parse::name,
+};
+
+const NEW_ACCOUNT: &str = "222222222222";
+
+#[test]
+fn a_token_that_raced_a_revocation_is_refused() {
+    let revocations = REVOCATIONS.iter().filter(|steps| !steps.contains("deny:sts"));
+    let edits = EDITS.iter().filter(|steps| !steps.contains("allow:sts"));
+    for (change, works) in revocations.map(|it| (it, false)).chain(edits.map(|it| (it, true))) {
+        for issuer in ["eve", "role"] {
+            let mut history = with_eve();
+            must(&mut history, &format!("{change}\nopen role b: eve AssumeRole ops"));
+            let token = issue(&mut history, issuer);
+            assert!(admits(&history, 1, &token));
+            assert_eq!(admits(&history, 0, &token), works, "{issuer}: {change}");
+            history.run("collect");
+            assert_eq!(admits(&history, 1, &token), works, "{issuer}: {change}");
+        }
+    }
+}
+
+#[test]
+fn a_token_ends_with_its_issuer_but_outlasts_a_key_rotation() {
+    for (change, works) in [
+        ("root DeleteAccessKey eve key1", true),
+        ("root DisableUser eve\nroot EnableUser eve", false),
+        ("root RevokeRoleSessions ops", false),
+        (REVOCATIONS.last().unwrap(), false),
+    ] {
+        let mut history = with_eve();
+        must(&mut history, "open role b: eve AssumeRole ops");
+        let token = issue(&mut history, "role");
+        must(&mut history, &format!("sync\n{change}"));
+        history.skip(7200);
+        assert_eq!(admits(&history, 0, &token), works, "{change}");
+    }
+}
+
+#[test]
+fn a_new_accounts_key_is_withheld_if_it_raced_a_revocation_and_can_be_issued_again() {
+    for (steps, works) in [("root DeleteAccessKey eve key1", false), ("root CreateUser bob", true)]
+    {
+        let mut history = with_eve();
+        must(&mut history, steps);
+        let (account, authority) = (NEW_ACCOUNT.parse().unwrap(), issue(&mut history, "eve"));
+        let first_key = |history: &History| {
+            let sealing = (history.now(), &Entropy::new([5; 32]), &history.keys);
+            issue_first_root_key(&history.replicas[1].identity, (account, &authority), sealing)
+        };
+        let (writes, key) = first_key(&history).unwrap();
+        history.commit(1, &history::root(account), "CreateAccount", writes);
+        history.made_keys.push(key.id.to_string());
+        must(&mut history, &format!("b: root@{NEW_ACCOUNT} CreateUser spare\ncollect"));
+        let identity = &history.replicas[0].identity;
+        assert_eq!(authenticate_key(identity, &history.keys, key.id.as_str()).is_some(), works);
+        assert_eq!(first_key(&history).is_ok(), works);
+        assert_eq!(is_unclaimed(identity, account), !works);
+    }
+}
+
+#[test]
+fn a_root_link_ends_with_its_key_and_a_password_that_raced_the_deletion_is_withheld() {
+    let (mut history, account) = (with_eve(), NEW_ACCOUNT.parse().unwrap());
+    must(&mut history, "root CreateAccessKey\nroot CreateAccessKey\nsync");
+    let identity = &history.replicas[1].identity;
+    let (owner, _) = authenticate_key(identity, &history.keys, &history.made_keys[1]).unwrap();
+    let link =
+        |ctx: &identity::Ctx<'_>| root::create_link_for_caller(identity, ctx, account, false);
+    let token = history.with_ctx(&owner, link).unwrap();
+    let (email, password) = (Email::parse("root@example.com").unwrap(), "Correct1horse".to_owned());
+    let password = Password::new(Secret::new(password));
+    let set = Command::SetRootPassword(SetRootPassword { token, email, password });
+    must(&mut history, "root DeleteAccessKey - key2");
+    let node = history::root(account);
+    assert_eq!(history.execute(0, &node, &set), Err(Error::InvalidClientTokenId));
+    history.execute(1, &node, &set).unwrap();
+    assert!(root::has_password(&history.replicas[1].identity, account));
+    history.sync();
+    assert!(!root::has_password(&history.replicas[1].identity, account));
+}
+
+#[test]
+fn disabling_a_user_ends_its_unused_enrolment_tokens_but_not_its_machines() {
+    let (mut history, request) = with_instance();
+    let enrol = Command::EnrolInstance(request.clone());
+    let session = Command::Issue(Box::new(Issue::Instance(Box::new(request))));
+    let mut enrolled = history.clone();
+    enrolled.execute(0, &node_caller(), &enrol).unwrap();
+    must(&mut enrolled, "root DisableUser eve");
+    assert!(enrolled.execute(0, &node_caller(), &session).is_ok());
+
+    must(&mut history, "root DisableUser eve\nroot EnableUser eve");
+    let refused = history.execute(0, &node_caller(), &enrol);
+    assert_eq!(refused, Err(InstanceRefusal::RevokedToken.into()));
+    history.execute(1, &node_caller(), &enrol).unwrap();
+    history.sync();
+    let refused = history.execute(1, &node_caller(), &session);
+    assert_eq!(refused, Err(InstanceRefusal::Conflict.into()));
+}
+
+#[test]
+fn an_instances_session_that_raced_the_removal_of_its_role_is_refused() {
+    for (change, works) in [
+        ("TagRole ops team=x", true),
+        ("RemoveRoleFromInstanceProfile fleet ops", false),
+        ("UpdateAssumeRolePolicy ops trust:123456789012", false),
+    ] {
+        let (mut history, request) = with_instance();
+        history.execute(0, &node_caller(), &Command::EnrolInstance(request.clone())).unwrap();
+        must(&mut history, &format!("sync\nroot {change}"));
+        open_unsigned(&mut history, "machine", Issue::Instance(Box::new(request)));
+        history.run("collect");
+        assert_eq!(working(&history, 0, &["machine"]).len(), usize::from(works), "{change}");
+    }
+}
+
+/// Issues a join token at the second node, and returns its authority.
+fn issue(history: &mut History, caller: &str) -> Vec<u8> {
+    let (action, resource) = ("writ:CreateJoinToken".to_owned(), "*".to_owned());
+    let command = Command::Issue(Box::new(Issue::Permission { action, resource }));
+    let reply = history.execute(1, &history.caller(1, caller), &command);
+    let Ok(Reply::Issued(authority)) = reply else { panic!("{reply:?}") };
+    authority
+}
+
+fn admits(history: &History, node: usize, authority: &[u8]) -> bool {
+    assert!(!authority.is_empty());
+    Authority::admits(&history.replicas[node].identity, authority)
+}
+
+/// Returns a history in which eve has registered an instance, and the request that enrols it.
+fn with_instance() -> (History, SessionRequest) {
+    let mut history = with_eve();
+    let trust = r#"{"Statement":{"Effect":"Allow","Principal":{"Service":"ec2.amazonaws.com"},"Action":"sts:AssumeRole"}}"#;
+    must(
+        &mut history,
+        &format!(
+            "root UpdateAssumeRolePolicy ops {trust}
+            root CreateInstanceProfile fleet
+            root AddRoleToInstanceProfile fleet ops"
+        ),
+    );
+    let register =
+        RegisterInstance { name: name("vm"), profile: name("fleet"), token_valid_secs: 600 };
+    let reply = history.execute(0, &history.caller(0, "eve"), &Command::RegisterInstance(register));
+    let Ok(Reply::RegisterInstance(new)) = reply else { panic!("{reply:?}") };
+    history.sync();
+    let request = SessionRequest {
+        account: ACCOUNT.parse().unwrap(),
+        instance: new.instance.id,
+        public_key: [1; 32],
+        signed_at: history.now(),
+        duration_secs: 3600,
+        enrolment_secret: Some(new.token.secret),
+    };
+    (history, request)
+}
