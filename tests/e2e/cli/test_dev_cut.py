@@ -6,6 +6,7 @@ import signal
 import pytest
 from botocore.exceptions import ClientError
 from support.cluster import NOT_PROPAGATED, dev_cluster, eventually, token_of
+from support.cuts import cut, dev, heal, peers
 
 REPLICA = 4
 
@@ -108,22 +109,6 @@ def test_the_banner_and_the_help_name_the_commands(cluster):
     assert "\n  cut " in text and "\n  heal " in text
 
 
-def dev(cluster, *arguments):
-    return cluster.writ("dev", *arguments, "--data-dir", cluster.directory)
-
-
-def cut(cluster, number):
-    done = dev(cluster, "cut", number)
-    assert done.returncode == 0, done.stderr
-
-
-def heal(cluster):
-    done = dev(cluster, "heal")
-    assert done.returncode == 0, done.stderr
-    eventually(lambda: all(len(peers(cluster, n)) == 3 for n in cluster.numbers()), 30, "all links")
-    cluster.wait("--timeout", "30s")
-
-
 def error(done):
     assert (done.returncode, done.stdout) == (1, "")
     return done.stderr
@@ -131,8 +116,3 @@ def error(done):
 
 def users(cluster, number, prefix=""):
     return {user["UserName"] for user in cluster.iam(number, prefix=prefix).list_users()["Users"]}
-
-
-def peers(cluster, number):
-    nodes = cluster.status(number)["nodes"]
-    return {node["node"] for node in nodes if node["connected"]} - {number}

@@ -15,7 +15,16 @@ from pathlib import Path
 
 import pytest
 from botocore.exceptions import BotoCoreError, ClientError
-from support.cluster import START_SECONDS, STOP_SECONDS, WRITERS, binary, dev_cluster, eventually
+from support.calls import allow, of
+from support.cluster import (
+    START_SECONDS,
+    STOP_SECONDS,
+    WRITERS,
+    Credentials,
+    binary,
+    dev_cluster,
+    eventually,
+)
 from support.collector import Collector
 from support.sign_in import Client, add_user
 
@@ -48,6 +57,7 @@ def test_a_rolling_upgrade_under_load_loses_nothing(collector, cluster, monkeypa
     monkeypatch.setenv("WRIT_OTLP_ENDPOINT", collector.url)
     cluster.iam(1).create_user(UserName="before")
     key = cluster.iam(1, prefix="~all").create_access_key(UserName="before")["AccessKey"]
+    sessions = Sessions(cluster, Credentials.of(key))
     add_user(cluster, "ada")
     browser = Client(cluster)
     if not RAISES_LEVEL:
@@ -72,6 +82,7 @@ def test_a_rolling_upgrade_under_load_loses_nothing(collector, cluster, monkeypa
         # Nodes compare digests only at equal version vectors, so the load pauses here.
         cluster.wait("--timeout", "60s")
         cluster.assert_equal_digests()
+        sessions.add_and_use_all()
         for reader in cluster.numbers():
             pages = cluster.iam(reader).get_paginator("list_users").paginate()
             users = set(pages.search("Users[].UserId"))
@@ -80,6 +91,7 @@ def test_a_rolling_upgrade_under_load_loses_nothing(collector, cluster, monkeypa
             sts = cluster.sts(reader, key["AccessKeyId"], key["SecretAccessKey"])
             assert sts.get_caller_identity()["Arn"].endswith("/before")
     eventually(lambda: Client(cluster).sign_in("ada").status_code == 303, START_SECONDS)
+    sessions.add_and_use_all()
     eventually(lambda: collector.named("apply"), START_SECONDS, "traced transactions")
     for number in cluster.numbers():
         eventually(lambda n=number: cluster.metric(n, LIFETIME) == 7 * 86_400, START_SECONDS)
@@ -102,6 +114,41 @@ def upgrade(cluster, number: int, load: "Load"):
 
 def program(cluster, number: int) -> Path:
     return Path(f"/proc/{cluster.node(number).pid}/exe").resolve()
+
+
+class Sessions:
+    """Role sessions from every stage of the upgrade. Each must work at every node until the end."""
+
+    def __init__(self, cluster, key):
+        self.cluster, self.key = cluster, key
+        trust = {
+            "Effect": "Allow",
+            "Principal": {"AWS": "123456789012"},
+            "Action": "sts:AssumeRole",
+        }
+        iam = cluster.iam(1, prefix="~all")
+        role = iam.create_role(
+            RoleName="ops", AssumeRolePolicyDocument=json.dumps({"Statement": trust})
+        )
+        self.role = role["Role"]["Arn"]
+        iam.put_role_policy(RoleName="ops", PolicyName="all", PolicyDocument=allow("*"))
+        iam.put_user_policy(UserName="before", PolicyName="sts", PolicyDocument=allow("sts:*"))
+        self.issued = [self._assume(1, key)]
+
+    def add_and_use_all(self):
+        for number in range(1, WRITERS + 1):
+            self.issued += [self._assume(number, self.key), self._assume(number, self.issued[0])]
+        for session, number in itertools.product(self.issued, self.cluster.numbers()):
+            iam = of(self.cluster, "iam", number, session)
+            iam.get_user(UserName="before")
+            if number <= WRITERS:
+                iam.tag_user(UserName="ada", Tags=[{"Key": f"node{number}", "Value": "up"}])
+
+    def _assume(self, number, key):
+        sts = of(self.cluster, "sts", number, key)
+        return Credentials.of(
+            sts.assume_role(RoleArn=self.role, RoleSessionName="up")["Credentials"]
+        )
 
 
 class Load:

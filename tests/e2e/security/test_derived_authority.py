@@ -1,0 +1,142 @@
+"""Sessions and tokens whose issue races a revocation at another node."""
+
+import json
+import time
+from types import SimpleNamespace
+
+import pytest
+from botocore.exceptions import ClientError
+from support.calls import allow, new_user_key, of
+from support.cluster import START_SECONDS, Credentials, eventually
+from support.cuts import cut, heal
+
+OPS = "arn:aws:iam::123456789012:role/ops"
+TRUST = {"Effect": "Allow", "Principal": {"AWS": "123456789012"}, "Action": "sts:AssumeRole"}
+NEW_ACCOUNT = "333333333333"
+# Node 3 revokes while it is cut off. The other writers issue, and keep their quorum.
+REVOKER = 3
+
+
+@pytest.fixture(scope="module")
+def raced(cluster):
+    """Runs every race in one partition, and returns the credentials that were issued."""
+    iam = cluster.iam(1)
+    iam.create_role(RoleName="ops", AssumeRolePolicyDocument=document(TRUST))
+    iam.put_role_policy(RoleName="ops", PolicyName="all", PolicyDocument=allow("*"))
+    keys = {name: administrator(cluster, name) for name in ("eve", "ann", "bob", "operator")}
+    issued = SimpleNamespace(earlier=assume(cluster, keys["ann"]))
+    cluster.wait()
+    cut(cluster, REVOKER)
+
+    revoker = cluster.iam(REVOKER)
+    for name in ("eve", "ann", "operator"):
+        revoker.delete_access_key(UserName=name, AccessKeyId=keys[name].access_key_id)
+    revoker.tag_user(UserName="bob", Tags=[{"Key": "team", "Value": "ops"}])
+    revoker.put_role_policy(RoleName="ops", PolicyName="older", PolicyDocument=deny_older())
+
+    eve = of(cluster, "iam", 2, keys["eve"])
+    eve.create_user(UserName="spare")
+    eve.put_user_policy(UserName="spare", PolicyName="all", PolicyDocument=allow("*"))
+    spare = Credentials.of(eve.create_access_key(UserName="spare")["AccessKey"])
+    issued.spare = assume(cluster, spare)
+    issued.ann, issued.bob = assume(cluster, keys["ann"]), assume(cluster, keys["bob"])
+    issued.chained = assume(cluster, issued.ann)
+    of(cluster, "iam", 2, issued.spare).create_user(UserName="lasting")
+    # The nodes cache these sessions, and must notice the change.
+    issued.during = {n: works(cluster, n, issued.ann) for n in cluster.numbers()}
+
+    issued.token = operate(cluster, keys["operator"], "token", "create", "--role", "replica")
+    issued.root = root_key(operate(cluster, keys["operator"], "account", "create", NEW_ACCOUNT))
+    heal(cluster)
+    return issued
+
+
+def test_the_revoking_node_refuses_the_session_before_it_has_the_issue(raced):
+    assert raced.during == {1: True, 2: True, REVOKER: False, 4: True}
+
+
+@pytest.mark.parametrize("session", ["spare", "ann", "chained"])
+def test_a_session_that_raced_a_revocation_is_refused_everywhere(cluster, raced, session):
+    assert not any(works(cluster, n, getattr(raced, session)) for n in cluster.numbers())
+
+
+def test_the_writes_of_such_a_session_are_listed_as_conflicts(cluster, raced):
+    assert "lasting" in cluster.writ("conflicts", "list").stdout
+
+
+@pytest.mark.parametrize("session", ["earlier", "bob"])
+def test_an_earlier_session_and_one_that_raced_an_edit_last(cluster, raced, session):
+    assert all(works(cluster, n, getattr(raced, session)) for n in cluster.numbers())
+
+
+def test_a_join_token_that_raced_a_revocation_admits_no_node(cluster, raced, servers):
+    replica = servers.add("--role", "replica", "--join", cluster.grpc(1))
+    replica.start(env={"WRIT_JOIN_TOKEN": raced.token})
+    replica.logs("the join token was revoked")
+    assert len(cluster.status(1)["nodes"]) == 4
+
+
+def test_a_raced_accounts_key_is_withheld_until_the_account_is_created_again(cluster, raced):
+    assert not any(works(cluster, n, raced.root) for n in cluster.numbers())
+    again = root_key(operate(cluster, cluster.administrator, "account", "create", NEW_ACCOUNT))
+    assert works(cluster, 1, again)
+    assert cluster.writ("account", "create", NEW_ACCOUNT).returncode == 1
+
+
+def test_the_verdicts_survive_collection_and_a_restart(cluster, raced):
+    cluster.wait("--stage", "stable", "--timeout", "60s")
+    cluster.kill(2)
+    cluster.restart(2)
+    assert [works(cluster, 2, one) for one in (raced.spare, raced.earlier)] == [False, True]
+    cluster.assert_equal_digests()
+
+
+def administrator(cluster, name):
+    key = new_user_key(cluster, name)
+    iam = cluster.iam(1, prefix="~all")
+    iam.put_user_policy(UserName=name, PolicyName="all", PolicyDocument=allow("*"))
+    return key
+
+
+def assume(cluster, key):
+    session = of(cluster, "sts", 2, key).assume_role(RoleArn=OPS, RoleSessionName="race")
+    return Credentials.of(session["Credentials"])
+
+
+def works(cluster, number, key):
+    def answer():
+        try:
+            return [bool(of(cluster, "sts", number, key).get_caller_identity())]
+        except ClientError as error:
+            # A replica may ask the writer that is cut off.
+            if error.response["ResponseMetadata"]["HTTPStatusCode"] == 503:
+                return None
+            assert error.response["Error"]["Code"] == "InvalidClientTokenId"
+            return [False]
+
+    return eventually(answer, START_SECONDS, f"an answer from node {number}")[0]
+
+
+def operate(cluster, key, *arguments):
+    """Repeats a command until the writers have a leader."""
+
+    def output():
+        done = cluster.writ(*arguments, "--endpoint", cluster.grpc(1), env=key.environment())
+        return done.stdout.strip() if done.returncode == 0 else None
+
+    return eventually(output, START_SECONDS, " ".join(arguments))
+
+
+def root_key(printed):
+    return Credentials(*(line.split("=", 1)[1] for line in printed.splitlines()))
+
+
+def document(statement):
+    return json.dumps({"Version": "2012-10-17", "Statement": statement})
+
+
+def deny_older():
+    """The policy with which AWS's console revokes sessions. It misses those issued afterwards."""
+    now = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
+    condition = {"DateLessThan": {"aws:TokenIssueTime": now}}
+    return document({"Effect": "Deny", "Action": "*", "Resource": "*", "Condition": condition})
