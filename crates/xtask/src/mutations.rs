@@ -3,6 +3,7 @@
 //! **Must not know:** how they are carried out.
 
 mod access;
+mod authority;
 mod heart;
 
 use crate::mutate::Mutation;
@@ -11,5 +12,5 @@ const SIM: &str = "-p sim --test sim every_seed_keeps_every_promise";
 
 /// All of them.
 pub(crate) fn all() -> impl Iterator<Item = &'static Mutation> {
-    heart::MUTATIONS.iter().chain(access::MUTATIONS)
+    heart::MUTATIONS.iter().chain(access::MUTATIONS).chain(authority::MUTATIONS)
 }
