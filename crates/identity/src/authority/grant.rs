@@ -9,7 +9,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use crdt::covers;
-use model::{AccountId, Credential, Entropy, Secret, Timestamp};
+use model::{AccountId, Credential, Entropy, Timestamp};
 use policy::{ContextValue, Document};
 use wire::{
     Message as _,
@@ -43,18 +43,6 @@ impl Authority {
         extra: &Extra,
     ) -> Self {
         Self::signed(identity, ctx, None, permission(actions, resource, extra))
-    }
-
-    /// For a credential that is valid only while the caller could obtain it again.
-    pub(crate) fn while_permitted(
-        identity: &Identity,
-        ctx: &Ctx<'_>,
-        action: &str,
-        resource: &str,
-    ) -> Self {
-        let grant = signed(identity, ctx, None, permission(&[action], resource, &Extra::new()));
-        let grant = Secret::new(grant.encode_to_vec());
-        Self { grant, ..Self::without_grant(identity) }.issued_by(identity, ctx)
     }
 
     /// For a session that the caller requested. `role` is the role whose trust policy decided.
@@ -147,8 +135,7 @@ fn valid_issuer(identity: &Identity, issuer: &v1::grant::Issuer) -> Option<Calle
     caller.check_can_act(identity).ok()?;
     // Each later step checks the caller again, which would take time exponential in the depth.
     if let Some(own) = caller.session.as_mut().and_then(|session| session.authority.as_mut()) {
-        let own = Arc::make_mut(own);
-        (own.record, own.grant) = (None, Secret::new(Vec::new()));
+        Arc::make_mut(own).record = None;
     }
     Some(caller)
 }

@@ -166,12 +166,9 @@ impl Authority {
 
     /// Returns true if the credential is valid without a second look at its grant.
     pub(crate) fn is_sound(&self, identity: &Identity) -> bool {
-        match &self.record {
-            Some(Record { dot, key, .. }) => {
-                covers(identity.state().vector(), dot) && identity.doubts().view(key).is_none()
-            }
-            None => self.grant.expose().is_empty(),
-        }
+        self.record.as_ref().is_none_or(|Record { dot, key, .. }| {
+            covers(identity.state().vector(), dot) && identity.doubts().view(key).is_none()
+        })
     }
 
     /// Returns the qualifier with which a write records that it relied on this issue. No new doubt

@@ -2,10 +2,9 @@
 //!
 //! **Invariants.** The address is part of the login profile, so a contested profile has no address.
 //! An address that two accounts took concurrently signs in to neither. A link is bound to the
-//! password history, so any new password ends all of the account's links. A link that a key requested
-//! works only while that key could request it again.
+//! password history, so any new password ends all of the account's links.
 
-use model::{AccountId, Arn, Entropy, Secret, Timestamp, UniqueId};
+use model::{AccountId, Entropy, Secret, Timestamp, UniqueId};
 use sha2::{Digest as _, Sha256};
 use wire::{Message as _, v1};
 
@@ -22,8 +21,6 @@ use crate::{
 
 /// The lifetime of a link.
 pub const LINK_VALID_MS: u64 = 24 * 3_600_000;
-/// The action that a service control policy can deny.
-pub const LINK_ACTION: &str = "writ:CreateRootLink";
 /// RFC 5321, 4.5.3.1.3.
 const EMAIL_BYTES_MAX: usize = 254;
 
@@ -63,25 +60,14 @@ pub fn create_link(
     account: AccountId,
     reset_mfa: bool,
 ) -> Result<Secret<String>, Error> {
-    seal_link(identity, sealing, (account, reset_mfa), Vec::new())
+    create_link_by(identity, sealing, (account, reset_mfa), Vec::new())
 }
 
-/// Like [`create_link`], for a caller that the shell authorized for [`LINK_ACTION`] on the root user.
+/// Like [`create_link`], for the encoded authority of the caller that requests the link.
 ///
 /// # Errors
 /// When the node has no data key.
-pub fn create_link_for_caller(
-    identity: &Identity,
-    ctx: &Ctx<'_>,
-    account: AccountId,
-    reset_mfa: bool,
-) -> Result<Secret<String>, Error> {
-    let root = Arn::iam(account, "root");
-    let authority = Authority::while_permitted(identity, ctx, LINK_ACTION, root.as_str());
-    seal_link(identity, (ctx.now, ctx.entropy, ctx.keys), (account, reset_mfa), authority.encode())
-}
-
-fn seal_link(
+pub fn create_link_by(
     identity: &Identity,
     (now, entropy, keys): (Timestamp, &Entropy, &KeyRing),
     (account, reset_mfa): (AccountId, bool),

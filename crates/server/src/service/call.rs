@@ -246,13 +246,13 @@ impl Call {
         self.guard.execute(Execute { caller, request, request_id, command }).await
     }
 
-    /// Records the issue of a credential that needs a cluster-wide action. Returns the encoded
+    /// Records the issue of a credential that needs an action on a resource. Returns the encoded
     /// authority to store with it. The operator's credentials rest on none.
-    pub(super) async fn issue(&self, action: &str) -> Result<Vec<u8>, Error> {
+    pub(super) async fn issue(&self, action: &str, resource: String) -> Result<Vec<u8>, Error> {
         if matches!(self.requester, Requester::Own) {
             return Ok(Vec::new());
         }
-        let (action, resource) = (action.to_owned(), self.guard.cluster.cluster_arn());
+        let action = action.to_owned();
         let command = Command::Issue(Box::new(Issue::Permission { action, resource }));
         let written = self.execute(command).await?.map_err(|refusal| Error::for_grpc(&refusal))?;
         let (Reply::Issued(authority), _) = written else {

@@ -73,18 +73,15 @@ fn a_new_accounts_key_is_withheld_if_it_raced_a_revocation_and_can_be_issued_aga
 }
 
 #[test]
-fn a_root_link_ends_with_its_key_and_a_password_that_raced_the_deletion_is_withheld() {
+fn a_root_link_that_raced_a_revocation_sets_no_password() {
     let (mut history, account) = (with_eve(), NEW_ACCOUNT.parse().unwrap());
-    must(&mut history, "root CreateAccessKey\nroot CreateAccessKey\nsync");
-    let identity = &history.replicas[1].identity;
-    let (owner, _) = authenticate_key(identity, &history.keys, &history.made_keys[1]).unwrap();
-    let link =
-        |ctx: &identity::Ctx<'_>| root::create_link_for_caller(identity, ctx, account, false);
-    let token = history.with_ctx(&owner, link).unwrap();
+    must(&mut history, "root DeleteAccessKey eve key1");
+    let (authority, identity) = (issue(&mut history, "eve"), &history.replicas[1].identity);
+    let sealing = (history.now(), &Entropy::new([0; 32]), &history.keys);
+    let token = root::create_link_by(identity, sealing, (account, false), authority).unwrap();
     let (email, password) = (Email::parse("root@example.com").unwrap(), "Correct1horse".to_owned());
     let password = Password::new(Secret::new(password));
     let set = Command::SetRootPassword(SetRootPassword { token, email, password });
-    must(&mut history, "root DeleteAccessKey - key2");
     let node = history::root(account);
     assert_eq!(history.execute(0, &node, &set), Err(Error::InvalidClientTokenId));
     history.execute(1, &node, &set).unwrap();

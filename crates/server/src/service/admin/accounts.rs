@@ -4,8 +4,8 @@
 //! an interrupted or doubted `CreateAccount` completes it. No policy can grant a root link, because the link gives control of
 //! a root user.
 
-use identity::{Ctx, NewAccessKey, Principal, console::root};
-use model::{AccountId, Credential};
+use identity::{NewAccessKey, Principal, console::root};
+use model::{AccountId, Arn, Credential};
 use node::{Answer, Node, Refusal};
 use serde_json::json;
 use wire::v1::{self, ControlRefusal, control_command::Command};
@@ -22,6 +22,7 @@ use crate::{
 };
 
 const CREATE: &str = "writ:CreateAccount";
+const CREATE_LINK: &str = "writ:CreateRootLink";
 
 pub(crate) async fn create(
     call: Call,
@@ -43,11 +44,10 @@ pub(crate) async fn create_root_link(
     let parameters = json!({ "accountId": account_id, "resetMfa": reset_mfa });
     let operation = Operation::new(WRIT, "CreateRootLink", Permission::InBody, parameters);
     call.change(operation, move |call| async move {
-        let link = call.guard.cluster.core.answer(|node| {
-            permit(node, &call, account)?;
-            link(node, &call, &origin, account, reset_mfa)
-        });
-        link.await?.0
+        let core = &call.guard.cluster.core;
+        core.answer(|node| permit(node, &call, account)).await?.0?;
+        let authority = call.issue(CREATE_LINK, Arn::iam(account, "root").to_string()).await?;
+        core.answer(|node| link(node, &origin, (account, reset_mfa), authority)).await?.0
     })
     .await
 }
@@ -59,7 +59,7 @@ fn parse_id(text: &str) -> Result<AccountId, Error> {
 async fn create_with_root_key(call: Call, id: String) -> Result<v1::CreateAccountReply, Error> {
     let (cluster, account) = (&call.guard.cluster, parse_id(&id)?);
     check_writer(cluster)?;
-    let authority = call.issue(CREATE).await?;
+    let authority = call.issue(CREATE, cluster.cluster_arn()).await?;
     let create = v1::CreateAccount { account: account.number(), created_ms: clock::wall().ms() };
     let existed = match control::propose(&cluster.control, Command::CreateAccount(create)).await {
         Ok(_) => false,
@@ -100,31 +100,22 @@ fn permit(node: &Node, call: &Call, account: AccountId) -> Result<(), Error> {
         ));
     }
     // A service control policy can still deny the action.
-    let resource = model::Arn::iam(account, "root");
-    call.permits(node, &Permission::Resource(root::LINK_ACTION.into(), resource.to_string()))
+    let resource = Arn::iam(account, "root");
+    call.permits(node, &Permission::Resource(CREATE_LINK.into(), resource.to_string()))
 }
 
 fn link(
     node: &Node,
-    call: &Call,
     origin: &str,
-    account: AccountId,
-    reset_mfa: bool,
+    (account, reset_mfa): (AccountId, bool),
+    authority: Vec<u8>,
 ) -> Result<v1::CreateRootLinkReply, Error> {
     if !node.accounts().0.contains_key(&account) {
         return Err(Error::not_found(format!("account {account} does not exist")));
     }
     let now = clock::wall();
-    let (entropy, keys, accounts) = (&random::entropy(), node.keys(), node.accounts());
-    let token = match &call.requester {
-        Requester::Own => {
-            root::create_link(node.identity(), (now, entropy, keys), account, reset_mfa)
-        }
-        Requester::Caller(caller, request) => {
-            let ctx = Ctx { now, entropy, caller, request, keys, accounts };
-            root::create_link_for_caller(node.identity(), &ctx, account, reset_mfa)
-        }
-    }?;
+    let sealing = (now, &random::entropy(), node.keys());
+    let token = root::create_link_by(node.identity(), sealing, (account, reset_mfa), authority)?;
     Ok(v1::CreateRootLinkReply {
         url: format!("{origin}/console/root-setup?token={}", token.expose()),
         expires_ms: now.plus_ms(root::LINK_VALID_MS).ms(),

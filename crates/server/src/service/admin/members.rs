@@ -75,7 +75,7 @@ async fn join_token(
         hash: token_hash(&secret).to_vec(),
         role: role.into(),
         expires_ms: clock::wall().plus_ms(valid_ms).ms(),
-        authority: call.issue(CREATE_TOKEN).await?,
+        authority: call.issue(CREATE_TOKEN, cluster.cluster_arn()).await?,
     };
     control::propose(&cluster.control, Command::CreateJoinToken(create)).await?;
     let ca = cluster.core.peek(|node| Lineage::of(node.control()).pinned().to_vec());
