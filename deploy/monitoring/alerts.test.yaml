@@ -174,6 +174,20 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'writ_scim_revocations_refused_total{job="writ-bad",instance="a"}', values: 0x4 1x35}
+      - {series: 'writ_scim_revocations_refused_total{job="writ-good",instance="a"}', values: 3x40}
+    alert_rule_test:
+      - {alertname: WritRevocationRefused, eval_time: 4m}
+      - alertname: WritRevocationRefused
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: writ-bad, instance: a}
+            exp_annotations:
+              summary: A directory could not deactivate a user or remove a member.
+              runbook: deploy/monitoring/runbook.md#writrevocationrefused
+
+  - interval: 1m
+    input_series:
       - {series: 'writ_conflicts_open{job="writ-bad",instance="a",kind="name"}', values: 1x40}
       - {series: 'writ_conflicts_open{job="writ-good",instance="a",kind="name"}', values: 0x40}
     alert_rule_test:

@@ -98,6 +98,13 @@ groups:
           summary: The node found divergence or rejected a transaction.
           runbook: deploy/monitoring/runbook.md#writalarm
 
+      - alert: WritRevocationRefused
+        expr: increase(writ_scim_revocations_refused_total[1h]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: A directory could not deactivate a user or remove a member.
+          runbook: deploy/monitoring/runbook.md#writrevocationrefused
+
       - alert: WritConflictsOpen
         expr: max by (job) (writ_conflicts_open) > 0
         for: 30m

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use crate::{Error, Identity, Quota};
 
 /// Those that can be set, by AWS's names. The others are limits of formats.
-const SETTABLE: [(&str, Quota); 14] = [
+const SETTABLE: [(&str, Quota); 15] = [
     ("UsersPerAccount", Quota::UsersPerAccount),
     ("GroupsPerAccount", Quota::GroupsPerAccount),
     ("RolesPerAccount", Quota::RolesPerAccount),
@@ -20,6 +20,7 @@ const SETTABLE: [(&str, Quota); 14] = [
     ("OpenIdConnectProvidersPerAccount", Quota::OidcProvidersPerAccount),
     ("SAMLProvidersPerAccount", Quota::SamlProvidersPerAccount),
     ("VirtualMFADevicesPerAccount", Quota::MfaDevicesPerAccount),
+    ("GroupsPerUser", Quota::GroupsPerUser),
     ("PoliciesPerUser", Quota::PoliciesPerUser),
     ("PoliciesPerGroup", Quota::PoliciesPerGroup),
     ("PoliciesPerRole", Quota::PoliciesPerRole),

@@ -45,15 +45,23 @@ pub struct MemberEdit {
     pub remove: BTreeSet<String>,
 }
 
+/// The access that a request takes away. It can be read from a request that is otherwise invalid.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Revocation {
+    /// True if the request deactivates or deletes a user.
+    pub deactivates: bool,
+    /// The changes to a group's members. An unreadable removal counts as a replacement.
+    pub members: MemberEdit,
+}
+
 impl Edit {
     /// Reads a whole resource from a POST or PUT. Unknown and read-only attributes are ignored.
     ///
     /// # Errors
     /// When the name is missing, a value has the wrong type, or the request is over a limit.
     pub fn replace(kind: ResourceType, body: &Object) -> Result<Self, Error> {
-        let mut editor = Editor { kind, edit: Self::default(), operations: 0 };
-        editor.edit.members.replace = kind == ResourceType::Group;
-        editor.apply_each(Op::Replace, body)?;
+        let mut editor = Editor::new(kind, Reading::Whole, Object::new());
+        editor.replace(body)?;
         editor.finish()
     }
 
@@ -62,21 +70,57 @@ impl Edit {
     /// # Errors
     /// When any operation is invalid, or the result is over a limit.
     pub fn patch(kind: ResourceType, attributes: Object, body: &Object) -> Result<Self, Error> {
-        let malformed = || Error::invalid_syntax("`Operations` must list at least one object");
-        let operations = member(body, "Operations").and_then(Value::as_array);
-        let mut editor =
-            Editor { kind, edit: Self { attributes, ..Self::default() }, operations: 0 };
-        for operation in operations.filter(|all| !all.is_empty()).ok_or_else(malformed)? {
-            editor.patch(operation.as_object().ok_or_else(malformed)?)?;
-        }
+        let mut editor = Editor::new(kind, Reading::Whole, attributes);
+        editor.patch_each(body)?;
         editor.finish()
+    }
+}
+
+impl Revocation {
+    /// Reads the body of a PUT.
+    pub fn of_replacement(kind: ResourceType, body: &Object) -> Self {
+        Self::read(kind, |editor| editor.replace(body))
+    }
+
+    /// Reads the body of a PATCH.
+    pub fn of_patch(kind: ResourceType, body: &Object) -> Self {
+        Self::read(kind, |editor| editor.patch_each(body))
+    }
+
+    /// Returns the revocation of a DELETE.
+    pub fn of_deletion(kind: ResourceType) -> Self {
+        let members = MemberEdit { replace: kind == ResourceType::Group, ..MemberEdit::default() };
+        Self { deactivates: kind == ResourceType::User, members }
+    }
+
+    /// Returns true if the request takes this user out of the group.
+    pub fn removes(&self, member: &str) -> bool {
+        let MemberEdit { replace, add, remove } = &self.members;
+        remove.contains(member) || (*replace && !add.contains(member))
+    }
+
+    fn read(kind: ResourceType, apply: impl FnOnce(&mut Editor) -> Result<(), Error>) -> Self {
+        let mut editor = Editor::new(kind, Reading::Revocation, Object::new());
+        let _the_readable_part_counts = apply(&mut editor);
+        Self { deactivates: editor.edit.active == Some(false), members: editor.edit.members }
     }
 }
 
 struct Editor {
     kind: ResourceType,
+    reading: Reading,
     edit: Edit,
     operations: usize,
+    /// The error for the first unknown path.
+    unknown: Option<Error>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Reading {
+    /// Reads every attribute, and stops at an error.
+    Whole,
+    /// Reads only `active` and `members`, and skips each invalid operation.
+    Revocation,
 }
 
 /// A PATCH path. The filter selects values of the path's multi-valued attribute.
@@ -86,6 +130,30 @@ struct Target {
 }
 
 impl Editor {
+    fn new(kind: ResourceType, reading: Reading, attributes: Object) -> Self {
+        let edit = Edit { attributes, ..Edit::default() };
+        Self { kind, reading, edit, operations: 0, unknown: None }
+    }
+
+    fn replace(&mut self, body: &Object) -> Result<(), Error> {
+        self.edit.members.replace = self.kind == ResourceType::Group;
+        self.apply_each(Op::Replace, body)
+    }
+
+    fn patch_each(&mut self, body: &Object) -> Result<(), Error> {
+        let malformed = || Error::invalid_syntax("`Operations` must list at least one object");
+        let operations = member(body, "Operations").and_then(Value::as_array);
+        for operation in operations.filter(|all| !all.is_empty()).ok_or_else(malformed)? {
+            let result = operation.as_object().ok_or_else(malformed).and_then(|it| self.patch(it));
+            self.check(result)?;
+        }
+        Ok(())
+    }
+
+    fn check(&self, result: Result<(), Error>) -> Result<(), Error> {
+        if self.reading == Reading::Revocation { Ok(()) } else { result }
+    }
+
     fn patch(&mut self, operation: &Object) -> Result<(), Error> {
         let op = member(operation, "op").and_then(Value::as_str).map(str::to_ascii_lowercase);
         let (op, value) = match (op.as_deref(), member(operation, "value")) {
@@ -97,7 +165,11 @@ impl Editor {
             }
             _ => return Err(Error::invalid_syntax("`op` must be `add`, `replace` or `remove`")),
         };
-        let Some(path) = member(operation, "path").filter(|it| !it.is_null() && *it != "") else {
+        let is_whole = |path: &str| {
+            ["", self.kind.schema().name].iter().any(|it| it.eq_ignore_ascii_case(path))
+        };
+        let path = member(operation, "path").filter(|it| !it.is_null());
+        let Some(path) = path.filter(|it| !it.as_str().is_some_and(is_whole)) else {
             return match value.as_object() {
                 _ if op == Op::Remove => {
                     Err(Error::bad_request("noTarget", "`remove` needs a `path`"))
@@ -112,30 +184,33 @@ impl Editor {
                 Err(Error::bad_request("mutability", format!("`{path:.200}` is read-only")))
             }
             Some(target) => self.apply(op, &target, value),
-            None if self.is_ignored(path) => Ok(()),
-            None => Err(invalid_path(format!("unknown attribute in the path `{path:.200}`"))),
+            // Directories write custom attributes under any URN, including the core schema's.
+            None if path.starts_with("urn:") || path.eq_ignore_ascii_case("password") => Ok(()),
+            None => {
+                let detail = format!("unknown attribute in the path `{path:.200}`");
+                self.unknown.get_or_insert(invalid_path(detail));
+                Ok(())
+            }
         }
-    }
-
-    /// A password or a custom extension must not block a deactivation in the same request.
-    fn is_ignored(&self, path: &str) -> bool {
-        let (urn, name) = path.rsplit_once(':').unwrap_or(("", path));
-        name.eq_ignore_ascii_case("password")
-            || (urn.starts_with("urn:") && !urn.eq_ignore_ascii_case(self.kind.schema().name))
     }
 
     /// Applies each member of an object. Entra ID uses whole paths as the members' names.
     fn apply_each(&mut self, op: Op, values: &Object) -> Result<(), Error> {
         for (path, value) in values {
-            if let Some(inner) = value.as_object()
-                && path.eq_ignore_ascii_case(self.kind.schema().name)
-            {
-                self.apply_each(op, inner)?;
-            } else if let Some(target) = self.target(path)?.filter(|it| !it.is_read_only()) {
-                self.apply(op, &target, value)?;
-            }
+            let result = self.apply_member(op, path, value);
+            self.check(result)?;
         }
         Ok(())
+    }
+
+    fn apply_member(&mut self, op: Op, path: &str, value: &Value) -> Result<(), Error> {
+        if let Some(inner) = value.as_object()
+            && path.eq_ignore_ascii_case(self.kind.schema().name)
+        {
+            return self.apply_each(op, inner);
+        }
+        let target = self.target(path)?.filter(|it| !it.is_read_only());
+        target.map_or(Ok(()), |target| self.apply(op, &target, value))
     }
 
     /// Parses a path. Returns `None` if the schema lacks the attribute.
@@ -161,7 +236,11 @@ impl Editor {
         let Edit { attributes, active, members, .. } = &mut self.edit;
         let Some(first) = target.path.first() else { return Ok(()) };
         match first.name {
-            "members" => return members.apply(op, target, value),
+            "members" => {
+                let result = members.apply(op, target, value);
+                members.replace |= result.is_err() && op != Op::Add;
+                return result;
+            }
             "active" if op == Op::Remove => _ = attributes.insert("active".to_owned(), Value::Null),
             "active" if value.is_null() => {}
             "active" => {
@@ -169,6 +248,7 @@ impl Editor {
                 *active = Some(boolean(value).ok_or_else(invalid)?);
                 attributes.remove("active");
             }
+            _ if self.reading == Reading::Revocation => return Ok(()),
             name if first.is_name && op == Op::Remove => {
                 return Err(Error::bad_request("mutability", format!("`{name}` is required")));
             }
@@ -185,7 +265,14 @@ impl Editor {
     }
 
     fn finish(self) -> Result<Edit, Error> {
-        let Self { kind, mut edit, operations: _ } = self;
+        let Self { kind, mut edit, unknown, reading: _, operations: _ } = self;
+        // An unknown path may be a misspelt `active`, so it is an error. But it must not block a
+        // revocation that the request does spell correctly.
+        let MemberEdit { replace, remove, add: _ } = &edit.members;
+        let revokes = edit.active == Some(false) || *replace || !remove.is_empty();
+        if let Some(error) = unknown.filter(|_| !revokes) {
+            return Err(error);
+        }
         let mut take = |name: &str| match edit.attributes.remove(name) {
             Some(Value::String(text)) => text,
             _ => String::new(),

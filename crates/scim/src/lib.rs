@@ -24,7 +24,7 @@ mod query;
 mod route;
 mod schema;
 
-pub use edit::{ATTRIBUTE_BYTES_MAX, Edit, MemberEdit, OPERATIONS_MAX, VALUES_MAX};
+pub use edit::{ATTRIBUTE_BYTES_MAX, Edit, MemberEdit, OPERATIONS_MAX, Revocation, VALUES_MAX};
 pub use error::Error;
 pub use filter::{FILTER_BYTES_MAX, FILTER_DEPTH_MAX, Filter};
 pub use query::{Query, RESULTS_MAX, list_response};

@@ -5,7 +5,7 @@ use scim::{
     ATTRIBUTE_BYTES_MAX, Edit, Error, FILTER_BYTES_MAX, FILTER_DEPTH_MAX, Filter, OPERATIONS_MAX,
     Query, RESULTS_MAX,
     ResourceType::{self, Group, User},
-    VALUES_MAX,
+    Revocation, VALUES_MAX,
 };
 use serde_json::{Value, json};
 
@@ -151,6 +151,19 @@ fn member_operations_apply_in_order_and_an_empty_removal_removes_nothing() {
         json!([false, ["b", "c"], ["a"]])
     );
     assert!(patch(Group, &[("remove", "members", Value::Null)]).unwrap().members.replace);
+}
+
+#[test]
+fn a_revocation_is_read_from_an_otherwise_invalid_request() {
+    let read = |kind, operations: Value| {
+        Revocation::of_patch(kind, json!({ "Operations": operations }).as_object().unwrap())
+    };
+    let set = |value| json!({ "op": "replace", "path": "active", "value": value });
+    assert!(read(User, json!([7, { "op": "move" }, set("False")])).deactivates);
+    assert!(!read(User, json!([set("False"), set("True")])).deactivates);
+    let unreadable = json!([{ "op": "remove", "path": r#"members[display eq "a"]"# }]);
+    assert!(read(Group, unreadable).removes("a"));
+    assert!(!read(Group, json!([{ "op": "add", "path": "members", "value": 7 }])).removes("a"));
 }
 
 #[test]

@@ -21,6 +21,8 @@ from support.trail import all_records
 CORE = "urn:ietf:params:scim:schemas:core:2.0"
 ENTERPRISE = "urn:ietf:params:scim:schemas:extension:enterprise:2.0:User"
 REPLICA = 4
+GROUPS_PER_USER = 11
+REFUSED_REVOCATION = "alarm: refused a directory's revocation"
 
 
 class Scim:
@@ -75,7 +77,7 @@ def members(iam, group):
 
 @pytest.fixture(scope="module")
 def dev_environment():
-    return {"WRIT_AUDIT_FILE_EVERY_S": "1"}
+    return {"WRIT_AUDIT_FILE_EVERY_S": "1", "WRIT_QUOTAS": f"GroupsPerUser={GROUPS_PER_USER}"}
 
 
 @pytest.fixture(scope="module")
@@ -178,13 +180,98 @@ def test_entra_forms(scim):
     assert scim.find("Groups", f'displayName eq "R&D (Zürich)" and members eq "{boss}"') == [group]
 
 
-def test_an_invalid_new_name_does_not_block_a_deactivation(scim):
-    scim.user("x" * 64)
-    scim.send("POST", "Users", {"userName": "x" * 65}, 400)
-    name = "a.rather.long.name@subsidiary.example.com"
-    change = {"userName": "0" * 32 + name, "active": False}
-    user = scim.patch(f"Users/{scim.user(name)}", ("replace", None, change))
-    assert (user["userName"], user["active"]) == (name, False)
+def test_any_name_works_and_different_names_stay_apart(scim, iam):
+    users = [
+        "o'user@example.com",
+        "o-user@example.com",
+        "guest_example.org#EXT#@tenant.example.com",
+        "réception@example.com",
+        "営業",
+        *("x" * length for length in (64, 65, 256)),
+    ]
+    groups = ["On Call", "On-Call", "Off-Call", "Off Call"]
+    for path, attribute, names in [("Users", "userName", users), ("Groups", "displayName", groups)]:
+        ids = [scim.send("POST", path, {attribute: name}, 201)["id"] for name in names]
+        for name, one in zip(names, ids, strict=True):
+            assert scim.find(path, f'{attribute} eq "{name.upper()}"') == [one]
+            assert (
+                scim.patch(f"{path}/{one}?attributes={attribute}", ("add", "externalId", "any"))[
+                    attribute
+                ]
+                == name
+            )
+            scim.send("POST", path, {attribute: name.upper()}, 409)
+        assert "256" in scim.send("POST", path, {attribute: "x" * 257}, 400)["detail"]
+    assert iam.get_user(UserName="x" * 64)
+    assert max(len(user["UserName"]) for user in iam.list_users()["Users"]) == 64
+    # The name stays taken when its preferred IAM name becomes free.
+    scim.send("DELETE", f"Groups/{ids[0]}", status=204)
+    scim.send("POST", "Groups", {"displayName": "On-Call"}, 409)
+
+
+def test_a_reused_name_is_a_new_user(scim):
+    name = "accounts.payable@emea.example.com"
+    leaver = f"Users/{scim.user(name, externalId='first')}"
+    scim.patch(leaver, ("Replace", "active", "False"))
+    takeover = [("Replace", "externalId", "second"), ("Replace", "active", "True")]
+    for operations in (takeover, takeover[:1]):
+        assert "externalId" in scim.patch(leaver, *operations, status=409)["detail"]
+
+    freed = "0123456789abcdef" * 2 + name
+    user = scim.patch(leaver, ("Replace", "userName", freed), ("Replace", "active", "False"))
+    assert (user["userName"], user["externalId"], user["active"]) == (freed, "first", False)
+    assert scim.find("Users", f'userName eq "{name}"') == []
+    assert scim.user(name, externalId="second") != user["id"]
+    assert scim.patch(leaver, ("Replace", "active", "True"))["active"] is True
+
+
+def test_no_other_part_of_a_request_blocks_a_deactivation(scim):
+    path, off = f"Users/{scim.user('stubborn')}", ("Replace", "active", "False")
+    scim.user("taken")
+    for operations, status in [
+        ([("Add", f"{CORE}:User:tier", "gold"), off], 200),
+        ([("Add", "tier", "gold"), off], 200),
+        ([("replace", f"{CORE}:User", {"active": False})], 200),
+        ([("Replace", "userName", "taken"), off], 409),
+        ([("Replace", "userName", "x" * 257), off], 400),
+        ([("Replace", "id", "1"), ("move", "title", "x"), off], 400),
+        ([("replace", None, {"active": False, "addresses": 7, "title": "x"})], 400),
+    ]:
+        assert scim.patch(path, ("replace", "active", True))["active"] is True
+        reply = scim.patch(path, *operations, status=status)
+        assert status == 200 or "deactivated anyway" in reply["detail"]
+        user = scim.send("GET", path)
+        assert (user["userName"], user["active"], user.get("title")) == ("stubborn", False, None)
+    scim.patch(path, ("replace", "active", True))
+    scim.patch(path, ("replace", "activ", False), status=400)
+    scim.send("PUT", path, {"userName": "taken", "active": False}, 409)
+    assert scim.send("GET", path)["active"] is False
+
+
+@pytest.mark.expects_alarm(REFUSED_REVOCATION)
+def test_a_refused_removal_names_the_user_at_fault_and_raises_an_alarm(cluster, scim, iam):
+    joiner, leaver = scim.user("joiner"), scim.user("mover")
+    for number in range(GROUPS_PER_USER):
+        scim.group(f"busy{number}", joiner)
+    group = f"Groups/{scim.group('last', leaver)}"
+    join, leave = ("add", "members", values(joiner)), ("remove", "members", values(leaver))
+
+    def alarms():
+        return cluster.metric(1, "writ_scim_revocations_refused_total")
+
+    before = alarms()
+    detail = scim.patch(group, join, status=400)["detail"]
+    assert f"GroupsPerUser: {GROUPS_PER_USER}" in detail and f"`joiner` ({joiner})" in detail
+    scim.patch(group, ("replace", "members", values(joiner, leaver)), status=400)
+    assert alarms() == before
+    scim.patch(group, join, leave, status=400)
+    scim.send("PUT", group, {"displayName": "last", "members": values(joiner)}, 400)
+    reader = Scim(cluster, create_api_key(cluster, "reader", ["iam:Get*"]))
+    reader.patch(f"Users/{leaver}", ("replace", "active", False), status=403)
+    reader.send("DELETE", f"Users/{leaver}", status=403)
+    assert alarms() == before + 4
+    assert re.search(f"{REFUSED_REVOCATION}.*{leaver}", cluster.output())
+    assert members(iam, "last") == {leaver}
 
 
 def test_pages_list_each_match_once(scim):
@@ -210,9 +297,10 @@ def test_a_filter_past_a_limit_gets_a_quick_400(scim):
     assert time.monotonic() - started < 5
 
 
+@pytest.mark.expects_alarm(REFUSED_REVOCATION)
 def test_a_refused_request_changes_nothing(cluster, scim, iam):
     ann, full, absent = scim.user("ann"), scim.user("full"), "AIDA" + "A" * 17
-    for number in range(10):
+    for number in range(GROUPS_PER_USER):
         scim.group(f"full{number}", full)
     group, user = f"Groups/{scim.group('atomic', ann)}", f"Users/{ann}"
     iam.create_access_key(UserName="ann")
@@ -239,7 +327,7 @@ def test_a_refused_request_changes_nothing(cluster, scim, iam):
             in scim.patch(group, rename, ("replace", "members", values(*ids)), status=400)["detail"]
         )
         scim.send("POST", "Groups", {"displayName": "new", "members": values(ann, *ids)}, 400)
-    for name, active, status in [("full", False, 409), ("o'neil", True, 400)]:
+    for name, active, status in [("full", True, 409), ("x" * 257, True, 400)]:
         scim.patch(
             user,
             ("replace", None, {"active": active, "title": "x", "userName": name}),
@@ -312,7 +400,9 @@ def test_deactivation_ends_every_credential_at_every_node(cluster, scim, iam):
         scim.patch(f"Users/{user['UserId']}", ("replace", "active", active))
         assert_works(lasting=active, sessions=False)
     admin.post("users/disable", UserName="leaver")
-    assert scim.send("GET", f"Users/{user['UserId']}")["active"] is False
+    whole = {"userName": "leaver", "title": "Manager", "active": True}
+    assert scim.send("PUT", f"Users/{user['UserId']}", whole)["active"] is False
+    assert_works(lasting=False, sessions=False)
 
 
 def test_deletion_takes_credentials_policies_and_memberships_along(cluster, scim, iam):

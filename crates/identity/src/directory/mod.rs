@@ -6,13 +6,14 @@
 //! **Must not know:** SCIM's syntax, the contents of a profile's attributes.
 
 pub(crate) mod deprovision;
+mod names;
 pub(crate) mod provision;
 mod read;
 
-use model::{GroupName, Key, UniqueId, UniqueIdKind, fold};
-pub use provision::{GroupChange, Provision, UserChange};
+use model::{Key, UniqueId, UniqueIdKind};
+pub use names::{group_name, iam_name};
+pub use provision::{GroupChange, Provision, UserChange, member_over_quota};
 pub use read::{Entry, Lookup, Memberships, changed, find, get, list, name_of};
-use sha2::{Digest as _, Sha256};
 
 use crate::{
     Ctx, EntityType, Error, Identity, Outcome, Reply,
@@ -91,17 +92,6 @@ impl Subject {
         }
         found
     }
-}
-
-/// Returns the IAM name for a group's name in a directory. Spaces become hyphens. A name that is
-/// still invalid keeps its ASCII words and gains a hash, which keeps different names apart.
-pub fn group_name(display_name: &str) -> GroupName {
-    display_name.replace(' ', "-").parse().unwrap_or_else(|_| {
-        let words = display_name.split(|c: char| !c.is_ascii_alphanumeric());
-        let start: String = words.filter(|it| !it.is_empty()).flat_map(|it| [it, "-"]).collect();
-        let hash = format!("{:x}", Sha256::digest(fold(display_name)));
-        format!("{start:.100}{hash:.12}").parse().expect("the name is short and alphanumeric")
-    })
 }
 
 /// Collects the writes of several authorized steps into one transaction.

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use model::{GroupName, Path, UniqueId, UserName};
+use model::{AccountId, GroupName, Path, UniqueId, UserName};
 use wire::v1;
 
-use super::{Batch, Kind, Subject};
+use super::{Batch, Kind, Subject, names::directory_name};
 use crate::{
-    Ctx, EntityName, EntityType, Error, Identity, Outcome, Quota, Rename, Reply,
+    Ctx, EntityName, EntityType, Error, Identity, Outcome, Quota, Read, Rename, Reply,
     authz::authorize::demand,
     iam::{
         group::{self, CreateGroup},
@@ -51,6 +51,22 @@ pub struct GroupChange {
     pub add: BTreeSet<UniqueId>,
     /// The users that leave.
     pub remove: BTreeSet<UniqueId>,
+    /// All members afterwards, if an update replaces them. The command completes `add` and `remove`
+    /// from the state that it runs in, and casts doubt on concurrent changes of the members.
+    pub replace_with: Option<BTreeSet<UniqueId>>,
+}
+
+/// Returns the id and the directory name of the first of these users that the quota
+/// `GroupsPerUser` keeps out of the group, or out of a new group.
+pub fn member_over_quota(
+    identity: &Identity,
+    account: AccountId,
+    group: Option<UniqueId>,
+    users: &BTreeSet<UniqueId>,
+) -> Option<(UniqueId, String)> {
+    let mut users = users.iter().map(|&id| Entity { account, id });
+    let user = users.find(|user| check_quota(identity, *user, group).is_err())?;
+    Some((user.id, directory_name(identity, user)))
 }
 
 pub(crate) fn provision(
@@ -117,26 +133,60 @@ impl Batch<'_> {
         &mut self,
         id: UniqueId,
         name: Option<&GroupName>,
-        GroupChange { profile, add, remove }: &GroupChange,
+        GroupChange { profile, add, remove, replace_with }: &GroupChange,
     ) -> Result<Reply, Error> {
         let (identity, subject) = (self.identity, Subject { kind: Kind::Group, id });
         if name.is_some() || profile.is_some() {
             self.update("iam:UpdateGroup", subject, name)?;
             self.set_profile(id, profile.as_ref());
         }
+        let (mut add, mut remove) = (add.clone(), remove.clone());
+        if let Some(members) = replace_with {
+            self.replace_members(subject, members, &mut add, &mut remove)?;
+        }
         if !add.is_empty() {
             let group = self.demand("iam:AddUserToGroup", subject)?;
             identity.must_be_meant(group, EntityType::Group, &identity.face(group).name)?;
-            self.add_members(id, add)?;
+            self.add_members(id, &add)?;
+            group::mark_member_change(&mut self.writes, identity, id);
             self.writes.reassert_head(identity, id);
         }
         if !remove.is_empty() {
             self.demand("iam:RemoveUserFromGroup", subject)?;
             // A removal also counts against a user or membership that this node has not received.
             remove.iter().for_each(|user| self.writes.remove_of(&MEMBERSHIP, *user, id.as_str()));
+            group::mark_member_change(&mut self.writes, identity, id);
             self.writes.reassert_head(identity, id);
         }
         Ok(Reply::Done)
+    }
+
+    /// Adds the changes that leave the group with exactly these members.
+    fn replace_members(
+        &mut self,
+        subject: Subject,
+        members: &BTreeSet<UniqueId>,
+        add: &mut BTreeSet<UniqueId>,
+        remove: &mut BTreeSet<UniqueId>,
+    ) -> Result<(), Error> {
+        let (identity, group) = (self.identity, subject.find(self.identity, self.ctx)?);
+        let present = group::members(identity, group).map(|user| user.id);
+        remove.extend(present.filter(|id| !members.contains(id)));
+        add.extend(members.iter().filter(|&&id| {
+            let user = Entity { id, ..group };
+            match identity.read_of(&MEMBERSHIP, user, group.id.as_str()) {
+                Read::Absent => true,
+                Read::Known(_) => false,
+                // Adding the user again resolves the conflict, unless the call would be refused.
+                Read::Contested(_) => identity.can_act(user) && identity.can_act(group),
+            }
+        }));
+        // A caller that may change no member could not have undone a concurrent change either.
+        let actions = ["iam:RemoveUserFromGroup", "iam:AddUserToGroup"];
+        if actions.into_iter().any(|action| self.demand(action, subject).is_ok()) {
+            group::mark_replacement(&mut self.writes, identity, group.id);
+        }
+        Ok(())
     }
 
     /// Authorizes an update, and renames the entity if `new_name` is given.
@@ -166,8 +216,7 @@ impl Batch<'_> {
         for &id in users {
             let user = Subject { kind: Kind::User, id }.find(identity, self.ctx)?;
             identity.must_be_meant(user, EntityType::User, id.as_str())?;
-            let others = group::groups(identity, user).iter().filter(|it| it.id != group).count();
-            Quota::GroupsPerUser.allow(others + 1)?;
+            check_quota(identity, user, Some(group))?;
             self.writes.put_of(&MEMBERSHIP, id, group.as_str(), &v1::Edge {});
             self.writes.reassert_head(identity, id);
         }
@@ -183,9 +232,19 @@ impl Batch<'_> {
     fn set_status(&mut self, id: UniqueId, status: Option<UserStatus>) {
         if let Some(status) = status {
             let user = Entity { account: self.ctx.caller.account, id };
-            user_status::write(&mut self.writes, self.identity, user, status, self.ctx.now);
+            let Self { identity, ctx, writes, .. } = self;
+            user_status::write_for_directory(writes, identity, user, status, ctx.now);
         }
     }
+}
+
+/// Directories add their members again and again, so a present member always passes.
+fn check_quota(identity: &Identity, user: Entity, group: Option<UniqueId>) -> Result<(), Error> {
+    let groups = group::groups(identity, user);
+    if groups.iter().any(|it| Some(it.id) == group) {
+        return Ok(());
+    }
+    identity.allow(Quota::GroupsPerUser, groups.len() + 1)
 }
 
 fn root_path() -> Path {

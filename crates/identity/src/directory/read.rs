@@ -5,7 +5,10 @@ use std::collections::BTreeSet;
 use model::{AccountId, Timestamp, UniqueId};
 use wire::v1;
 
-use super::{Kind, Subject, group_name};
+use super::{
+    Kind, Subject,
+    names::{candidates, directory_name},
+};
 use crate::{
     Ctx, Error, Identity, NameKey,
     authz::authorize::demand,
@@ -69,14 +72,13 @@ pub fn find(
 ) -> Result<Vec<UniqueId>, Error> {
     demand_list(identity, ctx, kind)?;
     let (account, index) = (ctx.caller.account, identity.index());
-    let name_key = |name: &str| match kind {
-        Kind::User => NameKey::new(account, kind.id_kind(), name),
-        Kind::Group => NameKey::new(account, kind.id_kind(), group_name(name).as_str()),
-    };
+    let named = |name: String| index.named(&NameKey::new(account, kind.id_kind(), &name));
     let ids: BTreeSet<UniqueId> = match lookup {
         Lookup::All => return Ok(index.heads(account, kind.id_kind()).collect()),
         Lookup::Ids(ids) => ids.iter().filter_map(|id| kind.parse_id(id)).collect(),
-        Lookup::Names(names) => names.iter().flat_map(|it| index.named(&name_key(it))).collect(),
+        Lookup::Names(names) => {
+            names.iter().flat_map(|it| candidates(kind, it)).flat_map(named).collect()
+        }
         Lookup::ExternalIds(ids) => {
             ids.iter().flat_map(|id| index.with_external_id(account, id)).collect()
         }
@@ -171,14 +173,6 @@ fn summary(identity: &Identity, entity: Entity) -> Entry {
     }
 }
 
-fn profile(identity: &Identity, entity: Entity) -> v1::DirectoryProfile {
+pub(super) fn profile(identity: &Identity, entity: Entity) -> v1::DirectoryProfile {
     identity.read(&DIRECTORY_PROFILE, entity).shown().cloned().unwrap_or_default()
-}
-
-/// A group's display name counts until an IAM call renames the group.
-fn directory_name(identity: &Identity, entity: Entity) -> String {
-    let name = identity.face(entity).name;
-    let is_group = entity.id.kind() == Some(Kind::Group.id_kind());
-    let display_name = is_group.then(|| profile(identity, entity).display_name);
-    display_name.filter(|it| !it.is_empty() && group_name(it).as_str() == name).unwrap_or(name)
 }

@@ -1,7 +1,8 @@
 //! Groups and who is in them. AWS: `CreateGroup`, `GetGroup`, `AddUserToGroup` and their kin.
 //!
 //! **Invariants.** A membership is a field of the user. Adding relies on user and group, and
-//! re-asserts both; a group that is deleted meanwhile gives its members only its denies.
+//! re-asserts both; a group that is deleted meanwhile gives its members only its denies. Adding and
+//! removing are doubted if a directory concurrently replaces all of the group's members.
 //!
 //! **Must not know:** policies' contents.
 
@@ -13,13 +14,16 @@ use crate::{
     Reply,
     authz::authorize::{demand, demand_named},
     iam::user::{self, User},
-    merge::reliance::WHAT_WAS_CLEARED,
+    merge::reliance::{NOT_REPLACED, WHAT_WAS_CLEARED},
     state::{
         Writes,
         entity::{self, Entity, arn, page_key},
-        field::{MEMBERSHIP, RELIED_ON},
+        field::{MEMBERS_REPLACED, MEMBERSHIP, RELIED_ON},
     },
 };
+
+/// The feature level from which a replacement of all members doubts concurrent changes of them.
+pub(crate) const REPLACEMENT_LEVEL: u32 = 3;
 
 /// A group as it is shown.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -221,8 +225,9 @@ pub(crate) fn add_user(
     let group = identity.must_find(account, group)?;
     let user = identity.must_find(account, user)?;
     let others = groups(identity, user).into_iter().filter(|other| *other != group).count();
-    Quota::GroupsPerUser.allow(others + 1)?;
+    identity.allow(Quota::GroupsPerUser, others + 1)?;
     let mut writes = Writes::new(account);
+    mark_member_change(&mut writes, identity, group.id);
     writes.put_of(&MEMBERSHIP, user.id, group.id.as_str(), &v1::Edge {});
     writes.reassert_head(identity, user.id);
     writes.reassert_head(identity, group.id);
@@ -242,5 +247,21 @@ pub(crate) fn remove_user(
     let user = identity.may_find(account, user)?;
     let mut writes = Writes::new(account);
     writes.remove_of(&MEMBERSHIP, user.id, group.id.as_str());
+    mark_member_change(&mut writes, identity, group.id);
     Ok(Outcome::written(writes, Reply::Done))
+}
+
+/// Records that a transaction adds or removes members of the group.
+pub(crate) fn mark_member_change(writes: &mut Writes, identity: &Identity, group: UniqueId) {
+    if identity.feature_level() >= REPLACEMENT_LEVEL {
+        writes.remove_of(&RELIED_ON, group, NOT_REPLACED);
+    }
+}
+
+/// Records that a transaction replaces all members. It cannot overwrite the memberships that its
+/// node has not received, so it casts doubt on the transactions that wrote them.
+pub(crate) fn mark_replacement(writes: &mut Writes, identity: &Identity, group: UniqueId) {
+    if identity.feature_level() >= REPLACEMENT_LEVEL {
+        writes.remove_of(&MEMBERS_REPLACED, group, "");
+    }
 }

@@ -30,6 +30,9 @@ use crate::{
     },
 };
 
+/// The longest name that a user can be given. [`UserName`] admits longer ones, for lookups.
+pub(crate) const NEW_NAME_CHARS_MAX: usize = 64;
+
 /// A user as it is shown.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct User {

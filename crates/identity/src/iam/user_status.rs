@@ -3,22 +3,27 @@
 //! **Invariants.** A user is disabled if any side of the field says so, and no clock affects that.
 //! A disabled user keeps its name, policies and credentials, but nothing authenticates as the user
 //! or as a session that the user started. Sessions from before the disabling stay ended afterwards.
+//! A directory has its own slot of the field, so it cannot undo an administrator's disable.
 
-use model::{Timestamp, UniqueIdKind, UserName};
+use model::{Key, KeyRef, Timestamp, UniqueIdKind, UserName};
 use wire::v1;
 
 use crate::{
-    Caller, Ctx, Error, Identity, Outcome, Reply,
+    Caller, Ctx, Error, Identity, Outcome, Read, Reply,
     authority::revocation,
     iam::user::named_or_own,
     merge::reliance,
     state::{
         Writes,
         entity::Entity,
-        field::{SESSIONS_ENDED, USER_DISABLED},
+        field::{HEAD, SESSIONS_ENDED, USER_DISABLED},
     },
 };
 
+/// The qualifier of [`USER_DISABLED`] for a directory's deactivation.
+pub(crate) const BY_DIRECTORY: &str = "directory";
+/// The feature level that introduced that qualifier. Below it, a directory uses the empty one.
+pub(crate) const BY_DIRECTORY_LEVEL: u32 = 3;
 const ACTION: &str = "iam:UpdateUser";
 
 /// Whether a user's credentials work.
@@ -37,7 +42,7 @@ impl Identity {
     }
 
     pub(crate) fn is_disabled(&self, user: Entity) -> bool {
-        self.read(&USER_DISABLED, user).is_possible()
+        ["", BY_DIRECTORY].iter().any(|by| self.read_of(&USER_DISABLED, user, by).is_possible())
     }
 }
 
@@ -53,6 +58,7 @@ impl Caller {
     pub(crate) fn is_disabled(&self, identity: &Identity) -> bool {
         self.users().any(|user| {
             identity.is_disabled(user)
+                || is_deletion_contested(identity, user)
                 || self.session.as_ref().is_some_and(|session| {
                     let mark = revocation::key(&SESSIONS_ENDED, user.account, user.id.as_str());
                     identity.slot(&mark).iter().any(|side| side.value.is_some())
@@ -60,6 +66,18 @@ impl Caller {
                 })
         })
     }
+}
+
+/// Returns true if one side of a conflict deletes the user. Such a user never acts again, so the
+/// issue time of its sessions does not matter.
+fn is_deletion_contested(identity: &Identity, user: Entity) -> bool {
+    matches!(identity.read(&HEAD, user), Read::Contested(_))
+}
+
+/// Returns true if the key is the slot of a directory's deactivation.
+pub(crate) fn is_directory_slot(key: &[u8]) -> bool {
+    Key::tag_of(key) == Some(USER_DISABLED.tag())
+        && KeyRef::from_bytes(key).is_ok_and(|key| key.qualifier == BY_DIRECTORY)
 }
 
 pub(crate) fn disable(
@@ -92,7 +110,8 @@ fn set(
     Ok(Outcome::Write { writes, reply: Reply::Done })
 }
 
-/// Writes the status even if it is unchanged, so that it conflicts with a concurrent opposite.
+/// Writes an administrator's decision. Enabling also lifts a directory's deactivation. The status
+/// is written even if it is unchanged, so that it conflicts with a concurrent opposite.
 pub(crate) fn write(
     writes: &mut Writes,
     identity: &Identity,
@@ -101,12 +120,48 @@ pub(crate) fn write(
     now: Timestamp,
 ) {
     match status {
-        UserStatus::Enabled => writes.remove_of(&USER_DISABLED, user.id, ""),
+        UserStatus::Enabled => {
+            writes.remove_of(&USER_DISABLED, user.id, "");
+            writes.remove_of(&USER_DISABLED, user.id, directory_slot(identity, user));
+        }
         UserStatus::Disabled => {
             writes.put(&USER_DISABLED, user.id, &v1::Edge {});
             end_sessions(writes, identity, user, now);
         }
     }
+}
+
+/// Writes a directory's decision. Activating leaves an administrator's disable in place.
+pub(crate) fn write_for_directory(
+    writes: &mut Writes,
+    identity: &Identity,
+    user: Entity,
+    status: UserStatus,
+    now: Timestamp,
+) {
+    let own = directory_slot(identity, user);
+    if status == UserStatus::Disabled {
+        writes.put_of(&USER_DISABLED, user.id, own, &v1::Edge {});
+        return end_sessions(writes, identity, user, now);
+    }
+    // Below `BY_DIRECTORY_LEVEL` both wrote one slot. The transaction's action tells them apart.
+    let shared = identity.slot(&USER_DISABLED.key(user.account, user.id));
+    let mut disables = shared.iter().filter(|side| side.value.is_some()).peekable();
+    let is_used = disables.peek().is_some() || own.is_empty();
+    if is_used && disables.all(|side| &*side.meta.call.action == "Provision") {
+        writes.remove_of(&USER_DISABLED, user.id, "");
+    }
+    if !own.is_empty() {
+        writes.remove_of(&USER_DISABLED, user.id, own);
+    }
+}
+
+/// Returns the qualifier under which a directory deactivates the user. A node can receive a write
+/// to the newer slot before it learns the cluster's level, and must not overlook that write.
+fn directory_slot(identity: &Identity, user: Entity) -> &'static str {
+    let is_known = identity.feature_level() >= BY_DIRECTORY_LEVEL
+        || identity.read_of(&USER_DISABLED, user, BY_DIRECTORY).is_possible();
+    if is_known { BY_DIRECTORY } else { "" }
 }
 
 /// Ends the user's sessions and tokens for good.

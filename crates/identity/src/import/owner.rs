@@ -21,7 +21,7 @@ use crate::{
         effective::PolicyRef,
     },
     iam::{
-        boundary, inline,
+        boundary, group, inline,
         policy::PolicyArn,
         role::{MaxSessionDuration, max_session_duration},
         service_linked_role::{check_modifiable, service_in},
@@ -211,7 +211,7 @@ impl Edit<'_> {
 
     fn memberships(&mut self) -> Result<(), Fault> {
         let Job { identity, wanted, .. } = self.job;
-        Quota::GroupsPerUser.allow(wanted.group_names.len())?;
+        self.limit(Quota::GroupsPerUser, wanted.group_names.len())?;
         let mut groups = BTreeMap::new();
         for name in &wanted.group_names {
             match identity.must_find(self.entity.account, &parse::<GroupName>("group", name)?) {
@@ -227,6 +227,7 @@ impl Edit<'_> {
         for (action, ids) in changes {
             for group in self.targets(&ids) {
                 self.demand_on(group, action, Extra::new())?;
+                group::mark_member_change(&mut self.writes, identity, group.id);
             }
         }
         Ok(())

@@ -2,9 +2,10 @@
 //! them together, and then all that they gave is kept, and reported.
 //!
 //! What can be set ([`Quotas`](crate::quotas::Quotas)) is left out, for nodes may hold to different
-//! numbers, and a conflict is the same at every node: all that an account has of a kind, and
-//! policies that are attached. So are an organization's guard rails and delegation requests: no
-//! owner has one too many. What is written as a whole, such as thumbprints, is refused as a whole.
+//! numbers, and a conflict is the same at every node: all that an account has of a kind, a user's
+//! groups, and policies that are attached. So are an organization's guard rails and delegation
+//! requests: no owner has one too many. What is written as a whole, such as thumbprints, is refused
+//! as a whole.
 //!
 //! **Invariants.** What is over its limit depends on the state alone.
 //!
@@ -22,17 +23,16 @@ use crate::{
         entity::Entity,
         field::{
             ACCESS_KEY, FULL_ACCESS_DETACHED, GUARD_RAIL_EDGE, GUARD_RAIL_TAG, INLINE_POLICY,
-            INSTANCE_PROFILE_ROLE, MEMBERSHIP, MFA_OWNER, OIDC_CLIENT_ID, POLICY_VERSION,
-            SAML_PRIVATE_KEY, SERVICE_CREDENTIAL, SIGNING_CERTIFICATE, SSH_PUBLIC_KEY, TAG,
+            INSTANCE_PROFILE_ROLE, MFA_OWNER, OIDC_CLIENT_ID, POLICY_VERSION, SAML_PRIVATE_KEY,
+            SERVICE_CREDENTIAL, SIGNING_CERTIFICATE, SSH_PUBLIC_KEY, TAG,
         },
     },
 };
 
 /// What is counted of an owner: the field that each of them is, who the owner is if that makes a
 /// difference, the limit, and what they are called.
-const LIMITS: [(u16, Option<UniqueIdKind>, Quota, &str); 16] = [
+const LIMITS: [(u16, Option<UniqueIdKind>, Quota, &str); 15] = [
     (TAG.tag(), None, Quota::TagsPerEntity, "tags"),
-    (MEMBERSHIP.tag(), None, Quota::GroupsPerUser, "groups"),
     (ACCESS_KEY.tag(), None, Quota::AccessKeysPerUser, "access keys"),
     (MFA_OWNER.tag(), None, Quota::MfaDevicesPerUser, "MFA devices"),
     (POLICY_VERSION.tag(), None, Quota::VersionsPerPolicy, "versions"),

@@ -49,6 +49,8 @@ pub(crate) const PASSWORD_RULES: &str = "password-policy";
 /// The same where it rests on what others cleared away from a group or policy, or on which versions
 /// a policy has.
 pub(crate) const WHAT_WAS_CLEARED: &str = "cleared";
+/// The call adds or removes a member of this group, which a replacement of all members would undo.
+pub(crate) const NOT_REPLACED: &str = "members";
 /// Before a guard rail's id: the same where it rests on what that says, not on where it is.
 pub(crate) const SAYS: &str = "says ";
 /// Before a guard rail's id: the same where it rests on there being that.

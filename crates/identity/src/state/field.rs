@@ -64,9 +64,10 @@
 //! | 141 | failed sign-ins | user, root user | node | those of all sides |
 //! | 142 | used sign-in proof | user, role, root user, provider | its hash | used |
 //! | 143 | last sign-in | user, root user | | the last |
-//! | 160 | disabled | user | | disabled |
+//! | 160 | disabled | user | none, or `directory` | disabled |
 //! | 161 | end of a user's sessions | root user | the user's id | the last |
 //! | 162 | directory profile | user, group | | shown, no more |
+//! | 163 | members were replaced | group | | never has a value |
 //! | 210 | record of an issue | root user | time and dot | the node decides the grant again |
 //! | 211 | end of a role's sessions | root user | role's id, subject | each side ends some |
 //!
@@ -88,7 +89,10 @@ use std::marker::PhantomData;
 use model::{AccountId, Key, KeyRef, UniqueId};
 use wire::v1;
 
-use crate::credentials::api_key;
+use crate::{
+    credentials::api_key,
+    iam::{group, user_status},
+};
 
 /// The data format that this version supports. It grows by one with each release that adds fields
 /// or changes how they are read.
@@ -110,6 +114,7 @@ const SINCE: &[(u16, u32)] = &[
     (SESSIONS_ENDED.tag(), 2),
     (DIRECTORY_PROFILE.tag(), 2),
     // Level 3.
+    (MEMBERS_REPLACED.tag(), group::REPLACEMENT_LEVEL),
     (ISSUED.tag(), 3),
     (SESSIONS_REVOKED.tag(), 3),
 ];
@@ -134,6 +139,9 @@ impl Features {
     pub fn level_of(&self, key: &[u8]) -> u32 {
         if api_key::id_in_slot(key).is_some() {
             return api_key::FEATURE_LEVEL;
+        }
+        if user_status::is_directory_slot(key) {
+            return user_status::BY_DIRECTORY_LEVEL;
         }
         let tag = Key::tag_of(key);
         let since = self.since.iter().find(|(later, _)| Some(*later) == tag);
@@ -247,6 +255,9 @@ pub(crate) const USER_DISABLED: Field<v1::Edge> = Field::new(160);
 /// In milliseconds since 1970.
 pub(crate) const SESSIONS_ENDED: Field<v1::Number> = Field::new(161);
 pub(crate) const DIRECTORY_PROFILE: Field<v1::DirectoryProfile> = Field::new(162);
+/// Never has a value. A call that replaces all of a group's members removes it, which casts doubt
+/// on concurrent changes of the group's members.
+pub(crate) const MEMBERS_REPLACED: Field<v1::Edge> = Field::new(163);
 /// Never has a value. The view of its tombstone shows that the issue of a credential is doubted.
 pub(crate) const ISSUED: Field<v1::Edge> = Field::new(210);
 /// In milliseconds since 1970.
@@ -346,6 +357,7 @@ mod tests {
         assert!(console.into_iter().eq(140..=143));
         let directory = [USER_DISABLED.tag(), SESSIONS_ENDED.tag(), DIRECTORY_PROFILE.tag()];
         assert!(directory.into_iter().eq(160..=162));
+        assert_eq!(MEMBERS_REPLACED.tag(), 163);
     }
 
     #[test]

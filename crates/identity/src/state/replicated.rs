@@ -46,7 +46,7 @@ pub struct Identity {
     undecided: Undecided,
     organization: Option<Organization>,
     quotas: Quotas,
-    /// The cluster's feature level, if the node has set it.
+    /// The cluster's feature level, if it differs from this version's.
     feature_level: Option<u32>,
     /// The node that makes transactions from this state, if it has said so.
     node: Option<NodeId>,
@@ -356,7 +356,7 @@ impl Identity {
 
     /// Sets the cluster's feature level. The default is the level of this version.
     pub fn set_feature_level(&mut self, level: u32) {
-        self.feature_level = Some(level);
+        self.feature_level = Some(level).filter(|level| *level != FEATURE_LEVEL);
     }
 
     /// Returns the node that makes transactions from this state.

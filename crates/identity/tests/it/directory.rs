@@ -1,13 +1,17 @@
 //! Disabled users, and the commands and indexes behind SCIM.
 
 use identity::{
-    Command, Ctx, ValidCaller,
-    directory::{self, Kind, Lookup, Provision, Subject, UserChange, group_name},
+    Command, Ctx, Features, Reply, ValidCaller,
+    directory::{self, GroupChange, Kind, Lookup, Provision, Subject, UserChange, group_name},
+    iam::user_status::UserStatus::{self, Disabled, Enabled},
 };
-use model::{Entropy, UniqueIdKind};
+use model::{Entropy, UniqueId, UniqueIdKind};
 use wire::v1;
 
-use crate::history::{ACCOUNT, History};
+use crate::{
+    history::{ACCOUNT, History},
+    parse::parse,
+};
 
 const SESSIONS: [&str; 3] = ["temporary", "assumed", "chained"];
 
@@ -80,6 +84,139 @@ fn a_key_that_races_the_deprovisioning_of_its_user_does_not_authenticate() {
 }
 
 #[test]
+fn a_session_ends_if_any_side_deletes_its_user() {
+    let mut history = with_ann();
+    let (root, id) = (history.caller(0, "root"), history.ids_of_users(0)[0]);
+    history.execute(0, &root, &Command::Deprovision(Subject { kind: Kind::User, id })).unwrap();
+    history.run("b: root TagUser ann team=ops");
+    // A session that writes nothing is like those of earlier releases.
+    let mut late = history.caller(1, "assumed");
+    late.session.as_mut().unwrap().issued = history.now();
+    let works = |history: &History, node: usize| {
+        ValidCaller::new(&history.replicas[node].identity, late.clone(), history.now()).is_some()
+    };
+    assert!(works(&history, 1));
+    for steps in ["sync", "collect", "root Resolve existence remove\ncollect"] {
+        history.run(steps);
+        assert!(!works(&history, 0) && !works(&history, 1), "{steps}");
+    }
+}
+
+#[test]
+fn a_directory_cannot_undo_an_administrators_disable() {
+    for (level_before, level_after) in [(2, 2), (2, 3), (3, 3)] {
+        for node in [0, 1] {
+            let mut history = with_ann();
+            set_level(&mut history, level_before);
+            history.run("root DisableUser ann");
+            set_level(&mut history, level_after);
+            // The directory races the administrator at node 1, and follows it at node 0.
+            set_active(&mut history, node, Enabled);
+            assert!(!authenticates(&mut history));
+            set_active(&mut history, node, Enabled);
+            assert!(!authenticates(&mut history));
+            if level_after == 3 {
+                set_active(&mut history, node, Disabled);
+                set_active(&mut history, node, Enabled);
+                assert!(!authenticates(&mut history));
+                assert!(history.run("conflicts").ends_with("none\n"));
+            }
+            history.run("root EnableUser ann");
+            assert!(authenticates(&mut history));
+        }
+    }
+}
+
+#[test]
+fn a_directory_or_an_administrator_lifts_a_deactivation_unless_it_is_concurrent() {
+    let lifts: [fn(&mut History); 2] = [
+        |history| set_active(history, 1, Enabled),
+        |history| _ = history.run("b: root EnableUser ann"),
+    ];
+    for (level_before, level_after) in [(2, 2), (2, 3), (3, 3)] {
+        for lift in lifts {
+            let mut history = with_ann();
+            set_level(&mut history, level_before);
+            set_active(&mut history, 0, Disabled);
+            set_level(&mut history, level_after);
+            lift(&mut history);
+            assert!(!authenticates(&mut history));
+            lift(&mut history);
+            assert!(authenticates(&mut history));
+            assert!(!SESSIONS.iter().any(|session| acts(&history, session)));
+        }
+    }
+}
+
+#[test]
+fn a_replacement_of_all_members_withholds_a_concurrent_addition() {
+    let additions: [fn(&mut History); 4] = [
+        |history| _ = history.run("root AddUserToGroup staff bob"),
+        |history| change_members(history, 0, |bob| replacement(&[bob])),
+        |history| {
+            change_members(history, 0, |bob| GroupChange { add: [bob].into(), ..<_>::default() });
+        },
+        |history| {
+            let entity = v1::ImportedEntity {
+                arn: format!("arn:aws:iam::{ACCOUNT}:user/bob"),
+                group_names: vec!["staff".to_owned()],
+                ..Default::default()
+            };
+            let import = identity::import::ImportEntity { entity, mode: v1::ImportMode::Update };
+            let root = history.caller(0, "root");
+            history.execute(0, &root, &Command::ImportEntity(Box::new(import))).unwrap();
+        },
+    ];
+    let removals: [fn(UniqueId) -> GroupChange; 2] =
+        [|_| replacement(&[]), |bob| GroupChange { remove: [bob].into(), ..<_>::default() }];
+    for (add, remove) in additions.into_iter().flat_map(|add| removals.map(|it| (add, it))) {
+        let mut history = with_staff();
+        add(&mut history);
+        assert_eq!(bob_may(&mut history, "s3:GetObject"), "Allow");
+        change_members(&mut history, 1, remove);
+        history.run("collect");
+        assert_eq!(bob_may(&mut history, "s3:GetObject"), "ImplicitDeny");
+        assert!(history.run("conflicts").contains("membership: user bob"));
+        // The directory's next synchronization resolves the conflict.
+        change_members(&mut history, 1, |bob| replacement(&[bob]));
+        assert!(history.run("collect\nconflicts").ends_with("none\n"));
+        assert_eq!(bob_may(&mut history, "s3:GetObject"), "Allow");
+    }
+}
+
+#[test]
+fn a_replacement_that_keeps_a_member_keeps_the_denies_against_a_concurrent_removal() {
+    let mut history = with_staff();
+    history.run("root AddUserToGroup staff bob\nsync\nroot RemoveUserFromGroup staff bob");
+    change_members(&mut history, 1, |bob| replacement(&[bob]));
+    history.run("sync");
+    assert_eq!(bob_may(&mut history, "s3:GetObject"), "ImplicitDeny");
+    assert_eq!(bob_may(&mut history, "sqs:SendMessage"), "ExplicitDeny");
+}
+
+#[test]
+fn a_replacement_doubts_no_other_group_and_no_later_addition() {
+    let mut history = with_staff();
+    history.run("root CreateGroup other\nroot AddUserToGroup other bob");
+    change_members(&mut history, 1, |_| replacement(&[]));
+    history.run("b: root AddUserToGroup staff bob");
+    assert!(history.run("sync\nconflicts").ends_with("none\n"));
+    assert_eq!(bob_may(&mut history, "s3:GetObject"), "Allow");
+}
+
+#[test]
+fn a_cluster_at_level_2_gets_no_newer_writes_from_a_directory() {
+    let mut history = with_staff();
+    set_level(&mut history, 2);
+    let before = history.replicas[0].log.len();
+    change_members(&mut history, 0, |bob| replacement(&[bob]));
+    set_active(&mut history, 0, Disabled);
+    history.run("root EnableUser ann");
+    let writes = history.replicas[0].log[before..].iter().flat_map(|it| &it.writes);
+    assert_eq!(writes.map(|write| Features::default().level_of(&write.key)).max(), Some(2));
+}
+
+#[test]
 fn lookups_by_name_and_external_id_yield_no_other_candidates() {
     let mut history = with_ann();
     history.run("root CreateUser bob");
@@ -138,6 +275,59 @@ fn with_ann() -> History {
         sync"
     ));
     history
+}
+
+/// The group `staff` allows S3 and denies SQS. The user `bob` is not a member.
+fn with_staff() -> History {
+    let mut history = with_ann();
+    history.run(
+        "root CreateUser bob
+        root CreateGroup staff
+        root PutGroupPolicy staff files allow:s3:*
+        root PutGroupPolicy staff queues deny:sqs:*
+        sync",
+    );
+    history
+}
+
+fn set_level(history: &mut History, level: u32) {
+    history.replicas.iter_mut().for_each(|replica| replica.identity.set_feature_level(level));
+}
+
+/// Sets the status of `ann` as a directory does.
+fn set_active(history: &mut History, node: usize, status: UserStatus) {
+    let root = history.caller(node, "root");
+    let ann = history.find(node, root.account, UniqueIdKind::User, "ann");
+    let update =
+        Provision::UpdateUser(ann, None, UserChange { profile: None, status: Some(status) });
+    history.execute(node, &root, &Command::Provision(Box::new(update))).unwrap();
+}
+
+/// Changes the members of `staff` as a directory does. `change` gets the id of `bob`.
+fn change_members(history: &mut History, node: usize, change: fn(UniqueId) -> GroupChange) {
+    let root = history.caller(node, "root");
+    let bob = history.find(node, root.account, UniqueIdKind::User, "bob");
+    let Ok(Reply::GetGroup(staff)) =
+        history.call(node, "root", &parse("GetGroup", &["staff"], &[]))
+    else {
+        panic!("the group exists")
+    };
+    let update = Provision::UpdateGroup(staff.group.id, None, change(bob));
+    history.execute(node, &root, &Command::Provision(Box::new(update))).unwrap();
+}
+
+fn replacement(members: &[UniqueId]) -> GroupChange {
+    GroupChange { replace_with: Some(members.iter().copied().collect()), ..<_>::default() }
+}
+
+fn bob_may(history: &mut History, action: &str) -> String {
+    let said = history.run(&format!("may arn:aws:iam::{ACCOUNT}:user/bob {action} *"));
+    said.lines().last().unwrap().split_whitespace().next().unwrap().to_owned()
+}
+
+/// Exchanges all transactions, and tries the key of `ann`.
+fn authenticates(history: &mut History) -> bool {
+    history.run("sync\nauth key1").contains("yes")
 }
 
 fn acts(history: &History, session: &str) -> bool {

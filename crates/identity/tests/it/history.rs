@@ -642,6 +642,7 @@ impl History {
             anew.set_organization(identity.organization().cloned());
             anew.set_quotas(identity.quotas().clone());
             identity.node().into_iter().for_each(|node| anew.set_node(node));
+            anew.set_feature_level(identity.feature_level());
             assert_eq!(format!("{anew:?}"), format!("{identity:?}"));
         }
     }

@@ -205,6 +205,8 @@ pub struct Metrics {
     pub backup_last_success: Count,
     /// Scheduled backups that failed.
     pub backup_failures: Counter,
+    /// Refused SCIM requests that left a user active or in a group.
+    pub scim_revocations_refused: Counter,
     /// Divergence, refused transactions: each is worth waking someone.
     pub alarms: Counter,
 }
@@ -275,6 +277,7 @@ impl Default for Metrics {
             offline_keys_expiry: Gauge::default(),
             backup_last_success: Gauge::default(),
             backup_failures: Counter::default(),
+            scim_revocations_refused: Counter::default(),
             alarms: Counter::default(),
         };
         metrics.register();
@@ -360,6 +363,8 @@ impl Metrics {
         let newest = "Time of the newest scheduled backup, 0: none";
         add(r, "backup_last_success_timestamp_seconds", newest, &self.backup_last_success);
         add(r, "backup_failures", "Scheduled backups that failed", &self.backup_failures);
+        let refused = "Refused SCIM requests that left a user active or in a group";
+        add(r, "scim_revocations_refused", refused, &self.scim_revocations_refused);
         add(r, "alarms", "Divergence, refused transactions", &self.alarms);
         r.register("build", "What runs", Info::new([("version", env!("CARGO_PKG_VERSION"))]));
         self.registry = registry;

@@ -4,6 +4,8 @@
 
 mod describe;
 
+use std::collections::BTreeSet;
+
 use identity::{
     Command, Ctx, Identity,
     directory::{self, Entry, Kind, Lookup, Memberships, Subject},
@@ -77,7 +79,28 @@ impl DirectoryCalls {
         .await
     }
 
-    /// Reads an entry that this request has created, or has read and then changed.
+    /// Chooses the IAM name for a name in the directory.
+    pub(crate) async fn iam_name(
+        &self,
+        kind: Kind,
+        name: &str,
+        renamed: Option<UniqueId>,
+    ) -> Result<String, Error> {
+        self.read(|it, ctx| Ok(directory::iam_name(it, ctx.caller.account, kind, name, renamed)))
+            .await
+    }
+
+    /// Finds the user whose quota made a change of members fail. Returns its id and its name.
+    pub(crate) async fn member_over_quota(
+        &self,
+        group: Option<UniqueId>,
+        users: &BTreeSet<UniqueId>,
+    ) -> Result<Option<(UniqueId, String)>, Error> {
+        self.read(|it, ctx| Ok(directory::member_over_quota(it, ctx.caller.account, group, users)))
+            .await
+    }
+
+    /// Reads an entry that this request has changed or tried to change. It checks no permission.
     pub(crate) async fn changed(
         &self,
         subject: Subject,

@@ -15,14 +15,20 @@ pub(super) fn pages() -> Vec<Page> {
         Page::interactive("users/new", add_user::respond),
         rename_page(USER, "NewUserName"),
         USER.form("Disable user", "UpdateUser", "User disabled.")
-            .destructive("The user's keys and password stop working, and its sessions end.")
+            .destructive(
+                "The user's keys and password stop working, and its sessions end. A directory \
+                 cannot enable the user again.",
+            )
             .submit(|form, request| {
                 let name = request.fields.get("UserName");
                 request.backend.call(Call::DisableUser { name }).map(|_| form.done(request))
             })
             .at("users/disable"),
         USER.form("Enable user", "UpdateUser", "User enabled.")
-            .lead("The user's keys and password work again. Its earlier sessions do not.")
+            .lead(
+                "The user's keys and password work again, even if a directory deactivated the \
+                 user. Its earlier sessions do not.",
+            )
             .submit(|form, request| {
                 let name = request.fields.get("UserName");
                 request.backend.call(Call::EnableUser { name }).map(|_| form.done(request))

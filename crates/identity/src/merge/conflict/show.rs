@@ -22,13 +22,13 @@ use super::{
 use crate::{
     Identity, NameKey,
     authz::effective::PolicyRef,
-    iam::context_provider::ContextProvider,
+    iam::{context_provider::ContextProvider, user_status::BY_DIRECTORY},
     import::LOAD_POLICIES,
     merge::{name_claims::Contenders, over_limit::Counted},
     organizations::scp,
     state::{
         entity::Entity,
-        field::{ACCESS_KEY, ISSUED, NAME, RELIED_ON},
+        field::{ACCESS_KEY, ISSUED, MEMBERS_REPLACED, NAME, RELIED_ON},
     },
 };
 
@@ -238,6 +238,9 @@ pub(super) fn field(identity: &Identity, slot: &Slot<'_>) -> String {
         ConflictKind::AccessKeyStatus => "status".to_owned(),
         ConflictKind::Boundary => "permissions boundary".to_owned(),
         ConflictKind::LoginProfile => "login profile".to_owned(),
+        ConflictKind::UserDisabled if slot.qualifier() == BY_DIRECTORY => {
+            "whether its directory has deactivated it".to_owned()
+        }
         ConflictKind::UserDisabled => "whether it is disabled".to_owned(),
         ConflictKind::DirectoryProfile => "directory attributes".to_owned(),
         ConflictKind::PasswordPolicy => "password policy".to_owned(),
@@ -313,8 +316,8 @@ pub(super) fn review(identity: &Identity, transaction: &Transaction) -> Review {
     let Meta { hlc, call } = &**meta;
     let Call { author, action } = &**call;
     let keys = || writes.iter().filter_map(|write| Key::from_bytes(&write.key).ok());
-    // The records of a dependency and of an issue change no field.
-    let records = [RELIED_ON.tag(), ISSUED.tag()].map(Some);
+    // The records of a dependency, of an issue and of a replacement change no field.
+    let records = [RELIED_ON.tag(), ISSUED.tag(), MEMBERS_REPLACED.tag()].map(Some);
     let account = identity.index().account_of(author.principal);
     // A root user is its account.
     let account = account.or_else(|| keys().next().map(|key| key.account));

@@ -13,9 +13,9 @@ use wire::{Message, v1};
 use crate::{
     credentials::{access_key::Status, api_key},
     merge::reliance::{
-        EXISTS, IS_FREE, IS_THERE, ISSUED_AS, ITS_PASSWORD, PASSWORD_RULES, RIGHTS_IN, ROLE_IN,
-        SAYS, SIGNED_IN, SIGNED_IN_BY_PASSWORD, SIGNED_IN_WITHOUT_MFA, STAYS, TAGS_OF, THE_WHOLE,
-        WAS_MADE, WHAT_WAS_CLEARED,
+        EXISTS, IS_FREE, IS_THERE, ISSUED_AS, ITS_PASSWORD, NOT_REPLACED, PASSWORD_RULES,
+        RIGHTS_IN, ROLE_IN, SAYS, SIGNED_IN, SIGNED_IN_BY_PASSWORD, SIGNED_IN_WITHOUT_MFA, STAYS,
+        TAGS_OF, THE_WHOLE, WAS_MADE, WHAT_WAS_CLEARED,
     },
     organizations::organization::whole,
     state::field::{
@@ -23,10 +23,10 @@ use crate::{
         DEFAULT_VERSION, DELEGATION_DECISION, DELEGATION_OWNER, DELEGATION_TOKEN,
         FULL_ACCESS_DETACHED, GUARD_RAIL, GUARD_RAIL_EDGE, GUARD_RAIL_TAG, HEAD, INLINE_POLICY,
         INSTANCE_KEY, INSTANCE_PROFILE_ROLE, ISSUED, LOGIN_PROFILE, MAX_SESSION_DURATION,
-        MEMBERSHIP, MFA_OWNER, NAME, OIDC_CLIENT_ID, OIDC_THUMBPRINTS, PASSWORD_POLICY, PATH,
-        POLICY_VERSION, ROOT_FEATURE, SAML_ENCRYPTION, SAML_METADATA, SAML_PRIVATE_KEY,
-        SERVICE_CREDENTIAL, SESSIONS_REVOKED, SIGN_OUT, SIGNING_CERTIFICATE, SSH_PUBLIC_KEY, TAG,
-        TRUST_POLICY, USER_DISABLED,
+        MEMBERS_REPLACED, MEMBERSHIP, MFA_OWNER, NAME, OIDC_CLIENT_ID, OIDC_THUMBPRINTS,
+        PASSWORD_POLICY, PATH, POLICY_VERSION, ROOT_FEATURE, SAML_ENCRYPTION, SAML_METADATA,
+        SAML_PRIVATE_KEY, SERVICE_CREDENTIAL, SESSIONS_REVOKED, SIGN_OUT, SIGNING_CERTIFICATE,
+        SSH_PUBLIC_KEY, TAG, TRUST_POLICY, USER_DISABLED,
     },
 };
 
@@ -96,6 +96,7 @@ pub(super) fn changes(
         .chain(used(key, value, found).map(|id| (id, Change::MayTake)))
         .chain(named)
         .chain(swapped_role(key, found).map(|id| (id, Change::MayTake)))
+        .chain(replaced_members(key).map(|id| (id, Change::MayTake)))
         .chain(existing(key, value, found))
         .chain(left(key, value, found))
         .chain(derived(key, value))
@@ -148,6 +149,7 @@ fn stands_for((account, id): (AccountId, UniqueId), part: &str) -> Option<Unique
         ITS_PASSWORD => password(id),
         PASSWORD_RULES => password_rules(id),
         WHAT_WAS_CLEARED => cleared(id),
+        NOT_REPLACED => member_list(id),
         guard_rail if id == whole() => {
             let says = guard_rail.strip_prefix(SAYS).map(text);
             let tags = || guard_rail.strip_prefix(TAGS_OF).map(tags);
@@ -263,6 +265,19 @@ fn swapped_role(key: &[u8], found: Found) -> Option<UniqueId> {
         return None;
     }
     profile_role(KeyRef::from_bytes(key).ok()?.id)
+}
+
+/// Returns the marker of a group's list of members as a whole.
+fn member_list(group: UniqueId) -> Option<UniqueId> {
+    hashed('K', &format!("members of {group}"))
+}
+
+/// Returns the marker of the list of members that a write replaces.
+fn replaced_members(key: &[u8]) -> Option<UniqueId> {
+    if Key::tag_of(key) != Some(MEMBERS_REPLACED.tag()) {
+        return None;
+    }
+    member_list(KeyRef::from_bytes(key).ok()?.id)
 }
 
 /// What stands for an entity being there.

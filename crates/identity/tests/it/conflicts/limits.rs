@@ -24,7 +24,7 @@ struct Limited {
 
 const BOB: &str = "root CreateUser bob";
 
-const LIMITED: [Limited; 12] = [
+const LIMITED: [Limited; 11] = [
     Limited {
         quota: Quota::AccessKeysPerUser,
         setup: BOB,
@@ -72,16 +72,6 @@ const LIMITED: [Limited; 12] = [
         shown: "user bob, MFA devices (at most 8)",
         action: "iam:DeactivateMFADevice",
         take: "root DeactivateMFADevice bob d1",
-    },
-    Limited {
-        quota: Quota::GroupsPerUser,
-        setup: BOB,
-        there: 0,
-        give: "root CreateGroup g#
-            root AddUserToGroup g# bob",
-        shown: "user bob, groups (at most 10)",
-        action: "iam:RemoveUserFromGroup",
-        take: "root RemoveUserFromGroup g1 bob",
     },
     Limited {
         quota: Quota::TagsPerEntity,

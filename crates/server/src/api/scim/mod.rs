@@ -1,10 +1,11 @@
 //! Serves SCIM 2.0 at `/scim/v2/`.
 //!
 //! **Invariants.** Every endpoint authenticates its caller. Every read and write goes through
-//! `service::directory`, and a request makes at most one write.
+//! `service::directory`, and a request commits at most one transaction.
 
 mod read;
 mod resource;
+mod revocation;
 mod write;
 
 use std::sync::Arc;
@@ -29,6 +30,7 @@ use super::{
 };
 use crate::{
     audit::record::Action,
+    observability::metrics::Metrics,
     service::{
         call::{WRIT, detached},
         directory::DirectoryCalls,
@@ -49,6 +51,7 @@ pub(crate) struct ScimHttp {
 struct Exchange<'a> {
     calls: DirectoryCalls,
     locks: &'a UpdateLocks,
+    metrics: &'a Metrics,
     /// The service's URL as the client addressed it.
     base: String,
     query: Query,
@@ -110,6 +113,7 @@ impl ScimHttp {
         let exchange = Exchange {
             calls: DirectoryCalls { call, protocol: PROTOCOL },
             locks: &self.locks,
+            metrics: self.callers.metrics(),
             // Responses repeat the URL for each member, so the host gets the length limit of DNS.
             base: format!("{scheme}://{:.260}{}", host.unwrap_or("localhost"), scim::PREFIX),
             query: match matches!(route, Route::Search(_)) {
@@ -117,15 +121,24 @@ impl ScimHttp {
                 false => Query::from_url(parts.uri.query().unwrap_or_default())?,
             },
         };
+        match exchange.answer(&route, body).await {
+            Ok(answer) => Ok(answer),
+            Err(error) => Err(exchange.rescue_revocation(&route, body, error).await),
+        }
+    }
+}
+
+impl Exchange<'_> {
+    async fn answer(&self, route: &Route, body: &[u8]) -> Result<Answer, Error> {
         match route {
-            Route::Discover(document) => document.render(&exchange.base).map(Answer::ok),
-            Route::List(kind) => exchange.list(&[kind]).await.map(Answer::ok),
-            Route::Search(kinds) => exchange.list(&kinds).await.map(Answer::ok),
-            Route::Get(kind, id) => exchange.get(kind, &id).await.map(Answer::ok),
-            Route::Create(kind) => exchange.create(kind, &parse_body(body)?).await,
-            Route::Replace(kind, id) => exchange.replace(kind, &id, &parse_body(body)?).await,
-            Route::Patch(kind, id) => exchange.patch(kind, &id, &parse_body(body)?).await,
-            Route::Delete(kind, id) => exchange.delete(kind, &id).await,
+            Route::Discover(document) => document.render(&self.base).map(Answer::ok),
+            Route::List(kind) => self.list(&[*kind]).await.map(Answer::ok),
+            Route::Search(kinds) => self.list(kinds).await.map(Answer::ok),
+            Route::Get(kind, id) => self.get(*kind, id).await.map(Answer::ok),
+            Route::Create(kind) => self.create(*kind, &parse_body(body)?).await,
+            Route::Replace(kind, id) => self.replace(*kind, id, &parse_body(body)?).await,
+            Route::Patch(kind, id) => self.patch(*kind, id, &parse_body(body)?).await,
+            Route::Delete(kind, id) => self.delete(*kind, id).await,
         }
     }
 }

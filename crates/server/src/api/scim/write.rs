@@ -9,13 +9,12 @@ use std::{
 };
 
 use identity::{
-    Command, Reply,
+    Command, EntityName, Reply,
     directory::{
         Entry, GroupChange, Kind, Memberships, Provision, Subject, UserChange, group_name,
     },
     iam::user_status::UserStatus,
 };
-use model::{UniqueId, UserName};
 use scim::{Edit, Error, MemberEdit, Object, ResourceType};
 use serde_json::Value;
 use tokio::sync::{Mutex, MutexGuard};
@@ -28,10 +27,9 @@ use super::{
 
 /// The most members that one request adds and removes. They fit into one transaction.
 const MEMBER_CHANGES_MAX: usize = 3000;
-/// IAM's limit for a new name. `UserName` admits longer ones, for lookups.
-const USER_NAME_CHARS_MAX: usize = 64;
-/// The longest `displayName` of a group. Every member's resource repeats it.
-const DISPLAY_NAME_CHARS_MAX: usize = 256;
+/// The longest name of a user or group. It leaves room for the 32 digits that Entra ID puts before
+/// a leaver's name, which can have 128 characters at AWS.
+const NAME_CHARS_MAX: usize = 256;
 
 /// Locks by resource. Several resources share each lock.
 #[derive(Default)]
@@ -41,15 +39,21 @@ pub(super) struct UpdateLocks {
 }
 
 impl UpdateLocks {
-    async fn lock(&self, id: UniqueId) -> MutexGuard<'_, ()> {
-        self.locks[self.hasher.hash_one(id.as_str()) as usize % self.locks.len()].lock().await
+    async fn lock(&self, key: &str) -> MutexGuard<'_, ()> {
+        self.locks[self.hasher.hash_one(key) as usize % self.locks.len()].lock().await
     }
 }
 
 impl Exchange<'_> {
     pub(super) async fn create(&self, kind: ResourceType, body: &Object) -> Result<Answer, Error> {
-        let (reply, token) =
-            self.provision(command(kind, None, &Edit::replace(kind, body)?)?).await?;
+        let edit = Edit::replace(kind, body)?;
+        // Two groups that prefer one IAM name must not both find it free.
+        let turn = match kind {
+            ResourceType::Group => Some(self.locks.lock(&group_name(&edit.name).fold()).await),
+            ResourceType::User => None,
+        };
+        let (reply, token) = self.provision(kind, None, &edit).await?;
+        drop(turn);
         let (Reply::CreateUser(identity::iam::user::User { id, .. })
         | Reply::CreateGroup(identity::iam::group::Group { id, .. })) = reply
         else {
@@ -100,25 +104,70 @@ impl Exchange<'_> {
         subject: Subject,
         edit: impl FnOnce(&Entry) -> Result<Edit, Error>,
     ) -> Result<String, Error> {
-        let _turn = self.locks.lock(subject.id).await;
+        let _turn = self.locks.lock(subject.id.as_str()).await;
         let mut old = self.calls.get(subject, Memberships::Skip).await.map_err(refusal)?;
         let edit = edit(&old)?;
         if edit.members.replace {
             let whole = self.calls.get(subject, Memberships::Read).await.map_err(refusal)?;
             old.memberships = whole.memberships;
         }
-        Ok(self.provision(command(kind, Some(&old), &edit)?).await?.1)
+        check_same_person(&old, &edit)?;
+        Ok(self.provision(kind, Some(&old), &edit).await?.1)
     }
 
-    async fn provision(&self, provision: Provision) -> Result<(Reply, String), Error> {
-        let has_members =
-            matches!(provision, Provision::CreateGroup(..) | Provision::UpdateGroup(..));
-        let result = self.calls.change(Command::Provision(Box::new(provision))).await;
-        result.map_err(|error| match error.api.status {
+    /// Creates the entry, or changes `old`. Returns the reply and the consistency token.
+    async fn provision(
+        &self,
+        kind: ResourceType,
+        old: Option<&Entry>,
+        edit: &Edit,
+    ) -> Result<(Reply, String), Error> {
+        let provision = command(kind, old, edit, self.new_iam_name(kind, old, edit).await?)?;
+        let joining = match &provision {
+            Provision::CreateGroup(_, change) | Provision::UpdateGroup(_, _, change) => {
+                change.add.clone()
+            }
+            Provision::CreateUser(..) | Provision::UpdateUser(..) => BTreeSet::new(),
+        };
+        let error = match self.calls.change(Command::Provision(Box::new(provision))).await {
+            Ok(written) => return Ok(written),
+            Err(error) => error,
+        };
+        let message = &error.api.message;
+        if error.api.status == 404 && kind == ResourceType::Group {
             // The missing entity is a member. A 404 would say that the group is gone.
-            404 if has_members => Error::invalid_value(error.api.message),
-            _ => refusal(error),
-        })
+            return Err(Error::invalid_value(message));
+        }
+        if error.api.code == "LimitExceeded"
+            && message.contains("GroupsPerUser")
+            && let Ok(Some((id, name))) =
+                self.calls.member_over_quota(old.map(|old| old.id), &joining).await
+        {
+            return Err(Error::invalid_value(format!(
+                "{message}; the user `{name}` ({id}) is in too many groups; an operator can raise \
+                 the quota in the `quotas` setting"
+            )));
+        }
+        Err(refusal(error))
+    }
+
+    /// Returns the IAM name of a new or renamed entry.
+    async fn new_iam_name(
+        &self,
+        kind: ResourceType,
+        old: Option<&Entry>,
+        Edit { name, .. }: &Edit,
+    ) -> Result<Option<String>, Error> {
+        if old.is_some_and(|old| old.name == *name) {
+            return Ok(None);
+        }
+        if name.chars().count() > NAME_CHARS_MAX {
+            let attribute = kind.name_attribute();
+            let detail = format!("`{attribute}` is over the limit of {NAME_CHARS_MAX} characters");
+            return Err(Error::invalid_value(detail));
+        }
+        let chosen = self.calls.iam_name(entity_kind(kind), name, old.map(|old| old.id)).await;
+        chosen.map(Some).map_err(refusal)
     }
 
     async fn written(
@@ -133,53 +182,61 @@ impl Exchange<'_> {
     }
 }
 
+/// A directory that finds a leaver under a reused name updates that user. The new person must not
+/// get the leaver's credentials and policies, so a disabled user keeps its `externalId`.
+fn check_same_person(old: &Entry, edit: &Edit) -> Result<(), Error> {
+    let (before, after) = (&old.profile.external_id, &edit.external_id);
+    if !old.disabled || before.is_empty() || after.is_empty() || before == after {
+        return Ok(());
+    }
+    Err(Error::uniqueness(
+        "this user is deactivated and has another `externalId`; delete or rename it, so that the \
+         new person gets a new user",
+    ))
+}
+
 /// Returns the command that creates the entry, or changes `old`. An unchanged name or profile is
 /// left out, so that it needs no permission and causes no conflict.
-fn command(kind: ResourceType, old: Option<&Entry>, edit: &Edit) -> Result<Provision, Error> {
-    let profile = Some(profile(kind, edit)).filter(|new| old.is_none_or(|old| old.profile != *new));
-    let is_renamed = old.is_some_and(|old| old.name != edit.name);
+fn command(
+    kind: ResourceType,
+    old: Option<&Entry>,
+    edit: &Edit,
+    new_iam_name: Option<String>,
+) -> Result<Provision, Error> {
+    let stores_name = match &new_iam_name {
+        Some(iam_name) => *iam_name != edit.name,
+        None => old.is_some_and(|old| old.profile.display_name == edit.name),
+    };
+    let mut profile = profile(edit);
+    if stores_name {
+        profile.display_name.clone_from(&edit.name);
+    }
+    let profile = Some(profile).filter(|new| old.is_none_or(|old| old.profile != *new));
     if kind == ResourceType::User {
-        let name = edit.name.parse::<UserName>().ok();
-        let name =
-            name.filter(|name| name.as_str().len() <= USER_NAME_CHARS_MAX).ok_or_else(|| {
-                Error::invalid_value(
-                    "`userName` must have 1 to 64 ASCII letters, digits or `_+=,.@-`",
-                )
-            });
         let status =
             edit.active.map(|on| if on { UserStatus::Enabled } else { UserStatus::Disabled });
         let change = UserChange { profile, status };
         return Ok(match old {
-            None => Provision::CreateUser(name?, change),
-            // A directory may lengthen a leaver's name. That must not block the deactivation.
-            Some(old) if name.is_err() && edit.active == Some(false) => {
-                Provision::UpdateUser(old.id, None, change)
+            None => Provision::CreateUser(parse(new_iam_name.unwrap_or_default())?, change),
+            Some(old) => {
+                Provision::UpdateUser(old.id, new_iam_name.map(parse).transpose()?, change)
             }
-            Some(old) => Provision::UpdateUser(old.id, is_renamed.then_some(name?), change),
         });
     }
-    if edit.name.chars().count() > DISPLAY_NAME_CHARS_MAX {
-        let detail =
-            format!("`displayName` is over the limit of {DISPLAY_NAME_CHARS_MAX} characters");
-        return Err(Error::invalid_value(detail));
-    }
-    let (name, change) =
-        (group_name(&edit.name), GroupChange { profile, ..members(old, &edit.members)? });
+    let change = GroupChange { profile, ..members(old, &edit.members)? };
     Ok(match old {
-        None => Provision::CreateGroup(name, change),
-        Some(old) => Provision::UpdateGroup(old.id, is_renamed.then_some(name), change),
+        None => Provision::CreateGroup(parse(new_iam_name.unwrap_or_default())?, change),
+        Some(old) => Provision::UpdateGroup(old.id, new_iam_name.map(parse).transpose()?, change),
     })
 }
 
-fn profile(
-    kind: ResourceType,
-    Edit { name, external_id, attributes, .. }: &Edit,
-) -> v1::DirectoryProfile {
+fn parse<N: EntityName>(iam_name: String) -> Result<N, Error> {
+    iam_name.parse().map_err(|cause| Error::invalid_value(format!("invalid IAM name: {cause}")))
+}
+
+fn profile(Edit { external_id, attributes, .. }: &Edit) -> v1::DirectoryProfile {
     let mut profile =
         v1::DirectoryProfile { external_id: external_id.clone(), ..Default::default() };
-    if kind == ResourceType::Group && group_name(name).as_str() != name {
-        profile.display_name.clone_from(name);
-    }
     if !attributes.is_empty() {
         profile.attributes = Value::Object(attributes.clone()).to_string();
     }
@@ -192,6 +249,7 @@ fn members(old: Option<&Entry>, edit: &MemberEdit) -> Result<GroupChange, Error>
     let mut add: BTreeSet<_> =
         edit.add.iter().map(parse).collect::<Option<_>>().ok_or_else(invalid)?;
     let mut remove: BTreeSet<_> = edit.remove.iter().filter_map(parse).collect();
+    let replace_with = edit.replace.then(|| add.clone());
     if edit.replace {
         let present = old.iter().flat_map(|old| &old.memberships).map(|(id, _)| *id);
         remove.extend(present.filter(|id| !add.remove(id)));
@@ -201,5 +259,5 @@ fn members(old: Option<&Entry>, edit: &MemberEdit) -> Result<GroupChange, Error>
             format!("the request is over the limit of {MEMBER_CHANGES_MAX} member changes");
         return Err(Error::invalid_value(detail));
     }
-    Ok(GroupChange { profile: None, add, remove })
+    Ok(GroupChange { profile: None, add, remove, replace_with })
 }

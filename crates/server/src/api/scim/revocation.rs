@@ -1,0 +1,79 @@
+//! Handles a refused request that would have taken access away.
+//!
+//! **Invariants.** The client still gets the refusal. Afterwards the user is deactivated, the
+//! members are gone, or the node has raised an alarm.
+
+use identity::{
+    Command,
+    directory::{Memberships, Provision, Subject, UserChange},
+    iam::user_status::UserStatus,
+};
+use scim::{Error, MemberEdit, Revocation, Route, parse_body};
+
+use super::{Exchange, resource::subject};
+
+impl Exchange<'_> {
+    /// Applies the deactivation in a refused request by itself, and raises an alarm for access
+    /// that remains. Returns the error for the client.
+    pub(super) async fn rescue_revocation(
+        &self,
+        route: &Route,
+        body: &[u8],
+        error: Error,
+    ) -> Error {
+        let Some((subject, revocation)) = requested(route, body).filter(|_| error.status != 404)
+        else {
+            return error;
+        };
+        // The error's text can name users, so the log has only its status and keyword.
+        let (id, status, scim_type) = (subject.id, error.status, error.scim_type);
+        if revocation.deactivates && self.deactivate(subject).await {
+            tracing::warn!(%id, status, scim_type, "deactivated a user, but refused the rest");
+            let detail =
+                format!("{}; the user was deactivated anyway", error.detail.trim_end_matches('.'));
+            return Error { detail, ..error };
+        }
+        if self.keeps_access(subject, &revocation).await {
+            self.metrics.scim_revocations_refused.inc();
+            tracing::error!(%id, status, scim_type, "alarm: refused a directory's revocation");
+        }
+        error
+    }
+
+    /// Returns true if the deactivation succeeds. It is authorized and audited like any other.
+    async fn deactivate(&self, user: Subject) -> bool {
+        let change = UserChange { profile: None, status: Some(UserStatus::Disabled) };
+        let provision = Provision::UpdateUser(user.id, None, change);
+        self.calls.change(Command::Provision(Box::new(provision))).await.is_ok()
+    }
+
+    /// Returns true unless the state shows that the revocation had nothing to take away.
+    async fn keeps_access(&self, subject: Subject, revocation: &Revocation) -> bool {
+        match self.calls.changed(subject, Memberships::Read).await {
+            Ok(user) if revocation.deactivates => !user.disabled,
+            Ok(group) => group.memberships.iter().any(|(id, _)| revocation.removes(id.as_str())),
+            Err(error) => error.api.status != 404,
+        }
+    }
+}
+
+/// Returns the request's revocation and its subject, if it has one.
+fn requested(route: &Route, body: &[u8]) -> Option<(Subject, Revocation)> {
+    let (kind, id, revocation) = match route {
+        Route::Replace(kind, id) => {
+            (kind, id, Revocation::of_replacement(*kind, &parse_body(body).ok()?))
+        }
+        Route::Patch(kind, id) => (kind, id, Revocation::of_patch(*kind, &parse_body(body).ok()?)),
+        Route::Delete(kind, id) => (kind, id, Revocation::of_deletion(*kind)),
+        Route::Discover(_)
+        | Route::List(_)
+        | Route::Search(_)
+        | Route::Create(_)
+        | Route::Get(..) => {
+            return None;
+        }
+    };
+    let MemberEdit { replace, remove, add: _ } = &revocation.members;
+    let revokes = revocation.deactivates || *replace || !remove.is_empty();
+    Some((subject(*kind, id).ok().filter(|_| revokes)?, revocation))
+}
