@@ -4,6 +4,7 @@ import itertools
 import json
 import os
 import random
+import re
 import signal
 import subprocess
 import urllib.parse
@@ -265,6 +266,100 @@ def test_a_principal_is_left_out_if_any_restriction_on_it_is(account):
     planned = account.load(content, "--dry-run", failures=failures)
     assert account.load(content, failures=failures) == planned
     assert by_arn(account.export(), account.id).keys() == {arn("user/fine"), stale["Arn"]}
+
+
+def test_a_restriction_that_a_changed_id_would_weaken_fails_its_entity(operator, account):
+    def deny(**more):
+        return document("s3:*", "Deny", **more)
+
+    def test(operator, key, value):
+        return {operator: {key: value}}
+
+    def excepting(effect, resource):
+        statement = {"Effect": effect, "Action": "s3:*", "NotResource": resource}
+        return {"Version": "2012-10-17", "Statement": statement}
+
+    own, logs = "${aws:PrincipalAccount}", "arn:aws:s3:::logs-"
+    organization, key = "o-a1b2c3d4e5", "aws:PrincipalOrgID"
+    weakened = {
+        "name": deny(Resource=f"{logs}{own}/*"),
+        "default": deny(Resource=logs + "${AWS:resourceaccount, 'none'}"),
+        "exception": excepting("Allow", logs + own),
+        "exemption": excepting("Deny", logs + own),
+        "prefix": deny(Condition=test("StringLike", "s3:prefix", f"{own}/*")),
+        "literal-prefix": deny(Condition=test("StringLike", "s3:prefix", f"{SOURCE}*")),
+        "anywhere": deny(Resource=f"arn:aws:s3:*{SOURCE}*:*:*"),
+        "pattern": deny(Resource="arn:aws:sqs:*:1111*:*"),
+        "tag": deny(Resource=logs + "${aws:PrincipalTag/Home}"),
+        "unique-id": deny(Resource=logs + "${aws:userid}"),
+        "org-name": deny(Resource=logs + "${aws:PrincipalOrgID}"),
+        "org": deny(Condition=test("StringEquals", key, organization)),
+        "not-org": document("s3:*", Condition=test("StringNotEquals", key, organization)),
+        "unit": deny(Condition=test("StringLike", "aws:ResourceOrgPaths", "*/ou-ab12-*")),
+        "org-arn": deny(Resource=f"arn:aws:organizations::*:account/{organization}/*"),
+    }
+    warned = {
+        "grant": document("s3:*", Resource=logs + own),
+        "perimeter": deny(Condition=test("StringNotEquals", key, organization)),
+    }
+    unaffected = {
+        "field": deny(Resource=f"arn:aws:sqs:*:{own}:jobs"),
+        "same-account": deny(Condition=test("StringEquals", "aws:ResourceAccount", own)),
+        "same-org": deny(Condition=test("StringEquals", "aws:ResourceOrgID", f"${{{key}}}")),
+        "bucket": deny(Resource=f"arn:aws:s3:::*{SOURCE}*"),
+    }
+    shared = policy("KeepLogs", "aws", v1=weakened["name"])
+    operator.load(dump(shared))
+    content = dump(
+        *(entity(f"user/{name}", text) for name, text in (weakened | warned | unaffected).items()),
+        entity("user/tagged", Tags=[{"Key": "home", "Value": SOURCE}]),
+        entity("role/attached", ALL, [shared]),
+        shared,
+    )
+    failures = dict.fromkeys([*weakened, "attached"], "would weaken")
+    results = account.load(content, failures=failures)
+    assert {name for name, one in results.items() if one["warnings"]} == warned.keys()
+    stored = account.iam.get_user_policy(UserName="bucket", PolicyName="Own")
+    assert stored["PolicyDocument"] == unaffected["bucket"]
+    results = account.load(content, "--accept-changed-ids")
+    assert all(results[name]["warnings"] for name in failures)
+
+    # The same account id, and this cluster's organization id, weaken nothing.
+    here = re.search(r"not `(o-\w+)`", results["org"]["warnings"][0])[1]
+    both = deny(Condition=test("StringEquals", key, [organization, here]))
+    kept = dump(entity("user/same", weakened["name"]), entity("user/both", both))
+    account.load(json.dumps(kept).replace(SOURCE, account.id))
+
+
+def test_an_import_gives_an_entity_nothing_that_iam_calls_refuse(operator, account):
+    def linked(name, *parts, **more):
+        return entity(f"role/aws-service-role/ec2.amazonaws.com/{name}", *parts, **more)
+
+    own, prefix = policy("own", v1=ALL), "AWSServiceRoleFor"
+    of_aws = policy("aws-service-role/ShopServiceRolePolicy", "aws", v1=document("shop:Get*"))
+    operator.load(dump(of_aws))
+    content = dump(
+        own,
+        linked(f"{prefix}Shop", attached=[of_aws], MaxSessionDuration=3600),
+        linked(f"{prefix}Inline", ALL),
+        linked(f"{prefix}Own", attached=[own]),
+        linked(f"{prefix}Admin", attached=[policy("AdministratorAccess", "aws", v1=ALL)]),
+        linked(f"{prefix}Bounded", boundary=own),
+        linked("app", attached=[of_aws]),
+        entity("user/" + "x" * 64),
+        entity("user/" + "x" * 65),
+    )
+    failures = {
+        f"{prefix}Inline": "inline policies",
+        f"{prefix}Own": "policy/own",
+        f"{prefix}Admin": "AdministratorAccess",
+        f"{prefix}Bounded": "boundary",
+        "app": prefix,
+        "x" * 65: "64 characters",
+    }
+    account.load(content, failures=failures)
+    longer = dump(linked(f"{prefix}Shop", attached=[of_aws], MaxSessionDuration=7200))
+    account.load(longer, "--update", failures={f"{prefix}Shop": "session duration"})
 
 
 def test_an_update_never_combines_old_and_new_permissions(account):

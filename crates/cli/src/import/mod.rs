@@ -3,6 +3,7 @@
 //! **Invariants.** A file that does not parse changes nothing. The command keeps no state, so
 //! running it again finishes an interrupted import.
 
+mod changed_ids;
 mod dump;
 mod hold;
 mod item;
@@ -21,6 +22,7 @@ use serde_json::json;
 use wire::v1::{ImportMode, ImportOutcome, ImportResult};
 
 use self::{
+    changed_ids::{ChangedIds, Severity},
     item::{Item, Kind},
     send::{Pass, Sender},
 };
@@ -51,6 +53,10 @@ pub struct Arguments {
     /// account without this flag.
     #[arg(long, value_name = "FROM=TO", value_parser = parse_mapping)]
     map_account: Vec<(String, String)>,
+    /// Import a policy even if the new account id or organization id weakens one of its
+    /// restrictions. The report then has a warning.
+    #[arg(long)]
+    accept_changed_ids: bool,
     /// The treatment of the file's AWS managed policies, which apply to every account.
     #[arg(long, value_name = "MODE", default_value = "load")]
     aws_managed: AwsManaged,
@@ -110,6 +116,7 @@ impl Dump {
             dry_run: false,
             update: false,
             map_account: Vec::new(),
+            accept_changed_ids: false,
             aws_managed: AwsManaged::Load,
             output: Format::Table,
             common: Common { endpoint: None },
@@ -132,8 +139,16 @@ async fn import(
     environment: &Environment,
     output: &mut Output<'_>,
 ) -> Result<Exit, Error> {
-    let Arguments { file: _, dry_run, update, map_account, aws_managed, output: format, common } =
-        arguments;
+    let Arguments {
+        file: _,
+        dry_run,
+        update,
+        map_account,
+        accept_changed_ids,
+        aws_managed,
+        output: format,
+        common,
+    } = arguments;
     items.retain(|item| match aws_managed {
         AwsManaged::Load => true,
         AwsManaged::Only => item.kind == Kind::AwsPolicy,
@@ -141,7 +156,8 @@ async fn import(
     });
     let connection = Session::new(environment)?.connect_any(&common, Prefer::Writers).await?;
     let mut sender = Sender::open(connection).await?;
-    map_accounts(&mut items, map_account, &sender.account, output)?;
+    let weakening = if accept_changed_ids { Severity::Warning } else { Severity::Failure };
+    map_accounts(&mut items, map_account, &sender, weakening, output)?;
     let mode = if update { ImportMode::Update } else { ImportMode::Create };
     let results = apply(&mut sender, &items, Pass { mode, dry_run }, output).await?;
     output.result(&match format {
@@ -172,7 +188,8 @@ async fn import(
 fn map_accounts(
     items: &mut [Item],
     pairs: Vec<(String, String)>,
-    target: &str,
+    Sender { account: target, organization_path, .. }: &Sender,
+    weakening: Severity,
     output: &mut Output<'_>,
 ) -> Result<(), Error> {
     let Some(source) = translate::source_account(items) else { return Ok(()) };
@@ -189,6 +206,7 @@ fn map_accounts(
         }
     }
     output.progress(&format!("importing account {source} into account {target}\n"))?;
+    ChangedIds::new(items, &map, &source, organization_path).check(items, weakening);
     translate::map_accounts(items, &map, target);
     Ok(())
 }

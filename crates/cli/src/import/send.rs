@@ -41,6 +41,8 @@ pub(super) struct Sender {
     client: TransferClient<Connection>,
     /// The caller's account.
     pub(super) account: String,
+    /// The ids of the cluster's organization and its root, as `o-…/r-…/`.
+    pub(super) organization_path: String,
     /// Covers all writes so far.
     pub(super) token: String,
 }
@@ -49,7 +51,8 @@ impl Sender {
     /// Checks that the caller may import.
     pub(super) async fn open(connection: Connection) -> Result<Self, Error> {
         let client = TransferClient::new(connection);
-        let mut sender = Self { client, account: String::new(), token: String::new() };
+        let (account, organization_path, token) = Default::default();
+        let mut sender = Self { client, account, organization_path, token };
         sender.call(v1::ImportEntitiesRequest::default()).await?;
         Ok(sender)
     }
@@ -184,6 +187,7 @@ impl Sender {
             return Err(Error::Refused(tonic::Status::internal("the reply is incomplete")));
         }
         (self.account, self.token) = (reply.account_id, reply.consistency_token);
+        self.organization_path = reply.organization_path;
         Ok(reply.results)
     }
 }

@@ -9,7 +9,9 @@ use serde_json::Value;
 
 use super::item::{Item, Kind};
 
-const ACCOUNT_DIGITS: usize = 12;
+pub(super) const ACCOUNT_DIGITS: usize = 12;
+/// The index of an ARN's last field, which holds the resource's name.
+pub(super) const RESOURCE_FIELD: usize = 5;
 
 /// Returns the account that most entities belong to.
 pub(super) fn source_account(items: &[Item]) -> Option<String> {
@@ -63,16 +65,31 @@ pub(super) fn map_accounts(items: &mut [Item], map: &BTreeMap<String, String>, t
 
 /// Finds the account ids that are a whole value or a field of an ARN. An id inside the name of a
 /// role or bucket stays, because the name stays.
-fn account_positions(text: &str) -> Vec<usize> {
+pub(super) fn account_positions(text: &str) -> Vec<usize> {
     let bytes = text.as_bytes();
     let is_account = |(start, digits): &(usize, &[u8])| {
         let before = &bytes[..*start];
         digits.iter().all(u8::is_ascii_digit)
             && before.last().is_none_or(|byte| b":\"[,*".contains(byte))
             && !before.ends_with(b":::")
+            && text.get(..*start).and_then(arn_field).is_none_or(|field| field < RESOURCE_FIELD)
             && bytes.get(start + ACCOUNT_DIGITS).is_none_or(|byte| b":\"],}*".contains(byte))
     };
     bytes.windows(ACCOUNT_DIGITS).enumerate().filter(is_account).map(|(start, _)| start).collect()
+}
+
+/// Returns the index of the ARN's field in which the text ends, if it ends inside an ARN.
+pub(super) fn arn_field(text: &str) -> Option<usize> {
+    let value = text.rsplit('"').next()?;
+    Some(without_variables(&value[value.rfind("arn:")?..]).matches(':').count())
+}
+
+/// Replaces each policy variable with `*`.
+pub(super) fn without_variables(value: &str) -> String {
+    let mut parts = value.split("${");
+    let first = parts.next().unwrap_or_default();
+    let rest = parts.flat_map(|part| ["*", part.split_once('}').map_or("", |(_, after)| after)]);
+    [first].into_iter().chain(rest).collect()
 }
 
 /// Finds the policies that name a principal of the dump by unique id, such as in `aws:userid`. The
@@ -126,6 +143,8 @@ mod tests {
         {
             assert_eq!(count(text), 1, "{text}");
         }
+        assert_eq!(count("arn:aws:sqs:${aws:RequestedRegion}:ID:ID"), 1);
+        assert_eq!(count("arn:aws:s3:::*ID*"), 0);
         for text in ["ID4", "4ID", "arn:aws:s3:::ID", "arn:aws:s3:::logs/ID/*", "\"ID-logs\""] {
             assert_eq!(count(text), 0, "{text}");
         }

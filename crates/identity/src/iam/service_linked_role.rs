@@ -165,6 +165,11 @@ pub(crate) fn service_in(path: &str) -> Option<&str> {
     path.strip_prefix(PREFIX).map(|rest| rest.trim_end_matches('/'))
 }
 
+/// Returns the name of the AWS managed policy that `CreateServiceLinkedRole` attaches.
+pub(crate) fn policy_of(service: &str) -> Option<&'static str> {
+    catalog::find(service)?.policy
+}
+
 pub(crate) fn create(
     identity: &Identity,
     ctx: &Ctx<'_>,

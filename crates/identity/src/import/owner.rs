@@ -24,7 +24,8 @@ use crate::{
         boundary, group, inline,
         policy::PolicyArn,
         role::{MaxSessionDuration, max_session_duration},
-        service_linked_role::{check_modifiable, service_in},
+        service_linked_role::{check_modifiable, policy_of, service_in},
+        user::NEW_NAME_CHARS_MAX,
         user_status::{self, UserStatus},
     },
     merge::reliance::{self, EXISTS},
@@ -39,6 +40,8 @@ use crate::{
 const HOLD_POLICY: &str = "WritImportHold";
 /// Starts the ARNs of the policies for service-linked roles.
 const LINKED: &str = "arn:aws:iam::aws:policy/aws-service-role/";
+/// Starts the name of every service-linked role.
+const LINKED_NAME: &str = "AWSServiceRoleFor";
 const ATTACHED: &str = "attached policies";
 
 /// Denies everything to an existing user or role. Its update removes the policy, like any other
@@ -83,6 +86,10 @@ impl Edit<'_> {
     }
 
     pub(super) fn user(mut self) -> Result<Imported, Fault> {
+        if self.is_new && self.name().len() > NEW_NAME_CHARS_MAX {
+            let limit = format!("its name is over the limit of {NEW_NAME_CHARS_MAX} characters");
+            return Err(Fault::Rejected(limit));
+        }
         let keys = self.boundary::<UserName>()?;
         self.admit("iam:CreateUser", Quota::UsersPerAccount, keys.clone())?;
         self.policies::<UserName>(&keys)?;
@@ -118,12 +125,46 @@ impl Edit<'_> {
         if !self.is_new && self.differences.iter().any(|part| *part != ATTACHED || !of_aws) {
             check_modifiable(self.job.identity, self.entity)?;
         }
+        if let Some(service) = service_in(path) {
+            self.check_linked(service)?;
+        }
         let changes = [self.describe()?, self.limit_sessions()?];
         if changes.contains(&true) && !self.is_new {
             self.demand("iam:UpdateRole", Extra::new())?;
         }
         self.replace_tags()?;
         self.finish()
+    }
+
+    /// Service control policies do not bind a service-linked role. So it gets only the name and
+    /// the policies that AWS gives such roles, and nothing that an IAM call would be refused.
+    fn check_linked(&self, service: &str) -> Result<(), Fault> {
+        let wanted = self.job.wanted;
+        let own = policy_of(service);
+        let is_of_aws = |arn: &String| {
+            let name =
+                arn.strip_prefix("arn:aws:iam::aws:policy/").and_then(|it| it.rsplit('/').next());
+            arn.starts_with(LINKED) || (name.is_some() && name == own)
+        };
+        let usual = i64::from(MaxSessionDuration::DEFAULT.secs());
+        let fault = if !wanted.documents.is_empty() {
+            "cannot have inline policies".to_owned()
+        } else if let Some(arn) = wanted.attached_policy_arns.iter().find(|arn| !is_of_aws(arn)) {
+            format!("cannot have the policy {arn:.200}, only those under {LINKED}")
+        } else if wanted.boundary_arn.is_some() {
+            "cannot have a permissions boundary".to_owned()
+        } else if wanted.max_session_seconds.is_some_and(|seconds| seconds != usual) {
+            "cannot have its own maximum session duration".to_owned()
+        } else if !self.name().starts_with(LINKED_NAME) {
+            format!("needs a name that starts with {LINKED_NAME}")
+        } else {
+            return Ok(());
+        };
+        Err(Fault::Rejected(format!("a service-linked role {fault}")))
+    }
+
+    fn name(&self) -> &str {
+        self.job.wanted.arn.rsplit('/').next().unwrap_or_default()
     }
 
     /// Sets the maximum session duration if the dump has one. Returns true if that changes it.

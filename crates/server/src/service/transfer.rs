@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use aws_api::Service;
 use futures_util::future::join_all;
-use identity::{Command, Identity, Page, Reply, import::ImportEntity};
+use identity::{Command, Identity, Organization, Page, Reply, import::ImportEntity};
 use model::AccountId;
 use node::Refusal;
 use rpc::IMPORT_ENTITIES_MAX;
@@ -47,8 +47,11 @@ pub(crate) async fn import(
         let writes = commands.map(|command| write(call.another(), command));
         join_all(writes).await.into_iter().collect::<Result<_, _>>()?
     };
-    let ((), consistency_token) = call.guard.cluster.core.read(|_| ()).await?;
-    Ok(v1::ImportEntitiesReply { results, account_id, consistency_token })
+    let core = &call.guard.cluster.core;
+    let (path, consistency_token) =
+        core.read(|node| node.identity().organization().map(Organization::path)).await?;
+    let organization_path = path.unwrap_or_default();
+    Ok(v1::ImportEntitiesReply { results, account_id, consistency_token, organization_path })
 }
 
 pub(crate) async fn export(
