@@ -433,6 +433,7 @@ impl History {
             Ok(Reply::GetFederationToken(user)) => user.credentials,
             Ok(Reply::GetDelegatedAccessToken(access)) => access.credentials,
             Ok(Reply::AssumeRoot(assumed)) => assumed.credentials,
+            Ok(Reply::GetScopedCredentials(scoped)) => scoped.credentials,
             Ok(other) => panic!("{other:?} is no session"),
             Err(error) => return format!("{error:?}"),
         };
