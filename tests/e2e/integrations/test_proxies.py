@@ -8,6 +8,7 @@ import tomllib
 import grpc
 import pytest
 from support.gateways import (
+    BALANCER,
     EXAMPLES,
     PROXIES,
     allow,
@@ -34,6 +35,7 @@ FORWARDED = {
 @pytest.fixture(scope="module")
 def site(tmp_path_factory):
     flags = ("--config", CONFIG, "--gateways-s3-hosts", "127.0.0.1")
+    flags += ("--trusted-proxies", f"{BALANCER},10.0.0.0/24")
     with open_site(tmp_path_factory.mktemp("site"), *flags) as site:
         yield site
 
@@ -70,10 +72,10 @@ def signed_get(port, credentials, uri, **options):
     return send(port, "GET", uri, sign(credentials, port, "GET", uri, **options))
 
 
-def ask_directly(site, headers):
+def ask_directly(site, headers, source="127.0.0.1"):
     headers = {"X-Writ-Gateway-Key": site.gateway.api_key, **FORWARDED, **headers}
     headers = {name: value for name, value in headers.items() if value is not None}
-    return send(site.replica.port, "GET", "/v1/forward-auth/shop", headers)
+    return send(site.replica.port, "GET", "/v1/forward-auth/shop", headers, source=source)
 
 
 def principals(reply):
@@ -111,6 +113,35 @@ def test_a_client_cannot_forge_the_method_uri_address_or_scheme(port, ada):
         assert send(port, "DELETE", "/orders/1", headers).status in (400, 403)
         for uri in ["/orders/2", "/orders/remote", "/orders/secure"]:
             assert send(port, "GET", uri, headers).status in (400, 403), uri
+
+
+def test_forward_auth_skips_trusted_proxies_and_stops_at_the_first_other_address(site, ada):
+    for hops, status in [
+        ("192.0.2.1, 10.0.0.5", 200),
+        ("forged, 192.0.2.1, 10.0.0.6, 10.0.0.5", 200),
+        ("192.0.2.1, 203.0.113.9, 10.0.0.5", 403),
+        ("192.0.2.1, 203.0.113.9", 403),
+        ("192.0.2.1, unknown, 10.0.0.5", 403),
+    ]:
+        headers = {**bearer(ada), "X-Forwarded-Uri": "/orders/remote", "X-Forwarded-For": hops}
+        assert ask_directly(site, headers).status == status, hops
+
+
+@pytest.mark.parametrize("name", ["nginx", "envoy"])
+def test_a_deny_on_an_address_applies_behind_a_load_balancer(site, ports, name):
+    abroad = {"IpAddress": {"aws:SourceIp": "203.0.113.0/24"}}
+    user = site.user(f"traveller-{name}", allow("shop:*"), deny("*", Condition=abroad))
+    for hops, status in [("203.0.113.9", 403), ("203.0.113.9, 192.0.2.1", 200)]:
+        headers = {**bearer(user), "X-Forwarded-For": hops}
+        assert send(ports[name], "GET", "/orders/1", headers, source=BALANCER).status == status
+
+
+def test_the_gateways_own_permission_tests_the_gateways_address(site, ada):
+    own = {"IpAddress": {"aws:SourceIp": BALANCER}, "Bool": {"aws:SecureTransport": "false"}}
+    gateway = site.user("pinned", allow("writ:Check", Condition=own))
+    headers = {**bearer(ada), "X-Writ-Gateway-Key": gateway.api_key}
+    assert ask_directly(site, headers, BALANCER).status == 200
+    assert ask_directly(site, {**headers, "X-Forwarded-For": BALANCER}).status == 403
 
 
 def test_a_client_cannot_forge_or_remove_the_principal(port, ada):

@@ -24,6 +24,8 @@ from support.servers import ACCOUNT, Servers
 
 EXAMPLES = ROOT / "examples"
 PROXIES = ["nginx", "caddy", "traefik", "envoy"]
+# A test plays a load balancer by sending from this address.
+BALANCER = "127.0.0.2"
 
 
 def allow(action, resource="*", **more):
@@ -211,9 +213,10 @@ def echo_backend():
             server.shutdown()
 
 
-def send(port, method, uri, headers=None, body=None):
+def send(port, method, uri, headers=None, body=None, source="127.0.0.1"):
     """Sends the URI unchanged, which `requests` would not. The reply has its body in `text`."""
-    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=60)) as client:
+    client = http.client.HTTPConnection("127.0.0.1", port, timeout=60, source_address=(source, 0))
+    with contextlib.closing(client):
         client.request(method, uri, body, headers or {})
         reply = client.getresponse()
         reply.text = reply.read().decode()

@@ -23,16 +23,16 @@ pub fn parse(mut headers: Vec<(String, String)>) -> Result<ProxiedRequest, Inval
     let (method, uri) = (take("x-forwarded-method")?, take("x-forwarded-uri")?);
     let host = take("x-forwarded-host")?;
     let secure = matches!(take("x-forwarded-proto")?.as_str(), "https" | "wss");
-    // A client can write every entry of the list but the last.
-    let source =
-        take("x-forwarded-for")?.rsplit(',').next().and_then(|last| last.trim().parse().ok());
+    // The proxy itself wrote the last entry. The node decides whether it trusts the others.
+    let hops = take("x-forwarded-for")?;
+    let source = hops.rsplit(',').next().and_then(|last| last.trim().parse().ok());
     let source =
         source.ok_or_else(|| InvalidField::new("x-forwarded-for", "is not an IP address"))?;
     // Some SDKs sign `Content-Length`, which a subrequest without a body cannot keep. Only the
     // signature check reads this value.
     let length = take("x-forwarded-content-length").ok().filter(|length| !length.is_empty());
     headers.retain(|(name, _)| !["host", "content-length", KEY_HEADER].contains(&name.as_str()));
-    headers.push(("host".to_owned(), host));
+    headers.extend([("host".to_owned(), host), ("x-forwarded-for".to_owned(), hops)]);
     headers.extend(length.map(|length| ("content-length".to_owned(), length)));
     Ok(ProxiedRequest { method, uri, headers, body_sha256: None, source, secure })
 }

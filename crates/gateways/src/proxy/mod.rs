@@ -47,7 +47,7 @@ pub struct ProxiedRequest {
     pub headers: Vec<(String, String)>,
     /// The SHA-256 of the body in hex, if the proxy sent the whole body.
     pub body_sha256: Option<String>,
-    /// The client's address.
+    /// The address that the proxy received the request from, which can be a load balancer's.
     pub source: IpAddr,
     /// True if the client used TLS.
     pub secure: bool,

@@ -27,6 +27,7 @@ use tokio::{
     task::JoinSet,
 };
 
+pub(crate) use self::proxies::FORWARDED_FOR;
 pub use self::proxies::Proxies;
 use crate::{
     crypto::server_certificate::ServerCertificate, observability::metrics::Count,
@@ -106,7 +107,17 @@ pub struct Client {
     pub address: SocketAddr,
     /// True if the client used TLS.
     pub secure: bool,
+    /// The address and the transport of the connection itself.
+    connection: (SocketAddr, bool),
     _place: Arc<(OwnedSemaphorePermit, Share)>,
+}
+
+impl Client {
+    /// Returns the other end of the connection, whatever the forwarding headers say.
+    pub(crate) fn peer(&self) -> Self {
+        let (address, secure) = self.connection;
+        Self { address, secure, ..self.clone() }
+    }
 }
 
 /// Answers requests. One a listener.
@@ -213,7 +224,8 @@ async fn accept(
         // The client has gone already: serving it will find out.
         tracing::debug!(%error, "a connection is gone before it is served");
     }
-    Ok(Some((stream, Client { address, secure: false, _place: Arc::new((permit, share)) })))
+    let (connection, place) = ((address, false), Arc::new((permit, share)));
+    Ok(Some((stream, Client { address, secure: false, connection, _place: place })))
 }
 
 fn log_panic(ended: Result<(), tokio::task::JoinError>) {

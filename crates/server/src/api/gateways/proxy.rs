@@ -19,7 +19,7 @@ use super::{GatewaysHttp, HttpResponse, Protocol, check, invalid, status_code};
 use crate::{
     api::{
         edge::{callers::Credential, forwarded::ProxyHandler},
-        listener::Client,
+        listener::{Client, FORWARDED_FOR, Proxies},
     },
     authn::sigv4::Authenticator,
     authz::checks::{CHECK, Checks, Refusal, Requester, Subject},
@@ -30,6 +30,8 @@ pub(super) const PREFIX: &str = "/v1/forward-auth/";
 /// Routes, authenticates and authorizes proxied requests.
 pub(crate) struct ProxyChecks {
     pub(crate) router: Router,
+    /// The load balancers that may stand between a client and the gateway.
+    pub(crate) trusted: Proxies,
     pub(crate) authenticator: Arc<Authenticator>,
     pub(crate) checks: Arc<Checks>,
 }
@@ -68,8 +70,13 @@ impl ProxyChecks {
         &self,
         gateway: &Requester,
         service: &str,
-        request: ProxiedRequest,
+        mut request: ProxiedRequest,
     ) -> Result<String, Failure> {
+        let hops = request.headers.iter().filter(|(name, _)| name == FORWARDED_FOR);
+        let client = self.trusted.client(request.source, hops.map(|(_, hop)| hop.as_bytes()));
+        request.source = client.ok_or_else(|| {
+            ClientRefusal::Header(FORWARDED_FOR.to_owned(), "has an entry that is no IP address")
+        })?;
         let permissions = self.router.route(service, &request)?;
         let (caller, region) = self.authenticate(gateway, service, request).await?;
         let client = Subject::Verified(Box::new(caller));
@@ -134,7 +141,8 @@ impl GatewaysHttp {
         let key = keys.next().filter(|_| keys.next().is_none()).and_then(|key| key.to_str().ok());
         let (key, action) =
             (Credential::ApiKey(key.unwrap_or_default()), Protocol::ForwardAuth.action());
-        let gateway = self.callers.requester(client, parts, key, action, &|| None).await?;
+        // The forwarding headers describe the gateway's client, and the caller is the gateway.
+        let gateway = self.callers.requester(&client.peer(), parts, key, action, &|| None).await?;
         let headers = parts.headers.iter().map(|(name, value)| {
             (name.to_string(), String::from_utf8_lossy(value.as_bytes()).into_owned())
         });

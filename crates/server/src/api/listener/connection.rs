@@ -140,6 +140,7 @@ async fn respond(
             Response::builder().status(StatusCode::BAD_REQUEST).header(CONTENT_TYPE, "text/xml");
         return response.body(body.into()).expect("the header is well formed");
     };
+    client.connection = (client.address, client.secure);
     client.address.set_ip(source);
     client.secure = proxies.secure(peer, request.headers()).unwrap_or(client.secure);
     shared.handler.handle(client, request).await

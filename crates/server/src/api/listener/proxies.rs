@@ -6,21 +6,39 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use http::HeaderMap;
+use http::{HeaderMap, HeaderValue};
 use ipnet::IpNet;
+
+use crate::config::Config;
+
+pub(crate) const FORWARDED_FOR: &str = "x-forwarded-for";
 
 /// The networks of the trusted proxies.
 #[derive(Clone, Debug, Default)]
 pub struct Proxies(pub Vec<IpNet>);
 
 impl Proxies {
+    pub(crate) fn of(config: &Config) -> Self {
+        Self(config.trusted_proxies.iter().map(|network| network.0).collect())
+    }
+
     pub(super) fn trusts(&self, address: IpAddr) -> bool {
         self.0.iter().any(|network| network.contains(&address))
     }
 
-    /// Returns the client's address, or `None` if a trusted proxy sent something else in its place.
+    /// Returns the client of a request to this node.
     pub(super) fn source(&self, peer: IpAddr, headers: &HeaderMap) -> Option<IpAddr> {
-        let (mut source, mut hops) = (peer, items(headers, "x-forwarded-for"));
+        self.client(peer, headers.get_all(FORWARDED_FOR).iter().map(HeaderValue::as_bytes))
+    }
+
+    /// Returns the client of a request that this node or a gateway received from `peer`, given the
+    /// values of its `X-Forwarded-For`. Returns `None` if a trusted proxy sent no address.
+    pub(crate) fn client<'a>(
+        &self,
+        peer: IpAddr,
+        forwarded_for: impl DoubleEndedIterator<Item = &'a [u8]>,
+    ) -> Option<IpAddr> {
+        let (mut source, mut hops) = (peer.to_canonical(), items(forwarded_for));
         while self.trusts(source)
             && let Some(hop) = hops.next_back()
         {
@@ -34,19 +52,18 @@ impl Proxies {
     /// Returns whether every hop that a trusted proxy reports used TLS. A proxy that names a
     /// client but no scheme proves nothing. Returns `None` for a direct request.
     pub(super) fn secure(&self, peer: IpAddr, headers: &HeaderMap) -> Option<bool> {
-        let hops = self.trusts(peer).then(|| items(headers, "x-forwarded-proto"))?;
+        let schemes = headers.get_all("x-forwarded-proto").iter().map(HeaderValue::as_bytes);
+        let hops = self.trusts(peer).then(|| items(schemes))?;
         hops.map(|scheme| scheme.eq_ignore_ascii_case(b"https"))
             .reduce(|all, hop| all && hop)
-            .or(headers.contains_key("x-forwarded-for").then_some(false))
+            .or(headers.contains_key(FORWARDED_FOR).then_some(false))
     }
 }
 
 fn items<'a>(
-    headers: &'a HeaderMap,
-    name: &'static str,
+    values: impl DoubleEndedIterator<Item = &'a [u8]>,
 ) -> impl DoubleEndedIterator<Item = &'a [u8]> {
-    let values = headers.get_all(name).iter();
-    values.flat_map(|value| value.as_bytes().split(|byte| *byte == b',')).map(<[u8]>::trim_ascii)
+    values.flat_map(|value| value.split(|byte| *byte == b',')).map(<[u8]>::trim_ascii)
 }
 
 #[cfg(test)]

@@ -47,7 +47,7 @@ impl Listeners {
         tracing::info!(open_files = limit, caps = ?budget, "set the connection caps");
         let files = config.tls.cert.as_ref().zip(config.tls.key.as_ref());
         let certificate = files.map(|(cert, key)| ServerCertificate::open(cert, key).map(Arc::new));
-        let proxies = Proxies(config.trusted_proxies.iter().map(|network| network.0).collect());
+        let proxies = Proxies::of(config);
         let transport = Transport { certificate: certificate.transpose()?, proxies };
         let bind = async |address| {
             TcpListener::bind(address).await.map_err(|error| ServerError::Listen(address, error))

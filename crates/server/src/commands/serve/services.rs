@@ -14,7 +14,7 @@ use crate::{
         gateways::{GatewaysHttp, ProxyChecks},
         grpc::{Peers, router::Router},
         http::Routes,
-        listener::Limits,
+        listener::{Limits, Proxies},
         scim::ScimHttp,
     },
     audit::{Audit, bucket::Bucket},
@@ -106,6 +106,7 @@ impl Services {
         let checks = Arc::new(Checks::new(cluster, authenticator.clone(), checker, log));
         let proxies = Arc::new(ProxyChecks {
             router: config.gateways.router(),
+            trusted: Proxies::of(config),
             authenticator: authenticator.clone(),
             checks: checks.clone(),
         });
