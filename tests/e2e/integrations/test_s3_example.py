@@ -1,5 +1,7 @@
 """examples/s3: the unmodified AWS CLI uses rclone's S3 server through nginx."""
 
+import base64
+import hashlib
 import os
 import re
 import subprocess
@@ -13,7 +15,7 @@ from botocore.config import Config
 from botocore.exceptions import ClientError
 from support import programs
 from support.cluster import COMMAND_SECONDS, binary
-from support.gateways import allow, bearer, deny, open_site, send
+from support.gateways import allow, bearer, deny, open_site, send, sign
 
 S3 = "arn:aws:s3:::"
 
@@ -120,6 +122,20 @@ def test_no_detour_reaches_a_forbidden_object(example, editor):
     # rclone uses full-width dots as its own escape for a dot segment.
     assert error_code(s3.get_object, Bucket="reports", Key=f"\uff0e\uff0e/{secret}") == "NoSuchKey"
     assert s3.get_object(**kept)["Body"].read() == b"sales are up\n"
+
+
+def test_only_a_signed_md5_binds_the_body_as_the_readme_says(example, editor):
+    def put_another_body(headers):
+        request = example.port, "PUT", "/reports/order"
+        headers["X-Amz-Content-SHA256"] = hashlib.sha256(b"pay 10").hexdigest()
+        headers = sign(editor.credentials, *request, "s3", data=b"pay 10", headers=headers)
+        return send(*request, headers, b"pay 99").status
+
+    md5 = base64.b64encode(hashlib.md5(b"pay 10").digest()).decode()
+    assert (put_another_body({"Content-MD5": md5}), put_another_body({})) == (400, 200)
+    assert (
+        "**This example does not verify bodies.**" in (example.directory / "README.md").read_text()
+    )
 
 
 def test_a_revoked_key_is_refused(example):
