@@ -4,7 +4,8 @@
 //! **Invariants.** The verdict is that of [`evaluate`](crate::evaluate), which is the oracle: three
 //! truth values, an `Allow` from what is certain in every alternative only, a `Deny` from anything
 //! that may be. A decision allocates nothing unless it comes to a variable, a comparison without
-//! case, bytes, a date in a rare form, or an action that is long or not ASCII.
+//! case, bytes, a date in a rare form, an action that is long or not ASCII, or a request that it
+//! leaves to the interpreter: see `Set::needs_interpreter`.
 //!
 //! **Must not know:** who is asking, when policies change.
 
@@ -17,11 +18,13 @@ use model::fold;
 pub use self::extended::{Extended, RequestLayers};
 
 use crate::{
-    DocumentKind, Effect, Layer, Layers, Request, ResourceLayer, Source, Verdict,
+    DocumentKind, Effect, Layer, Layers, Privilege, Request, ResourceLayer, Source, SourceLabel,
+    Verdict,
     block::Entry,
     budget::{Budget, DECISION_STEPS_MAX},
+    evaluate::denies,
     index::{Asked, Builder, Found, Index, Wanted},
-    needs_resource_policy,
+    kubernetes, needs_resource_policy, privilege,
     resource::{Grant, is_spared},
     truth::Truth,
 };
@@ -104,7 +107,7 @@ impl Compiled {
     /// documents are contested, and beside whom the policy of a resource names.
     pub fn own_bytes(&self) -> usize {
         let own = self.sets.iter().map(|(_, policies)| match policies {
-            Policies::Own(set) => set.index.bytes(),
+            Policies::Own(set) => set.index.bytes() + size_of_val(&*set.interpreted),
             Policies::Resource(sets) => {
                 let ResourceSets { whole, principal, account, contested: _, layer: _ } = &**sets;
                 size_of::<ResourceSets>() + whole.bytes() + principal.bytes() + account.bytes()
@@ -217,16 +220,20 @@ impl Policies {
     #[inline(always)]
     fn scan(&self, asked: &Asked<'_>, wanted: Wanted) -> Answer {
         match self {
-            Self::Own(Set { index, contested }) => match index.scan(asked, wanted) {
-                Found::Deny => Answer::Denies,
-                Found::Allow => Answer::Allows(true),
-                Found::Nothing => {
-                    let mut contested = contested.iter();
-                    let allows =
-                        |source: &Source| source.allows_in_all(asked.request, asked.scope.budget);
-                    Answer::Allows(wanted == Wanted::All && contested.any(allows))
+            Self::Own(set) if set.needs_interpreter(asked.request) => set.interpret(asked, wanted),
+            Self::Own(Set { index, contested, interpreted: _ }) => {
+                match index.scan(asked, wanted) {
+                    Found::Deny => Answer::Denies,
+                    Found::Allow => Answer::Allows(true),
+                    Found::Nothing => {
+                        let mut contested = contested.iter();
+                        let allows = |source: &Source| {
+                            source.allows_in_all(asked.request, asked.scope.budget)
+                        };
+                        Answer::Allows(wanted == Wanted::All && contested.any(allows))
+                    }
                 }
-            },
+            }
             Self::Resource(sets) => sets.scan(asked, wanted),
         }
     }
@@ -307,6 +314,8 @@ struct Set {
     index: Index,
     /// Sources of several alternatives, all of which must allow.
     contested: Box<[Source]>,
+    /// The sources without their labels, if a document has exceptions; otherwise empty.
+    interpreted: Box<[Source]>,
 }
 
 impl Set {
@@ -323,7 +332,41 @@ impl Set {
                 contested.push(source.clone());
             }
         }
-        Self { index: index.build(), contested: contested.into() }
+        let has_exceptions =
+            |source: &Source| source.alternatives.iter().any(|document| document.has_exceptions());
+        let is_needed = sources.iter().any(has_exceptions);
+        // Labels name the policies' owners, and would keep principals from sharing a set.
+        let unlabelled = |source: &Source| Source {
+            label: SourceLabel::Session,
+            certain: source.certain,
+            alternatives: source.alternatives.clone(),
+        };
+        let has_effect = |source: &&Source| {
+            let mut statements = source.alternatives.iter().flat_map(|one| one.statements());
+            source.certain || statements.any(|statement| statement.effect == Effect::Deny)
+        };
+        let kept = sources.iter().filter(|source| is_needed && has_effect(source));
+        let interpreted = kept.map(unlabelled).collect();
+        Self { index: index.build(), contested: contested.into(), interpreted }
+    }
+
+    /// The index compares one statement with one action and resource. The rules of `privilege` and
+    /// `kubernetes` need more, so the interpreter decides the requests that they can affect.
+    #[inline(always)]
+    fn needs_interpreter(&self, request: &Request<'_>) -> bool {
+        !self.interpreted.is_empty()
+            && (kubernetes::is_on_collection(request.action)
+                || Privilege::of(request.action, request.resource) != Privilege::Ordinary)
+    }
+
+    #[cold]
+    fn interpret(&self, asked: &Asked<'_>, wanted: Wanted) -> Answer {
+        let (sources, request, budget) = (&*self.interpreted, asked.request, asked.scope.budget);
+        if !denies(sources, request, budget).is_empty() {
+            return Answer::Denies;
+        }
+        let allows = || !privilege::allows(sources, request, budget).is_empty();
+        Answer::Allows(wanted == Wanted::All && allows())
     }
 }
 

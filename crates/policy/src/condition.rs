@@ -92,6 +92,11 @@ impl Condition {
         &self.key
     }
 
+    /// Returns true if it holds only for the listed values of `key`, which is in lower case.
+    pub(crate) fn selects_by(&self, key: &str) -> bool {
+        self.key == key && !self.negated && matches!(self.test, Test::Text(_) | Test::Arn(_))
+    }
+
     /// Values of the key, `None` for absence, with which the condition may come out otherwise;
     /// first those that it names.
     pub(crate) fn examples(&self, scope: Scope<'_>) -> Vec<Option<String>> {

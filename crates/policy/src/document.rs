@@ -17,8 +17,10 @@ use crate::{
     block::Block,
     cause, condition,
     json::{self, Json, Member, Value},
+    kubernetes,
     pattern::{Pattern, Reading},
     principal,
+    privilege::{Author, Withheld},
     statement::{self, Actions, Effect, Principals, Resources, Statement},
 };
 
@@ -53,6 +55,8 @@ pub struct Document {
     kind: DocumentKind,
     id: Option<String>,
     statements: Vec<Statement>,
+    /// True if a rule of `privilege` or `kubernetes` can change the effect of a statement.
+    has_exceptions: bool,
     /// Made of the statements when it is first asked for.
     block: OnceLock<Arc<Block>>,
 }
@@ -60,14 +64,14 @@ pub struct Document {
 /// What it is made of: all else follows from that, some of it when it is first asked for.
 impl fmt::Debug for Document {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { text, kind, id: _, statements: _, block: _ } = self;
+        let Self { text, kind, id: _, statements: _, has_exceptions: _, block: _ } = self;
         f.debug_struct("Document").field("kind", kind).field("text", text).finish()
     }
 }
 
 impl PartialEq for Document {
     fn eq(&self, other: &Self) -> bool {
-        let Self { text, kind, id: _, statements: _, block: _ } = self;
+        let Self { text, kind, id: _, statements: _, has_exceptions: _, block: _ } = self;
         (text, kind) == (&other.text, &other.kind)
     }
 }
@@ -113,6 +117,24 @@ impl Document {
             }
         }
         Ok(document)
+    }
+
+    /// Reads one of Writ's built-in policies.
+    pub(crate) fn parse_built_in(text: &str) -> Result<Self, ParseError> {
+        Ok(Self::parse(text, DocumentKind::Identity)?.written_by(Author::BuiltIn))
+    }
+
+    fn written_by(mut self, author: Author) -> Self {
+        for statement in &mut self.statements {
+            statement.withheld = Withheld::by(statement, author);
+            self.has_exceptions |=
+                !statement.withheld.is_empty() || kubernetes::may_protect_members(statement);
+        }
+        self
+    }
+
+    pub(crate) fn has_exceptions(&self) -> bool {
+        self.has_exceptions
     }
 
     /// The text as it was given.
@@ -280,7 +302,9 @@ impl Parser<'_> {
             return Err(error);
         }
         let (text, block) = (self.text.to_owned(), OnceLock::new());
-        Ok(Document { text, kind: self.kind, id, statements, block })
+        let document =
+            Document { text, kind: self.kind, id, statements, has_exceptions: false, block };
+        Ok(document.written_by(Author::Customer))
     }
 
     /// Looks at all of them, whatever else is wrong with one.
@@ -320,8 +344,8 @@ impl Parser<'_> {
                 if let (Effect::Allow, Some(member)) = (effect, elements.not_principal) {
                     return self.fail(Problem::Prohibited("NotPrincipal"), member.at);
                 }
-                let conditions = conditions.into();
-                Ok(Statement { sid, effect, actions, resources, principals, conditions })
+                let (conditions, withheld) = (conditions.into(), Withheld::default());
+                Ok(Statement { sid, effect, actions, resources, principals, conditions, withheld })
             }
             (sid, effect, actions, about, conditions) => {
                 let errors =
@@ -529,13 +553,13 @@ impl Parser<'_> {
         text: &str,
         principal: Principal,
     ) -> Result<Principal, Problem> {
-        match (&principal, self.kind) {
-            (Principal::Canonical(_), DocumentKind::Resource) => Ok(principal),
-            (Principal::Canonical(_), _) => {
-                Err(Problem::InvalidPrincipal { kind: kind.to_owned(), value: text.to_owned() })
-            }
-            _ => Ok(principal),
+        if principal.is_for_resources_only() && self.kind != DocumentKind::Resource {
+            return Err(Problem::InvalidPrincipal {
+                kind: kind.to_owned(),
+                value: text.to_owned(),
+            });
         }
+        Ok(principal)
     }
 
     fn string<'j>(&self, json: &'j Json, element: &str) -> Result<&'j str, ParseError> {

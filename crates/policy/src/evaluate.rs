@@ -7,12 +7,13 @@
 //!
 //! **Must not know:** where sources come from, how they are stored.
 
-use std::sync::Arc;
+use std::{slice, sync::Arc};
 
 use crate::{
     Context, Document, Effect, ResourceLayer, Statement, TrustGrant,
     budget::{Budget, DECISION_STEPS_MAX},
-    needs_resource_policy,
+    kubernetes::Members,
+    needs_resource_policy, privilege,
     resource::{Grant, is_spared},
     truth::Truth,
 };
@@ -196,7 +197,8 @@ pub struct Step {
 /// must allow it, with two exceptions. A policy of a resource of the same account need not allow;
 /// if it does it stands in for the principal's identity policies when it names the principal, for
 /// all but the guard rails when it names the user, the session or anyone.
-/// A resource layer that is present must allow if [`needs_resource_policy`] holds.
+/// A resource layer that is present must allow if [`needs_resource_policy`] holds. In a layer that
+/// withholds IAM, a wildcard does not allow an action that has a [`Privilege`](crate::Privilege).
 ///
 /// What [`DECISION_STEPS_MAX`] steps do not decide is refused: by the first layer with a `Deny`
 /// that may apply, else by the layer in which they ran out.
@@ -259,8 +261,7 @@ impl<'a> Part<'a> {
         match self {
             Self::Resource(resource) => resource.denies(request, budget),
             Self::Any(_) | Self::Each(_) | Self::Levels(_) => {
-                let sources = self.sources().into_iter();
-                sources.flat_map(|source| source.denies(request, budget)).collect()
+                denies(self.sources(), request, budget)
             }
         }
     }
@@ -268,16 +269,14 @@ impl<'a> Part<'a> {
     /// The statements that allow, none unless the whole layer does; and what a policy of the
     /// resource grants by them.
     fn allows(self, request: &Request<'_>, budget: &Budget) -> (Vec<Found<'a>>, Option<Grant>) {
-        let any = |sources: &'a [Source]| -> Vec<_> {
-            sources.iter().flat_map(|source| source.allows(request, budget)).collect()
-        };
+        let any = |sources: &'a [Source]| privilege::allows(sources, request, budget);
         let all = |each: Vec<Vec<Found<'a>>>| {
             let whole = each.iter().all(|statements| !statements.is_empty());
             if whole { each.into_iter().flatten().collect() } else { Vec::new() }
         };
         let found = match self {
             Self::Any(sources) => any(sources),
-            Self::Each(sources) => all(sources.iter().map(|s| s.allows(request, budget)).collect()),
+            Self::Each(sources) => all(sources.iter().map(slice::from_ref).map(any).collect()),
             Self::Levels(levels) => all(levels.iter().map(|level| any(level)).collect()),
             Self::Resource(resource) => return resource.allows(request, budget),
         };
@@ -350,12 +349,28 @@ pub(crate) fn trail<'a>(
     Trail { verdict: Verdict::Allow, found: allows, steps }
 }
 
-impl Source {
-    /// The statements of any alternative that deny, or may.
-    fn denies(&self, request: &Request<'_>, budget: &Budget) -> Vec<Found<'_>> {
-        self.denies_as(request, budget, |_| Truth::True)
+/// Returns the statements of the principal's policies that deny a request, or may. If none denies
+/// a request for a collection itself, it returns those that protect a member.
+pub(crate) fn denies<'a>(
+    sources: impl IntoIterator<Item = &'a Source>,
+    request: &Request<'_>,
+    budget: &Budget,
+) -> Vec<Found<'a>> {
+    let (members, mut found) = (Members::of(request), Vec::new());
+    for source in sources {
+        let before = found.len();
+        found.extend(source.denies_as(request, budget, |_| Truth::True));
+        let Some(members) = members.as_ref().filter(|_| found.len() == before) else { continue };
+        for document in &source.alternatives {
+            let statements = document.statements().iter().enumerate();
+            let protecting = statements.filter(|(_, one)| members.are_protected_by(one, budget));
+            found.extend(protecting.map(|(index, one)| source.found(document, index, one)));
+        }
     }
+    found
+}
 
+impl Source {
     /// Of the statements that are about the caller, as far as `named` knows, those that may deny.
     pub(crate) fn denies_as(
         &self,
@@ -379,6 +394,16 @@ impl Source {
 
     /// For each alternative its first statement that allows; none unless all have one.
     pub(crate) fn allows<'a>(&'a self, request: &Request<'_>, budget: &Budget) -> Vec<Found<'a>> {
+        self.allows_by(request, budget, |_| true)
+    }
+
+    /// [`Self::allows`], among the statements that `counts` accepts.
+    pub(crate) fn allows_by<'a>(
+        &'a self,
+        request: &Request<'_>,
+        budget: &Budget,
+        counts: impl Fn(&Statement) -> bool,
+    ) -> Vec<Found<'a>> {
         if !self.certain {
             return Vec::new();
         }
@@ -388,7 +413,8 @@ impl Source {
             }
             document.statements().iter().enumerate().find_map(|(index, statement)| {
                 let allows = statement.effect() == Effect::Allow
-                    && statement.applies(request, budget) == Truth::True;
+                    && statement.applies(request, budget) == Truth::True
+                    && counts(statement);
                 allows.then(|| self.found(document, index, statement))
             })
         };

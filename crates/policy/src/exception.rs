@@ -36,6 +36,6 @@ pub fn needs_resource_policy(action: &str, resource: &str) -> bool {
     }
 }
 
-fn equals(text: &str, lower_case: &str) -> bool {
+pub(crate) fn equals(text: &str, lower_case: &str) -> bool {
     text.eq_ignore_ascii_case(lower_case) || (!text.is_ascii() && fold(text) == lower_case)
 }

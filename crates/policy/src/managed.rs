@@ -10,7 +10,7 @@ use std::sync::{Arc, LazyLock};
 
 use model::Timestamp;
 
-use crate::{Document, DocumentKind};
+use crate::Document;
 
 /// A managed policy that nobody can change.
 #[derive(Clone, Debug)]
@@ -49,7 +49,7 @@ pub fn managed() -> &'static [ManagedPolicy] {
             description,
             document,
             parsed: Arc::new(
-                Document::parse(document, DocumentKind::Identity)
+                Document::parse_built_in(document)
                     .expect("the texts below are constants that a test parses"),
             ),
             created: Timestamp::from_secs(created),
@@ -395,8 +395,8 @@ const POLICIES: [(&str, u64, &str, &str); 16] = [
         "iam:ListRoles",
         "organizations:DescribeOrganization",
         "writ:Check",
-        "writ:Get*",
-        "writ:List*"
+        "writ:GetClusterStatus",
+        "writ:GetKeyStatus"
       ],
       "Resource": "*"
     }

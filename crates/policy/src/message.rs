@@ -1,12 +1,15 @@
 //! Refusals in AWS's words. AWS: "Troubleshoot access denied error messages".
 //!
-//! **Invariants.** The text depends on the decision's verdict only, and names no policy.
+//! **Invariants.** The text depends only on the verdict and the request, and names no policy.
 //!
 //! **Must not know:** how a decision was made.
 
 use std::fmt;
 
-use crate::{Decision, Layer, Verdict};
+use crate::{Decision, Layer, Privilege, Verdict};
+
+/// Follows the refusal of a privileged `writ:` action. Refusals of AWS's actions keep AWS's text.
+const NAME_IT: &str = ". Where the policies withhold part of IAM, an Allow must name this action";
 
 /// The message of AWS's `AccessDenied` error for a decision that refuses. For one that allows it is
 /// the bare refusal without a reason, as AWS gives for checks that are outside all policies.
@@ -20,7 +23,9 @@ pub fn denial_message(decision: &Decision, user_arn: &str, action: &str, resourc
     match decision.verdict {
         Verdict::Allow => refusal,
         Verdict::ImplicitDeny { layer } => {
-            format!("{refusal} because no {layer} allows the {action} action")
+            let is_privileged = Privilege::of(action, resource) != Privilege::Ordinary;
+            let hint = if is_privileged && action.starts_with("writ:") { NAME_IT } else { "" };
+            format!("{refusal} because no {layer} allows the {action} action{hint}")
         }
         Verdict::ExplicitDeny { layer } => {
             let article = match layer {

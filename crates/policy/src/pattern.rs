@@ -47,6 +47,16 @@ enum Piece {
     },
 }
 
+/// One part of a *shape*, which describes a set of texts.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Slot {
+    Char(char),
+    /// Any number of characters, except these.
+    Run {
+        without: &'static [char],
+    },
+}
+
 /// How the characters of a pattern are read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Reading {
@@ -147,6 +157,13 @@ impl Pattern {
         }
     }
 
+    /// Returns true if it has no variables and begins with these tokens.
+    pub(crate) fn begins_with(&self, prefix: impl IntoIterator<Item = Token>) -> bool {
+        let Body::Plain(tokens) = &self.body else { return false };
+        let mut tokens = tokens.iter();
+        prefix.into_iter().all(|token| tokens.next() == Some(&token))
+    }
+
     /// Whether letters compare without case.
     pub(crate) fn folds(&self) -> bool {
         self.fold
@@ -174,6 +191,39 @@ impl Pattern {
             Resolved::Unknown => Truth::Unknown,
             Resolved::Tokens(tokens) => glob(&tokens, text, scope.budget),
         }
+    }
+
+    /// Returns false if the pattern certainly matches no text of the shape.
+    pub(crate) fn may_match_shape(&self, shape: &[Slot], scope: Scope<'_>) -> bool {
+        let tokens = match self.resolve(scope) {
+            Resolved::Nothing => return false,
+            Resolved::Tokens(tokens) => tokens,
+            Resolved::Unknown => {
+                let (literal, _) = self.split_literal();
+                literal.chars().map(Token::Char).chain([Token::Many]).collect()
+            }
+        };
+        // The positions in the shape that the tokens so far can reach, in ascending order.
+        let mut reached = past_runs(shape, [0]);
+        for token in &*tokens {
+            let Some(&first) = reached.first() else { return false };
+            if !scope.budget.spend(reached.len()) {
+                return true;
+            }
+            let step = |at: usize| match (*token, *shape.get(at)?) {
+                (Token::Char(wanted), Slot::Char(c)) => (wanted == c).then_some(at + 1),
+                (Token::Char(c), Slot::Run { without }) => (!without.contains(&c)).then_some(at),
+                (Token::One | Token::Many, Slot::Char(_)) => Some(at + 1),
+                (Token::One | Token::Many, Slot::Run { without: _ }) => Some(at),
+            };
+            reached = match token {
+                Token::Many => (first..=shape.len()).collect(),
+                Token::Char(_) | Token::One => {
+                    past_runs(shape, reached.into_iter().filter_map(step))
+                }
+            };
+        }
+        reached.contains(&shape.len())
     }
 
     /// Whether it has a variable without a value. Such a pattern matches nothing; but what is said
@@ -341,6 +391,16 @@ impl Pattern {
         }
         if unknown { Resolved::Unknown } else { Resolved::Tokens(Cow::Owned(tokens)) }
     }
+}
+
+/// Adds the position after each run, because a run can be empty. Runs are never adjacent.
+fn past_runs(shape: &[Slot], positions: impl IntoIterator<Item = usize>) -> Vec<usize> {
+    let after = |at: usize| matches!(shape.get(at), Some(Slot::Run { .. })).then_some(at + 1);
+    let mut reached: Vec<usize> =
+        positions.into_iter().flat_map(|at| [Some(at), after(at)]).flatten().collect();
+    reached.sort_unstable();
+    reached.dedup();
+    reached
 }
 
 fn push_literal(pieces: &mut Vec<Piece>, c: char, fold: bool) {

@@ -17,7 +17,8 @@ pub enum Principal {
     Account(AccountId),
     /// A user or role, by ARN. It stands for the unique id that the ARN is bound to.
     Arn(String),
-    /// One session of a role, by the ARN `arn:aws:sts::ACCOUNT:assumed-role/ROLE/SESSION`.
+    /// One session of a role, by the ARN `arn:aws:sts::ACCOUNT:assumed-role/ROLE/SESSION`, or a
+    /// federated user, by `arn:aws:sts::ACCOUNT:federated-user/NAME`.
     Session(String),
     /// A user or role, by unique id.
     UniqueId(UniqueId),
@@ -42,6 +43,15 @@ impl Principal {
             | Self::Federated(_)
             | Self::Canonical(_) => None,
         }
+    }
+
+    /// Returns true for the principals that can never assume a role.
+    pub(crate) fn is_for_resources_only(&self) -> bool {
+        let is_federated_user = |arn: &str| {
+            arn.parse::<Arn>().is_ok_and(|arn| arn.resource().starts_with("federated-user/"))
+        };
+        matches!(self, Self::Canonical(_))
+            || matches!(self, Self::Session(arn) if is_federated_user(arn))
     }
 }
 
@@ -77,7 +87,10 @@ fn aws(text: &str) -> Option<Principal> {
     match (arn.service(), kind) {
         ("iam", "root") if arn.resource() == "root" => Some(Principal::Account(account)),
         ("iam", "user" | "role") if named => Some(Principal::Arn(text.to_owned())),
-        ("sts", "assumed-role") if named && names.count() == 2 => {
+        ("sts", "assumed-role") if named && names.clone().count() == 2 => {
+            Some(Principal::Session(text.to_owned()))
+        }
+        ("sts", "federated-user") if named && names.count() == 1 => {
             Some(Principal::Session(text.to_owned()))
         }
         _ => None,
@@ -206,7 +219,7 @@ mod tests {
             "arn:b:iam::123456789012:user/b",
             "arn:aws:sts::123456789012:assumed-role/ops",
             "arn:aws:sts::123456789012:assumed-role/ops/a/b",
-            "arn:aws:sts::123456789012:federated-user/b",
+            "arn:aws:sts::123456789012:federated-user/a/b",
             "AKIAQ3EGRIM6LD2W5YX7",
             "${aws:username}",
         ] {

@@ -140,7 +140,7 @@ impl ResourceLayer {
             Principals::Any(principals) => {
                 let truth = Truth::any(principals.iter().map(named));
                 let certain = principals.iter().filter(|one| named(one) == Truth::True);
-                let furthest = certain.map(|one| self.grant(one)).max();
+                let furthest = certain.map(|one| self.grant(one, statement)).max();
                 (truth, furthest.unwrap_or(Grant::Account))
             }
             Principals::AllBut(_) if self.has_boundary => (Truth::True, Grant::Account),
@@ -171,7 +171,15 @@ impl ResourceLayer {
     }
 
     /// How far a principal that is the caller is granted what a statement allows.
-    fn grant(&self, principal: &Principal) -> Grant {
+    fn grant(&self, principal: &Principal, statement: &Statement) -> Grant {
+        // AWS: only an explicit deny limits a grant to `*` that selects a role by this key.
+        let selects_role = *principal == Principal::Anyone
+            && self.session == CallerSession::Temporary
+            && self.caller.unique_id.kind() == Some(UniqueIdKind::Role)
+            && statement.conditions.iter().any(|one| one.selects_by("aws:principalarn"));
+        if selects_role {
+            return Grant::Whole;
+        }
         match names(principal, &self.bindings, &self.caller).1 {
             TrustGrant::Account if *principal != Principal::Anyone => Grant::Account,
             // AWS does not say how far a session goes by what anyone may do: no further than by

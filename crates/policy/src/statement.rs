@@ -10,7 +10,8 @@ use crate::{
     Principal, Problem, Request,
     budget::{Budget, Scope},
     condition::Condition,
-    pattern::Pattern,
+    pattern::{Pattern, Token},
+    privilege::Withheld,
     truth::Truth,
 };
 
@@ -54,6 +55,7 @@ pub struct Statement {
     pub(crate) principals: Principals,
     /// Shared with what is compiled of it.
     pub(crate) conditions: Arc<[Condition]>,
+    pub(crate) withheld: Withheld,
 }
 
 impl Statement {
@@ -91,16 +93,29 @@ impl Statement {
         if action == Truth::False {
             return Truth::False;
         }
-        let resource = match &self.resources {
+        action.and(self.names_resource(request.resource, scope))
+    }
+
+    /// Whether it is about a resource.
+    pub(crate) fn names_resource(&self, resource: &str, scope: Scope<'_>) -> Truth {
+        match &self.resources {
             Resources::All => Truth::True,
-            Resources::Any(patterns) => any(patterns, request.resource, scope),
+            Resources::Any(patterns) => any(patterns, resource, scope),
             Resources::AllBut(patterns) => {
-                let resource = request.resource;
                 let open = || patterns.iter().any(|one| one.leaves_open(resource, scope));
                 any(patterns, resource, scope).not().unless(open)
             }
-        };
-        action.and(resource)
+        }
+    }
+
+    /// Returns true if it has `NotAction`, a wildcard for the service, or an action that begins with
+    /// one of `prefixes`.
+    pub(crate) fn may_be_of_service(&self, prefixes: &[&str]) -> bool {
+        let Actions::Any(patterns) = &self.actions else { return true };
+        patterns.iter().any(|pattern| {
+            pattern.begins_with([Token::Many])
+                || prefixes.iter().any(|text| pattern.begins_with(text.chars().map(Token::Char)))
+        })
     }
 
     /// Whether it is about an action.

@@ -16,7 +16,10 @@ const CASES: u64 = 40_000;
 /// Requests for each set of policies.
 const REQUESTS: u64 = 20;
 
-const ACTIONS: [&str; 17] = [
+const ACTIONS: [&str; 20] = [
+    "writ:*",
+    "kubernetes:*",
+    "kubernetes:get",
     "*",
     "*:*",
     "*:Get*",
@@ -35,7 +38,11 @@ const ACTIONS: [&str; 17] = [
     "ec2:?*",
     "kms:Decrypt",
 ];
-const ASKED_ACTIONS: [&str; 15] = [
+const ASKED_ACTIONS: [&str; 19] = [
+    "writ:CreateBackup",
+    "writ:GetExplanation",
+    "kubernetes:list",
+    "\u{212a}ubernetes:Watch",
     "sts:AssumeRole",
     "s3:GetObject",
     "S3:GETOBJECT",
@@ -52,7 +59,9 @@ const ASKED_ACTIONS: [&str; 15] = [
     "",
     "s3:GetAVeryLongActionThatNoServiceHasButThatSomebodyMayAskForAllTheSameToSeeWhatComesOfItInTheEndAndBeyond",
 ];
-const RESOURCES: [&str; 18] = [
+const RESOURCES: [&str; 20] = [
+    "arn:aws:kubernetes:::demo/*",
+    "arn:aws:kubernetes:::demo/dev/core/*/db",
     "*",
     "arn:aws:s3:::*",
     "arn:aws:s3:::bucket",
@@ -72,7 +81,9 @@ const RESOURCES: [&str; 18] = [
     "arn:aws:s3:*:123456789012:*/bob:k",
     "arn:aws:iam::*:role/*bob",
 ];
-const ASKED_RESOURCES: [&str; 15] = [
+const ASKED_RESOURCES: [&str; 17] = [
+    "arn:aws:kubernetes:::demo/dev/core/pods/",
+    "arn:aws:kubernetes:::demo//core/secrets/",
     "arn:aws:kms:eu-1:111111111111:key/k",
     "*",
     "",

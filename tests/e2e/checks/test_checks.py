@@ -113,6 +113,30 @@ def test_a_deny_sees_each_key_that_the_node_supplies(cluster, api, iam, name):
     deny = {**READ, "Effect": "Deny", "Condition": {"Null": {f"aws:{name}": "false"}}}
     for subject in make_user(iam, name, READ, deny):
         assert api.verdict(subject, resource_account=cluster.account_id) == "explicit_deny"
+        assert api.verdict(subject) == "explicit_deny"
+
+
+def test_context_cannot_set_the_time_or_move_a_resource_to_another_account(cluster, api, iam):
+    expired = {"DateLessThan": {"aws:CurrentTime": "2020-01-01T00:00:00Z"}}
+    own = {"StringEquals": {"aws:ResourceAccount": cluster.account_id}}
+    statements = [
+        {**READ, "Condition": expired},
+        {"Action": "shop:Pay", "Condition": own},
+        {"Action": "shop:Drop"},
+        {"Action": "shop:Drop", "Effect": "Deny", "Condition": own},
+    ]
+    past, moved = {"aws:CurrentTime": "2019-01-01T00:00:00Z"}, {"aws:ResourceAccount": OTHER}
+    for subject in make_user(iam, "backdater", *statements):
+        assert api.verdict(subject, context=past) == "implicit_deny"
+        assert api.verdict(subject, "shop:Pay") == "allow"
+        assert api.verdict(subject, "shop:Pay", context=moved) == "implicit_deny"
+        assert api.verdict(subject, "shop:Drop", context=moved) == "explicit_deny"
+
+
+def test_by_default_a_check_by_name_ignores_the_resources_account(api, reader):
+    arn, key = reader
+    foreign = {"resource": f"arn:aws:shop::{OTHER}:order/1"}
+    assert (api.verdict(arn, **foreign), api.verdict(key, **foreign)) == ("allow", "implicit_deny")
 
 
 def test_context_takes_numbers_booleans_and_lists(api, iam):
@@ -151,6 +175,31 @@ def test_a_resource_policy_that_names_a_session_allows_only_its_credential(api, 
     # The session policy limits a grant to the role.
     assert api.verdict(session, "shop:Pay", resource_policy=grant(arn)) == "implicit_deny"
     assert api.verdict(arn, resource_policy=grant(named, "Deny")) == "explicit_deny"
+
+
+def test_a_grant_by_principal_arn_passes_a_session_policy(api, role):
+    arn, assume = role
+    session, by_arn = assume(Policy=policy(READ)), grant("*")
+    by_arn["Statement"][0]["Condition"] = {"ArnEquals": {"aws:PrincipalArn": arn}}
+    assert api.verdict(session, "shop:Pay", resource_policy=by_arn) == "allow"
+    named = api.check(session)["principal"]
+    assert api.verdict(named, "shop:Pay", resource_policy=by_arn) == "implicit_deny"
+    denied = assume(Policy=policy({"Effect": "Deny", "Action": "shop:Pay"}))
+    assert api.verdict(denied, "shop:Pay", resource_policy=by_arn) == "explicit_deny"
+
+
+def test_a_resource_policy_names_a_federated_user(cluster, api, iam):
+    arn, key = make_user(iam, "broker", {"Action": "sts:GetFederationToken"})
+    sts = cluster.sts(1, key.access_key_id, key.secret_access_key)
+    guest, other = (
+        Credentials.of(sts.get_federation_token(Name=name)["Credentials"])
+        for name in ("guest", "other")
+    )
+    named = f"arn:aws:sts::{cluster.account_id}:federated-user/guest"
+    assert api.verdict(guest, resource_policy=grant(named)) == "allow"
+    assert api.verdict(guest, resource_policy=grant(named, "Deny")) == "explicit_deny"
+    for subject in (other, key, arn):
+        assert api.verdict(subject, resource_policy=grant(named)) == "implicit_deny"
 
 
 def test_only_the_credential_proves_mfa_and_limits_a_federated_user(cluster, api, iam):

@@ -1,6 +1,8 @@
 """Every protocol gives the interpreter's verdict, on generated policies and requests.
 
-The cases use Kubernetes' actions and ARNs, because the other protocols can express any.
+The cases use Kubernetes' actions and ARNs, because the other protocols can express any. They cover
+users, sessions, another account's user and resources, and clients behind a load balancer. The
+reference is the signed request, so a check by name must agree with it wherever a name is enough.
 `WRIT_TEST_SEED` selects other policies and cases.
 """
 
@@ -10,13 +12,15 @@ import os
 import random
 import subprocess
 import sys
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
+import boto3
 import pytest
+from botocore.credentials import Credentials
 from google.protobuf import descriptor_pb2, message_factory
 from support.cluster import ROOT
 from support.gateways import (
-    User,
+    BALANCER,
     allow,
     document,
     echo_backend,
@@ -26,15 +30,20 @@ from support.gateways import (
     send,
     sign,
 )
+from support.servers import ACCOUNT
 
 SEED = int(os.environ.get("WRIT_TEST_SEED", "1"))
-DEMO = "arn:aws:kubernetes:::demo"
+OTHER = "210987654321"
+# The cluster in the ARNs of each account's resources. An ARN without an account is the gateway's.
+CLUSTERS = {"own": "arn:aws:kubernetes:::demo", "other": f"arn:aws:kubernetes::{OTHER}:demo"}
+LOCAL, REMOTE = "127.0.0.1", "203.0.113.9"
 VERBS = {"GET": "get", "PUT": "update", "DELETE": "delete"}
-USERS = [f"user{number}" for number in range(10)]
-CASES_PER_USER = 15
-ACTIONS = ["*", *(f"kubernetes:{verb}" for verb in ["*", "get", "GET", "*te", "upd?te", "delete"])]
-RESOURCES = [
-    f"{DEMO}/{namespace}/core/pods/{name}"
+USERS = [f"user{number}" for number in range(7)]
+CASES_PER_SUBJECT = 12
+ACTIONS = ["*", "iam:*"]
+ACTIONS += [f"kubernetes:{verb}" for verb in ["*", "get", "GET", "*te", "upd?te", "delete"]]
+RESOURCES = ["*"] + [
+    f"arn:aws:kubernetes::*:demo/{namespace}/core/pods/{name}"
     for namespace in ["*", "dev", "pr*", "${aws:username}", "${aws:PrincipalTag/team}"]
     for name in ["*", "web-?", "*b*"]
 ]
@@ -48,39 +57,63 @@ CONDITIONS = [
     {"ForAllValues:StringEquals": {"kubernetes:namespace": ["dev", "${aws:username}"]}},
     {"Null": {"aws:TokenIssueTime": "true", "kubernetes:name": "false"}},
     {"DateGreaterThan": {"aws:CurrentTime": "2020-01-01T00:00:00Z"}},
+    {"StringEquals": {"aws:ResourceAccount": "${aws:PrincipalAccount}"}},
+    {"Bool": {"aws:ViaAWSService": "false"}},
 ]
 
 
 @dataclass
+class Subject:
+    credentials: Credentials
+    # The last part of the ARN, such as `user/ada`. `None` if only the credential tells its limits.
+    name: str | None = None
+    # The condition keys with which the name stands for the credential.
+    keys: dict = field(default_factory=dict)
+
+
+@dataclass
 class Case:
-    user: User
+    subject: Subject
     method: str
+    owner: str
     namespace: str
     name: str
     agent: str
+    address: str
 
     @property
     def uri(self):
-        return f"/{self.namespace}/{self.name}"
+        return f"/{self.owner}/{self.namespace}/{self.name}"
 
     def headers(self, port):
         return {
-            **sign(self.user.credentials, port, self.method, self.uri),
+            **sign(self.subject.credentials, port, self.method, self.uri),
             "User-Agent": self.agent,
         }
 
-    def check(self):
-        """The body for /v1/check, with the condition keys that a proxy reports."""
+    def question(self):
+        """The condition keys are those that a proxy reports, and a time that must be ignored."""
         return {
-            "principal": self.user.arn,
             "action": f"kubernetes:{VERBS[self.method]}",
-            "resource": f"{DEMO}/{self.namespace}/core/pods/{self.name}",
+            "resource": f"{CLUSTERS[self.owner]}/{self.namespace}/core/pods/{self.name}",
             "context": {
-                "aws:SourceIp": "127.0.0.1",
+                "aws:SourceIp": self.address,
                 "aws:SecureTransport": "false",
                 "aws:UserAgent": self.agent,
+                "aws:CurrentTime": "2019-01-01T00:00:00Z",
+                **self.subject.keys,
             },
         }
+
+    def check(self):
+        """The body for /v1/check."""
+        return {"principal": f"arn:aws:iam::{ACCOUNT}:{self.subject.name}", **self.question()}
+
+    def signed(self, site):
+        """The body for /v1/authorize."""
+        headers = self.headers(site.replica.port)
+        request = {"method": self.method, "url": site.url + self.uri, "headers": headers}
+        return {"request": request, **self.question()}
 
 
 def statements(rng, count):
@@ -96,72 +129,149 @@ def statements(rng, count):
 @pytest.fixture(scope="module")
 def site(tmp_path_factory):
     routes = ",".join(
-        f'{{service="shop", methods=["{method}"], path="/{{space}}/{{name}}", '
-        f'action="kubernetes:{verb}", resource="{DEMO}/{{space}}/core/pods/{{name}}"}}'
+        f'{{service="shop", methods=["{method}"], path="/{owner}/{{space}}/{{name}}", '
+        f'action="kubernetes:{verb}", resource="{cluster}/{{space}}/core/pods/{{name}}"}}'
         for method, verb in VERBS.items()
+        for owner, cluster in CLUSTERS.items()
     )
-    with open_site(tmp_path_factory.mktemp("site"), "--gateways-routes", f"[{routes}]") as site:
+    flags = ["--gateways-routes", f"[{routes}]", "--trusted-proxies", BALANCER]
+    with open_site(tmp_path_factory.mktemp("site"), *flags, "--checks-resource-ownership") as site:
         site.auditor = site.user("auditor", allow("writ:*"))
-        site.users = [site.user(name) for name in USERS]
+        site.users = [site.user(name, allow("sts:*")) for name in USERS]
         site.iam.create_group(GroupName="group")
         for name in USERS[::2]:
             site.iam.add_user_to_group(GroupName="group", UserName=name)
         yield site
 
 
+def client(site, service, key):
+    session = boto3.Session(key.access_key, key.secret_key)
+    return session.client(service, endpoint_url=f"http://{site.writer.aws}/~all/")
+
+
+def credentials(key):
+    return Credentials(key["AccessKeyId"], key["SecretAccessKey"], key.get("SessionToken"))
+
+
+@pytest.fixture(scope="module")
+def visitor_iam(site):
+    """A client in the other account, which has the user `visitor`."""
+    iam = client(site, "iam", site.foreign_root())
+    iam.create_user(UserName="visitor")
+    return iam
+
+
+@pytest.fixture(scope="module")
+def subjects(site, visitor_iam):
+    rng, issued = random.Random(SEED), {"aws:TokenIssueTime": "2021-01-01T00:00:00Z"}
+    assume = site.role("worker", allow("shop:Read"))
+    sts = client(site, "sts", site.users[0].credentials)
+    limit = {"Policy": document(*statements(rng, 4))}
+    limit |= {"Tags": [{"Key": "team", "Value": "dev"}]}
+    return [
+        *(Subject(user.credentials, f"user/{user.name}") for user in site.users),
+        Subject(assume(), "role/worker", issued),
+        Subject(credentials(sts.get_session_token()["Credentials"]), f"user/{USERS[0]}", issued),
+        Subject(assume(**limit)),
+        Subject(credentials(sts.get_federation_token(Name="guest", **limit)["Credentials"])),
+        Subject(credentials(visitor_iam.create_access_key(UserName="visitor")["AccessKey"])),
+    ]
+
+
 @pytest.fixture(scope="module", params=["first", "rewritten"])
-def cases(request, site):
+def cases(request, site, subjects, visitor_iam):
     """The second round rewrites the policies of principals that the replica has cached."""
-    rng, iam, cases = random.Random(f"{SEED} {request.param}"), site.iam, []
+    rng, iam = random.Random(f"{SEED} {request.param}"), site.iam
 
     def policy(count, name="generated"):
         return {"PolicyName": name, "PolicyDocument": document(*statements(rng, count))}
 
     iam.put_group_policy(GroupName="group", **policy(2))
+    iam.put_role_policy(RoleName="worker", **policy(6))
+    visitor_iam.put_user_policy(UserName="visitor", **policy(4))
     boundary = iam.create_policy(**policy(5, request.param))["Policy"]["Arn"]
-    for user in site.users:
-        iam.put_user_policy(UserName=user.name, **policy(4))
-        iam.tag_user(
-            UserName=user.name, Tags=[{"Key": "team", "Value": rng.choice(["dev", "prod"])}]
-        )
+    for name in USERS:
+        iam.put_user_policy(UserName=name, **policy(4))
+        iam.tag_user(UserName=name, Tags=[{"Key": "team", "Value": rng.choice(["dev", "prod"])}])
         if rng.random() < 0.25:
-            iam.put_user_permissions_boundary(UserName=user.name, PermissionsBoundary=boundary)
-        parts = VERBS, ["dev", "prod", user.name], ["web-1", "db", "cache"], ["cli/1", "browser"]
-        chosen = rng.sample(list(itertools.product(*parts)), CASES_PER_USER)
-        cases += [Case(user, *choice) for choice in chosen]
-    return cases
+            iam.put_user_permissions_boundary(UserName=name, PermissionsBoundary=boundary)
+    owners, names = ["own", "own", "own", "other"], ["web-1", "db", "cache"]
+    parts = VERBS, owners, ["dev", "prod", USERS[0]], names, ["cli/1", "browser"], [LOCAL, REMOTE]
+    choices = list(itertools.product(*parts))
+    return [
+        Case(subject, *choice)
+        for subject in subjects
+        for choice in rng.sample(choices, CASES_PER_SUBJECT)
+    ]
 
 
-def interpret(site, check):
-    return site.post("/v1/check", {**check, "explain": True}, site.auditor).json()["verdict"]
+def interpret(site, signed):
+    return site.post("/v1/authorize", {**signed, "explain": True}, site.auditor).json()["verdict"]
 
 
 @pytest.fixture(scope="module")
-def expected(site, cases):
-    verdicts = [interpret(site, case.check()) for case in cases]
+def verdicts(site, cases):
+    verdicts = [interpret(site, case.signed(site)) for case in cases]
     assert len(set(verdicts)) == 3, collections.Counter(verdicts)
     return verdicts
 
 
-def test_json_checks(site, cases, expected):
-    checks = [case.check() for case in cases]
+@pytest.fixture(scope="module")
+def named(cases):
+    return [case for case in cases if case.subject.name]
+
+
+@pytest.fixture(scope="module")
+def expected(cases, verdicts):
+    """The verdicts of `named`."""
+    return [verdict for case, verdict in zip(cases, verdicts, strict=True) if case.subject.name]
+
+
+def test_json_checks(site, named, expected):
+    checks = [case.check() for case in named]
     assert [site.post("/v1/check", check).json()["verdict"] for check in checks] == expected
-    batch = site.post("/v1/check/batch", {"checks": checks}).json()
-    assert [result["verdict"] for result in batch["results"]] == expected
+    for more in {}, {"explain": True}:
+        body = {"checks": [check | more for check in checks]}
+        batch = site.post("/v1/check/batch", body, site.auditor).json()
+        assert [result["verdict"] for result in batch["results"]] == expected
 
 
-def test_authorize(site, cases, expected):
-    def verdict(case):
-        request = {"method": case.method, "url": site.url + case.uri}
-        body = case.check() | {"request": {**request, "headers": case.headers(site.replica.port)}}
-        del body["principal"]
-        return site.post("/v1/authorize", body).json()["verdict"]
+def test_authorize(site, cases, verdicts):
+    replies = [site.post("/v1/authorize", case.signed(site)).json() for case in cases]
+    assert [reply["verdict"] for reply in replies] == verdicts
 
-    assert [verdict(case) for case in cases] == expected
+
+def test_a_resource_policy_across_accounts(site, cases, subjects):
+    everyone = {"resource_policy": document(allow("*", Principal={"AWS": [ACCOUNT, OTHER]}))}
+    visitor = {"principal": f"arn:aws:iam::{OTHER}:user/visitor"}
+    for case in cases:
+        is_visitor = case.subject is subjects[-1]
+        if is_visitor or (case.subject.name and case.owner == "other"):
+            check = case.check() | everyone | (visitor if is_visitor else {})
+            verdict = site.post("/v1/check", check).json()["verdict"]
+            assert verdict == interpret(site, case.signed(site) | everyone), case
+
+
+def test_simulator(site, named, expected):
+    decisions = {"allow": "allowed", "explicit_deny": "explicitDeny"}
+    for case, verdict in zip(named[::2], expected[::2], strict=True):
+        check = case.check()
+        # Only a simulation may set the time.
+        del check["context"]["aws:CurrentTime"]
+        [result] = site.iam.simulate_principal_policy(
+            PolicySourceArn=check["principal"],
+            ActionNames=[check["action"]],
+            ResourceArns=[check["resource"]],
+            ContextEntries=[
+                {"ContextKeyName": key, "ContextKeyValues": [value], "ContextKeyType": "string"}
+                for key, value in check["context"].items()
+            ],
+        )["EvaluationResults"]
+        assert result["EvalDecision"] == decisions.get(verdict, "implicitDeny"), case
 
 
 @pytest.mark.parametrize("verdict_only", [False, True])
-def test_grpc(site, cases, expected, tmp_path, verdict_only):
+def test_grpc(site, named, expected, tmp_path, verdict_only):
     output = tmp_path / "descriptors"
     protoc = [sys.executable, "-m", "grpc_tools.protoc", "-I.", "--include_imports", f"-o{output}"]
     subprocess.run([*protoc, "writ/v1/api.proto"], cwd=ROOT / "proto", check=True)
@@ -182,7 +292,7 @@ def test_grpc(site, cases, expected, tmp_path, verdict_only):
         names = (enum.values_by_number[reply.verdict].name for reply in replies)
         return [name.removeprefix("VERDICT_").lower() for name in names]
 
-    checks = [message(case.check()) for case in cases]
+    checks = [message(case.check()) for case in named]
     batch = types["writ.v1.BatchCheckRequest"](checks=checks)
     with site.channel() as channel:
         unary, stream = channel.unary_unary, channel.stream_stream
@@ -191,17 +301,17 @@ def test_grpc(site, cases, expected, tmp_path, verdict_only):
         assert verdicts(call(stream, "StreamCheck", "CheckReply", iter(checks))) == expected
 
 
-def test_authzen(site, cases, expected):
+def test_authzen(site, named, expected):
     def evaluation(case):
-        check = case.check()
+        check, (kind, name) = case.check(), case.subject.name.split("/")
         return {
-            "subject": {"type": "user", "id": case.user.name},
+            "subject": {"type": kind, "id": name},
             "action": {"name": check["action"]},
             "resource": {"type": "arn", "id": check["resource"]},
             "context": check["context"],
         }
 
-    items = [evaluation(case) for case in cases]
+    items = [evaluation(case) for case in named]
     singles = [site.post("/access/v1/evaluation", item).json() for item in items]
     batch = site.post("/access/v1/evaluations", {"evaluations": items}).json()["evaluations"]
     allowed = [verdict == "allow" for verdict in expected]
@@ -215,19 +325,24 @@ def test_authzen(site, cases, expected):
 
 
 @pytest.mark.parametrize("proxy", ["nginx", "envoy"])
-def test_forward_auth_and_ext_authz(site, cases, expected, proxy):
+def test_forward_auth_and_ext_authz(site, cases, verdicts, proxy):
+    def status(case):
+        # A local client forges the header that the load balancer sends.
+        headers = {**case.headers(port), "X-Forwarded-For": REMOTE}
+        source = BALANCER if case.address == REMOTE else LOCAL
+        return send(port, case.method, case.uri, headers, source=source).status
+
     with echo_backend() as backend, site.proxy(proxy, backend) as port:
-        statuses = [send(port, case.method, case.uri, case.headers(port)).status for case in cases]
-    assert statuses == [200 if verdict == "allow" else 403 for verdict in expected]
+        statuses = [status(case) for case in cases]
+    assert statuses == [200 if verdict == "allow" else 403 for verdict in verdicts]
 
 
-def test_kubernetes(site, cases):
-    users = {user.name: review_token(site, user.credentials).json() for user in site.users}
-    for case in cases:
-        user = users[case.user.name]["status"]["user"]
+def test_kubernetes(site, named):
+    for case in (case for case in named if case.owner == "own"):
+        user = review_token(site, case.subject.credentials).json()["status"]["user"]
         pod = {"namespace": case.namespace, "name": case.name, "resource": "pods"}
         context = {f"kubernetes:{key}": value for key, value in pod.items()}
-        verdict = interpret(site, case.check() | {"context": context})
+        verdict = interpret(site, case.signed(site) | {"context": context})
         status = review_access(
             site,
             user=user["username"],

@@ -108,10 +108,10 @@ class Servers:
     def writer(self, *flags):
         return self.add("--kek-file", self.kek, *flags)
 
-    def writ(self, *arguments):
+    def writ(self, *arguments, env=None):
         return subprocess.run(
             [binary(), *arguments],
-            env={**os.environ, **self.env},
+            env={**os.environ, **self.env, **(env or {})},
             capture_output=True,
             text=True,
             timeout=COMMAND_SECONDS,

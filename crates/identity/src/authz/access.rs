@@ -16,11 +16,13 @@ use model::{AccountId, Arn, Credential, Timestamp, UniqueId, UniqueIdKind};
 use crate::{
     Accounts, Caller, EntityType, Error, Identity, Listing, Page, Principal,
     authz::{
-        check::{context_of, precluded, principal_of, resolve},
+        check::{Asked, context_of, precluded, principal_of, resolve},
         effective::{Overlay, PolicyRef, layers, layers_with},
+        node_keys::{NodeKeys, account_in},
+        profile::KeyGroups,
+        question::{Ownership, Question},
     },
     iam::policy::PolicyArn,
-    organizations::organization,
     state::{entity::Entity, field::POLICY_VERSION},
 };
 
@@ -135,22 +137,24 @@ pub fn who_can(
     account: AccountId,
     question: &WhoCan,
 ) -> Listing<Holder> {
-    let WhoCan { action, resource, context: given, page } = question;
+    who_can_with(identity, now, account, question, Ownership::Ignored)
+}
+
+/// [`who_can`], for a node that may apply the rules of resource ownership.
+pub fn who_can_with(
+    identity: &Identity,
+    now: Timestamp,
+    account: AccountId,
+    WhoCan { action, resource, context, page }: &WhoCan,
+    ownership: Ownership,
+) -> Listing<Holder> {
+    let owner = (ownership == Ownership::Applied).then(|| account_in(resource).unwrap_or(account));
+    let question = Question { context, owner, ..Question::new(action, resource, now) };
     let holds = |principal: Principal| {
-        let caller = caller_of(account, principal);
-        let mut context = context_of(identity, now, &caller, None, given);
-        organization::insert_resource(&mut context, identity, resource, None);
-        if precluded(identity, &caller, &context, action).is_some() {
-            return None;
-        }
-        let statements = match (layers(identity, &caller), principal) {
-            (None, Principal::Root) => Vec::new(),
-            (None, Principal::User(_) | Principal::Role(_)) => return None,
-            (Some(layers), _) => {
-                let decision = evaluate(&layers, &Request { action, resource, context: &context });
-                decision.is_allowed().then_some(decision.statements)?
-            }
-        };
+        let asked = Asked { caller: caller_of(account, principal), session: None };
+        let decision = question.interpret(identity, &asked, |decision| decision, evaluate);
+        let statements = decision.is_allowed().then_some(decision.statements)?;
+        let caller = asked.caller;
         Some(Holder { arn: caller.arn(identity), unique_id: caller.unique_id(), statements })
     };
     let root = page.marker.is_none().then_some(Principal::Root);
@@ -180,7 +184,9 @@ pub fn what_can(
     let Some(layers) = layers(identity, &caller) else {
         return Ok(PrincipalAccess { arn, root: true, services: Vec::new() });
     };
-    let context = context_of(identity, now, &caller, None, given);
+    let mut context = context_of(identity, now, &caller, None, given);
+    let node = NodeKeys { now, resource: "*", owner: caller.account };
+    node.insert(&mut context, identity, KeyGroups::ALL);
     let services = if caller.check_can_act(identity).is_ok() {
         grants(&layers, &context).into_iter().collect()
     } else {
@@ -219,6 +225,9 @@ pub fn compare_access(
             if precluded(identity, &caller, &context, &action).is_some() {
                 continue;
             }
+            let mut context = context.clone();
+            let node = NodeKeys { now, resource: &resource, owner: account };
+            node.insert(&mut context, identity, KeyGroups::ALL);
             let request = Request { action: &action, resource: &resource, context: &context };
             let (before, after) = (old.decide(&request), new.decide(&request));
             decided += 1;

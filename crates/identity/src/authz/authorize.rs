@@ -17,10 +17,12 @@ use crate::{
     authz::{
         authorization_message,
         effective::layers,
+        node_keys::NodeKeys,
         principal::{insert_principal, insert_tags, request_context},
+        profile::KeyGroups,
     },
-    iam::tag::Tag,
-    organizations::organization,
+    credentials::service_credential,
+    iam::{boundary, tag::Tag},
     state::entity::{Entity, EntityName, arn},
 };
 
@@ -134,14 +136,15 @@ pub(crate) fn context(
     resource: &str,
     extra: &Extra,
 ) -> Context {
-    let mut context = request_context(ctx.request, ctx.now);
+    let mut context = request_context(ctx.request);
     for (key, value) in extra {
         match value {
             ContextValue::Known(values) => context.insert_many(key, values.clone()),
             ContextValue::Unknown => context.insert_unknown(key),
         }
     }
-    organization::insert_resource(&mut context, identity, resource, Some(ctx.caller.account));
+    let node = NodeKeys { now: ctx.now, resource, owner: ctx.caller.account };
+    node.insert(&mut context, identity, KeyGroups::ALL);
     insert_principal(&mut context, identity, ctx.caller, ctx.now);
     context
 }
@@ -158,8 +161,12 @@ pub(crate) fn demand_entity(
     ctx: &Ctx<'_>,
     action: &str,
     entity: Entity,
-    mut extra: Extra,
+    given: Extra,
 ) -> Result<(), Error> {
+    // A later key replaces an earlier one.
+    let mut extra = boundary::of_action(identity, action, entity);
+    extra.extend(service_credential::unknown_service(action));
+    extra.extend(given);
     extra.extend(resource_tags(identity, entity));
     let arns = identity.arns(entity);
     arns.iter().try_for_each(|arn| demand(identity, ctx, action, arn.as_str(), &extra))

@@ -19,7 +19,7 @@ use crate::{
     Accounts, Caller, EntityType, Error, Identity, Prepared, Principal,
     authz::{
         authorize::find_arn,
-        principal::{ISSUED, insert_time, is_for_proven, is_for_temporary},
+        principal::{ISSUED, is_for_proven, is_for_temporary},
         profile::Needed,
         question::Question,
     },
@@ -147,7 +147,7 @@ pub(crate) fn explain_own(layers: &Layers, request: &Request<'_>) -> Explanation
     explained
 }
 
-/// The condition keys of a question about a principal.
+/// The condition keys of a question about a principal, without the node's own.
 pub(crate) fn context_of(
     identity: &Identity,
     now: Timestamp,
@@ -174,9 +174,6 @@ pub(crate) fn partial_context(
         // The session may come from an identity provider. Keys in `given` override these.
         let prefixes = built_in::KEY_PREFIXES.iter().chain(&origin::KEY_PREFIXES);
         prefixes.for_each(|prefix| context.insert_unknown_under(prefix));
-    }
-    if needed.groups.time {
-        insert_time(&mut context, now);
     }
     for (key, values) in given {
         if !is_derived(key) {

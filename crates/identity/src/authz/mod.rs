@@ -7,6 +7,7 @@ pub(crate) mod authorize;
 pub(crate) mod check;
 pub(crate) mod compiled;
 pub(crate) mod effective;
+pub(crate) mod node_keys;
 pub(crate) mod principal;
 pub(crate) mod profile;
 pub mod question;

@@ -11,7 +11,7 @@ use std::{collections::BTreeMap, iter, net::IpAddr, sync::Arc};
 use model::{
     AccountAlias, AccountId, Arn, Author, Credential, Entropy, Secret, Timestamp, UniqueId, fold,
 };
-use policy::{Context, Document};
+use policy::{Context, Document, Privilege};
 use wire::v1;
 
 use crate::{
@@ -333,13 +333,16 @@ fn is_for_federated(action: &str) -> bool {
 
 /// Whether a session of `GetSessionToken` that has a second factor can do an action.
 pub(crate) fn is_for_proven(action: &str) -> bool {
-    is_for_temporary(action) || fold(action).starts_with("iam:")
+    is_for_temporary(action)
+        || matches!(fold(action).split_once(':'), Some(("iam" | "organizations" | "writ", _)))
 }
 
-/// Whether a session of `GetSessionToken` can do an action, as far as policies let it.
+/// Whether a session of `GetSessionToken` can do an action, as far as policies let it. It cannot
+/// call IAM, so it cannot call this cluster's actions that amount to IAM's.
 pub(crate) fn is_for_temporary(action: &str) -> bool {
     match fold(action).split_once(':') {
         Some(("iam", _)) | None => false,
+        Some(("organizations" | "writ", _)) => Privilege::of(action, "*") == Privilege::Ordinary,
         Some(("sts", name)) => {
             matches!(name, "assumerole" | "getcalleridentity" | "getscopedcredentials")
         }
@@ -347,8 +350,8 @@ pub(crate) fn is_for_temporary(action: &str) -> bool {
     }
 }
 
-/// The context keys of a request. AWS: "AWS global condition context keys".
-pub(crate) fn request_context(request: &RequestContext, now: Timestamp) -> Context {
+/// The context keys of a request's connection. AWS: "AWS global condition context keys".
+pub(crate) fn request_context(request: &RequestContext) -> Context {
     let RequestContext { source_ip, secure_transport, region, user_agent } = request;
     let mut context = Context::new();
     match source_ip {
@@ -356,14 +359,11 @@ pub(crate) fn request_context(request: &RequestContext, now: Timestamp) -> Conte
         None => context.insert_unknown("aws:SourceIp"),
     }
     context.insert("aws:SecureTransport", secure_transport.to_string());
-    // AWS: set for every call; no service calls on behalf of others here.
-    context.insert("aws:ViaAWSService", "false");
     for (key, text) in [("aws:RequestedRegion", region), ("aws:UserAgent", user_agent)] {
         if !text.is_empty() {
             context.insert(key, text);
         }
     }
-    insert_time(&mut context, now);
     context
 }
 
@@ -372,12 +372,6 @@ pub(crate) const ISSUED: &str = "aws:TokenIssueTime";
 
 /// The identity provider that vouches for whom a session is; the key is there for no others.
 pub(crate) const FEDERATED_PROVIDER: &str = "aws:FederatedProvider";
-
-/// The context keys of the time.
-pub(crate) fn insert_time(context: &mut Context, now: Timestamp) {
-    context.insert("aws:CurrentTime", now.to_string());
-    context.insert("aws:EpochTime", now.secs().to_string());
-}
 
 /// The context keys that every principal of an account has.
 pub(crate) fn insert_kind(context: &mut Context, account: AccountId, kind: &str) {

@@ -13,8 +13,8 @@ use crate::{
     authz::{
         check::{Asked, resolve},
         effective::layers,
+        node_keys::VIA_SERVICE,
         principal::{FEDERATED_PROVIDER, insert_principal},
-        question::VIA_SERVICE,
     },
     state::changes::{Bucket, of_name},
     sts::{origin, web_identity::SUBJECT_KEYS},
@@ -176,6 +176,11 @@ pub(crate) struct KeyGroups {
     pub(crate) via_service: bool,
 }
 
+impl KeyGroups {
+    pub(crate) const ALL: Self =
+        Self { any: true, time: true, resource: true, providers: true, via_service: true };
+}
+
 /// The condition keys that one check must compute.
 #[derive(Clone, Copy)]
 pub(crate) struct Needed<'a> {
@@ -185,16 +190,7 @@ pub(crate) struct Needed<'a> {
 }
 
 impl Needed<'_> {
-    pub(crate) const ALL: Self = Self {
-        groups: KeyGroups {
-            any: true,
-            time: true,
-            resource: true,
-            providers: true,
-            via_service: true,
-        },
-        principal: None,
-    };
+    pub(crate) const ALL: Self = Self { groups: KeyGroups::ALL, principal: None };
 
     pub(crate) fn insert_principal(
         self,

@@ -13,6 +13,7 @@ use policy::{
     needs_no_permission, needs_resource_policy,
 };
 
+pub use crate::authz::node_keys::account_in;
 use crate::{
     Caller, Identity, Principal, Profile, RequestContext, ValidCaller,
     authz::{
@@ -22,11 +23,11 @@ use crate::{
             precluded_for_session,
         },
         effective::{everything, layers, session_layer},
-        principal::{insert_time, request_context},
+        node_keys::NodeKeys,
+        principal::request_context,
         profile::Needed,
     },
     iam::boundary,
-    organizations::organization,
     sts::{federation::possible_keys, origin, web_identity::built_in::KEY_PREFIXES},
 };
 
@@ -40,7 +41,14 @@ const CREDENTIAL_KEYS: [&str; 6] = [
     "aws:tokenissuetime",
 ];
 
-pub(crate) const VIA_SERVICE: &str = "aws:viaawsservice";
+/// Whether the rules of [`Question::owner`] apply to a question that has only a principal's name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Ownership {
+    /// The principal's policies alone decide.
+    Ignored,
+    /// The verdict is that of the principal's signed request.
+    Applied,
+}
 
 /// One check, apart from the principal's [`Profile`].
 #[derive(Clone, Copy, Debug)]
@@ -175,13 +183,9 @@ impl<'a> Question<'a> {
             Some(caller) if needed.groups.any => self.credential_context(identity, caller, needed),
             Some(_) => Context::new(),
         };
-        // AWS sets this key on every request, and its usual deny by source address depends on it.
-        if needed.groups.via_service && context.get(VIA_SERVICE).is_none() {
-            context.insert(VIA_SERVICE, "false");
-        }
-        if needed.groups.resource {
-            organization::insert_resource(&mut context, identity, self.resource, self.owner);
-        }
+        let owner = self.owner.unwrap_or(caller.account);
+        let node = NodeKeys { now: self.now, resource: self.resource, owner };
+        node.insert(&mut context, identity, needed.groups);
         context
     }
 
@@ -191,8 +195,7 @@ impl<'a> Question<'a> {
         caller: &Caller,
         needed: Needed<'_>,
     ) -> Context {
-        let own = self.connection.map(|connection| request_context(connection, self.now));
-        let mut context = own.unwrap_or_default();
+        let mut context = self.connection.map(request_context).unwrap_or_default();
         for (key, values) in self.context {
             let key = fold(key);
             let is_claim = KEY_PREFIXES
@@ -209,9 +212,6 @@ impl<'a> Question<'a> {
                 .for_each(|key| context.insert_many(&key, None::<String>));
         }
         self.unknown_keys.iter().for_each(|prefix| context.insert_unknown_under(prefix));
-        if needed.groups.time {
-            insert_time(&mut context, self.now);
-        }
         needed.insert_principal(&mut context, identity, caller, self.now);
         context
     }
@@ -267,7 +267,7 @@ impl<'a> Question<'a> {
         let mut arns: Vec<String> = own.iter().map(Arn::to_string).collect();
         arns.push(caller.arn(identity).to_string());
         // An ARN without a binding can match a `Deny` but never an `Allow`.
-        let certain = if own.len() == 1 { arns.as_slice() } else { &[] };
+        let certain = if own.len() <= 1 { arns.as_slice() } else { &[] };
         let bindings = certain.iter().map(|arn| (arn.clone(), unique_id)).collect();
         arns.extend(self.possible_sessions(asked, &own));
         let is_temporary = matches!(caller.principal, Principal::Role(_))
@@ -275,6 +275,8 @@ impl<'a> Question<'a> {
             || has_issue_time(context);
         let session = match &caller.session {
             Some(session) if !session.scope_policies.is_empty() => CallerSession::Scoped,
+            // A session that is known only by name may have any policies.
+            None if asked.session.is_some() => CallerSession::Scoped,
             _ if is_temporary => CallerSession::Temporary,
             _ => CallerSession::None,
         };

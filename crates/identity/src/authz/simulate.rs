@@ -15,7 +15,7 @@ use std::{
     sync::Arc,
 };
 
-use model::{AccountId, Arn, Credential, UniqueIdKind};
+use model::{AccountId, Arn, Credential, Timestamp, UniqueIdKind};
 use policy::{
     Context, Decision, Document, DocumentKind, Layers, MatchedStatement, Position, Request, Source,
     SourceLabel, Verdict, evaluate, evaluate_granted, needs_no_permission,
@@ -31,7 +31,8 @@ use crate::{
         authorize::{allowed, demand, demand_entity, find_arn},
         check::{context_of, precluded, principal_of},
         effective::{group_layers, layers},
-        principal::insert_time,
+        node_keys::{NodeKeys, insert_time},
+        profile::KeyGroups,
     },
     state::entity::Entity,
 };
@@ -156,6 +157,7 @@ struct Scene {
     /// The account of resources whose ARN has none; `None` without a caller.
     owner: Option<AccountId>,
     trust: StoredTrust,
+    now: Timestamp,
 }
 
 /// Reads documents that stand in a list of the call.
@@ -242,14 +244,16 @@ fn scene(
     };
     layers.resource = resource_layer(identity, &subject, simulation, &layers, &context)?;
     let trust = StoredTrust::read(identity, ctx, simulation);
-    let missing = keys(&layers).into_values().filter(|key| context.get(key).is_none()).collect();
+    let owner = layers.resource.as_ref().map(|layer| layer.owner);
+    let known = subject.complete(identity, &context, ctx.now, ("*", owner));
+    let missing = keys(&layers).into_values().filter(|key| known.get(key).is_none()).collect();
     let positions = positions(&layers);
     layers.guard_rails = rails;
     let documents = layers.sources().flat_map(|source| &source.alternatives);
     let statements = documents.map(|document| document.statements().len()).sum::<usize>()
         + trust.statements_max();
-    let owner = layers.resource.as_ref().map(|layer| layer.owner);
-    Ok(Scene { subject, layers, context, missing, positions, statements, owner, trust })
+    let now = ctx.now;
+    Ok(Scene { subject, layers, context, missing, positions, statements, owner, trust, now })
 }
 
 /// Where the statements of each policy stand.
@@ -290,12 +294,34 @@ fn subject_layers(identity: &Identity, subject: &Subject) -> Layers {
     }
 }
 
+impl Subject {
+    /// Adds the node's keys for a real principal. A simulation may replace them, as at AWS.
+    fn complete(
+        &self,
+        identity: &Identity,
+        given: &Context,
+        now: Timestamp,
+        (resource, owner): (&str, Option<AccountId>),
+    ) -> Context {
+        let (mut context, mut defaults) = (given.clone(), Context::new());
+        if let Self::Principal(caller) = self {
+            let node = NodeKeys { now, resource, owner: owner.unwrap_or(caller.account) };
+            node.insert(&mut defaults, identity, KeyGroups::ALL);
+        }
+        for (key, value) in defaults.iter().filter(|(key, _)| given.get(key).is_none()) {
+            context.insert_value(key, value.clone());
+        }
+        context
+    }
+}
+
 impl Scene {
     fn decide(&mut self, identity: &Identity, action: &str, resource: &str) -> Simulated {
         if let (Some(layer), Some(owner)) = (&mut self.layers.resource, self.owner) {
             layer.owner = account_of(resource).unwrap_or(owner);
         }
         let Self { subject, layers, context, missing, .. } = &*self;
+        let context = &subject.complete(identity, context, self.now, (resource, self.owner));
         let request = Request { action, resource, context };
         let trusted = self.trust.decide(layers, &request);
         let precluded = match subject {

@@ -71,7 +71,13 @@ pub(crate) fn register(
     RegisterPasskey { label, credential, sign_count }: &RegisterPasskey,
 ) -> Result<Outcome, Error> {
     const KIND: UniqueIdKind = UniqueIdKind::MfaDevice;
-    let owner = user_credential::owner(identity, ctx, "iam:EnableMFADevice", None)?;
+    // AWS registers a security key in two calls, and policies can allow each separately.
+    let permit = |step: &str| {
+        let step = policy::ContextValue::Known(vec![step.to_owned()]);
+        let extra = vec![("iam:RegisterSecurityKey".to_owned(), step)];
+        user_credential::owner_with(identity, ctx, "iam:EnableMFADevice", None, extra)
+    };
+    let owner = permit("Create").and_then(|_| permit("Activate"))?;
     // INVARIANT: a console session implies feature level 2, which passkeys need.
     ctx.caller.console().ok_or_else(|| refusal("Only a console session can add a passkey."))?;
     user_credential::check_owner(identity, owner)?;

@@ -15,8 +15,8 @@ use policy::ContextValue;
 use wire::v1;
 
 use crate::{
-    Ctx, EntityType, Error, Identity, KeyRing, Listing, Outcome, Page, Quota, Reply,
-    authz::authorize::{demand, demand_named},
+    Ctx, EntityType, Error, Identity, KeyRing, Listing, Outcome, Page, Principal, Quota, Reply,
+    authz::authorize::{Extra, demand, demand_named},
     credentials::{
         access_key::Status,
         api_key,
@@ -32,6 +32,7 @@ use crate::{
 };
 
 const MS_PER_DAY: u64 = 86_400_000;
+const SERVICE_KEY: &str = "iam:ServiceSpecificCredentialServiceName";
 
 /// A service that has credentials of its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -308,8 +309,7 @@ pub(crate) fn create(
 ) -> Result<Outcome, Error> {
     let action = "iam:CreateServiceSpecificCredential";
     let known = |value: String| ContextValue::Known(vec![value]);
-    let mut extra =
-        vec![("iam:ServiceSpecificCredentialServiceName".to_owned(), known(service.clone()))];
+    let mut extra = vec![(SERVICE_KEY.to_owned(), known(service.clone()))];
     if let Some(AgeDays(days)) = age {
         extra.push(("iam:ServiceSpecificCredentialAgeDays".to_owned(), known(days.to_string())));
     }
@@ -381,13 +381,42 @@ pub(crate) fn list(
     Ok(page.cut(owners.into_iter().flat_map(of_owner).filter(wanted)))
 }
 
+/// Authorizes an action on one credential, with its service as a condition key. Returns the owner.
+fn permit(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    action: &str,
+    user: Option<&UserName>,
+    id: &str,
+) -> Result<Entity, Error> {
+    let account = ctx.caller.account;
+    let owner = match (user, ctx.caller.principal) {
+        (Some(name), _) => identity.find(account, UniqueIdKind::User, name.as_str()),
+        (None, Principal::User(id)) => Some(Entity { account, id }),
+        (None, Principal::Root | Principal::Role(_)) => None,
+    };
+    // All concurrent versions of a credential have the same service.
+    let record = owner.map(|owner| identity.read_of(&SERVICE_CREDENTIAL, owner, id));
+    let service = record.and_then(|record| Some(record.shown()?.service.clone()));
+    let key = service.map(|name| (SERVICE_KEY.to_owned(), ContextValue::Known(vec![name])));
+    user::named_or_own_with(identity, ctx, action, user, Extra::from_iter(key))
+}
+
+/// Returns the service's key as unknown if `action` has it. A caller that needs the action for no
+/// single credential, such as a conflict's resolution, must still meet a `Deny` on the key.
+pub(crate) fn unknown_service(action: &str) -> Option<(String, ContextValue)> {
+    action
+        .ends_with("ServiceSpecificCredential")
+        .then(|| (SERVICE_KEY.to_owned(), ContextValue::Unknown))
+}
+
 pub(crate) fn update(
     identity: &Identity,
     ctx: &Ctx<'_>,
     UpdateServiceCredential { user, id, status }: &UpdateServiceCredential,
 ) -> Result<Outcome, Error> {
     let action = "iam:UpdateServiceSpecificCredential";
-    let owner = user::named_or_own(identity, ctx, action, user.as_ref())?;
+    let owner = permit(identity, ctx, action, user.as_ref(), id)?;
     Ok(Outcome::written(credential(owner, id).switch(identity, *status)?, Reply::Done))
 }
 
@@ -399,7 +428,7 @@ pub(crate) fn reset(
     OneServiceCredential { user, id }: &OneServiceCredential,
 ) -> Result<Outcome, Error> {
     let action = "iam:ResetServiceSpecificCredential";
-    let owner = user::named_or_own(identity, ctx, action, user.as_ref())?;
+    let owner = permit(identity, ctx, action, user.as_ref(), id)?;
     let mut record = credential(owner, id).kept(identity)?;
     let secret = renew_secret(ctx, owner, id, &mut record)?;
     let mut writes = Writes::new(owner.account);
@@ -425,6 +454,6 @@ pub(crate) fn delete(
     OneServiceCredential { user, id }: &OneServiceCredential,
 ) -> Result<Outcome, Error> {
     let action = "iam:DeleteServiceSpecificCredential";
-    let owner = user::named_or_own(identity, ctx, action, user.as_ref())?;
+    let owner = permit(identity, ctx, action, user.as_ref(), id)?;
     Ok(Outcome::written(credential(owner, id).delete(identity)?, Reply::Done))
 }

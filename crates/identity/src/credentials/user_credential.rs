@@ -12,7 +12,7 @@ use wire::{Message, v1};
 
 use crate::{
     Ctx, EntityType, Error, Identity, Principal, Read,
-    authz::authorize::demand,
+    authz::authorize::{Extra, demand},
     credentials::access_key::Status,
     iam::user,
     state::{
@@ -134,12 +134,23 @@ pub(crate) fn owner(
     action: &str,
     user: Option<&UserName>,
 ) -> Result<Entity, Error> {
+    owner_with(identity, ctx, action, user, Extra::new())
+}
+
+/// [`owner`], with the call's own condition keys.
+pub(crate) fn owner_with(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    action: &str,
+    user: Option<&UserName>,
+    extra: Extra,
+) -> Result<Entity, Error> {
     if let (None, Principal::Root) = (user, ctx.caller.principal) {
         let account = ctx.caller.account;
-        demand(identity, ctx, action, ctx.caller.arn(identity).as_str(), &Vec::new())?;
+        demand(identity, ctx, action, ctx.caller.arn(identity).as_str(), &extra)?;
         return Ok(Entity { account, id: UniqueId::root(account) });
     }
-    user::named_or_own(identity, ctx, action, user)
+    user::named_or_own_with(identity, ctx, action, user, extra)
 }
 
 /// Refuses an owner who must not be relied on.

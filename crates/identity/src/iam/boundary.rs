@@ -47,6 +47,20 @@ pub struct DeleteBoundary<N> {
 /// others on a user or role the one that it has.
 const KEY: &str = "iam:PermissionsBoundary";
 
+/// The actions on a role that have the key, apart from those that change its policies.
+const ROLE_ACTIONS: [&str; 5] = [
+    "iam:DeleteRole",
+    "iam:GetRole",
+    "iam:UpdateAssumeRolePolicy",
+    "iam:UpdateRole",
+    "iam:UpdateRoleDescription",
+];
+
+/// Returns the condition key for one of [`ROLE_ACTIONS`], whichever call needs that action.
+pub(crate) fn of_action(identity: &Identity, action: &str, entity: Entity) -> Extra {
+    if ROLE_ACTIONS.contains(&action) { of_entity(identity, entity) } else { Extra::new() }
+}
+
 /// The condition key of a call that sets a boundary.
 pub(crate) fn of_new(policy: Option<&PolicyArn>) -> Extra {
     let known = |policy: &PolicyArn| ContextValue::Known(vec![policy.to_string()]);
@@ -55,9 +69,11 @@ pub(crate) fn of_new(policy: Option<&PolicyArn>) -> Extra {
 
 /// The condition key of a call on what a name names. It is unknown where the boundary is contested.
 pub(crate) fn of_owner<N: EntityName>(identity: &Identity, account: AccountId, owner: &N) -> Extra {
-    let Some(entity) = identity.find(account, N::KIND, &owner.to_string()) else {
-        return Extra::new();
-    };
+    let entity = identity.find(account, N::KIND, &owner.to_string());
+    entity.map(|entity| of_entity(identity, entity)).unwrap_or_default()
+}
+
+fn of_entity(identity: &Identity, entity: Entity) -> Extra {
     let value = match (may_limit(identity, entity).as_slice(), is_contested(identity, entity)) {
         ([], _) => return Extra::new(),
         ([Some(policy)], false) => ContextValue::Known(vec![policy.arn(identity)]),

@@ -17,7 +17,7 @@ use wire::v1;
 
 use crate::{
     Ctx, EntityType, Error, Identity, Outcome, Quota, Reply,
-    authz::authorize::{demand, demand_named},
+    authz::authorize::{demand, demand_named, resource_tags},
     iam::{
         policy::aws::AwsPolicy,
         role::{Description, MaxSessionDuration, Role},
@@ -306,7 +306,9 @@ pub(crate) fn status(
         return Err(Error::LinkedRole(LinkedRoleFault::Task { task: task.clone() }));
     };
     let resource = arn(account, UniqueIdKind::Role, &format!("{path}/"), name.as_str());
-    demand(identity, ctx, ACTION, resource.as_str(), &Vec::new())?;
+    let role = identity.find(account, UniqueIdKind::Role, name.as_str());
+    let tags = role.map(|role| resource_tags(identity, role)).unwrap_or_default();
+    demand(identity, ctx, ACTION, resource.as_str(), &tags)?;
     let record = identity.read_of(&ROLE_DELETION, records(account), id);
     // Whoever may ask about one role shall not hear of another.
     if let Some(record) = record.may().find(|record| record.task == *task) {
@@ -314,7 +316,6 @@ pub(crate) fn status(
         let is_there = role.is_ok_and(|role| identity.may_exist(role));
         return Ok(if is_there { DeletionStatus::Contested } else { DeletionStatus::Succeeded });
     }
-    let role = identity.find(account, UniqueIdKind::Role, name.as_str());
     let meant = role.filter(|role| service(identity, *role).is_some() && deletion_id(*role) == id);
     let missing = || Error::NoSuchEntity { noun: EntityType::RoleDeletion, name: task.clone() };
     meant.map(|_| DeletionStatus::NotStarted).ok_or_else(missing)

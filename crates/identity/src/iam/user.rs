@@ -11,7 +11,7 @@ use wire::v1;
 use crate::{
     Ctx, EntityType, Error, Identity, ListByPath, Listing, Obstacle, Outcome, Principal, Quota,
     Rename, Reply,
-    authz::authorize::{demand, demand_entity, demand_named, request_tags, resource_tags},
+    authz::authorize::{Extra, demand, demand_entity, demand_named, request_tags, resource_tags},
     console::login::last_sign_in,
     credentials::mfa_device,
     iam::{
@@ -120,14 +120,25 @@ pub(crate) fn named_or_own(
     action: &str,
     user: Option<&UserName>,
 ) -> Result<Entity, Error> {
+    named_or_own_with(identity, ctx, action, user, Extra::new())
+}
+
+/// [`named_or_own`], with the call's own condition keys.
+pub(crate) fn named_or_own_with(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    action: &str,
+    user: Option<&UserName>,
+    extra: Extra,
+) -> Result<Entity, Error> {
     match (user, ctx.caller.principal) {
         (Some(name), _) => {
-            demand_named(identity, ctx, action, name, Vec::new())?;
+            demand_named(identity, ctx, action, name, extra)?;
             identity.may_find(ctx.caller.account, name)
         }
         (None, Principal::User(id)) => {
             let entity = Entity { account: ctx.caller.account, id };
-            demand_entity(identity, ctx, action, entity, Vec::new())?;
+            demand_entity(identity, ctx, action, entity, extra)?;
             Ok(entity)
         }
         (None, Principal::Root | Principal::Role(_)) => Err(Error::MustSpecifyUserName),

@@ -8,7 +8,7 @@
 
 use std::{collections::BTreeSet, sync::LazyLock};
 
-use model::{AccountAlias, AccountId, Arn, Entropy, Timestamp, UniqueId};
+use model::{AccountAlias, AccountId, Entropy, Timestamp, UniqueId};
 use policy::Context;
 use sha2::{Digest as _, Sha256};
 use thiserror::Error as ThisError;
@@ -197,16 +197,8 @@ pub(crate) fn insert_principal(context: &mut Context, identity: &Identity, accou
     insert(context, identity, account, ("aws:PrincipalOrgID", "aws:PrincipalOrgPaths"));
 }
 
-/// The condition keys of whose a resource is: the account's that its ARN names, else `owner`'s. If
-/// neither is known, whoever asks may have said it.
-pub(crate) fn insert_resource(
-    context: &mut Context,
-    identity: &Identity,
-    resource: &str,
-    owner: Option<AccountId>,
-) {
-    let named = resource.parse::<Arn>().ok().and_then(|arn| arn.account().parse().ok());
-    let Some(account) = named.or(owner) else { return };
+/// Adds the condition keys of the account that owns a resource.
+pub(crate) fn insert_resource(context: &mut Context, identity: &Identity, account: AccountId) {
     context.insert("aws:ResourceAccount", account.to_string());
     insert(context, identity, account, ("aws:ResourceOrgID", "aws:ResourceOrgPaths"));
 }

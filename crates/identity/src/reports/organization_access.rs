@@ -10,7 +10,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use model::{AccountId, Arn, Timestamp, UniqueId};
-use policy::Source;
+use policy::{ContextValue, Source};
 use sha2::{Digest, Sha256};
 
 use crate::{
@@ -186,7 +186,11 @@ pub(crate) fn generate(
     Generate { path, policy }: &Generate,
 ) -> Result<String, Error> {
     let arn = Arn::iam(ctx.caller.account, format_args!("access-report/{path}"));
-    demand(identity, ctx, "iam:GenerateOrganizationsAccessReport", arn.as_str(), &Extra::new())?;
+    let key = |id: &String| {
+        ("iam:OrganizationsPolicyId".to_owned(), ContextValue::Known(vec![id.clone()]))
+    };
+    let extra: Extra = policy.iter().map(key).collect();
+    demand(identity, ctx, "iam:GenerateOrganizationsAccessReport", arn.as_str(), &extra)?;
     let organization = managed(identity, ctx)?;
     let missing = |noun, name: &str| Error::NoSuchEntity { noun, name: name.to_owned() };
     let scope = Scope::of(organization, path).ok_or_else(|| missing(EntityType::Account, path))?;

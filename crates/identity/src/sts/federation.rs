@@ -15,7 +15,9 @@ use crate::{
     authority::grant::trust_keys,
     authz::{
         authorize::{find_arn, resource_tags},
+        node_keys::NodeKeys,
         principal::{FEDERATED_PROVIDER, request_context},
+        profile::KeyGroups,
     },
     iam::{policy::PolicyArn, role::max_session_duration},
     state::{
@@ -296,7 +298,9 @@ fn context(
     role: Entity,
     vouched: &Vouched<'_>,
 ) -> Context {
-    let mut context = request_context(unsigned.request, unsigned.now);
+    let mut context = request_context(unsigned.request);
+    let node = NodeKeys { now: unsigned.now, resource: "", owner: role.account };
+    node.insert(&mut context, identity, KeyGroups::ALL);
     let mut extra = vouched.tags.told();
     extra.extend(resource_tags(identity, role));
     for (key, value) in extra {

@@ -14,13 +14,15 @@ use wire::v1;
 
 use crate::{
     Authority, Caller, Ctx, Error, Identity, Outcome, Read, Reply, Session,
-    authz::{authorize::resource_tags, principal::request_context},
+    authz::{
+        authorize::resource_tags, node_keys::NodeKeys, principal::request_context,
+        profile::KeyGroups,
+    },
     credentials::instance::{self, Instance, InstanceRefusal, Status},
     iam::{
         instance_profile::{SERVICE, usable_role},
         role::max_session_duration,
     },
-    organizations::organization,
     state::{
         Writes,
         entity::Entity,
@@ -194,14 +196,15 @@ fn trusts(identity: &Identity, unsigned: &Unsigned<'_>, role: Entity, instance: 
         sides.map(|side| Some(side.as_ref()?.document.clone())).collect();
     let Some(versions) = versions else { return false };
     let arn = identity.face(role).arn;
-    let mut context = request_context(unsigned.request, unsigned.now);
+    let mut context = request_context(unsigned.request);
     for (key, value) in resource_tags(identity, role) {
         match value {
             ContextValue::Known(values) => context.insert_many(&key, values),
             ContextValue::Unknown => context.insert_unknown(&key),
         }
     }
-    organization::insert_resource(&mut context, identity, arn.as_str(), Some(role.account));
+    let node = NodeKeys { now: unsigned.now, resource: arn.as_str(), owner: role.account };
+    node.insert(&mut context, identity, KeyGroups::ALL);
     context.insert("aws:PrincipalIsAWSService", "true");
     context.insert("aws:PrincipalServiceName", SERVICE);
     context.insert("aws:SourceAccount", role.account.to_string());

@@ -14,7 +14,7 @@ use serde_json::Value;
 use crate::{history::History, parse::parse};
 
 /// Everything that is named below is there, with a tag and, where it can be, a boundary.
-const SETUP: &str = "root CreateUser bob
+pub(crate) const SETUP: &str = "root CreateUser bob
     root CreatePolicy P allow:s3:* team=a
     root CreateUser ann / limit:P team=a
     root CreateGroup staff
@@ -37,7 +37,7 @@ const SETUP: &str = "root CreateUser bob
     root CreateAccessKey bob";
 
 /// One call of each action, with all that conditions may be about.
-const CALLS: &str = "AcceptDelegationRequest key7
+pub(crate) const CALLS: &str = "AcceptDelegationRequest key7
     AcquireRole writ/AuditorRoleTemplate AuditorAccountId=222222222222
     AcquireRole writ/BucketWorkloadRoleTemplate RoleName=web AccountId=123456789012 \
         Issuer=k8s.example.com Subject=web BucketNames=a
@@ -314,7 +314,7 @@ fn needs(setup: &History, call: &str) -> Needs {
 }
 
 /// Puts in what only a state tells.
-fn fill(history: &mut History, arguments: &str) -> String {
+pub(crate) fn fill(history: &mut History, arguments: &str) -> String {
     let path = history.replicas[0].identity.organization().unwrap().path().to_owned();
     let job = |history: &mut History, action: &str, argument: &str| match history.call(
         0,

@@ -178,6 +178,21 @@ fn a_passkey_that_races_a_sign_out_is_a_conflict_and_proves_nothing() {
 }
 
 #[test]
+fn a_deny_of_either_step_of_registering_a_security_key_refuses_a_passkey() {
+    for (step, is_added) in [("Create", false), ("Activate", false), ("Other", true)] {
+        let mut history = with_ann();
+        let condition = format!(r#"{{"StringEquals":{{"iam:RegisterSecurityKey":"{step}"}}}}"#);
+        let deny =
+            format!(r#""Effect":"Deny","Action":"*","Resource":"*","Condition":{condition}"#);
+        history.run(&format!(r#"root PutUserPolicy ann keys {{"Statement":{{{deny}}}}}"#));
+        let (own, credential) = (signed_in(&mut history, 0), v1::Passkey::default());
+        let register = RegisterPasskey { label: "key".parse().unwrap(), credential, sign_count: 0 };
+        let added = history.execute(0, &own.caller, &Command::RegisterPasskey(register));
+        assert_eq!(added.is_ok(), is_added, "{step}");
+    }
+}
+
+#[test]
 fn a_session_that_skipped_mfa_through_a_doubted_deactivation_grants_nothing() {
     let mut history = with_ann();
     history.run(

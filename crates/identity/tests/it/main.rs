@@ -12,6 +12,7 @@ mod authorization;
 mod boundaries;
 mod chains;
 mod collect;
+mod condition_keys;
 mod conflicts;
 mod console;
 mod credential_reports;

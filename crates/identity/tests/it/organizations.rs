@@ -50,9 +50,9 @@ fn whose_a_principal_and_a_resource_are_is_known_of_calls_and_checks() {
         aws:PrincipalOrgID: call true, own, other's, foreign, nobody's [true, true, true, true]
         aws:PrincipalOrgPaths: call true, own, other's, foreign, nobody's [true, true, true, true]
         aws:PrincipalAccount: call true, own, other's, foreign, nobody's [true, true, true, true]
-        aws:ResourceOrgID: call true, own, other's, foreign, nobody's [true, true, false, false]
-        aws:ResourceOrgPaths: call true, own, other's, foreign, nobody's [true, true, false, false]
-        aws:ResourceAccount: call true, own, other's, foreign, nobody's [true, false, false, false]
+        aws:ResourceOrgID: call true, own, other's, foreign, nobody's [true, true, false, true]
+        aws:ResourceOrgPaths: call true, own, other's, foreign, nobody's [true, true, false, true]
+        aws:ResourceAccount: call true, own, other's, foreign, nobody's [true, false, false, true]
     "#]]
     .assert_eq(&said);
 }

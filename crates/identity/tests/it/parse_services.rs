@@ -81,7 +81,8 @@ pub(crate) fn query(action: &str, a: &[&str]) -> Option<Query> {
             Q::GetServiceLastAccessedDetailsWithEntities(get)
         }
         "GenerateOrganizationsAccessReport" => {
-            let generate = oa::Generate { path: a[0].to_owned(), policy: None };
+            let policy = a.get(1).map(|id| (*id).to_owned());
+            let generate = oa::Generate { path: a[0].to_owned(), policy };
             Q::GenerateOrganizationsAccessReport(generate)
         }
         "GetOrganizationsAccessReport" => Q::GetOrganizationsAccessReport(oa::Get {

@@ -11,7 +11,9 @@ use crate::{
     Decision, Effect, Layer, Layers, MatchedStatement, Request, ResourceLayer, Source, Verdict,
     block::Block,
     budget::{Budget, DECISION_STEPS_MAX},
+    evaluate::denies,
     index::{Asked, Index},
+    privilege,
 };
 
 /// The policies that arrive with a request and so cannot be compiled in advance.
@@ -95,6 +97,14 @@ impl Extended<'_> {
             };
             let before = statements.len();
             match policies {
+                Policies::Own(set) if set.needs_interpreter(asked.request) => {
+                    let (sources, budget) = (sources.unwrap_or_default(), asked.scope.budget);
+                    let found = match effect {
+                        Effect::Allow => privilege::allows(sources, asked.request, budget),
+                        Effect::Deny => denies(sources, asked.request, budget),
+                    };
+                    statements.extend(found.into_iter().map(|found| found.statement));
+                }
                 Policies::Own(set) => {
                     cite(&set.index, sources.unwrap_or_default(), asked, effect, &mut statements)
                 }

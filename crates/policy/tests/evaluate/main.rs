@@ -2,7 +2,9 @@
 
 mod cases;
 mod conditions;
+mod kubernetes;
 mod layers;
+mod privilege;
 mod resource;
 mod statements;
 mod support;

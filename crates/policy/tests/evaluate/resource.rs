@@ -1,11 +1,14 @@
 //! Policies of the resource.
 
 use expect_test::expect;
-use policy::{Compiled, Layer, Layers, ResourceLayer, Source, SourceLabel, Verdict, evaluate};
+use policy::{
+    CallerSession, Compiled, Document, DocumentKind, Layer, Layers, ResourceLayer, Source,
+    SourceLabel, Verdict, evaluate,
+};
 
 use crate::support::{
-    ANY, BOB, allow_to, bob, bucket, context, document, identity, ops, ops_session, request,
-    resource_layer, root, show, source, trust,
+    ANY, BOB, ROLE, allow_to, bob, bucket, context, document, identity, ops, ops_session, request,
+    resource_layer, root, show, source, trust, verdict,
 };
 
 #[test]
@@ -80,6 +83,35 @@ fn a_resources_policy_grants_as_it_names_the_caller() {
           user: alone Identity, with identity yes, in an empty boundary Boundary, across accounts Resource, with identity Resource, and boundary Resource
           session: alone Identity, with identity yes, in an empty boundary Boundary, across accounts Resource, with identity Resource, and boundary Resource
     "#]].assert_eq(&text);
+}
+
+#[test]
+fn a_grant_that_selects_a_role_by_its_arn_passes_the_boundary_and_the_session_policy() {
+    let mut context = context();
+    context.insert("aws:PrincipalArn", ROLE);
+    let allows = |operator: &str, arn: &str, session| {
+        let grant = format!(
+            r#"{{"Effect":"Allow","Principal":"*","Action":"s3:*","Resource":"*",
+                "Condition":{{"{operator}":{{"aws:PrincipalArn":"{arn}"}}}}}}"#
+        );
+        let resource = Some(ResourceLayer { session, ..resource_layer(&[&grant], &ops_session()) });
+        let (boundary, session) = (Some(Vec::new()), Some(Vec::new()));
+        let layers = Layers { resource, boundary, session, ..Layers::default() };
+        verdict(&layers, &request("s3:GetObject", "*", &context)) == Verdict::Allow
+    };
+    assert!(allows("ArnEquals", ROLE, CallerSession::Temporary));
+    assert!(allows("StringLike", "*:role/op?", CallerSession::Temporary));
+    assert!(!allows("ArnEquals", BOB, CallerSession::Temporary));
+    assert!(!allows("ArnNotEquals", BOB, CallerSession::Temporary));
+    assert!(!allows("ArnEquals", ROLE, CallerSession::Scoped));
+}
+
+#[test]
+fn only_a_resource_policy_can_name_a_federated_user() {
+    let text = r#"{"Statement":{"Effect":"Allow","Action":"sts:AssumeRole",
+        "Principal":{"AWS":"arn:aws:sts::111111111111:federated-user/guest"}}}"#;
+    assert!(Document::parse(text, DocumentKind::Resource).is_ok());
+    assert!(Document::parse(text, DocumentKind::Trust).is_err());
 }
 
 #[test]

@@ -127,6 +127,6 @@ fn managed_policies_mean_what_their_names_say() {
         s3:GetObject arn:aws:s3:::b/k: AdministratorAccess AmazonS3FullAccess AmazonS3ReadOnlyAccess PowerUserAccess ReadOnlyAccess
         sts:GetCallerIdentity *: AdministratorAccess PowerUserAccess ReadOnlyAccess
         writ:ResolveConflict *: AdministratorAccess
-        writ:ListConflicts *: AdministratorAccess PowerUserAccess ReadOnlyAccess
+        writ:ListConflicts *: AdministratorAccess ReadOnlyAccess
     "#]].assert_eq(&text);
 }

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use model::{UniqueId, UniqueIdKind};
 use policy::{
-    CallerSession, Context, ContextValue, Decision, Document, DocumentKind, Layers,
-    MatchedStatement, Request, ResourceLayer, Source, SourceLabel, TrustCaller,
+    CallerSession, Compiled, Context, ContextValue, Decision, Document, DocumentKind, Layers,
+    MatchedStatement, Request, ResourceLayer, Source, SourceLabel, TrustCaller, Verdict, evaluate,
 };
 
 pub(crate) const ANY: &str = r#"{"Effect":"Allow","Action":"*","Resource":"*"}"#;
@@ -80,6 +80,13 @@ pub(crate) fn identity(sources: Vec<Source>) -> Layers {
 
 pub(crate) fn request<'a>(action: &'a str, resource: &'a str, context: &'a Context) -> Request<'a> {
     Request { action, resource, context }
+}
+
+/// Returns the verdict, on which the interpreter and the compiled policies must agree.
+pub(crate) fn verdict(layers: &Layers, request: &Request<'_>) -> Verdict {
+    let verdict = evaluate(layers, request).verdict;
+    assert_eq!(Compiled::new(layers).decide(request), verdict, "{request:?}");
+    verdict
 }
 
 pub(crate) fn show(decision: &Decision) -> String {

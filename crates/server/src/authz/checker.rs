@@ -8,10 +8,11 @@ use std::sync::Arc;
 
 use aws_api::ApiError;
 use identity::{
-    Caller, EntityType, Error, Profile, ValidCaller, authz::question::Question,
+    Caller, EntityType, Error, Profile, ValidCaller,
+    authz::question::{Ownership, Question, account_in},
     reports::service_access::ServiceUse,
 };
-use model::{AccountId, Timestamp, UniqueId};
+use model::{Timestamp, UniqueId};
 use node::Node;
 use policy::{Document, Verdict};
 use quick_cache::sync::Cache;
@@ -21,7 +22,10 @@ use super::{
     limits::BadField,
     policy_cache::PolicyCache,
 };
-use crate::usage::{region::is_region, service_uses::ServiceUses};
+use crate::{
+    config,
+    usage::{region::is_region, service_uses::ServiceUses},
+};
 
 const CREDENTIALS_MAX: usize = 10_000;
 
@@ -46,12 +50,21 @@ pub struct Checker {
     credentials: Cache<UniqueId, Arc<ValidCaller>>,
     cache: PolicyCache,
     pub(super) service_uses: Arc<ServiceUses>,
+    pub(super) ownership: Ownership,
 }
 
 impl Checker {
     /// Returns a checker that keeps compiled policies in `cache`.
     pub fn new(cache: PolicyCache, service_uses: Arc<ServiceUses>) -> Self {
-        Self { credentials: Cache::new(CREDENTIALS_MAX), cache, service_uses }
+        let credentials = Cache::new(CREDENTIALS_MAX);
+        Self { credentials, cache, service_uses, ownership: Ownership::Ignored }
+    }
+
+    /// Applies the setting `checks.resource_ownership`.
+    pub(crate) fn with_settings(self, settings: &config::Checks) -> Self {
+        let ownership =
+            if settings.resource_ownership { Ownership::Applied } else { Ownership::Ignored };
+        Self { ownership, ..self }
     }
 
     /// Authorizes the requester itself for a `writ:` action.
@@ -115,12 +128,9 @@ impl Checker {
             },
         };
         let credential = credential.as_deref();
-        // A check with none of these fields asks about identity policies alone.
+        // By default, a check with none of these fields asks about identity policies alone.
         let has_owner =
             credential.is_some() || resource_policy.is_some() || check.resource_account.is_some();
-        let owner = has_owner
-            .then(|| check.resource_account.or_else(|| account_in(&check.resource)).or(account))
-            .flatten();
         let is_own = |profile: &Profile| account.is_none_or(|own| own == profile.account());
         // Other accounts could probe each other's users and policies by name.
         let is_visible = |profile: &Arc<Profile>| {
@@ -131,6 +141,10 @@ impl Checker {
         let Some(profile) = self.profile(node, subject).filter(is_visible) else {
             return unknown(subject);
         };
+        let owner = (has_owner || self.ownership == Ownership::Applied).then(|| {
+            let named = check.resource_account.or_else(|| account_in(&check.resource));
+            named.or(account).unwrap_or(profile.account())
+        });
         let question = Question {
             credential,
             context: &check.context,
@@ -193,11 +207,6 @@ impl Checker {
         let (action, region) = (action.clone(), region.cloned().unwrap_or_default());
         self.service_uses.saw((profile.account(), ServiceUse { principal, action, region, at }));
     }
-}
-
-/// Returns the account that a resource's ARN names.
-fn account_in(resource: &str) -> Option<AccountId> {
-    resource.strip_prefix("arn:")?.split(':').nth(3)?.parse().ok()
 }
 
 fn unknown(subject: Identified<'_>) -> Answer {

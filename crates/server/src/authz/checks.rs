@@ -10,7 +10,7 @@ use std::{
 };
 
 use aws_api::{ApiError, Fault, sigv4::ClientRequest};
-use identity::Caller;
+use identity::{Caller, authz::question::Ownership};
 use node::Node;
 use policy::Document;
 
@@ -148,6 +148,11 @@ impl Checks {
         let (served, lsn) = self.look(requester, &[action], |call| read(call.node))?;
         self.core.durable(lsn).await?;
         served
+    }
+
+    /// Returns the rule for checks by name, which searches must follow too.
+    pub(crate) fn ownership(&self) -> Ownership {
+        self.checker.ownership
     }
 
     /// Counts checks against the requester's rate limit.

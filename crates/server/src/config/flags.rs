@@ -136,6 +136,10 @@ pub struct Flags {
     /// replica stops serving after this time, and waits report it as fenced. Writers ignore it.
     #[arg(long, env = "WRIT_CHECKS_LEASE_MS")]
     pub checks_lease_ms: Option<u64>,
+    /// Give a check by name the verdict of a signed request. Another account's resource, a KMS key
+    /// and a role then need a resource policy that allows the action.
+    #[arg(long, env = "WRIT_CHECKS_RESOURCE_OWNERSHIP")]
+    pub checks_resource_ownership: bool,
     /// OpenID Connect issuers whose JSON Web Key Set the node reads from a file instead of fetching
     /// it, each as `https://ISSUER=FILE`.
     #[arg(long, env = "WRIT_WEB_IDENTITY_KEY_FILES", value_delimiter = ',')]
@@ -243,6 +247,7 @@ impl Config {
         set(&mut self.checks.prepared_bytes_max, flags.checks_prepared_bytes_max);
         set(&mut self.checks.max_staleness_ms, flags.checks_max_staleness_ms);
         set(&mut self.checks.lease_ms, flags.checks_lease_ms);
+        self.checks.resource_ownership |= flags.checks_resource_ownership;
         let web_identity = &mut self.web_identity;
         if !flags.web_identity_key_files.is_empty() {
             web_identity.key_files = flags.web_identity_key_files;

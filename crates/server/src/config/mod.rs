@@ -175,11 +175,18 @@ pub struct Checks {
     pub max_staleness_ms: u64,
     /// The duration of a read replica's serving lease; 0 means no lease.
     pub lease_ms: u64,
+    /// If true, a check by name applies the rules of resource ownership, as a signed request does.
+    pub resource_ownership: bool,
 }
 
 impl Default for Checks {
     fn default() -> Self {
-        Self { prepared_bytes_max: 256 << 20, max_staleness_ms: 0, lease_ms: 0 }
+        Self {
+            prepared_bytes_max: 256 << 20,
+            max_staleness_ms: 0,
+            lease_ms: 0,
+            resource_ownership: false,
+        }
     }
 }
 

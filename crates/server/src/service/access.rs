@@ -3,7 +3,10 @@
 //! **Invariants.** A caller asks about its own account. Answers quote policies, so each question
 //! needs an action of its own. Each answer comes with its consistency token.
 
-use identity::{AccessChange, CompareAccess, Holder, Listing, PrincipalAccess, WhoCan};
+use identity::{
+    AccessChange, CompareAccess, Holder, Listing, PrincipalAccess, WhoCan,
+    authz::question::Ownership,
+};
 
 use super::{Call, Error, call::Permission};
 
@@ -13,11 +16,18 @@ pub(crate) const GET_ACCESS: &str = "writ:GetPrincipalAccess";
 pub(crate) async fn who_can(
     call: Call,
     question: &WhoCan,
+    ownership: Ownership,
     token: &str,
 ) -> Result<(Listing<Holder>, String), Error> {
     call.authorize(&Permission::Account(LIST_PRINCIPALS), token).await?;
     call.query(|node, ctx| {
-        Ok(identity::who_can(node.identity(), ctx.now, ctx.caller.account, question))
+        Ok(identity::who_can_with(
+            node.identity(),
+            ctx.now,
+            ctx.caller.account,
+            question,
+            ownership,
+        ))
     })
     .await
 }

@@ -85,8 +85,10 @@ impl GatewaysHttp {
         let gateways::Permission { action, resource, context } = search.permission.clone();
         let page = Page { marker: search.page.after.clone(), max_items: PRINCIPALS_PER_PAGE_MAX };
         let question = WhoCan { action, resource, context, page };
-        let read =
-            |node: &Node| identity::who_can(node.identity(), clock::wall(), account, &question);
+        let ownership = self.checks.ownership();
+        let read = |node: &Node| {
+            identity::who_can_with(node.identity(), clock::wall(), account, &question, ownership)
+        };
         let listing = self.checks.read(requester, LIST_PRINCIPALS, read).await?.value;
         let marked = |Holder { arn, unique_id, statements: _ }| {
             // The root user comes first, outside the order of unique ids.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use identity::{
     CompareAccess, Holder, NewVersion, PRINCIPALS_PER_PAGE_MAX, Page, PolicyChange,
-    PrincipalAccess, WhoCan,
+    PrincipalAccess, WhoCan, authz::question::Ownership,
 };
 use rpc::v1::access_server::Access;
 use tonic::Request;
@@ -24,19 +24,27 @@ const MARKER_BYTES_MAX: usize = 128;
 /// The service.
 pub struct AccessQuestions {
     guard: Arc<Guard>,
+    ownership: Ownership,
 }
 
 impl AccessQuestions {
     /// Returns the service.
     pub fn new(guard: Arc<Guard>) -> Self {
-        Self { guard }
+        Self { guard, ownership: Ownership::Ignored }
+    }
+
+    pub(super) fn with_ownership(self, ownership: Ownership) -> Self {
+        Self { ownership, ..self }
     }
 }
 
 #[tonic::async_trait]
 impl Access for AccessQuestions {
     async fn who_can(&self, request: Request<v1::WhoCanRequest>) -> Reply<v1::WhoCanReply> {
-        serve(&self.guard, "WhoCan", request, holders).await
+        serve(&self.guard, "WhoCan", request, |call, message| {
+            holders(call, message, self.ownership)
+        })
+        .await
     }
 
     async fn what_can(&self, request: Request<v1::WhatCanRequest>) -> Reply<v1::WhatCanReply> {
@@ -51,13 +59,18 @@ impl Access for AccessQuestions {
     }
 }
 
-async fn holders(call: Call, message: v1::WhoCanRequest) -> Result<v1::WhoCanReply, Error> {
+async fn holders(
+    call: Call,
+    message: v1::WhoCanRequest,
+    ownership: Ownership,
+) -> Result<v1::WhoCanReply, Error> {
     let v1::WhoCanRequest { action, resource, context, max_items, marker, consistency_token } =
         message;
     question_limits("", &action, &resource, &context)?;
     let (context, page) = (pairs(context), page(max_items, marker)?);
     let question = WhoCan { action, resource, context, page };
-    let (listing, consistency_token) = access::who_can(call, &question, &consistency_token).await?;
+    let (listing, consistency_token) =
+        access::who_can(call, &question, ownership, &consistency_token).await?;
     let holder = |Holder { arn, unique_id, statements }| v1::AccessHolder {
         principal: arn.to_string(),
         unique_id: unique_id.to_string(),

@@ -72,6 +72,7 @@ pub(crate) async fn serve(
     let cluster = &callers.guard.cluster;
     let peers = raft_peers(cluster);
     let own = || Arc::clone(&callers.guard);
+    let access = AccessQuestions::new(own()).with_ownership(checks.ownership());
     let iam = IamCalls { guard: own(), dispatcher: dispatcher.clone() };
     let compliance = ComplianceCalls { guard: own(), dispatcher: dispatcher.clone(), controls };
     let console =
@@ -101,7 +102,7 @@ pub(crate) async fn serve(
         .add_service(super::discovery::server(discovery))
         .add_service(known(AuthorizationServer::new(Authorizations::new(own(), checks))))
         .add_service(known(ExtAuthz { guard: own(), proxies }))
-        .add_service(known(AccessServer::new(AccessQuestions::new(own()))))
+        .add_service(known(AccessServer::new(access)))
         .add_service(known(PropagationServer::new(Propagations::new(own()))))
         .add_service(known(ClusterServer::new(Clusters::new(own(), tls))))
         .add_service(known(TransferServer::new(iam)))

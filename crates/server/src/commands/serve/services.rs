@@ -102,7 +102,7 @@ impl Services {
             tasks.spawn("decision log", done(writer.run(stop.clone())));
             log
         });
-        let checker = Checker::new(cache, services);
+        let checker = Checker::new(cache, services).with_settings(&config.checks);
         let checks = Arc::new(Checks::new(cluster, authenticator.clone(), checker, log));
         let proxies = Arc::new(ProxyChecks {
             router: config.gateways.router(),

@@ -1,0 +1,237 @@
+//! The actions outside IAM that show or control as much as IAM's own.
+//!
+//! "Everything except IAM" is a common policy, and its author did not mean "and add a node that
+//! holds every key". So each such action has *counterparts* in IAM, and a wildcard stops covering
+//! the action where the policies withhold a counterpart.
+//!
+//! **Invariants.** The rule only takes an `Allow` away, so its refusals are implicit. It applies to
+//! each layer separately: a name in an identity policy does not get past a permissions boundary. An
+//! `Allow` that names the action's service is never affected.
+
+use crate::{
+    Context, Effect, Request, Source, Statement,
+    budget::{Budget, DECISION_STEPS_MAX, Scope},
+    evaluate::Found,
+    exception::equals,
+    kubernetes,
+    pattern::Pattern,
+    statement::{Actions, Resources},
+    truth::Truth,
+};
+
+/// The part of IAM that an action of another service amounts to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Privilege {
+    /// None.
+    Ordinary,
+    /// The action shows an account's users, groups, roles or policies.
+    ReadsEntities,
+    /// The action shows the state of credentials.
+    ReadsCredentials,
+    /// The action lets its caller become an administrator, or lock the administrators out.
+    Control,
+}
+
+/// Every `writ:` action and Kubernetes verb, and the privileged actions of AWS's services. Another
+/// `writ:` or `kubernetes:` action counts as [`Privilege::Control`].
+const ACTIONS: &[(&str, Privilege)] = {
+    use Privilege::{Control, Ordinary, ReadsCredentials, ReadsEntities};
+    &[
+        // A check answers one question about a principal that the caller already knows.
+        ("writ:check", Ordinary),
+        ("writ:getclusterstatus", Ordinary),
+        ("writ:getkeystatus", Ordinary),
+        ("writ:waitforpropagation", Ordinary),
+        ("writ:compareprincipalaccess", ReadsEntities),
+        ("writ:getexplanation", ReadsEntities),
+        ("writ:getprincipalaccess", ReadsEntities),
+        ("writ:listconflicts", ReadsEntities),
+        ("writ:listprincipalswithaccess", ReadsEntities),
+        ("writ:getcompliancereport", ReadsCredentials),
+        ("writ:listjointokens", ReadsCredentials),
+        // Each change of these three needs its own IAM action, so only their replies count.
+        ("writ:applycompliancepreset", ReadsCredentials),
+        ("writ:importaccount", ReadsEntities),
+        ("writ:resolveconflict", ReadsEntities),
+        ("writ:createaccount", Control),
+        ("writ:createbackup", Control),
+        ("writ:createjointoken", Control),
+        ("writ:createrootlink", Control),
+        ("writ:loadmanagedpolicies", Control),
+        ("writ:removenode", Control),
+        ("writ:revokejointoken", Control),
+        ("writ:rotatekey", Control),
+        // A read is `Control` for the objects that `kubernetes::is_sensitive` lists.
+        ("kubernetes:get", Ordinary),
+        ("kubernetes:list", Ordinary),
+        ("kubernetes:watch", Ordinary),
+        // A writer can bind a role, or run a pod as any service account.
+        ("kubernetes:approve", Control),
+        ("kubernetes:bind", Control),
+        ("kubernetes:create", Control),
+        ("kubernetes:delete", Control),
+        ("kubernetes:deletecollection", Control),
+        ("kubernetes:escalate", Control),
+        ("kubernetes:impersonate", Control),
+        ("kubernetes:patch", Control),
+        ("kubernetes:sign", Control),
+        ("kubernetes:update", Control),
+        // Service control policies limit every principal of the member accounts.
+        ("organizations:attachpolicy", Control),
+        ("organizations:createpolicy", Control),
+        ("organizations:deletepolicy", Control),
+        ("organizations:detachpolicy", Control),
+        ("organizations:updatepolicy", Control),
+        ("sts:assumeroot", Control),
+    ]
+};
+
+impl Privilege {
+    /// Returns the privilege of an action on a resource.
+    pub fn of(action: &str, resource: &str) -> Self {
+        let service = service_of(action);
+        if equals(service, kubernetes::SERVICE) {
+            let listed = Self::listed(action).filter(|_| !kubernetes::is_sensitive(resource));
+            listed.unwrap_or(Self::Control)
+        } else if equals(service, "writ") {
+            Self::listed(action).unwrap_or(Self::Control)
+        } else if equals(service, "organizations") || equals(service, "sts") {
+            Self::listed(action).unwrap_or(Self::Ordinary)
+        } else {
+            Self::Ordinary
+        }
+    }
+
+    /// Returns the action's entry in the table, if it has one.
+    pub fn listed(action: &str) -> Option<Self> {
+        ACTIONS.iter().find(|(name, _)| equals(action, name)).map(|(_, privilege)| *privilege)
+    }
+
+    /// The IAM actions, none of which the policies may withhold.
+    fn counterparts(self) -> &'static [&'static str] {
+        match self {
+            Self::Ordinary => &[],
+            Self::ReadsEntities => {
+                &["iam:getaccountauthorizationdetails", "iam:getuserpolicy", "iam:listusers"]
+            }
+            Self::ReadsCredentials => &["iam:getcredentialreport"],
+            Self::Control => &[
+                "iam:attachrolepolicy",
+                "iam:attachuserpolicy",
+                "iam:createaccesskey",
+                "iam:createpolicyversion",
+                "iam:createrole",
+                "iam:createuser",
+                "iam:putrolepolicy",
+                "iam:putuserpolicy",
+                "iam:updateassumerolepolicy",
+            ],
+        }
+    }
+
+    fn bit(self) -> u8 {
+        1 << self as u8
+    }
+}
+
+/// The author of a policy. AWS counts as a customer.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Author {
+    #[default]
+    Customer,
+    /// Writ. A built-in policy adds `writ:` actions to IAM's, so it does not count as naming them.
+    BuiltIn,
+}
+
+/// The privileges whose counterparts one statement withholds.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Withheld {
+    bits: u8,
+    author: Author,
+}
+
+impl Withheld {
+    /// A `Deny` withholds a counterpart if it covers that on any IAM resource. An `Allow` does if
+    /// it leaves that out, on any IAM resource.
+    pub(crate) fn by(statement: &Statement, author: Author) -> Self {
+        let is_relevant = statement.may_be_of_service(match (statement.effect, author) {
+            (Effect::Deny, _) => &["iam:"],
+            (Effect::Allow, Author::BuiltIn) => &["writ:"],
+            // Any other `Allow` names each service that it covers.
+            (Effect::Allow, Author::Customer) => &[],
+        });
+        if !is_relevant {
+            return Self { bits: 0, author };
+        }
+        let (context, budget) = (Context::new(), Budget::new(DECISION_STEPS_MAX));
+        let scope = Scope { context: &context, budget: &budget };
+        let (on_iam, spares_iam) = match &statement.resources {
+            Resources::All => (false, false),
+            Resources::Any(patterns) => (patterns.iter().any(may_be_of_iam), false),
+            Resources::AllBut(patterns) => (true, patterns.iter().any(may_be_of_iam)),
+        };
+        let (Actions::Any(patterns) | Actions::AllBut(patterns)) = &statement.actions;
+        let covers = |action: &str| {
+            let listed = Truth::any(patterns.iter().map(|one| one.matches_folded(action, scope)));
+            if matches!(statement.actions, Actions::Any(_)) { listed } else { listed.not() }
+        };
+        let withholds = |action: &&str| match statement.effect {
+            Effect::Deny => on_iam && covers(action) != Truth::False,
+            Effect::Allow => spares_iam || covers(action) != Truth::True,
+        };
+        let all = [Privilege::ReadsEntities, Privilege::ReadsCredentials, Privilege::Control];
+        let withheld = all.into_iter().filter(|one| one.counterparts().iter().any(withholds));
+        Self { bits: withheld.fold(0, |bits, privilege| bits | privilege.bit()), author }
+    }
+
+    pub(crate) fn is_empty(self) -> bool {
+        self.bits == 0
+    }
+
+    fn contains(self, privilege: Privilege) -> bool {
+        self.bits & privilege.bit() != 0
+    }
+}
+
+/// Returns the statements with which the policies of one layer allow a request.
+pub(crate) fn allows<'a>(
+    layer: &'a [Source],
+    request: &Request<'_>,
+    budget: &Budget,
+) -> Vec<Found<'a>> {
+    let privilege = Privilege::of(request.action, request.resource);
+    let scope = Scope { context: request.context, budget };
+    let documents = layer.iter().flat_map(|source| &source.alternatives);
+    let is_denied = privilege != Privilege::Ordinary
+        && documents.flat_map(|document| document.statements()).any(|statement| {
+            statement.effect == Effect::Deny
+                && statement.withheld.contains(privilege)
+                && statement.conditions_hold(scope) != Truth::False
+        });
+    let counts = |statement: &Statement| {
+        !(is_denied || statement.withheld.contains(privilege)) || names(statement, request, scope)
+    };
+    layer.iter().flat_map(|source| source.allows_by(request, budget, counts)).collect()
+}
+
+/// Returns true if the statement spells out the action's service, in an action or in a resource.
+fn names(statement: &Statement, request: &Request<'_>, scope: Scope<'_>) -> bool {
+    let service = service_of(request.action);
+    let spells = |pattern: &Pattern, part: usize, text: &str| {
+        pattern.skeleton().split(':').nth(part).is_some_and(|own| equals(service, own))
+            && pattern.matches(text, scope) == Truth::True
+    };
+    let in_action = matches!(&statement.actions, Actions::Any(patterns)
+        if patterns.iter().any(|pattern| spells(pattern, 0, request.action)));
+    let in_resource = matches!(&statement.resources, Resources::Any(patterns)
+        if patterns.iter().any(|pattern| spells(pattern, 2, request.resource)));
+    statement.withheld.author == Author::Customer && (in_action || in_resource)
+}
+
+fn service_of(action: &str) -> &str {
+    action.split_once(':').map_or("", |(service, _)| service)
+}
+
+fn may_be_of_iam(resource: &Pattern) -> bool {
+    resource.skeleton().split(':').nth(2).is_none_or(|service| service == "iam")
+}
