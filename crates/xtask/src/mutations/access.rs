@@ -304,6 +304,27 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         caught_by: "-p policy --test compiled the_compiled_form",
     },
     Mutation {
+        name: "a wildcard grants control although a Deny withholds IAM",
+        file: "crates/policy/src/privilege.rs",
+        from: "!(is_denied || statement",
+        to: "!((is_denied && layer.is_empty()) || statement",
+        caught_by: "-p policy --test evaluate privilege::",
+    },
+    Mutation {
+        name: "an unlisted writ action is ordinary",
+        file: "crates/policy/src/privilege.rs",
+        from: "Self::listed(action).unwrap_or(Self::Control)",
+        to: "Self::listed(action).unwrap_or(Self::Ordinary)",
+        caught_by: "-p policy --test evaluate privilege::",
+    },
+    Mutation {
+        name: "a Deny of get does not refuse a list",
+        file: "crates/policy/src/kubernetes.rs",
+        from: "is_implied && covers(self.member_action)",
+        to: "is_implied && self.member_action.is_empty()",
+        caught_by: "-p policy --test evaluate kubernetes::",
+    },
+    Mutation {
         name: "who may only perhaps do something is said to can",
         file: "crates/identity/src/authz/access.rs",
         from: "decision.is_allowed().then_some(decision.statements)?",
