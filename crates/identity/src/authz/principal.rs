@@ -248,6 +248,9 @@ impl Caller {
         let stands =
             self.is_approved(identity) && self.task().is_none_or(|task| task.stands(identity));
         let signed_in = self.console().is_none_or(|console| console.is_valid(identity));
+        let signed_out = (self.console().zip(self.session.as_ref()))
+            .is_some_and(|(console, session)| console.missed_sign_out(identity, session));
+        let signed_in = signed_in && !signed_out;
         let stands = stands && self.has_valid_instance(identity);
         let is_usable = principal && stands && signed_in && self.has_usable_key(identity);
         if is_usable && self.has_authority(identity) {

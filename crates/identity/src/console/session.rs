@@ -11,7 +11,7 @@ use wire::{Message as _, v1};
 
 use super::{Limits, Purpose, fingerprint, prune, refusal};
 use crate::{
-    Caller, Ctx, Error, Identity, KeyRing, Outcome, Password, Reply,
+    Caller, Ctx, Error, Identity, KeyRing, Outcome, Password, Reply, Session,
     authority::drop_grant,
     credentials::{credential::read_claims, mfa_device, password, password_policy::Rules},
     merge::reliance::{SIGNED_IN, SIGNED_IN_BY_PASSWORD, SIGNED_IN_WITHOUT_MFA},
@@ -225,6 +225,13 @@ impl ConsoleSession {
             && !identity.read_of(&SIGN_OUT, self.owner, &self.id).is_possible()
             && !identity.read_of(&SIGN_OUT, self.owner, self.own_id()).is_possible()
             && generation(identity, self.owner, &self.everywhere) <= self.generation
+    }
+
+    /// Returns true if the session's issuer had not seen a sign-out everywhere. The generation
+    /// misses one that was concurrent with a later sign-out.
+    pub(crate) fn missed_sign_out(&self, identity: &Identity, session: &Session) -> bool {
+        let key = SIGN_OUT.key_of(self.owner.account, self.owner.id, &self.everywhere);
+        session.authority.is_some() && session.is_ended_by(identity, &key)
     }
 
     /// Limits a session whose password must change. Policies alone limit all other sessions.

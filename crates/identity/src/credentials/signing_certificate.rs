@@ -2,10 +2,11 @@
 //! `ListSigningCertificates`, `UpdateSigningCertificate`, `DeleteSigningCertificate`.
 //!
 //! **Invariants.** A certificate was valid when it was uploaded. Within an account nobody else has
-//! it, unless it was uploaded at two nodes at once.
+//! it. If two nodes accept it concurrently, both uploads are doubted.
 //!
 //! **Must not know:** who signs with a certificate.
 
+use base64::{Engine as _, engine::general_purpose::STANDARD};
 use model::{Timestamp, UniqueId, UniqueIdKind, UserName};
 use wire::v1;
 
@@ -16,6 +17,7 @@ use crate::{
         certificate::Certificate,
         user_credential::{self, UserCredential, owner_name},
     },
+    merge::preconditions::{self, CLAIMS, RELEASES},
     state::{Writes, entity::Entity, field::SIGNING_CERTIFICATE},
 };
 
@@ -96,6 +98,12 @@ fn is_taken(identity: &Identity, owner: Entity, sha256: &[u8]) -> bool {
     })
 }
 
+/// Declares that the call claims or releases a certificate within the account.
+fn declare(identity: &Identity, writes: &mut Writes, owner: Entity, verb: &str, sha256: &[u8]) {
+    let qualifier = format!("{verb}{}", STANDARD.encode(sha256));
+    preconditions::declare(identity, writes, UniqueId::root(owner.account), &qualifier);
+}
+
 pub(crate) fn upload(
     identity: &Identity,
     ctx: &Ctx<'_>,
@@ -118,6 +126,7 @@ pub(crate) fn upload(
     let record = v1::SigningCertificate { uploaded_ms: ctx.now.ms(), body, sha256 };
     let mut writes = Writes::new(owner.account);
     certificate(owner, &id).put(identity, &mut writes, &record);
+    declare(identity, &mut writes, owner, CLAIMS, &record.sha256);
     let shown =
         SigningCertificate { status: Status::Active, ..show(identity, owner, &id, Some(&record)) };
     Ok(Outcome::written(writes, Reply::UploadSigningCertificate(shown)))
@@ -169,5 +178,9 @@ pub(crate) fn delete(
 ) -> Result<Outcome, Error> {
     let action = "iam:DeleteSigningCertificate";
     let owner = user_credential::owner(identity, ctx, action, user.as_ref())?;
-    Ok(Outcome::written(certificate(owner, id).delete(identity)?, Reply::Done))
+    let mut writes = certificate(owner, id).delete(identity)?;
+    for record in identity.read_of(&SIGNING_CERTIFICATE, owner, id).may() {
+        declare(identity, &mut writes, owner, RELEASES, &record.sha256);
+    }
+    Ok(Outcome::written(writes, Reply::Done))
 }

@@ -1,8 +1,8 @@
 //! SSH public keys of users. AWS: `UploadSSHPublicKey`, `GetSSHPublicKey`, `ListSSHPublicKeys`,
 //! `UpdateSSHPublicKey`, `DeleteSSHPublicKey`.
 //!
-//! **Invariants.** A key is kept as it was given. No user has one key twice, unless it was uploaded
-//! at two nodes at once.
+//! **Invariants.** A key is kept as it was given. No user has one key twice. If two nodes accept it
+//! concurrently, both uploads are doubted.
 //!
 //! **Must not know:** who signs in with SSH.
 
@@ -17,6 +17,7 @@ use crate::{
         user_credential::{self, UserCredential},
     },
     iam::user,
+    merge::preconditions::{self, CLAIMS, RELEASES},
     state::{Writes, entity::Entity, field::SSH_PUBLIC_KEY},
 };
 
@@ -156,6 +157,12 @@ pub(crate) fn upload(
     let record = v1::SshPublicKey { uploaded_ms, body, fingerprint };
     let mut writes = Writes::new(owner.account);
     key(owner, &id).put(identity, &mut writes, &record);
+    preconditions::declare(
+        identity,
+        &mut writes,
+        owner.id,
+        &format!("{CLAIMS}{}", record.fingerprint),
+    );
     let metadata = SshPublicKeyMetadata {
         status: Status::Active,
         ..metadata(identity, owner, &id, uploaded_ms)
@@ -210,5 +217,10 @@ pub(crate) fn delete(
     DeleteSshPublicKey { user, key_id }: &DeleteSshPublicKey,
 ) -> Result<Outcome, Error> {
     let owner = user::named_or_own(identity, ctx, "iam:DeleteSSHPublicKey", Some(user))?;
-    Ok(Outcome::written(key(owner, key_id).delete(identity)?, Reply::Done))
+    let mut writes = key(owner, key_id).delete(identity)?;
+    for record in identity.read_of(&SSH_PUBLIC_KEY, owner, key_id).may() {
+        let released = format!("{RELEASES}{}", record.fingerprint);
+        preconditions::declare(identity, &mut writes, owner.id, &released);
+    }
+    Ok(Outcome::written(writes, Reply::Done))
 }

@@ -14,6 +14,7 @@ use crate::{
         user::{self, CreateUser},
         user_status::{self, UserStatus},
     },
+    merge::{preconditions::declare, reliance::IS_FREE},
     state::{
         entity::Entity,
         field::{DIRECTORY_PROFILE, MEMBERSHIP},
@@ -107,6 +108,9 @@ impl Batch<'_> {
         self.update("iam:UpdateUser", Subject { kind: Kind::User, id }, name)?;
         self.set_profile(id, change.profile.as_ref());
         self.set_status(id, change.status);
+        if change.status == Some(UserStatus::Enabled) {
+            self.rely_on_name(id, name);
+        }
         Ok(Reply::Done)
     }
 
@@ -143,6 +147,9 @@ impl Batch<'_> {
         let (mut add, mut remove) = (add.clone(), remove.clone());
         if let Some(members) = replace_with {
             self.replace_members(subject, members, &mut add, &mut remove)?;
+        }
+        if !add.is_empty() || !remove.is_empty() {
+            self.rely_on_name(id, name);
         }
         if !add.is_empty() {
             let group = self.demand("iam:AddUserToGroup", subject)?;
@@ -209,6 +216,13 @@ impl Batch<'_> {
         let rename = Rename { name, new_name: new_name.cloned(), new_path: None };
         self.add(user::rename(identity, self.ctx, action, &rename)?);
         Ok(())
+    }
+
+    /// Records that a taken name would have refused the call's other changes too.
+    fn rely_on_name(&mut self, id: UniqueId, new_name: Option<&impl EntityName>) {
+        if let Some(name) = new_name {
+            declare(self.identity, &mut self.writes, id, &format!("{IS_FREE}{name}"));
+        }
     }
 
     fn add_members(&mut self, group: UniqueId, users: &BTreeSet<UniqueId>) -> Result<(), Error> {

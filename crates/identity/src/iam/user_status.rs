@@ -164,6 +164,14 @@ fn directory_slot(identity: &Identity, user: Entity) -> &'static str {
     if is_known { BY_DIRECTORY } else { "" }
 }
 
+/// Re-asserts an uncontested disable, so that a concurrent enabling becomes a conflict. Returns
+/// false if the user has none.
+pub(crate) fn keep_disabled(writes: &mut Writes, identity: &Identity, user: Entity) -> bool {
+    let slots = identity.read_all(&USER_DISABLED, user);
+    let certain = slots.iter().find(|(_, disable)| disable.must().is_some());
+    certain.inspect(|(by, _)| writes.reassert_of(identity, &USER_DISABLED, user.id, by)).is_some()
+}
+
 /// Ends the user's sessions and tokens for good.
 pub(crate) fn end_sessions(writes: &mut Writes, identity: &Identity, user: Entity, now: Timestamp) {
     revocation::mark(writes, identity, (&SESSIONS_ENDED, user.id.as_str()), now);

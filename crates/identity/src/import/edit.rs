@@ -16,7 +16,10 @@ use crate::{
     EntityName, EntityType, Error, Quota,
     authz::authorize::{Extra, demand, demand_entity, request_tags, tags_of_new},
     iam::tag::{self, Tag},
-    merge::reliance,
+    merge::{
+        preconditions::{REPLACES, declare},
+        reliance,
+    },
     state::{
         Writes,
         entity::{self, Entity, arn},
@@ -151,6 +154,12 @@ impl<'a> Edit<'a> {
         demand_entity(self.job.identity, self.job.ctx, action, on, keys)
     }
 
+    /// Re-asserts a group, policy or role whose deletion would fail the whole import.
+    pub(super) fn require(&mut self, id: UniqueId) {
+        self.writes.reassert_head(self.job.identity, id);
+        declare(self.job.identity, &mut self.writes, id, reliance::EXISTS);
+    }
+
     /// Handles a failed look-up of a dependency, which only a dry run can tolerate.
     pub(super) fn missing(
         &mut self,
@@ -213,7 +222,7 @@ impl<'a> Edit<'a> {
     }
 
     pub(super) fn finish(self) -> Result<Imported, Fault> {
-        let Self { job, is_new, writes, mut result, actions, differences, .. } = self;
+        let Self { job, entity, is_new, mut writes, mut result, actions, differences, .. } = self;
         if actions.is_empty() && differences.is_empty() {
             return Ok((Vec::new(), result));
         }
@@ -222,6 +231,11 @@ impl<'a> Edit<'a> {
             return Err(Fault::Rejected(format!(
                 "it exists and differs in its {parts}; pass --update to overwrite it"
             )));
+        }
+        if !is_new && job.mode == ImportMode::Update {
+            declare(job.identity, &mut writes, entity.id, REPLACES);
+            // The actions that the caller needed depend on the entity's stored parts.
+            declare(job.identity, &mut writes, entity.id, reliance::THE_WHOLE);
         }
         let mut writes = writes.finish();
         let actions: Vec<&str> = actions.iter().map(String::as_str).collect();

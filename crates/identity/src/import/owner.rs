@@ -95,7 +95,7 @@ impl Edit<'_> {
         self.policies::<UserName>(&keys)?;
         self.memberships()?;
         let Job { identity, ctx, wanted, .. } = self.job;
-        if wanted.disabled && !identity.is_disabled(self.entity) {
+        if wanted.disabled && !user_status::keep_disabled(&mut self.writes, identity, self.entity) {
             self.demand("iam:UpdateUser", Extra::new())?;
             self.differences.insert("status");
             user_status::write(
@@ -204,7 +204,7 @@ impl Edit<'_> {
         let (identity, parsed) = (self.job.identity, parse::<PolicyArn>("policy ARN", arn)?);
         match parsed.must_find(identity, self.entity.account, EntityType::Policy) {
             Ok(policy) => {
-                self.writes.reassert_head(identity, policy.id());
+                self.require(policy.id());
                 Ok(Some(policy.id()))
             }
             Err(error) => Ok(self.missing(part, arn, error).map(|()| None)?),
@@ -257,7 +257,7 @@ impl Edit<'_> {
         for name in &wanted.group_names {
             match identity.must_find(self.entity.account, &parse::<GroupName>("group", name)?) {
                 Ok(group) => {
-                    self.writes.reassert_head(identity, group.id);
+                    self.require(group.id);
                     groups.insert(group.id.to_string(), v1::Edge {});
                 }
                 Err(error) => self.missing("groups", name, error)?,

@@ -92,7 +92,7 @@ impl Edit<'_> {
             match identity.must_find(self.entity.account, &parse::<RoleName>("role name", name)?) {
                 Ok(role) => {
                     check_modifiable(identity, role)?;
-                    self.writes.reassert_head(identity, role.id);
+                    self.require(role.id);
                     roles.insert(role.id.to_string(), v1::Edge {});
                 }
                 Err(error) => self.missing("role", name, error)?,

@@ -19,6 +19,7 @@ mod dots;
 mod keep;
 mod lately;
 mod owner;
+mod replace;
 mod rival;
 mod views;
 
@@ -239,10 +240,11 @@ impl Doubts {
             let owners = self.past.seen(key, state.get(key), deps).filter_map(|s| owner(key, s));
             changes.extend(owners.filter_map(|id| Some((change::cleared(id)?, Change::Gives))));
         }
+        let account = account(keys());
+        changes.extend(relied_on(writes).filter_map(|(id, part)| change::declared(id, part)));
         // Of several changes of one, that which may take comes first, and counts.
         changes.sort_unstable_by_key(|(id, change)| (*id, Reverse(*change)));
         changes.dedup_by_key(|(id, _)| *id);
-        let account = account(keys());
         let mut rests = self.rests(state, index, transaction, account);
         // Who gives a name up relies on whoever did before: who takes it next needs only the last.
         rests.extend(changes.iter().map(|(id, _)| *id).filter(change::is_given_up));
@@ -266,6 +268,7 @@ impl Doubts {
             self.doubt(name(dot), doubter, &mut stale);
         }
         self.doubt_others((*dot, account), deps, meta, changes, &mut stale);
+        self.doubt_additions(name(dot), |node| deps.get(node) + 1, |_| true, &mut stale);
         crowded.retain(|(Write { key, .. }, _)| change::is_rested_on(key));
         self.meet((*dot, deps), &crowded, &mut stale);
         stale

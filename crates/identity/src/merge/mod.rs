@@ -9,5 +9,6 @@ pub(crate) mod doubt;
 pub(crate) mod name_claims;
 pub(crate) mod names;
 pub(crate) mod over_limit;
+pub(crate) mod preconditions;
 mod reencrypted;
 pub(crate) mod reliance;

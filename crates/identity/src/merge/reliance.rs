@@ -103,6 +103,7 @@ pub(crate) fn tell(
     actions: &[&str],
     writes: &mut Vec<Write>,
 ) -> Result<(), Error> {
+    super::preconditions::add(identity, writes);
     // A node's own right rests on nothing, nor does what changes nothing.
     if writes.is_empty() || matches!(ctx.caller.credential, Credential::Node(_)) {
         return Ok(());

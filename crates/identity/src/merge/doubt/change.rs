@@ -10,6 +10,7 @@ use policy::{Document, DocumentKind, Effect};
 use twox_hash::XxHash3_128;
 use wire::{Message, v1};
 
+use super::super::preconditions::{CLAIMS, CLEARS, RELEASES, REPLACES, VACATED};
 use crate::{
     credentials::{access_key::Status, api_key},
     merge::reliance::{
@@ -122,6 +123,15 @@ fn stands_for((account, id): (AccountId, UniqueId), part: &str) -> Option<Unique
     if let Some(text) = part.strip_prefix(IS_FREE) {
         return name(account, id, text);
     }
+    if let Some(text) = part.strip_prefix(VACATED) {
+        return given_up(account, id, text);
+    }
+    if let Some(value) = part.strip_prefix(CLAIMS) {
+        return exclusive(id, value);
+    }
+    if part.starts_with(RELEASES) || [CLEARS, REPLACES].contains(&part) {
+        return None;
+    }
     if let Some(owner) = part.strip_prefix(SIGNED_IN_BY_PASSWORD) {
         return password_sessions(password(owner.parse().ok()?)?);
     }
@@ -157,6 +167,41 @@ fn stands_for((account, id): (AccountId, UniqueId), part: &str) -> Option<Unique
             says.or_else(tags).or_else(there).unwrap_or_else(|| places(guard_rail))
         }
         _ => description(id),
+    }
+}
+
+/// Returns the change that a transaction declares with a qualifier of `RELIED_ON`.
+pub(super) fn declared(id: UniqueId, part: &str) -> Option<(UniqueId, Change)> {
+    if let Some(value) = part.strip_prefix(CLAIMS) {
+        return Some((exclusive(id, value)?, Change::MayTake));
+    }
+    if let Some(value) = part.strip_prefix(RELEASES) {
+        return Some((exclusive(id, value)?, Change::Gives));
+    }
+    let marker = match part {
+        CLEARS => cleared(id),
+        REPLACES => replacement(id),
+        _ => None,
+    };
+    Some((marker?, Change::Gives))
+}
+
+/// Returns the marker of a value that only one call may claim within an entity.
+fn exclusive(scope: UniqueId, value: &str) -> Option<UniqueId> {
+    hashed('U', &format!("{scope} {value}"))
+}
+
+/// Maps an entity, or the marker of an instance profile's role, to the marker of its imports.
+pub(super) fn replacement(id: UniqueId) -> Option<UniqueId> {
+    if id.as_str().starts_with(['A', 'R']) { part(b'Z', id) } else { None }
+}
+
+/// The inverse of [`replacement`].
+pub(super) fn replaced(marker: UniqueId) -> [Option<UniqueId>; 2] {
+    if marker.as_str().starts_with('Z') {
+        [part(b'A', marker), profile_role(marker)]
+    } else {
+        [None; 2]
     }
 }
 
@@ -449,7 +494,7 @@ fn name(account: AccountId, id: UniqueId, text: &str) -> Option<UniqueId> {
 }
 
 /// What stands for such a thing having lost a name.
-fn given_up(account: AccountId, id: UniqueId, text: &str) -> Option<UniqueId> {
+pub(super) fn given_up(account: AccountId, id: UniqueId, text: &str) -> Option<UniqueId> {
     of_name('G', (account, id), text)
 }
 

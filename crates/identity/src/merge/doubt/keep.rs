@@ -309,6 +309,9 @@ impl Doubts {
                 self.doubt(doubted, &doubter, &mut stale);
             }
         }
+        for dot in &only_ours {
+            self.doubt_additions(*dot, |_| 0, |other| only_theirs.contains(other), &mut stale);
+        }
         self.meet_all(states, [&only_ours, &only_theirs], &mut stale);
         // Whoever was found to be doubted before it was known who relied on it.
         let doubted: Vec<_> = self

@@ -7,7 +7,8 @@ use std::{collections::BTreeMap, ops::RangeInclusive, sync::Arc};
 use crdt::{Dot, Doubter, Name, Sibling, VersionVector};
 use wire::transaction::Meta;
 
-use super::{Doubts, Unsettled, name, says_nothing};
+use super::{Doubts, Unsettled, change, name, says_nothing};
+use crate::state::entity::Entity;
 
 impl Doubts {
     /// The keys of what a transaction wrote, if it is not settled, without what it relied on.
@@ -33,6 +34,11 @@ impl Doubts {
     /// The keys that the transactions up to here wrote, as far as they are not settled.
     pub(crate) fn keys_upto(&self, upto: &VersionVector) -> impl Iterator<Item = &[u8]> {
         keys_upto(&self.unsettled, upto)
+    }
+
+    /// Returns true if an unsettled transaction took this name from an entity of the same kind.
+    pub(crate) fn was_vacated(&self, Entity { account, id }: Entity, name: &str) -> bool {
+        change::given_up(account, id, name).is_some_and(|id| self.changing.of(id).next().is_some())
     }
 
     /// What was overwritten in a slot and is not forgotten.

@@ -1,0 +1,79 @@
+//! An import that replaces an entity's parts and a concurrent addition to them doubt each other.
+//!
+//! Had the addition come first, the import would have removed it, or lacked the permission to. The
+//! import cannot write a slot that it does not know, so no ordinary conflict arises.
+//!
+//! **Invariants.** The result depends on the two transactions alone. An addition records nothing
+//! for this rule, so the rule also covers additions from before feature level 3.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use crdt::{Dot, Doubter, Name, NodeId};
+use model::{KeyRef, UniqueId};
+
+use super::{Doubts, change};
+use crate::state::field::{
+    ATTACHMENT, BOUNDARY, INLINE_POLICY, INSTANCE_PROFILE_ROLE, MAX_SESSION_DURATION, MEMBERSHIP,
+    POLICY_VERSION, TAG,
+};
+
+/// The fields that an import replaces.
+const REPLACED: [u16; 8] = [
+    MAX_SESSION_DURATION.tag(),
+    TAG.tag(),
+    INLINE_POLICY.tag(),
+    MEMBERSHIP.tag(),
+    ATTACHMENT.tag(),
+    POLICY_VERSION.tag(),
+    BOUNDARY.tag(),
+    INSTANCE_PROFILE_ROLE.tag(),
+];
+
+impl Doubts {
+    /// Applies the rule between `dot` and the transactions that are concurrent with it. Those start
+    /// at `first_unseen` in each node's log, and satisfy `is_concurrent`.
+    pub(super) fn doubt_additions(
+        &mut self,
+        dot: Name,
+        first_unseen: impl Fn(&NodeId) -> u64,
+        is_concurrent: impl Fn(&Name) -> bool,
+        stale: &mut BTreeSet<Box<[u8]>>,
+    ) {
+        let Some(transaction) = self.unsettled.get(&dot) else { return };
+        let (changing, first_unseen) = (&self.changing, &first_unseen);
+        let concurrent = |id: UniqueId| {
+            let of_node = move |node| changing.of_node(id, node, first_unseen(&node)..=u64::MAX);
+            changing.nodes(id).flat_map(of_node).filter(|other| is_concurrent(other))
+        };
+        let mut races = Vec::new();
+        for (id, _) in &transaction.changes {
+            if let Some(marker) = change::replacement(*id) {
+                races.extend(concurrent(marker).map(|import| (dot, import, marker)));
+            }
+            for part in change::replaced(*id).into_iter().flatten() {
+                races.extend(concurrent(part).map(|addition| (addition, dot, *id)));
+            }
+        }
+        for (addition, import, marker) in races {
+            if !self.is_missed(addition, import, marker) {
+                continue;
+            }
+            for (doubted, by) in [(addition, import), (import, addition)] {
+                let Some(other) = self.unsettled.get(&by) else { continue };
+                let doubter = Doubter { dot: Dot::new(by.0, by.1), meta: Arc::clone(&other.meta) };
+                self.doubt(doubted, &doubter, stale);
+            }
+        }
+    }
+
+    /// Returns true if the addition wrote a replaced slot that the import did not write.
+    fn is_missed(&self, addition: Name, import: Name, marker: UniqueId) -> bool {
+        let keys = |dot: Name| self.unsettled.get(&dot).into_iter().flat_map(|it| it.keys.iter());
+        let is_replaced = |key: &&[u8]| {
+            KeyRef::from_bytes(key).is_ok_and(|KeyRef { id, tag, .. }| {
+                REPLACED.contains(&tag) && change::replacement(id) == Some(marker)
+            })
+        };
+        keys(addition).filter(is_replaced).any(|slot| keys(import).all(|key| key != slot))
+    }
+}
