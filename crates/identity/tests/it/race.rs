@@ -5,24 +5,28 @@
 //! `AssumeRole` for each user and role, and so on (`answers.rs`). `serial.rs` then runs the same
 //! operations on one node in every order that respects what each had seen.
 //!
-//! Every order is a strong claim. What is left out of it: calls are about the entity, and the
-//! policy version, that they named where they were made, whatever an order has called it since
-//! (`words.rs`); an order does not count that refuses a call for a limit, for a name that not both
-//! have in the merge, or for whom a trust policy names that is called otherwise by then
-//! (`serial.rs`). Half of the histories have calls by users whose right to them others change
-//! meanwhile; an order that has no right for a call refuses it.
+//! A call acts on the entity and the policy version that it named at its node, whatever an order
+//! calls them (`words.rs`). An order in which the caller lacks permission refuses the call.
+//! `serial.rs` excludes a few orders, and `docs/administer/conflicts.md` gives the reasons.
 //!
-//! No history has calls that leave everybody's access as it is: those about server certificates,
-//! descriptions, settings of an account that are only shown (its alias, its properties, the version
-//! of its tokens), and when something was used. Nor has any `ResolveConflict`, which does what the
-//! call of one side did. Delegation requests race in `delegation_races.rs`.
+//! Half of the plans draw from all calls (`plan.rs`), and half concentrate on one feature
+//! (`themes.rs`). `coverage.rs` fails for an action that is in no plan and has no exemption.
 //!
-//! `WRIT_RACES=N` runs the histories of N seeds, from `WRIT_RACES_FROM` on; `./test` runs 50,000 of
-//! a release build. A failing history is made small and printed as a line for `testdata/races.txt`,
+//! Calls also issue sessions, which later calls use at any node (`held.rs`). The merge may allow a
+//! session only what it has in every order. In an order that refuses the issue, the session has
+//! only what its holder could obtain again.
+//!
+//! `WRIT_RACES=N` runs the histories of N seeds, from `WRIT_RACES_FROM` on. `WRIT_RACES_THEME` selects
+//! one theme. A failing history is made small and printed as a line for `testdata/races.txt`,
 //! whose histories run first.
 
 mod answers;
+mod closed;
+mod coverage;
 mod crashes;
+mod directory;
+mod held;
+mod import;
 mod instances;
 mod kept;
 mod nodes;
@@ -30,6 +34,8 @@ mod plan;
 mod reencryption;
 mod rules;
 mod serial;
+mod sessions;
+mod themes;
 mod words;
 mod world;
 
@@ -37,6 +43,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     io::Write as _,
     ops::Range,
+    sync::atomic::{AtomicU64, Ordering},
 };
 
 use answers::Subjects;
@@ -45,9 +52,12 @@ use identity::Identity;
 use nodes::Holders;
 use plan::{Plan, Rng};
 use serial::Orders;
+use themes::THEMES;
 use world::World;
 
 const KNOWN: &str = include_str!("../../testdata/races.txt");
+/// The name of the plans that draw from all calls.
+const GENERAL: &str = "general";
 /// Histories of a run that asks for no other number.
 const HISTORIES: u64 = 500;
 /// Random histories that other rules are tried on.
@@ -167,36 +177,50 @@ fn failure(world: &World, plan: &Plan) -> Option<String> {
     (came.widened > 0).then(|| format!("{small}\n  {said}"))
 }
 
-/// Runs seeds on all cores. Gives the sums, and what failed.
-fn sweep(seeds: &Range<u64>) -> (Came, Vec<String>) {
+/// Returns the plan of a seed, and its theme. Half of the seeds draw from all calls.
+fn plan_of(seed: u64, only: Option<&str>) -> (&'static str, Plan) {
+    let theme = match only {
+        Some(name) => THEMES.iter().find(|theme| theme.name == name),
+        None => THEMES.get((seed / 2) as usize % THEMES.len()).filter(|_| seed % 2 == 1),
+    };
+    let general = || (GENERAL, Plan::random(if only.is_some() { seed } else { seed / 2 }));
+    theme.map_or_else(general, |theme| (theme.name, theme.plan(seed)))
+}
+
+/// Runs seeds on all cores. Gives the sums by theme, and what failed.
+fn sweep(seeds: &Range<u64>, only: Option<&str>) -> (BTreeMap<&'static str, Came>, Vec<String>) {
     let workers = std::thread::available_parallelism().map_or(1, usize::from);
-    let work = |worker: usize| {
+    let next = AtomicU64::new(seeds.start);
+    let work = || {
         let world = World::new();
-        let (mut sum, mut failures) = (Came::default(), Vec::new());
-        for seed in seeds.clone().skip(worker).step_by(workers) {
-            let plan = Plan::random(seed);
+        let (mut sums, mut failures) = (BTreeMap::<_, Came>::new(), Vec::new());
+        let taken = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
+        for seed in taken.take_while(|seed| *seed < seeds.end) {
+            let (theme, plan) = plan_of(seed, only);
             let (came, _) = run(&world, &plan);
-            sum.add(came);
+            sums.entry(theme).or_default().add(came);
             if came.widened > 0 && failures.len() < FAILURES_MAX {
                 failures.extend(failure(&world, &plan));
             }
         }
-        (sum, failures)
+        (sums, failures)
     };
-    let (mut sum, mut failures) = (Came::default(), Vec::new());
+    let (mut sums, mut failures) = (BTreeMap::<_, Came>::new(), Vec::new());
     std::thread::scope(|scope| {
-        let started: Vec<_> = (0..workers).map(|at| scope.spawn(move || work(at))).collect();
+        let started: Vec<_> = (0..workers).map(|_| scope.spawn(work)).collect();
         for worker in started {
             match worker.join() {
-                Ok((part, failed)) => {
-                    sum.add(part);
+                Ok((parts, failed)) => {
+                    for (theme, part) in parts {
+                        sums.entry(theme).or_default().add(part);
+                    }
                     failures.extend(failed);
                 }
                 Err(panicked) => std::panic::resume_unwind(panicked),
             }
         }
     });
-    (sum, failures)
+    (sums, failures)
 }
 
 /// The histories of `testdata/races.txt`.
@@ -319,10 +343,19 @@ fn what_a_merge_allows_every_order_allows() {
     let number = |name| std::env::var(name).ok().map(|text| text.parse::<u64>().unwrap());
     let (from, seeds) =
         (number("WRIT_RACES_FROM").unwrap_or(0), number("WRIT_RACES").unwrap_or(HISTORIES));
-    let (came, failures) = sweep(&(from..from + seeds));
+    let only = std::env::var("WRIT_RACES_THEME").ok();
+    let (sums, failures) = sweep(&(from..from + seeds), only.as_deref());
+    let mut came = Came::default();
+    for (theme, sum) in &sums {
+        writeln!(std::io::stderr().lock(), "{theme}: {sum:?}").unwrap();
+        came.add(*sum);
+    }
     writeln!(std::io::stderr().lock(), "{seeds} histories: {came:?}").unwrap();
     let failures = failures.join("\n");
     assert_eq!(came.widened, 0, "as lines of testdata/races.txt:\n{failures}");
+    if only.is_some() {
+        return;
+    }
     // The histories race: another rule would widen access in them.
     assert!(came.last_writer_widened > seeds / 50, "{came:?}");
     assert!(came.allowed > seeds, "{came:?}");

@@ -8,6 +8,7 @@ use std::{
 use identity::{
     Caller, CheckRequest, Command, ConflictKind, Error, Identity, MfaRefusal, Page, Principal,
     Query, Reply, WithCode, authenticate_key, check,
+    console::{passkey, root::has_password},
     credentials::{
         access_key::Status,
         mfa_device::SerialNumber,
@@ -19,7 +20,13 @@ use identity::{
 };
 use model::{Arn, Credential, Timestamp, UniqueId, UniqueIdKind, UserName};
 
-use super::{instances, nodes::Race, plan::PASSWORDS, words::made, world::World};
+use super::{
+    held::Held,
+    instances,
+    nodes::{Operation, Race},
+    plan::PASSWORDS,
+    world::World,
+};
 use crate::{
     history::{ACCOUNT, BEGIN_SECS, root},
     parse::{Call, parse},
@@ -48,6 +55,14 @@ enum Question {
     May(UniqueId, &'static str),
     /// `identity::authenticate_key`.
     Authenticates(UniqueId),
+    /// Whether an API key authenticates; `None` for the one that precedes the history.
+    Verifies(Option<Held>),
+    /// Whether the session of an operation is valid, and may do the action if there is one.
+    SessionMay(usize, Option<&'static str>),
+    /// Whether `ann` can use this passkey.
+    HasPasskey(UniqueId),
+    /// Whether the root user has a password.
+    HasRootPassword,
     /// `AssumeRole` by a user, for an hour.
     Assumes(UniqueId, UniqueId),
     /// The same, for two hours.
@@ -77,14 +92,18 @@ enum Question {
 }
 
 /// All questions of a history.
-pub(crate) struct Subjects(Vec<Question>);
+pub(crate) struct Subjects {
+    questions: Vec<Question>,
+    /// The credential that each operation handed out at its node.
+    held: Vec<Option<Held>>,
+}
 
 impl Subjects {
     /// Of all users, roles and keys there may be.
     pub(crate) fn of(race: &Race) -> Self {
         let made = race.operations.iter().filter_map(|operation| match &operation.reply {
             Reply::CreateAccessKey(key) => Some(key.id),
-            reply => made(reply),
+            _ => operation.naming.made,
         });
         let ids: Vec<UniqueId> = race.names.keys().copied().chain(made).collect();
         let who = Who::of(race, &ids);
@@ -97,29 +116,65 @@ impl Subjects {
         let keys = keys.chain(of_kind(&ids, UniqueIdKind::AccessKey));
         all.extend(keys.map(Question::Authenticates));
         all.extend(others.into_iter().cloned().map(Question::IsActive));
+        all.push(Question::Verifies(None));
+        all.extend(race.operations.iter().enumerate().flat_map(about_credential));
         assert!(all.len() <= Bits::BITS as usize, "{} questions", all.len());
-        Self(all)
+        let held = race.operations.iter().map(|operation| operation.held.clone()).collect();
+        Self { questions: all, held }
     }
 
     /// The bits of all questions.
     pub(crate) fn all(&self) -> Bits {
-        Bits::MAX.checked_shr(Bits::BITS - self.0.len() as u32).unwrap_or_default()
+        Bits::MAX.checked_shr(Bits::BITS - self.questions.len() as u32).unwrap_or_default()
     }
 
     /// Whether a state says yes to the questions of these bits.
     pub(crate) fn answers(&self, world: &World, identity: &Identity, bits: Bits) -> Bits {
-        let asked = self.0.iter().enumerate().filter(|(at, _)| bits >> at & 1 == 1);
+        self.answers_for(world, identity, bits, &|at| self.held[at].clone())
+    }
+
+    /// The same, where `session` returns the session of an operation.
+    pub(crate) fn answers_for(
+        &self,
+        world: &World,
+        identity: &Identity,
+        bits: Bits,
+        session: &dyn Fn(usize) -> Option<Held>,
+    ) -> Bits {
+        let asked = self.questions.iter().enumerate().filter(|(at, _)| bits >> at & 1 == 1);
         let (roles, active, free) = (OnceCell::new(), OnceCell::new(), OnceCell::new());
-        let known = Known { world, identity, roles, active, free };
+        let known = Known { world, identity, session, roles, active, free };
         asked.map(|(at, question)| Bits::from(ask(&known, question)) << at).sum()
     }
 
     /// The questions of these bits.
     pub(crate) fn name(&self, bits: Bits) -> String {
-        let asked = self.0.iter().enumerate().filter(|(at, _)| bits >> at & 1 == 1);
+        let asked = self.questions.iter().enumerate().filter(|(at, _)| bits >> at & 1 == 1);
         let named: Vec<String> = asked.map(|(_, question)| format!("{question:?}")).collect();
         named.join(", ")
     }
+}
+
+/// Returns the questions about the credential that an operation creates.
+fn about_credential((at, operation): (usize, &Operation)) -> Vec<Question> {
+    let question = match (&operation.held, &operation.reply) {
+        (Some(held), _) if held.is_derived() => {
+            let actions = [None, Some(ACTIONS[0]), Some(ADMINISTERS)];
+            return actions.map(|action| Question::SessionMay(at, action)).into();
+        }
+        (key @ Some(Held::ApiKey(_)), _) => Question::Verifies(key.clone()),
+        (_, Reply::UploadSSHPublicKey(key)) => Question::IsActive(key.metadata.id.clone()),
+        (_, Reply::UploadSigningCertificate(new)) => Question::IsActive(new.id.clone()),
+        (_, Reply::CreateServiceSpecificCredential(new)) => {
+            Question::IsActive(new.credential.id.clone())
+        }
+        _ => match (&operation.call, operation.naming.made) {
+            (Call::Command(Command::RegisterPasskey(_)), Some(id)) => Question::HasPasskey(id),
+            (Call::Command(Command::SetRootPassword(_)), _) => Question::HasRootPassword,
+            _ => return Vec::new(),
+        },
+    };
+    vec![question]
 }
 
 fn of_kind(ids: &[UniqueId], kind: UniqueIdKind) -> impl Iterator<Item = UniqueId> {
@@ -187,7 +242,7 @@ impl Who {
                 all.extend(PASSWORDS.iter().map(|password| Question::HasPassword(*user, password)));
             }
         }
-        if races(&["UpdateRole "]) {
+        if races(&["UpdateRole ", " secs:"]) {
             all.extend(self.each(Question::AssumesForLong));
         }
         if races(&["InstanceProfile"]) {
@@ -209,6 +264,7 @@ impl Who {
 struct Known<'a> {
     world: &'a World,
     identity: &'a Identity,
+    session: &'a dyn Fn(usize) -> Option<Held>,
     /// What each role is called.
     roles: OnceCell<BTreeMap<UniqueId, &'static str>>,
     /// The ids of users' active credentials.
@@ -230,23 +286,20 @@ impl Known<'_> {
 fn ask(known: &Known<'_>, question: &Question) -> bool {
     let Known { world, identity, .. } = known;
     match question {
-        Question::May(principal, action) => {
-            let request = CheckRequest {
-                principal: principal.to_string(),
-                action: (*action).to_owned(),
-                resource: match *action {
-                    ADMINISTERS => format!("arn:aws:iam::{ACCOUNT}:user/bob"),
-                    _ => "arn:aws:s3:::bucket/object".to_owned(),
-                },
-                context: Vec::new(),
-            };
-            let now = Timestamp::from_secs(1_800_000_000);
-            check(identity, &world.accounts, now, &request)
-                .is_ok_and(|decision| decision.is_allowed())
-        }
+        Question::May(principal, action) => may(known, *principal, action),
         Question::Authenticates(key) => {
             authenticate_key(identity, &world.keys, key.as_str()).is_some()
         }
+        Question::Verifies(key) => {
+            key.as_ref().or(world.api_key.as_ref()).unwrap().works(world, identity, None)
+        }
+        Question::SessionMay(at, action) => {
+            (known.session)(*at).is_some_and(|held| held.works(world, identity, *action))
+        }
+        Question::HasPasskey(id) => {
+            passkey::usable(identity, &world.tabs[0].caller).iter().any(|key| key.device == *id)
+        }
+        Question::HasRootPassword => has_password(identity, world.root.account),
         Question::Assumes(user, role) => assumes(known, *user, *role, 3_600),
         Question::AssumesForLong(user, role) => assumes(known, *user, *role, 7_200),
         Question::ChangesPassword(user) => {
@@ -285,6 +338,20 @@ fn ask(known: &Known<'_>, question: &Question) -> bool {
             world.ask(identity, &world.root, &token).is_ok()
         }
     }
+}
+
+fn may(Known { world, identity, .. }: &Known<'_>, principal: UniqueId, action: &str) -> bool {
+    let request = CheckRequest {
+        principal: principal.to_string(),
+        action: action.to_owned(),
+        resource: match action {
+            ADMINISTERS => format!("arn:aws:iam::{ACCOUNT}:user/bob"),
+            _ => "arn:aws:s3:::bucket/object".to_owned(),
+        },
+        context: Vec::new(),
+    };
+    let now = Timestamp::from_secs(1_800_000_000);
+    check(identity, &world.accounts, now, &request).is_ok_and(|decision| decision.is_allowed())
 }
 
 /// The ids of the active credentials that users have, by any name.

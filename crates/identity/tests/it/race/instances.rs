@@ -4,7 +4,7 @@
 //! unused token of `i1`. Machines 4 and 5 hold the token of `i2`, which a history may register.
 
 use identity::{
-    Caller, Command, ConflictKind, Error, Identity, Page, Reply,
+    Caller, Command, ConflictKind, Error, Identity, Issue, Page, Reply,
     credentials::instance::{RegisterInstance, RevokeInstance},
     open_session, sts,
 };
@@ -44,6 +44,7 @@ const CALLS: &[&str] = &[
     "node!EnrolInstance {machine}; vm{machine}!PutUserPolicy bob i allow:s3:*",
     "node!EnrolInstance {machine}; vm{machine}!CreateAccessKey bob",
     "vm0!AttachUserPolicy ann P",
+    "node!AssumeInstance 0; new!PutUserPolicy bob i allow:s3:*",
     "{author}RevokeInstance i{instance}",
     "{author}RemoveRoleFromInstanceProfile fleet {role}",
     "{author}AddRoleToInstanceProfile fleet {role}",
@@ -102,6 +103,11 @@ pub(super) fn command(words: &[String]) -> Option<(Command, Entropy)> {
         }),
         "RevokeInstance" => Command::RevokeInstance(RevokeInstance { name: name() }),
         "EnrolInstance" => Command::EnrolInstance(request(words[1].parse().unwrap())),
+        "AssumeInstance" => {
+            let request = request(words[1].parse().unwrap());
+            let request = SessionRequest { enrolment_secret: None, ..request };
+            Command::Issue(Box::new(Issue::Instance(Box::new(request))))
+        }
         _ => return None,
     };
     Some((command, entropy(words[1].trim_start_matches('i').parse().unwrap())))
@@ -129,7 +135,7 @@ impl World {
     }
 }
 
-fn world() -> World {
+pub(super) fn world() -> World {
     let mut world = World::new();
     let mut state = (world.base.clone(), world.names.clone());
     let (last, before) = SETUP.split_last().unwrap();
@@ -150,7 +156,7 @@ fn world() -> World {
     world
 }
 
-fn plan(seed: u64) -> Plan {
+pub(super) fn plan(seed: u64) -> Plan {
     let (mut rng, mut plan) = (Rng(seed), Plan::default());
     let (instance, registers_at) = (rng.below(3), rng.below(3));
     for turn in 0..4 + rng.below(8) {

@@ -11,11 +11,13 @@ use model::{UniqueId, fold};
 use wire::transaction::Transaction;
 
 use super::{
+    held::Held,
     plan::{Plan, Step},
     reencryption::{STEP, reencrypt},
-    words::{Names, Word, made},
-    world::{BASE, BASE_BARRIER, BEFORE, World},
+    words::{Names, Naming, Word},
+    world::{Attempt, BASE, BASE_BARRIER, BEFORE, World},
 };
+use crate::parse::Call;
 
 /// Most operations of a history: they have at most a few hundred orders.
 const OPERATIONS_MAX: usize = 8;
@@ -30,22 +32,35 @@ pub(crate) struct Operation {
     pub(crate) moment: u64,
     /// The operations, by bit, that its node had seen.
     pub(crate) seen: u64,
+    /// Its transaction. The counter is 0 if it wrote nothing.
     pub(crate) dot: Dot,
+    pub(crate) call: Call,
     pub(crate) reply: Reply,
+    pub(crate) naming: Naming,
+    /// The credential in the reply.
+    pub(crate) held: Option<Held>,
+    /// The operation that issued the caller's session.
+    pub(crate) issuer: Option<usize>,
 }
 
 impl Operation {
+    /// Returns the operations, by bit, that precede it in every order.
+    pub(crate) fn predecessors(&self) -> u64 {
+        self.seen | self.issuer.map_or(0, |at| 1 << at)
+    }
+
+    /// Returns true if the two give one name to different entities of a kind.
+    pub(crate) fn collides_with(&self, other: &Self) -> bool {
+        let both = self.naming.given.as_ref().zip(other.naming.given.as_ref());
+        both.is_some_and(|((one, name), (other, its))| {
+            one != other && one.kind() == other.kind() && name == its
+        })
+    }
+
     /// Whether it gives somebody a name that is theirs.
     pub(crate) fn names(&self, holders: &Holders) -> bool {
-        if let Some(made) = made(&self.reply) {
-            return holders.iter().any(|(id, _)| *id == made);
-        }
-        match self.words.as_slice() {
-            [Word::Text(action), Word::Named { id, .. }, Word::Text(name), ..] => {
-                action.starts_with("Update") && holders.contains(&(*id, fold(name).into()))
-            }
-            _ => false,
-        }
+        let given = self.naming.given.as_ref();
+        given.is_some_and(|(id, name)| holders.contains(&(*id, fold(name).into())))
     }
 }
 
@@ -109,8 +124,9 @@ impl Race {
     /// early as that allows.
     fn others_first(&self) -> Vec<Dot> {
         let (mut done, mut order) = (0, Vec::new());
-        let is_next =
-            |done: u64, at: &usize| done >> at & 1 == 0 && self.operations[*at].seen & !done == 0;
+        let is_next = |done: u64, at: &usize| {
+            done >> at & 1 == 0 && self.operations[*at].predecessors() & !done == 0
+        };
         while let Some(at) = (0..self.operations.len()).rev().find(|at| is_next(done, at)) {
             done |= 1 << at;
             order.push(self.operations[at].dot);
@@ -119,7 +135,6 @@ impl Race {
     }
 }
 
-#[derive(Clone)]
 struct Node {
     identity: Identity,
     log: Vec<Arc<Transaction>>,
@@ -146,8 +161,12 @@ impl World {
             let words = self.words(&before, said);
             let _refused = self.serial(&mut before, &mut names, (&caller, &words), moment);
         }
-        let node = Node { identity: before.clone(), log: Vec::new(), seen: 0 };
-        let mut nodes = [node.clone(), node.clone(), node];
+        // Only these nodes record their issues. The serial orders judge sessions without records.
+        let mut nodes = [1, 2, 3].map(|id| {
+            let mut identity = before.clone();
+            identity.set_node(NodeId(id));
+            Node { identity, log: Vec::new(), seen: 0 }
+        });
         let mut last_writer = BTreeMap::new();
         let mut operations = Vec::new();
         for step in &plan.steps {
@@ -163,22 +182,15 @@ impl World {
                 Step::Call(..) if operations.len() == OPERATIONS_MAX => {}
                 Step::Call(at, call) => {
                     let node = &mut nodes[*at];
-                    let (caller, said) = self.caller(call);
-                    let texts: Vec<String> = said.split(' ').map(str::to_owned).collect();
-                    let done = self.execute(&node.identity, (&caller, &texts), moment);
-                    let Ok((writes, reply)) = done else { continue };
-                    let words = self.words(&node.identity, said);
-                    let origin = NodeId(*at as u32 + 1);
-                    last_writer
-                        .extend(writes.iter().cloned().map(|write| (write.key, write.value)));
-                    let transaction = self.transaction(&node.identity, origin, &caller, writes);
-                    node.identity.apply(&transaction).unwrap();
-                    let dot = transaction.dot;
-                    node.log.push(transaction);
-                    let text = format!("{}:{call}", ["a", "b", "c"][*at]);
-                    let seen = node.seen;
-                    operations.push(Operation { text, words, caller, moment, seen, dot, reply });
-                    node.seen |= 1 << (operations.len() - 1);
+                    let logged = node.log.len();
+                    let Some(operation) = self.operate((*at, node), &operations, call, moment)
+                    else {
+                        continue;
+                    };
+                    let writes = node.log[logged..].iter().flat_map(|new| new.writes.clone());
+                    last_writer.extend(writes.map(|write| (write.key, write.value)));
+                    node.seen |= 1 << operations.len();
+                    operations.push(operation);
                 }
             }
         }
@@ -204,6 +216,54 @@ impl World {
         collected.collect(&barrier).unwrap();
         let (keys, merged) = (self.made_keys.clone(), a.identity);
         Race { before, names, keys, operations, logs, barrier, merged, collected, last_writer }
+    }
+
+    /// Makes a call at a node. Returns `None` if the node refuses it.
+    fn operate(
+        &self,
+        (at, node): (usize, &mut Node),
+        earlier: &[Operation],
+        text: &str,
+        moment: u64,
+    ) -> Option<Operation> {
+        let Node { identity, log, seen } = node;
+        let mut signers = earlier.iter().enumerate().filter_map(|(at, operation)| {
+            let held = operation.held.as_ref()?;
+            Some((held.caller(self, identity)?, held.is_derived().then_some(at)))
+        });
+        let ((caller, issuer), said) = match text.split_once('!') {
+            Some(("new", said)) => (signers.next_back()?, said),
+            Some(("old", said)) => (signers.next()?, said),
+            _ => {
+                let (caller, said) = self.caller(text);
+                ((caller, None), said)
+            }
+        };
+        let texts: Vec<String> = said.split(' ').map(str::to_owned).collect();
+        let Attempt { call, writes, reply, held } =
+            self.execute(identity, (&caller, &texts), moment).ok()?;
+        let (words, naming) = (self.words(identity, said), Naming::of(identity, &writes));
+        let mut dot = Dot::new(NodeId(at as u32 + 1), 0);
+        if !writes.is_empty() {
+            let transaction = self.transaction(identity, dot.actor, &caller, writes);
+            identity.apply(&transaction).unwrap();
+            dot = transaction.dot;
+            log.push(transaction);
+        }
+        let (text, seen) = (format!("{}:{text}", ["a", "b", "c"][at]), *seen);
+        Some(Operation {
+            text,
+            words,
+            caller,
+            moment,
+            seen,
+            dot,
+            call,
+            reply,
+            naming,
+            held,
+            issuer,
+        })
     }
 }
 

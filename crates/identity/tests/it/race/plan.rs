@@ -142,7 +142,7 @@ const DOCUMENTS: &[&str] = &[
 ];
 
 /// Names that a history is mostly about, so that its operations get in each other's way.
-struct Focus {
+pub(super) struct Focus {
     user: &'static str,
     group: &'static str,
     role: &'static str,
@@ -153,7 +153,7 @@ struct Focus {
 }
 
 impl Focus {
-    fn some(rng: &mut Rng) -> Self {
+    pub(super) fn some(rng: &mut Rng) -> Self {
         Self {
             user: rng.of(USERS),
             group: rng.of(GROUPS),
@@ -165,7 +165,7 @@ impl Focus {
     }
 
     /// Fills in a call's words.
-    fn fill(&self, rng: &mut Rng, call: &str) -> String {
+    pub(super) fn fill(&self, rng: &mut Rng, call: &str) -> String {
         let mut near =
             |focus: &'static str, all| if rng.below(4) > 0 { focus } else { rng.of(all) };
         let (user, group) = (near(self.user, USERS), near(self.group, GROUPS));
@@ -237,7 +237,7 @@ impl Focus {
         self.fill(rng, call)
     }
 
-    fn operation(&self, rng: &mut Rng) -> String {
+    pub(super) fn operation(&self, rng: &mut Rng) -> String {
         let at = match rng.below(3) {
             0 => rng.below(CALLS.len() as u64),
             _ => self.kinds[rng.below(4) as usize],

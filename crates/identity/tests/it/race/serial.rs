@@ -6,14 +6,18 @@ use std::{
 };
 
 use crdt::Write;
-use identity::{Error, Identity, credentials::instance::InstanceRefusal};
-use model::UniqueId;
+use identity::{
+    Caller, ConflictKind, Error, Identity, MfaRefusal, Reply,
+    credentials::instance::InstanceRefusal,
+};
+use model::{Key, KeyRef, UniqueId, UniqueIdKind};
 
 use super::{
     answers::{Bits, Subjects},
+    held::Held,
     nodes::{Holders, Operation, Race},
-    words::{Names, Word, made},
-    world::{BEFORE, World},
+    words::Names,
+    world::{Attempt, BEFORE, World},
 };
 
 /// What comes of all orders.
@@ -71,6 +75,8 @@ enum Next {
 struct State {
     identity: Identity,
     names: Names,
+    /// The sessions that this order issued, by operation.
+    sessions: BTreeMap<usize, Held>,
     /// What comes of each operation that was tried.
     next: BTreeMap<usize, Next>,
     /// The questions that were asked, and those of them that it allows.
@@ -79,8 +85,8 @@ struct State {
 }
 
 impl State {
-    fn new(identity: Identity, names: Names) -> Self {
-        Self { identity, names, next: BTreeMap::new(), asked: 0, allowed: 0 }
+    fn new(identity: Identity, names: Names, sessions: BTreeMap<usize, Held>) -> Self {
+        Self { identity, names, sessions, next: BTreeMap::new(), asked: 0, allowed: 0 }
     }
 }
 
@@ -102,7 +108,7 @@ struct Search<'a> {
 
 impl<'a> Orders<'a> {
     pub(crate) fn new(world: &'a World, race: &'a Race, subjects: &'a Subjects) -> Self {
-        let before = State::new(race.before.clone(), race.names.clone());
+        let before = State::new(race.before.clone(), race.names.clone(), BTreeMap::new());
         Self { world, race, subjects, states: BTreeMap::from([(0, before)]) }
     }
 
@@ -129,7 +135,7 @@ impl<'a> Orders<'a> {
             return;
         }
         for (at, operation) in operations.iter().enumerate() {
-            if done >> at & 1 == 1 || operation.seen & !done != 0 {
+            if done >> at & 1 == 1 || operation.predecessors() & !done != 0 {
                 continue;
             }
             let (is_refused, then) = match self.next(content, at) {
@@ -163,9 +169,11 @@ impl<'a> Orders<'a> {
 
     /// The questions of these bits that a state allows.
     fn allowed(&mut self, content: Content, bits: Bits) -> Bits {
+        let state = &self.states[&content];
+        let (new, session) = (bits & !state.asked, |at| self.session(state, at));
+        let allowed = self.subjects.answers_for(self.world, &state.identity, new, &session);
         let state = self.states.get_mut(&content).unwrap();
-        let new = bits & !state.asked;
-        state.allowed |= self.subjects.answers(self.world, &state.identity, new);
+        state.allowed |= allowed;
         state.asked |= new;
         state.allowed & bits
     }
@@ -176,31 +184,59 @@ impl<'a> Orders<'a> {
             return *next;
         }
         let operation = &self.race.operations[at];
-        let State { identity, names, .. } = state;
-        let call = (&operation.caller, operation.words.as_slice());
-        let next = match self.world.attempt(identity, names, call, operation.moment) {
+        let State { identity, names, sessions, .. } = state;
+        let attempted = self.caller(state, operation).ok_or(Error::InvalidClientTokenId);
+        let attempted = attempted.and_then(|caller| {
+            self.world.attempt(identity, names, (&caller, &operation.words), operation.moment)
+        });
+        let next = match attempted {
+            // The machine gets another role, which is not the session that the history uses.
+            Ok(attempt) if is_other_session(&attempt, operation) => Next::Refused,
             Ok(attempt) => {
-                let then = content_after(content, identity, &attempt.writes);
+                let then = content_after(content, identity, &attempt.writes)
+                    .wrapping_add(session_facts((content, state), (at, operation), &attempt));
                 if !self.states.contains_key(&then) {
                     let (mut identity, mut names) = (identity.clone(), names.clone());
-                    self.world.commit(&mut identity, &mut names, call, attempt);
-                    self.states.insert(then, State::new(identity, names));
+                    let mut sessions = sessions.clone();
+                    sessions
+                        .extend(attempt.held.clone().filter(Held::is_derived).map(|it| (at, it)));
+                    self.world.commit(&mut identity, &mut names, &operation.caller, attempt);
+                    self.states.insert(then, State::new(identity, names, sessions));
                 }
                 Next::Done(then)
             }
-            Err(error) => self.refused((identity, names), operation, &error),
+            Err(error) => self.refused(names, operation, &error),
         };
         self.states.get_mut(&content).unwrap().next.insert(at, next);
         next
     }
 
-    fn refused(
-        &self,
-        (identity, names): (&Identity, &Names),
-        operation: &Operation,
-        error: &Error,
-    ) -> Next {
-        let operations = &self.race.operations;
+    /// Returns the session that an operation issued in this order. If the order refused it, returns
+    /// the one that its holder could obtain now.
+    fn session(&self, state: &State, at: usize) -> Option<Held> {
+        let operation = &self.race.operations[at];
+        match (state.sessions.get(&at), operation.issuer) {
+            (Some(session), _) => Some(session.clone()),
+            // The holder of a narrower copy also has the original.
+            (None, Some(original)) if matches!(operation.reply, Reply::GetScopedCredentials(_)) => {
+                self.session(state, original)
+            }
+            (None, _) => {
+                let caller = self.caller(state, operation)?;
+                self.world.obtain((&state.identity, &state.names), &caller, operation)
+            }
+        }
+    }
+
+    fn caller(&self, state: &State, operation: &Operation) -> Option<Caller> {
+        match operation.issuer {
+            Some(at) => self.session(state, at)?.caller(self.world, &state.identity),
+            None => Some(operation.caller.clone()),
+        }
+    }
+
+    /// Each exclusion here has its reason in `docs/administer/conflicts.md`.
+    fn refused(&self, names: &Names, operation: &Operation, error: &Error) -> Next {
         match error {
             // Limits bound what is stored, not who may do what: a merge keeps what is over one.
             Error::LimitExceeded { .. } => Next::LeftOut,
@@ -210,12 +246,11 @@ impl<'a> Orders<'a> {
             {
                 Next::LeftOut
             }
-            // A document says where they were whom it trusts, be they called otherwise by then. Who
-            // was not made in this order has a namesake.
-            Error::MalformedPolicyDocument { .. } if !self.trusts_nobody(names, operation) => {
+            // Enabling an MFA device ends no session, so it does not end a concurrent one either.
+            Error::Mfa(MfaRefusal::Code) if matches!(operation.held, Some(Held::Cookie(_))) => {
                 Next::LeftOut
             }
-            _ if self.world.refused_by_no_rival(identity, (operation, error), operations) => {
+            Error::EntityAlreadyExists { .. } if self.is_resolved_collision(names, operation) => {
                 Next::LeftOut
             }
             Error::EntityAlreadyExists { .. } => Next::NameTaken,
@@ -223,28 +258,84 @@ impl<'a> Orders<'a> {
         }
     }
 
-    fn trusts_nobody(&self, names: &Names, operation: &Operation) -> bool {
-        let has_namesake = |id: &UniqueId| {
-            let mut operations = self.race.operations.iter();
-            let maker = operations.find(|other| made(&other.reply) == Some(*id));
-            maker.is_some_and(|maker| match maker.words.get(1) {
-                Some(Word::Text(name)) => names.values().any(|other| other == name),
-                _ => false,
+    /// Returns true if a concurrent call gave the name to its holder, and the history then deletes
+    /// the holder or renames either entity. That is how a name conflict is resolved. A rename into a
+    /// conflict also frees the old name, whichever entity wins.
+    fn is_resolved_collision(&self, names: &Names, refused: &Operation) -> bool {
+        let operations = || self.race.operations.iter().enumerate();
+        let Some((own, name)) = &refused.naming.given else { return false };
+        // Roles trust an identity provider by its name.
+        if matches!(own.kind(), Some(UniqueIdKind::OidcProvider | UniqueIdKind::SamlProvider)) {
+            return false;
+        }
+        let is_holder = |(id, its): &(&UniqueId, &String)| id.kind() == own.kind() && *its == name;
+        let Some((&holder, _)) = names.iter().find(is_holder) else { return false };
+        let namings = |of: UniqueId| {
+            operations().filter_map(move |(at, operation)| {
+                let (id, given) = operation.naming.given.as_ref()?;
+                (*id == of).then_some((at, operation, given == name))
             })
         };
-        operation.words.iter().any(|word| match word {
-            Word::Named { prefix: "trusts:", id } => !names.contains_key(id) && !has_namesake(id),
-            _ => false,
-        })
+        let is_renamed = |of: UniqueId| {
+            let is_last = |at: usize| namings(of).all(|(_, later, _)| later.seen >> at & 1 == 0);
+            !namings(of).any(|(at, _, gives_it)| gives_it && is_last(at))
+        };
+        let is_deleted = operations().any(|(_, other)| other.naming.deleted.contains(&holder));
+        let is_seen = |at: usize| refused.seen >> at & 1 == 1;
+        // The holder's new name was in conflict, and the caller's node knew that.
+        let left_for_conflict = namings(holder).any(|(at, rename, gives_it)| {
+            let collides = |(other_at, other): (usize, &Operation)| {
+                is_seen(other_at) && rename.seen >> other_at & 1 == 0 && other.collides_with(rename)
+            };
+            !gives_it && is_seen(at) && operations().any(collides)
+        });
+        left_for_conflict
+            || namings(holder).any(|(at, _, gives_it)| gives_it && !is_seen(at))
+                && (is_deleted || is_renamed(holder) || refused.naming.made.is_some_and(is_renamed))
+    }
+}
+
+fn is_other_session(attempt: &Attempt, operation: &Operation) -> bool {
+    match (&attempt.reply, &operation.reply, &operation.held) {
+        (Reply::InstanceSession(one), Reply::InstanceSession(other), Some(_)) => {
+            one.role.arn != other.role.arn
+        }
+        _ => false,
+    }
+}
+
+/// Hashes the facts that decide a session's future and that the values of a state do not show.
+fn session_facts(
+    (content, state): (Content, &State),
+    (at, operation): (usize, &Operation),
+    attempt: &Attempt,
+) -> u64 {
+    // A mark on the root user ends the sessions that precede it, even if its value stays the same.
+    let is_mark = |Write { key, value }: &Write| {
+        value.is_some() && KeyRef::from_bytes(key).unwrap().id.kind() == Some(UniqueIdKind::Root)
+    };
+    match &attempt.held {
+        // These copy facts from the state, such as a stamp of the password.
+        Some(Held::Cookie(_)) => hash((at, content)),
+        Some(Held::Session(_)) if operation.issuer.is_some() => hash((at, content)),
+        Some(Held::Session(_) | Held::Token(_)) => hash(at),
+        _ if !state.sessions.is_empty() && attempt.writes.iter().any(is_mark) => {
+            hash((at, state.sessions.keys().collect::<Vec<_>>()))
+        }
+        _ => 0,
     }
 }
 
 /// What a state holds that held `content` before these writes.
 fn content_after(content: Content, identity: &Identity, writes: &[Write]) -> Content {
     writes.iter().fold(content, |content, Write { key, value }| {
+        // No call reads the tombstone of a dependency.
+        let is_field = ConflictKind::of(Key::tag_of(key).unwrap()) != ConflictKind::Unknown;
+        let of =
+            |value: &Option<_>| if is_field || value.is_some() { hash((key, value)) } else { 0 };
         let sides = identity.state().get(key).iter();
-        let before = sides.map(|side| hash((key, &side.value))).fold(0, u64::wrapping_add);
-        content.wrapping_sub(before).wrapping_add(hash((key, value)))
+        let before = sides.map(|side| of(&side.value)).fold(0, u64::wrapping_add);
+        content.wrapping_sub(before).wrapping_add(of(value))
     })
 }
 

@@ -2,10 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use identity::{EntityType, Identity, Reply, iam::policy::PolicyVersion};
-use model::{Timestamp, UniqueId};
+use crdt::Write;
+use identity::{ConflictKind, Error, Identity, Reply, iam::policy::PolicyVersion};
+use model::{KeyRef, Timestamp, UniqueId};
+use wire::{Message as _, v1};
 
-use super::{nodes::Operation, world::World};
+use super::{import::noun, world::World};
 use crate::{
     history::ACCOUNT,
     parse::{Call, parse},
@@ -27,11 +29,60 @@ pub(crate) enum Word {
     },
 }
 
+/// A name that no entity has.
+const GONE: &str = "gone";
 /// A version that no policy has.
 const NO_VERSION: &str = "v99";
 
 /// The names of what exists, where all is done in one order.
 pub(crate) type Names = BTreeMap<UniqueId, String>;
+
+/// The prefixes of words that name an entity, each with the entity's type.
+const PREFIXES: [(&str, &str); 8] = [
+    ("only:", "User"),
+    ("trusts:", "User"),
+    ("add:", "User"),
+    ("remove:", "User"),
+    ("group:", "Group"),
+    ("role:", "Role"),
+    ("limit:", "Policy"),
+    ("policy:", "Policy"),
+];
+
+/// The effect of a call on names.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Naming {
+    /// The entity that the call creates or renames, and its name.
+    pub(crate) given: Option<(UniqueId, String)>,
+    /// The entity that the call creates.
+    pub(crate) made: Option<UniqueId>,
+    /// The entities that the call deletes.
+    pub(crate) deleted: Vec<UniqueId>,
+}
+
+impl Naming {
+    /// Reads it from the writes of a call, before `identity` applies them.
+    pub(crate) fn of(identity: &Identity, writes: &[Write]) -> Self {
+        let mut naming = Self::default();
+        for Write { key, value } in writes {
+            let KeyRef { id, tag, .. } = KeyRef::from_bytes(key).unwrap();
+            match (ConflictKind::of(tag), value) {
+                (ConflictKind::Name, Some(name)) => {
+                    naming.given = Some((id, v1::Text::decode(&**name).unwrap().text));
+                    naming.made = identity.state().get(key).is_empty().then_some(id);
+                }
+                (ConflictKind::Existence, None) => naming.deleted.push(id),
+                _ => {}
+            }
+        }
+        naming
+    }
+
+    pub(crate) fn apply(&self, names: &mut Names) {
+        names.extend(self.given.clone());
+        self.deleted.iter().for_each(|id| _ = names.remove(id));
+    }
+}
 
 impl World {
     /// The words of a call, resolved as the node resolves them.
@@ -39,7 +90,7 @@ impl World {
         let (action, arguments) = call.split_once(' ').unwrap();
         let mut words = vec![Word::Text(action.to_owned())];
         for (at, text) in arguments.split(' ').enumerate() {
-            let prefixed = [("trusts:", "User"), ("limit:", "Policy")]
+            let prefixed = PREFIXES
                 .into_iter()
                 .find_map(|(prefix, kind)| Some((prefix, kind, text.strip_prefix(prefix)?)));
             let named = prefixed.or_else(|| Some(("", kind_at(action, at)?, text)));
@@ -55,24 +106,58 @@ impl World {
                 }
                 _ => None,
             });
-            words.push(word.unwrap_or_else(|| Word::Text(text.to_owned())));
+            // A name that the node lacks names nothing in any order.
+            let unknown = prefixed.filter(|(_, _, name)| !name.starts_with("aws/"));
+            let text = unknown.map_or(text.to_owned(), |(prefix, ..)| format!("{prefix}{GONE}"));
+            words.push(word.unwrap_or(Word::Text(text)));
         }
         words
     }
 
     /// The entity that a node takes a name for.
     pub(crate) fn find(&self, identity: &Identity, kind: &str, name: &str) -> Option<UniqueId> {
+        self.get(identity, kind, name).map(|(id, _)| id)
+    }
+
+    /// Like [`Self::find`], with the error of a call that names a missing entity.
+    pub(super) fn must_find(
+        &self,
+        identity: &Identity,
+        kind: &str,
+        name: &str,
+    ) -> Result<UniqueId, Error> {
+        let missing = || Error::NoSuchEntity { noun: noun(kind), name: name.to_owned() };
+        self.find(identity, kind, name).ok_or_else(missing)
+    }
+
+    /// Returns the unique id and the ARN of the entity with this name.
+    pub(super) fn get(
+        &self,
+        identity: &Identity,
+        kind: &str,
+        name: &str,
+    ) -> Option<(UniqueId, String)> {
         let Call::Query(get) = parse(&format!("Get{kind}"), &[name], &[]) else { panic!("{kind}") };
-        match self.ask(identity, &self.root, &get) {
-            Ok(Reply::GetUser(identity::iam::user::GotUser::User(user))) => Some(user.id),
-            Ok(Reply::GetGroup(got)) => Some(got.group.id),
-            Ok(Reply::GetRole(role)) => Some(role.id),
-            Ok(Reply::GetOpenIDConnectProvider(provider)) => Some(provider.id),
-            Ok(Reply::GetSAMLProvider(provider)) => Some(provider.id),
-            Ok(Reply::GetInstanceProfile(profile)) => Some(profile.id),
-            Ok(Reply::GetPolicy(policy)) if !name.starts_with("aws/") => Some(policy.id),
-            _ => None,
-        }
+        let (id, arn) = match self.ask(identity, &self.root, &get).ok()? {
+            Reply::GetUser(identity::iam::user::GotUser::User(user)) => (user.id, user.arn),
+            Reply::GetGroup(got) => (got.group.id, got.group.arn),
+            Reply::GetRole(role) => (role.id, role.arn),
+            Reply::GetOpenIDConnectProvider(provider) => (provider.id, provider.arn),
+            Reply::GetSAMLProvider(provider) => (provider.id, provider.arn),
+            Reply::GetInstanceProfile(profile) => (profile.id, profile.arn),
+            Reply::GetPolicy(policy) if !name.starts_with("aws/") => {
+                return Some((policy.id, policy.arn.to_string()));
+            }
+            _ => return None,
+        };
+        Some((id, arn.to_string()))
+    }
+
+    /// Expands a short word for a document. `trusts:USER` gets the user's current path.
+    pub(super) fn expand(&self, identity: &Identity, word: &str) -> String {
+        let trusted =
+            word.strip_prefix("trusts:").and_then(|user| self.get(identity, "User", user));
+        trusted.map_or_else(|| expand(word), |(_, arn)| format!("trust:{arn}"))
     }
 
     /// A version of a policy, as a node shows it.
@@ -93,7 +178,7 @@ impl World {
 
     /// How a word is said where all is done in one order.
     pub(crate) fn spell(&self, identity: &Identity, names: &Names, word: &Word) -> String {
-        let name = |id| names.get(id).map_or("gone", String::as_str);
+        let name = |id| names.get(id).map_or(GONE, String::as_str);
         match word {
             Word::Text(text) => text.clone(),
             Word::Named { prefix, id } => format!("{prefix}{}", name(id)),
@@ -103,96 +188,6 @@ impl World {
             }
         }
     }
-
-    /// Whether a call was refused for a name that only one of the two has in the merge, because the
-    /// holder was deleted or either of them is called otherwise.
-    ///
-    /// Such an order does not count. Names are given at once, and rivals refused as long as they
-    /// are (DESIGN §4), so that to give a rival another name is the way out for both; and a deletion
-    /// that was accepted is not taken back by what was concurrent, so that who took the name after
-    /// it, or had not seen its holder, has it rightly.
-    pub(crate) fn refused_by_no_rival(
-        &self,
-        identity: &Identity,
-        (refused, error): (&Operation, &identity::Error),
-        operations: &[Operation],
-    ) -> bool {
-        let identity::Error::EntityAlreadyExists { noun, name } = error else { return false };
-        // Roles trust a provider by its name, whoever has that.
-        let providers = [EntityType::OidcProvider, EntityType::SamlProvider];
-        if [EntityType::MfaDeviceInUse, EntityType::LoginProfile].contains(noun)
-            || providers.contains(noun)
-        {
-            return false;
-        }
-        let (kind, delete, update) = match noun {
-            EntityType::User => ("User", "DeleteUser", "UpdateUser"),
-            EntityType::Group => ("Group", "DeleteGroup", "UpdateGroup"),
-            EntityType::Role => ("Role", "DeleteRole", ""),
-            EntityType::Policy => ("Policy", "DeletePolicy", ""),
-            EntityType::InstanceProfile => ("InstanceProfile", "DeleteInstanceProfile", ""),
-            other => panic!("{other:?} has no name"),
-        };
-        let name = name.rsplit('/').next().unwrap_or(name);
-        let holder = self.find(identity, kind, name).unwrap();
-        let is = |operation: &Operation, action: &str, of: UniqueId| {
-            matches!(operation.words.as_slice(), [Word::Text(text), Word::Named { id, .. }, ..]
-                if text.replace("ServiceLinked", "") == action && *id == of)
-        };
-        let is_called_otherwise = |of: UniqueId| {
-            let renames = || operations.iter().enumerate().filter(|(_, o)| is(o, update, of));
-            let is_last = |at: usize| renames().all(|(_, later)| later.seen >> at & 1 == 0);
-            let gives_it =
-                |rename: &Operation| matches!(&rename.words[2], Word::Text(text) if text == name);
-            renames().next().is_some()
-                && !renames().any(|(at, rename)| is_last(at) && gives_it(rename))
-        };
-        operations.iter().any(|operation| is(operation, delete, holder))
-            || is_called_otherwise(holder)
-            || made(&refused.reply).is_some_and(is_called_otherwise)
-    }
-}
-
-/// What a call made that has a name.
-pub(crate) fn made(reply: &Reply) -> Option<UniqueId> {
-    Some(match reply {
-        Reply::CreateUser(user) => user.id,
-        Reply::CreateGroup(group) => group.id,
-        Reply::CreateRole(role)
-        | Reply::AcquireRole(role)
-        | Reply::CreateServiceLinkedRole(role) => role.id,
-        Reply::CreatePolicy(policy) => policy.id,
-        Reply::CreateInstanceProfile(profile) => profile.id,
-        Reply::CreateOpenIDConnectProvider(provider) => provider.id,
-        Reply::CreateSAMLProvider(provider) => provider.id,
-        _ => return None,
-    })
-}
-
-/// Takes down what is called how after a call.
-pub(crate) fn note_names(names: &mut Names, (words, spelled): (&[Word], &[String]), reply: &Reply) {
-    if let Some(id) = made(reply) {
-        let name = match reply {
-            Reply::AcquireRole(role) | Reply::CreateServiceLinkedRole(role) => {
-                role.name.to_string()
-            }
-            _ => spelled[1].clone(),
-        };
-        names.insert(id, name);
-    }
-    let Some(Word::Named { id, .. }) = words.get(1) else { return };
-    match spelled[0].as_str() {
-        "UpdateUser" | "UpdateGroup" => _ = names.insert(*id, spelled[2].clone()),
-        "DeleteUser"
-        | "DeleteGroup"
-        | "DeleteRole"
-        | "DeleteServiceLinkedRole"
-        | "DeletePolicy"
-        | "DeleteInstanceProfile"
-        | "DeleteOpenIDConnectProvider"
-        | "DeleteSAMLProvider" => _ = names.remove(id),
-        _ => {}
-    }
 }
 
 /// What an argument of an action names.
@@ -201,6 +196,8 @@ fn kind_at(action: &str, at: usize) -> Option<&'static str> {
     match action {
         "CreateUser" | "CreateGroup" | "CreateRole" | "CreatePolicy" => None,
         "CreateOpenIDConnectProvider" | "CreateSAMLProvider" | "AcquireRole" => None,
+        _ if action.starts_with("ScimCreate") || action.starts_with("ImportNew") => None,
+        "ImportInstanceProfile" => of(&["InstanceProfile"]),
         "CreateInstanceProfile" | "CreateServiceLinkedRole" => None,
         "RegisterInstance" => (at == 1).then_some("InstanceProfile"),
         _ if action.ends_with("InstanceProfile") => of(&["InstanceProfile", "Role"]),
@@ -209,6 +206,7 @@ fn kind_at(action: &str, at: usize) -> Option<&'static str> {
         _ if action.contains("SAMLProvider") => of(&["SAMLProvider"]),
         "AddUserToGroup" | "RemoveUserFromGroup" => of(&["Group", "User"]),
         "TagPolicy"
+        | "ImportPolicy"
         | "UntagPolicy"
         | "DeletePolicy"
         | "CreatePolicyVersion"
@@ -232,7 +230,7 @@ fn kind_at(action: &str, at: usize) -> Option<&'static str> {
 }
 
 /// Short words for documents that `parse` has none for.
-pub(crate) fn expand(word: &str) -> String {
+fn expand(word: &str) -> String {
     let tagged = |effect: &str, action: &str| {
         format!(
             r#"{{"Version":"2012-10-17","Statement":{{"Effect":"{effect}","Action":"{action}",
@@ -242,6 +240,10 @@ pub(crate) fn expand(word: &str) -> String {
     match word.split_once(':') {
         Some(("allowtagged", action)) => tagged("Allow", action),
         Some(("denytagged", action)) => tagged("Deny", action),
+        Some(("named", user)) => format!(
+            r#"{{"Version":"2012-10-17","Statement":{{"Effect":"Allow","Action":"*",
+            "Resource":"*","Condition":{{"StringEquals":{{"aws:username":"{user}"}}}}}}}}"#
+        ),
         Some(("allowteam", action)) => format!(
             r#"{{"Version":"2012-10-17","Statement":{{"Effect":"Allow","Action":"{action}",
             "Resource":["arn:aws:iam::{ACCOUNT}:user/team/*","arn:aws:iam::{ACCOUNT}:group/team/*"]}}}}"#

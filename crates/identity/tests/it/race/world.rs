@@ -8,16 +8,17 @@ use std::{
 
 use crdt::{Barrier, Dot, Hlc, NodeId};
 use identity::{
-    AccountInfo, Accounts, Caller, Command, Ctx, EntityType, Identity, KeyRing, Organization,
-    Outcome, Password, Query, Reply, RequestContext, authenticate_key,
+    AccountInfo, Accounts, Caller, Command, Ctx, EntityType, Identity, Issue, KeyRing, MfaRefusal,
+    Organization, Outcome, Password, Query, Reply, RequestContext, authenticate_key,
     console::{login, session},
+    credentials::api_key::PresentedKey,
     execute,
     iam::{role_template::TemplateRefusal, service_linked_role::LinkedRoleFault},
     open_session, query,
     sts::{
         federation::Unsigned,
         saml_assertion::{self, Assertion, VerifiedAssertion, provider_keys},
-        web_identity::{self, KeySource, TokenClaims, VerifiedToken, Voucher},
+        web_identity,
     },
 };
 use model::{AccountId, Credential, Entropy, Timestamp, UniqueId};
@@ -25,9 +26,11 @@ use wire::transaction::{Meta, Transaction};
 
 use super::{
     answers::ROLES,
+    held::Held,
     instances,
     plan::GUARD_RAILS,
-    words::{Names, Word, expand, note_names},
+    sessions::id_token,
+    words::{Names, Naming, Word},
 };
 use crate::{
     console::{LIMITS, password},
@@ -91,6 +94,7 @@ pub(crate) const BASE: &[&str] = &[
     "boss!CreateRole steward trusts:adm",
     "boss!PutRolePolicy steward all allow:*",
     "boss!CreateGuardRail fence deny:sts:*",
+    "CreateServiceSpecificCredential adm writ",
 ];
 
 /// Who can call, and the number of its access key among all that was made. `chief` is of the
@@ -113,9 +117,11 @@ const ACTING: [(&str, Option<&str>); 3] = [
 
 /// What an operation would do.
 pub(crate) struct Attempt {
-    spelled: Vec<String>,
+    pub(crate) call: Call,
     pub(crate) writes: Vec<crdt::Write>,
-    reply: Reply,
+    pub(crate) reply: Reply,
+    /// The credential in the reply.
+    pub(crate) held: Option<Held>,
 }
 
 /// What all histories share.
@@ -127,17 +133,19 @@ pub(crate) struct World {
     pub(crate) keys: KeyRing,
     request: RequestContext,
     pub(crate) made_keys: Vec<String>,
+    /// The API key of `adm`, which calls as `api`.
+    pub(crate) api_key: Option<Held>,
     /// The user `fac`, in a session with a second factor.
     pub(crate) proven: Caller,
     /// The sessions of [`ACTING`]. Each of their calls stands for assuming the role, and then
     /// calling.
     acting: Vec<Caller>,
     /// Two console sessions of `ann`, which call as `tab0` and `tab1`.
-    tabs: Vec<Caller>,
+    pub(super) tabs: Vec<session::SignedIn>,
     /// The sessions of instances, which call as `vm0` to `vm5`.
     pub(super) machines: Vec<Caller>,
     /// What the SAML provider `idp` says of somebody, signed with its first key.
-    assertion: VerifiedAssertion,
+    pub(super) assertion: VerifiedAssertion,
     /// By owner: passwords as calls bring them, and with their hashes.
     hashed: RefCell<BTreeMap<UniqueId, Vec<(Password, Password)>>>,
 }
@@ -156,6 +164,7 @@ impl World {
             keys: KeyRing::new(vec![(1, [9; 32])], 1),
             request: RequestContext::default(),
             made_keys: Vec::new(),
+            api_key: None,
             proven: root(account),
             acting: Vec::new(),
             tabs: Vec::new(),
@@ -177,6 +186,9 @@ impl World {
             let words = world.words(&base, call);
             let reply = world.serial(&mut base, &mut names, (&caller, &words), at as u64).unwrap();
             world.made_keys.extend(made_key(&reply));
+            if let Reply::CreateServiceSpecificCredential(new) = &reply {
+                world.api_key = PresentedKey::parse(new.secret.expose()).map(Held::ApiKey);
+            }
         }
         world.proven = world.prove(&mut base, &mut names);
         let keys = provider_keys(&base, &world.accounts, &saml_assertions::call("web"));
@@ -190,11 +202,11 @@ impl World {
         world
     }
 
-    fn sign_in(&self, moment: u64) -> Caller {
+    fn sign_in(&self, moment: u64) -> session::SignedIn {
         let (node, entropy) = (root(self.root.account), entropy(moment));
         let ctx = self.ctx(&node, moment, &entropy);
         let ann = self.find(&self.base, "User", "ann");
-        let proof = login::Proof::Password(ann, password("Correct1horse"));
+        let proof = login::Proof::Password(ann, self.hashed(ann.unwrap(), "Correct1horse"));
         let command = Command::ConsoleLogin(login::Login { proof, limits: LIMITS });
         let Ok(Outcome::Write { reply, .. }) = execute(&self.base, &ctx, &command) else {
             panic!("refused")
@@ -203,7 +215,7 @@ impl World {
             panic!("{reply:?}")
         };
         let sealing = (ctx.now, &entropy, &self.keys);
-        session::open(&self.base, sealing, &LIMITS, cookie.expose()).unwrap().caller
+        session::open(&self.base, sealing, &LIMITS, cookie.expose()).unwrap()
     }
 
     fn prove(&self, base: &mut Identity, names: &mut Names) -> Caller {
@@ -277,15 +289,9 @@ impl World {
         identity: &Identity,
         role: &str,
     ) -> Result<web_identity::WebIdentitySession, identity::Error> {
-        let claims = r#"{"iss":"https://idp","sub":"s","aud":"web","exp":1800000000,"iat":1}"#;
-        let shown = Voucher::Certificates(vec!["1".repeat(40).parse().unwrap()]);
-        let token = VerifiedToken {
-            claims: TokenClaims::parse(claims.as_bytes()).unwrap(),
-            source: KeySource::Hosts([shown.clone(), shown]),
-        };
         let entropy = entropy(0);
         let unsigned = self.unsigned(&entropy);
-        web_identity::assume(identity, &unsigned, &tokens::call(role), &token)
+        web_identity::assume(identity, &unsigned, &tokens::call(role), &id_token())
     }
 
     /// Whether an assertion of `idp` gives a session of a role.
@@ -300,7 +306,12 @@ impl World {
         Unsigned { now: Timestamp::from_secs(BEGIN_SECS), entropy, request, keys, accounts }
     }
 
-    fn ctx<'a>(&'a self, caller: &'a Caller, moment: u64, entropy: &'a Entropy) -> Ctx<'a> {
+    pub(super) fn ctx<'a>(
+        &'a self,
+        caller: &'a Caller,
+        moment: u64,
+        entropy: &'a Entropy,
+    ) -> Ctx<'a> {
         let now = Timestamp::from_secs(BEGIN_SECS + moment);
         let Self { request, keys, accounts, .. } = self;
         Ctx { now, entropy, caller, request, keys, accounts }
@@ -311,6 +322,12 @@ impl World {
         // A call that brings a code is its device's user's, whoever calls else.
         let Some((name, call)) = call.rsplit_once('!') else { return (self.root.clone(), call) };
         let name = name.rsplit('!').next().unwrap_or(name);
+        if name == "root" {
+            return (self.root.clone(), call);
+        }
+        if name == "api" {
+            return (self.api_key.as_ref().unwrap().caller(self, &self.base).unwrap(), call);
+        }
         if name == "node" {
             return (root(self.root.account), call);
         }
@@ -318,7 +335,7 @@ impl World {
             return (root(MANAGEMENT.parse().unwrap()), call);
         }
         if let Some(number) = name.strip_prefix("tab") {
-            return (self.tabs[number.parse::<usize>().unwrap()].clone(), call);
+            return (self.tabs[number.parse::<usize>().unwrap()].caller.clone(), call);
         }
         if let Some(number) = name.strip_prefix("vm") {
             return (self.machines[number.parse::<usize>().unwrap()].clone(), call);
@@ -338,13 +355,31 @@ impl World {
         authenticate_key(identity, &self.keys, &self.made_keys[key - 1]).unwrap().0
     }
 
-    fn command(&self, words: &[String]) -> Command {
-        let words: Vec<String> = words.iter().map(|word| expand(word)).collect();
+    fn call(
+        &self,
+        identity: &Identity,
+        words: &[String],
+        moment: u64,
+    ) -> Result<Call, identity::Error> {
         let texts: Vec<&str> = words.iter().map(String::as_str).collect();
-        match parse(texts[0], &texts[1..], &self.made_keys) {
-            Call::Command(command) => command,
-            Call::Query(query) => panic!("{query:?} writes nothing"),
+        let (action, arguments) = (texts[0], &texts[1..]);
+        if let Some(action) = action.strip_prefix("Scim") {
+            return self.directory_command(identity, action, arguments).map(Call::Command);
         }
+        if action.starts_with("Import") || action.starts_with("Hold") {
+            return self.import_command(identity, action, arguments).map(Call::Command);
+        }
+        if let Some(command) = self.session_command(identity, (action, arguments), moment) {
+            return command.map(Call::Command);
+        }
+        let words: Vec<String> = arguments.iter().map(|it| self.expand(identity, it)).collect();
+        let texts: Vec<&str> = words.iter().map(String::as_str).collect();
+        Ok(match parse(action, &texts, &self.made_keys) {
+            Call::Query(query) if query.issues() => {
+                Call::Command(Command::Issue(Box::new(Issue::Signed(Box::new(query)))))
+            }
+            other => other,
+        })
     }
 
     pub(crate) fn execute(
@@ -352,17 +387,26 @@ impl World {
         identity: &Identity,
         (caller, words): (&Caller, &[String]),
         moment: u64,
-    ) -> Result<(Vec<crdt::Write>, Reply), identity::Error> {
+    ) -> Result<Attempt, identity::Error> {
         if let Some(at) = self.acting.iter().position(|acting| acting == caller) {
             self.act(identity, at)?;
         }
         self.check_machine(identity, caller)?;
-        let (mut command, entropy) =
-            instances::command(words).unwrap_or_else(|| (self.command(words), entropy(moment)));
+        let (mut call, entropy) = match instances::command(words) {
+            Some((command, entropy)) => (Call::Command(command), entropy),
+            None => (self.call(identity, words, moment)?, entropy(moment)),
+        };
         let ctx = self.ctx(caller, moment, &entropy);
-        self.hash_passwords(identity, &ctx, &mut command);
+        let done = match &mut call {
+            Call::Command(command) => {
+                self.hash_passwords(identity, &ctx, command);
+                execute(identity, &ctx, command)
+            }
+            Call::Query(asked) => query(identity, &ctx, asked)
+                .map(|reply| Outcome::Write { writes: Vec::new(), reply }),
+        };
         let taken = |name| identity::Error::EntityAlreadyExists { noun: EntityType::Role, name };
-        let done = execute(identity, &ctx, &command).map_err(|error| match error {
+        let done = done.map_err(|error| match error {
             identity::Error::RoleTemplate(
                 TemplateRefusal::OtherRole { name }
                 | TemplateRefusal::OtherValues { name }
@@ -376,7 +420,23 @@ impl World {
             Outcome::Write { writes, reply: Reply::AcquireRole(role) } if writes.is_empty() => {
                 Err(taken(role.name.to_string()))
             }
-            Outcome::Write { writes, reply } => Ok((writes, reply)),
+            // A call that changes nothing, such as an import that finds no difference, only reads.
+            Outcome::Write { writes, reply: Reply::ImportEntity(_) | Reply::Done }
+                if writes.is_empty() =>
+            {
+                Err(identity::Error::NoSuchEntity { noun: EntityType::User, name: String::new() })
+            }
+            Outcome::Write { reply: Reply::ConsoleLogin(attempt), .. }
+                if !matches!(attempt, login::Attempt::SignedIn(_)) =>
+            {
+                Err(match attempt {
+                    login::Attempt::NeedsSecondFactor(_) => identity::Error::Mfa(MfaRefusal::Code),
+                    _ => identity::Error::WrongPassword,
+                })
+            }
+            Outcome::Write { writes, reply } => {
+                Ok(Attempt { held: Held::of(&call, &reply), call, writes, reply })
+            }
             Outcome::Control { change, .. } => panic!("{change:?} is the control plane's"),
         }
     }
@@ -384,18 +444,25 @@ impl World {
     /// A password's hash takes longer to compute than all else, so that each is computed once.
     fn hash_passwords(&self, identity: &Identity, ctx: &Ctx<'_>, command: &mut Command) {
         let Some(owner) = command.password_owner(identity, ctx) else { return };
+        for password in command.passwords() {
+            *password = self.with_hash(owner, password);
+        }
+    }
+
+    pub(super) fn hashed(&self, owner: UniqueId, text: &str) -> Password {
+        self.with_hash(owner, &password(text))
+    }
+
+    fn with_hash(&self, owner: UniqueId, password: &Password) -> Password {
         let mut hashed = self.hashed.borrow_mut();
         let hashed = hashed.entry(owner).or_default();
-        for password in command.passwords() {
-            let known = hashed.iter().find(|(plain, _)| plain == password);
-            let with_hash = known.map(|(_, with_hash)| with_hash.clone()).unwrap_or_else(|| {
-                let mut with_hash = password.clone();
-                with_hash.hash_ahead(owner);
-                hashed.push((password.clone(), with_hash.clone()));
-                with_hash
-            });
-            *password = with_hash;
-        }
+        let known = hashed.iter().find(|(plain, _)| plain == password);
+        known.map(|(_, with_hash)| with_hash.clone()).unwrap_or_else(|| {
+            let mut with_hash = password.clone();
+            with_hash.hash_ahead(owner);
+            hashed.push((password.clone(), with_hash.clone()));
+            with_hash
+        })
     }
 
     pub(crate) fn transaction(
@@ -420,7 +487,7 @@ impl World {
         let (mut free, caller) = (identity.clone(), root(self.root.account));
         // What it writes is the same in every state, and no guard rail refuses it in this one.
         let done = self.execute(&self.base, (&caller, &FREEDOM.map(str::to_owned)), 0);
-        free.apply(&self.transaction(identity, BEFORE, &caller, done.unwrap().0)).unwrap();
+        free.apply(&self.transaction(identity, BEFORE, &caller, done.unwrap().writes)).unwrap();
         free
     }
 
@@ -434,7 +501,7 @@ impl World {
         moment: u64,
     ) -> Result<Reply, identity::Error> {
         let attempt = self.attempt(identity, names, (caller, words), moment)?;
-        Ok(self.commit(identity, names, (caller, words), attempt))
+        Ok(self.commit(identity, names, caller, attempt))
     }
 
     /// What an operation would do where all is done in one order.
@@ -447,8 +514,7 @@ impl World {
     ) -> Result<Attempt, identity::Error> {
         let spelled: Vec<String> =
             words.iter().map(|word| self.spell(identity, names, word)).collect();
-        let (writes, reply) = self.execute(identity, (caller, &spelled), moment)?;
-        Ok(Attempt { spelled, writes, reply })
+        self.execute(identity, (caller, &spelled), moment)
     }
 
     /// Does what was attempted in the same state.
@@ -456,14 +522,16 @@ impl World {
         &self,
         identity: &mut Identity,
         names: &mut Names,
-        (caller, words): (&Caller, &[Word]),
-        Attempt { spelled, writes, reply }: Attempt,
+        caller: &Caller,
+        Attempt { writes, reply, .. }: Attempt,
     ) -> Reply {
-        let transaction = self.transaction(identity, BEFORE, caller, writes);
-        identity.apply(&transaction).unwrap();
         // Calls name what is in the one account.
         if caller.account == self.root.account {
-            note_names(names, (words, &spelled), &reply);
+            Naming::of(identity, &writes).apply(names);
+        }
+        if !writes.is_empty() {
+            let transaction = self.transaction(identity, BEFORE, caller, writes);
+            identity.apply(&transaction).unwrap();
         }
         reply
     }
@@ -477,7 +545,7 @@ fn assertion() -> Assertion {
     Assertion::parse(&text("").replace(ROLE, &pairs)).unwrap()
 }
 
-fn entropy(moment: u64) -> Entropy {
+pub(super) fn entropy(moment: u64) -> Entropy {
     let mut seed = [0; 32];
     seed[..8].copy_from_slice(&moment.to_be_bytes());
     Entropy::new(seed)
