@@ -5,6 +5,7 @@
 mod access;
 mod authority;
 mod heart;
+mod races;
 
 use crate::mutate::Mutation;
 
@@ -12,5 +13,9 @@ const SIM: &str = "-p sim --test sim every_seed_keeps_every_promise";
 
 /// All of them.
 pub(crate) fn all() -> impl Iterator<Item = &'static Mutation> {
-    heart::MUTATIONS.iter().chain(access::MUTATIONS).chain(authority::MUTATIONS)
+    heart::MUTATIONS
+        .iter()
+        .chain(access::MUTATIONS)
+        .chain(authority::MUTATIONS)
+        .chain(races::MUTATIONS)
 }
