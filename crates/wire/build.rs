@@ -22,6 +22,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "backup",
         "api_keys",
         "console",
+        "offboarding",
     ]
     .map(|name| format!("{root}/writ/v1/{name}.proto"));
     let descriptors = protox::compile(files, [root])?;

@@ -16,7 +16,7 @@ use wire::v1::{self, compare_tokens_reply::Order};
 use crate::{
     Admin, Common, Environment, Exit, Output, arguments, duration,
     exit::Error,
-    node,
+    join_token, node,
     session::{CALL_WITHIN, Prefer, Session, request},
 };
 
@@ -62,6 +62,12 @@ pub(crate) async fn token(
 ) -> Result<Exit, Error> {
     let (role, valid, admin) = match command {
         arguments::Token::Create { role, valid, admin } => (role, valid, admin),
+        arguments::Token::List { output: format, admin } => {
+            return join_token::list(format, &admin, environment, output).await;
+        }
+        arguments::Token::Revoke { id, output: format, admin } => {
+            return join_token::revoke(&id, format, &admin, environment, output).await;
+        }
         arguments::Token::Compare { one, other, common } => {
             return compare(one, other, &common, environment, output).await;
         }

@@ -286,6 +286,27 @@ pub enum Token {
         #[command(flatten)]
         admin: Admin,
     },
+    /// List the unused join tokens, without their secrets. `writ instance list` shows enrolment
+    /// tokens. Requires writ:ListJoinTokens.
+    List {
+        /// The output format.
+        #[arg(short, long, default_value = "table")]
+        output: Format,
+        /// Connection and authentication options.
+        #[command(flatten)]
+        admin: Admin,
+    },
+    /// Revoke an unused join token. Requires writ:RevokeJoinToken.
+    Revoke {
+        /// The token's id from `writ token list`, or the token itself.
+        id: String,
+        /// The output format.
+        #[arg(short, long, default_value = "table")]
+        output: Format,
+        /// Connection and authentication options.
+        #[command(flatten)]
+        admin: Admin,
+    },
     /// Compare two consistency tokens. Prints equal, before (the second covers more writes), after
     /// (the first covers more) or concurrent (each covers a write that the other lacks).
     Compare {

@@ -40,6 +40,12 @@ pub enum Command {
     /// Inspect and resolve conflicts between concurrent changes.
     #[command(subcommand)]
     Conflicts(Conflicts),
+    /// Disable and enable users.
+    #[command(subcommand)]
+    User(crate::offboarding::User),
+    /// Revoke a role's sessions.
+    #[command(subcommand)]
+    Role(crate::offboarding::Role),
     /// Register, list and revoke the machines that get role credentials through `writ agent`.
     #[command(subcommand)]
     Instance(crate::instance::Command),
@@ -55,7 +61,7 @@ pub enum Command {
     /// Show and rotate the cluster's encryption keys.
     #[command(subcommand)]
     Keys(crate::keys::Command),
-    /// Create join tokens and compare consistency tokens.
+    /// Create, list and revoke join tokens, and compare consistency tokens.
     #[command(subcommand)]
     Token(Token),
     /// Create accounts.

@@ -50,7 +50,8 @@ pub enum Rotate {
     Data(RotateOptions),
     /// Create a key for session tokens and console cookies. Existing sessions stay valid.
     Session {
-        /// End all existing sessions, in every account.
+        /// End all existing sessions, in every account. Exits with 3 if a writer may still accept
+        /// them.
         #[arg(long)]
         revoke_sessions: bool,
         /// Options of every rotation.
@@ -124,8 +125,12 @@ pub(crate) async fn run(
         output.progress("this rotation is already in progress\n")?;
     }
     let rotated = if kind == KeyKind::Kek { ALL_KINDS } else { &[kind] };
-    let (status, exit) =
+    let (mut status, exit) =
         poll(client, if *no_wait { &[] } else { rotated }, options, output).await?;
+    for key in status.keys.iter_mut().filter(|key| key.kind() == KeyKind::Session) {
+        // The node does not report a finished revocation, and an older node reports none.
+        key.revokes_sessions |= revoke_sessions;
+    }
     output.result(&match options.output {
         Format::Table => report::to_text(&status),
         Format::Json => format!("{:#}\n", report::to_json(&status)),

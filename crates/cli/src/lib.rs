@@ -26,9 +26,11 @@ mod exit;
 mod export;
 mod import;
 mod instance;
+mod join_token;
 mod keys;
 mod login;
 mod node;
+mod offboarding;
 mod options;
 mod policy;
 mod session;
@@ -107,6 +109,8 @@ pub async fn run(
         Command::Import(arguments) => import::run(arguments, environment, output).await,
         Command::Export(common) => export::run(common, environment, output).await,
         Command::Conflicts(command) => conflicts::run(command, environment, output).await,
+        Command::User(command) => offboarding::user(command, environment, output).await,
+        Command::Role(command) => offboarding::role(command, environment, output).await,
         Command::Instance(command) => instance::run(command, environment, output).await,
         Command::ApiKey(command) => api_key::run(command, environment, output).await,
         Command::Keys(command) => keys::run(command, environment, output).await,

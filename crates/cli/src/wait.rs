@@ -163,7 +163,7 @@ fn conclude(outcome: &WaitOutcome, output: &mut Output<'_>) -> Result<Exit, Erro
 }
 
 /// One wait at one node.
-async fn wait(
+pub(crate) async fn wait(
     connection: Connection,
     message: &WaitRequest,
     output: &mut Output<'_>,
@@ -222,8 +222,13 @@ fn fenced_line(node: &NodeWait) -> String {
 }
 
 fn render(outcome: &WaitOutcome) -> (String, Exit) {
-    let (mut text, exit) = render_result(outcome);
-    text.extend(outcome.fenced.iter().map(fenced_line));
+    let (text, exit) = render_result(outcome);
+    (text + &remarks(outcome), exit)
+}
+
+/// Returns the lines about fenced replicas, and about writes that are not in effect.
+pub(crate) fn remarks(outcome: &WaitOutcome) -> String {
+    let mut text: String = outcome.fenced.iter().map(fenced_line).collect();
     for fate in outcome.survival.iter().flat_map(|survival| &survival.fates) {
         let Fate { state: _, what, by } = fate;
         let word = match fate.state() {
@@ -236,7 +241,7 @@ fn render(outcome: &WaitOutcome) -> (String, Exit) {
             writeln!(text, "  {by}").expect("a String takes any text");
         }
     }
-    (text, exit)
+    text
 }
 
 fn render_result(outcome: &WaitOutcome) -> (String, Exit) {

@@ -130,6 +130,7 @@ macro_rules! commands {
                 let actions = [action.as_str(), "iam:PassRole"];
                 let actions = if passes { &actions[..] } else { &actions[..1] };
                 reliance::tell(identity, ctx, actions, writes)?;
+                crate::credentials::creator::record(identity, ctx, writes);
             }
             Ok(outcome)
         }

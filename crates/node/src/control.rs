@@ -35,7 +35,9 @@ use self::answer::Answers;
 pub use answer::{ANSWERS_MAX, RequestId};
 pub use ca::CERTIFICATES_LEVEL;
 pub use codec::ControlDecodeError;
-pub use join::{JOIN_TOKENS_MAX, JoinToken, TokenHash};
+pub use join::{
+    JOIN_TOKEN_ID_BYTES, JOIN_TOKEN_REVOCATION_LEVEL, JOIN_TOKENS_MAX, JoinToken, TokenHash,
+};
 pub use keys::{KEY_ROTATION_LEVEL, OLD_SESSION_KEYS_MAX, Rotation, SESSION_KEY_KEPT_MS, key_ids};
 pub use name::{NAMES_MAX, claim_message};
 pub use proposal::{ProposalRefusal, may_propose};
@@ -117,6 +119,7 @@ impl ControlState {
             _ if self.cluster_id.is_empty() => Err(ControlRefusal::Malformed),
             None => Err(ControlRefusal::Malformed),
             Some(C::CreateJoinToken(create)) => self.create_join_token(create),
+            Some(C::RevokeJoinToken(revoke)) => self.revoke_join_token(&revoke.id),
             Some(C::AddNode(add)) => self.add_node(add),
             Some(C::ActivateNode(activate)) => self.activate_node(NodeId(activate.node)),
             Some(C::UpdateNode(update)) => self.update_node(update),

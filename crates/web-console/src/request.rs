@@ -31,6 +31,8 @@ pub enum Call<'a> {
     DisableUser { name: &'a str },
     /// Enables a user.
     EnableUser { name: &'a str },
+    /// Deletes a user with its credentials, policies and memberships, and ends its sessions.
+    DeleteUser { name: &'a str },
     /// Tests a new user's password against the password policy, and writes nothing.
     CheckPassword { user: &'a str, password: &'a str },
     /// CloudTrail's `LookupEvents`, with its JSON request.

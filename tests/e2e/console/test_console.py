@@ -7,7 +7,10 @@ from concurrent.futures import ThreadPoolExecutor
 import lxml.html
 import pytest
 from playwright.sync_api import expect
-from support.cluster import eventually
+from support.calls import refusal
+from support.client_requests import client as client_of
+from support.client_requests import create_user
+from support.cluster import Credentials, eventually
 from support.console_pages import DESKTOP, MARKUP, allow, inspect, page_of, policy, press, signed_in
 from support.sign_in import (
     ADMINISTRATOR,
@@ -217,6 +220,21 @@ def test_removing_an_mfa_device_frees_its_name(cluster, admin):
     assert device.serial in cells(admin.get("users/show", UserName="tom", tab="credentials"))
     assert admin.post("users/mfa/remove", **named).is_redirect
     assert iam.list_virtual_mfa_devices()["VirtualMFADevices"] == []
+
+
+def test_deleting_a_user_ends_its_role_sessions(cluster, admin):
+    iam = cluster.iam(1, prefix="~all")
+    role = add_role(cluster, "renews", {"AWS": cluster.account_id}, "sts:AssumeRole")
+    iam.attach_role_policy(RoleName="renews", PolicyArn=ADMINISTRATOR)
+    keys = [create_user(cluster, "leaver")]
+    for _ in ("first", "chained"):
+        sts = client_of(cluster, "sts", 1, keys[-1])
+        reply = sts.assume_role(RoleArn=role, RoleSessionName="work")
+        keys.append(Credentials.of(reply["Credentials"]))
+    assert admin.post("users/delete", UserName="leaver", confirm="leaver").is_redirect
+    for key in keys:
+        sts = client_of(cluster, "sts", 1, key)
+        assert refusal(sts.get_caller_identity)[0] == "InvalidClientTokenId"
 
 
 def test_a_role_deletion_that_stops_halfway_lifts_no_deny(cluster, admin):

@@ -1,6 +1,5 @@
 """Instances and `writ agent`: enrolment, the metadata service, SDKs, revocation and conflicts."""
 
-import base64
 import contextlib
 import json
 import re
@@ -16,7 +15,20 @@ from botocore.auth import SigV4Auth
 from botocore.awsrequest import AWSRequest
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from support import network
-from support.agents import ROLES, SDKS, TOKEN, TTL, Agent, create_profile, register, run_sdk, trust
+from support.agents import (
+    ASSUME,
+    ENROL,
+    ROLES,
+    SDKS,
+    TOKEN,
+    TTL,
+    Agent,
+    create_profile,
+    proof,
+    register,
+    run_sdk,
+    trust,
+)
 from support.cluster import Credentials, end, eventually
 from support.gateways import allow, document
 from support.issuer import Host
@@ -24,7 +36,6 @@ from support.relays import Relays, relayed_cluster
 from support.restored import Restored, fails, succeeds
 
 IAM = "arn:aws:iam::123456789012"
-ENROL, ASSUME = "EnrolInstance", "AssumeRoleWithInstanceKey"
 
 
 @pytest.fixture(scope="module")
@@ -364,25 +375,6 @@ def call_as(cluster, node, key):
 def statuses(cluster, *keys):
     """The HTTP statuses that all nodes, including the read replica, give these credentials."""
     return {call_as(cluster, node, key).status_code for node in cluster.numbers() for key in keys}
-
-
-def proof(token, key, action, skew=0):
-    """Builds a request from the description of the protocol in docs/integrate/workloads.md."""
-    _, account, instance, secret, _ = token.split("_", 4)
-    signed = {
-        "Action": action,
-        "AccountId": account,
-        "InstanceId": instance,
-        "SignedAtMs": int((time.time() + skew) * 1000),
-        "DurationSeconds": 900,
-        "EnrolmentSecret": secret if action == ENROL else None,
-    }
-    text = "\n".join(["writ-instance-v1", *(str(value or "") for value in signed.values())])
-    return signed | {
-        "Version": "2011-06-15",
-        "PublicKey": base64.b64encode(key.public_key().public_bytes_raw()),
-        "Proof": base64.b64encode(key.sign(text.encode())),
-    }
 
 
 def post(cluster, form):

@@ -199,6 +199,36 @@ def test_sessions_survive_rotations_until_they_are_revoked(cluster):
     assert old not in cluster.output() and new not in cluster.output()
 
 
+def test_sessions_are_revoked_with_one_writer_down(cluster):
+    key = new_key(cluster.iam(1, prefix="/~all/"), "lin")
+
+    def new_session():
+        return Credentials.of(sign_with(cluster.sts(1), key).get_session_token()["Credentials"])
+
+    def accepting(session, *numbers):
+        return [n for n in numbers if is_accepted(sign_with(cluster.sts(n), session))]
+
+    def writ(*arguments):
+        return cluster.writ("keys", *arguments, "--endpoint", cluster.grpc(1))
+
+    old = new_session()
+    cluster.wait()
+    assert accepting(old, 1, 2, 4) == [1, 2, 4]
+    cluster.kill(3)
+    try:
+        done = writ("rotate", "session", "--revoke-sessions", "--timeout", "1ms")
+        assert done.returncode == 3, done.stderr
+        eventually(lambda: not accepting(old, 1, 2, 4), QUORUM_SECONDS, "the revocation")
+        assert "Earlier sessions are revoked, but" in done.stdout
+        assert accepting(new_session(), 1, 2, 4) == [1, 2, 4]
+        only = "but node 3 may still accept them"
+        eventually(lambda: only in writ("status").stdout, QUORUM_SECONDS, "the reports")
+    finally:
+        cluster.restart(3)
+    assert json.loads(succeeds(writ("status", "--wait", "-o", "json")))["sessions_revoked"] is None
+    assert not accepting(old, 3)
+
+
 def is_accepted(sts):
     try:
         return bool(sts.get_caller_identity())

@@ -1,10 +1,12 @@
 """Runs `writ agent`, and AWS SDKs that find their own credentials."""
 
+import base64
 import json
 import os
 import re
 import subprocess
 import sys
+import time
 from pathlib import Path
 
 import requests
@@ -16,6 +18,7 @@ from support.restored import succeeds
 TOKEN = "X-aws-ec2-metadata-token"
 TTL = "X-aws-ec2-metadata-token-ttl-seconds"
 ROLES = "/latest/meta-data/iam/security-credentials/"
+ENROL, ASSUME = "EnrolInstance", "AssumeRoleWithInstanceKey"
 
 BOTO3 = """import boto3
 session = boto3.Session()
@@ -65,6 +68,25 @@ def register(cluster, name, *flags, profile="web"):
     flags = ["--instance-profile", profile, "--endpoint", cluster.grpc(1), *flags]
     [token] = succeeds(cluster.writ("instance", "register", name, *flags)).splitlines()
     return token
+
+
+def proof(token, key, action, skew=0):
+    """Builds a request from the description of the protocol in docs/integrate/workloads.md."""
+    _, account, instance, secret, _ = token.split("_", 4)
+    signed = {
+        "Action": action,
+        "AccountId": account,
+        "InstanceId": instance,
+        "SignedAtMs": int((time.time() + skew) * 1000),
+        "DurationSeconds": 900,
+        "EnrolmentSecret": secret if action == ENROL else None,
+    }
+    text = "\n".join(["writ-instance-v1", *(str(value or "") for value in signed.values())])
+    return signed | {
+        "Version": "2011-06-15",
+        "PublicKey": base64.b64encode(key.public_key().public_bytes_raw()),
+        "Proof": base64.b64encode(key.sign(text.encode())),
+    }
 
 
 class Agent:

@@ -19,6 +19,8 @@ REFUSED = {
     "Compliance": "GetComplianceReport ApplyCompliancePreset ListNodeControls GetNodeControls",
     "Conflicts": "ListConflicts ShowConflict ResolveConflict WatchConflicts",
     "Console": "CreateRootLink Forward",
+    "Offboarding": "DisableUser EnableUser ListCreatedCredentials RevokeRoleSessions "
+    "ListJoinTokens RevokeJoinToken",
     "Peer": "Leave",
     "Propagation": "WaitForPropagation CompareTokens",
     "Raft": "AppendEntries Vote InstallSnapshot",
@@ -36,6 +38,11 @@ REQUESTS = {
     "Conflicts/ShowConflict": {"id": "0" * 20},
     "Conflicts/ResolveConflict": {"id": "0" * 20, "choice": "1"},
     "Console/CreateRootLink": {"account_id": "123456789012"},
+    "Offboarding/DisableUser": {"user": "any"},
+    "Offboarding/EnableUser": {"user": "any"},
+    "Offboarding/ListCreatedCredentials": {"user": "any"},
+    "Offboarding/RevokeRoleSessions": {"role": "any"},
+    "Offboarding/RevokeJoinToken": {"id": "0" * 16},
     "Reads/Query": {"form": b"Action=ListUsers&Version=2010-05-08"},
 }
 DENIED = ("PERMISSION_DENIED", "UNAUTHENTICATED")

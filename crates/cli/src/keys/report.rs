@@ -12,13 +12,15 @@ pub(super) fn to_text(status: &v1::GetKeyStatusReply) -> String {
         let rotated = key.rotated_ms.map_or("never".to_owned(), time);
         rows.push([name(key), key.current.clone(), rotated, progress(key)]);
     }
-    table::render(&rows) + &old_kek_advice(status)
+    let revoked = status.keys.iter().filter_map(revocation).map(|(_, text)| format!("\n{text}\n"));
+    table::render(&rows) + &revoked.collect::<String>() + &old_kek_advice(status)
 }
 
 pub(super) fn to_json(status: &v1::GetKeyStatusReply) -> Value {
     let mut report = json!({
         "removable_kek": Some(&status.removable_kek).filter(|id| !id.is_empty()),
         "exposed_to_old_kek": status.exposed_to_old_kek,
+        "sessions_revoked": status.keys.iter().find_map(revocation).map(|(word, _)| word),
     });
     for key in &status.keys {
         report[name(key)] = json!({
@@ -39,11 +41,16 @@ pub(super) fn name(key: &v1::KeyStatus) -> String {
 }
 
 pub(super) fn progress(key: &v1::KeyStatus) -> String {
-    let nodes: Vec<_> = key.waiting_for.iter().map(|node| format!("node {node}")).collect();
-    let (nodes, left, in_conflict) = (nodes.join(", "), key.secrets_left, key.secrets_in_conflict);
+    let (nodes, left, in_conflict) = (awaited(key), key.secrets_left, key.secrets_in_conflict);
     let detail = match key.phase() {
         Phase::Idle => return phase(key),
         Phase::Distributing | Phase::Switching if nodes.is_empty() => return phase(key),
+        Phase::Distributing if key.revokes_sessions => {
+            format!("no session is revoked yet; waiting for {nodes} to load the new key")
+        }
+        Phase::Switching if key.revokes_sessions => {
+            format!("sessions are revoked; waiting for {nodes} to confirm")
+        }
         Phase::Distributing => format!("waiting for {nodes} to load the new key"),
         Phase::Switching => format!("keep the old key; waiting for {nodes}"),
         Phase::Reencrypting if in_conflict > 0 => {
@@ -55,6 +62,32 @@ pub(super) fn progress(key: &v1::KeyStatus) -> String {
         }
     };
     format!("{} ({detail})", phase(key))
+}
+
+fn awaited(key: &v1::KeyStatus) -> String {
+    key.waiting_for.iter().map(|node| format!("node {node}")).collect::<Vec<_>>().join(", ")
+}
+
+/// Says where a revocation of all sessions is in force, as a word for JSON and as a sentence.
+fn revocation(key: &v1::KeyStatus) -> Option<(&'static str, String)> {
+    const REPLICAS: &str = "A cut-off read replica accepts them until it reconnects.";
+    let nodes = awaited(key);
+    key.revokes_sessions.then(|| match key.phase() {
+        Phase::Distributing => (
+            "nowhere",
+            format!(
+                "No session is revoked yet. Until every node is upgraded, a revocation needs \
+                 every writer: reconnect or remove {nodes}."
+            ),
+        ),
+        Phase::Switching => (
+            "confirmed_writers",
+            format!("Earlier sessions are revoked, but {nodes} may still accept them. {REPLICAS}"),
+        ),
+        Phase::Idle | Phase::Reencrypting | Phase::Expiring => {
+            ("all_writers", format!("Every writer refuses earlier sessions. {REPLICAS}"))
+        }
+    })
 }
 
 fn old_kek_advice(status: &v1::GetKeyStatusReply) -> String {

@@ -108,6 +108,12 @@ impl Authority {
         &self.issuer
     }
 
+    /// Returns the users among the issuer and the principals that led to its session.
+    pub(crate) fn users(&self) -> impl Iterator<Item = UniqueId> {
+        let ids = self.origin.iter().map(|entity| entity.id);
+        ids.filter(|id| id.kind() == Some(UniqueIdKind::User))
+    }
+
     /// For a credential whose dependencies the node looks up at every use.
     pub(crate) fn without_grant(identity: &Identity) -> Self {
         Self {

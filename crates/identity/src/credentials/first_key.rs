@@ -47,6 +47,7 @@ pub fn issue_first_root_key(
     let mut relied = Writes::new(account);
     if let Some(authority) = Authority::decode(authority) {
         authority.vouch_for(identity, &mut relied);
+        super::creator::record_account(&mut relied, authority.users(), key.id, now);
     }
     writes.extend(relied.finish());
     writes.sort_by(|one, other| one.key.cmp(&other.key));

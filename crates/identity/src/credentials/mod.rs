@@ -3,6 +3,7 @@
 pub mod access_key;
 pub mod api_key;
 pub(crate) mod certificate;
+pub mod creator;
 pub(crate) mod credential;
 pub(crate) mod first_key;
 pub mod instance;

@@ -145,6 +145,11 @@ pub(crate) fn named_or_own_with(
     }
 }
 
+/// Returns the unique id of the user that IAM's actions find by this name. It checks no permission.
+pub fn id_of(identity: &Identity, account: model::AccountId, name: &UserName) -> Option<UniqueId> {
+    identity.may_find(account, name).ok().map(|user| user.id)
+}
+
 pub(crate) fn create(
     identity: &Identity,
     ctx: &Ctx<'_>,

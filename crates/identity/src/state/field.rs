@@ -29,6 +29,7 @@
 //! | 41 | signing certificate | user, root user | its id | does not authenticate |
 //! | 42 | service-specific credential | user | its id | does not authenticate |
 //! | 43 | credential's status | user, root user | the credential's id | does not authenticate |
+//! | 220 | creators of a credential | the credential's entity | its tag and qualifier | those of all sides |
 //! | 44 | certificate | server certificate | | shown, no more |
 //! | 50 | seed or passkey | MFA device | | does not authenticate |
 //! | 51 | for whom it is enabled | MFA device | | for nobody; sessions may have their factor |
@@ -100,6 +101,7 @@ pub const FEATURE_LEVEL: u32 = 3;
 
 /// The fields added after level 1, each with the level that introduced it.
 const SINCE: &[(u16, u32)] = &[
+    (CREATORS.tag(), 3),
     // Level 2.
     (INSTANCE_REGISTRATION.tag(), 2),
     (INSTANCE_KEY.tag(), 2),
@@ -216,6 +218,7 @@ pub(crate) const SAML_PRIVATE_KEY: Field<v1::SamlPrivateKey> = Field::new(64);
 pub(crate) const CONTEXT_PROVIDER: Field<v1::ContextProvider> = Field::new(200);
 /// Of an SSH public key, a signing certificate or a service-specific credential.
 pub(crate) const CREDENTIAL_STATUS: Field<v1::Text> = Field::new(43);
+pub(crate) const CREATORS: Field<v1::Creators> = Field::new(220);
 pub(crate) const MFA_SEED: Field<v1::MfaSeed> = Field::new(50);
 /// The unique id of the user, or of the root user.
 pub(crate) const MFA_OWNER: Field<v1::Text> = Field::new(51);

@@ -436,6 +436,7 @@ pub(crate) fn differ(siblings: &[Sibling<Meta>]) -> bool {
 fn is_contested(key: &KeyRef<'_>, siblings: &[Sibling<Meta>]) -> bool {
     let facts = [
         USED_PASSWORD.tag(),
+        super::field::CREATORS.tag(),
         MFA_COUNTER.tag(),
         KEY_USE.tag(),
         ROLE_DELETION.tag(),

@@ -12,6 +12,11 @@ use super::{Applied, ControlState, NodeState, Role, done};
 /// Join tokens at a time, at most; the one that expires first makes room.
 pub const JOIN_TOKENS_MAX: usize = 1_000;
 
+/// The length of a join token's id, which is the start of its hash.
+pub const JOIN_TOKEN_ID_BYTES: usize = 8;
+/// The feature level that introduced the revocation of join tokens.
+pub const JOIN_TOKEN_REVOCATION_LEVEL: u32 = 3;
+
 /// SHA-256 of a join token.
 pub type TokenHash = [u8; 32];
 
@@ -83,5 +88,41 @@ impl ControlState {
         let entry = self.new_entry(entry, NodeState::Joining)?;
         self.join_tokens.remove(&hash);
         Ok(self.admit(entry))
+    }
+
+    /// Returns the unused tokens, including expired ones.
+    pub fn join_tokens(&self) -> impl Iterator<Item = (&TokenHash, &JoinToken)> {
+        self.join_tokens.iter().map(|(hash, (token, _))| (hash, token))
+    }
+
+    pub(super) fn revoke_join_token(&mut self, id: &[u8]) -> Applied {
+        // An older node does not know the command, and gives the same refusal.
+        if self.feature_level() < JOIN_TOKEN_REVOCATION_LEVEL || id.len() != JOIN_TOKEN_ID_BYTES {
+            return Err(ControlRefusal::Malformed);
+        }
+        let hash = self.join_tokens.keys().find(|hash| hash.starts_with(id)).copied();
+        self.join_tokens.remove(&hash.ok_or(ControlRefusal::TokenUnknown)?);
+        done()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::control::tests::command;
+
+    #[test]
+    fn revocation_needs_level_3_and_removes_only_the_named_token() {
+        let mut state = ControlState::default();
+        for line in ["init c", "update 1 host0:1 2", "token a replica 100", "token b replica 100"] {
+            state.apply(&command(line));
+        }
+        let id = [b'a'; JOIN_TOKEN_ID_BYTES];
+        assert_eq!(state.revoke_join_token(&id), Err(ControlRefusal::Malformed));
+        state.apply(&command("update 1 host0:1 3"));
+        assert_eq!(state.revoke_join_token(b""), Err(ControlRefusal::Malformed));
+        assert_eq!(state.revoke_join_token(&id), done());
+        assert_eq!(state.revoke_join_token(&id), Err(ControlRefusal::TokenUnknown));
+        assert!(state.join_tokens().map(|(hash, _)| *hash).eq([[b'b'; 32]]));
     }
 }

@@ -1,8 +1,9 @@
 //! The steps of a key rotation.
 //!
-//! **Invariants.** A key encrypts only after every writer has confirmed that it has the key. A key
-//! leaves the ring only after every writer has confirmed that it uses a newer one. One
-//! key-encryption key (KEK) encrypts the whole ring and the CA's key. Key ids are never reused.
+//! **Invariants.** A key encrypts only after every writer has confirmed that it has the key, unless
+//! it is a session key that revokes the earlier ones. A key leaves the ring only after every writer
+//! has confirmed that it uses a newer one, or once it is revoked. One key-encryption key (KEK)
+//! encrypts the whole ring and the CA's key. Key ids are never reused.
 
 use crdt::{NodeId, VersionVector, dominates};
 use wire::{
@@ -14,6 +15,8 @@ use super::{Applied, ControlState, NodeState, Role, done};
 
 /// The feature level that introduced rotation.
 pub const KEY_ROTATION_LEVEL: u32 = 2;
+/// The feature level from which a revocation of all sessions does not wait for every writer.
+const PROMPT_REVOCATION_LEVEL: u32 = 3;
 /// The most old session keys that may wait for their sessions to expire.
 pub const OLD_SESSION_KEYS_MAX: usize = 64;
 /// How long an unused session key stays: the longest session, plus an hour for clock skew.
@@ -154,6 +157,11 @@ impl ControlState {
         if add.revoke_sessions {
             rotation.drop_revoked();
             rotation.revoke_sessions_below = key.id;
+            // An absent writer must not keep the sessions alive at the others. It refuses new
+            // sessions until it has the key, and no stored secret depends on a session key.
+            if self.feature_level() >= PROMPT_REVOCATION_LEVEL {
+                switch(&mut rotation.session, add.now_ms);
+            }
         }
         self.key_ring.data_keys.push(key.clone());
         Ok(())
@@ -212,6 +220,11 @@ impl Rotation {
             .collect()
     }
 
+    /// Returns true until every writer has confirmed the last revocation of all sessions.
+    pub fn is_revoking_sessions(&self) -> bool {
+        key_ids(&self.session).any(|id| id < self.revoke_sessions_below)
+    }
+
     fn versions(&mut self, kind: KeyKind) -> Result<&mut v1::KeyVersions, ControlRefusal> {
         match kind {
             KeyKind::Data => Ok(&mut self.data),
@@ -240,10 +253,7 @@ impl Rotation {
             for old in &mut versions.old {
                 old.unused_since_ms.get_or_insert(now_ms);
             }
-            if let Some(next) = versions.next.take() {
-                versions.old.push(v1::OldKey { id: versions.current, unused_since_ms: None });
-                (versions.current, versions.rotated_ms) = (next, now_ms);
-            }
+            switch(versions, now_ms);
         }
     }
 
@@ -255,6 +265,14 @@ impl Rotation {
     fn revise(&mut self) {
         self.revision += 1;
         self.reports.clear();
+    }
+}
+
+/// Makes the next key, if there is one, the current key.
+fn switch(versions: &mut v1::KeyVersions, now_ms: u64) {
+    if let Some(next) = versions.next.take() {
+        versions.old.push(v1::OldKey { id: versions.current, unused_since_ms: None });
+        (versions.current, versions.rotated_ms) = (next, now_ms);
     }
 }
 

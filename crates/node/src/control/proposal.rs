@@ -66,6 +66,7 @@ pub fn may_propose(
         Command::ClaimNames(claim) => writer.and_then(|()| own(claim.node)),
         Command::AdvanceBarrier(_)
         | Command::CreateJoinToken(_)
+        | Command::RevokeJoinToken(_)
         | Command::AddNode(_)
         | Command::RotateCa(_)
         | Command::RetireCa(_)

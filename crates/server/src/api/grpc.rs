@@ -27,6 +27,7 @@ mod instances;
 mod join;
 mod keys;
 mod listener;
+mod offboarding;
 mod peer;
 mod propagation;
 mod reads;

@@ -66,6 +66,15 @@ impl DirectoryCalls {
         self.call.another().command(operation, command).await
     }
 
+    /// Finds a user of the caller's account, for a command that will authorize the caller.
+    pub(crate) fn user_named(&self, name: &str) -> Result<Option<Subject>, Error> {
+        let (account, Ok(name)) = (self.call.caller()?.0.account, name.parse()) else {
+            return Ok(None);
+        };
+        let find = |node: &node::Node| identity::iam::user::id_of(node.identity(), account, &name);
+        Ok(self.call.guard.cluster.core.peek(find)?.map(|id| Subject { kind: Kind::User, id }))
+    }
+
     /// Returns those of the users that are disabled and that the caller may read.
     pub(crate) async fn disabled_users(&self, ids: &[&str]) -> Result<Vec<String>, Error> {
         self.read(|identity, ctx| {

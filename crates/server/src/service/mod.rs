@@ -12,6 +12,7 @@ pub(crate) mod directory;
 pub mod dispatch;
 pub(crate) mod error;
 pub(crate) mod iam;
+pub(crate) mod offboarding;
 pub mod sign_in;
 pub(crate) mod status;
 pub(crate) mod trail;

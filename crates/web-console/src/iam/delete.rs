@@ -1,13 +1,14 @@
 //! Deletes a user, group, role or policy together with the items that depend on it.
 //!
 //! **Invariants.** Nothing is removed unless the caller may delete the entity itself. No `Allow`
-//! of the entity outlasts its `Deny`: a group loses its members first, and a principal is locked.
+//! of the entity outlasts its `Deny`: a user goes in one transaction, a group loses its members
+//! first, and a role is locked. Deleting a user ends every session that disabling would end.
 
 use serde_json::{Value, json};
 
 use super::{GROUP, Kind, POLICY, ROLE, USER};
 use crate::{
-    Failure, Page, Request, Result,
+    Call, Failure, Page, Request, Result,
     form::{Control, Form},
     request::{card, items, optional, text},
 };
@@ -136,7 +137,10 @@ fn delete(form: &Form, request: &mut Request<'_>) -> Result {
     if request.fields.get("confirm").trim() != name {
         return Err(Failure::in_field("confirm", format!("The name is {name}.")));
     }
-    let delete = || request.iam(&kind.action("Delete*"), &[subject]);
+    let delete = || match kind {
+        USER => delete_user(request, id),
+        _ => request.iam(&kind.action("Delete*"), &[subject]),
+    };
     match delete() {
         Ok(_) => {}
         // The API authorizes a deletion before it looks for dependents.
@@ -165,16 +169,24 @@ fn delete(form: &Form, request: &mut Request<'_>) -> Result {
     Ok(form.done(request))
 }
 
-/// Denies all access to a principal with several sources of policies, and queues that denial for
+fn delete_user(request: &Request<'_>, name: &str) -> Result<Value> {
+    match check_deletable(request, USER) {
+        Err(failure) if failure.status == 409 => Err(failure),
+        // The deletion reports a missing user or permission itself, and needs no `iam:GetUser`.
+        Ok(()) | Err(_) => request.backend.call(Call::DeleteUser { name }),
+    }
+}
+
+/// Denies all access to a role with several sources of policies, and queues that denial for
 /// removal last. Otherwise an `Allow` could outlast a `Deny`. Returns true if it added the denial.
 fn lock(
     request: &Request<'_>,
     kind: &Kind,
     found: &mut Vec<(&'static Relation, String)>,
 ) -> Result<bool> {
-    let keys = ["PolicyArn", "PolicyName", "GroupName"];
+    let keys = ["PolicyArn", "PolicyName"];
     let sources = found.iter().filter(|(relation, _)| keys.contains(&relation.remove.1)).count();
-    if sources < 2 || ![USER, ROLE].contains(&kind) {
+    if sources < 2 || kind != ROLE {
         return Ok(false);
     }
     let policy = [kind.subject(request), ("PolicyName", LOCK_NAME), ("PolicyDocument", DENY_ALL)];

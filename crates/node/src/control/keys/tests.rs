@@ -36,13 +36,30 @@ fn removing_a_writer_needs_new_reports_from_the_others() {
 #[test]
 fn revoked_session_cannot_be_exchanged_for_one_under_the_new_key() {
     let mut state = cluster();
-    let kind = KeyKind::Session.into();
-    apply(&mut state, Step::Add(AddKey { kind, key: Some(key(2)), revoke_sessions: true }));
+    apply(&mut state, revoke(2));
     assert_eq!(state.rotation().accepted_session_keys(), [1, 2]);
     confirm(&mut state, &[1, 2]);
     assert_eq!(state.rotation().accepted_session_keys(), [2]);
     confirm(&mut state, &[1, 2]);
     assert_eq!(state.rotation().session.old, []);
+}
+
+#[test]
+fn revocation_at_level_3_waits_for_no_writer_and_can_be_repeated() {
+    let mut state = cluster();
+    for line in ["update 1 host0:1 3", "update 2 host1:1 3"] {
+        state.apply(&command(line));
+    }
+    for id in [2, 3] {
+        apply(&mut state, revoke(id));
+        confirm(&mut state, &[1]);
+        let rotation = state.rotation();
+        assert_eq!((rotation.session.current, rotation.accepted_session_keys()), (id, vec![id]));
+        assert!(rotation.is_revoking_sessions() && state.unconfirmed_writers() == [2]);
+    }
+    confirm(&mut state, &[2]);
+    assert!(!state.rotation().is_revoking_sessions());
+    assert_eq!(ring(&state), [1, 3], "stored secrets use 1");
 }
 
 #[test]
@@ -97,7 +114,12 @@ fn confirm(state: &mut ControlState, nodes: &[u32]) {
 }
 
 fn add(kind: KeyKind, id: u32) -> Step {
-    Step::Add(AddKey { kind: kind.into(), key: Some(key(id)), revoke_sessions: false })
+    Step::Add(AddKey { kind: kind.into(), key: Some(key(id)), ..Default::default() })
+}
+
+fn revoke(id: u32) -> Step {
+    let kind = KeyKind::Session.into();
+    Step::Add(AddKey { kind, key: Some(key(id)), revoke_sessions: true, now_ms: 5 })
 }
 
 fn key(id: u32) -> DataKey {

@@ -58,6 +58,7 @@ impl<'a> Calls<'a> {
             Call::DisabledUsers { ids } => self.directory().disabled_users(ids).await?.into(),
             Call::DisableUser { name } => self.set_status(name, Command::DisableUser).await?,
             Call::EnableUser { name } => self.set_status(name, Command::EnableUser).await?,
+            Call::DeleteUser { name } => self.delete_user(name).await?,
             Call::CheckPassword { user, password } => {
                 iam::check_password(call, user, password).await.map(|()| Value::Null)?
             }
@@ -118,6 +119,17 @@ impl<'a> Calls<'a> {
     ) -> Result<Value, Failure> {
         let name = name.parse().map_err(|_| Failure::new(400, "The user name is not valid."))?;
         self.written.replace(Some(self.directory().change(command(name)).await?.1));
+        Ok(Value::Null)
+    }
+
+    /// Deletes a user as a directory does, which also ends the role sessions that it started.
+    async fn delete_user(&self, name: &str) -> Result<Value, Failure> {
+        let directory = self.directory();
+        let Some(user) = directory.user_named(name)? else {
+            // IAM's own action authorizes the caller before it reports the bad name.
+            return self.iam("DeleteUser", &[("UserName", name)]).await;
+        };
+        self.written.replace(Some(directory.change(Command::Deprovision(user)).await?.1));
         Ok(Value::Null)
     }
 

@@ -26,7 +26,7 @@ use crate::{
         pki::{self, KeyEncryptionKey},
     },
     engine::handle::Stopping,
-    runtime::random,
+    runtime::{clock, random},
 };
 
 /// Why a rotation cannot start or take its next step.
@@ -135,7 +135,7 @@ fn add_key(
         return Ok(None);
     }
     let key = Some(new_key(&keks.in_use(control)?, control, rotation.last_id + 1));
-    Ok(Some(Step::Add(v1::AddKey { kind, key, revoke_sessions })))
+    Ok(Some(Step::Add(v1::AddKey { kind, key, revoke_sessions, now_ms: clock::wall().ms() })))
 }
 
 fn new_key(kek: &KeyEncryptionKey, control: &ControlState, id: u32) -> v1::DataKey {

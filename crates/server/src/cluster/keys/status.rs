@@ -20,6 +20,7 @@ pub(crate) async fn read(core: &Core, keks: &Keks) -> Result<v1::GetKeyStatusRep
     }
     let session = v1::KeyStatus {
         old_key_expires_ms: rotation.session.old.last().and_then(lead::expiry_ms),
+        revokes_sessions: rotation.is_revoking_sessions(),
         ..ring_status(&control, KeyKind::Session, &rotation.session, Phase::Expiring)
     };
     let kek = &rotation.kek;
