@@ -1,0 +1,310 @@
+"""Crosses every kind of credential with every revocation and every entry.
+
+Each row gets a new user, role and instance with one credential of each kind. It names the
+credentials that its revocation ends. All others must go on working.
+"""
+
+import hashlib
+import json
+import re
+import secrets
+from types import SimpleNamespace
+
+import grpc
+import pytest
+import requests
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+from support import certificates
+from support.agents import ENROL, create_profile, proof
+from support.calls import MEMBER, TASK, allow, of
+from support.client_requests import SERVICE, create_api_key
+from support.cluster import START_SECONDS, Credentials, dev_cluster, eventually
+from support.console_pages import policy, signed_in
+from support.entries import ROUTES, Entries
+from support.federation import anonymous, attributes, provider
+from support.issuer import Issuer, encode
+from support.peer import message
+from support.restored import succeeds
+from support.saml_idp import IdentityProvider
+from support.sign_in import ADMINISTRATOR, Client, add_role, add_user, find
+
+ISSUER = Issuer("https://idp.example.com")
+WRITER, REPLICA = 2, 4
+
+OF_KEY = {"access key", "session", "federated user", "root session", "delegate"}
+OF_PASSWORD = {"console", "switched role", "login"}
+OF_SUBJECT = {"web identity", "saml", "chained web identity"}
+ASSUMED = {"role", "chained role", "scoped role", "switched role", "join token of role"}
+TOKENS = {"join token", "enrolment token"}
+OF_USER = OF_KEY | OF_PASSWORD | ASSUMED | TOKENS | {"api key"}
+UNRELATED = {"other subject", "instance", "root link"}
+EVERY_KIND = OF_USER | OF_SUBJECT | UNRELATED
+LONG_TERM = {"access key", "api key"}
+
+ENDS = {
+    "disable": OF_USER,
+    "disable_in_console": OF_USER,
+    "deactivate_through_scim": OF_USER,
+    "delete_in_console": OF_USER,
+    "delete_through_scim": OF_USER,
+    "disable_and_enable": OF_USER - LONG_TERM,
+    "delete_access_key": OF_KEY,
+    "delete_api_key": {"api key"},
+    "delete_password": OF_PASSWORD,
+    "change_trust_policy": set(),
+    "revoke_role_sessions": ASSUMED | OF_SUBJECT | {"other subject"},
+    "revoke_subject": OF_SUBJECT,
+    "revoke_tokens": TOKENS,
+    "revoke_instance": {"instance"},
+    "delete_root_key": {"root link"},
+    "revoke_all_sessions": EVERY_KIND - LONG_TERM - TOKENS - {"join token of role"},
+}
+
+
+@pytest.fixture(scope="module")
+def site(tmp_path_factory, nothing_from_this_machine):
+    directory = tmp_path_factory.mktemp("writ")
+    keys = directory / "keys.json"
+    keys.write_text(json.dumps(ISSUER.keys.set()))
+    env = {"WRIT_WEB_IDENTITY_KEY_FILES": f"{ISSUER.url}={keys}", "WRIT_GATEWAYS_ROUTES": ROUTES}
+    with dev_cluster(directory, env) as cluster:
+        iam, idp = cluster.iam(1), IdentityProvider(directory)
+        printed = succeeds(cluster.writ("account", "create", MEMBER, "--endpoint", cluster.grpc(1)))
+        member = Credentials(*re.findall(r"=(\S+)", printed))
+        template = of(cluster, "iam", 1, member).create_policy(
+            PolicyName="template", PolicyDocument=allow("iam:GetUser")
+        )
+        iam.enable_organizations_root_credentials_management()
+        saml = iam.create_saml_provider(Name="corp", SAMLMetadataDocument=idp.metadata)
+        chained = add_role(cluster, "chained", {"AWS": cluster.account_id}, "sts:AssumeRole")
+        create_profile(iam, "web")
+        add_user(cluster, "admin")
+        gateway_key = create_api_key(cluster, "gateway", "*")
+        yield SimpleNamespace(
+            cluster=cluster,
+            iam=iam,
+            idp=idp,
+            member=member,
+            template=template["Policy"]["Arn"],
+            providers=[provider(cluster, ISSUER), saml["SAMLProviderArn"]],
+            chained=chained,
+            gateway_key=gateway_key,
+            entries={number: Entries(cluster, number, gateway_key) for number in (WRITER, REPLICA)},
+        )
+
+
+@pytest.mark.parametrize("revocation", ENDS)
+def test_a_revocation_ends_exactly_its_credentials(site, revocation):
+    row = Row(site, revocation)
+    assert set(row.secrets) | set(row.others) == EVERY_KIND
+    site.cluster.wait()
+    # This also fills the caches that the revocation must invalidate.
+    for entries in site.entries.values():
+        assert [kind for kind, secret in row.secrets.items() if not entries.check(secret)] == []
+
+    getattr(row, revocation)()
+    site.cluster.wait()
+
+    accepted = {(kind, "its own entry"): works() for kind, works in row.others.items()}
+    for kind, secret in row.secrets.items():
+        accepted[kind, "writer"] = site.entries[WRITER].check(secret)
+        accepted |= {(kind, name): it for name, it in site.entries[REPLICA].all(secret).items()}
+    wrong = {case: it for case, it in accepted.items() if it == (case[0] in ENDS[revocation])}
+    assert wrong == {}
+
+
+class Row:
+    """One user, role and instance of the same name, with their credentials and revocations."""
+
+    def __init__(self, site, name):
+        self.site, self.cluster, self.iam, self.name = site, site.cluster, site.iam, name
+        self.user = {"UserName": name}
+        add_user(self.cluster, name)
+        self.user_id = self.iam.get_user(**self.user)["User"]["UserId"]
+        self.key = Credentials.of(self.iam.create_access_key(**self.user)["AccessKey"])
+        made = self.iam.create_service_specific_credential(**self.user, ServiceName=SERVICE)
+        self.api_key = made["ServiceSpecificCredential"]
+        # `secrets` work at every entry. `others` have one entry each, which a function tries.
+        self.secrets = {"access key": self.key, "api key": self.api_key["ServiceCredentialSecret"]}
+        self.others = {}
+        self.start_sessions(self.create_role())
+        self.delegate()
+        self.sign_in()
+        self.create_tokens()
+
+    def create_role(self):
+        actions = ["sts:AssumeRoleWithWebIdentity", "sts:AssumeRoleWithSAML"]
+        trust = policy(
+            {"Effect": "Allow", "Principal": {"Federated": self.site.providers}, "Action": actions},
+            {"Effect": "Allow", "Principal": {"AWS": self.cluster.account_id}, "Action": "sts:*"},
+        )
+        role = self.iam.create_role(RoleName=self.name, AssumeRolePolicyDocument=trust)["Role"]
+        self.iam.attach_role_policy(RoleName=self.name, PolicyArn=ADMINISTRATOR)
+        return role["Arn"]
+
+    def start_sessions(self, role):
+        def keep(kind, reply):
+            self.secrets[kind] = Credentials.of(reply["Credentials"])
+            return of(self.cluster, "sts", 1, self.secrets[kind])
+
+        own, unsigned = of(self.cluster, "sts", 1, self.key), anonymous(self.cluster, 1)
+        first, second = (
+            {"RoleArn": it, "RoleSessionName": "work"} for it in (role, self.site.chained)
+        )
+        keep("session", own.get_session_token())
+        keep("federated user", own.get_federation_token(Name="guest"))
+        keep("root session", own.assume_root(TargetPrincipal=MEMBER, TaskPolicyArn={"arn": TASK}))
+        session = keep("role", own.assume_role(**first))
+        keep("chained role", session.assume_role(**second))
+        keep("scoped role", session.get_scoped_credentials(DurationSeconds=900))
+        for kind, subject in [("other subject", "bob"), ("web identity", "alice")]:
+            token = ISSUER.token(sub=subject)
+            session = keep(
+                kind, unsigned.assume_role_with_web_identity(**first, WebIdentityToken=token)
+            )
+        keep("chained web identity", session.assume_role(**second))
+        named = {"RoleArn": role, "PrincipalArn": self.site.providers[1]}
+        assertion = self.site.idp.response(attributes(named), "alice")
+        keep("saml", unsigned.assume_role_with_saml(**named, SAMLAssertion=assertion))
+
+    def delegate(self):
+        request = of(self.cluster, "iam", 1, self.site.member).create_delegation_request(
+            OwnerAccountId=self.cluster.account_id,
+            Description="Reads users",
+            Permissions={"PolicyTemplateArn": self.site.template},
+            RequestorWorkflowId=self.name,
+            NotificationChannel=f"arn:aws:sns:us-east-1:{MEMBER}:requests",
+            SessionDuration=900,
+        )["DelegationRequestId"]
+        approver = of(self.cluster, "iam", 1, self.key)
+        approver.associate_delegation_request(DelegationRequestId=request)
+        approver.accept_delegation_request(DelegationRequestId=request)
+        approver.send_delegation_token(DelegationRequestId=request)
+        sts = of(self.cluster, "sts", 1, self.site.member)
+        traded = sts.get_delegated_access_token(TradeInToken=request)
+        self.secrets["delegate"] = Credentials.of(traded["Credentials"])
+
+    def sign_in(self):
+        browser, verifier = signed_in(self.cluster, self.name), secrets.token_urlsafe(32)
+        challenge = encode(hashlib.sha256(verifier.encode()).digest())
+        approved = browser.post("cli", decision="approve", challenge=challenge)
+        form = {"code": find(approved, "//*[@id='code']//code"), "verifier": verifier}
+        login = Client(self.cluster).send("POST", "cli/token", data=form).json()
+        parts = ("access_key_id", "secret_access_key", "session_token")
+        self.secrets["login"] = Credentials(*(login[part] for part in parts))
+        switched = browser.copy(1)
+        chosen = {"account": self.cluster.account_id, "roleName": self.name}
+        assert switched.post("switch-role", **chosen).is_redirect
+        self.others["console"] = lambda: browser.copy(REPLICA).name() is not None
+        # A browser whose role session has ended may fall back to its user.
+        self.others["switched role"] = lambda: "/" in (switched.copy(REPLICA).name() or "")
+
+    def create_tokens(self):
+        self.join_token = self.writ("token", "create", key=self.key)
+        of_role = self.writ("token", "create", key=self.secrets["role"])
+        self.others["join token"] = lambda: admits(self.cluster, self.join_token)
+        self.others["join token of role"] = lambda: admits(self.cluster, of_role)
+        used, unused = (
+            self.writ("instance", "register", name, "--instance-profile=web", key=self.key)
+            for name in (self.name, f"{self.name}-pending")
+        )
+        self.secrets["instance"] = enrol(self.cluster, 1, used)
+        self.others["enrolment token"] = lambda: enrol(self.cluster, WRITER, unused) is not None
+
+        self.root = of(self.cluster, "iam", 1, self.site.member)
+        spare = [it["AccessKeyId"] for it in self.root.list_access_keys()["AccessKeyMetadata"]]
+        for key_id in set(spare) - {self.site.member.access_key_id}:
+            self.root.delete_access_key(AccessKeyId=key_id)
+        self.root_key = Credentials.of(self.root.create_access_key()["AccessKey"])
+        link = self.writ("account", "root-link", MEMBER, key=self.root_key).partition("token=")[2]
+        page = Client(self.cluster, WRITER)
+        self.others["root link"] = lambda: page.get("root-setup", token=link).ok
+
+    def writ(self, *arguments, key=None):
+        endpoint, env = ("--endpoint", self.cluster.grpc(1)), key and key.environment()
+        return succeeds(self.cluster.writ(*arguments, *endpoint, env=env)).strip()
+
+    def scim(self, method, **body):
+        url = f"{self.cluster.endpoint(1)}/scim/v2/Users/{self.user_id}"
+        headers = {"Authorization": f"Bearer {self.site.gateway_key}"}
+        assert requests.request(method, url, json=body or None, headers=headers, timeout=60).ok
+
+    def disable(self):
+        self.writ("user", "disable", self.name)
+
+    def disable_in_console(self):
+        assert signed_in(self.cluster, "admin").post("users/disable", **self.user).is_redirect
+
+    def deactivate_through_scim(self):
+        schemas = ["urn:ietf:params:scim:api:messages:2.0:PatchOp"]
+        change = {"op": "replace", "path": "active", "value": False}
+        self.scim("PATCH", schemas=schemas, Operations=[change])
+
+    def delete_in_console(self):
+        admin = signed_in(self.cluster, "admin")
+        assert admin.post("users/delete", **self.user, confirm=self.name).is_redirect
+
+    def delete_through_scim(self):
+        self.scim("DELETE")
+
+    def disable_and_enable(self):
+        self.disable()
+        self.writ("user", "enable", self.name)
+
+    def delete_access_key(self):
+        self.iam.delete_access_key(**self.user, AccessKeyId=self.key.access_key_id)
+
+    def delete_api_key(self):
+        name = "ServiceSpecificCredentialId"
+        self.iam.delete_service_specific_credential(**self.user, **{name: self.api_key[name]})
+
+    def delete_password(self):
+        self.iam.delete_login_profile(**self.user)
+
+    def change_trust_policy(self):
+        nobody = policy({"Effect": "Deny", "Principal": {"AWS": "*"}, "Action": "sts:AssumeRole"})
+        self.iam.update_assume_role_policy(RoleName=self.name, PolicyDocument=nobody)
+
+    def revoke_role_sessions(self):
+        self.writ("role", "revoke-sessions", self.name)
+
+    def revoke_subject(self):
+        self.writ("role", "revoke-sessions", self.name, "--subject", "alice")
+
+    def revoke_tokens(self):
+        self.writ("token", "revoke", self.join_token)
+        self.writ("instance", "revoke", f"{self.name}-pending")
+
+    def revoke_instance(self):
+        self.writ("instance", "revoke", self.name)
+
+    def delete_root_key(self):
+        self.root.delete_access_key(AccessKeyId=self.root_key.access_key_id)
+
+    def revoke_all_sessions(self):
+        self.writ("keys", "rotate", "session", "--revoke-sessions")
+        # The command waits for writers only.
+        replica, session = self.site.entries[REPLICA], self.secrets["session"]
+        eventually(lambda: not replica.check(session), START_SECONDS, "the replica's new key")
+
+
+def admits(cluster, token):
+    """Asks to join as a writer, but without the cluster's key, so that no node is added."""
+    request = message("JoinRequest")(
+        token=token, role="ROLE_WRITER", grpc_address="127.0.0.1:1", feature_level=1000
+    )
+    ca = succeeds(cluster.writ("node", "ca", cluster.node(1).data_dir))
+    with pytest.raises(grpc.RpcError) as refused:
+        certificates.call(cluster.grpc(1), ca, "/writ.v1.Join/Join", request.SerializeToString())
+    reason = refused.value.details()
+    assert "key-encryption key" in reason or "the join token" in reason, reason
+    return "key-encryption key" in reason
+
+
+def enrol(cluster, number, token):
+    """Returns the instance's first session, or None if the node refuses the token."""
+    form = proof(token, Ed25519PrivateKey.generate(), ENROL)
+    reply = requests.post(cluster.endpoint(number), form, timeout=60)
+    assert reply.status_code < 500, reply.text
+    parts = dict(re.findall(r"<(\w+)>([^<]+)</", reply.text))
+    return Credentials.of(parts) if reply.ok else None
