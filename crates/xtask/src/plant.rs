@@ -120,6 +120,16 @@ const BUGS: &[Bug] = &[
         )],
     },
     Bug {
+        name: "doubted-issue-stands",
+        scenario: "partitions",
+        checker: "offboarding",
+        edits: &[(
+            "crates/identity/src/authority/mod.rs",
+            "identity.doubts().view(key).is_none()",
+            "true",
+        )],
+    },
+    Bug {
         name: "lost-name-confirmed",
         scenario: "delay",
         checker: "names",

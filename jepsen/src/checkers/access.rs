@@ -8,6 +8,10 @@ use crate::history::{Fault, Function::*, History, Op};
 /// Allows for a message that reached the replica's socket before the cut and was read after it.
 pub(crate) const FRESHNESS_GRACE_MS: u64 = 500;
 
+/// The credentials that end with their user, whenever it obtained them.
+const END_WITH_USER: [&str; 6] =
+    ["access-key", "session", "federated-user", "role-session", "chained-session", "join-token"];
+
 pub(super) fn revocation<'h>(history: &'h History, verdict: &mut Verdict<'h>) {
     for revoke in history.ok(Revoke).filter(|revoke| revoke.waits_for_every_node()) {
         for check in
@@ -57,6 +61,37 @@ fn missed_marker<'h>(history: &'h History, revoke: &Op, regrant: &Op) -> Option<
     history
         .ok_on(Read, &marker)
         .find(|read| read.node == regrant.node && read.start > regrant.end && !read.is_true())
+}
+
+/// Once the nodes have converged, a disabled user can neither obtain a credential nor use one.
+///
+/// A credential of another principal may last, but only if the user could have obtained it in time.
+pub(super) fn offboarding<'h>(history: &'h History, verdict: &mut Verdict<'h>) {
+    let converges: Vec<&Op> = history.ok(Converge).collect();
+    let converged_after =
+        |time: u64| converges.iter().filter(|op| op.start > time).map(|op| op.end).min();
+    for obtain in history.ops.iter().filter(|op| op.f == Obtain) {
+        let Some(disable) = history.ok_on(Disable, &obtain.value.after).next() else { continue };
+        let excuse = || may_be_lost(history, disable).then_some(Excuse::DestroyedDisk);
+        let way = obtain.value.text.as_str();
+        if converged_after(disable.end).is_some_and(|time| time < obtain.start) {
+            let message = format!("a disabled user obtained a credential (`{way}`)");
+            verdict.require_or_excuse(!obtain.is_ok(), excuse, &[disable, obtain], &message);
+        }
+        let must_end = obtain.start > disable.end || END_WITH_USER.contains(&way);
+        let Some(due) = converged_after(disable.end.max(obtain.end)).filter(|_| must_end) else {
+            continue;
+        };
+        let message = format!("a disabled user's credential works (`{way}`)");
+        for used in history.ok_on(Use, &obtain.value.key).filter(|used| used.start > due) {
+            let mut ops = [obtain, disable, used];
+            ops.sort_by_key(|op| op.start);
+            verdict.require_or_excuse(!used.is_true(), excuse, &ops, &message);
+        }
+    }
+    if !history.ok(Use).any(Op::is_true) {
+        verdict.gap = Some("no credential ever worked, so refusals prove nothing".to_owned());
+    }
 }
 
 pub(super) fn freshness<'h>(history: &'h History, verdict: &mut Verdict<'h>) {

@@ -40,6 +40,7 @@ const CHECKERS: &[Checker] = &[
     checker("causal", "No node shows an effect without its cause", visibility::causal),
     checker("revocation", "No node allows after an awaited revocation", access::revocation),
     checker("races", "No race with a revocation widens access", access::races),
+    checker("offboarding", "A disabled user keeps no access", access::offboarding),
     checker("freshness", "A cut-off replica stops answering in time", access::freshness),
     checker("names", "A confirmed name has one owner", control::names),
     checker("linearizable", "Changes through Raft are linearizable", control::linearizable),

@@ -22,6 +22,7 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 pub(crate) struct Request {
     service: &'static str,
     body: String,
+    pub(crate) method: http::Method,
     pub(crate) path: String,
     pub(crate) token: String,
     /// Signs the request in place of the root user's key.
@@ -32,14 +33,28 @@ pub(crate) struct Request {
 
 impl Request {
     pub(crate) fn iam(action: &str, parameters: &[(&str, &str)]) -> Self {
-        let mut form = form_urlencoded::Serializer::new(String::new());
-        form.extend_pairs([("Action", action), ("Version", "2010-05-08")]);
-        let body = form.extend_pairs(parameters).finish();
-        Self { service: "iam", body, path: "/".to_owned(), ..Self::default() }
+        Self::query("iam", [("Action", action), ("Version", "2010-05-08")], parameters)
+    }
+
+    pub(crate) fn sts(action: &str, parameters: &[(&str, &str)]) -> Self {
+        Self::query("sts", [("Action", action), ("Version", "2011-06-15")], parameters)
     }
 
     pub(crate) fn json(path: &str, body: &serde_json::Value) -> Self {
-        Self { service: "writ", body: body.to_string(), path: path.to_owned(), ..Self::default() }
+        Self::post("writ", path, body.to_string())
+    }
+
+    pub(crate) fn signed_with(self, key: &AccessKey) -> Self {
+        Self { key: Some(key.clone()), ..self }
+    }
+
+    fn query(service: &'static str, call: [(&str, &str); 2], parameters: &[(&str, &str)]) -> Self {
+        let mut form = form_urlencoded::Serializer::new(String::new());
+        Self::post(service, "/", form.extend_pairs(call).extend_pairs(parameters).finish())
+    }
+
+    fn post(service: &'static str, path: &str, body: String) -> Self {
+        Self { service, body, method: http::Method::POST, path: path.to_owned(), ..Self::default() }
     }
 }
 
@@ -66,6 +81,13 @@ impl Reply {
 
     pub(crate) fn element(&self, name: &str) -> &str {
         self.elements(name).first().copied().unwrap_or_default()
+    }
+
+    /// The credentials in a reply of `CreateAccessKey` or of STS.
+    pub(crate) fn access_key(&self) -> AccessKey {
+        let [id, secret, token] = ["AccessKeyId", "SecretAccessKey", "SessionToken"]
+            .map(|name| self.element(name).to_owned());
+        AccessKey { id, secret, token }
     }
 
     /// Classifies an error reply. Only a 4xx that precedes the write is a definite failure.
@@ -125,20 +147,21 @@ impl Client {
         Self(builder.pool_idle_timeout(Duration::from_secs(3)).build(connector))
     }
 
-    pub(crate) async fn post(
+    pub(crate) async fn call(
         &self,
         address: SocketAddr,
         request: &Request,
         root: &AccessKey,
     ) -> Result<Reply, Failure> {
-        let Request { service, body, path, token, key, skew_s } = request;
+        let Request { service, body, method, path, token, key, skew_s } = request;
         let now = time::OffsetDateTime::now_utc() + time::Duration::seconds(*skew_s);
         let format = if *service == "writ" { "json" } else { "x-www-form-urlencoded" };
-        let mut head = http::Request::post(format!("http://{address}{path}"))
+        let mut head = http::Request::builder()
+            .method(method)
+            .uri(format!("http://{address}{path}"))
             .header("content-type", format!("application/{format}"));
-        for (name, value) in
-            key.as_ref().unwrap_or(root).sign(service, &address.to_string(), path, body, now)
-        {
+        let key = key.as_ref().unwrap_or(root);
+        for (name, value) in key.sign(service, method, &address.to_string(), path, body, now) {
             head = head.header(name, value);
         }
         if !token.is_empty() {

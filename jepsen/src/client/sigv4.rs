@@ -9,31 +9,41 @@ use time::OffsetDateTime;
 pub(crate) struct AccessKey {
     pub(crate) id: String,
     pub(crate) secret: String,
+    /// The session token. Empty for a long-term key.
+    pub(crate) token: String,
 }
 
 impl AccessKey {
-    /// Returns the headers that authenticate a POST without a query string.
+    /// Returns the headers that authenticate a request without a query string.
     pub(crate) fn sign(
         &self,
         service: &str,
+        method: &http::Method,
         host: &str,
         path: &str,
         body: &str,
         now: OffsetDateTime,
-    ) -> [(&'static str, String); 3] {
+    ) -> Vec<(&'static str, String)> {
         let day = format!("{}{:02}{:02}", now.year(), u8::from(now.month()), now.day());
         let time = format!("{day}T{:02}{:02}{:02}Z", now.hour(), now.minute(), now.second());
         let scope = format!("{day}/us-east-1/{service}/aws4_request");
         // The colon is the only reserved character in Writ's path prefixes.
-        let (path, signed) = (path.replace(':', "%3A"), "host;x-amz-date");
-        let headers = format!("host:{host}\nx-amz-date:{time}\n");
-        let request = format!("POST\n{path}\n\n{headers}\n{signed}\n{}", hash(body));
+        let path = path.replace(':', "%3A");
+        let mut headers = vec![("host", host.to_owned()), ("x-amz-date", time.clone())];
+        if !self.token.is_empty() {
+            headers.push(("x-amz-security-token", self.token.clone()));
+        }
+        let signed = headers.iter().map(|(name, _)| *name).collect::<Vec<_>>().join(";");
+        let lines: String =
+            headers.iter().map(|(name, value)| format!("{name}:{value}\n")).collect();
+        let request = format!("{method}\n{path}\n\n{lines}\n{signed}\n{}", hash(body));
         let text = format!("AWS4-HMAC-SHA256\n{time}\n{scope}\n{}", hash(&request));
         let key = scope.split('/').fold(format!("AWS4{}", self.secret).into_bytes(), hmac);
         let signature = HEXLOWER.encode(&hmac(key, &text));
         let credential = format!("AWS4-HMAC-SHA256 Credential={}/{scope}", self.id);
         let authorization = format!("{credential}, SignedHeaders={signed}, Signature={signature}");
-        [("host", host.to_owned()), ("x-amz-date", time), ("authorization", authorization)]
+        headers.push(("authorization", authorization));
+        headers
     }
 }
 

@@ -133,6 +133,7 @@ impl<'a> Cluster<'a> {
             if node.role == Role::Writer { "--kek-file=kek" } else { "--role=replica" },
             "--bootstrap-secret-file=bootstrap",
             "--quotas=UsersPerAccount=100000000",
+            "--quotas=RolesPerAccount=100000000",
             "--audit-bytes-max=268435456",
             // Frequent snapshots give faults a chance to interrupt one.
             "--snapshot-every-records=2000",
@@ -184,7 +185,7 @@ impl<'a> Cluster<'a> {
     pub(crate) async fn send(&self, host: Host, request: &Request) -> Result<Reply, Failure> {
         self.restart_if_stranded(host).map_err(Failure::indeterminate)?;
         let root = self.root.get().expect("`form` runs before any client");
-        self.client.post(self.network.subnet.aws(host), request, root).await
+        self.client.call(self.network.subnet.aws(host), request, root).await
     }
 
     /// Requests a path from a node's operations listener.
@@ -250,13 +251,47 @@ impl<'a> Cluster<'a> {
 
     /// Runs an operator command against one node.
     pub(crate) async fn operate(&self, host: Host, arguments: &[&str]) -> Result<String> {
+        self.operate_as(self.root.get(), host, arguments).await
+    }
+
+    pub(crate) async fn operate_as(
+        &self,
+        key: Option<&AccessKey>,
+        host: Host,
+        arguments: &[&str],
+    ) -> Result<String> {
         let mut command = self.writ(0);
         command.args(arguments).arg(format!("--endpoint={}", self.network.subnet.grpc(host)));
         command.env("WRIT_CONTEXT_FILE", "context.toml");
-        if let Some(AccessKey { id, secret }) = self.root.get() {
+        if let Some(AccessKey { id, secret, .. }) = key {
             command.env("AWS_ACCESS_KEY_ID", id).env("AWS_SECRET_ACCESS_KEY", secret);
         }
         system::output(&mut command).await
+    }
+
+    /// Starts a read replica with a join token, and returns whether node 1 admits it.
+    pub(crate) async fn try_join(&self, guest: u8, token: &str) -> Result<bool> {
+        let (subnet, data) = (self.network.subnet, format!("{}/guest{guest}", self.job.scratch));
+        let [aws, grpc, ops] = subnet.guest(guest);
+        let mut command = self.writ(0);
+        command.args(["server", "--role=replica", "--data-dir", &data]).args([
+            format!("--listen-aws={aws}"),
+            format!("--listen-grpc={grpc}"),
+            format!("--listen-ops={ops}"),
+            format!("--join={}", subnet.grpc(1)),
+        ]);
+        let identity = Path::new(&data).join("node.toml");
+        tokio::select! {
+            joined = system::poll(system::PATIENCE, async || identity.exists()) => {
+                ensure!(joined, "the replica was neither admitted nor refused");
+                Ok(true)
+            }
+            ended = system::output(command.env("WRIT_JOIN_TOKEN", token)) => match ended {
+                _ if identity.exists() => Ok(true),
+                Err(error) if is_refused_token(&error.to_string()) => Ok(false),
+                ended => ended.and_then(|_| anyhow::bail!("the replica exited without an error")),
+            },
+        }
     }
 
     /// The user's settings, credentials and collectors must not reach the cluster under test.
@@ -279,6 +314,10 @@ pub(crate) fn libfaketime() -> Result<String> {
         .context("clock jumps need libfaketime; install the package faketime")
 }
 
+fn is_refused_token(error: &str) -> bool {
+    ["the join token is invalid", "the join token was revoked"].iter().any(|it| error.contains(it))
+}
+
 fn parse_key(printed: &str) -> Result<AccessKey> {
     let variable = |prefix| {
         let value = printed.lines().find_map(|line| line.strip_prefix(prefix));
@@ -287,5 +326,6 @@ fn parse_key(printed: &str) -> Result<AccessKey> {
     Ok(AccessKey {
         id: variable("AWS_ACCESS_KEY_ID=")?,
         secret: variable("AWS_SECRET_ACCESS_KEY=")?,
+        token: String::new(),
     })
 }

@@ -49,6 +49,11 @@ impl Subnet {
         self.address(host, 7902)
     }
 
+    /// The three listeners of a process that runs beside the clients.
+    pub(super) fn guest(self, number: u8) -> [SocketAddr; 3] {
+        [0, 1, 2].map(|offset| self.address(254, 7910 + 3 * u16::from(number) + offset))
+    }
+
     pub(super) fn proxy(self, host: Host) -> SocketAddr {
         self.address(100 + host, 7901)
     }

@@ -62,6 +62,12 @@ pub(crate) enum Function {
     Regrant,
     /// Tests whether the user `key` has the access.
     Check,
+    /// Disables the user `key`.
+    Disable,
+    /// Gets the credential `key` on the authority of the user `after`, in the way in `text`.
+    Obtain,
+    /// Tests whether the credential `key` authenticates, or lets a node join.
+    Use,
     /// Creates a user with the contested name `key` through `/~confirmed/`. `text` is its id.
     Claim,
     /// Sets the alias of the account `key` to `text`.
@@ -101,7 +107,10 @@ pub(crate) enum Function {
 impl Function {
     pub(crate) fn is_write(self) -> bool {
         use Function::*;
-        matches!(self, Add | Remove | Grant | Revoke | Regrant | Claim | SetAlias | DeleteAlias)
+        matches!(
+            self,
+            Add | Remove | Grant | Revoke | Regrant | Disable | Claim | SetAlias | DeleteAlias
+        )
     }
 }
 

@@ -23,7 +23,7 @@ use crate::{
     run::{Freshness, Run, Stuck},
     scenarios::Scenario,
     system::{PATIENCE, poll, retry},
-    workloads::{Call, Workloads},
+    workloads::{Call, Leaver, Workloads},
 };
 
 /// A step whose fault had no effect is tried this many times in all.
@@ -71,6 +71,7 @@ impl Nemesis<'_> {
         sleep(Duration::from_millis(self.rng.u64(500..1500))).await;
         run.cluster.await_ready().await.map_err(Stuck::wrap)?;
         run.read_divergence().await;
+        let mut leavers = self.workloads.hire().await.map_err(Stuck::wrap)?;
         if faults.iter().any(|fault| fault.destroys_data()) {
             run.sync_raft().await.map_err(Stuck::wrap)?;
             settle(run).await?;
@@ -79,7 +80,8 @@ impl Nemesis<'_> {
         for fault in faults {
             let (action, targets) = action::choose(*fault, run.plan, order, &mut self.rng);
             active.push(Injection::start(run, *fault, action, targets).await?);
-            self.hold(&active).await;
+            let leavers = if active.len() == 1 { &mut leavers[..] } else { &mut [] };
+            self.hold(&active, leavers).await;
             if *fault == Fault::IsolateReplica {
                 self.outlast_freshness(active[0].targets[0]).await?;
             }
@@ -96,11 +98,12 @@ impl Nemesis<'_> {
             rotation.finish(run).await.map_err(Stuck::wrap)?;
         }
         active.iter().for_each(|injection| injection.record(Function::Healed, None));
+        self.workloads.follow_up(leavers).await.map_err(Stuck::wrap)?;
         run.recorder.borrow_mut().flush()?;
         Ok(took_effect)
     }
 
-    async fn hold(&mut self, active: &[Injection<'_>]) {
+    async fn hold(&mut self, active: &[Injection<'_>], leavers: &mut [Leaver]) {
         let run = self.run;
         let invoked = || run.recorder.borrow().invoked;
         let enough = invoked() + OPS_PER_FAULT_MIN;
@@ -111,12 +114,13 @@ impl Nemesis<'_> {
             (_, true) => 16_000,
             (_, false) => 4000,
         };
-        sleep(Duration::from_millis(self.rng.u64(longest_ms / 2..longest_ms))).await;
-        // The fault stays until these writes return. A writer that blocks until the network heals
-        // therefore times out.
         let stopping = || active.iter().filter(|injection| injection.fault.stops_target());
         let mut live = run.cluster.writers();
         live.retain(|host| !stopping().any(|injection| injection.targets.contains(host)));
+        let held = sleep(Duration::from_millis(self.rng.u64(longest_ms / 2..longest_ms)));
+        tokio::join!(held, self.workloads.dismiss(leavers, &live));
+        // The fault stays until these writes return. A writer that blocks until the network heals
+        // therefore times out.
         let probe = async |host| Call::add(&run.unique("probe")).send(run, host).await;
         join_all(live.into_iter().cycle().take(SUCCESSES_PER_FAULT_MIN).map(probe)).await;
         poll(PATIENCE, async || invoked() >= enough).await;

@@ -77,6 +77,5 @@ async fn create_key(run: &Run<'_>, via: Host) -> Result<AccessKey> {
     crate::workloads::Call::add(&name).send(run, via).await?;
     let request = Request::iam("CreateAccessKey", &[("UserName", &name)]);
     let reply = run.cluster.send(via, &request).await?;
-    let id = reply.success()?.element("AccessKeyId").to_owned();
-    Ok(AccessKey { id, secret: reply.element("SecretAccessKey").to_owned() })
+    Ok(reply.success()?.access_key())
 }

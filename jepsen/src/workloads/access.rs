@@ -174,9 +174,7 @@ impl Workloads<'_> {
         if matches!(method, Method::AccessKey | Method::Escalation) {
             let user = ("UserName", user.as_str());
             let reply = run.send(writer, &Request::iam("CreateAccessKey", &[user])).await?;
-            let [id, secret] =
-                ["AccessKeyId", "SecretAccessKey"].map(|name| reply.element(name).to_owned());
-            grant.key = AccessKey { id, secret };
+            grant.key = reply.access_key();
             let document = policy("Allow", "iam:*User*");
             let parameters = [user, ("PolicyName", "self"), ("PolicyDocument", &document)];
             call.request = Request::iam("PutUserPolicy", &parameters);

@@ -89,7 +89,7 @@ impl Call {
         use Function::*;
         if matches!(self.f, Read | FinalOwner | DeleteAlias) {
             value.result = Some(reply.true_unless("NoSuchEntity")?);
-        } else if matches!(self.f, Check | FinalCheck) {
+        } else if matches!(self.f, Check | FinalCheck | Use) {
             value.result = Some(super::access::is_allowed(&self.request, reply)?);
         } else if self.f == Wait {
             value.result = Some(reply.flag("propagated")?);

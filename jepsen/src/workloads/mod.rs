@@ -3,6 +3,7 @@
 mod access;
 mod call;
 mod final_reads;
+mod offboarding;
 mod register;
 mod users;
 
@@ -20,9 +21,9 @@ use tokio::{
     time::{Instant, sleep_until},
 };
 
-use self::{access::Grant, register::Register};
-pub(crate) use self::{call::Call, final_reads::dump};
-use crate::{history::Host, run::Run, stalls, system::retry};
+use self::{access::Grant, offboarding::Credential, register::Register};
+pub(crate) use self::{call::Call, final_reads::dump, offboarding::Leaver};
+use crate::{client::sigv4::AccessKey, history::Host, run::Run, stalls, system::retry};
 
 #[derive(Clone, Copy, Debug)]
 enum Workload {
@@ -61,6 +62,9 @@ pub(crate) struct Workloads<'a> {
     revocable: RefCell<VecDeque<Grant>>,
     raceable: RefCell<VecDeque<Grant>>,
     register: Mutex<Option<Rc<Register>>>,
+    accomplice: AccessKey,
+    /// The tokens that leavers obtained, oldest first.
+    join_tokens: RefCell<Vec<Credential<String>>>,
     /// The calls to send to every node at the end.
     final_calls: RefCell<Vec<Call>>,
 }
@@ -77,8 +81,11 @@ impl<'a> Workloads<'a> {
             revocable: RefCell::default(),
             raceable: RefCell::default(),
             register: Mutex::default(),
+            accomplice: AccessKey::default(),
+            join_tokens: RefCell::default(),
             final_calls: RefCell::default(),
         };
+        workloads.prepare_offboarding().await?;
         workloads.prepare_access().await?;
         retry("a first revocation", async || workloads.revocation_round().await).await?;
         Ok(workloads)
@@ -104,7 +111,10 @@ impl<'a> Workloads<'a> {
             let goal = format!("a round of the {workload:?} workload");
             retry(&goal, async || self.round(workload, 0).await).await?;
         }
-        self.read_final_state().await
+        self.finish_offboarding().await?;
+        self.read_final_state().await?;
+        self.try_joins().await;
+        Ok(())
     }
 
     async fn client(

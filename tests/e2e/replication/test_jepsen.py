@@ -31,6 +31,10 @@ def disks(namespaces):
 
 def test_partitions(namespaces, tmp_path):
     assert_valid(tmp_path, "partitions")
+    events = map(json.loads, (tmp_path / "history.jsonl").read_text().splitlines())
+    tried = {it["value"]["text"] for it in events if (it["f"], it["type"]) == ("use", "ok")}
+    # The checker would also pass if no leaver had got past a partition.
+    assert tried >= {"new-user-session", "trust-policy", "join-token"}
 
 
 def test_power_loss(disks, tmp_path):
