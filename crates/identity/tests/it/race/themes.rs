@@ -231,6 +231,9 @@ const PROVIDERS: Theme = Theme {
         "DeleteInstanceProfile box; CreateInstanceProfile box",
         "EnableMFADevice ann phone key9@0 key9@1; ResyncMFADevice ann phone key9@3 key9@4",
         "CreateServiceLinkedRole backup; DeleteServiceLinkedRole AWSServiceRoleForBackup",
+        "Attach{Owner}Policy {owner} P; Detach{Owner}Policy {owner} P",
+        "Put{Owner}Policy {owner} i {doc}; Delete{Owner}Policy {owner} i",
+        "PutRolePermissionsBoundary ops P; DeleteRolePermissionsBoundary ops",
         "CreatePolicyVersion P {doc}; DeletePolicyVersion P v2",
     ],
     setup: &[
@@ -332,12 +335,13 @@ const FEDERATION: Theme = Theme {
     ],
 };
 
+/// Only a terminal assumes a role here. A browser's role session never leaves its cookie, which
+/// ends with the sign-in.
 const CONSOLE: Theme = Theme {
     name: "console",
     base: &["PutUserPolicy ann admin allow:*", "UpdateAssumeRolePolicy duty trusts:ann"],
     openings: &[
         "node!SignInUser ann Correct1horse",
-        "node!SignInUser ann Correct1horse; new!AssumeRole duty",
         "UpdateLoginProfile ann Paper3clip; node!SignInUser ann Paper3clip",
         "tab0!TerminalLogin -",
         "tab0!TerminalLogin -; new!AssumeRole duty",
