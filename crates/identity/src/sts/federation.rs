@@ -175,9 +175,14 @@ pub(crate) fn assumes_again(
             OIDC_THUMBPRINTS.key(account, id),
             SAML_METADATA.key(account, id),
             SAML_ENCRYPTION.key(account, id),
-            CONTEXT_PROVIDER.key(account, id),
         ];
+        // Garbage collection forgets a removal, so the answer must not depend on its tombstone.
+        let has_same_context = match identity.read(&CONTEXT_PROVIDER, provider).is_possible() {
+            true => authority.saw(identity, &CONTEXT_PROVIDER.key(account, id)),
+            false => session.origin.is_empty(),
+        };
         identity.can_act(provider)
+            && has_same_context
             && settings.iter().all(|key| authority.saw(identity, key))
             && (is_saml || identity.read_of(&OIDC_CLIENT_ID, provider, client_id).must().is_some())
     };

@@ -57,6 +57,13 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         caught_by: CLOSED,
     },
     Mutation {
+        name: "a session keeps the origin of a concurrently removed context provider",
+        file: "crates/identity/src/sts/federation.rs",
+        from: "false => session.origin.is_empty(),",
+        to: "false => true,",
+        caught_by: CLOSED,
+    },
+    Mutation {
         name: "a session outlasts a concurrent sign-out everywhere",
         file: "crates/identity/src/console/session.rs",
         from: "session.authority.is_some() && session.is_ended_by(identity, &key)",

@@ -103,6 +103,18 @@ fn a_session_does_not_outlast_the_doubted_grant_behind_it() {
     ));
 }
 
+#[test]
+fn collecting_a_removed_context_provider_does_not_revive_a_session() {
+    let world = World::new();
+    let plan = "UpdateOpenIDConnectProvider idp subject:sub | a node!AssumeRoleWithWebIdentity web; \
+                b UpdateOpenIDConnectProvider idp subject:-; a<b; b<a; c<a";
+    let race = world.race(&plan.parse().unwrap());
+    let session = race.operations[0].held.as_ref().unwrap();
+    assert_ne!(race.merged.digest(), race.collected.digest());
+    assert!(!session.works(&world, &race.merged, None));
+    assert!(!session.works(&world, &race.collected, None));
+}
+
 /// Asserts that the history widens access at level 2, and not at the current level.
 fn check(line: &str) {
     let mut world = World::new();
