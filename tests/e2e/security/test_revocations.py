@@ -26,7 +26,7 @@ from support.issuer import Issuer, encode
 from support.peer import message
 from support.restored import succeeds
 from support.saml_idp import IdentityProvider
-from support.sign_in import ADMINISTRATOR, Client, add_role, add_user, find
+from support.sign_in import ADMINISTRATOR, PASSWORD, Client, add_role, add_user, find
 
 ISSUER = Issuer("https://idp.example.com")
 WRITER, REPLICA = 2, 4
@@ -56,7 +56,7 @@ ENDS = {
     "revoke_subject": OF_SUBJECT,
     "revoke_tokens": TOKENS,
     "revoke_instance": {"instance"},
-    "delete_root_key": {"root link"},
+    "set_root_password": {"root link"},
     "revoke_all_sessions": EVERY_KIND - LONG_TERM - TOKENS - {"join token of role"},
 }
 
@@ -211,14 +211,10 @@ class Row:
         self.secrets["instance"] = enrol(self.cluster, 1, used)
         self.others["enrolment token"] = lambda: enrol(self.cluster, WRITER, unused) is not None
 
-        self.root = of(self.cluster, "iam", 1, self.site.member)
-        spare = [it["AccessKeyId"] for it in self.root.list_access_keys()["AccessKeyMetadata"]]
-        for key_id in set(spare) - {self.site.member.access_key_id}:
-            self.root.delete_access_key(AccessKeyId=key_id)
-        self.root_key = Credentials.of(self.root.create_access_key()["AccessKey"])
-        link = self.writ("account", "root-link", MEMBER, key=self.root_key).partition("token=")[2]
+        link = self.writ("account", "root-link", MEMBER, key=self.site.member)
+        self.root_link = {"token": link.partition("token=")[2]}
         page = Client(self.cluster, WRITER)
-        self.others["root link"] = lambda: page.get("root-setup", token=link).ok
+        self.others["root link"] = lambda: page.get("root-setup", **self.root_link).ok
 
     def writ(self, *arguments, key=None):
         endpoint, env = ("--endpoint", self.cluster.grpc(1)), key and key.environment()
@@ -278,8 +274,9 @@ class Row:
     def revoke_instance(self):
         self.writ("instance", "revoke", self.name)
 
-    def delete_root_key(self):
-        self.root.delete_access_key(AccessKeyId=self.root_key.access_key_id)
+    def set_root_password(self):
+        typed = {"email": "root@example.com", "password": PASSWORD, "confirm": PASSWORD}
+        assert Client(self.cluster).post("root-setup", **self.root_link, **typed).is_redirect
 
     def revoke_all_sessions(self):
         self.writ("keys", "rotate", "session", "--revoke-sessions")
