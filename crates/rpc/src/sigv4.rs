@@ -42,7 +42,7 @@ use crate::{
     v1::{
         access_server, api_keys_server, authorization_server, backup_server, certificates_server,
         cluster_server, compliance_server, conflicts_server, console_server, instances_server,
-        keys_server, propagation_server, reads_server, transfer_server,
+        keys_server, offboarding_server, propagation_server, reads_server, transfer_server,
     },
 };
 
@@ -79,6 +79,7 @@ const SIGNED_SERVICES: &[&str] = &[
     conflicts_server::SERVICE_NAME,
     console_server::SERVICE_NAME,
     keys_server::SERVICE_NAME,
+    offboarding_server::SERVICE_NAME,
     propagation_server::SERVICE_NAME,
     reads_server::SERVICE_NAME,
     transfer_server::SERVICE_NAME,
