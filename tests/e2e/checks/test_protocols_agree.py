@@ -22,6 +22,7 @@ from support.cluster import ROOT
 from support.gateways import (
     BALANCER,
     allow,
+    deny,
     document,
     echo_backend,
     open_site,
@@ -187,6 +188,11 @@ def cases(request, site, subjects, visitor_iam):
         return {"PolicyName": name, "PolicyDocument": document(*statements(rng, count))}
 
     iam.put_group_policy(GroupName="group", **policy(2))
+    # Whatever the seed, some verdicts depend on the address behind the load balancer.
+    abroad = deny("kubernetes:get", Condition={"IpAddress": {"aws:SourceIp": REMOTE}})
+    iam.put_group_policy(
+        GroupName="group", PolicyName="address", PolicyDocument=document(allow("*:get"), abroad)
+    )
     iam.put_role_policy(RoleName="worker", **policy(6))
     visitor_iam.put_user_policy(UserName="visitor", **policy(4))
     boundary = iam.create_policy(**policy(5, request.param))["Policy"]["Arn"]

@@ -1,4 +1,4 @@
-"""A policy or a session that withholds IAM gets nothing that amounts to IAM, and no Deny is skipped."""
+"""A policy or a session that withholds IAM gets nothing that amounts to IAM."""
 
 import boto3
 import pytest
