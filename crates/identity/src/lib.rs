@@ -33,7 +33,7 @@ mod state;
 pub mod sts;
 mod uuid;
 
-pub use authority::{Authority, Issue};
+pub use authority::{Admission, Authority, Issue};
 pub use authz::access::{
     AccessChange, CHANGES_PER_PAGE_MAX, CompareAccess, EXAMPLES_MAX, Holder, NewVersion,
     PRINCIPALS_PER_PAGE_MAX, PolicyChange, PrincipalAccess, WhoCan, compare_access, what_can,

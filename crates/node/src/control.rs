@@ -53,6 +53,8 @@ pub struct ControlState {
     roster: BTreeMap<NodeId, RosterEntry>,
     /// Each token, with the encoded authority that issued it.
     join_tokens: BTreeMap<TokenHash, (JoinToken, Vec<u8>)>,
+    /// The encoded admission of each member whose join a revocation could still race.
+    admissions: BTreeMap<NodeId, Vec<u8>>,
     key_rotation: Option<v1::KeyRotation>,
     key_ring: v1::KeyRing,
     ca_certificate: Vec<u8>,
@@ -120,6 +122,7 @@ impl ControlState {
             None => Err(ControlRefusal::Malformed),
             Some(C::CreateJoinToken(create)) => self.create_join_token(create),
             Some(C::RevokeJoinToken(revoke)) => self.revoke_join_token(&revoke.id),
+            Some(C::ForgetAdmission(forget)) => self.forget_admission(NodeId(forget.node)),
             Some(C::AddNode(add)) => self.add_node(add),
             Some(C::ActivateNode(activate)) => self.activate_node(NodeId(activate.node)),
             Some(C::UpdateNode(update)) => self.update_node(update),

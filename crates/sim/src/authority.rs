@@ -112,7 +112,7 @@ impl Authority {
             role: role.to_message().into(),
             expires_ms: 9,
         }));
-        let add = v1::AddNode { token_hash, entry: Some(entry), now_ms: 1 };
+        let add = v1::AddNode { admission: Vec::new(), token_hash, entry: Some(entry), now_ms: 1 };
         match self.propose(Command::AddNode(add)) {
             Some(Reply::Added(entry)) => Some(NodeId(entry.node)),
             Some(Reply::Refused(refusal)) if refusal == v1::ControlRefusal::FeatureLevel as i32 => {

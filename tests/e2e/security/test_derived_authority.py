@@ -8,7 +8,7 @@ import pytest
 from botocore.exceptions import ClientError
 from support.calls import allow, new_user_key, of
 from support.cluster import START_SECONDS, Credentials, eventually
-from support.cuts import cut, heal
+from support.cuts import cut, dev, heal
 
 OPS = "arn:aws:iam::123456789012:role/ops"
 TRUST = {"Effect": "Allow", "Principal": {"AWS": "123456789012"}, "Action": "sts:AssumeRole"}
@@ -89,6 +89,31 @@ def test_the_verdicts_survive_collection_and_a_restart(cluster, raced):
     cluster.restart(2)
     assert [works(cluster, 2, one) for one in (raced.spare, raced.earlier)] == [False, True]
     cluster.assert_equal_digests()
+
+
+@pytest.mark.expects_alarm("join token was revoked concurrently")
+def test_a_node_that_joined_during_the_race_is_removed(own_cluster, servers):
+    cluster = own_cluster
+    keys = {name: administrator(cluster, name) for name in ("eve", "ann")}
+    cut(cluster, REVOKER)
+    cluster.iam(REVOKER).delete_access_key(UserName="eve", AccessKeyId=keys["eve"].access_key_id)
+    cluster.iam(REVOKER).tag_user(UserName="ann", Tags=[{"Key": "team", "Value": "ops"}])
+    for key in keys.values():
+        token = operate(cluster, key, "token", "create", "--role", "replica")
+        replica = servers.add("--role", "replica", "--join", cluster.grpc(1))
+        replica.start(env={"WRIT_JOIN_TOKEN": token})
+        eventually((replica.data_dir / "node.toml").exists, START_SECONDS, "the join")
+    assert dev(cluster, "heal").returncode == 0
+
+    def states():
+        return [node["state"] for node in cluster.status(1)["nodes"][4:]]
+
+    eventually(lambda: states() == ["removed", "active"], START_SECONDS, "the removal")
+    eventually(
+        lambda: any(cluster.metric(n, "writ_alarms_total") for n in (1, 2, 3)),
+        START_SECONDS,
+        "the alarm",
+    )
 
 
 def administrator(cluster, name):

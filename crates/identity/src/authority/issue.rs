@@ -8,7 +8,7 @@
 
 use model::{Credential, KeyRef, Timestamp, UniqueId, UniqueIdKind, instance::SessionRequest};
 
-use super::{Authority, FEATURE_LEVEL, Record, rely_on_rights, revocation::RETAIN_MS};
+use super::{Authority, FEATURE_LEVEL, Record, admission, rely_on_rights, revocation::RETAIN_MS};
 use crate::{
     Caller, Ctx, Error, Identity, Outcome, Query, Reply,
     authz::authorize::{Extra, demand},
@@ -48,6 +48,9 @@ pub enum Issue {
         /// Its resource.
         resource: String,
     },
+    /// Membership for a node, by the encoded authority of its join token. The caller is a node in
+    /// any account. The reply is [`Reply::Issued`], with the input of [`crate::Admission::of`].
+    Join(Vec<u8>),
 }
 
 impl Query {
@@ -85,6 +88,10 @@ pub(crate) fn issue(identity: &Identity, ctx: &Ctx<'_>, issue: &Issue) -> Result
         }
         Issue::Permission { action, resource } => {
             Reply::Issued(permit(identity, ctx, (action, resource), &mut writes)?)
+        }
+        Issue::Join(token) => {
+            unsigned(ctx)?;
+            Reply::Issued(admission::join(identity, ctx, token, &mut writes)?)
         }
     };
     if let Some(credentials) = credentials_in(&reply) {
@@ -155,7 +162,12 @@ fn credentials_in(reply: &Reply) -> Option<&Credentials> {
 }
 
 /// Writes the tombstone, and overwrites doubted ones whose credentials expired long ago.
-fn write_record(identity: &Identity, ctx: &Ctx<'_>, record: &Record, writes: &mut Writes) {
+pub(super) fn write_record(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    record: &Record,
+    writes: &mut Writes,
+) {
     let root = UniqueId::root(record.account);
     let all = ISSUED.key(record.account, root);
     for (key, siblings) in identity.state().range(&all).take(PRUNED_MAX) {

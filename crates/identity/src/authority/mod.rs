@@ -10,6 +10,7 @@
 //!
 //! **Must not know:** how a credential is sealed or stored.
 
+mod admission;
 pub(crate) mod grant;
 mod issue;
 pub(crate) mod revocation;
@@ -22,8 +23,8 @@ use wire::{
     v1,
 };
 
-pub use self::issue::Issue;
 pub(crate) use self::issue::{issue, record_session};
+pub use self::{admission::Admission, issue::Issue};
 use crate::{
     Caller, Ctx, Identity,
     merge::reliance::{ISSUED_AS, RIGHTS_IN, THE_WHOLE},

@@ -49,6 +49,7 @@ impl ControlState {
             next_node,
             roster,
             join_tokens,
+            admissions,
             key_rotation,
             key_ring,
             ca_certificate,
@@ -75,6 +76,10 @@ impl ControlState {
                     role: token.role.to_message().into(),
                     expires_ms: token.expires.ms(),
                 })
+                .collect(),
+            admissions: admissions
+                .iter()
+                .map(|(node, own)| v1::MemberAdmission { node: node.0, admission: own.clone() })
                 .collect(),
             key_rotation: key_rotation.clone(),
             key_ring: Some(key_ring.clone()),
@@ -151,6 +156,11 @@ impl ControlState {
             next_node: message.next_node,
             roster,
             join_tokens: tokens.collect::<Option<_>>().ok_or(Field("join_tokens"))?,
+            admissions: message
+                .admissions
+                .iter()
+                .map(|own| (NodeId(own.node), own.admission.clone()))
+                .collect(),
             key_rotation: message.key_rotation.clone(),
             key_ring: message.key_ring.clone().unwrap_or_default(),
             ca_certificate: message.ca_certificate.clone(),

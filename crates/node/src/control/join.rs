@@ -4,6 +4,7 @@
 //!
 //! **Must not know:** tokens themselves.
 
+use crdt::NodeId;
 use model::Timestamp;
 use wire::v1::{self, ControlRefusal};
 
@@ -87,7 +88,25 @@ impl ControlState {
         }
         let entry = self.new_entry(entry, NodeState::Joining)?;
         self.join_tokens.remove(&hash);
+        if !add.admission.is_empty() {
+            self.admissions.insert(entry.node, add.admission.clone());
+        }
         Ok(self.admit(entry))
+    }
+
+    /// Returns the members whose join is not yet confirmed, with the input of
+    /// [`identity::Admission::of`].
+    pub fn admissions(&self) -> impl Iterator<Item = (NodeId, &[u8])> {
+        self.admissions.iter().map(|(node, admission)| (*node, admission.as_slice()))
+    }
+
+    pub(super) fn forget_admission(&mut self, node: NodeId) -> Applied {
+        // An older node does not know the command, and gives the same refusal.
+        if self.feature_level() < JOIN_TOKEN_REVOCATION_LEVEL {
+            return Err(ControlRefusal::Malformed);
+        }
+        self.admissions.remove(&node);
+        done()
     }
 
     /// Returns the unused tokens, including expired ones.

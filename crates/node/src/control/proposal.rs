@@ -67,6 +67,7 @@ pub fn may_propose(
         Command::AdvanceBarrier(_)
         | Command::CreateJoinToken(_)
         | Command::RevokeJoinToken(_)
+        | Command::ForgetAdmission(_)
         | Command::AddNode(_)
         | Command::RotateCa(_)
         | Command::RetireCa(_)

@@ -90,6 +90,7 @@ impl ControlState {
         self.key_ring.token_mac_key = token_mac_key.to_vec();
         self.ca_history = None;
         self.join_tokens.clear();
+        self.admissions.clear();
         self.leases.clear();
         self.answers = Answers::default();
         // A peer's snapshot can be ahead of Raft, and a state ignores barrier numbers it has seen.

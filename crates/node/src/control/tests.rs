@@ -56,6 +56,7 @@ pub(super) fn command(line: &str) -> v1::ControlCommand {
             expires_ms: number(3),
         }),
         "add" => C::AddNode(v1::AddNode {
+            admission: Vec::new(),
             token_hash: vec![words[1].as_bytes()[0]; 32],
             entry: Some(v1::RosterEntry {
                 feature_level: level(&words, 5),

@@ -122,7 +122,12 @@ fn control() -> ControlState {
                 role,
                 expires_ms: 9,
             }),
-            C::AddNode(v1::AddNode { token_hash: hash, entry: Some(entry(index)), now_ms: 1 }),
+            C::AddNode(v1::AddNode {
+                admission: Vec::new(),
+                token_hash: hash,
+                entry: Some(entry(index)),
+                now_ms: 1,
+            }),
             C::ActivateNode(v1::ActivateNode { node: id(index).0 }),
         ]);
     }

@@ -1,7 +1,7 @@
 //! Join tokens, new accounts' keys, root links, enrolment tokens and the sessions of instances.
 
 use identity::{
-    Authority, Command, Error, Issue, Password, Reply, authenticate_key,
+    Admission, Authority, Command, Error, Issue, Password, Reply, authenticate_key,
     console::root::{self, Email, SetRootPassword},
     credentials::instance::{InstanceRefusal, RegisterInstance},
     is_unclaimed, issue_first_root_key,
@@ -31,6 +31,34 @@ fn a_token_that_raced_a_revocation_is_refused() {
             assert_eq!(admits(&history, 1, &token), works, "{issuer}: {change}");
         }
     }
+}
+
+#[test]
+fn a_join_is_revoked_only_if_it_or_its_token_raced_a_revocation() {
+    use Admission::{Confirmed, Open, Revoked};
+    for (change, [with_raced_token, with_earlier_token]) in [
+        ("root DisableUser eve", [Revoked, Revoked]),
+        ("root DisableUser eve\nroot EnableUser eve", [Revoked, Revoked]),
+        ("root DeleteAccessKey eve key1", [Revoked, Confirmed]),
+        ("root RemoveUserFromGroup admins eve", [Revoked, Confirmed]),
+        ("root TagUser eve team=x", [Confirmed, Confirmed]),
+    ] {
+        for (before, expected) in [("", with_raced_token), ("collect", with_earlier_token)] {
+            let mut history = with_eve();
+            let token = issue(&mut history, "eve");
+            must(&mut history, &format!("{before}\n{change}"));
+            let admission = join(&mut history, token);
+            assert_eq!(Admission::of(&history.replicas[1].identity, &admission), Open);
+            history.run("collect");
+            let verdict = Admission::of(&history.replicas[0].identity, &admission);
+            assert_eq!(verdict, expected, "{before}; {change}");
+        }
+    }
+    let mut history = with_eve();
+    let token = issue(&mut history, "eve");
+    let admission = join(&mut history, token);
+    must(&mut history, "sync\nroot DisableUser eve\ncollect");
+    assert_eq!(Admission::of(&history.replicas[0].identity, &admission), Confirmed);
 }
 
 #[test]
@@ -132,6 +160,13 @@ fn issue(history: &mut History, caller: &str) -> Vec<u8> {
     let reply = history.execute(1, &history.caller(1, caller), &command);
     let Ok(Reply::Issued(authority)) = reply else { panic!("{reply:?}") };
     authority
+}
+
+/// Uses a token at the second node, and returns the admission.
+fn join(history: &mut History, token: Vec<u8>) -> Vec<u8> {
+    let reply = history.execute(1, &node_caller(), &Command::Issue(Box::new(Issue::Join(token))));
+    let Ok(Reply::Issued(admission)) = reply else { panic!("{reply:?}") };
+    admission
 }
 
 fn admits(history: &History, node: usize, authority: &[u8]) -> bool {

@@ -166,6 +166,8 @@ fn labels(call: &Call) -> Vec<String> {
             Issue::Saml(_) => KINDS[1].to_owned(),
             Issue::Instance(_) => KINDS[2].to_owned(),
             Issue::Permission { .. } => KINDS[3].to_owned(),
+            // A history has no members. `derived/tokens.rs` races a join against each revocation.
+            Issue::Join(_) => "Issue::Join".to_owned(),
         }),
         Command::Provision(provision) => Some(String::from(match &**provision {
             Provision::CreateUser(..) => KINDS[4],

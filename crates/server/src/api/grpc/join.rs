@@ -10,7 +10,6 @@
 
 use std::{sync::Arc, time::Duration};
 
-use identity::Authority;
 use model::Timestamp;
 use node::control::{ADDRESS_BYTES_MAX, CERTIFICATES_LEVEL, REGION_BYTES_MAX, TokenHash};
 use rpc::v1::join_server::{Join, JoinServer};
@@ -32,7 +31,7 @@ use crate::{
         pki::{self, CERTIFICATE_REQUEST_BYTES_MAX},
     },
     runtime::{clock, random},
-    service::admin::members::{TOKEN_PREFIX, token_hash},
+    service::admin::members::{self, TOKEN_PREFIX, token_hash},
 };
 
 /// The longest join token, in bytes: prefix, secret and fingerprint are 140.
@@ -75,7 +74,6 @@ impl Joins {
         let kek = self.kek.as_ref().ok_or_else(admits_nobody)?;
         let ticket = self.ticket(&request, role).await?;
         let _permit = self.gate.pass(self.guard.cluster.control.watch(), &ticket).await?;
-        self.check_authority(&ticket)?;
         self.check_writer_proof(&request, role)?;
         let v1::JoinRequest {
             region,
@@ -100,8 +98,9 @@ impl Joins {
             feature_level,
             ..v1::RosterEntry::default()
         };
-        let add =
-            v1::AddNode { token_hash: ticket.hash.to_vec(), entry: Some(entry), now_ms: now.ms() };
+        let admission = members::record_join(&self.guard, &ticket.hash).await?;
+        let (token_hash, entry) = (ticket.hash.to_vec(), Some(entry));
+        let add = v1::AddNode { token_hash, entry, now_ms: now.ms(), admission };
         let added = control::propose(&self.guard.cluster.control, Command::AddNode(add)).await;
         let added = added.map_err(|error| add_status(&error))?;
         let added = added.ok_or_else(|| Status::internal("the cluster gave the node no number"))?;
@@ -126,22 +125,6 @@ impl Joins {
             ca_history: state.ca_history().cloned(),
             roster: roster.map_err(status)?,
         })
-    }
-
-    /// Refuses a token whose creator was disabled, or lost the permission while creating it.
-    fn check_authority(&self, ticket: &Ticket) -> Result<(), Status> {
-        let (core, rules) = (&self.guard.cluster.core, self.guard.cluster.rules());
-        let authority = rules.0.token_authority(&ticket.hash);
-        if authority.is_empty() {
-            return Ok(());
-        }
-        let admits = core.look_to_answer(|node| Authority::admits(node.identity(), authority));
-        if admits.map_err(status)?.0 {
-            return Ok(());
-        }
-        Err(Status::permission_denied(
-            "the join token was revoked together with the access of its creator",
-        ))
     }
 
     /// Refuses a writer that has a token but no key-encryption key. The token stays unspent.

@@ -88,7 +88,12 @@ async fn of_two_at_once_one_has_the_token_and_one_the_alias() {
 
     let add = |number| {
         let entry = Some(rules_entry(number));
-        propose(C::AddNode(v1::AddNode { token_hash: vec![9; 32], entry, now_ms: 1 }))
+        propose(C::AddNode(v1::AddNode {
+            token_hash: vec![9; 32],
+            entry,
+            now_ms: 1,
+            admission: Vec::new(),
+        }))
     };
     let replies = tokio::join!(add(2), add(3));
     let (first, second) = replies;

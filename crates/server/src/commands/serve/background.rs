@@ -10,7 +10,7 @@ use super::ServerError;
 use crate::{
     cluster::{
         Cluster, backup, gc_barrier, keys,
-        membership::{activation, drain, fence, lease, removal, replacement},
+        membership::{activation, admission, drain, fence, lease, removal, replacement},
         name_claims, streams,
     },
     commands::dev::switch,
@@ -41,6 +41,7 @@ pub(super) fn spawn(
     tasks.spawn("dialers", done(streams::dial_all(Arc::clone(cluster), stop.clone())));
     tasks.spawn("activation", done(activation::activate(Arc::clone(cluster), stop.clone())));
     tasks.spawn("stability", done(gc_barrier::agree(Arc::clone(cluster), stop.clone())));
+    tasks.spawn("admissions", done(admission::judge(Arc::clone(cluster), stop.clone())));
     tasks.spawn("staying", done(drain::stay(Arc::clone(cluster), stop.clone())));
     tasks.spawn("names", done(name_claims::claim(Arc::clone(cluster), stop.clone())));
     tasks.spawn("lease", done(lease::record(Arc::clone(cluster), stop.clone())));

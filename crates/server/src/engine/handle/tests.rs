@@ -78,7 +78,8 @@ fn control_of(two: bool) -> Input {
         role: v1::Role::Writer.into(),
         expires_ms: 2,
     };
-    let add = v1::AddNode { token_hash: token, entry: Some(writer(2)), now_ms: 1 };
+    let add =
+        v1::AddNode { admission: Vec::new(), token_hash: token, entry: Some(writer(2)), now_ms: 1 };
     use v1::control_command::Command;
     let mut commands = vec![Command::InitCluster(init), Command::CreateAccount(create)];
     if two {

@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use crdt::NodeId;
 use data_encoding::HEXLOWER;
-use node::{Node, NodeState, RosterEntry, control::TokenHash};
+use identity::{Issue, Reply, RequestContext};
+use node::{Node, NodeState, Refusal, RosterEntry, control::TokenHash};
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 use wire::v1::{self, ControlRefusal, control_command::Command};
@@ -20,8 +21,9 @@ use crate::{
         membership::{drain, removal},
     },
     crypto::chain::Lineage,
+    engine::handle::Execute,
     runtime::{clock, random},
-    service::{Call, Error},
+    service::{Call, Error, call::Guard},
 };
 
 /// How long a join token is good for unless its maker says.
@@ -48,6 +50,25 @@ pub(crate) async fn create_join_token(
 pub(crate) async fn remove_node(call: Call, node: u32) -> Result<v1::RemoveNodeReply, Error> {
     let body = move |call: Call| async move { remove(&call.guard.cluster, node).await };
     call.change(operation("writ:RemoveNode", json!({ "node": node })), body).await
+}
+
+/// Records the use of a token, unless it was revoked. Returns the admission to store with the member.
+pub(crate) async fn record_join(guard: &Guard, hash: &TokenHash) -> Result<Vec<u8>, Error> {
+    let rules = guard.cluster.rules();
+    let token = rules.0.token_authority(hash).to_vec();
+    let Some(account) = rules.0.first_account().filter(|_| !token.is_empty()) else {
+        return Ok(Vec::new());
+    };
+    let command = identity::Command::Issue(Box::new(Issue::Join(token)));
+    let (caller, request) = (guard.as_node(account), RequestContext::default());
+    match guard.execute(Execute { caller, request, request_id: random::uuid(), command }).await? {
+        Ok((Reply::Issued(admission), _)) => Ok(admission),
+        Ok(_) => Err(Error::internal("the node did not record the join")),
+        Err(Refusal::Identity(_)) => {
+            Err(Error::denied("the join token was revoked together with the access of its creator"))
+        }
+        Err(refusal) => Err(Error::for_grpc(&refusal)),
+    }
 }
 
 /// Returns the hash that the cluster stores for a token.

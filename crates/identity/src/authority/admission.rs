@@ -1,0 +1,54 @@
+//! The use of a join token. A member outlasts its token, so the cluster judges the join once more.
+//!
+//! **Invariants.** A join is revoked only if it is doubted and its token has ended. Once its record
+//! is stable, the verdict cannot turn into that by a race.
+
+use wire::{Message as _, v1};
+
+use super::{Authority, Record, issue::write_record};
+use crate::{Ctx, Error, Identity, state::Writes};
+
+/// The verdict on a node's join.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Admission {
+    /// A concurrent revocation may still arrive.
+    Open,
+    /// No revocation raced the join.
+    Confirmed,
+    /// The join or the issue of its token raced a revocation of the token's creator.
+    Revoked,
+}
+
+impl Admission {
+    /// Judges the reply of [`crate::Issue::Join`].
+    pub fn of(identity: &Identity, stored: &[u8]) -> Self {
+        let v1::Admission { token, join } = v1::Admission::decode(stored).unwrap_or_default();
+        let Some(Record { dot, key, .. }) = Authority::decode(&join).and_then(|it| it.record)
+        else {
+            return Self::Confirmed;
+        };
+        if identity.doubts().view(&key).is_some() && !Authority::admits(identity, &token) {
+            Self::Revoked
+        } else if identity.doubts().is_stable(&dot) {
+            Self::Confirmed
+        } else {
+            Self::Open
+        }
+    }
+}
+
+/// Records a join with a valid token, and returns the encoded admission.
+pub(super) fn join(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    token: &[u8],
+    writes: &mut Writes,
+) -> Result<Vec<u8>, Error> {
+    let authority = Authority::decode(token).filter(|own| own.stands(identity));
+    authority.ok_or(Error::InvalidClientTokenId)?.vouch_for(identity, writes);
+    let join = Authority::recorded(identity, (ctx.caller.account, ctx.now), v1::Grant::default);
+    if let Some(record) = &join.record {
+        write_record(identity, ctx, record, writes);
+    }
+    Ok(v1::Admission { token: token.to_vec(), join: join.encode() }.encode_to_vec())
+}
