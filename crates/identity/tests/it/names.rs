@@ -20,6 +20,13 @@ fn check(steps: &str, expected: Expect) {
     expected.assert_eq(&History::new().run(steps));
 }
 
+/// At level 2 a new holder does not depend on the call that freed its name.
+fn check_at_level_2(steps: &str, expected: Expect) {
+    let mut history = History::new();
+    history.replicas.iter_mut().for_each(|replica| replica.identity.set_feature_level(2));
+    expected.assert_eq(&history.run(steps));
+}
+
 fn check_bobs(steps: &str, expected: Expect) {
     check(&format!("{TWO_BOBS}\n{steps}"), expected);
 }
@@ -389,7 +396,7 @@ fn what_a_quarantined_policy_or_group_allows_does_not_count_and_it_can_be_delete
 
 #[test]
 fn a_holder_whose_deletion_is_contested_keeps_the_name_from_others() {
-    check(
+    check_at_level_2(
         "quiet root CreateUser bob
         quiet root CreateGroup g
         decide
@@ -447,7 +454,7 @@ fn a_holder_whose_deletion_is_contested_keeps_the_name_from_others() {
 
 #[test]
 fn whoever_has_a_settled_name_keeps_it_when_a_former_holders_renaming_is_doubted() {
-    check(
+    check_at_level_2(
         "quiet root CreateUser adm
         quiet root CreateUser ada
         quiet root CreateAccessKey adm
@@ -477,6 +484,30 @@ fn whoever_has_a_settled_name_keeps_it_when_a_former_holders_renaming_is_doubted
                 yes, arn:aws:iam::123456789012:user/ada
         "#]],
     );
+}
+
+#[test]
+fn a_confirmed_holder_cannot_act_if_the_call_that_freed_its_name_is_doubted() {
+    for freeing in ["UpdateUser ada bob", "DeleteUser ada"] {
+        let mut history = History::new();
+        history.run(&format!(
+            "root CreateUser adm
+            root CreateUser ada
+            root CreateAccessKey adm
+            root AttachUserPolicy adm aws/AdministratorAccess
+            sync
+            decide
+            settle
+            b: root DeleteAccessKey adm key1
+            adm {freeing}
+            root CreateUser ada
+            root CreateAccessKey ada
+            decide
+            settle"
+        ));
+        assert!(history.run("auth key2").contains("yes"));
+        assert_eq!(history.run("sync\nquiet decide\nauth key2"), "auth key2\n    no\n");
+    }
 }
 
 #[test]
