@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 from botocore.exceptions import ClientError
 from support.calls import allow, new_user_key, of
-from support.cluster import START_SECONDS, Credentials, eventually
+from support.cluster import START_SECONDS, Credentials, dev_cluster, eventually
 from support.cuts import cut, dev, heal
 
 OPS = "arn:aws:iam::123456789012:role/ops"
@@ -91,9 +91,16 @@ def test_the_verdicts_survive_collection_and_a_restart(cluster, raced):
     cluster.assert_equal_digests()
 
 
+@pytest.fixture
+def growing(tmp_path_factory):
+    """A cluster for one test, apart from the directory of `servers`."""
+    with dev_cluster(tmp_path_factory.mktemp("growing")) as cluster:
+        yield cluster
+
+
 @pytest.mark.expects_alarm("join token was revoked concurrently")
-def test_a_node_that_joined_during_the_race_is_removed(own_cluster, servers):
-    cluster = own_cluster
+def test_a_node_that_joined_during_the_race_is_removed(growing, servers):
+    cluster = growing
     keys = {name: administrator(cluster, name) for name in ("eve", "ann")}
     cut(cluster, REVOKER)
     cluster.iam(REVOKER).delete_access_key(UserName="eve", AccessKeyId=keys["eve"].access_key_id)
