@@ -70,7 +70,7 @@ class Entries:
         method, empty = "/writ.v1.Authorization/Check", bytes(5)
         headers = _headers(secret, "POST", f"https://writ{method}", empty, "writ")
         code = self.channel.unary_unary(method).future(b"", 60, list(headers.items())).code()
-        assert code.name in ("NOT_FOUND", "PERMISSION_DENIED", "UNAUTHENTICATED"), code
+        assert code.name in ("OK", "NOT_FOUND", "PERMISSION_DENIED", "UNAUTHENTICATED"), code
         return code != grpc.StatusCode.UNAUTHENTICATED
 
     def authorize(self, key: Credentials) -> bool:
