@@ -13,12 +13,15 @@ from types import SimpleNamespace
 import grpc
 import pytest
 import requests
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from support import certificates
 from support.agents import ENROL, create_profile, proof
 from support.calls import MEMBER, TASK, allow, of
 from support.client_requests import SERVICE, create_api_key
-from support.cluster import START_SECONDS, Credentials, dev_cluster, eventually
+from support.cluster import PORTS_PER_CLUSTER, START_SECONDS, Credentials, dev_cluster, eventually
 from support.console_pages import policy, signed_in
 from support.entries import ROUTES, Entries
 from support.federation import anonymous, attributes, provider
@@ -200,8 +203,8 @@ class Row:
         self.others["switched role"] = lambda: "/" in (switched.copy(REPLICA).name() or "")
 
     def create_tokens(self):
-        self.join_token = self.writ("token", "create", key=self.key)
-        of_role = self.writ("token", "create", key=self.secrets["role"])
+        self.join_token = self.writ("token", "create", "--role=replica", key=self.key)
+        of_role = self.writ("token", "create", "--role=replica", key=self.secrets["role"])
         self.others["join token"] = lambda: admits(self.cluster, self.join_token)
         self.others["join token of role"] = lambda: admits(self.cluster, of_role)
         used, unused = (
@@ -286,16 +289,25 @@ class Row:
 
 
 def admits(cluster, token):
-    """Asks to join as a writer, but without the cluster's key, so that no node is added."""
+    """Joins as a read replica that never starts, and removes that node again."""
+    unsigned = x509.CertificateSigningRequestBuilder().subject_name(x509.Name([]))
+    signed = unsigned.sign(ec.generate_private_key(ec.SECP256R1()), hashes.SHA256())
     request = message("JoinRequest")(
-        token=token, role="ROLE_WRITER", grpc_address="127.0.0.1:1", feature_level=1000
+        token=token,
+        role="ROLE_REPLICA",
+        grpc_address=f"127.0.0.1:{cluster.base_port + PORTS_PER_CLUSTER - 1}",
+        certificate_request=signed.public_bytes(serialization.Encoding.DER),
+        feature_level=1000,
     )
     ca = succeeds(cluster.writ("node", "ca", cluster.node(1).data_dir))
-    with pytest.raises(grpc.RpcError) as refused:
-        certificates.call(cluster.grpc(1), ca, "/writ.v1.Join/Join", request.SerializeToString())
-    reason = refused.value.details()
-    assert "key-encryption key" in reason or "the join token" in reason, reason
-    return "key-encryption key" in reason
+    call = (cluster.grpc(1), ca, "/writ.v1.Join/Join", request.SerializeToString())
+    try:
+        reply = message("JoinReply").FromString(certificates.call(*call))
+    except grpc.RpcError as refused:
+        assert "the join token" in refused.details()
+        return False
+    succeeds(cluster.writ("node", "remove", reply.node, "--endpoint", cluster.grpc(1)))
+    return True
 
 
 def enrol(cluster, number, token):
