@@ -30,7 +30,7 @@ use crate::{
 };
 
 const USER_AGENT: &[u8] = b"aws:UserAgent";
-/// The largest claims of an issuer that keep their own grant. This bounds the depth of a chain.
+/// The largest grant that an issuer's claims keep. This bounds the depth of a chain.
 const NESTED_BYTES_MAX: usize = 2048;
 
 impl Authority {
@@ -199,7 +199,8 @@ fn issuer(identity: &Identity, caller: &Caller) -> v1::grant::Issuer {
         v1::SessionClaims { secret_access_key: Vec::new(), padding: Vec::new(), ..claims };
     // Every node has a stable issue, and no new doubt can reach it.
     let is_final = |own: &Authority| own.is_sound(identity) && own.relied_on(identity).is_none();
-    if caller.authority().is_some_and(is_final) || claims.encoded_len() > NESTED_BYTES_MAX {
+    let is_large = |own: &Authority| own.grant.expose().len() > NESTED_BYTES_MAX;
+    if caller.authority().is_some_and(|own| is_final(own) || is_large(own)) {
         drop_grant(&mut claims);
     }
     v1::grant::Issuer { session: claims.encode_to_vec(), ..Default::default() }

@@ -340,9 +340,13 @@ fn check_may_assume(identity: &Identity, ctx: &Ctx<'_>) -> Result<(), Error> {
         let message = "Roles may not be assumed by root accounts.".to_owned();
         return Err(Error::AccessDenied { message: message.into() });
     }
-    // A session outlasts `DeleteUser`, as at AWS, but it must not renew itself for ever.
-    if !ctx.caller.users().all(|user| identity.may_exist(user)) {
-        let message = "The user that began this session was deleted.".to_owned();
+    // A session outlasts the deletion of its source, as at AWS, but must not renew itself for ever.
+    let is_deleted = |source: Entity| {
+        matches!(source.id.kind(), Some(UniqueIdKind::User | UniqueIdKind::Role))
+            && !identity.may_exist(source)
+    };
+    if ctx.caller.chain().any(is_deleted) {
+        let message = "A user or role that led to this session was deleted.".to_owned();
         return Err(Error::AccessDenied { message: message.into() });
     }
     ctx.caller.check_may_call(identity, "sts:AssumeRole")

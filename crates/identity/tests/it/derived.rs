@@ -188,7 +188,27 @@ fn a_deleted_users_session_cannot_renew_itself() {
     let mut history = with_eve();
     must(&mut history, &format!("open role eve AssumeRole ops\n{}", REVOCATIONS.last().unwrap()));
     assert_eq!(working(&history, 0, &["role"]), ["role"]);
-    assert!(history.run("role AssumeRole ops").contains("began this session was deleted"));
+    assert!(history.run("role AssumeRole ops").contains("led to this session was deleted"));
+}
+
+#[test]
+fn a_session_chained_from_a_deleted_role_cannot_renew_itself() {
+    let mut history = with_eve();
+    must(&mut history, &format!("{ROLE_SESSIONS}\nsync"));
+    must(&mut history, "root DeleteRolePolicy ops all\nroot DeleteRole ops");
+    assert!(history.run("chained AssumeRole next").contains("led to this session was deleted"));
+}
+
+#[test]
+fn an_unrelated_edit_ends_no_session_chained_from_one_with_a_large_policy() {
+    let mut history = with_eve();
+    let (edit, sid) = ("root TagRole ops team=x", "s".repeat(1900));
+    let policy = format!(
+        r#"{{"Statement":{{"Sid":"{sid}","Effect":"Allow","Action":"*","Resource":"*"}}}}"#
+    );
+    must(&mut history, &format!("{edit}\nopen role b: eve AssumeRole ops 900 {policy}"));
+    must(&mut history, "open chained b: role AssumeRole next\ncollect");
+    assert_eq!(working(&history, 0, &["chained"]), ["chained"]);
 }
 
 #[test]
