@@ -220,8 +220,8 @@ macro_rules! queries {
             ImportEntity(wire::v1::ImportResult),
             /// A step of a console sign-in.
             ConsoleLogin(console::login::Attempt),
-            /// The encoded [`crate::Authority`] to store with a credential. It is empty below feature
-            /// level 3.
+            /// The encoded [`crate::Authority`] to store with a credential. It is empty below
+            /// feature level 3.
             Issued(Vec<u8>),
             $(
                 #[doc = concat!("AWS: `", stringify!($name), "`.")]

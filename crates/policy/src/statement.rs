@@ -108,8 +108,8 @@ impl Statement {
         }
     }
 
-    /// Returns true if it has `NotAction`, a wildcard for the service, or an action that begins with
-    /// one of `prefixes`.
+    /// Returns true if it has `NotAction`, a wildcard for the service, or an action that begins
+    /// with one of `prefixes`.
     pub(crate) fn may_be_of_service(&self, prefixes: &[&str]) -> bool {
         let Actions::Any(patterns) = &self.actions else { return true };
         patterns.iter().any(|pattern| {

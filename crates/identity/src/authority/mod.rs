@@ -195,7 +195,7 @@ impl Authority {
         }
     }
 
-    /// Makes a node's writes depend on the users and roles in the origin, but not on their policies.
+    /// Makes a node's writes depend on the origin's users and roles, but not on their policies.
     pub(crate) fn rely_on_origin(&self, writes: &mut Writes) {
         let is_principal = |entity: &&Entity| {
             matches!(entity.id.kind(), Some(UniqueIdKind::User | UniqueIdKind::Role))

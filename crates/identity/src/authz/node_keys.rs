@@ -1,8 +1,8 @@
 //! The condition keys that the node itself supplies: the time, the resource's account and its
 //! organization, and the default of `aws:ViaAWSService`.
 //!
-//! **Invariants.** Every decision gets these keys from [`NodeKeys::insert`], after the keys of its request.
-//! So a request cannot set the time, and all protocols see the same values.
+//! **Invariants.** Every decision gets these keys from [`NodeKeys::insert`], after the keys of its
+//! request. So a request cannot set the time, and all protocols see the same values.
 
 use model::{AccountId, Timestamp};
 use policy::Context;

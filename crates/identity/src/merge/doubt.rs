@@ -16,6 +16,7 @@
 mod by_id;
 mod change;
 mod dots;
+mod gives;
 mod keep;
 mod lately;
 mod owner;

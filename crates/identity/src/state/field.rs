@@ -29,7 +29,7 @@
 //! | 41 | signing certificate | user, root user | its id | does not authenticate |
 //! | 42 | service-specific credential | user | its id | does not authenticate |
 //! | 43 | credential's status | user, root user | the credential's id | does not authenticate |
-//! | 220 | creators of a credential | the credential's entity | its tag and qualifier | those of all sides |
+//! | 220 | credential's creators | its entity | its tag and qualifier | those of all sides |
 //! | 44 | certificate | server certificate | | shown, no more |
 //! | 50 | seed or passkey | MFA device | | does not authenticate |
 //! | 51 | for whom it is enabled | MFA device | | for nobody; sessions may have their factor |
@@ -101,7 +101,6 @@ pub const FEATURE_LEVEL: u32 = 3;
 
 /// The fields added after level 1, each with the level that introduced it.
 const SINCE: &[(u16, u32)] = &[
-    (CREATORS.tag(), 3),
     // Level 2.
     (INSTANCE_REGISTRATION.tag(), 2),
     (INSTANCE_KEY.tag(), 2),
@@ -119,6 +118,7 @@ const SINCE: &[(u16, u32)] = &[
     (MEMBERS_REPLACED.tag(), group::REPLACEMENT_LEVEL),
     (ISSUED.tag(), 3),
     (SESSIONS_REVOKED.tag(), 3),
+    (CREATORS.tag(), 3),
 ];
 
 /// What a version knows of fields. The default is this version; a simulator of upgrades has others.

@@ -10,5 +10,7 @@ pub(crate) mod index;
 pub(crate) mod read;
 mod replicated;
 pub(crate) mod small_set;
+mod writes;
 
 pub use self::replicated::*;
+pub(crate) use self::writes::Writes;

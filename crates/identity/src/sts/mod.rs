@@ -3,6 +3,7 @@
 //! **Invariants.** A session exists only in its sealed token. The node looks up the entities that a
 //! session depends on at every use, and `authority` judges its issue.
 
+mod assume_permission;
 pub mod delegation;
 pub mod federated_user;
 pub mod federation;

@@ -15,22 +15,23 @@ use model::{
     AccountId, Arn, Constraint, Credential, Entropy, Secret, SessionName, SourceIdentity,
     Timestamp, UniqueId, UniqueIdKind,
 };
-use policy::{ContextValue, Decision, Document, DocumentKind, TrustGrant, Verdict};
+use policy::{ContextValue, Document, DocumentKind};
 use wire::v1;
 
 use crate::{
     Authority, Caller, Ctx, EntityType, Error, Identity, KeyRing, Outcome, Principal, Quota, Reply,
     Session,
     authority::{drop_grant, record_session},
-    authz::authorize::{Extra, decide, demand, demand_granted, denied, find_arn, resource_tags},
+    authz::authorize::{Extra, demand, denied, find_arn},
     credentials::credential::{find_key, fresh_secret, seal_claims},
     iam::{policy::PolicyArn, role::max_session_duration, tag::Tag},
     state::entity::Entity,
     sts::{
+        assume_permission::permit_action,
         origin,
         second_factor::{self, Presence, SecondFactor, WithCode},
         session_tags::{SessionTags, TRANSITIVE},
-        trust_policy::{trust, untrusted},
+        trust_policy::untrusted,
     },
 };
 
@@ -595,42 +596,4 @@ fn told(query: &AssumeRole, source: Option<String>) -> Extra {
         add("sts:SourceIdentity", source);
     }
     extra
-}
-
-/// The caller's own policies and the role's trust policy together. AWS: within one account, a trust
-/// policy that names the caller itself is enough; one that names the account leaves it to the
-/// account's policies; across accounts both must allow.
-fn permit_action(
-    identity: &Identity,
-    ctx: &Ctx<'_>,
-    (action, resource): (&str, &str),
-    role: Option<Entity>,
-    told: &Extra,
-) -> Result<(), Error> {
-    // A refusal does not tell the role's tags: it may be another account's.
-    let mut extra = told.clone();
-    extra.extend(role.into_iter().flat_map(|role| resource_tags(identity, role)));
-    let own = decide(identity, ctx, action, resource, &extra);
-    let asked = (action, resource);
-    let refuse = |decision: &Decision| Err(denied(identity, ctx, decision, asked, told));
-    if let Verdict::ExplicitDeny { .. } = own.verdict {
-        return refuse(&own);
-    }
-    let trust = match role {
-        Some(role) => trust(identity, ctx, (action, resource), role, &extra),
-        None => untrusted(),
-    };
-    if !trust.is_allowed() {
-        // Which of its statements said so is the role's account's to know.
-        return refuse(&Decision { statements: Vec::new(), ..trust });
-    }
-    let same_account = role.is_some_and(|role| role.account == ctx.caller.account);
-    if own.is_allowed() {
-        return Ok(());
-    }
-    if same_account && trust.grant == Some(TrustGrant::Direct) {
-        // The trust policy stands in for the caller's identity policies.
-        return demand_granted(identity, ctx, action, resource, &extra);
-    }
-    refuse(&own)
 }

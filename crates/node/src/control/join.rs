@@ -42,8 +42,8 @@ impl ControlState {
         admits
     }
 
-    /// Returns the encoded [`identity::Authority`] of a token, or nothing. The admitting node judges
-    /// it, because the control plane does not know the identities.
+    /// Returns the encoded [`identity::Authority`] of a token, or nothing. The admitting node
+    /// judges it, because the control plane does not know the identities.
     pub fn token_authority(&self, hash: &TokenHash) -> &[u8] {
         self.join_tokens.get(hash).map_or(&[], |(_, authority)| authority)
     }

@@ -1,7 +1,7 @@
 //! Answers whom an identity provider vouches for: there is no caller.
 //!
-//! **Invariants.** The node verifies the token or assertion first. It then decides in one state, and
-//! replies once the record of the issue is durable.
+//! **Invariants.** The node verifies the token or assertion first. It then decides in one state,
+//! and replies once the record of the issue is durable.
 //!
 //! **Must not know:** tokens, assertions, AWS's words.
 

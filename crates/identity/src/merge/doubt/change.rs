@@ -6,13 +6,15 @@
 
 use crdt::Found;
 use model::{AccountId, Key, KeyRef, UniqueId, UniqueIdKind, fold};
-use policy::{Document, DocumentKind, Effect};
 use twox_hash::XxHash3_128;
 use wire::{Message, v1};
 
-use super::super::preconditions::{CLAIMS, CLEARS, RELEASES, REPLACES, VACATED};
+use super::{
+    super::preconditions::{CLAIMS, CLEARS, RELEASES, REPLACES, VACATED},
+    gives::gives,
+};
 use crate::{
-    credentials::{access_key::Status, api_key},
+    credentials::api_key,
     merge::reliance::{
         EXISTS, IS_FREE, IS_THERE, ISSUED_AS, ITS_PASSWORD, NOT_REPLACED, PASSWORD_RULES,
         RIGHTS_IN, ROLE_IN, SAYS, SIGNED_IN, SIGNED_IN_BY_PASSWORD, SIGNED_IN_WITHOUT_MFA, STAYS,
@@ -576,43 +578,4 @@ fn redescribed(key: &[u8], found: Found) -> Option<UniqueId> {
         return None;
     }
     KeyRef::from_bytes(key).ok().map(|key| key.id)
-}
-
-/// Whether a value only gives: whoever had a right before has it after.
-fn gives(tag: u16, value: &[u8], found: Found) -> bool {
-    let is_new = found == Found::Nothing;
-    if [HEAD.tag(), ACCESS_KEY.tag(), MFA_OWNER.tag(), TRUST_POLICY.tag()].contains(&tag) {
-        // Calls say again all the time that what they are about is there.
-        return is_new || found == Found::Doubted;
-    }
-    if tag == INSTANCE_KEY.tag() {
-        // Two nodes may accept the same key. Different keys doubt each other as rivals.
-        return is_new;
-    }
-    // Who takes a request on or decides on it does so in the place of whoever else would have, but
-    // a token that was sent was sent.
-    if tag == DELEGATION_TOKEN.tag() {
-        return true;
-    }
-    // Whom a provider speaks to besides, and by what it can be understood.
-    if [OIDC_CLIENT_ID.tag(), SAML_PRIVATE_KEY.tag()].contains(&tag) {
-        return true;
-    }
-    if tag == ACCESS_KEY_STATUS.tag() {
-        let status = v1::Text::decode(value).ok().and_then(|text| text.text.parse().ok());
-        return status == Some(Status::Active);
-    }
-    if tag == POLICY_VERSION.tag() || tag == GUARD_RAIL.tag() {
-        // It says nothing before it is the default, or attached.
-        return is_new;
-    }
-    tag == INLINE_POLICY.tag() && is_new && denies_nothing(value)
-}
-
-fn denies_nothing(value: &[u8]) -> bool {
-    let text = v1::Document::decode(value).unwrap_or_default().text;
-    let document = Document::parse(&text, DocumentKind::Identity);
-    document.is_ok_and(|document| {
-        document.statements().iter().all(|statement| statement.effect() == Effect::Allow)
-    })
 }

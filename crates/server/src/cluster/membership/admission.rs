@@ -77,7 +77,7 @@ async fn remove(cluster: &Cluster, node: NodeId) {
     match result {
         Ok(()) => tracing::error!(
             %node,
-            "alarm: removed a node whose join token was revoked concurrently; treat it as compromised"
+            "alarm: removed a node whose join token was revoked concurrently; it may be hostile"
         ),
         Err(why) => tracing::error!(
             %node,

@@ -1,8 +1,8 @@
 //! Creates accounts, and the links that set a root user's password.
 //!
-//! **Invariants.** An account gets a root key only while it holds nothing beyond doubt, so repeating
-//! an interrupted or doubted `CreateAccount` completes it. No policy can grant a root link, because the link gives control of
-//! a root user.
+//! **Invariants.** An account gets a root key only while it holds nothing beyond doubt, so
+//! repeating an interrupted or doubted `CreateAccount` completes it. No policy can grant a root
+//! link, because the link gives control of a root user.
 
 use identity::{NewAccessKey, Principal, console::root};
 use model::{AccountId, Arn, Credential};

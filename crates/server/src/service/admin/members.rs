@@ -52,7 +52,8 @@ pub(crate) async fn remove_node(call: Call, node: u32) -> Result<v1::RemoveNodeR
     call.change(operation("writ:RemoveNode", json!({ "node": node })), body).await
 }
 
-/// Records the use of a token, unless it was revoked. Returns the admission to store with the member.
+/// Records the use of a token, unless it was revoked. Returns the admission to store with the
+/// member.
 pub(crate) async fn record_join(guard: &Guard, hash: &TokenHash) -> Result<Vec<u8>, Error> {
     let rules = guard.cluster.rules();
     let token = rules.0.token_authority(hash).to_vec();

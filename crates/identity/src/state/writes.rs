@@ -1,0 +1,102 @@
+//! Collects the writes of one transaction.
+//!
+//! **Invariants.** A transaction writes each key at most once, and in one account.
+//!
+//! **Must not know:** calls, callers.
+
+use std::collections::BTreeMap;
+
+use crdt::Value;
+use model::{AccountId, Key, UniqueId};
+use wire::Message;
+
+use crate::{
+    Identity,
+    state::field::{Field, HEAD},
+};
+
+/// The writes of one transaction, in the order of their keys.
+pub(crate) struct Writes {
+    account: AccountId,
+    writes: BTreeMap<Box<[u8]>, Option<Value>>,
+}
+
+impl Writes {
+    pub(crate) fn new(account: AccountId) -> Self {
+        Self { account, writes: BTreeMap::new() }
+    }
+
+    /// Returns the account whose fields these are.
+    pub(crate) fn account(&self) -> AccountId {
+        self.account
+    }
+
+    /// Sets a field.
+    pub(crate) fn put<M: Message>(&mut self, field: &Field<M>, id: UniqueId, value: &M) {
+        self.put_of(field, id, "", value);
+    }
+
+    /// Sets a field that has a qualifier.
+    pub(crate) fn put_of<M: Message>(
+        &mut self,
+        field: &Field<M>,
+        id: UniqueId,
+        qualifier: &str,
+        value: &M,
+    ) {
+        let key = field.key_of(self.account, id, qualifier);
+        self.writes.insert(key, Some(value.encode_to_vec().into()));
+    }
+
+    /// Removes a field that has a qualifier, in a way that others can see.
+    pub(crate) fn remove_of<M>(&mut self, field: &Field<M>, id: UniqueId, qualifier: &str) {
+        self.writes.insert(field.key_of(self.account, id, qualifier), None);
+    }
+
+    /// Removes every field that an entity may have, but for its name, its path, its tags and the
+    /// documents of a managed policy: when its head turns out to be contested, people must be able
+    /// to address it, and what it denies, or others are denied of it, must still be known. Without
+    /// a head nothing reads them.
+    pub(crate) fn remove_entity(&mut self, identity: &Identity, id: UniqueId) {
+        let kept = super::field::KEPT_AT_DELETION;
+        for (key, siblings) in identity.slots(&Key::entity_prefix(self.account, id)) {
+            let removed = Key::from_bytes(&key).is_ok_and(|key| !kept.contains(&key.field.tag));
+            if removed && siblings.iter().any(|sibling| sibling.value.is_some()) {
+                self.writes.insert(key, None);
+            }
+        }
+    }
+
+    /// Writes a field's bytes as they are: this call relies on them, and a concurrent removal must
+    /// show as a contest (DESIGN §4). A field that is absent or contested has none to write.
+    pub(crate) fn reassert_of<M>(
+        &mut self,
+        identity: &Identity,
+        field: &Field<M>,
+        id: UniqueId,
+        qualifier: &str,
+    ) {
+        let key = field.key_of(self.account, id, qualifier);
+        let mut values = identity.slot(&key).iter().map(|sibling| sibling.value.clone());
+        if let Some(Some(first)) = values.next()
+            && values.all(|value| value.as_ref() == Some(&first))
+        {
+            self.writes.insert(key, Some(first));
+        }
+    }
+
+    /// Writes a field's bytes as one of its sides has them, or removes it.
+    pub(crate) fn put_bytes(&mut self, key: &Key, value: Option<Value>) {
+        self.writes.insert(key.to_bytes(), value);
+    }
+
+    /// Re-asserts that an entity exists.
+    pub(crate) fn reassert_head(&mut self, identity: &Identity, id: UniqueId) {
+        self.reassert_of(identity, &HEAD, id, "");
+    }
+
+    /// The finished list.
+    pub(crate) fn finish(self) -> Vec<crdt::Write> {
+        self.writes.into_iter().map(|(key, value)| crdt::Write { key, value }).collect()
+    }
+}
