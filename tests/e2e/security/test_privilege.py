@@ -2,8 +2,11 @@
 
 import boto3
 import pytest
+from botocore.auth import SigV4Auth
+from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 from botocore.exceptions import ClientError
+from botocore.httpsession import URLLib3Session
 from support.gateways import allow, deny, document, open_site, review_access
 
 DEMO = "arn:aws:kubernetes:::demo"
@@ -64,6 +67,25 @@ def test_everything_except_iam_does_not_control_the_cluster(site, name, statemen
         UserName=name, PolicyName="named", PolicyDocument=document(allow("writ:CreateJoinToken"))
     )
     assert writ(site, key, CONTROL["writ:CreateJoinToken"]).returncode == 0
+
+
+def test_a_caller_cannot_sign_an_iam_call_into_its_permitted_region(site):
+    only = {"Condition": {"StringEquals": {"aws:RequestedRegion": "eu-west-1"}}}
+    key = site.user("regional", allow("*") | only).credentials
+    url = f"http://{site.writer.aws}/"
+
+    def call(service, **form):
+        request = AWSRequest("POST", url, data=form)
+        request.headers["Content-Type"] = "application/x-www-form-urlencoded"
+        SigV4Auth(key, service, "eu-west-1").add_auth(request)
+        return URLLib3Session().send(request.prepare())
+
+    made = call("iam", Action="CreateUser", Version="2010-05-08", UserName="second")
+    assert made.status_code == 403 and "iam:CreateUser" in made.text
+    assert (
+        call("sts", Action="GetFederationToken", Version="2011-06-15", Name="guest").status_code
+        == 200
+    )
 
 
 def test_a_session_that_cannot_call_iam_does_not_control_the_cluster(site):

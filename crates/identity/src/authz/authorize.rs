@@ -92,7 +92,7 @@ pub(crate) fn decide_granted(
     extra: &Extra,
 ) -> Decision {
     let Some(layers) = layers(identity, ctx.caller) else { return allowed() };
-    let context = context(identity, ctx, resource, extra);
+    let context = context(identity, ctx, (action, resource), extra);
     evaluate_granted(&layers, &Request { action, resource, context: &context })
 }
 
@@ -106,7 +106,7 @@ pub(crate) fn denied(
 ) -> Error {
     let arn = ctx.caller.arn(identity);
     let text = denial_message(decision, arn.as_str(), action, resource);
-    let context = context(identity, ctx, resource, extra);
+    let context = context(identity, ctx, (action, resource), extra);
     let request = Request { action, resource, context: &context };
     let encoded = authorization_message::encode(identity, ctx, decision, &request);
     Error::AccessDenied { message: Denial { text, encoded } }
@@ -123,7 +123,7 @@ pub(crate) fn decide(
     match layers(identity, ctx.caller) {
         None => allowed(),
         Some(layers) => {
-            let context = context(identity, ctx, resource, extra);
+            let context = context(identity, ctx, (action, resource), extra);
             evaluate(&layers, &Request { action, resource, context: &context })
         }
     }
@@ -133,10 +133,10 @@ pub(crate) fn decide(
 pub(crate) fn context(
     identity: &Identity,
     ctx: &Ctx<'_>,
-    resource: &str,
+    (action, resource): (&str, &str),
     extra: &Extra,
 ) -> Context {
-    let mut context = request_context(ctx.request);
+    let mut context = request_context(ctx.request, action);
     for (key, value) in extra {
         match value {
             ContextValue::Known(values) => context.insert_many(key, values.clone()),

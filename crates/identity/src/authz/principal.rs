@@ -353,16 +353,29 @@ pub(crate) fn is_for_temporary(action: &str) -> bool {
     }
 }
 
-/// The context keys of a request's connection. AWS: "AWS global condition context keys".
-pub(crate) fn request_context(request: &RequestContext) -> Context {
+/// The region that AWS reports for its global services.
+const GLOBAL_REGION: &str = "us-east-1";
+
+/// Returns true for IAM, Organizations and the `writ:` actions that amount to IAM.
+fn is_global(action: &str) -> bool {
+    let is = |name| action.split(':').next().is_some_and(|own| own.eq_ignore_ascii_case(name));
+    is("iam")
+        || is("organizations")
+        || (is("writ") && Privilege::of(action, "*") != Privilege::Ordinary)
+}
+
+/// Returns the context keys of a request's connection. AWS: "AWS global condition context keys".
+/// The caller chooses the signature's region, so a global action does not use it.
+pub(crate) fn request_context(request: &RequestContext, action: &str) -> Context {
     let RequestContext { source_ip, secure_transport, region, user_agent } = request;
+    let region = if is_global(action) { GLOBAL_REGION } else { region };
     let mut context = Context::new();
     match source_ip {
         Some(ip) => context.insert("aws:SourceIp", ip.to_string()),
         None => context.insert_unknown("aws:SourceIp"),
     }
     context.insert("aws:SecureTransport", secure_transport.to_string());
-    for (key, text) in [("aws:RequestedRegion", region), ("aws:UserAgent", user_agent)] {
+    for (key, text) in [("aws:RequestedRegion", region), ("aws:UserAgent", user_agent.as_str())] {
         if !text.is_empty() {
             context.insert(key, text);
         }

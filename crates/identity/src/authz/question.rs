@@ -195,7 +195,8 @@ impl<'a> Question<'a> {
         caller: &Caller,
         needed: Needed<'_>,
     ) -> Context {
-        let mut context = self.connection.map(request_context).unwrap_or_default();
+        let connection = self.connection.map(|request| request_context(request, self.action));
+        let mut context = connection.unwrap_or_default();
         for (key, values) in self.context {
             let key = fold(key);
             let is_claim = KEY_PREFIXES

@@ -141,9 +141,9 @@ pub(crate) fn tell(
             continue;
         };
         let beginning = Arn::iam(entity.account, format_args!("{}/", arn_word(kind)));
-        let context = context(identity, ctx, beginning.as_str(), &Extra::new());
+        let context = |action| context(identity, ctx, (action, beginning.as_str()), &Extra::new());
         let named = RENAMED.contains(&kind).then_some(beginning.as_str());
-        if actions.iter().any(|action| rests_on_resource(layers, action, named, &context)) {
+        if actions.iter().any(|action| rests_on_resource(layers, action, named, &context(action))) {
             if named.is_some() && identity.has_rival(entity) {
                 return Err(identity.contested(entity));
             }
@@ -151,8 +151,10 @@ pub(crate) fn tell(
         }
     }
     let asks_for_tags = |layers: &Layers| {
-        let context = context(identity, ctx, "*", &Extra::new());
-        CHANGE_GUARD_RAILS.iter().any(|action| rests_on_resource(layers, action, None, &context))
+        let context = |action| context(identity, ctx, (action, "*"), &Extra::new());
+        CHANGE_GUARD_RAILS
+            .iter()
+            .any(|action| rests_on_resource(layers, action, None, &context(action)))
     };
     let tags = guard_rails(writes).map(|(of, id)| said(of, &format!("{TAGS_OF}{id}")));
     let tags: Vec<Write> = tags.collect();

@@ -11,7 +11,7 @@ use crdt::{
     ApplyError, Barrier, Dot, Doubter, Fate, Moment, NodeId, Sibling, Slot, State, VersionVector,
     Write,
 };
-use model::{AccountId, Key, KeyRef, UniqueIdKind};
+use model::{Key, KeyRef, UniqueIdKind};
 use wire::{
     Calls, Message,
     transaction::{Meta, Transaction},

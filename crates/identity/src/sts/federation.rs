@@ -303,7 +303,7 @@ fn context(
     role: Entity,
     vouched: &Vouched<'_>,
 ) -> Context {
-    let mut context = request_context(unsigned.request);
+    let mut context = request_context(unsigned.request, "sts:*");
     let node = NodeKeys { now: unsigned.now, resource: "", owner: role.account };
     node.insert(&mut context, identity, KeyGroups::ALL);
     let mut extra = vouched.tags.told();

@@ -196,7 +196,7 @@ fn trusts(identity: &Identity, unsigned: &Unsigned<'_>, role: Entity, instance: 
         sides.map(|side| Some(side.as_ref()?.document.clone())).collect();
     let Some(versions) = versions else { return false };
     let arn = identity.face(role).arn;
-    let mut context = request_context(unsigned.request);
+    let mut context = request_context(unsigned.request, "sts:*");
     for (key, value) in resource_tags(identity, role) {
         match value {
             ContextValue::Known(values) => context.insert_many(&key, values),

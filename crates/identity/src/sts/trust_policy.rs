@@ -61,7 +61,7 @@ pub(super) fn trust(
     arns.dedup();
     let caller =
         TrustCaller { account: ctx.caller.account, arns, unique_id: ctx.caller.unique_id() };
-    let context = context(identity, ctx, resource, extra);
+    let context = context(identity, ctx, (action, resource), extra);
     policy.decide(&caller, &Request { action, resource, context: &context })
 }
 

@@ -233,7 +233,7 @@ pub(super) fn check(identity: &Identity, ctx: &Ctx<'_>, found: &Found<'_>) -> Pe
     let Ok(document) = Document::parse(&found.policy(), DocumentKind::Session) else {
         return PermissionCheck::Allowed;
     };
-    let context = context(identity, ctx, "*", &Extra::new());
+    let context = context(identity, ctx, ("*", "*"), &Extra::new());
     let conditional = |document: &Document| !document.context_keys().is_empty();
     let asks_conditionally = conditional(&document);
     let pairs = examples([&document], &context, EXAMPLES_MAX);
