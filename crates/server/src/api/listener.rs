@@ -113,7 +113,7 @@ pub struct Client {
 }
 
 impl Client {
-    /// Returns the other end of the connection, whatever the forwarding headers say.
+    /// Returns the other end of the connection, ignoring the forwarding headers.
     pub(crate) fn peer(&self) -> Self {
         let (address, secure) = self.connection;
         Self { address, secure, ..self.clone() }

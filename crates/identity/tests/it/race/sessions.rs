@@ -98,7 +98,7 @@ impl World {
             _ => None,
         });
         let Some((at, device)) = code else { return attempt(words, moment) };
-        // The caller has the MFA device, so a later code will do, whatever the device's drift.
+        // The caller has the MFA device, so a later code will do, despite the device's drift.
         let with_code = (90..115).find_map(|step| {
             let mut words = words.clone();
             words[at] = Word::Text(format!("{device}@{step}"));
