@@ -8,6 +8,8 @@
 //! each layer separately: a name in an identity policy does not get past a permissions boundary. An
 //! `Allow` that names the action's service is never affected.
 
+use std::cell::LazyCell;
+
 use crate::{
     Context, Effect, Request, Source, Statement,
     budget::{Budget, DECISION_STEPS_MAX, Scope},
@@ -86,7 +88,28 @@ const ACTIONS: &[(&str, Privilege)] = {
     ]
 };
 
+/// The condition keys, or their prefixes, that differ between one caller's counterpart calls.
+const KEYS_OF_A_CALL: [&str; 6] = [
+    "aws:requesttag/",
+    "aws:resourcetag/",
+    "aws:tagkeys",
+    "iam:permissionsboundary",
+    "iam:policyarn",
+    "iam:resourcetag/",
+];
+
 impl Privilege {
+    /// The region of every IAM call.
+    pub const IAM_REGION: &str = "us-east-1";
+
+    /// Pairs each key of a resource's account with the principal's key that has the same value in
+    /// an IAM call. A context with the first key needs the second one too.
+    pub const ACCOUNT_KEYS: [(&str, &str); 3] = [
+        ("aws:resourceaccount", "aws:principalaccount"),
+        ("aws:resourceorgid", "aws:principalorgid"),
+        ("aws:resourceorgpaths", "aws:principalorgpaths"),
+    ];
+
     /// Returns the privilege of an action on a resource.
     pub fn of(action: &str, resource: &str) -> Self {
         let service = service_of(action);
@@ -147,6 +170,8 @@ pub(crate) enum Author {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Withheld {
     bits: u8,
+    /// True for an `Allow` whose conditions may hold for a request, and for no IAM call.
+    is_conditional: bool,
     author: Author,
 }
 
@@ -161,7 +186,7 @@ impl Withheld {
             (Effect::Allow, Author::Customer) => &[],
         });
         if !is_relevant {
-            return Self { bits: 0, author };
+            return Self { author, ..Self::default() };
         }
         let (context, budget) = (Context::new(), Budget::new(DECISION_STEPS_MAX));
         let scope = Scope { context: &context, budget: &budget };
@@ -181,11 +206,13 @@ impl Withheld {
         };
         let all = [Privilege::ReadsEntities, Privilege::ReadsCredentials, Privilege::Control];
         let withheld = all.into_iter().filter(|one| one.counterparts().iter().any(withholds));
-        Self { bits: withheld.fold(0, |bits, privilege| bits | privilege.bit()), author }
+        let bits = withheld.fold(0, |bits, privilege| bits | privilege.bit());
+        let is_conditional = statement.effect == Effect::Allow && !statement.conditions.is_empty();
+        Self { bits, is_conditional, author }
     }
 
     pub(crate) fn is_empty(self) -> bool {
-        self.bits == 0
+        self.bits == 0 && !self.is_conditional
     }
 
     fn contains(self, privilege: Privilege) -> bool {
@@ -201,17 +228,38 @@ pub(crate) fn allows<'a>(
 ) -> Vec<Found<'a>> {
     let privilege = Privilege::of(request.action, request.resource);
     let scope = Scope { context: request.context, budget };
+    let iam_call = LazyCell::new(|| iam_context(request.context));
+    let may_hold_for_iam = |statement: &Statement| {
+        statement.conditions_hold(Scope { context: &iam_call, budget }) != Truth::False
+    };
+    let is_privileged = privilege != Privilege::Ordinary;
     let documents = layer.iter().flat_map(|source| &source.alternatives);
-    let is_denied = privilege != Privilege::Ordinary
+    let is_denied = is_privileged
         && documents.flat_map(|document| document.statements()).any(|statement| {
             statement.effect == Effect::Deny
                 && statement.withheld.contains(privilege)
-                && statement.conditions_hold(scope) != Truth::False
+                && (statement.conditions_hold(scope) != Truth::False || may_hold_for_iam(statement))
         });
     let counts = |statement: &Statement| {
-        !(is_denied || statement.withheld.contains(privilege)) || names(statement, request, scope)
+        let is_withheld = is_denied
+            || statement.withheld.contains(privilege)
+            || is_privileged && statement.withheld.is_conditional && !may_hold_for_iam(statement);
+        !is_withheld || names(statement, request, scope)
     };
     layer.iter().flat_map(|source| source.allows_by(request, budget, counts)).collect()
+}
+
+/// Returns the context that an IAM call of the same caller would have, on any entity.
+fn iam_context(request: &Context) -> Context {
+    let mut context = request.clone();
+    context.insert("aws:RequestedRegion", Privilege::IAM_REGION);
+    for (resource, principal) in Privilege::ACCOUNT_KEYS {
+        if let Some(value) = request.get(principal) {
+            context.insert_value(resource, value.clone());
+        }
+    }
+    KEYS_OF_A_CALL.into_iter().for_each(|prefix| context.insert_unknown_under(prefix));
+    context
 }
 
 /// Returns true if the statement spells out the action's service, in an action or in a resource.

@@ -353,9 +353,6 @@ pub(crate) fn is_for_temporary(action: &str) -> bool {
     }
 }
 
-/// The region that AWS reports for its global services.
-const GLOBAL_REGION: &str = "us-east-1";
-
 /// Returns true for IAM, Organizations and the `writ:` actions that amount to IAM.
 fn is_global(action: &str) -> bool {
     let is = |name| action.split(':').next().is_some_and(|own| own.eq_ignore_ascii_case(name));
@@ -368,7 +365,7 @@ fn is_global(action: &str) -> bool {
 /// The caller chooses the signature's region, so a global action does not use it.
 pub(crate) fn request_context(request: &RequestContext, action: &str) -> Context {
     let RequestContext { source_ip, secure_transport, region, user_agent } = request;
-    let region = if is_global(action) { GLOBAL_REGION } else { region };
+    let region = if is_global(action) { Privilege::IAM_REGION } else { region };
     let mut context = Context::new();
     match source_ip {
         Some(ip) => context.insert("aws:SourceIp", ip.to_string()),

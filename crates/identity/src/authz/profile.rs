@@ -118,14 +118,20 @@ impl Profile {
 pub(crate) struct Sources {
     pub(crate) layers: Layers,
     pub(crate) groups: KeyGroups,
-    /// The condition keys that the documents mention, in lower case.
+    /// The condition keys that a decision on the documents reads, in lower case.
     keys: BTreeSet<String>,
 }
 
 impl Sources {
     fn new(layers: Layers) -> Self {
         let documents = layers.sources().flat_map(|source| &source.alternatives);
-        let keys: BTreeSet<_> = documents.flat_map(|one| one.context_keys().into_keys()).collect();
+        let mut keys: BTreeSet<_> =
+            documents.flat_map(|one| one.context_keys().into_keys()).collect();
+        for (resource, principal) in policy::Privilege::ACCOUNT_KEYS {
+            if keys.contains(resource) {
+                keys.insert(principal.to_owned());
+            }
+        }
         let any = |test: fn(&str) -> bool| keys.iter().any(|key| test(key));
         let groups = KeyGroups {
             any: !keys.is_empty(),

@@ -2,9 +2,9 @@
 
 use std::{collections::BTreeSet, fs, path::Path};
 
-use policy::{Layer, Layers, Privilege, Source, Verdict, managed};
+use policy::{Context, Layer, Layers, Privilege, Source, Verdict, managed};
 
-use crate::support::{ANY, context, document, identity, request, source, verdict};
+use crate::support::{ANY, context, document, identity, request, source, statement, verdict};
 
 const CLUSTER: &str = "arn:aws:writ:::cluster/1";
 const NO_IAM: &str = r#"{"Effect":"Deny","Action":"iam:*","Resource":"*"}"#;
@@ -53,6 +53,34 @@ fn a_wildcard_covers_a_privileged_action_only_together_with_its_counterparts() {
     ] {
         let layers = identity(policy(&[ANY, &statement("Deny", deny)]));
         assert_eq!(allowed(&layers), expected, "{deny}");
+    }
+}
+
+#[test]
+fn a_condition_withholds_iam_if_it_would_for_an_iam_call() {
+    let mut context = Context::new();
+    context.insert("aws:PrincipalAccount", "111111111111");
+    context.insert("aws:ResourceAccount", "222222222222");
+    context.insert("aws:PrincipalOrgID", "o-1");
+    context.insert("aws:ResourceOrgID", "o-1");
+    context.insert("aws:RequestedRegion", "eu-west-1");
+    let request = request("sts:AssumeRoot", "arn:aws:iam::222222222222:root", &context);
+    for (effect, operator, key, value, expected) in [
+        ("Deny", "StringEquals", "aws:ResourceAccount", "${aws:PrincipalAccount}", false),
+        ("Deny", "StringEquals", "aws:ResourceAccount", "111111111111", false),
+        ("Deny", "StringEquals", "aws:ResourceAccount", "333333333333", true),
+        ("Deny", "StringNotEquals", "aws:ResourceOrgID", "o-1", true),
+        ("Deny", "StringNotEquals", "aws:RequestedRegion", "eu-west-1", false),
+        ("Deny", "StringEquals", "aws:ResourceTag/protected", "yes", false),
+        ("Deny", "ArnLike", "iam:PolicyARN", "arn:aws:iam::aws:policy/Admin*", false),
+        ("Deny", "StringEquals", "iam:PassedToService", "ec2.amazonaws.com", true),
+        ("Allow", "StringEquals", "aws:RequestedRegion", "eu-west-1", false),
+        ("Allow", "StringNotEquals", "aws:ResourceAccount", "111111111111", false),
+        ("Allow", "StringEquals", "aws:ResourceOrgID", "o-1", true),
+    ] {
+        let limited = statement(effect, &format!(r#"{{"{operator}":{{"{key}":"{value}"}}}}"#));
+        let sources = if effect == "Deny" { policy(&[ANY, &limited]) } else { policy(&[&limited]) };
+        assert_eq!(verdict(&identity(sources), &request) == Verdict::Allow, expected, "{limited}");
     }
 }
 

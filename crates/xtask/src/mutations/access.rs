@@ -306,8 +306,8 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "a wildcard grants control although a Deny withholds IAM",
         file: "crates/policy/src/privilege.rs",
-        from: "!(is_denied || statement",
-        to: "!((is_denied && layer.is_empty()) || statement",
+        from: "let is_withheld = is_denied",
+        to: "let is_withheld = is_denied && layer.is_empty()",
         caught_by: "-p policy --test evaluate privilege::",
     },
     Mutation {
