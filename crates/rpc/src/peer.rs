@@ -62,8 +62,20 @@ pub fn identify<T, N>(
     })
 }
 
-/// Where a call comes from. Those whose connection was gone before it was asked count as one.
+/// In a call's extensions: the client that a trusted proxy reports.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Client {
+    /// Its address.
+    pub address: IpAddr,
+    /// True if every hop used TLS.
+    pub secure: bool,
+}
+
+/// Returns the address of a call's client, or the unspecified address if the connection is gone.
 pub fn address<B>(request: &http::Request<B>) -> IpAddr {
+    if let Some(client) = request.extensions().get::<Client>() {
+        return client.address;
+    }
     let connection = request.extensions().get::<TlsConnectInfo<TcpConnectInfo>>();
     let address = connection.and_then(|connection| connection.get_ref().remote_addr());
     address.map_or(Ipv4Addr::UNSPECIFIED.into(), |address| address.ip())

@@ -141,6 +141,8 @@ def test_the_gateways_own_permission_tests_the_gateways_address(site, ada):
     gateway = site.user("pinned", allow("writ:Check", Condition=own))
     headers = {**bearer(ada), "X-Writ-Gateway-Key": gateway.api_key}
     assert ask_directly(site, headers, BALANCER).status == 200
+    with_port = {**headers, "X-Forwarded-For": "192.0.2.1:443"}
+    assert ask_directly(site, with_port, BALANCER).status == 200
     assert ask_directly(site, {**headers, "X-Forwarded-For": BALANCER}).status == 403
 
 

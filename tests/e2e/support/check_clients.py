@@ -104,7 +104,7 @@ class Grpc:
         )
         self.pool = descriptor_pool.DescriptorPool(ProtoReflectionDescriptorDatabase(self.channel))
 
-    def call(self, name, key, fields, service="writ.v1.Authorization"):
+    def call(self, name, key, fields, service="writ.v1.Authorization", headers=()):
         """`fields` is a dictionary, or for a stream an iterator of them."""
         method = self.pool.FindServiceByName(service).methods_by_name[name]
         request = message_factory.GetMessageClass(method.input_type)
@@ -113,4 +113,4 @@ class Grpc:
         stub = kind(
             f"/{service}/{name}", lambda one: request(**one).SerializeToString(), reply.FromString
         )
-        return stub(fields, metadata=[("authorization", f"Bearer {key}")], timeout=60)
+        return stub(fields, metadata=[("authorization", f"Bearer {key}"), *headers], timeout=60)

@@ -4,6 +4,8 @@
 //! **Invariants.** Each fact has one header, which is required and has no fallback. A proxy that
 //! fails to set it breaks every honest request, so the mistake cannot go unnoticed.
 
+use std::net::{IpAddr, SocketAddr};
+
 use super::ProxiedRequest;
 use crate::InvalidField;
 
@@ -25,7 +27,7 @@ pub fn parse(mut headers: Vec<(String, String)>) -> Result<ProxiedRequest, Inval
     let secure = matches!(take("x-forwarded-proto")?.as_str(), "https" | "wss");
     // The proxy itself wrote the last entry. The node decides whether it trusts the others.
     let hops = take("x-forwarded-for")?;
-    let source = hops.rsplit(',').next().and_then(|last| last.trim().parse().ok());
+    let source = hops.rsplit(',').next().and_then(|last| hop_address(last.trim()));
     let source =
         source.ok_or_else(|| InvalidField::new("x-forwarded-for", "is not an IP address"))?;
     // Some SDKs sign `Content-Length`, which a subrequest without a body cannot keep. Only the
@@ -35,4 +37,10 @@ pub fn parse(mut headers: Vec<(String, String)>) -> Result<ProxiedRequest, Inval
     headers.extend([("host".to_owned(), host), ("x-forwarded-for".to_owned(), hops)]);
     headers.extend(length.map(|length| ("content-length".to_owned(), length)));
     Ok(ProxiedRequest { method, uri, headers, body_sha256: None, source, secure })
+}
+
+/// Reads one entry of `X-Forwarded-For`. Some proxies add brackets or a port.
+pub fn hop_address(hop: &str) -> Option<IpAddr> {
+    let with_port = || Some(hop.parse::<SocketAddr>().ok()?.ip());
+    hop.trim_matches(['[', ']']).parse().ok().or_else(with_port)
 }

@@ -20,6 +20,7 @@ mod credentials;
 pub(crate) mod discovery;
 mod events;
 mod ext_authz;
+mod forwarded;
 mod health;
 mod iam_calls;
 mod in_time;
@@ -97,9 +98,11 @@ fn requester<T>(guard: &Guard, request: &Request<T>) -> Result<Requester, Status
     if let Some(AuthenticatedBy((caller, region))) =
         request.extensions().get::<AuthenticatedBy<(Caller, String)>>()
     {
+        let client = request.extensions().get::<rpc::peer::Client>();
+        let peer = || request.remote_addr().map(|address| address.ip().to_canonical());
         let context = RequestContext {
-            source_ip: request.remote_addr().map(|address| address.ip().to_canonical()),
-            secure_transport: true,
+            source_ip: client.map(|client| client.address).or_else(peer),
+            secure_transport: client.is_none_or(|client| client.secure),
             region: region.clone(),
             user_agent: String::new(),
         };

@@ -16,7 +16,11 @@ use rpc::{
     },
 };
 use tokio::net::TcpListener;
-use tonic::{Request, Status, service::interceptor::InterceptedService, transport::Error};
+use tonic::{
+    Request, Status,
+    service::{InterceptorLayer, interceptor::InterceptedService},
+    transport::Error,
+};
 
 use super::{
     AccessQuestions, Authorizations, Clusters, ConflictInbox, Joins, Peers, Propagations,
@@ -24,9 +28,12 @@ use super::{
     ext_authz::ExtAuthz, iam_calls::IamCalls, listener,
 };
 use crate::{
-    api::edge::{
-        callers::Callers,
-        forwarded::{ForwardedHandler, ProxyHandler},
+    api::{
+        edge::{
+            callers::Callers,
+            forwarded::{ForwardedHandler, ProxyHandler},
+        },
+        listener::Proxies,
     },
     authz::checks::Checks,
     cluster::{backup, discovery::Discovery, raft_peers, streams::Streams},
@@ -49,6 +56,7 @@ pub(crate) struct Router {
     pub(crate) dispatcher: Arc<Dispatcher>,
     pub(crate) checks: Arc<Checks>,
     pub(crate) proxies: Arc<dyn ProxyHandler>,
+    pub(crate) trusted: Arc<Proxies>,
     pub(crate) tls: Option<Arc<ServerCertificate>>,
     pub(crate) discovery: Option<Arc<Discovery>>,
     pub(crate) kek: Option<Arc<Keks>>,
@@ -68,7 +76,8 @@ pub(crate) async fn serve(
     stop: Stop,
 ) -> Result<(), Error> {
     let Router { peer, callers, dispatcher, checks, proxies, tls, discovery, kek, .. } = router;
-    let Router { backups, console, console_origin: origin, lookups, controls, .. } = router;
+    let Router { backups, console, console_origin: origin, lookups, controls, trusted, .. } =
+        router;
     let cluster = &callers.guard.cluster;
     let peers = raft_peers(cluster);
     let own = || Arc::clone(&callers.guard);
@@ -87,6 +96,7 @@ pub(crate) async fn serve(
     let certificates = super::certificates::Service { guard: own(), kek: kek.clone() };
     let router = rpc::tls::transport()
         .layer(crate::observability::traces::grpc_layer())
+        .layer(InterceptorLayer::new(move |call| super::forwarded::find_client(&trusted, call)))
         .layer(VerifyLayer::new(callers.clone()))
         .add_service(known(cluster.control.service(peers)))
         .add_service(known(replication))

@@ -4,8 +4,9 @@
 //! client can write the left part of `X-Forwarded-For`, so the node reads it from the right and
 //! stops at the first address that it does not trust.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 
+use gateways::proxy::forward_auth::hop_address;
 use http::{HeaderMap, HeaderValue};
 use ipnet::IpNet;
 
@@ -27,7 +28,7 @@ impl Proxies {
     }
 
     /// Returns the client of a request to this node.
-    pub(super) fn source(&self, peer: IpAddr, headers: &HeaderMap) -> Option<IpAddr> {
+    pub(crate) fn source(&self, peer: IpAddr, headers: &HeaderMap) -> Option<IpAddr> {
         self.client(peer, headers.get_all(FORWARDED_FOR).iter().map(HeaderValue::as_bytes))
     }
 
@@ -42,16 +43,14 @@ impl Proxies {
         while self.trusts(source)
             && let Some(hop) = hops.next_back()
         {
-            let hop = str::from_utf8(hop).ok()?;
-            let with_port = || Some(hop.parse::<SocketAddr>().ok()?.ip());
-            source = hop.trim_matches(['[', ']']).parse().ok().or_else(with_port)?.to_canonical();
+            source = hop_address(str::from_utf8(hop).ok()?)?.to_canonical();
         }
         Some(source)
     }
 
     /// Returns whether every hop that a trusted proxy reports used TLS. A proxy that names a
     /// client but no scheme proves nothing. Returns `None` for a direct request.
-    pub(super) fn secure(&self, peer: IpAddr, headers: &HeaderMap) -> Option<bool> {
+    pub(crate) fn secure(&self, peer: IpAddr, headers: &HeaderMap) -> Option<bool> {
         let schemes = headers.get_all("x-forwarded-proto").iter().map(HeaderValue::as_bytes);
         let hops = self.trusts(peer).then(|| items(schemes))?;
         hops.map(|scheme| scheme.eq_ignore_ascii_case(b"https"))

@@ -46,7 +46,7 @@ pub(super) fn spawn(
     let mut command = Command::new(program);
     for (name, _) in std::env::vars_os() {
         let name = name.to_string_lossy().into_owned();
-        // What all nodes may have alike.
+        // The settings that all nodes can share.
         let kept = ["WRIT_LOG", "WRIT_LOG_FORMAT", "WRIT_OTLP_ENDPOINT"].contains(&name.as_str())
             || [
                 "WRIT_WEB_IDENTITY_",
@@ -57,6 +57,7 @@ pub(super) fn spawn(
                 "WRIT_QUOTAS",
                 "WRIT_RATE_LIMITS_",
                 "WRIT_CHECKS_",
+                "WRIT_TRUSTED_PROXIES",
             ]
             .iter()
             .any(|kept| name.starts_with(kept));

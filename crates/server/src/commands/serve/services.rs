@@ -146,6 +146,7 @@ impl Services {
             dispatcher: self.dispatcher.clone(),
             checks: self.checks.clone(),
             proxies: self.proxies.clone(),
+            trusted: Arc::new(Proxies::of(config)),
             tls,
             console_origin: console.origin().to_owned(),
             console: Arc::new(console),
