@@ -96,6 +96,9 @@ pub(crate) async fn user(
     };
     let mut exit = report.wait(connection, saved, options, output).await?;
     if disables {
+        if exit == Exit::NotPropagated {
+            output.progress("then run this command again: the list may lack credentials\n")?;
+        }
         // A credential that this node has not received yet raced the change, and is withheld.
         match client.list_created_credentials(message()).await {
             Ok(reply) => report.add_credentials(name, reply.get_ref()),

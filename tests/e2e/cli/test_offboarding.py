@@ -70,6 +70,7 @@ def test_disable_lists_a_credential_until_its_secret_is_replaced(cluster, iam, o
     eve.upload_signing_certificate(**bob, CertificateBody=text("certificate-1.pem"))
     pair = {"CertificateBody": text("certificate-2.pem"), "PrivateKey": text("certificate-2.key")}
     eve.upload_server_certificate(ServerCertificateName="www", **pair)
+    eve.create_virtual_mfa_device(VirtualMFADeviceName="phone")
     succeeds(writ(cluster, "instance", "register", "web-1", "--instance-profile=web", key=key))
     succeeds(writ(cluster, "account", "create", "210987654321", key=key))
 
@@ -82,6 +83,7 @@ def test_disable_lists_a_credential_until_its_secret_is_replaced(cluster, iam, o
         ("access_key", "root"),
         ("account", "root"),
         ("instance", "instance/web-1"),
+        ("mfa_device", "mfa/phone"),
         ("server_certificate", "server-certificate/www"),
         ("service_credential", "user/bob"),
         ("signing_certificate", "user/bob"),
@@ -91,6 +93,7 @@ def test_disable_lists_a_credential_until_its_secret_is_replaced(cluster, iam, o
     printed = succeeds(writ(cluster, "user", "disable", "eve"))
     assert printed.startswith("user eve is disabled on every node\n")
     assert access_key["AccessKeyId"] in printed
+    assert "Revoked" in succeeds(writ(cluster, "instance", "list"))
 
     iam.delete_access_key(**access_key)
     iam.reset_service_specific_credential(**api_key)
@@ -111,6 +114,7 @@ def test_disable_names_the_nodes_that_lack_the_change(cluster, iam):
     finally:
         succeeds(cluster.writ("dev", "heal", "--data-dir", cluster.directory))
     fails(printed, "writ wait --token", NOT_PROPAGATED)
+    assert "run this command again" in printed.stderr
     assert "not yet on every node" in printed.stdout and f"node {REPLICA}: " in printed.stdout
     report = json.loads(as_json.stdout)
     assert (as_json.returncode, report["propagated"]) == (NOT_PROPAGATED, False)

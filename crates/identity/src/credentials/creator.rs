@@ -13,13 +13,13 @@ use wire::{Message as _, transaction::Meta, v1};
 use crate::{
     Ctx, Error, Identity,
     authz::authorize::demand,
-    credentials::{api_key, reencrypt::without_ciphertext},
+    credentials::{api_key, mfa_device, reencrypt::without_ciphertext},
     state::{
         Writes,
         entity::Entity,
         field::{
-            ACCESS_KEY, CREATORS, INSTANCE_REGISTRATION, LOGIN_PROFILE, SERVER_CERTIFICATE,
-            SERVICE_CREDENTIAL, SIGNING_CERTIFICATE, SSH_PUBLIC_KEY,
+            ACCESS_KEY, CREATORS, INSTANCE_REGISTRATION, LOGIN_PROFILE, MFA_SEED,
+            SERVER_CERTIFICATE, SERVICE_CREDENTIAL, SIGNING_CERTIFICATE, SSH_PUBLIC_KEY,
         },
         read::read,
     },
@@ -31,7 +31,8 @@ const FEATURE_LEVEL: u32 = 3;
 const ACCOUNT: &str = "account";
 
 /// The fields that hold a lasting credential, each with the word that listings use.
-const KINDS: [(u16, &str); 7] = [
+const KINDS: [(u16, &str); 8] = [
+    (MFA_SEED.tag(), "mfa_device"),
     (ACCESS_KEY.tag(), "access_key"),
     (LOGIN_PROFILE.tag(), "password"),
     (SERVICE_CREDENTIAL.tag(), "service_credential"),
@@ -42,7 +43,8 @@ const KINDS: [(u16, &str); 7] = [
 ];
 
 /// The actions whose author knows the credential's secret.
-const CREATING_ACTIONS: [&str; 9] = [
+const CREATING_ACTIONS: [&str; 10] = [
+    "CreateVirtualMFADevice",
     "CreateAccessKey",
     "CreateLoginProfile",
     "UpdateLoginProfile",
@@ -61,7 +63,7 @@ pub struct Created {
     pub kind: &'static str,
     /// Its id. A password has none.
     pub id: String,
-    /// The user, root user, server certificate or instance that has it.
+    /// The user, root user, MFA device, server certificate or instance that has it.
     pub owner: Arn,
     /// When the user set its secret.
     pub at: Timestamp,
@@ -238,6 +240,12 @@ impl<'a> Slot<'a> {
         let KeyRef { account, id, tag, qualifier } = self.key;
         let value = identity.slot(self.bytes).iter().find_map(|side| side.value.as_deref())?;
         let creator = self.creators(identity).into_iter().find(|it| it.user == user.as_str())?;
+        // A device gets its user after its creation, so the record cannot leave out the user's own.
+        if tag == MFA_SEED.tag()
+            && mfa_device::owners(identity, Entity { account, id }).into_iter().eq([user])
+        {
+            return None;
+        }
         let is_entity = qualifier.is_empty() && tag != LOGIN_PROFILE.tag();
         Some(Created {
             kind: self.kind,

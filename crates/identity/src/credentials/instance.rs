@@ -53,12 +53,14 @@ pub struct Instance {
 pub enum Status {
     /// The token is unused.
     Pending,
-    /// The token expired or was revoked before its use.
+    /// The token expired before its use.
     Expired,
     /// The instance has one key.
     Enrolled,
     /// A conflict suspends the instance.
     Conflict,
+    /// The unused token ended with the access of its creator.
+    Revoked,
 }
 
 impl Status {
@@ -69,6 +71,7 @@ impl Status {
             Self::Expired => "Expired",
             Self::Enrolled => "Enrolled",
             Self::Conflict => "Conflict",
+            Self::Revoked => "Revoked",
         }
     }
 }
@@ -222,13 +225,11 @@ pub(crate) fn show(identity: &Identity, instance: Entity, now: Timestamp) -> Ins
     let status = match (registration(identity, instance), &key) {
         (None, _) | (_, Read::Contested(_)) => Status::Conflict,
         (Some(_), Read::Known(_)) => Status::Enrolled,
-        (Some(record), Read::Absent)
-            if now.ms() < record.token_expires_ms
-                && Authority::admits(identity, &record.authority) =>
-        {
+        (Some(record), Read::Absent) if now.ms() >= record.token_expires_ms => Status::Expired,
+        (Some(record), Read::Absent) if Authority::admits(identity, &record.authority) => {
             Status::Pending
         }
-        (Some(_), Read::Absent) => Status::Expired,
+        (Some(_), Read::Absent) => Status::Revoked,
     };
     let (face, profile) = (identity.face(instance), profile(identity, instance));
     let name = |entity| identity.face(entity).name;
