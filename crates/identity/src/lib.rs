@@ -52,7 +52,7 @@ pub use credentials::credential::{
     FoundKey, KeyRing, SessionError, authenticate_key, find_key, open_claims, open_session,
     session_caller,
 };
-pub use credentials::first_key::{is_unclaimed, issue_first_root_key};
+pub use credentials::first_key::{can_confirm_root_key, is_unclaimed, issue_first_root_key};
 pub use credentials::password::Password;
 pub use credentials::valid_caller::ValidCaller;
 pub use error::{Denial, EntityType, Error, KeyRefusal, Obstacle, Quota, SimulationFault};

@@ -292,7 +292,9 @@ impl Node {
         if !self.accounts.0.contains_key(&account) {
             return Err(Refusal::NoAccount(account));
         }
-        if !identity::is_unclaimed(&self.identity, account) {
+        if !identity::is_unclaimed(&self.identity, account)
+            || identity::can_confirm_root_key(&self.identity, account, wall)
+        {
             return Err(Refusal::AccountInUse(account));
         }
         let (writes, key) =

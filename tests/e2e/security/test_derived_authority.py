@@ -1,6 +1,7 @@
 """Sessions and tokens whose issue races a revocation at another node."""
 
 import json
+import re
 import time
 from types import SimpleNamespace
 
@@ -13,6 +14,7 @@ from support.cuts import cut, dev, heal
 OPS = "arn:aws:iam::123456789012:role/ops"
 TRUST = {"Effect": "Allow", "Principal": {"AWS": "123456789012"}, "Action": "sts:AssumeRole"}
 NEW_ACCOUNT = "333333333333"
+BOBS_ACCOUNT = "444444444444"
 # Node 3 revokes while it is cut off. The other writers issue, and keep their quorum.
 REVOKER = 3
 
@@ -47,6 +49,10 @@ def raced(cluster):
 
     issued.token = operate(cluster, keys["operator"], "token", "create", "--role", "replica")
     issued.root = root_key(operate(cluster, keys["operator"], "account", "create", NEW_ACCOUNT))
+    issued.bobs_root = root_key(operate(cluster, keys["bob"], "account", "create", BOBS_ACCOUNT))
+    bob = of(cluster, "iam", 2, keys["bob"])
+    bob.create_user(UserName="newcomer")
+    issued.newcomer = Credentials.of(bob.create_access_key(UserName="newcomer")["AccessKey"])
     heal(cluster)
     return issued
 
@@ -81,6 +87,28 @@ def test_a_raced_accounts_key_is_withheld_until_the_account_is_created_again(clu
     again = root_key(operate(cluster, cluster.administrator, "account", "create", NEW_ACCOUNT))
     assert works(cluster, 1, again)
     assert cluster.writ("account", "create", NEW_ACCOUNT).returncode == 1
+
+
+def test_an_accounts_key_that_raced_an_edit_returns_and_keeps_the_account(cluster, raced):
+    assert cluster.writ("account", "create", BOBS_ACCOUNT).returncode == 1
+    eventually(
+        lambda: all(works(cluster, n, raced.bobs_root) for n in cluster.numbers()),
+        START_SECONDS,
+        "the root key",
+    )
+
+
+def test_a_user_and_a_key_that_raced_an_edit_can_be_kept(cluster, raced):
+    for kind, name in [("existence", "newcomer"), ("access_key", raced.newcomer.access_key_id)]:
+        assert not works(cluster, 1, raced.newcomer)
+        rows = map(str.split, cluster.writ("conflicts", "list").stdout.splitlines())
+        (conflict,) = (row[0] for row in rows if kind in row and f"{name}:" in row)
+        shown = cluster.writ("conflicts", "show", conflict).stdout
+        command = re.search(r"writ (conflicts resolve \w+ --keep \d)", shown)[1]
+        assert cluster.writ(*command.split()).returncode == 0
+        cluster.wait()
+    assert all(works(cluster, n, raced.newcomer) for n in cluster.numbers())
+    assert "newcomer" not in cluster.writ("conflicts", "list").stdout
 
 
 def test_the_verdicts_survive_collection_and_a_restart(cluster, raced):

@@ -3,6 +3,7 @@
 //! **Invariants.** A join is revoked only if it is doubted and its token has ended. Once its record
 //! is stable, the verdict cannot turn into that by a race.
 
+use crdt::covers;
 use wire::{Message as _, v1};
 
 use super::{Authority, Record, issue::write_record};
@@ -23,11 +24,17 @@ impl Admission {
     /// Judges the reply of [`crate::Issue::Join`].
     pub fn of(identity: &Identity, stored: &[u8]) -> Self {
         let v1::Admission { token, join } = v1::Admission::decode(stored).unwrap_or_default();
-        let Some(Record { dot, key, .. }) = Authority::decode(&join).and_then(|it| it.record)
+        let Some(Authority { seen, record: Some(Record { dot, key, .. }), .. }) =
+            Authority::decode(&join)
         else {
             return Self::Confirmed;
         };
-        if identity.doubts().view(&key).is_some() && !Authority::admits(identity, &token) {
+        // A doubt about the token's issue reaches the join only if the join had seen it.
+        let issue = Authority::decode(&token).and_then(|token| token.record);
+        let unseen = issue.filter(|issue| !covers(&seen, &issue.dot)).map(|issue| issue.key);
+        let is_doubted =
+            unseen.iter().chain([&key]).any(|key| identity.doubts().view(key).is_some());
+        if is_doubted && !Authority::admits(identity, &token) {
             Self::Revoked
         } else if identity.doubts().is_stable(&dot) {
             Self::Confirmed

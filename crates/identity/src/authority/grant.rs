@@ -24,7 +24,7 @@ use crate::{
         check::principal_of,
         effective::layers,
     },
-    credentials::credential::read_claims,
+    credentials::{credential::read_claims, mfa_device},
     state::{entity::Entity, field::TRUST_POLICY, index::differ},
     sts::{self, federation::Unsigned},
 };
@@ -70,6 +70,19 @@ impl Authority {
         })
     }
 
+    /// Returns true if the issuer could make the same request at `now`, with the same credential.
+    pub(crate) fn can_repeat(&self, identity: &Identity, now: Timestamp) -> bool {
+        let Some(grant) = self.grant() else { return false };
+        let signer = grant.issuer.as_ref().and_then(|issuer| valid_issuer(identity, issuer));
+        signer.is_some_and(|signer| signer.session.is_none_or(|session| now < session.expires))
+            && self.stands(identity)
+            && decide(identity, v1::Grant { at_ms: now.ms(), ..grant }, None) == Some(true)
+    }
+
+    fn grant(&self) -> Option<v1::Grant> {
+        v1::Grant::decode(self.grant.expose().as_slice()).ok()
+    }
+
     /// Returns true if a slot has one value, which the issuing node had seen.
     pub(crate) fn saw(&self, identity: &Identity, key: &[u8]) -> bool {
         let sides = identity.slot(key);
@@ -79,7 +92,7 @@ impl Authority {
 
 /// Returns true if this node would grant the request again. `session` is the issued session.
 pub(super) fn holds(identity: &Identity, authority: &Authority, session: Option<&Caller>) -> bool {
-    decide(identity, authority, session).unwrap_or(false)
+    authority.grant().and_then(|grant| decide(identity, grant, session)).unwrap_or(false)
 }
 
 /// Returns the condition keys that a role's trust policy mentions, in lower case.
@@ -87,9 +100,8 @@ pub(crate) fn trust_keys(identity: &Identity, role: Entity) -> BTreeSet<String> 
     trust_policy(identity, role).flat_map(|version| version.context_keys().into_keys()).collect()
 }
 
-fn decide(identity: &Identity, authority: &Authority, session: Option<&Caller>) -> Option<bool> {
-    let v1::Grant { issuer, at_ms, source_ip, secure_transport, region, user_agent, kind } =
-        v1::Grant::decode(authority.grant.expose().as_slice()).ok()?;
+fn decide(identity: &Identity, grant: v1::Grant, session: Option<&Caller>) -> Option<bool> {
+    let v1::Grant { issuer, at_ms, source_ip, secure_transport, region, user_agent, kind } = grant;
     let source_ip = source_ip.parse().ok();
     let request = &RequestContext { source_ip, secure_transport, region, user_agent };
     let now = Timestamp::from_ms(at_ms);
@@ -111,6 +123,11 @@ fn decide(identity: &Identity, authority: &Authority, session: Option<&Caller>) 
         }
         Kind::Federated(federated) => {
             sts::federation::assumes_again(identity, unsigned, session?, &federated)?
+        }
+        // Every use of the session checks the password itself.
+        Kind::Password(v1::grant::Password {}) => {
+            let owner = Entity { account: session?.account, id: session?.unique_id() };
+            mfa_device::of(identity, owner).next().is_none()
         }
         Kind::Instance(v1::grant::Instance {}) => {
             sts::instance::assumes_again(identity, unsigned, session?)?

@@ -7,13 +7,17 @@
 //! for a token, an assertion or an instance's signature.
 
 use model::{Credential, KeyRef, Timestamp, UniqueId, UniqueIdKind, instance::SessionRequest};
+use wire::v1;
 
 use super::{Authority, FEATURE_LEVEL, Record, admission, rely_on_rights, revocation::RETAIN_MS};
 use crate::{
     Caller, Ctx, Error, Identity, Outcome, Query, Reply,
     authz::authorize::{Extra, demand},
-    credentials::{credential::read_claims, instance},
-    merge::reliance::{IS_FREE, ROLE_IN},
+    credentials::{credential::read_claims, first_key, instance},
+    merge::{
+        preconditions::NO_NEW_MFA,
+        reliance::{IS_FREE, ROLE_IN, SIGNED_IN_WITHOUT_MFA},
+    },
     open_claims,
     state::{
         Writes,
@@ -51,6 +55,9 @@ pub enum Issue {
     /// Membership for a node, by the encoded authority of its join token. The caller is a node in
     /// any account. The reply is [`Reply::Issued`], with the input of [`crate::Admission::of`].
     Join(Vec<u8>),
+    /// Confirms the account's doubted first root key, if [`crate::can_confirm_root_key`] allows it.
+    /// The caller is a node in that account.
+    FirstRootKey,
 }
 
 impl Query {
@@ -89,6 +96,10 @@ pub(crate) fn issue(identity: &Identity, ctx: &Ctx<'_>, issue: &Issue) -> Result
         Issue::Permission { action, resource } => {
             Reply::Issued(permit(identity, ctx, (action, resource), &mut writes)?)
         }
+        Issue::FirstRootKey => {
+            first_key::confirm(identity, unsigned(ctx)?.now, &mut writes);
+            Reply::Done
+        }
         Issue::Join(token) => {
             unsigned(ctx)?;
             Reply::Issued(admission::join(identity, ctx, token, &mut writes)?)
@@ -121,6 +132,25 @@ pub(crate) fn record_session(
     rely_on_rights(writes, session.chain());
     rely_on_source(identity, ctx, &session, writes);
     Ok(())
+}
+
+/// Records a sign-in with a password alone, which a concurrently enabled MFA device would refuse.
+pub(crate) fn record_sign_in(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    owner: UniqueId,
+    writes: &mut Writes,
+) -> Authority {
+    let kind = Some(v1::grant::Kind::Password(v1::grant::Password {}));
+    let grant = || v1::Grant { kind, ..Default::default() };
+    let authority = Authority::recorded(identity, (ctx.caller.account, ctx.now), grant);
+    if let Some(record) = &authority.record {
+        write_record(identity, ctx, record, writes);
+        for prefix in [NO_NEW_MFA, SIGNED_IN_WITHOUT_MFA] {
+            writes.remove_of(&RELIED_ON, owner, &format!("{prefix}{owner}"));
+        }
+    }
+    authority
 }
 
 /// Returns the encoded authority, or nothing while some node could not store it.

@@ -23,7 +23,7 @@ use wire::{
     v1,
 };
 
-pub(crate) use self::issue::{issue, record_session};
+pub(crate) use self::issue::{issue, record_session, record_sign_in};
 pub use self::{admission::Admission, issue::Issue};
 use crate::{
     Caller, Ctx, Identity,

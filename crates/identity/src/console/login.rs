@@ -17,6 +17,7 @@ use super::{
 use crate::{
     Accounts, Authority, Caller, Ctx, Error, Identity, KeyRing, Outcome, Password, Reply,
     SecondFactor,
+    authority::record_sign_in,
     credentials::{mfa_device, password_policy::Rules},
     state::{
         Writes,
@@ -170,7 +171,8 @@ impl Step<'_> {
         if mfa_device::of(identity, owner).next().is_none() {
             return self.complete(owner, &failures, None);
         }
-        let pending = self.cookie(owner, SECOND_FACTOR_WITHIN_MS, None)?;
+        let authority = Authority::without_grant(identity);
+        let pending = self.cookie(owner, SECOND_FACTOR_WITHIN_MS, None, &authority)?;
         // Below feature level 2 this write fails like the others, so guesses learn nothing there.
         write_decoy(&mut self.writes, identity, ctx);
         Purpose::SecondFactor.seal(ctx.keys, ctx.entropy, &pending).map(Attempt::NeedsSecondFactor)
@@ -237,7 +239,11 @@ impl Step<'_> {
         if is_expired && Rules::of(identity, owner.account).has_hard_expiry() {
             return Ok(Attempt::PasswordExpired);
         }
-        let mut cookie = self.cookie(owner, limits.session_ms, mfa)?;
+        let authority = match mfa {
+            Some(_) => Authority::without_grant(identity),
+            None => record_sign_in(identity, ctx, owner.id, &mut self.writes),
+        };
+        let mut cookie = self.cookie(owner, limits.session_ms, mfa, &authority)?;
         cookie.must_change_password |= is_expired;
         session::seal(ctx.keys, ctx.entropy, &cookie).map(Attempt::SignedIn)
     }
@@ -247,6 +253,7 @@ impl Step<'_> {
         owner: Entity,
         valid_ms: u64,
         mfa: Option<v1::MfaClaim>,
+        authority: &Authority,
     ) -> Result<v1::ConsoleCookie, Error> {
         let Self { identity, ctx, .. } = *self;
         let profile = identity.read(&LOGIN_PROFILE, owner);
@@ -260,7 +267,7 @@ impl Step<'_> {
             expires_ms: ctx.now.plus_ms(valid_ms).ms(),
             parent_key: session::PARENT.to_owned(),
             mfa,
-            authority: Authority::without_grant(identity).encode(),
+            authority: authority.encode(),
             ..Default::default()
         };
         Ok(v1::ConsoleCookie {

@@ -243,6 +243,11 @@ impl ConsoleSession {
         Ok(())
     }
 
+    /// Returns the principal that signed in, unless it used a second factor.
+    pub(crate) fn owner_without_mfa(&self) -> Option<UniqueId> {
+        (!self.used_second_factor).then_some(self.owner.id)
+    }
+
     /// The qualifiers with which a write records that it relied on this sign-in.
     pub(crate) fn relied_on(&self) -> impl Iterator<Item = String> {
         let owner = self.owner.id;

@@ -119,7 +119,7 @@ pub struct AccessKey {
 }
 
 /// The owner's key with this id, if it may exist.
-fn key_of(identity: &Identity, owner: Entity, key_id: &str) -> Result<Entity, Error> {
+pub(crate) fn key_of(identity: &Identity, owner: Entity, key_id: &str) -> Result<Entity, Error> {
     let missing = || Error::NoSuchEntity { noun: EntityType::AccessKey, name: key_id.to_owned() };
     let id: UniqueId = key_id.parse().map_err(|_| missing())?;
     let Entity { account, id: owner } = owner;
@@ -131,11 +131,11 @@ fn key_of(identity: &Identity, owner: Entity, key_id: &str) -> Result<Entity, Er
 /// The writes of a new key.
 fn write_new(
     writes: &mut Writes,
-    (account, owner): (AccountId, UniqueId),
-    entropy: &Entropy,
-    keys: &KeyRing,
-    now: Timestamp,
+    owner: UniqueId,
+    authority: Vec<u8>,
+    (now, entropy, keys): (Timestamp, &Entropy, &KeyRing),
 ) -> Result<(UniqueId, Secret<String>), Error> {
+    let account = writes.account();
     let id = UniqueId::generate(UniqueIdKind::AccessKey, entropy, "access-key-id");
     let secret = fresh_secret(entropy, "access-key-secret");
     let sealed = keys.seal(
@@ -145,8 +145,12 @@ fn write_new(
         "access-key-nonce",
     );
     let sealed = sealed.ok_or(Error::NoDataKey)?;
-    let record =
-        v1::AccessKey { owner: owner.to_string(), created_ms: now.ms(), secret: Some(sealed) };
+    let record = v1::AccessKey {
+        owner: owner.to_string(),
+        created_ms: now.ms(),
+        secret: Some(sealed),
+        authority,
+    };
     writes.put(&ACCESS_KEY, id, &record);
     let status = v1::Text { text: Status::Active.word().to_owned() };
     writes.put(&ACCESS_KEY_STATUS, id, &status);
@@ -174,10 +178,18 @@ pub fn first_root_key(
     now: Timestamp,
 ) -> Result<(Vec<crdt::Write>, NewAccessKey), Error> {
     let mut writes = Writes::new(account);
-    let owner = UniqueId::root(account);
-    let (id, secret) = write_new(&mut writes, (account, owner), entropy, keys, now)?;
-    let key = NewAccessKey { user: None, id, secret, status: Status::Active, created: now };
+    let key = write_root_key(&mut writes, Vec::new(), (now, entropy, keys))?;
     Ok((writes.finish(), key))
+}
+
+/// Writes a root key that stores the encoded authority of its creator.
+pub(super) fn write_root_key(
+    writes: &mut Writes,
+    authority: Vec<u8>,
+    sealing @ (now, ..): (Timestamp, &Entropy, &KeyRing),
+) -> Result<NewAccessKey, Error> {
+    let (id, secret) = write_new(writes, UniqueId::root(writes.account()), authority, sealing)?;
+    Ok(NewAccessKey { user: None, id, secret, status: Status::Active, created: now })
 }
 
 pub(crate) fn create(
@@ -193,7 +205,8 @@ pub(crate) fn create(
     writes.reassert_head(identity, owner.id);
     let count = identity.index().sources(account, owner.id).count();
     Quota::AccessKeysPerUser.allow(count + 1)?;
-    let (id, secret) = write_new(&mut writes, (account, owner.id), ctx.entropy, ctx.keys, ctx.now)?;
+    let (id, secret) =
+        write_new(&mut writes, owner.id, Vec::new(), (ctx.now, ctx.entropy, ctx.keys))?;
     let key = NewAccessKey {
         user: owner_name(identity, owner),
         id,

@@ -1,16 +1,19 @@
 //! A new account's root key, which rests on the authority that created the account.
 //!
 //! **Invariants.** The key is doubted if that authority is. An account gets another first key only
-//! while it holds nothing that is beyond doubt.
+//! while it holds nothing that is beyond doubt. A node confirms a doubted key only if its creator
+//! could obtain another one now.
 
-use model::{AccountId, Entropy, Key, Timestamp};
+use model::{AccountId, Entropy, Key, Timestamp, UniqueId};
 
-use super::access_key::{NewAccessKey, first_root_key, is_untouched};
+use super::access_key::{NewAccessKey, Status, is_untouched, write_root_key};
 use crate::{
     Authority, Error, Identity, KeyRing,
+    merge::creation,
     state::{
         Writes,
-        field::{ACCESS_KEY, ACCOUNT_ACCESS, KEY_USE, SERVICE_ACCESS},
+        entity::Entity,
+        field::{ACCESS_KEY, ACCESS_KEY_STATUS, ACCOUNT_ACCESS, KEY_USE, SERVICE_ACCESS},
     },
 };
 
@@ -31,7 +34,8 @@ pub fn is_unclaimed(identity: &Identity, account: AccountId) -> bool {
     has_doubted_key || is_untouched(identity, account)
 }
 
-/// Like [`first_root_key`], for the encoded authority of the caller that creates the account.
+/// Like [`first_root_key`](super::access_key::first_root_key), for the encoded authority of the
+/// caller that creates the account.
 ///
 /// # Errors
 /// When the authority is not valid, or the ring has no current key.
@@ -43,13 +47,44 @@ pub fn issue_first_root_key(
     if !Authority::admits(identity, authority) {
         return Err(Error::InvalidClientTokenId);
     }
-    let (mut writes, key) = first_root_key(account, entropy, keys, now)?;
-    let mut relied = Writes::new(account);
+    let mut writes = Writes::new(account);
+    let key = write_root_key(&mut writes, authority.to_vec(), (now, entropy, keys))?;
     if let Some(authority) = Authority::decode(authority) {
-        authority.vouch_for(identity, &mut relied);
-        super::creator::record_account(&mut relied, authority.users(), key.id, now);
+        authority.vouch_for(identity, &mut writes);
+        super::creator::record_account(&mut writes, authority.users(), key.id, now);
     }
-    writes.extend(relied.finish());
-    writes.sort_by(|one, other| one.key.cmp(&other.key));
-    Ok((writes, key))
+    Ok((writes.finish(), key))
+}
+
+/// Returns true if [`crate::Issue::FirstRootKey`] would confirm a doubted key of the account.
+pub fn can_confirm_root_key(identity: &Identity, account: AccountId, now: Timestamp) -> bool {
+    confirmable(identity, account, now).is_some()
+}
+
+/// Writes a doubted first key again, as a call that its creator makes now.
+pub(crate) fn confirm(identity: &Identity, now: Timestamp, writes: &mut Writes) {
+    if let Some((key, creator)) = confirmable(identity, writes.account(), now) {
+        creation::confirm(identity, writes, &key);
+        creator.vouch_for(identity, writes);
+    }
+}
+
+fn confirmable(
+    identity: &Identity,
+    account: AccountId,
+    now: Timestamp,
+) -> Option<(Key, Authority)> {
+    identity.index().sources(account, UniqueId::root(account)).find_map(|id| {
+        let (key, entity) = (Key::new(account, id, ACCESS_KEY.tag(), ""), Entity { account, id });
+        if !creation::is_doubted(identity, &key.to_bytes()) {
+            return None;
+        }
+        let creator = Authority::decode(&identity.read(&ACCESS_KEY, entity).shown()?.authority)?;
+        // Confirming an inactive key would claim the account, and leave it without a credential.
+        let status = identity.read(&ACCESS_KEY_STATUS, entity);
+        let is_active = status.may().all(|status| status.text == Status::Active.word());
+        let is_due =
+            is_active && creator.can_repeat(identity, now) && is_unclaimed(identity, account);
+        is_due.then_some((key, creator))
+    })
 }

@@ -5,6 +5,7 @@
 //! **Invariants.** No merge widens access.
 
 pub mod conflict;
+pub(crate) mod creation;
 pub(crate) mod doubt;
 pub(crate) mod name_claims;
 pub(crate) mod names;

@@ -12,7 +12,7 @@ use crate::{
     state::{
         Writes,
         entity::Entity,
-        field::{BOUNDARY, INSTANCE_PROFILE_ROLE, NAME, RELIED_ON},
+        field::{BOUNDARY, INSTANCE_PROFILE_ROLE, MFA_OWNER, NAME, RELIED_ON},
     },
 };
 
@@ -29,6 +29,10 @@ pub(crate) const RELEASES: &str = "releases ";
 pub(crate) const CLEARS: &str = "clears";
 /// The call replaces the entity's parts, so it races with every concurrent addition to them.
 pub(crate) const REPLACES: &str = "replaces";
+/// The call enables an MFA device for the user.
+pub(crate) const ADDS_MFA: &str = "adds mfa";
+/// Precedes a user's id: a concurrent [`ADDS_MFA`] for that user would have refused the call.
+pub(crate) const NO_NEW_MFA: &str = "no new mfa of ";
 
 /// Adds a qualifier, unless the cluster has nodes of an earlier level.
 pub(crate) fn declare(identity: &Identity, writes: &mut Writes, id: UniqueId, qualifier: &str) {
@@ -68,6 +72,9 @@ fn implied_by(identity: &Identity, Write { key, value }: &Write) -> Vec<Box<[u8]
         let (before, after) = (identity.read(&BOUNDARY, entity), text());
         let replaced = before.may().filter(|policy| Some(&policy.text) != after.as_ref());
         replaced.filter_map(|policy| clears(&policy.text)).collect()
+    } else if tag == MFA_OWNER.tag() {
+        let owner = text().and_then(|id| id.parse().ok());
+        owner.map(|owner| RELIED_ON.key_of(account, owner, ADDS_MFA)).into_iter().collect()
     } else if tag == INSTANCE_PROFILE_ROLE.tag() && value.is_none() {
         [id.as_str(), qualifier].into_iter().filter_map(clears).collect()
     } else {

@@ -22,6 +22,7 @@ use crdt::Write;
 use model::{Arn, Credential, KeyRef, UniqueId, UniqueIdKind};
 use policy::{Layers, rests_on_resource};
 
+use super::preconditions::NO_NEW_MFA;
 use crate::{
     Ctx, Error, Identity,
     authz::{
@@ -127,6 +128,11 @@ pub(crate) fn tell(
     let mut relied: Vec<Write> = given.chain(assumers).collect();
     let sign_in = ctx.caller.console().into_iter().flat_map(|console| console.relied_on());
     relied.extend(sign_in.map(|part| said(author, &part)));
+    // A doubt reaches this write through its session's issue only if that issue counts here.
+    if ctx.caller.authority().is_some_and(|own| !own.is_sound(identity)) {
+        let owner = ctx.caller.console().and_then(|console| console.owner_without_mfa());
+        relied.extend(owner.map(|owner| said(author, &format!("{NO_NEW_MFA}{owner}"))));
+    }
     let issue = ctx.caller.authority().and_then(|own| own.relied_on(identity));
     relied.extend(issue.map(|part| said(author, &part)));
     let instance = ctx.caller.session.as_ref().and_then(|session| session.instance());

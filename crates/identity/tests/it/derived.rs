@@ -1,5 +1,6 @@
 //! Derived authority: sessions whose issue races a revocation, and the marks that end sessions.
 
+mod creations;
 mod tokens;
 
 use identity::{
@@ -274,6 +275,29 @@ fn a_long_chain_in_a_partition_keeps_its_token_small() {
     assert!(claims.expose().len() < 3000, "{}", claims.expose().len());
     history.sync();
     assert_eq!(working(&history, 0, &["role"]), ["role"]);
+}
+
+#[test]
+fn a_chain_that_outgrew_its_token_is_refused_after_a_raced_revocation() {
+    let mut history = with_eve();
+    must(&mut history, "root DeleteAccessKey eve key1\nopen role b: eve AssumeRole ops");
+    must(&mut history, &"open role b: role AssumeRole ops\n".repeat(40));
+    history.run("collect");
+    assert_eq!(working(&history, 1, &["role"]), [""; 0]);
+}
+
+#[test]
+fn a_check_by_name_withholds_root_sessions_if_iam_is_denied_in_the_callers_account() {
+    for (account, expected) in [(ACCOUNT, "ImplicitDeny"), ("333333333333", "Allow")] {
+        let mut history = with_eve();
+        let condition = format!(r#"{{"StringEquals":{{"aws:ResourceAccount":"{account}"}}}}"#);
+        let deny = format!(r#""Effect":"Deny","Action":"iam:*","Condition":{condition}"#);
+        let policy = format!(r#"{{"Statement":{{{deny},"Resource":"*"}}}}"#);
+        must(&mut history, &format!("root PutUserPolicy eve no {policy}"));
+        let eve = format!("arn:aws:iam::{ACCOUNT}:user/eve");
+        let said = history.run(&format!("may {eve} sts:AssumeRoot arn:aws:iam::222222222222:root"));
+        assert!(said.contains(expected), "{said}");
+    }
 }
 
 #[test]

@@ -14,6 +14,8 @@ use std::{
 };
 
 use crdt::NodeId;
+use identity::{Caller, Command, Principal, RequestContext};
+use model::{AccountId, Credential};
 use node::{Input, Node, NodeState, RosterEntry};
 use rpc::{
     client::{ServerName, Target, Trust},
@@ -34,8 +36,9 @@ use crate::{
     config::{self, Role},
     engine::{
         data_dir::LocalNode,
-        handle::{Core, Stopping},
+        handle::{Core, Execute, Stopping},
     },
+    runtime::random,
 };
 
 /// How long a status report waits for a silent writer.
@@ -148,6 +151,18 @@ impl Cluster {
     /// The resource that actions on the cluster are authorized for.
     pub fn cluster_arn(&self) -> String {
         format!("arn:aws:writ:::cluster/{}", self.local.cluster_id)
+    }
+
+    /// Returns the author of the commands that the node runs by itself in an account.
+    pub(crate) fn as_node(&self, account: AccountId) -> Caller {
+        let credential = Credential::Node(self.local.node);
+        Caller { account, principal: Principal::Root, credential, session: None }
+    }
+
+    /// Returns a call of that author, which no client requested.
+    pub(crate) fn own_call(&self, account: AccountId, command: Command) -> Execute {
+        let (caller, request) = (self.as_node(account), RequestContext::default());
+        Execute { caller, request, request_id: random::uuid(), command }
     }
 }
 

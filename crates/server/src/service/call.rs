@@ -12,8 +12,7 @@
 use std::sync::Arc;
 
 use aws_api::ApiError;
-use identity::{Caller, Command, ControlChange, Ctx, Issue, Principal, Reply, RequestContext};
-use model::{AccountId, Credential};
+use identity::{Caller, Command, ControlChange, Ctx, Issue, Reply, RequestContext};
 use node::{Node, Refusal};
 use serde_json::Value;
 use tracing::Instrument as _;
@@ -381,12 +380,6 @@ impl Guard {
             }
             Err(refusal) => Err(refusal),
         })
-    }
-
-    /// Returns the author of the commands that the node runs by itself in an account.
-    pub(super) fn as_node(&self, account: AccountId) -> Caller {
-        let credential = Credential::Node(self.cluster.local.node);
-        Caller { account, principal: Principal::Root, credential, session: None }
     }
 }
 

@@ -145,7 +145,8 @@ impl SignIn {
     ) -> Result<String, Error> {
         let password = self.hash(request, password, UniqueId::root(account)).await?;
         let set = SetRootPassword { token: Secret::new(token.to_owned()), email, password };
-        self.change(request, &self.guard.as_node(account), Command::SetRootPassword(set)).await
+        self.change(request, &self.guard.cluster.as_node(account), Command::SetRootPassword(set))
+            .await
     }
 
     /// Hashes a password on a blocking thread.
@@ -171,7 +172,7 @@ impl SignIn {
     ) -> Result<Stepped, Error> {
         let command = Command::ConsoleLogin(Login { proof, limits: self.limits });
         // The record needs the attempt's result, so `record_login` writes it afterwards.
-        let call = Call::by(&self.guard, &self.guard.as_node(account), request);
+        let call = Call::by(&self.guard, &self.guard.cluster.as_node(account), request);
         match call.execute(command).await?.map_err(|refusal| Error::for_http(&refusal, request))? {
             (Reply::ConsoleLogin(attempt), token) => Ok((attempt, token)),
             _ => unreachable!("a command has its own reply"),

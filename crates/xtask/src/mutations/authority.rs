@@ -50,8 +50,22 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "derived authority: a new account's key rests on nothing",
         file: "crates/identity/src/credentials/first_key.rs",
-        from: "writes.extend(relied.finish());",
-        to: "drop(relied);",
+        from: "authority.vouch_for(identity, &mut writes);",
+        to: "",
+        caught_by: DERIVED,
+    },
+    Mutation {
+        name: "derived authority: a confirmed root key rests on nothing",
+        file: "crates/identity/src/credentials/first_key.rs",
+        from: "creator.vouch_for(identity, writes);",
+        to: "drop(creator);",
+        caught_by: DERIVED,
+    },
+    Mutation {
+        name: "derived authority: keeping a doubted creation undoes a deletion",
+        file: "crates/identity/src/merge/creation.rs",
+        from: ".all(|side| side.value.is_some())",
+        to: ".any(|side| side.value.is_some())",
         caught_by: DERIVED,
     },
 ];

@@ -64,6 +64,13 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         caught_by: CLOSED,
     },
     Mutation {
+        name: "a sign-in outlasts a concurrently enabled MFA device",
+        file: CHANGE,
+        from: "(new_mfa(id.as_str())?, Change::MayTake)",
+        to: "(new_mfa(id.as_str())?, Change::Gives)",
+        caught_by: CLOSED,
+    },
+    Mutation {
         name: "a session outlasts a concurrent sign-out everywhere",
         file: "crates/identity/src/console/session.rs",
         from: "session.authority.is_some() && session.is_ended_by(identity, &key)",

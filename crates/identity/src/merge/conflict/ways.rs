@@ -8,6 +8,7 @@
 //! **Must not know:** how conflicts are listed.
 
 mod carry_out;
+mod choice;
 mod organization;
 mod provider;
 
@@ -16,7 +17,7 @@ use model::{
 };
 use wire::{Message, v1};
 
-pub(super) use self::carry_out::writes;
+pub(super) use self::{carry_out::writes, choice::way};
 use super::ConflictKind;
 use crate::{
     Command, Identity, Rename,
@@ -36,6 +37,8 @@ use crate::{
     },
     sts::outbound_federation,
 };
+
+const CREATE_KEY: &str = "iam:CreateAccessKey";
 
 /// A contested slot.
 pub(super) struct Slot<'a> {
@@ -83,74 +86,6 @@ impl Way {
             Self::Rights(actions) => actions.iter().map(|action| (*action).to_owned()).collect(),
         }
     }
-}
-
-/// The way to have a value, `None` for a removal, in a slot.
-pub(super) fn way(identity: &Identity, slot: &Slot<'_>, value: Option<&[u8]>) -> Option<Way> {
-    let rights = match (slot.kind, slot.entity.id.kind()?, value.is_some()) {
-        (kind, UniqueIdKind::DelegationRequest, _) => Some(of_delegation(kind)?),
-        (ConflictKind::Existence, UniqueIdKind::Group, true) => {
-            Some(&["iam:CreateGroup", "iam:AddUserToGroup"][..])
-        }
-        (ConflictKind::Existence, UniqueIdKind::Policy, true) => {
-            Some(&["iam:CreatePolicy", "iam:CreatePolicyVersion"][..])
-        }
-        (ConflictKind::Existence, UniqueIdKind::InstanceProfile, true) => {
-            Some(&["iam:CreateInstanceProfile"][..])
-        }
-        (ConflictKind::InstanceKey, _, true) if !is_maybe_removed(identity, slot) => {
-            Some(&["iam:RegisterInstance", "iam:PassRole"][..])
-        }
-        (ConflictKind::PolicyVersion, UniqueIdKind::Policy, true) => {
-            Some(&["iam:CreatePolicyVersion"][..])
-        }
-        (ConflictKind::ServiceCredential, UniqueIdKind::User, true)
-            if !is_maybe_removed(identity, slot) =>
-        {
-            Some(&["iam:ResetServiceSpecificCredential"][..])
-        }
-        // Who may only change a profile does not bring one back.
-        (ConflictKind::LoginProfile, UniqueIdKind::User, true)
-            if is_maybe_removed(identity, slot) =>
-        {
-            Some(&["iam:CreateLoginProfile"][..])
-        }
-        (ConflictKind::LoginProfile, UniqueIdKind::User, true) => {
-            Some(&["iam:UpdateLoginProfile"][..])
-        }
-        (ConflictKind::DirectoryProfile, UniqueIdKind::Group, _) => Some(&["iam:UpdateGroup"][..]),
-        (ConflictKind::DirectoryProfile | ConflictKind::UserDisabled, ..) => {
-            Some(&["iam:UpdateUser"][..])
-        }
-        (ConflictKind::GuardRail, _, true) if is_maybe_removed(identity, slot) => {
-            Some(&["organizations:CreatePolicy"][..])
-        }
-        (ConflictKind::TokenKey, _, true) => Some(&["iam:EnableOutboundWebIdentityFederation"][..]),
-        (ConflictKind::TokenKey, _, false) => {
-            Some(&["iam:DisableOutboundWebIdentityFederation"][..])
-        }
-        _ => None,
-    };
-    if let Some(actions) = rights {
-        return Some(Way::Rights(actions));
-    }
-    call(identity, slot, value).map(|command| Way::Call(Box::new(command)))
-}
-
-/// The right to write a side of a delegation request. Who takes it on and who approves it does so
-/// anew: nobody chooses that another did.
-fn of_delegation(kind: ConflictKind) -> Option<&'static [&'static str]> {
-    let made =
-        [ConflictKind::Existence, ConflictKind::DelegationRequest, ConflictKind::DelegatedPolicy];
-    if kind == ConflictKind::DelegationNotes {
-        return Some(&["iam:UpdateDelegationRequest"]);
-    }
-    made.contains(&kind).then_some(&["iam:CreateDelegationRequest"])
-}
-
-/// Whether one of a slot's sides is a removal.
-fn is_maybe_removed(identity: &Identity, slot: &Slot<'_>) -> bool {
-    identity.slot(&slot.key()).iter().any(|sibling| sibling.value.is_none())
 }
 
 /// The call that writes a value.

@@ -10,7 +10,7 @@ use twox_hash::XxHash3_128;
 use wire::{Message, v1};
 
 use super::{
-    super::preconditions::{CLAIMS, CLEARS, RELEASES, REPLACES, VACATED},
+    super::preconditions::{ADDS_MFA, CLAIMS, CLEARS, NO_NEW_MFA, RELEASES, REPLACES, VACATED},
     gives::gives,
 };
 use crate::{
@@ -131,8 +131,11 @@ fn stands_for((account, id): (AccountId, UniqueId), part: &str) -> Option<Unique
     if let Some(value) = part.strip_prefix(CLAIMS) {
         return exclusive(id, value);
     }
-    if part.starts_with(RELEASES) || [CLEARS, REPLACES].contains(&part) {
+    if part.starts_with(RELEASES) || [ADDS_MFA, CLEARS, REPLACES].contains(&part) {
         return None;
+    }
+    if let Some(owner) = part.strip_prefix(NO_NEW_MFA) {
+        return new_mfa(owner);
     }
     if let Some(owner) = part.strip_prefix(SIGNED_IN_BY_PASSWORD) {
         return password_sessions(password(owner.parse().ok()?)?);
@@ -180,12 +183,20 @@ pub(super) fn declared(id: UniqueId, part: &str) -> Option<(UniqueId, Change)> {
     if let Some(value) = part.strip_prefix(RELEASES) {
         return Some((exclusive(id, value)?, Change::Gives));
     }
+    if part == ADDS_MFA {
+        return Some((new_mfa(id.as_str())?, Change::MayTake));
+    }
     let marker = match part {
         CLEARS => cleared(id),
         REPLACES => replacement(id),
         _ => None,
     };
     Some((marker?, Change::Gives))
+}
+
+/// Returns the marker of the MFA devices that calls enable for a user.
+fn new_mfa(owner: &str) -> Option<UniqueId> {
+    hashed('K', &format!("new mfa of {owner}"))
 }
 
 /// Returns the marker of a value that only one call may claim within an entity.

@@ -2,6 +2,7 @@
 
 use identity::{
     Admission, Authority, Command, Error, Issue, Password, Reply, authenticate_key,
+    can_confirm_root_key,
     console::root::{self, Email, SetRootPassword},
     credentials::instance::{InstanceRefusal, RegisterInstance},
     is_unclaimed, issue_first_root_key,
@@ -62,6 +63,17 @@ fn a_join_is_revoked_only_if_it_or_its_token_raced_a_revocation() {
 }
 
 #[test]
+fn a_join_is_revoked_if_its_token_raced_a_revocation_that_followed_the_join_at_its_node() {
+    let mut history = with_eve();
+    let command = Command::Issue(Box::new(Issue::Join(issue(&mut history, "eve"))));
+    let Ok(Reply::Issued(admission)) = history.execute(0, &node_caller(), &command) else {
+        panic!("the first node would grant the token again")
+    };
+    must(&mut history, "root DeleteAccessKey eve key1\ncollect");
+    assert_eq!(Admission::of(&history.replicas[0].identity, &admission), Admission::Revoked);
+}
+
+#[test]
 fn a_token_ends_with_its_issuer_but_outlasts_a_key_rotation() {
     for (change, works) in [
         ("root DeleteAccessKey eve key1", true),
@@ -98,6 +110,35 @@ fn a_new_accounts_key_is_withheld_if_it_raced_a_revocation_and_can_be_issued_aga
         assert_eq!(first_key(&history).is_ok(), works);
         assert_eq!(is_unclaimed(identity, account), !works);
     }
+}
+
+#[test]
+fn a_doubted_root_key_is_confirmed_after_an_edit_and_never_after_a_revocation() {
+    let revocations = REVOCATIONS.iter().filter(|steps| !steps.contains("deny:sts"));
+    let edits = EDITS.iter().filter(|steps| !steps.contains("allow:sts"));
+    for (change, works) in revocations.map(|it| (it, false)).chain(edits.map(|it| (it, true))) {
+        let mut history = with_root_key("eve", change);
+        assert_eq!(confirm_root_key(&mut history), works, "{change}");
+
+        let mut history = with_root_key("eve", "root TagUser eve team=first");
+        must(&mut history, change);
+        assert!(confirm_root_key(&mut history), "the second node lacks {change}");
+        history.run("collect");
+        assert_eq!(confirm_root_key(&mut history), works, "the confirmation raced {change}");
+    }
+}
+
+#[test]
+fn a_doubted_root_key_stays_refused_if_its_creator_could_not_get_another() {
+    let mut history = with_root_key("role", "root TagRole ops team=x");
+    assert!(confirm_root_key(&mut history.clone()));
+
+    let mut claimed = history.clone();
+    must(&mut claimed, &format!("b: root@{NEW_ACCOUNT} CreateUser owner"));
+    assert!(!confirm_root_key(&mut claimed));
+
+    history.skip(3600);
+    assert!(!confirm_root_key(&mut history), "the creator's session has expired");
 }
 
 #[test]
@@ -138,6 +179,15 @@ fn disabling_a_user_ends_its_unused_enrolment_tokens_but_not_its_machines() {
 }
 
 #[test]
+fn an_enrolment_token_that_raced_an_edit_works_once_the_instance_is_kept() {
+    let (mut history, request) = with_instance_racing("b: root TagUser eve team=x");
+    let enrol = Command::EnrolInstance(request);
+    assert!(history.execute(0, &node_caller(), &enrol).is_err());
+    super::creations::keep_all(&mut history, "root");
+    history.execute(0, &node_caller(), &enrol).unwrap();
+}
+
+#[test]
 fn an_instances_session_that_raced_the_removal_of_its_role_is_refused() {
     for (change, works) in [
         ("TagRole ops team=x", true),
@@ -151,6 +201,29 @@ fn an_instances_session_that_raced_the_removal_of_its_role_is_refused() {
         history.run("collect");
         assert_eq!(working(&history, 0, &["machine"]).len(), usize::from(works), "{change}");
     }
+}
+
+/// Returns a history in which the creation of an account, with the root key `key2`, raced a change.
+fn with_root_key(creator: &str, change: &str) -> History {
+    let mut history = with_eve();
+    must(&mut history, &format!("{change}\nopen role b: eve AssumeRole ops"));
+    let (account, authority) = (NEW_ACCOUNT.parse().unwrap(), issue(&mut history, creator));
+    let sealing = (history.now(), &Entropy::new([5; 32]), &history.keys);
+    let identity = &history.replicas[1].identity;
+    let (writes, key) = issue_first_root_key(identity, (account, &authority), sealing).unwrap();
+    history.commit(1, &history::root(account), "CreateAccount", writes);
+    history.made_keys.push(key.id.to_string());
+    history.run("collect");
+    history
+}
+
+/// Lets the second node confirm the root key, and returns true if the key works there.
+fn confirm_root_key(history: &mut History) -> bool {
+    let node = history::root(NEW_ACCOUNT.parse().unwrap());
+    if can_confirm_root_key(&history.replicas[1].identity, node.account, history.now()) {
+        history.execute(1, &node, &Command::Issue(Box::new(Issue::FirstRootKey))).unwrap();
+    }
+    history.run("b: auth key2").contains("yes")
 }
 
 /// Issues a join token at the second node, and returns its authority.
@@ -176,7 +249,12 @@ fn admits(history: &History, node: usize, authority: &[u8]) -> bool {
 
 /// Returns a history in which eve has registered an instance, and the request that enrols it.
 fn with_instance() -> (History, SessionRequest) {
+    with_instance_racing("")
+}
+
+fn with_instance_racing(concurrent: &str) -> (History, SessionRequest) {
     let mut history = with_eve();
+    must(&mut history, concurrent);
     let trust = r#"{"Statement":{"Effect":"Allow","Principal":{"Service":"ec2.amazonaws.com"},"Action":"sts:AssumeRole"}}"#;
     must(
         &mut history,

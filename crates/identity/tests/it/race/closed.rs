@@ -96,6 +96,41 @@ fn a_sign_out_everywhere_ends_a_concurrent_sign_in_whatever_the_clocks_say() {
 }
 
 #[test]
+fn a_sign_in_that_raced_the_first_mfa_device_is_refused_and_its_writes_are_doubted() {
+    let sign_in = "PutUserPolicy ann admin allow:* | a node!SignInUser ann Correct1horse";
+    for enable in ["EnableMFADevice ann phone key9@1 key9@2", "tab0!RegisterPasskey key"] {
+        check(&format!("{sign_in}; b {enable}"));
+        check(&format!("{sign_in}; a new!CreateAccessKey bob; b {enable}"));
+        check(&format!("{sign_in}; c new!CreateAccessKey bob; b {enable}"));
+    }
+}
+
+#[test]
+fn a_sign_in_outlasts_a_later_mfa_device_and_an_unrelated_edit() {
+    let world = World::new();
+    for steps in ["b<a; b tab0!RegisterPasskey key", "b TagUser ann team=x"] {
+        let sign_in = "PutUserPolicy ann admin allow:* | a node!SignInUser ann Correct1horse";
+        let race = world.race(&format!("{sign_in}; {steps}").parse().unwrap());
+        assert_eq!(race.operations.len(), 2, "{steps}");
+        assert!(race.operations[0].held.as_ref().unwrap().works(&world, &race.merged, None));
+    }
+}
+
+#[test]
+fn the_oracle_judges_the_rest_of_a_directory_call_whose_member_was_deleted() {
+    check(
+        "CreateUser eve; PutUserPolicy bob i allow:*; PutGroupPolicy g i deny:s3:*; \
+         AddUserToGroup g bob | a ScimUpdateGroup g k add:eve remove:bob; b DeleteUser eve; \
+         b CreateGroup k",
+    );
+}
+
+#[test]
+fn the_oracle_judges_a_reused_name_if_the_caller_had_not_seen_the_renames_conflict() {
+    check(" | a UpdateUser bob eve; a CreateUser bob; a AttachUserPolicy bob P; b CreateUser eve");
+}
+
+#[test]
 fn a_session_does_not_outlast_the_doubted_grant_behind_it() {
     check(&format!(
         "UpdateAssumeRolePolicy duty trust:123456789012 | a adm!PutUserPolicy ann i allow:sts:*; \

@@ -168,6 +168,8 @@ fn labels(call: &Call) -> Vec<String> {
             Issue::Permission { .. } => KINDS[3].to_owned(),
             // A history has no members. `derived/tokens.rs` races a join against each revocation.
             Issue::Join(_) => "Issue::Join".to_owned(),
+            // A serial order has no doubted key. The same file races each revocation against it.
+            Issue::FirstRootKey => "Issue::FirstRootKey".to_owned(),
         }),
         Command::Provision(provision) => Some(String::from(match &**provision {
             Provision::CreateUser(..) => KINDS[4],

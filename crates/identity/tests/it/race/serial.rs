@@ -7,8 +7,7 @@ use std::{
 
 use crdt::Write;
 use identity::{
-    Caller, ConflictKind, Error, Identity, MfaRefusal, Reply,
-    credentials::instance::InstanceRefusal,
+    Caller, ConflictKind, Error, Identity, Reply, credentials::instance::InstanceRefusal,
 };
 use model::{Key, KeyRef, UniqueId, UniqueIdKind};
 
@@ -244,10 +243,6 @@ impl<'a> Orders<'a> {
             Error::Instance(InstanceRefusal::NoRole | InstanceRefusal::NotTrusted)
                 if operation.text.contains("EnrolInstance") =>
             {
-                Next::LeftOut
-            }
-            // Enabling an MFA device ends no session, so it does not end a concurrent one either.
-            Error::Mfa(MfaRefusal::Code) if matches!(operation.held, Some(Held::Cookie(_))) => {
                 Next::LeftOut
             }
             Error::EntityAlreadyExists { .. } if self.is_resolved_collision(names, operation) => {

@@ -346,6 +346,7 @@ const CONSOLE: Theme = Theme {
         "tab0!TerminalLogin -",
         "tab0!TerminalLogin -; new!AssumeRole duty",
         "tab1!RegisterPasskey key",
+        "EnableMFADevice ann phone key9@1 key9@2",
         "node!SetRootPassword Paper3clip",
     ],
     setup: &[],
@@ -363,6 +364,9 @@ const CONSOLE: Theme = Theme {
         "DeleteLoginProfile ann",
         "DisableUser ann; EnableUser ann",
         "tab1!RegisterPasskey key",
+        "new!RegisterPasskey key",
+        "EnableMFADevice ann phone key9@1 key9@2",
+        "DeactivateMFADevice ann phone; node!SignInUser ann Correct1horse",
         "boss!DisableUser chief",
     ],
 };

@@ -6,10 +6,10 @@
 use std::{sync::Arc, time::Duration};
 
 use identity::{
-    Caller, Command, Principal, RequestContext,
+    Command,
     credentials::reencrypt::{self, ReencryptSecrets, Scan},
 };
-use model::{Credential, Key};
+use model::Key;
 use node::{ControlState, Node, control::SESSION_KEY_KEPT_MS};
 use tokio::time::{Instant, sleep};
 use wire::v1::{self, KeyKind, change_keys::Step};
@@ -18,8 +18,8 @@ use super::{Error, Warnings, new_key, propose};
 use crate::{
     cluster::Cluster,
     crypto::kek::Keks,
-    engine::handle::{Core, Execute, Stopping},
-    runtime::{clock, random},
+    engine::handle::{Core, Stopping},
+    runtime::clock,
 };
 
 const PAUSE_MIN: Duration = Duration::from_millis(500);
@@ -129,14 +129,8 @@ pub(super) async fn scan(
 
 async fn reencrypt(cluster: &Cluster, slots: &[Box<[u8]>]) -> Result<(), Stopping> {
     let Some(account) = slots.first().and_then(|key| Key::account_of(key)) else { return Ok(()) };
-    let credential = Credential::Node(cluster.local.node);
-    let execute = Execute {
-        caller: Caller { account, principal: Principal::Root, credential, session: None },
-        request: RequestContext::default(),
-        request_id: random::uuid(),
-        command: Command::ReencryptSecrets(ReencryptSecrets { slots: slots.to_vec() }),
-    };
-    if let Err(refusal) = cluster.core.execute(execute).await? {
+    let command = Command::ReencryptSecrets(ReencryptSecrets { slots: slots.to_vec() });
+    if let Err(refusal) = cluster.core.execute(cluster.own_call(account, command)).await? {
         tracing::debug!(%refusal, "cannot re-encrypt secrets yet");
     }
     Ok(())

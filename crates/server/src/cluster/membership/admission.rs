@@ -1,4 +1,5 @@
-//! Removes a member whose join raced a revocation of its token's creator.
+//! Judges the members and accounts whose admission raced a change of their creator's access. It
+//! removes a member after a revocation, and confirms an account's root key after an unrelated edit.
 //!
 //! **Invariants.** Only the leader judges. It keeps a member's admission until no concurrent
 //! revocation can arrive, so a later change of the creator's access removes no member.
@@ -6,7 +7,7 @@
 use std::{sync::Arc, time::Duration};
 
 use crdt::NodeId;
-use identity::Admission;
+use identity::{Admission, Issue, can_confirm_root_key};
 use node::{Node, NodeState};
 use tokio::time::{MissedTickBehavior, interval};
 use wire::v1::{self, control_command::Command};
@@ -14,12 +15,12 @@ use wire::v1::{self, control_command::Command};
 use super::removal::agree_without;
 use crate::{
     cluster::{Cluster, control},
-    runtime::shutdown::Stop,
+    runtime::{clock, shutdown::Stop},
 };
 
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
-/// Confirms or revokes recent joins while this node leads, until told to stop.
+/// Judges recent joins and doubted root keys while this node leads, until told to stop.
 pub(crate) async fn judge(cluster: Arc<Cluster>, mut stop: Stop) {
     let mut ticks = interval(LOOK_EVERY);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -29,6 +30,7 @@ pub(crate) async fn judge(cluster: Arc<Cluster>, mut stop: Stop) {
             if cluster.control.leader() != Some(cluster.local.node) {
                 continue;
             }
+            confirm_root_keys(&cluster).await;
             // The verdicts must rest on durable data.
             let Ok((verdicts, _)) = cluster.core.answer(verdicts).await else { continue };
             for (node, verdict) in verdicts {
@@ -43,6 +45,24 @@ pub(crate) async fn judge(cluster: Arc<Cluster>, mut stop: Stop) {
     tokio::select! {
         () = stop.stopped() => {}
         () = rounds => {}
+    }
+}
+
+async fn confirm_root_keys(cluster: &Cluster) {
+    let now = clock::wall();
+    let due = cluster.core.peek(|own| {
+        let accounts = own.accounts().0.keys().copied();
+        accounts.filter(|it| can_confirm_root_key(own.identity(), *it, now)).collect::<Vec<_>>()
+    });
+    for account in due.unwrap_or_default() {
+        let command = identity::Command::Issue(Box::new(Issue::FirstRootKey));
+        match cluster.core.execute(cluster.own_call(account, command)).await {
+            Ok(Ok(_)) => tracing::info!(%account, "confirmed a new account's doubted root key"),
+            Ok(Err(refusal)) => {
+                tracing::debug!(%account, %refusal, "cannot confirm a root key yet")
+            }
+            Err(_stopping) => return,
+        }
     }
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crdt::NodeId;
 use data_encoding::HEXLOWER;
-use identity::{Issue, Reply, RequestContext};
+use identity::{Issue, Reply};
 use node::{Node, NodeState, Refusal, RosterEntry, control::TokenHash};
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
@@ -21,7 +21,6 @@ use crate::{
         membership::{drain, removal},
     },
     crypto::chain::Lineage,
-    engine::handle::Execute,
     runtime::{clock, random},
     service::{Call, Error, call::Guard},
 };
@@ -61,8 +60,7 @@ pub(crate) async fn record_join(guard: &Guard, hash: &TokenHash) -> Result<Vec<u
         return Ok(Vec::new());
     };
     let command = identity::Command::Issue(Box::new(Issue::Join(token)));
-    let (caller, request) = (guard.as_node(account), RequestContext::default());
-    match guard.execute(Execute { caller, request, request_id: random::uuid(), command }).await? {
+    match guard.execute(guard.cluster.own_call(account, command)).await? {
         Ok((Reply::Issued(admission), _)) => Ok(admission),
         Ok(_) => Err(Error::internal("the node did not record the join")),
         Err(Refusal::Identity(_)) => {

@@ -51,7 +51,7 @@ pub(super) async fn issue(
     let mut enrolled = None;
     if signed.enrolment_secret.is_some() {
         let (node, enrol) =
-            (dispatcher.guard.as_node(account), Command::EnrolInstance(signed.clone()));
+            (dispatcher.guard.cluster.as_node(account), Command::EnrolInstance(signed.clone()));
         enrolled = Some(write(dispatcher, request, node, enrol).await?.1);
     }
     let verified = Issue::Instance(Box::new(signed));

@@ -30,7 +30,7 @@ pub(super) async fn withdraw(
     }
     let Some((name, command)) = deletion(reply) else { return };
     // The caller may lack the permission, and a service control policy may deny it to the root.
-    for caller in [guard.as_node(caller.account), caller] {
+    for caller in [guard.cluster.as_node(caller.account), caller] {
         let (request, request_id) = (context.clone(), request_id.clone());
         let execute = Execute { caller, request, request_id, command: command.clone() };
         // Shutdown ends waits, so this deletion must run when `Guard::execute` already refuses.

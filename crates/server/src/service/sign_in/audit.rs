@@ -52,7 +52,7 @@ impl SignIn {
         let named = owner.map(|id| {
             let is_root = id == UniqueId::root(account);
             let principal = if is_root { Principal::Root } else { Principal::User(id) };
-            Caller { principal, ..self.guard.as_node(account) }
+            Caller { principal, ..self.guard.cluster.as_node(account) }
         });
         let failed = |message| Some(Error::denied(message));
         let attempt = stepped.as_ref().map(|(attempt, _)| attempt);

@@ -5,15 +5,15 @@
 use crdt::Value;
 use model::{Key, UniqueIdKind};
 
-use super::{ConflictKind, Slot, Way};
+use super::{CREATE_KEY, ConflictKind, Slot, Way, key_of};
 use crate::{
     Ctx, Error, Identity, Outcome,
     authz::authorize::{demand, demand_entity},
-    credentials::instance,
+    credentials::{access_key, instance, user_credential},
     execute,
-    merge::reliance,
+    merge::{creation, reliance},
     organizations::scp,
-    state::Writes,
+    state::{Writes, entity::Entity},
 };
 
 /// The writes that leave a slot with the chosen bytes alone.
@@ -52,7 +52,9 @@ fn by_rights(
     let entity = slot.entity;
     let is_accounts = entity.id.kind() == Some(UniqueIdKind::Root);
     // These kinds are authorized below, as the call that created the entity.
-    let has_own_check = matches!(slot.kind, ConflictKind::GuardRail | ConflictKind::InstanceKey);
+    let is_instance = entity.id.kind() == Some(UniqueIdKind::Instance);
+    let has_own_check =
+        is_instance || matches!(slot.kind, ConflictKind::GuardRail | ConflictKind::AccessKey);
     let asked = if has_own_check { &[] } else { actions };
     for action in asked {
         if is_accounts {
@@ -71,19 +73,31 @@ fn by_rights(
         writes.put_bytes(slot.key, value);
         return Ok(writes.finish());
     }
-    if slot.kind == ConflictKind::InstanceKey {
+    if is_instance {
         instance::authorize_key_choice(identity, ctx, entity, &mut writes)?;
     }
     if slot.kind == ConflictKind::Existence {
         let kind = entity.id.kind().ok_or_else(|| identity.contested(entity))?;
         let bare = identity.face(entity).name;
         identity.name_is_free(entity.account, (kind, noun), &bare, Some(entity))?;
+    } else if slot.kind == ConflictKind::AccessKey {
+        writes.reassert_head(identity, authorize_key(identity, ctx, entity)?.id);
     } else {
         identity.must_be_meant(entity, noun, &name)?;
         writes.reassert_head(identity, entity.id);
     }
+    creation::confirm(identity, &mut writes, slot.key);
     writes.put_bytes(slot.key, value);
     let mut writes = writes.finish();
     reliance::tell(identity, ctx, actions, &mut writes)?;
     Ok(writes)
+}
+
+/// Authorizes the creation of an access key for its owner, and returns the owner.
+fn authorize_key(identity: &Identity, ctx: &Ctx<'_>, key: Entity) -> Result<Entity, Error> {
+    let (user, _) = key_of(identity, key).ok_or_else(|| identity.contested(key))?;
+    let owner = user_credential::owner(identity, ctx, CREATE_KEY, user.as_ref())?;
+    user_credential::check_owner(identity, owner)?;
+    // The name may lead to another user, and no name leads to the caller instead of the root user.
+    access_key::key_of(identity, owner, key.id.as_str()).map(|_| owner)
 }

@@ -1,0 +1,97 @@
+//! Selects the way to keep a side: by a set of permissions, or by the call that writes it.
+
+use model::UniqueIdKind;
+
+use super::{CREATE_KEY, ConflictKind, Slot, Way, call};
+use crate::{Identity, iam::service_linked_role::is_linked, merge::creation};
+
+/// The way to have a value, `None` for a removal, in a slot.
+pub(in crate::merge::conflict) fn way(
+    identity: &Identity,
+    slot: &Slot<'_>,
+    value: Option<&[u8]>,
+) -> Option<Way> {
+    let rights = match (slot.kind, slot.entity.id.kind()?, value.is_some()) {
+        (kind, UniqueIdKind::DelegationRequest, _) => Some(of_delegation(kind)?),
+        (ConflictKind::Existence, UniqueIdKind::Group, true) => {
+            Some(&["iam:CreateGroup", "iam:AddUserToGroup"][..])
+        }
+        (ConflictKind::Existence, UniqueIdKind::Policy, true) => {
+            Some(&["iam:CreatePolicy", "iam:CreatePolicyVersion"][..])
+        }
+        (ConflictKind::Existence, UniqueIdKind::InstanceProfile, true) => {
+            Some(&["iam:CreateInstanceProfile"][..])
+        }
+        (ConflictKind::InstanceKey, _, true) if !is_maybe_removed(identity, slot) => {
+            Some(&["iam:RegisterInstance", "iam:PassRole"][..])
+        }
+        (ConflictKind::PolicyVersion, UniqueIdKind::Policy, true) => {
+            Some(&["iam:CreatePolicyVersion"][..])
+        }
+        (ConflictKind::ServiceCredential, UniqueIdKind::User, true)
+            if !is_maybe_removed(identity, slot) =>
+        {
+            Some(&["iam:ResetServiceSpecificCredential"][..])
+        }
+        // Who may only change a profile does not bring one back.
+        (ConflictKind::LoginProfile, UniqueIdKind::User, true)
+            if is_maybe_removed(identity, slot) =>
+        {
+            Some(&["iam:CreateLoginProfile"][..])
+        }
+        (ConflictKind::LoginProfile, UniqueIdKind::User, true) => {
+            Some(&["iam:UpdateLoginProfile"][..])
+        }
+        (ConflictKind::DirectoryProfile, UniqueIdKind::Group, _) => Some(&["iam:UpdateGroup"][..]),
+        (ConflictKind::DirectoryProfile | ConflictKind::UserDisabled, ..) => {
+            Some(&["iam:UpdateUser"][..])
+        }
+        (ConflictKind::GuardRail, _, true) if is_maybe_removed(identity, slot) => {
+            Some(&["organizations:CreatePolicy"][..])
+        }
+        (ConflictKind::TokenKey, _, true) => Some(&["iam:EnableOutboundWebIdentityFederation"][..]),
+        (ConflictKind::TokenKey, _, false) => {
+            Some(&["iam:DisableOutboundWebIdentityFederation"][..])
+        }
+        _ => None,
+    };
+    let rights = value.and_then(|_| of_creation(identity, slot)).or(rights);
+    if let Some(actions) = rights {
+        return Some(Way::Rights(actions));
+    }
+    call(identity, slot, value).map(|command| Way::Call(Box::new(command)))
+}
+
+/// Returns the actions that a caller needs to keep a doubted creation.
+fn of_creation(identity: &Identity, slot: &Slot<'_>) -> Option<&'static [&'static str]> {
+    use ConflictKind::{AccessKey, Existence, ServiceCredential};
+    let actions: &[&str] = match (slot.kind, slot.entity.id.kind()?) {
+        (Existence, UniqueIdKind::User) => &["iam:CreateUser"],
+        (Existence, UniqueIdKind::Role) if !is_linked(&identity.face(slot.entity).path) => {
+            &["iam:CreateRole"]
+        }
+        (Existence, UniqueIdKind::OidcProvider) => &["iam:CreateOpenIDConnectProvider"],
+        (Existence, UniqueIdKind::SamlProvider) => &["iam:CreateSAMLProvider"],
+        (Existence, UniqueIdKind::Instance) => &["iam:RegisterInstance", "iam:PassRole"],
+        (AccessKey, _) => &[CREATE_KEY],
+        (ServiceCredential, _) => &["iam:CreateServiceSpecificCredential"],
+        _ => return None,
+    };
+    creation::is_doubted(identity, &slot.key()).then_some(actions)
+}
+
+/// The right to write a side of a delegation request. Who takes it on and who approves it does so
+/// anew: nobody chooses that another did.
+fn of_delegation(kind: ConflictKind) -> Option<&'static [&'static str]> {
+    let made =
+        [ConflictKind::Existence, ConflictKind::DelegationRequest, ConflictKind::DelegatedPolicy];
+    if kind == ConflictKind::DelegationNotes {
+        return Some(&["iam:UpdateDelegationRequest"]);
+    }
+    made.contains(&kind).then_some(&["iam:CreateDelegationRequest"])
+}
+
+/// Whether one of a slot's sides is a removal.
+fn is_maybe_removed(identity: &Identity, slot: &Slot<'_>) -> bool {
+    identity.slot(&slot.key()).iter().any(|sibling| sibling.value.is_none())
+}
