@@ -36,7 +36,8 @@ WRITER, REPLICA = 2, 4
 
 OF_KEY = {"access key", "session", "federated user", "root session", "delegate"}
 OF_PASSWORD = {"console", "switched role", "login"}
-OF_SUBJECT = {"web identity", "saml", "chained web identity"}
+CHAINED_SUBJECT = {"chained web identity", "delegate of a chain"}
+OF_SUBJECT = {"web identity", "saml"} | CHAINED_SUBJECT
 ASSUMED = {"role", "chained role", "scoped role", "switched role", "join token of role"}
 TOKENS = {"join token", "enrolment token"}
 OF_USER = OF_KEY | OF_PASSWORD | ASSUMED | TOKENS | {"api key"}
@@ -57,6 +58,7 @@ ENDS = {
     "change_trust_policy": set(),
     "revoke_role_sessions": ASSUMED | OF_SUBJECT | {"other subject"},
     "revoke_subject": OF_SUBJECT,
+    "revoke_subject_of_later_role": CHAINED_SUBJECT,
     "revoke_tokens": TOKENS,
     "revoke_instance": {"instance"},
     "set_root_password": {"root link"},
@@ -80,6 +82,7 @@ def site(tmp_path_factory, nothing_from_this_machine):
         iam.enable_organizations_root_credentials_management()
         saml = iam.create_saml_provider(Name="corp", SAMLMetadataDocument=idp.metadata)
         chained = add_role(cluster, "chained", {"AWS": cluster.account_id}, "sts:AssumeRole")
+        iam.attach_role_policy(RoleName="chained", PolicyArn=ADMINISTRATOR)
         create_profile(iam, "web")
         add_user(cluster, "admin")
         gateway_key = create_api_key(cluster, "gateway", "*")
@@ -131,7 +134,8 @@ class Row:
         self.secrets = {"access key": self.key, "api key": self.api_key["ServiceCredentialSecret"]}
         self.others = {}
         self.start_sessions(self.create_role())
-        self.delegate()
+        self.delegate("delegate", self.key)
+        self.delegate("delegate of a chain", self.secrets["chained web identity"])
         self.sign_in()
         self.create_tokens()
 
@@ -170,22 +174,22 @@ class Row:
         assertion = self.site.idp.response(attributes(named), "alice")
         keep("saml", unsigned.assume_role_with_saml(**named, SAMLAssertion=assertion))
 
-    def delegate(self):
+    def delegate(self, kind, key):
         request = of(self.cluster, "iam", 1, self.site.member).create_delegation_request(
             OwnerAccountId=self.cluster.account_id,
             Description="Reads users",
             Permissions={"PolicyTemplateArn": self.site.template},
-            RequestorWorkflowId=self.name,
+            RequestorWorkflowId=key.access_key_id,
             NotificationChannel=f"arn:aws:sns:us-east-1:{MEMBER}:requests",
             SessionDuration=900,
         )["DelegationRequestId"]
-        approver = of(self.cluster, "iam", 1, self.key)
+        approver = of(self.cluster, "iam", 1, key)
         approver.associate_delegation_request(DelegationRequestId=request)
         approver.accept_delegation_request(DelegationRequestId=request)
         approver.send_delegation_token(DelegationRequestId=request)
         sts = of(self.cluster, "sts", 1, self.site.member)
         traded = sts.get_delegated_access_token(TradeInToken=request)
-        self.secrets["delegate"] = Credentials.of(traded["Credentials"])
+        self.secrets[kind] = Credentials.of(traded["Credentials"])
 
     def sign_in(self):
         browser, verifier = signed_in(self.cluster, self.name), secrets.token_urlsafe(32)
@@ -269,6 +273,9 @@ class Row:
 
     def revoke_subject(self):
         self.writ("role", "revoke-sessions", self.name, "--subject", "alice")
+
+    def revoke_subject_of_later_role(self):
+        self.writ("role", "revoke-sessions", "chained", "--subject", "alice")
 
     def revoke_tokens(self):
         self.writ("token", "revoke", self.join_token)

@@ -49,7 +49,7 @@ pub struct Authority {
     record: Option<Record>,
     /// An encoded [`v1::Grant`], or nothing. It can hold the text of session policies.
     grant: Secret<Vec<u8>>,
-    /// The qualifier of the revocation for the federated subject behind the issuer, or nothing.
+    /// The hashes of the federated subjects behind the issuer, separated by spaces.
     subject: String,
     /// The issuer and the principals that led to its session. A session has its own list.
     origin: Vec<Entity>,
@@ -149,6 +149,15 @@ impl Authority {
             issuer: ctx.caller.arn(identity).to_string(),
             ..self
         }
+    }
+
+    /// Adds the federated subject behind a delegate's approver.
+    pub(crate) fn approved_by(self, approval: &v1::DelegationApproval) -> Self {
+        let is_chained = approval.provider.is_empty() && !approval.session_name.is_empty();
+        let unrecorded = if is_chained { revocation::ANY_SUBJECT } else { "" };
+        let approver = Self::decode(&approval.authority);
+        let subject = approver.as_ref().map_or(unrecorded, |approver| &approver.subject);
+        Self { subject: format!("{} {subject}", self.subject).trim().to_owned(), ..self }
     }
 
     pub(crate) fn encode(&self) -> Vec<u8> {

@@ -13,7 +13,7 @@ use wire::{Message as _, v1};
 
 use super::Authority;
 use crate::{
-    Caller, Ctx, Error, Identity, Outcome, Principal, Reply, Session,
+    Caller, Ctx, Error, Identity, Outcome, Reply, Session,
     authz::authorize::demand_named,
     iam::boundary,
     merge::reliance,
@@ -31,6 +31,8 @@ const ACTION: &str = "iam:PutRolePolicy";
 pub(super) const RETAIN_MS: u64 = 30 * 86_400_000;
 /// The expired marks that one transaction removes.
 const PRUNED_MAX: usize = 32;
+/// The subject of a chain that an earlier release began. The mark of every subject ends it.
+pub(super) const ANY_SUBJECT: &str = "*";
 
 /// Ends a role's sessions and the credentials derived from them. New sessions are not affected.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,7 +51,8 @@ pub(crate) fn revoke_role_sessions(
     let account = ctx.caller.account;
     demand_named(identity, ctx, ACTION, role, boundary::of_owner(identity, account, role))?;
     let role = identity.may_find(account, role)?.id;
-    let qualifier = subject.as_ref().map_or(role.to_string(), |text| subject_mark(role, text));
+    let qualifier =
+        subject.as_ref().map_or(role.to_string(), |text| format!("{role} {}", subject_hash(text)));
     let mut writes = Writes::new(account);
     mark(&mut writes, identity, (&SESSIONS_REVOKED, &qualifier), ctx.now);
     let mut writes = writes.finish();
@@ -105,8 +108,9 @@ pub(super) fn ends_role_session(identity: &Identity, caller: &Caller) -> bool {
         // The key is also the prefix of the role's subjects. Most roles have no mark at all.
         identity.state().range(&whole_role).next().is_some()
             && (session.is_ended_by(identity, &whole_role)
-                || subject_key(role, &subject_of(caller))
-                    .is_some_and(|key| session.is_ended_by(identity, &key)))
+                || subject_keys(identity, role, &subject_of(caller))
+                    .iter()
+                    .any(|key| session.is_ended_by(identity, key)))
     })
 }
 
@@ -114,22 +118,26 @@ pub(super) fn ends_role_session(identity: &Identity, caller: &Caller) -> bool {
 pub(super) fn ends_token(identity: &Identity, authority: &Authority) -> bool {
     let keys = authority.origin.iter().flat_map(|entity| {
         let of = |field| key(field, entity.account, entity.id.as_str());
-        let subject = subject_key(*entity, &authority.subject);
+        let subject = subject_keys(identity, *entity, &authority.subject);
         [of(&SESSIONS_ENDED), of(&SESSIONS_REVOKED)].into_iter().chain(subject)
     });
     let mut sides = keys.flat_map(|key| identity.slot(&key));
     sides.any(|side| side.value.is_some() && !covers(&authority.seen, &side.dot))
 }
 
-/// Returns the qualifier of the mark for the federated subject behind a caller, or nothing.
+/// Returns the hashes of the federated subjects behind a caller, separated by spaces. A delegate
+/// can have two: that of its approver, and that of the caller that traded its token in.
 pub(super) fn subject_of(caller: &Caller) -> String {
-    let federation = caller.session.as_ref().and_then(|session| session.federation.as_deref());
-    let (Principal::Role(role), Some(federation)) = (caller.principal, federation) else {
-        return caller.authority().map(|own| own.subject.clone()).unwrap_or_default();
-    };
-    let subject = federation.keys.iter().find(|(key, _)| key.ends_with(":sub"));
-    let subject = subject.and_then(|(_, values)| values.first());
-    subject.map(|text| subject_mark(role, text)).unwrap_or_default()
+    let Some(session) = &caller.session else { return String::new() };
+    let keys = session.federation.iter().flat_map(|federation| &federation.keys);
+    let own = keys.filter(|(key, _)| key.ends_with(":sub")).find_map(|(_, values)| values.first());
+    let inherited = caller.authority().map(|it| it.subject.clone()).filter(|it| !it.is_empty());
+    let known: Vec<String> =
+        own.map(|text| subject_hash(text)).into_iter().chain(inherited).collect();
+    let has = |kind| caller.chain().any(|entity| entity.id.kind() == Some(kind));
+    let is_federated =
+        || has(UniqueIdKind::Role) && !has(UniqueIdKind::User) && !has(UniqueIdKind::Instance);
+    if known.is_empty() && is_federated() { ANY_SUBJECT.to_owned() } else { known.join(" ") }
 }
 
 /// Returns the slot of a mark.
@@ -137,12 +145,17 @@ pub(crate) fn key(field: &Field<v1::Number>, account: AccountId, qualifier: &str
     field.key_of(account, UniqueId::root(account), qualifier)
 }
 
-fn subject_key(role: Entity, mark: &str) -> Option<Box<[u8]>> {
-    mark.starts_with(role.id.as_str()).then(|| key(&SESSIONS_REVOKED, role.account, mark))
+/// Returns the slots of a role's marks for these subjects.
+fn subject_keys(identity: &Identity, role: Entity, subjects: &str) -> Vec<Box<[u8]>> {
+    let of = |hash| key(&SESSIONS_REVOKED, role.account, &format!("{} {hash}", role.id));
+    if subjects.contains(ANY_SUBJECT) {
+        return identity.state().range(&of("")).map(|(key, _)| key).collect();
+    }
+    subjects.split_whitespace().map(of).collect()
 }
 
-/// A subject can be long, and can be an e-mail address, so the mark holds a hash of it.
-fn subject_mark(role: UniqueId, subject: &str) -> String {
+/// A subject can be long, and can be an e-mail address, so a mark holds a hash of it.
+fn subject_hash(subject: &str) -> String {
     let hash = format!("{:x}", Sha256::digest(subject));
-    format!("{role} {hash:.32}")
+    format!("{hash:.32}")
 }

@@ -41,6 +41,13 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         caught_by: DERIVED,
     },
     Mutation {
+        name: "derived authority: an approval omits the earlier roles of its chain",
+        file: "crates/identity/src/sts/delegation/session.rs",
+        from: "caller.chain().filter(is_earlier)",
+        to: "caller.users().filter(is_earlier)",
+        caught_by: DERIVED,
+    },
+    Mutation {
         name: "derived authority: a cached session misses a doubt",
         file: "crates/identity/src/state/replicated.rs",
         from: "followers.changes.note_view(&key);",

@@ -23,7 +23,7 @@ use super::{
     found::{Found, Grant},
 };
 use crate::{
-    Authority, Ctx, Error, Identity, Quota, Session,
+    Authority, Ctx, Error, Identity, Quota, Session, authority,
     authz::{
         authorize::{Extra, demand},
         principal::{Caller, Federation},
@@ -72,8 +72,11 @@ pub(super) fn approval(
     asked: Vec<u8>,
 ) -> Result<v1::DelegationApproval, Error> {
     let caller = ctx.caller;
+    let authority = (identity.feature_level() >= authority::FEATURE_LEVEL)
+        .then(|| Authority::without_grant(identity).issued_by(identity, ctx).encode());
     let approval = v1::DelegationApproval {
         asked,
+        authority: authority.unwrap_or_default(),
         principal: caller.unique_id().to_string(),
         arn: caller.arn(identity).to_string(),
         issued_ms: caller.session.as_ref().map_or(ctx.now, |session| session.issued).ms(),
@@ -99,7 +102,7 @@ pub(super) fn approval(
         parent_key,
         // A delegate assumes no roles that they would go on to.
         tags: SessionTags { tags, transitive: _ },
-        // The approval itself rests on their right.
+        // `earlier_principals` copies the users and roles.
         assumers: _,
         issued: _,
         expires: _,
@@ -134,7 +137,7 @@ pub(super) fn approval(
         None => Default::default(),
     };
     Ok(v1::DelegationApproval {
-        users: assuming_users(caller),
+        users: earlier_principals(caller),
         key: parent_key.map(|key| key.to_string()).unwrap_or_default(),
         session_name: name.clone(),
         tags: tag_claims(tags),
@@ -145,12 +148,16 @@ pub(super) fn approval(
     })
 }
 
-fn assuming_users(caller: &Caller) -> Vec<v1::delegation_approval::User> {
+fn earlier_principals(caller: &Caller) -> Vec<v1::delegation_approval::User> {
     let message = |Entity { account, id }| v1::delegation_approval::User {
         account: account.number(),
         id: id.to_string(),
     };
-    caller.users().filter(|user| Some(*user) != caller.entity()).map(message).collect()
+    let is_earlier = |one: &Entity| {
+        matches!(one.id.kind(), Some(UniqueIdKind::User | UniqueIdKind::Role))
+            && Some(*one) != caller.entity()
+    };
+    caller.chain().filter(is_earlier).map(message).collect()
 }
 
 fn denied(message: &str) -> Error {
@@ -181,7 +188,8 @@ pub(crate) fn trade_in(
     let expired = || Error::ExpiredTradeInToken;
     let found = found.filter(|found| found.requestor() == ctx.caller.account);
     let found = found.ok_or_else(expired)?;
-    let grant = found.grant().ok_or_else(expired)?;
+    let grant = found.grant().filter(|it| Authority::admits(identity, &it.approval.authority));
+    let grant = grant.ok_or_else(expired)?;
     let (account, arn) = (grant.half.account, grant.approval.arn.parse().map_err(|_| expired())?);
     // The clock of who sent the token may be ahead: that makes no session longer.
     let sent = grant.sent.min(ctx.now);
@@ -189,9 +197,10 @@ pub(crate) fn trade_in(
     let lasts = secs_max(identity, account, &grant.approval).min(grant.session_secs);
     let secs = u64::from(lasts) + sent.since_ms(issued) / 1000;
     let secs = u32::try_from(secs).map_err(|_| expired())?;
-    let mut claims = claims(found.id(), grant);
+    let authority = Authority::permitted(identity, ctx, &[action], "*", &Extra::new());
+    let authority = authority.approved_by(&grant.approval).encode();
+    let mut claims = v1::SessionClaims { authority, ..claims(found.id(), grant) };
     claims.assumers = [ctx.caller.assumers(), claims.assumers].concat();
-    claims.authority = Authority::permitted(identity, ctx, &[action], "*", &Extra::new()).encode();
     let credentials = mint((issued, ctx.entropy, ctx.keys), account, secs, claims.clone(), 0)?;
     let opened = v1::SessionClaims {
         account: account.number(),
@@ -231,6 +240,7 @@ fn claims(id: UniqueId, Grant { approval, digest, .. }: Grant) -> v1::SessionCla
         provider_keys,
         issued_ms: _,
         users,
+        authority: _,
     } = approval;
     let key_of =
         |v1::DelegationParameter { name, values, kind: _ }| v1::SessionKey { key: name, values };
