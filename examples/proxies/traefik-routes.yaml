@@ -13,10 +13,14 @@ http:
       headers:
         customRequestHeaders:
           X-Writ-Gateway-Key: '{{ env "WRIT_GATEWAY_KEY" }}'
+          # A load balancer passes these on from its client, which could then choose the checked request.
+          X-Forwarded-Host: ""
+          X-Forwarded-Method: ""
+          X-Forwarded-Uri: ""
     ask-writ:
       forwardAuth:
         address: http://127.0.0.1:7400/v1/forward-auth/shop
-        trustForwardHeader: false
+        trustForwardHeader: true
         authResponseHeaders: [X-Writ-Principal]
     remove-key:
       headers:

@@ -8,6 +8,9 @@ global:
 entryPoints:
   web:
     address: 127.0.0.1:8080
+    forwardedHeaders:
+      # Your load balancers, as in Writ's trusted_proxies. Leave the list empty if you have none.
+      trustedIPs: [127.0.0.2]
 providers:
   file:
     filename: traefik-routes.yaml

@@ -127,13 +127,23 @@ def test_forward_auth_skips_trusted_proxies_and_stops_at_the_first_other_address
         assert ask_directly(site, headers).status == status, hops
 
 
-@pytest.mark.parametrize("name", ["nginx", "envoy"])
+@pytest.mark.parametrize("name", PROXIES)
 def test_a_deny_on_an_address_applies_behind_a_load_balancer(site, ports, name):
     abroad = {"IpAddress": {"aws:SourceIp": "203.0.113.0/24"}}
     user = site.user(f"traveller-{name}", allow("shop:*"), deny("*", Condition=abroad))
     for hops, status in [("203.0.113.9", 403), ("203.0.113.9, 192.0.2.1", 200)]:
         headers = {**bearer(user), "X-Forwarded-For": hops}
         assert send(ports[name], "GET", "/orders/1", headers, source=BALANCER).status == status
+
+
+def test_a_client_cannot_forge_the_method_or_uri_through_a_load_balancer(port, ada):
+    forged = {**bearer(ada), **FORWARDED}
+    for method, uri, status in [
+        ("GET", "/orders/remote", 200),
+        ("GET", "/orders/2", 403),
+        ("DELETE", "/orders/1", 403),
+    ]:
+        assert send(port, method, uri, forged, source=BALANCER).status == status, (method, uri)
 
 
 def test_the_gateways_own_permission_tests_the_gateways_address(site, ada):
