@@ -77,6 +77,7 @@ pub struct Node {
     /// What has not been told yet.
     pub(crate) conflicts: Vec<ConflictEvent>,
     pub(crate) first_input: Option<Timestamp>,
+    pub(crate) last_contact: Option<Timestamp>,
 }
 
 /// The ids that link a transaction to its API call.
@@ -120,6 +121,7 @@ impl Node {
             leaving: None,
             conflicts: Vec::new(),
             first_input: None,
+            last_contact: None,
         }
     }
 

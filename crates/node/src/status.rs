@@ -110,17 +110,24 @@ impl Node {
         self.identity.is_newer_than(&self.replication.progress_of(member).visible, account, id)
     }
 
-    /// Milliseconds since this node last heard of each writer; the greatest. 0 at a writer alone.
+    /// Sets the time at which an earlier process of this node had news of every writer.
+    pub fn set_last_contact(&mut self, at: Option<Timestamp>) {
+        self.last_contact = at;
+    }
+
+    /// Returns the time since this node had news of the writer that has been silent longest. It is
+    /// 0 at the only writer.
     pub fn staleness_ms(&self, now: Timestamp) -> u64 {
+        let unheard_ms =
+            self.since_start_ms(now).max(self.last_contact.map_or(0, |at| now.since_ms(at)));
         let writers = self.control.writers().filter(|entry| entry.node != self.me);
-        let heard = writers.map(|entry| self.heard_ms(entry.node, now));
+        let silences = writers.map(|entry| {
+            let heard_ms = self.replication.peer_status(entry.node).heard_ms;
+            heard_ms.map_or(unheard_ms, |heard| now.since_ms(Timestamp::from_ms(heard)))
+        });
         let unknown = self.control.cluster_id().is_empty() || self.role == Role::Replica;
-        let floor = if unknown && self.control.writers().next().is_none() {
-            self.since_start_ms(now)
-        } else {
-            0
-        };
-        heard.max().unwrap_or(floor)
+        let knows_no_writer = unknown && self.control.writers().next().is_none();
+        silences.max().unwrap_or(if knows_no_writer { unheard_ms } else { 0 })
     }
 
     fn heard_ms(&self, node: NodeId, now: Timestamp) -> u64 {

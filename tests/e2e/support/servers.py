@@ -76,6 +76,10 @@ class Server:
     def create_account(self):
         printed = self.writ("account", "create", ACCOUNT, "--as-node", self.data_dir)
         self.group.env = dict(line.split("=", 1) for line in printed.splitlines() if "=" in line)
+        return self.write_context()
+
+    def write_context(self):
+        """Makes `writ` commands use this node and trust its CA."""
         context = self.group.directory / "context.toml"
         context.write_text(
             f'ca_pem = """{(self.data_dir / "ca.pem").read_text()}"""\n'

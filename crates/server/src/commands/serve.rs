@@ -6,6 +6,7 @@
 
 mod background;
 mod error;
+mod last_copy;
 mod listeners;
 mod probes;
 mod services;
@@ -101,7 +102,8 @@ async fn open(
     listeners: &Listeners,
 ) -> Result<(Ready, Node), ServerError> {
     if let Some(discovery) = discovery
-        && reset::discard_unusable(&config.data_dir).map_err(BootstrapError::Home)?
+        && (last_copy::inspect(config).await?
+            || reset::discard_unusable(&config.data_dir).map_err(BootstrapError::Home)?)
     {
         let port = listeners
             .share_grpc()
@@ -139,6 +141,7 @@ async fn serve(
     let Ready { home, store, ahead: _, kek, init } = ready;
     let metrics = probes.metrics.clone();
     node.set_freshness_limits(config.checks.freshness_limits());
+    node.set_last_contact(crate::engine::last_contact::load(&config.data_dir));
     node.set_quotas(config.quotas().unwrap_or_default());
     let (core, task) = handle::new(node, store.handle(), Arc::clone(&metrics));
     let mut panics = panics::watch();

@@ -7,6 +7,7 @@
 //!
 //! **Must not know:** how a node comes by its id and its certificate.
 
+pub(crate) mod removed;
 pub(crate) mod reset;
 
 use std::{

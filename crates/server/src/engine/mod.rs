@@ -7,5 +7,6 @@ pub mod data_dir;
 mod error;
 pub mod handle;
 pub(crate) mod huge_pages;
+pub(crate) mod last_contact;
 pub mod scrub;
 pub mod snapshots;

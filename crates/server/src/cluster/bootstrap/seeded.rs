@@ -53,12 +53,16 @@ pub async fn prepare(config: &Config, discovery: &Arc<Discovery>) -> Result<Read
                 let kek = kek.expect("only a writer answers as a seed");
                 tracing::info!("every seed is empty: founding the cluster");
                 let (local, init) = init(config, &kek.newest())?;
+                data_dir::removed::set_aside(&config.data_dir)?;
                 return create(config, local, Some(kek), Some(init));
             }
             Step::Join { members, ca_fingerprint } => {
                 let sign = |request: &mut _| discovery.sign_join(request);
                 match join_through(config, &members, &ca_fingerprint, sign).await {
-                    Ok(local) => return create(config, local, kek, None),
+                    Ok(local) => {
+                        data_dir::removed::set_aside(&config.data_dir)?;
+                        return create(config, local, kek, None);
+                    }
                     Err(error) => error.to_string(),
                 }
             }

@@ -2,7 +2,8 @@
 //!
 //! **Invariants.** The replicated states are joined by the ordinary merge rule. The control state
 //! comes from the most recent Raft log, and every survivor must be a member in it: the others may
-//! have collected the tombstones that a removed node's writes raced.
+//! have collected the tombstones that a removed node's writes raced. A removed replica can be the
+//! only survivor.
 
 use std::{
     fmt::Display,
@@ -22,6 +23,7 @@ use crate::{
         raft::offline::{self, LogEnd},
     },
     commands::serve::replay,
+    config::Role,
     crypto::pki::KeyEncryptionKey,
     engine::data_dir::{self, LocalNode},
 };
@@ -40,8 +42,10 @@ pub(super) fn open(paths: &[PathBuf]) -> Result<Vec<Survivor>, Error> {
         say(&format!("opening `{}`", path.display()));
         let local = LocalNode::load(path)?;
         let local = local.ok_or_else(|| unusable(path, "it is not a node's data directory"))?;
-        // This refuses a fenced node, whose dots may name other transactions elsewhere.
-        local.check(path, local.role, &local.region)?;
+        // A fenced writer's dots may name other transactions elsewhere. A replica has no dots.
+        if local.role == Role::Writer {
+            local.check(path, local.role, &local.region)?;
+        }
         if local.feature_level > FEATURE_LEVEL {
             return Err(unusable(path, RestoreError::FeatureLevel(local.feature_level)));
         }
@@ -69,7 +73,9 @@ pub(super) async fn merge(
     check_keys(&control, keks)?;
     let mut identity = Identity::default();
     for Survivor { path, local, store } in survivors {
-        if !control.present().any(|member| member.node == NodeId(local.node)) {
+        let is_last_copy =
+            survivors.len() == 1 && local.role == Role::Replica && !local.is_newcomer;
+        if !is_last_copy && !control.present().any(|member| member.node == NodeId(local.node)) {
             let reason = format!("node {} was removed or never finished joining", local.node);
             return Err(unusable(path, reason));
         }

@@ -16,7 +16,7 @@ use crate::{
     commands::dev::switch,
     config::{Config, Role},
     crypto::kek::Keks,
-    engine::{huge_pages, scrub, snapshots},
+    engine::{huge_pages, last_contact, scrub, snapshots},
     runtime::{shutdown::Stop, supervisor::Supervisor},
 };
 
@@ -84,6 +84,9 @@ pub(super) fn spawn(
     let scrubbed = scrub::scrub(cluster.core.clone(), store.clone(), every, stop.clone());
     tasks.spawn("scrub", done(scrubbed));
     let data_dir = config.data_dir.clone();
+    let contact = last_contact::record(cluster.core.clone(), data_dir.clone(), stop.clone());
+    tasks.spawn("last contact", done(contact));
+    tasks.spawn("old stores", until(stop.clone(), super::last_copy::release(cluster.clone())));
     if config.node.role == Role::Replica && !config.bootstrap.seeds.is_empty() {
         let exit = replacement::exit_when_removed(cluster.core.clone(), data_dir, stop.clone());
         tasks.spawn("fence", fallible(exit));
