@@ -88,16 +88,6 @@ const ACTIONS: &[(&str, Privilege)] = {
     ]
 };
 
-/// The condition keys, or their prefixes, that differ between one caller's counterpart calls.
-const KEYS_OF_A_CALL: [&str; 6] = [
-    "aws:requesttag/",
-    "aws:resourcetag/",
-    "aws:tagkeys",
-    "iam:permissionsboundary",
-    "iam:policyarn",
-    "iam:resourcetag/",
-];
-
 impl Privilege {
     /// The region of every IAM call.
     pub const IAM_REGION: &str = "us-east-1";
@@ -148,6 +138,22 @@ impl Privilege {
                 "iam:putrolepolicy",
                 "iam:putuserpolicy",
                 "iam:updateassumerolepolicy",
+            ],
+        }
+    }
+
+    /// The condition keys, or their prefixes, that differ between one caller's counterpart calls.
+    fn varying_keys(self) -> &'static [&'static str] {
+        match self {
+            Self::Ordinary | Self::ReadsCredentials => &[],
+            Self::ReadsEntities => &["aws:resourcetag/", "iam:resourcetag/"],
+            Self::Control => &[
+                "aws:requesttag/",
+                "aws:resourcetag/",
+                "aws:tagkeys",
+                "iam:permissionsboundary",
+                "iam:policyarn",
+                "iam:resourcetag/",
             ],
         }
     }
@@ -228,7 +234,7 @@ pub(crate) fn allows<'a>(
 ) -> Vec<Found<'a>> {
     let privilege = Privilege::of(request.action, request.resource);
     let scope = Scope { context: request.context, budget };
-    let iam_call = LazyCell::new(|| iam_context(request.context));
+    let iam_call = LazyCell::new(|| iam_context(request.context, privilege));
     let may_hold_for_iam = |statement: &Statement| {
         statement.conditions_hold(Scope { context: &iam_call, budget }) != Truth::False
     };
@@ -250,7 +256,7 @@ pub(crate) fn allows<'a>(
 }
 
 /// Returns the context that an IAM call of the same caller would have, on any entity.
-fn iam_context(request: &Context) -> Context {
+fn iam_context(request: &Context, privilege: Privilege) -> Context {
     let mut context = request.clone();
     context.insert("aws:RequestedRegion", Privilege::IAM_REGION);
     for (resource, principal) in Privilege::ACCOUNT_KEYS {
@@ -258,7 +264,7 @@ fn iam_context(request: &Context) -> Context {
             context.insert_value(resource, value.clone());
         }
     }
-    KEYS_OF_A_CALL.into_iter().for_each(|prefix| context.insert_unknown_under(prefix));
+    privilege.varying_keys().iter().for_each(|prefix| context.insert_unknown_under(prefix));
     context
 }
 

@@ -48,6 +48,7 @@ fn a_wildcard_covers_a_privileged_action_only_together_with_its_counterparts() {
         (r#""Action":"iam:CreateAccountAlias","Resource":"*""#, "oecx"),
         (r#""Action":"*","Resource":"arn:aws:s3:::*""#, "oecx"),
         (r#""NotAction":"writ:*","Resource":"*""#, "o"),
+        (r#""Action":"*","Resource":"*","Condition":{"Null":{"iam:PolicyARN":"false"}}"#, "oec"),
         (unless("true").as_str(), "o"),
         (unless("false").as_str(), "oecx"),
     ] {
