@@ -123,8 +123,9 @@ def test_a_flipped_byte_is_found_while_the_node_runs(cluster, monkeypatch):
             file.seek(-1, os.SEEK_CUR)
             file.write(bytes([byte ^ 1]))
     # One that a newer one has replaced meanwhile is gone without having been read.
+    # The replacement of a damaged one has the same name if the log has not grown.
     eventually(
-        lambda: not any(path.exists() for path in damaged), SNAPSHOT_SECONDS, "all are found"
+        lambda: all(it.with_suffix(".damaged").exists() or not it.exists() for it in damaged), SNAPSHOT_SECONDS, "all are found"
     )
     aside = len([path for path in damaged if path.with_suffix(".damaged").exists()])
     assert aside >= 1

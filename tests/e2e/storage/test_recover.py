@@ -5,7 +5,7 @@ import stat
 from concurrent.futures import ThreadPoolExecutor
 
 from botocore.exceptions import BotoCoreError, ClientError
-from support.cluster import eventually
+from support.cluster import START_SECONDS, eventually
 from support.snapshot_file import EVERY_RECORDS
 
 WRITE_SECONDS = 30
@@ -27,7 +27,7 @@ def test_what_only_a_removed_node_had_is_written_down_for_review(cluster, tmp_pa
     )
     key = alone.create_access_key(UserName="only-there")["AccessKey"]
     cluster.kill(3)
-    cluster.restart_together(1, 2, 4)
+    restart_connected(cluster, 1, 2, 4)
     directory = cluster.node(3).data_dir
 
     member = cluster.writ("recover", directory)
@@ -84,7 +84,7 @@ def test_what_had_left_the_log_is_written_down_as_the_state_has_it(own_cluster, 
         alone.create_user(UserName=f"more{made}")
         made += 1
     cluster.kill(2)
-    cluster.restart_together(1, 3, 4)
+    restart_connected(cluster, 1, 3, 4)
     assert cluster.writ("node", "remove", "2").returncode == 0
     found = json.loads(cluster.writ("recover", cluster.node(2).data_dir).stdout)
     users = [one for one in found["transactions"] if one["action"] == "CreateUser"]
@@ -129,3 +129,13 @@ def test_what_is_no_data_directory_is_refused(cluster, tmp_path):
     refused = cluster.writ("recover", tmp_path)
     assert refused.returncode == 1
     assert "is not a node's data directory" in refused.stderr
+
+
+def restart_connected(cluster, first, *others):
+    """A node is ready before it has streams to its peers, but a removal needs them."""
+    cluster.restart_together(first, *others)
+
+    def connected():
+        return {node["node"] for node in cluster.status(first)["nodes"] if node["connected"]}
+
+    eventually(lambda: connected() >= set(others), START_SECONDS, "the streams")
