@@ -11,8 +11,8 @@ use xtask::Workspace;
 
 const USAGE: &str = "\
 usage: cargo xtask tidy           check crate edges, purity, files, words, nouns and links
-       cargo xtask mutate [WORD]  break a copy in known ways, of which the name holds WORD, and see
-                                  whether the tests notice; takes some minutes
+       cargo xtask mutate [WORD]  inject the known bugs with WORD in their name or tests into a
+                                  copy, and see whether the tests notice; takes some minutes
        cargo xtask plant          make the copy that `jepsen/planted-bugs` builds";
 
 fn main() -> ExitCode {

@@ -41,15 +41,16 @@ impl Mutation {
     }
 }
 
-/// Runs the mutations whose name holds `word`, and tells of each what came of it; how many were not
-/// caught.
+/// Runs the mutations that have `word` in their name or in their tests' arguments, and reports each
+/// result. Returns the number that no test caught.
 ///
 /// # Errors
 /// When the copy cannot be made, or Cargo cannot be run.
 pub fn run(workspace: &Workspace, word: &str, tell: &mut dyn FnMut(&str)) -> Result<usize, Error> {
     let copy = Copy::of(workspace)?;
-    let chosen: Vec<&Mutation> =
-        mutations::all().filter(|mutation| mutation.name.contains(word)).collect();
+    let chosen: Vec<&Mutation> = mutations::all()
+        .filter(|it| it.name.contains(word) || it.caught_by.contains(word))
+        .collect();
     let mut unfit = BTreeSet::new();
     for tests in chosen.iter().map(|mutation| mutation.caught_by).collect::<BTreeSet<_>>() {
         let outcome = copy.test(tests)?;
