@@ -331,7 +331,14 @@ impl Doubts {
                 rests.extend(self.held_by(state, index, (account, *principal), deps));
             }
             Credential::Certificate(_) => {}
-            Credential::Node(_) => return rests,
+            Credential::Node(_) => {
+                // INVARIANT: `resting` finds the transactions that an SCP binds by their root
+                // users, and `changing` by `whole()`. Both must find the same ones.
+                if rests.iter().any(|id| id.kind() == Some(UniqueIdKind::Root)) {
+                    rests.push(whole());
+                }
+                return rests;
+            }
         }
         // Guard rails bind root users as well.
         rests.extend([UniqueId::root(account), whole()]);
