@@ -114,6 +114,21 @@ pub(super) fn ends_role_session(identity: &Identity, caller: &Caller) -> bool {
     })
 }
 
+/// Returns true if a mark may end an approval from before feature level 3. Such an approval omits
+/// the earlier roles of the approver's chain, so a later mark of any role counts.
+pub(crate) fn ends_old_approval(identity: &Identity, approval: &v1::DelegationApproval) -> bool {
+    let is_chained = approval.provider.is_empty() && !approval.session_name.is_empty();
+    let has_later_mark = |account: &AccountId| {
+        let marks = key(&SESSIONS_REVOKED, *account, "");
+        identity.slots(&marks).any(|(_, sides)| {
+            read::<v1::Number, _>(sides).may().any(|at| approval.issued_ms <= at.number)
+        })
+    };
+    approval.authority.is_empty()
+        && is_chained
+        && identity.organization().is_some_and(|all| all.accounts().iter().any(has_later_mark))
+}
+
 /// Returns true if a mark ends a credential that is not a session.
 pub(super) fn ends_token(identity: &Identity, authority: &Authority) -> bool {
     let keys = authority.origin.iter().flat_map(|entity| {

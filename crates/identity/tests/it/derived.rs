@@ -172,7 +172,7 @@ fn a_write_that_races_the_revocation_of_its_role_sessions_is_doubted() {
 
 #[test]
 fn a_cached_session_notices_a_doubt_and_a_mark() {
-    for revocation in ["root RemoveUserFromGroup admins eve", "root RevokeRoleSessions ops"] {
+    for revocation in ["root DeleteGroupPolicy admins all", "root RevokeRoleSessions ops"] {
         let mut history = with_eve();
         must(&mut history, &format!("{revocation}\n{ROLE_SESSIONS}"));
         let caller = history.caller(1, "chained");

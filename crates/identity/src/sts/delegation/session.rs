@@ -277,7 +277,11 @@ pub(crate) fn is_for_delegates(action: &str) -> bool {
 pub(crate) fn stands(identity: &Identity, caller: &Caller, delegation: &Delegation) -> bool {
     let Delegation { request, approval } = delegation;
     let grant = Found::of(identity, request.as_str()).and_then(|found| found.grant());
-    grant.is_some_and(|grant| grant.half.account == caller.account && grant.digest == *approval)
+    grant.is_some_and(|grant| {
+        grant.half.account == caller.account
+            && grant.digest == *approval
+            && !authority::revocation::ends_old_approval(identity, &grant.approval)
+    })
 }
 
 /// The account that a delegate is of.

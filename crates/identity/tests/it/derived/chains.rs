@@ -49,6 +49,20 @@ fn revoking_a_subject_ends_the_federated_chains_of_earlier_releases() {
     assert_eq!(working(&history, 0, &["chained", "renewed", "plain"]), ["plain"]);
 }
 
+#[test]
+fn a_delegate_ends_with_a_role_that_an_earlier_release_left_out_of_the_approval() {
+    let mut history = with_chain();
+    history.opened.get_mut("chained").unwrap().session.as_mut().unwrap().assumers.clear();
+    history.replicas[0].identity.set_feature_level(2);
+    let mut history = approve(history);
+    history.replicas[0].identity.set_feature_level(3);
+    must(&mut history, TRADE);
+    assert_eq!(working(&history, 0, &["delegate"]), ["delegate"]);
+    must(&mut history, "root RevokeRoleSessions ops");
+    assert!(working(&history, 0, &["delegate"]).is_empty());
+    assert!(history.run(TRADE).contains("ExpiredTradeInToken"));
+}
+
 /// The subject `repo:bob` has signed in to `ops`, and then assumed `next` as `chained`.
 fn with_chain() -> History {
     let mut history = with_eve();
@@ -68,7 +82,10 @@ fn with_chain() -> History {
 
 /// `chained` has approved the request `key2`, and sent its token.
 fn with_approval() -> History {
-    let mut history = with_chain();
+    approve(with_chain())
+}
+
+fn approve(mut history: History) -> History {
     let template = "arn:aws:iam::aws:policy/AdministratorAccess to:123456789012 secs:900";
     history.run(&format!("root@222222222222 CreateDelegationRequest setup-1 {template}"));
     for call in ["AssociateDelegationRequest", "AcceptDelegationRequest", "SendDelegationToken"] {
