@@ -15,7 +15,7 @@ use http::{
 };
 use model::{AccountId, Secret, Timestamp};
 use ring::hmac;
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::{sync::watch, time::timeout_at};
 
 use crate::{Arguments, random, session::Session};
@@ -70,7 +70,7 @@ impl Metadata {
         self.check_origin(request)?;
         // Some SDKs double the slash after an endpoint that ends with one.
         let path = format!("/{}", request.uri.path().trim_matches('/'));
-        match (&request.method, path == "/latest/api/token") {
+        match (&request.method, without_version(&path) == Some("/api/token")) {
             (&Method::PUT, true) => return self.issue_token(request),
             (&Method::GET | &Method::HEAD, false) => {}
             _ => {
@@ -136,32 +136,33 @@ impl Metadata {
 
     fn document(&self, path: &str, session: &Session) -> Option<String> {
         let (instance, zone) = (&session.instance, format!("{}a", self.region));
-        Some(match path.strip_prefix("/latest")? {
+        if path == "/" {
+            return Some("latest".to_owned());
+        }
+        Some(match without_version(path)? {
             "" => "dynamic\nmeta-data".to_owned(),
             "/dynamic" => "instance-identity/".to_owned(),
             "/dynamic/instance-identity" => "document".to_owned(),
-            "/dynamic/instance-identity/document" => json!({
+            "/dynamic/instance-identity/document" => by_lines(&json!({
                 "accountId": self.account.to_string(),
                 "availabilityZone": zone,
                 "instanceId": instance.instance_id,
                 "pendingTime": time(instance.create_date),
                 "region": self.region,
                 "version": "2017-09-30",
-            })
-            .to_string(),
+            })),
             "/meta-data" => "iam/\ninstance-id\nplacement/".to_owned(),
             "/meta-data/instance-id" => instance.instance_id.clone(),
             "/meta-data/placement" => "availability-zone\nregion".to_owned(),
             "/meta-data/placement/availability-zone" => zone,
             "/meta-data/placement/region" => self.region.clone(),
             "/meta-data/iam" => "info\nsecurity-credentials/".to_owned(),
-            "/meta-data/iam/info" => json!({
+            "/meta-data/iam/info" => by_lines(&json!({
                 "Code": "Success",
                 "LastUpdated": time(session.received),
                 "InstanceProfileArn": session.instance_profile_arn,
                 "InstanceProfileId": session.instance_profile_id,
-            })
-            .to_string(),
+            })),
             "/meta-data/iam/security-credentials" => instance.role_name.clone(),
             other => {
                 let role = other.strip_prefix("/meta-data/iam/security-credentials/")?;
@@ -183,8 +184,23 @@ impl Metadata {
             "Token": credentials.session_token,
             "Expiration": time(credentials.expiration),
         });
-        document.to_string()
+        by_lines(&document)
     }
+}
+
+/// Removes the API version from a path: `latest`, `1.0` or a date such as `2019-10-01`.
+fn without_version(path: &str) -> Option<&str> {
+    let path = path.strip_prefix('/')?;
+    let (version, rest) = path.split_at(path.find('/').unwrap_or(path.len()));
+    let shape = version.bytes().map(|byte| if byte.is_ascii_digit() { b'0' } else { byte });
+    (matches!(version, "latest" | "1.0") || shape.eq(*b"0000-00-00")).then_some(rest)
+}
+
+/// Prints one member on each line, as EC2 does. Start-up scripts read them with `grep` and `cut`.
+fn by_lines(object: &Value) -> String {
+    let members = object.as_object().into_iter().flatten();
+    let lines: Vec<_> = members.map(|(name, value)| format!("  \"{name}\" : {value}")).collect();
+    format!("{{\n{}\n}}", lines.join(",\n"))
 }
 
 fn header<'a>(request: &'a Parts, name: &str) -> &'a str {

@@ -65,6 +65,28 @@ def start(cluster, relays, tmp_path):
     relays.cut = False
 
 
+def test_scripts_can_read_the_agents_documents_line_by_line(cluster, start):
+    agent = start("--token", register(cluster, "lines"))
+    agent.credentials()
+    identity = "/latest/dynamic/instance-identity/document"
+    for path in [identity, "/latest/meta-data/iam/info", ROLES + "web"]:
+        reply = agent.get(path)
+        members = [f'  "{name}" : "{value}"' for name, value in reply.json().items()]
+        assert reply.text == "{\n" + ",\n".join(members) + "\n}"
+
+
+def test_the_agent_serves_dated_versions(cluster, start):
+    agent = start("--token", register(cluster, "dated"))
+    agent.credentials()
+    for version in ["2019-10-01", "1.0", agent.get("/").text]:
+        path = f"/{version}/meta-data/instance-id"
+        assert agent.get(path).text == listed(cluster)["dated"]["id"]
+        assert agent.send("GET", path, {}).status_code == 401
+        assert agent.send("PUT", f"/{version}/api/token", {TTL: "1"}).status_code == 200
+    for version in ["2019-10", "latest2", "2019-10-011"]:
+        assert agent.get(f"/{version}/meta-data/instance-id").status_code == 404
+
+
 def test_the_agent_serves_imdsv2_and_refuses_other_requests(cluster, start):
     flags = ["--region", "eu-west-1", "--allow-host", "imds.test"]
     agent = start("--token", register(cluster, "meta"), *flags)
