@@ -5,6 +5,7 @@
 
 use crate::{
     ApiError, Service,
+    iam::tag::not_empty,
     protocol::{
         form::Params,
         shape::{ARN, Shape},
@@ -110,6 +111,7 @@ pub(crate) fn provided_contexts(params: &mut Params<'_>) -> Result<(), ApiError>
         let provider = context.optional_shape("ProviderArn", &ARN);
         provider.and(context.optional_secret("ContextAssertion", &CONTEXT_ASSERTION))
     });
+    not_empty(params, PROVIDED_CONTEXTS.parameter, &contexts);
     PROVIDED_CONTEXTS.refuse(contexts?.first())
 }
 

@@ -290,6 +290,8 @@ def probes(member: Member, greatest: int) -> list[Probe]:
         add("most", member.set([minimal(item, n) for n in range(1, most + 1)]))
         over = [minimal(item, n) for n in range(1, most + 2)]
         add("above", member.set(over), f"have length less than or equal to {most}")
+        if least:
+            add("below", member.set(over[: least - 1]), f"have length greater than or equal to {least}")
     elif kind == "map" and most is not None:
         value = minimal(member.shape.value)
         add("most", member.set({f"k{n}": value for n in range(most)}))

@@ -13,7 +13,10 @@ use identity::{
 use crate::{
     ApiError,
     call::{Action, Call},
-    iam::{policy::arn_text, tag::not_null},
+    iam::{
+        policy::arn_text,
+        tag::{not_empty, not_null},
+    },
     protocol::{
         form::{Params, Violation},
         shape::Text,
@@ -38,6 +41,7 @@ pub(crate) const ACTIONS: &[Action] = &[
             params.fields("value", |params| {
                 let values = params.string_list("Values", VALUES_MAX);
                 not_null(params, "Values", &values);
+                not_empty(params, "Values", &values);
                 values
             })
         });

@@ -101,6 +101,14 @@ pub(crate) fn not_null<T>(params: &mut Params<'_>, name: &str, list: &Result<Vec
     }
 }
 
+/// Notes a violation if the request has the list, but without members.
+pub(crate) fn not_empty<T>(params: &mut Params<'_>, name: &str, list: &Result<Vec<T>, Violation>) {
+    if list.as_ref().is_ok_and(Vec::is_empty) {
+        // No text has such a length, so a plain value in place of the list fails too.
+        let _violation = params.optional_text(name, 1, 0);
+    }
+}
+
 pub(crate) fn add<N>(mut params: Params<'_>, owner: ReadOwner<N>) -> Result<AddTags<N>, ApiError> {
     let owner = owner(&mut params);
     let tags = read(&mut params);

@@ -18,7 +18,7 @@ use model::{Constraint, UniqueIdKind};
 use crate::{
     ApiError,
     call::{Action, Call, listing, page},
-    iam::tag::not_null,
+    iam::tag::{not_empty, not_null},
     protocol::{
         form::{Params, Violation},
         pagination::PageRequest,
@@ -98,6 +98,7 @@ fn granting(mut params: Params<'_>) -> Result<Call, ApiError> {
     let arn = params.required_shape("Arn", &ARN);
     let namespaces = params.string_list("ServiceNamespaces", NAMESPACES_MAX);
     not_null(&mut params, "ServiceNamespaces", &namespaces);
+    not_empty(&mut params, "ServiceNamespaces", &namespaces);
     params.finish()?;
     let query = ListGranting {
         arn: arn?,

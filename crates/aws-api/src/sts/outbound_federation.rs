@@ -52,9 +52,8 @@ pub(crate) const STS_ACTIONS: &[Action] = &[Action::new("GetWebIdentityToken", t
 
 fn token(mut params: Params<'_>) -> Result<Call, ApiError> {
     let audience = params.string_list("Audience", AUDIENCES_MAX);
-    if audience.as_ref().is_ok_and(Vec::is_empty) {
-        let _violation = params.required_text("Audience", 1, 1);
-    }
+    tag::not_null(&mut params, "Audience", &audience);
+    tag::not_empty(&mut params, "Audience", &audience);
     let algorithm = params.required_text("SigningAlgorithm", 5, 5);
     let duration = params.optional_integer("DurationSeconds", 60, 3600);
     let tags = tag::read(&mut params);
