@@ -14,6 +14,9 @@ use model::Secret;
 
 pub(super) const FINISH_WITHIN: Duration = Duration::from_secs(10);
 const OUTPUT_BYTES_MAX: usize = 16 << 10;
+/// A background process can keep the output open after the command has exited. It may also be a
+/// filter that still prints keys, so the output counts as complete only after this much silence.
+const QUIET_FOR: Duration = Duration::from_millis(500);
 const POLL_EVERY: Duration = Duration::from_millis(5);
 
 /// Runs `line` without a shell, and returns its standard output.
@@ -30,34 +33,41 @@ pub(super) fn output(line: &str, limit: Duration) -> io::Result<Secret<String>> 
 }
 
 fn collect(child: &mut Child, limit: Duration) -> io::Result<Secret<String>> {
-    let started = Instant::now();
-    let pause = || {
-        if started.elapsed() > limit {
-            return Err(io::Error::other(format!("it did not finish within {limit:?}")));
-        }
-        thread::sleep(POLL_EVERY);
-        Ok(())
-    };
+    // The buffer never moves, so wiping it wipes the only copy.
+    let mut bytes = Vec::with_capacity(2 * OUTPUT_BYTES_MAX);
+    let result = read_until_exit(child, limit, &mut bytes);
+    let bytes = Secret::new(bytes);
+    result?;
+    let text = str::from_utf8(bytes.expose()).map(|text| Secret::new(text.to_owned()));
+    text.map_err(|_| io::Error::other("its output is not valid UTF-8"))
+}
+
+fn read_until_exit(child: &mut Child, limit: Duration, bytes: &mut Vec<u8>) -> io::Result<()> {
     let stdout = child.stdout.take().expect("the caller piped it");
-    let reader = thread::Builder::new().spawn(move || {
-        let mut text = String::with_capacity(OUTPUT_BYTES_MAX);
-        stdout
-            .take(OUTPUT_BYTES_MAX as u64 + 1)
-            .read_to_string(&mut text)
-            .map(|_| Secret::new(text))
-    })?;
-    while !reader.is_finished() {
-        pause()?;
-    }
-    let text = reader.join().expect("reading does not panic")?;
-    if text.expose().len() > OUTPUT_BYTES_MAX {
-        return Err(io::Error::other(format!("it printed more than {OUTPUT_BYTES_MAX} bytes")));
-    }
+    rustix::io::ioctl_fionbio(&stdout, true)?;
+    let mut stdout = stdout.take(OUTPUT_BYTES_MAX as u64 + 1);
+    let (started, mut active) = (Instant::now(), Instant::now());
     loop {
-        match child.try_wait()? {
-            Some(status) if status.success() => return Ok(text),
-            Some(status) => return Err(io::Error::other(status.to_string())),
-            None => pause()?,
+        // The status comes first, so the read sees all output of a command that has exited.
+        let (status, length) = (child.try_wait()?, bytes.len());
+        let is_closed = match stdout.read_to_end(bytes) {
+            Ok(_) => true,
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => false,
+            Err(error) => return Err(error),
+        };
+        if bytes.len() > OUTPUT_BYTES_MAX {
+            return Err(io::Error::other(format!("it printed more than {OUTPUT_BYTES_MAX} bytes")));
+        }
+        if status.is_none() || bytes.len() > length || bytes.is_empty() {
+            active = Instant::now();
+        }
+        match status {
+            Some(status) if !status.success() => return Err(io::Error::other(status.to_string())),
+            Some(_) if is_closed || active.elapsed() > QUIET_FOR => return Ok(()),
+            _ if active.duration_since(started) > limit => {
+                return Err(io::Error::other(format!("it did not finish within {limit:?}")));
+            }
+            _ => thread::sleep(POLL_EVERY),
         }
     }
 }
