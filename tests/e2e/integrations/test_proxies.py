@@ -7,6 +7,7 @@ import tomllib
 
 import grpc
 import pytest
+from support.cluster import eventually
 from support.gateways import (
     BALANCER,
     EXAMPLES,
@@ -289,6 +290,31 @@ def test_routes_survive_printing_and_a_bad_route_is_reported(site, tmp_path):
     (tmp_path / "bad.toml").write_text(CONFIG.read_text().replace("{page}", "{typo}"))
     failed = site.servers.writ("server", "config", "--config", tmp_path / "bad.toml")
     assert "route /catalog/{*page}: `resource` has a variable that `path` lacks" in failed.stderr
+
+
+def test_routes_reload_and_a_bad_file_keeps_the_old_rules(tmp_path):
+    file, original = tmp_path / "writ.toml", CONFIG.read_text()
+    file.write_text(original)
+    with open_site(tmp_path, "--config", file, "--log", "info") as site:
+        key = bearer(site.user("ada", allow("shop:GetOrder")))
+
+        def routed():
+            uris = ["/orders/1", "/sales/1"]
+            replies = {uri: ask_directly(site, key | {"X-Forwarded-Uri": uri}) for uri in uris}
+            return [uri for uri, reply in replies.items() if reply.status == 200]
+
+        assert routed() == ["/orders/1"]
+        file.write_text(original.replace("/orders/", "/sales/"))
+        eventually(lambda: routed() == ["/sales/1"], 20, "the new rules")
+        for text, cause in [(original.replace("{page}", "{typo}"), "`path` lacks"), ("", "empty")]:
+            file.write_text(text)
+            site.replica.logs(cause)
+            assert routed() == ["/sales/1"]
+        file.unlink()
+        site.replica.logs("cannot read")
+        assert routed() == ["/sales/1"]
+        file.symlink_to(CONFIG)
+        eventually(lambda: routed() == ["/orders/1"], 20, "the rules behind the link")
 
 
 def test_a_stale_or_unreachable_writ_denies(site, ports, ada):

@@ -1,5 +1,7 @@
 //! Route rules for reverse proxies: the `[gateways]` table of the configuration, and its flags.
 
+use std::path::PathBuf;
+
 use clap::Args;
 use gateways::proxy::{Route, Router, S3Host};
 use serde::{Deserialize, Serialize};
@@ -12,13 +14,17 @@ pub struct GatewaySettings {
     pub routes: Vec<Route>,
     /// The host names for the built-in S3 rules.
     pub s3_hosts: Vec<S3Host>,
+    /// The configuration file that a node watches, and the flags that override it.
+    #[serde(skip)]
+    pub source: Option<(PathBuf, GatewayFlags)>,
 }
 
 /// The same as flags and environment variables.
-#[derive(Clone, Debug, Default, Args)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
 pub struct GatewayFlags {
     /// The route rules for Envoy and forward-auth, as a TOML array of tables with `service`,
-    /// `methods`, `path`, `action` and `resource`. The first match applies.
+    /// `methods`, `path`, `action` and `resource`. The first match applies. The node reloads the
+    /// `[gateways]` table when its configuration file changes.
     #[arg(long, env = "WRIT_GATEWAYS_ROUTES", value_parser = parse_routes)]
     pub gateways_routes: Option<Box<[Route]>>,
     /// The host names for the built-in S3 rules: `NAME` for path-style requests, and `*.NAME` for

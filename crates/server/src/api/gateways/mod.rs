@@ -7,6 +7,7 @@
 mod authzen;
 mod kubernetes;
 mod proxy;
+pub(crate) mod rules;
 
 use std::sync::Arc;
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use aws_api::{ApiError, Fault, sigv4::ClientRequest};
 use gateways::proxy::{
-    ProxiedRequest, Refusal as ClientRefusal, Reply, Router,
+    ProxiedRequest, Refusal as ClientRefusal, Reply,
     forward_auth::{self, KEY_HEADER},
 };
 use http::{HeaderValue, Response, request::Parts};
@@ -15,7 +15,7 @@ use http_body_util::Full;
 use identity::Caller;
 use thiserror::Error;
 
-use super::{GatewaysHttp, HttpResponse, Protocol, check, invalid, status_code};
+use super::{GatewaysHttp, HttpResponse, Protocol, check, invalid, rules::RouteRules, status_code};
 use crate::{
     api::{
         edge::{callers::Credential, forwarded::ProxyHandler},
@@ -29,7 +29,7 @@ pub(super) const PREFIX: &str = "/v1/forward-auth/";
 
 /// Routes, authenticates and authorizes proxied requests.
 pub(crate) struct ProxyChecks {
-    pub(crate) router: Router,
+    pub(crate) rules: Arc<RouteRules>,
     /// The load balancers that may stand between a client and the gateway.
     pub(crate) trusted: Proxies,
     pub(crate) authenticator: Arc<Authenticator>,
@@ -77,7 +77,7 @@ impl ProxyChecks {
         request.source = client.ok_or_else(|| {
             ClientRefusal::Header(FORWARDED_FOR.to_owned(), "has an entry that is no IP address")
         })?;
-        let permissions = self.router.route(service, &request)?;
+        let permissions = self.rules.current().route(service, &request)?;
         let (caller, region) = self.authenticate(gateway, service, request).await?;
         let client = Subject::Verified(Box::new(caller));
         let mut checks: Vec<_> =

@@ -1,0 +1,77 @@
+//! The route rules in force, reloaded when the configuration file changes.
+//!
+//! **Invariants.** A request sees one whole set of rules. An unusable file changes nothing.
+
+use std::{
+    path::Path,
+    sync::{Arc, PoisonError, RwLock},
+    time::Duration,
+};
+
+use gateways::proxy::Router;
+use model::Secret;
+
+use crate::{
+    config::{Config, Flags, GatewayFlags, GatewaySettings},
+    runtime::shutdown::Stop,
+};
+
+/// Polling also notices a swapped symbolic link, which is how Kubernetes updates a `ConfigMap`.
+const POLL_EVERY: Duration = Duration::from_millis(500);
+
+/// The `[gateways]` table of a file, or the reason why the file is unusable.
+type Reading = Result<GatewaySettings, String>;
+
+pub(crate) struct RouteRules(RwLock<Arc<Router>>);
+
+impl RouteRules {
+    pub(crate) fn new(settings: &GatewaySettings) -> Arc<Self> {
+        Arc::new(Self(RwLock::new(Arc::new(settings.router()))))
+    }
+
+    pub(super) fn current(&self) -> Arc<Router> {
+        Arc::clone(&self.0.read().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    /// Follows the file that `settings` came from, until shutdown.
+    pub(crate) async fn watch(self: Arc<Self>, mut settings: GatewaySettings, mut stop: Stop) {
+        // A pipe can be read only once.
+        let Some(source) = settings.source.take().filter(|(path, _)| path.is_file()) else {
+            return stop.stopped().await;
+        };
+        let (mut previous, mut handled) = (Ok(settings.clone()), Ok(settings));
+        while tokio::time::timeout(POLL_EVERY, stop.stopped()).await.is_err() {
+            let (path, flags) = source.clone();
+            let reading = tokio::task::spawn_blocking(move || read(&path, flags)).await;
+            let reading = reading.unwrap_or_else(|error| Err(error.to_string()));
+            // A half-written file can be valid, so a change counts only when two polls agree.
+            if reading == previous && reading != handled {
+                self.apply(&reading);
+                handled.clone_from(&reading);
+            }
+            previous = reading;
+        }
+    }
+
+    fn apply(&self, reading: &Reading) {
+        match reading {
+            Ok(settings) => {
+                let router = Arc::new(settings.router());
+                *self.0.write().unwrap_or_else(PoisonError::into_inner) = router;
+                tracing::info!(routes = settings.routes.len(), "reloaded the route rules");
+            }
+            Err(error) => tracing::warn!(%error, "keeping the previous route rules"),
+        }
+    }
+}
+
+fn read(path: &Path, gateways: GatewayFlags) -> Reading {
+    let text = cli::text_file::read(path).map(Secret::new);
+    let text = text.map_err(|error| format!("cannot read `{}`: {error}", path.display()))?;
+    // A failed `generate > FILE` leaves an empty file.
+    if text.expose().trim().is_empty() {
+        return Err(format!("`{}` is empty", path.display()));
+    }
+    let config = Config::effective(Flags { gateways, ..Flags::default() }, text.expose());
+    config.map(|config| config.gateways).map_err(|error| error.to_string())
+}
