@@ -90,6 +90,13 @@ pub enum DevError {
         /// Its replicas.
         replicas: usize,
     },
+    /// Another `writ dev` holds the directory.
+    #[error("another `writ dev` is running in `{}`: stop it, or choose another --data-dir and \
+         --base-port", .0.display())]
+    Running(PathBuf),
+    /// A node's address is not free.
+    #[error("cannot listen on {0}: {1}; choose another --base-port")]
+    Listen(String, std::io::Error),
     /// A file for `--import` is invalid, or the import stopped.
     #[error(transparent)]
     Import(#[from] cli::Error),
@@ -131,7 +138,13 @@ pub async fn run(arguments: DevArguments, mut show: impl FnMut(&str)) -> Result<
     let mut terminate = signal(SignalKind::terminate()).map_err(DevError::Process)?;
     let dumps = arguments.import.iter().map(|path| cli::Dump::read(path));
     let dumps = dumps.collect::<Result<_, _>>()?;
+    let _lock = layout::lock(&arguments.data_dir)?;
     let layout = Layout::open(&arguments)?;
+    layout.check_ports()?;
+    layout.withdraw();
+    for variable in child::ignored_variables() {
+        tracing::warn!(variable, "`writ dev` ignores this setting, which its nodes cannot share");
+    }
     let mut children = Vec::new();
     let result = tokio::select! {
         result = start(&layout, arguments.account_id, dumps, &mut children) => Some(result),

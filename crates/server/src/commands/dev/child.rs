@@ -29,11 +29,34 @@ const POLL: Duration = Duration::from_millis(20);
 /// How long nodes may take to stop before they are killed.
 const STOP_WITHIN: Duration = Duration::from_secs(20);
 
+/// The prefixes of the variables that describe one node. All other settings reach every node.
+const PER_NODE: [&str; 13] = [
+    "WRIT_ADVERTISE_",
+    "WRIT_BACKUP_",
+    "WRIT_BOOTSTRAP_",
+    "WRIT_CLUSTER_LEAVE_ON_STOP",
+    "WRIT_CONFIG",
+    "WRIT_DATA_DIR",
+    "WRIT_DECISION_LOG_",
+    "WRIT_INIT",
+    "WRIT_JOIN_",
+    "WRIT_KEK_",
+    "WRIT_LISTEN_",
+    "WRIT_NODE_",
+    "WRIT_TLS_",
+];
+
 /// A node's process.
 pub(super) struct Child {
     place: Place,
     process: Process,
     ops: String,
+}
+
+/// Returns the variables of this process that its nodes do not get.
+pub(super) fn ignored_variables() -> impl Iterator<Item = String> {
+    let names = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
+    names.filter(|name| PER_NODE.iter().any(|prefix| name.starts_with(prefix)))
 }
 
 /// Starts a node.
@@ -44,26 +67,8 @@ pub(super) fn spawn(
 ) -> Result<Child, DevError> {
     let program = std::env::current_exe().map_err(DevError::Process)?;
     let mut command = Command::new(program);
-    for (name, _) in std::env::vars_os() {
-        let name = name.to_string_lossy().into_owned();
-        // The settings that all nodes can share.
-        let kept = ["WRIT_LOG", "WRIT_LOG_FORMAT", "WRIT_OTLP_ENDPOINT"].contains(&name.as_str())
-            || [
-                "WRIT_WEB_IDENTITY_",
-                "WRIT_AUDIT_",
-                "WRIT_CONSOLE_",
-                "WRIT_GATEWAYS_",
-                "WRIT_SIGNING_KEYS_",
-                "WRIT_QUOTAS",
-                "WRIT_RATE_LIMITS_",
-                "WRIT_CHECKS_",
-                "WRIT_TRUSTED_PROXIES",
-            ]
-            .iter()
-            .any(|kept| name.starts_with(kept));
-        if name.starts_with("WRIT_") && !kept {
-            command.env_remove(name);
-        }
+    for name in ignored_variables() {
+        command.env_remove(name);
     }
     if std::env::var_os("WRIT_LOG").is_none() {
         command.env("WRIT_LOG", "warn,openraft=error,openraft::replication=off");
@@ -91,17 +96,20 @@ pub(super) fn spawn(
         let kek: PathBuf = layout.kek_file();
         command.arg("--kek-file").arg(kek);
     }
-    match token {
-        Some(token) => {
-            let first = layout.places().first().map(|place| layout.address(place, 1));
-            flag(&mut command, "--join", first.unwrap_or_default());
-            // Not as an argument, which every user of the machine can read.
-            command.env("WRIT_JOIN_TOKEN", token.expose());
+    match layout.places().first().filter(|first| *first != place) {
+        // A member needs the address too, because `--base-port` may have moved every node.
+        Some(first) => {
+            // A member must not get around the relay, which may simulate a partition.
+            let relay = layout.relay(first).filter(|_| token.is_none());
+            flag(&mut command, "--join", relay.unwrap_or_else(|| layout.address(first, 1)));
         }
-        None if place.number == 1 => {
+        None => {
             command.arg("--init");
         }
-        None => {}
+    }
+    if let Some(token) = token {
+        // Not as an argument, which every user of the machine can read.
+        command.env("WRIT_JOIN_TOKEN", token.expose());
     }
     // Its output is ours: what goes wrong is seen where the cluster was started.
     command.stdin(Stdio::null()).kill_on_drop(true);

@@ -6,7 +6,10 @@
 
 use std::{
     fmt::Write as _,
-    fs, io,
+    fs::{self, File, TryLockError},
+    io,
+    net::TcpListener,
+    os::unix::fs::OpenOptionsExt as _,
     path::{Path, PathBuf},
 };
 
@@ -22,6 +25,7 @@ use crate::{
 };
 
 const KEK_FILE: &str = "kek";
+const LOCK_FILE: &str = "dev.lock";
 const SHAPE_FILE: &str = "shape.json";
 const ACCOUNT_FILE: &str = "account.json";
 pub(super) const RESULT_FILE: &str = "dev.json";
@@ -47,7 +51,6 @@ impl Layout {
         let directory = absolute(&arguments.data_dir)?;
         let DevArguments { base_port, relayed, .. } = *arguments;
         let mut layout = Self { directory, base_port, relayed, places: Vec::new(), resumed: false };
-        layout.withdraw();
         let (writers, replicas) = match layout.read_json(SHAPE_FILE)? {
             None => (arguments.nodes.unwrap_or(3), arguments.replicas.unwrap_or(1)),
             Some(shape) => layout.check_shape(&shape, arguments)?,
@@ -84,6 +87,16 @@ impl Layout {
         let path = self.directory.clone();
         let (writers, replicas) = (writers as usize, replicas as usize);
         Err(DevError::Different { path, writers, replicas })
+    }
+
+    /// Fails if a port is taken. Another cluster's nodes would answer the readiness probes there.
+    pub(super) fn check_ports(&self) -> Result<(), DevError> {
+        for place in &self.places {
+            for address in (0..3).map(|service| self.address(place, service)) {
+                TcpListener::bind(&address).map_err(|error| DevError::Listen(address, error))?;
+            }
+        }
+        Ok(())
     }
 
     /// Every node's place, in order.
@@ -264,6 +277,20 @@ impl Layout {
 
     fn damaged(&self, name: &str, why: String) -> DevError {
         DevError::Damaged { path: self.directory.join(name), why }
+    }
+}
+
+/// Reserves the directory for this process, until the returned file is closed.
+pub(super) fn lock(directory: &Path) -> Result<File, DevError> {
+    data_dir::create_dir(directory)?;
+    let path = directory.join(LOCK_FILE);
+    let failed =
+        |error: io::Error| DevError::Damaged { path: path.clone(), why: error.to_string() };
+    let file = File::options().create(true).append(true).mode(0o600).open(&path).map_err(failed)?;
+    match file.try_lock() {
+        Ok(()) => Ok(file),
+        Err(TryLockError::WouldBlock) => Err(DevError::Running(directory.to_owned())),
+        Err(TryLockError::Error(error)) => Err(failed(error)),
     }
 }
 
