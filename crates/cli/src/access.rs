@@ -80,7 +80,9 @@ async fn what_can(
     environment: &Environment,
     output: &mut Output<'_>,
 ) -> Result<(), Error> {
-    let mut client = client(&common, environment).await?;
+    let connection = Session::new(environment)?.connect_any(&common, Prefer::Replicas).await?;
+    let principal = crate::lookup::principal(&connection, principal, "").await?;
+    let mut client = AccessClient::new(connection);
     let consistency_token = String::new();
     let question = WhatCanRequest { principal, context: group(context), consistency_token };
     let reply = client.what_can(request(question)).await.map_err(Error::Refused)?;

@@ -15,6 +15,7 @@ use wire::v1::{
 use crate::{
     Environment, Exit, Output, arguments,
     exit::Error,
+    lookup,
     session::{Prefer, Session, request},
     text_file,
 };
@@ -36,12 +37,13 @@ pub(crate) async fn run(
     }
     let session = Session::new(environment)?;
     let connection = session.connect_any(&common, Prefer::Replicas).await?;
+    let consistency_token = token.join(",");
     let message = CheckRequest {
-        principal,
+        principal: lookup::principal(&connection, principal, &consistency_token).await?,
         action,
         resource,
         context: group(context),
-        consistency_token: token.join(","),
+        consistency_token,
         wait_ms: 0,
         explain,
         verdict_only,

@@ -1,5 +1,6 @@
 //! The binary `writ`: a node, a development cluster, and the operator's commands.
 
+mod help;
 #[cfg(test)]
 mod tests;
 
@@ -9,7 +10,7 @@ use std::{
     process::ExitCode,
 };
 
-use clap::{CommandFactory as _, Parser, Subcommand};
+use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use clap_complete::Shell;
 use mimalloc::MiMalloc;
 use server::{
@@ -37,6 +38,9 @@ struct Arguments {
 #[derive(Subcommand)]
 enum Command {
     /// Run a whole cluster on this machine, for development.
+    ///
+    /// The nodes inherit `WRIT_` variables. The command warns about those that nodes cannot share,
+    /// such as addresses. It refuses a directory or a port that is in use.
     #[command(args_conflicts_with_subcommands = true)]
     Dev {
         #[command(flatten)]
@@ -108,7 +112,8 @@ fn main() -> ExitCode {
     if std::env::args_os().nth(1).is_some_and(|command| command == "agent") {
         agent::use_small_pages();
     }
-    let Arguments { command } = Arguments::parse();
+    let parsed = Arguments::from_arg_matches(&help::grouped(Arguments::command()).get_matches());
+    let Arguments { command } = parsed.unwrap_or_else(|error| error.exit());
     let mut builder = if matches!(command, Command::Agent(_)) {
         // A worker thread for each core would only add to the agent's memory.
         tokio::runtime::Builder::new_current_thread()
@@ -123,7 +128,7 @@ fn main() -> ExitCode {
         Command::Version => show(&version()),
         Command::Server { flags: _, command: Some(ServerCommand::Config { flags }) } => {
             match Config::load(*flags) {
-                Ok(config) => show(&config.documented()),
+                Ok(config) => show_config(config),
                 Err(error) => fail(&error.to_string()),
             }
         }
@@ -162,6 +167,15 @@ fn main() -> ExitCode {
         Command::Recover(arguments) => runtime.block_on(recover(&arguments)),
         Command::Operator(command) => runtime.block_on(operate(command)),
     }
+}
+
+/// Also prints incomplete settings, because the output is a template for a new file.
+fn show_config(config: Config) -> ExitCode {
+    let exit = show(&config.documented());
+    if let Err(error) = config.checked() {
+        let _closed = writeln!(stderr().lock(), "# warning: a node would not start: {error}");
+    }
+    exit
 }
 
 fn version() -> String {

@@ -1,4 +1,4 @@
-//! `Reads`: the Get and List calls of the IAM API, where no AWS endpoint is open.
+//! `Reads`: the Get and List calls of IAM and Organizations, where no AWS endpoint is open.
 //!
 //! **Invariants.** Nothing is written: a command is refused before it reaches the node. Nobody gets
 //! credentials: who signs for this API alone must not come by a session that is good for others.
@@ -85,7 +85,7 @@ fn read_form(bytes: &[u8]) -> Result<Form, (Service, ApiError)> {
     let form = Form::parse(FORM, bytes).map_err(|error| (Service::Iam, error))?;
     let service = form.service().unwrap_or(Service::Iam);
     match aws_api::parse(service, &form).map_err(|error| (service, error))? {
-        Call::Query(_) if service == Service::Iam => Ok(form),
+        Call::Query(_) if matches!(service, Service::Iam | Service::Organizations) => Ok(form),
         Call::Query(_) | Call::Command(_) | Call::Federated(_) | Call::Instance(_) => {
             let message = "Only Get and List calls are answered here";
             Err((service, ApiError::invalid_input(message)))
@@ -111,9 +111,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_reads_of_iam_are_answered() {
+    fn only_reads_are_answered() {
         let check = |form: &str, is_read| assert_eq!(read_form(form.as_bytes()).is_ok(), is_read);
         check("Action=ListUsers&Version=2010-05-08", true);
+        check("Action=ListAccounts&Version=2016-11-28", true);
+        check("Action=DeletePolicy&PolicyId=p-abcdefgh&Version=2016-11-28", false);
         check("Action=DeleteUser&UserName=bob&Version=2010-05-08", false);
         check("Action=GetSessionToken&Version=2011-06-15", false);
     }
