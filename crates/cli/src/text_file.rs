@@ -33,13 +33,26 @@ pub fn read(path: &Path) -> io::Result<String> {
 
 /// As [`read`], with the caller's size limit. Also returns the file's encoding.
 pub(crate) fn read_up_to(path: &Path, bytes_max: u64) -> io::Result<(String, Encoding)> {
-    let mut bytes = Vec::new();
-    let length = File::open(path)?.take(bytes_max + 1).read_to_end(&mut bytes)?;
-    let bytes = Secret::new(bytes);
-    if length as u64 > bytes_max {
+    let check_size = |length: u64| {
+        if length <= bytes_max {
+            return Ok(());
+        }
         let message = format!("the file is over the limit of {bytes_max} bytes");
-        return Err(io::Error::new(io::ErrorKind::FileTooLarge, message));
-    }
+        Err(io::Error::new(io::ErrorKind::FileTooLarge, message))
+    };
+    let file = File::open(path)?;
+    let size = file.metadata()?.len();
+    check_size(size)?;
+    let mut bytes = Vec::new();
+    bytes.try_reserve_exact(size as usize)?;
+    // A pipe has no size, and a file can grow.
+    check_size(file.take(bytes_max + 1).read_to_end(&mut bytes)? as u64)?;
+    // A large dump usually needs no conversion, and then no copy.
+    let bytes = Secret::new(match String::from_utf8(bytes) {
+        Ok(text) if !text.contains(['\0', '\r', '\u{feff}']) => return Ok((text, Encoding::Utf8)),
+        Ok(text) => text.into_bytes(),
+        Err(error) => error.into_bytes(),
+    });
     decode(bytes.expose()).map_err(|cause| {
         io::Error::new(io::ErrorKind::InvalidData, format!("{cause}; save it as UTF-8 text"))
     })

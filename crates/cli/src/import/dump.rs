@@ -7,7 +7,10 @@
 use std::collections::{BTreeMap, btree_map::Entry};
 
 use percent_encoding::percent_decode_str;
-use serde::{Deserialize, Deserializer, de::Error as _};
+use serde::{
+    Deserialize, Deserializer,
+    de::{Error as _, Unexpected},
+};
 use serde_json::value::RawValue;
 use wire::v1::{ImportedEntity, NamedText};
 
@@ -115,6 +118,10 @@ impl<'de> Deserialize<'de> for Document {
         let Ok(mut text) = serde_json::from_str::<String>(raw) else {
             return Ok(Self(compact(raw)));
         };
+        // PowerShell writes an object below its depth limit as `@{Name=value}`.
+        if text.starts_with("@{") {
+            return Err(D::Error::invalid_type(Unexpected::Str("@{"), &"an object"));
+        }
         if serde_json::from_str::<&RawValue>(&text).is_err() {
             let decoded = percent_decode_str(&text).decode_utf8();
             text = decoded.map_err(|_| D::Error::custom("a document is not UTF-8"))?.into_owned();
@@ -127,7 +134,7 @@ impl<'de> Deserialize<'de> for Document {
 /// Returns the file's entities in dependency order. An error names the line.
 pub(super) fn parse(text: &str) -> Result<Vec<Item>, String> {
     let is_array = text.trim_start().starts_with('[');
-    let syntax = |error| describe(&error, 1);
+    let syntax = |error| describe(&error, text, 1);
     let mut pages: Vec<&RawValue> = Vec::new();
     let stream = serde_json::Deserializer::from_str(text);
     if is_array {
@@ -144,7 +151,7 @@ pub(super) fn parse(text: &str) -> Result<Vec<Item>, String> {
     for raw in pages {
         let line = || line_at(text.as_bytes(), raw.get().as_ptr().addr() - text.as_ptr().addr());
         let page: Page =
-            serde_json::from_str(raw.get()).map_err(|error| describe(&error, line()))?;
+            serde_json::from_str(raw.get()).map_err(|error| describe(&error, raw.get(), line()))?;
         if page.document.is_none() {
             continues = page.is_truncated == Some(true) || page.next_token.is_some();
         }
@@ -163,7 +170,7 @@ pub(super) fn parse(text: &str) -> Result<Vec<Item>, String> {
 }
 
 /// Describes an error in the JSON text that starts at `first_line`.
-fn describe(error: &serde_json::Error, first_line: usize) -> String {
+fn describe(error: &serde_json::Error, text: &str, first_line: usize) -> String {
     let line = first_line + error.line().saturating_sub(1);
     if error.is_eof() {
         return format!("line {line}: the file is cut short");
@@ -171,7 +178,26 @@ fn describe(error: &serde_json::Error, first_line: usize) -> String {
     let message = error.to_string();
     let cause = message.rsplit_once(" at line ").map_or(&*message, |(cause, _)| cause);
     let cause = cause.replace("field `Name`", "name, such as `UserName` or `RoleName`");
-    format!("line {line}, column {}: {cause:.200}; {EXPECTED}", error.column())
+    let place = format!("line {line}, column {}", error.column());
+    let is_flattened = cause.starts_with("invalid type: string")
+        && (cause.ends_with("a sequence") || cause.ends_with("an object"));
+    match member_at(text, error) {
+        Some(member) if is_flattened => format!(
+            "{place}: `{member:.80}` has a string in place of a list or an object; PowerShell \
+             drops nested data in this way, so write the file with `ConvertTo-Json -Depth 100`"
+        ),
+        _ => format!("{place}: {cause:.200}; {EXPECTED}"),
+    }
+}
+
+/// Returns the name of the last member that starts before an error.
+fn member_at<'a>(text: &'a str, error: &serde_json::Error) -> Option<&'a str> {
+    let lines = text.split_inclusive('\n').take(error.line().saturating_sub(1));
+    let before = text.get(..lines.map(str::len).sum::<usize>() + error.column())?;
+    before.rmatch_indices("\":").find_map(|(end, _)| {
+        let (_, name) = before[..end].rsplit_once('"')?;
+        name.bytes().all(|byte| byte.is_ascii_alphabetic()).then_some(name)
+    })
 }
 
 /// Adds an entity. Pages may overlap, and may split the versions of a policy.

@@ -46,14 +46,16 @@ pub(super) fn load(job: Job<'_>, path: &str, name: &str) -> Result<Imported, Fau
     Document::parse_aws_managed(text).map_err(|error| malformed("the document", &error))?;
     let exists = policy.exists(identity);
     let mut result = result(if exists { ImportOutcome::Updated } else { ImportOutcome::Created });
-    if !is_same && ctx.accounts.0.keys().any(|account| policy.is_used_in(identity, *account)) {
-        if mode != ImportMode::Update {
-            return Err(Fault::Rejected(
-                "the cluster uses a different document or path; pass --update to replace it for \
-                 all accounts, or `--aws-managed skip` to keep it"
-                    .to_owned(),
-            ));
-        }
+    let is_used = ctx.accounts.0.keys().any(|account| policy.is_used_in(identity, *account));
+    // The file may be older than a loaded document, and version ids cannot show that.
+    if !is_same && mode != ImportMode::Update && (is_used || policy.loaded(identity).is_some()) {
+        return Err(Fault::Rejected(
+            "the cluster has a different document or path; pass --update to replace it for all \
+             accounts, or `--aws-managed skip` to keep it"
+                .to_owned(),
+        ));
+    }
+    if !is_same && is_used {
         result.warnings.push("the new document replaces one that is in use".to_owned());
     }
     let text = if is_same { stored.document } else { text.to_owned() };
