@@ -1,6 +1,7 @@
-//! Quotas that whoever runs a cluster may set. AWS: "IAM and AWS STS quotas", the adjustable ones.
+//! The quotas that an operator can set.
 //!
-//! **Invariants.** Only who writes looks at a quota: no state differs by one.
+//! **Invariants.** The replicated state never depends on a quota, so a node applies another node's
+//! writes whatever its own settings are.
 //!
 //! **Must not know:** where they are set.
 
@@ -8,8 +9,8 @@ use std::collections::BTreeMap;
 
 use crate::{Error, Identity, Quota};
 
-/// Those that can be set, by AWS's names. The others are limits of formats.
-const SETTABLE: [(&str, Quota); 15] = [
+/// The quotas that can be set, by AWS's names. The API's shapes, tokens and reports fix the others.
+const SETTABLE: [(&str, Quota); 27] = [
     ("UsersPerAccount", Quota::UsersPerAccount),
     ("GroupsPerAccount", Quota::GroupsPerAccount),
     ("RolesPerAccount", Quota::RolesPerAccount),
@@ -25,6 +26,18 @@ const SETTABLE: [(&str, Quota); 15] = [
     ("PoliciesPerGroup", Quota::PoliciesPerGroup),
     ("PoliciesPerRole", Quota::PoliciesPerRole),
     ("ACLSizePerRole", Quota::TrustPolicySize),
+    ("PolicySize", Quota::PolicySize),
+    ("UserPolicySize", Quota::UserInlineSize),
+    ("GroupPolicySize", Quota::GroupInlineSize),
+    ("RolePolicySize", Quota::RoleInlineSize),
+    ("VersionsPerPolicy", Quota::VersionsPerPolicy),
+    ("SSHPublicKeysPerUser", Quota::SshPublicKeysPerUser),
+    ("ServiceSpecificCredentialsPerUser", Quota::ServiceCredentialsPerUser),
+    ("ClientIdsPerOpenIdConnectProvider", Quota::ClientIdsPerOidcProvider),
+    ("ServiceControlPolicies", Quota::GuardRails),
+    ("ServiceControlPoliciesPerTarget", Quota::GuardRailsPerTarget),
+    ("ServiceControlPolicySize", Quota::GuardRailSize),
+    ("DelegationRequestsPerAccount", Quota::DelegationRequestsPerAccount),
 ];
 
 /// The defaults for `writ import`. AWS raises these quotas on request, so real accounts exceed
@@ -46,12 +59,29 @@ pub struct Quotas(BTreeMap<Quota, usize>);
 impl Quotas {
     /// From `NAME=NUMBER` each; `None` if one is not that, or no quota that can be set.
     pub fn parse<'a>(texts: impl IntoIterator<Item = &'a str>) -> Option<Self> {
+        Self::try_parse(texts).ok()
+    }
+
+    /// Parses `NAME=NUMBER` entries.
+    ///
+    /// # Errors
+    /// The first invalid entry and its cause. For a wrong name, the message lists the valid ones.
+    pub fn try_parse<'a>(texts: impl IntoIterator<Item = &'a str>) -> Result<Self, String> {
         let quota = |text: &str| {
-            let (name, max) = text.split_once('=')?;
-            let (_, quota) = SETTABLE.into_iter().find(|(known, _)| *known == name)?;
-            Some((quota, max.parse().ok()?))
+            let (name, max) = text.split_once('=').unwrap_or((text, ""));
+            let Some((_, quota)) = SETTABLE.into_iter().find(|(known, _)| *known == name) else {
+                let names = SETTABLE.map(|(name, _)| name).join(", ");
+                return Err(format!("`{name:.80}` is not a quota that can change; use {names}"));
+            };
+            let max = max.parse().map_err(|_| format!("`{text:.80}` is not `{name}=NUMBER`"))?;
+            Ok((quota, max))
         };
-        texts.into_iter().map(quota).collect::<Option<_>>().map(Self)
+        texts.into_iter().map(quota).collect::<Result<_, _>>().map(Self)
+    }
+
+    /// Returns true if the setting is above the default.
+    pub(crate) fn is_raised(&self, quota: Quota) -> bool {
+        self.max(quota) > quota.max()
     }
 
     /// The greatest number that is accepted.

@@ -18,7 +18,7 @@ use crate::{
     evaluate::evaluate,
     lint::inside,
     pattern::{Pattern, Reading},
-    survey,
+    short_arn, survey,
 };
 
 /// The actions and the resources of a statement of which examples are decided, at most.
@@ -155,6 +155,7 @@ fn statements(document: &Document) -> Vec<Spoken> {
                 _ => {}
             }
         }
+        spoken.resources = spoken.resources.into_iter().map(short_arn::completed).collect();
         spoken
     };
     survey::statements_with_keys(document.text()).into_iter().map(each).collect()

@@ -11,14 +11,16 @@ const QUOTED_CHARS_MAX: usize = 120;
 pub(crate) const ACTION: &str = "`SERVICE:ACTION`, such as `s3:GetObject`, or `*`";
 pub(crate) const RESOURCE: &str = "`arn:PARTITION:SERVICE:REGION:ACCOUNT:RESOURCE` or `*`";
 
+pub(crate) fn too_long(chars_max: usize) -> String {
+    format!("the document is over the limit of {chars_max} characters")
+}
+
 /// Describes a problem for which the parser recorded no more specific cause.
 pub(crate) fn of(problem: &Problem) -> String {
     match problem {
         Problem::Json => "the document is not valid JSON".to_owned(),
         Problem::Syntax { flaw, found } => syntax(*flaw, found),
-        Problem::TooLong => {
-            format!("the document is over the limit of {POLICY_DOCUMENT_CHARS_MAX} characters")
-        }
+        Problem::TooLong => too_long(POLICY_DOCUMENT_CHARS_MAX),
         Problem::Version => r#"a managed policy needs `"Version": "2012-10-17"`"#.to_owned(),
         Problem::NoActions => "the statement needs a non-empty `Action` or `NotAction`".to_owned(),
         Problem::NoResources => {

@@ -21,6 +21,7 @@ use crate::{
     pattern::{Pattern, Reading},
     principal,
     privilege::{Author, Withheld},
+    short_arn,
     statement::{self, Actions, Effect, Principals, Resources, Statement},
 };
 
@@ -31,7 +32,7 @@ pub enum DocumentKind {
     Identity,
     /// A role's trust policy: has principals, no resources.
     Trust,
-    /// A session policy: as [`DocumentKind::Identity`].
+    /// A session policy: as [`DocumentKind::Identity`], but every ARN has all six fields.
     Session,
     /// A policy of a resource: has principals and resources. `NotPrincipal` is for denials.
     Resource,
@@ -135,6 +136,15 @@ impl Document {
 
     pub(crate) fn has_exceptions(&self) -> bool {
         self.has_exceptions
+    }
+
+    /// Returns true if a valid identity policy has a resource ARN with fewer than six fields.
+    pub fn has_short_arn(text: &str) -> bool {
+        // Such ARNs are the only difference between the grammars of the two kinds.
+        let parses = |kind| {
+            Parser { text, kind, variables: false }.document_up_to(text.len(), |_| Ok(())).is_ok()
+        };
+        !parses(DocumentKind::Session) && parses(DocumentKind::Identity)
     }
 
     /// The text as it was given.
@@ -249,7 +259,7 @@ impl Parser<'_> {
         check: impl Fn(&Self) -> Result<(), ParseError>,
     ) -> Result<Document, ParseError> {
         if self.text.chars().nth(chars_max).is_some() {
-            return Err(ParseError::whole(Problem::TooLong));
+            return Err(ParseError::whole(Problem::TooLong).because(cause::too_long(chars_max)));
         }
         let json = json::read(self.text)?;
         let Value::Object(members) = &json.value else {
@@ -491,10 +501,7 @@ impl Parser<'_> {
         let reading = Reading { wildcards: true, variables: self.variables, fold: false };
         let mut patterns = Vec::new();
         for (text, at) in self.strings(member)? {
-            let pattern = Pattern::parse(text, reading)
-                .and_then(|pattern| {
-                    statement::check_resource(text, &pattern.skeleton()).map(|()| pattern)
-                })
+            let pattern = short_arn::resource(text, self.kind, reading)
                 .or_else(|problem| self.fail(problem, at))
                 .map_err(|error| error.expecting("resource", cause::RESOURCE))?;
             patterns.push(pattern);

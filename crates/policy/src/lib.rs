@@ -65,6 +65,7 @@ mod privilege;
 mod reliance;
 mod resource;
 mod service;
+mod short_arn;
 mod statement;
 mod survey;
 mod trust;

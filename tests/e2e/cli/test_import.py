@@ -512,6 +512,60 @@ def test_only_an_operator_loads_a_policy_and_every_account_follows_it(operator, 
     assert (listed["Path"], listed["DefaultVersionId"]) == ("/service-role/", "v2")
 
 
+def test_an_older_dump_replaces_a_loaded_policy_only_with_update(operator):
+    def stored():
+        return operator.iam.get_policy(PolicyArn=older["Arn"])["Policy"]["DefaultVersionId"]
+
+    older = policy("Unused", "aws", v7=document("shop:Get*"))
+    operator.load(policy_lines({"Unused": document("shop:*")}))
+    operator.load(dump(older), failures={"Unused": "--update"})
+    assert stored() == "v1"
+    operator.load(dump(older), "--update")
+    assert stored() == "v7"
+
+
+def test_a_long_aws_policy_is_refused_with_its_own_limit(operator):
+    long = document([f"shop:DescribeSomethingLong{n}" for n in range(17_000)])
+    operator.load(policy_lines({"Long": long}), failures={"Long": "limit of 524288"})
+
+
+def test_a_large_file_is_refused_before_it_is_read(tmp_path):
+    with open(tmp_path / "large", "wb") as file:
+        file.truncate(513 << 20)
+    command = ["prlimit", f"--data={400 << 20}", binary(), "import", file.name]
+    env = os.environ | {"TOKIO_WORKER_THREADS": "1"}
+    done = subprocess.run(command, env=env, capture_output=True, text=True)
+    assert "over the limit of 536870912" in done.stderr
+
+
+def test_a_dump_that_powershell_flattened_is_refused(operator):
+    flattened = {
+        "GroupList": {"GroupList": ""},
+        "Tags": {"Tags": ['@{Key=é; Value="a": 1}']},
+        "PermissionsBoundary": {"PermissionsBoundary": "@{PermissionsBoundaryArn=a}"},
+        "PolicyDocument": {"inline": "@{Version=2012-10-17; Statement=System.Object[]}"},
+    }
+    for (member, members), indent in itertools.product(flattened.items(), [None, 2]):
+        text = json.dumps(dump(entity("user/a", **members)), indent=indent, ensure_ascii=False)
+        done = operator.writ("import", operator.save(text))
+        assert done.returncode == 2 and f"`{member}`" in done.stderr and "-Depth" in done.stderr
+
+
+def test_a_short_arn_matches_anything_in_its_missing_fields(account):
+    short = document("logs:Put*", Resource="arn:aws:logs:*:*")
+    denied = policy("denied", v1=document("logs:*", "Deny", Resource=f"arn:aws:logs:eu:{SOURCE}"))
+    account.load(dump(denied, entity("user/ada", short, [denied])))
+    ada = ("--principal", arn("user/ada", account.id))
+    for place, status in [("logs:us", 0), ("logs:eu", 4), ("logs:eu-2", 0), ("sqs:us", 4)]:
+        resource = f"arn:aws:{place}:{account.id}:log-group:a"
+        done = account.writ("check", *ada, "--action", "logs:PutLogEvents", "--resource", resource)
+        assert done.returncode == status, place
+    assert "arn:aws:logs:*:*:*" in account.writ("access", "what-can", *ada).stdout
+    account.iam.create_policy(PolicyName="short", PolicyDocument=json.dumps(short))
+    federate = account.cluster.sts(1).get_federation_token
+    assert refusal(federate, Name="job", Policy=json.dumps(short))[0] == "MalformedPolicyDocument"
+
+
 def test_a_loaded_policy_replaces_the_built_in_one_but_opens_no_writ_action(operator, account):
     account.load(dump(entity("user/ada", attached=[policy("PowerUserAccess", "aws", v1=ALL)])))
     assert account.allows("user/ada", "shop:PutOrder")

@@ -98,6 +98,23 @@ def test_a_rolling_upgrade_under_load_loses_nothing(collector, cluster, monkeypa
     print(f"every node has all {len(load.kept)} users and {len(load.deleted)} deletions")
 
 
+def test_a_short_arn_waits_for_the_last_upgraded_node(cluster):
+    def is_stored():
+        text = allow("sqs:*").replace('"*"', '"arn:aws:sqs"')
+        try:
+            return cluster.iam(1).create_policy(PolicyName="short", PolicyDocument=text)
+        except ClientError:
+            return False
+
+    for number in cluster.numbers():
+        assert not is_stored()
+        command = [str(binary()), *cluster.node_command(number)[1:]]
+        cluster.kill(number)
+        (cluster.directory / f"command-{number}.json").write_text(json.dumps(command))
+        cluster.restart(number)
+    eventually(is_stored, START_SECONDS)
+
+
 def upgrade(cluster, number: int, load: "Load"):
     command, pid = cluster.node_command(number), cluster.node(number).pid
     load.down = number

@@ -325,7 +325,7 @@ pub(crate) fn create(
         .flat_map(|(_, other)| other.may())
         .filter(|other| other.service == service.name())
         .collect();
-    Quota::ServiceCredentialsPerUser.allow(same.len() + 1)?;
+    identity.allow(Quota::ServiceCredentialsPerUser, same.len() + 1)?;
     let prefix = if service == Service::Writ { api_key::ID_PREFIX } else { "ACCA" };
     let id = user_credential::fresh_id(prefix, 17, ctx.entropy, "service-credential-id");
     let name = fresh_name(&identity.face(owner).name, owner, &same);

@@ -150,7 +150,7 @@ pub(crate) fn upload(
     if others.iter().any(|(_, other)| other.may().any(same)) {
         return Err(Error::Key(KeyRefusal::DuplicateSshPublicKey));
     }
-    Quota::SshPublicKeysPerUser.allow(others.len() + 1)?;
+    identity.allow(Quota::SshPublicKeysPerUser, others.len() + 1)?;
     let id = user_credential::fresh_id("APKA", 16, ctx.entropy, "ssh-public-key-id");
     let uploaded_ms = ctx.now.ms();
     let body = RsaPublicKey::normalize(body);

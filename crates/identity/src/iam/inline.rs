@@ -89,7 +89,7 @@ pub(crate) fn put<N: PolicyOwner>(
         .filter(|(other, _)| **other != *fold)
         .filter_map(|(_, sides)| sides.iter().flatten().map(|s| s.document.chars()).max())
         .sum();
-    N::INLINE_QUOTA.allow(others + parsed.chars())?;
+    identity.allow(N::INLINE_QUOTA, others + parsed.chars())?;
     let mut writes = Writes::new(account);
     writes.put_of(&INLINE_POLICY, entity.id, &fold, &message(ctx, name, document));
     writes.reassert_head(identity, entity.id);

@@ -215,7 +215,7 @@ pub(crate) fn create(
     let mut client_ids = client_ids.clone();
     client_ids.sort_unstable();
     client_ids.dedup();
-    Quota::ClientIdsPerOidcProvider.allow(client_ids.len())?;
+    identity.allow(Quota::ClientIdsPerOidcProvider, client_ids.len())?;
     let id = UniqueId::generate(KIND, ctx.entropy, "oidc-provider-id");
     let mut writes = Writes::new(account);
     entity::create(&mut writes, id, ctx.now, name.as_str(), "/");
@@ -304,7 +304,7 @@ pub(crate) fn add_client(
     arn.demand(identity, ctx, "iam:AddClientIDToOpenIDConnectProvider", Vec::new())?;
     let provider = arn.must_find(identity, ctx.caller.account)?;
     let others = may_be_clients(identity, provider).filter(|other| other != client_id);
-    Quota::ClientIdsPerOidcProvider.allow(others.count() + 1)?;
+    identity.allow(Quota::ClientIdsPerOidcProvider, others.count() + 1)?;
     let mut writes = Writes::new(ctx.caller.account);
     put_client(&mut writes, provider.id, client_id);
     writes.reassert_head(identity, provider.id);

@@ -274,9 +274,9 @@ pub(crate) fn versions(identity: &Identity, policy: PolicyRef) -> Vec<(String, P
     }
 }
 
-fn document(ctx: &Ctx<'_>, text: &str) -> Result<v1::Document, Error> {
+fn document(identity: &Identity, ctx: &Ctx<'_>, text: &str) -> Result<v1::Document, Error> {
     let parsed = Document::parse_managed(text)?;
-    Quota::PolicySize.allow(parsed.chars())?;
+    identity.allow(Quota::PolicySize, parsed.chars())?;
     Ok(v1::Document {
         text: text.to_owned(),
         created_ms: ctx.now.ms(),
@@ -331,7 +331,7 @@ pub(crate) fn create(
         demand(identity, ctx, "iam:TagPolicy", arn.as_str(), &extra)?;
     }
     tag::check(tags)?;
-    let first = document(ctx, text)?;
+    let first = document(identity, ctx, text)?;
     identity.name_is_free(account, (kind, EntityType::Policy), name.as_str(), None)?;
     identity.allow(Quota::PoliciesPerAccount, identity.count(account, kind) + 1)?;
     let id = UniqueId::generate(kind, ctx.entropy, "policy-id");
@@ -468,10 +468,11 @@ pub(crate) fn create_version(
 ) -> Result<Outcome, Error> {
     const ACTION: &str = "iam:CreatePolicyVersion";
     demand_policy(identity, ctx, ACTION, arn, Vec::new())?;
-    let document = document(ctx, text)?;
+    let document = document(identity, ctx, text)?;
     let entity = changeable(identity, ctx, ACTION, arn)?;
     identity.must_be_meant(entity, EntityType::Policy, arn.as_str())?;
-    Quota::VersionsPerPolicy.allow(identity.read_all(&POLICY_VERSION, entity).len() + 1)?;
+    identity
+        .allow(Quota::VersionsPerPolicy, identity.read_all(&POLICY_VERSION, entity).len() + 1)?;
     let ever = identity.qualifiers_ever(&POLICY_VERSION, entity);
     let last = ever.iter().filter_map(|id| VersionId::number(id)).max().unwrap_or(0);
     let id = VersionId::numbered(last.saturating_add(1));

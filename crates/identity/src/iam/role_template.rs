@@ -215,7 +215,7 @@ fn make(
         let message = inline::message(ctx, name, document);
         writes.put_of(&INLINE_POLICY, made.id, &name.fold(), &message);
     }
-    Quota::RoleInlineSize.allow(chars)?;
+    identity.allow(Quota::RoleInlineSize, chars)?;
     for policy in attached {
         let mut extra = extra.clone();
         let known = ContextValue::Known(vec![policy.to_string()]);

@@ -236,7 +236,7 @@ impl Edit<'_> {
             let fold = parse::<PolicyName>("policy name", name)?.fold();
             let (document, chars) = self.job.document(&format!("inline policy `{name}`"), text)?;
             size += chars;
-            N::INLINE_QUOTA.allow(size)?;
+            self.job.identity.allow(N::INLINE_QUOTA, size)?;
             if documents.insert(fold, v1::Document { name: name.clone(), ..document }).is_some() {
                 return Err(Fault::Rejected(format!("it has two inline policies `{name}`")));
             }

@@ -50,12 +50,12 @@ impl Edit<'_> {
         let wanted = self.job.wanted;
         self.admit("iam:CreatePolicy", Quota::PoliciesPerAccount, Extra::new())?;
         self.job.default_document()?;
-        Quota::VersionsPerPolicy.allow(wanted.documents.len())?;
+        self.job.identity.allow(Quota::VersionsPerPolicy, wanted.documents.len())?;
         let mut versions = BTreeMap::new();
         for v1::NamedText { name, text } in &wanted.documents {
             version_id(name)?;
             let (document, chars) = self.job.document(&format!("version {name}"), text)?;
-            Quota::PolicySize.allow(chars)?;
+            self.job.identity.allow(Quota::PolicySize, chars)?;
             if versions.insert(name.clone(), document).is_some() {
                 return Err(Fault::Rejected(format!("it has two versions `{name}`")));
             }

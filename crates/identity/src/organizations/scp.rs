@@ -282,8 +282,8 @@ fn may_create(identity: &Identity, ctx: &Ctx<'_>, tags: &[Tag]) -> Result<(), Er
     demand(identity, ctx, "organizations:CreatePolicy", "*", &extra)
 }
 
-fn check_document(text: &str) -> Result<(), Error> {
-    Quota::GuardRailSize.allow(text.chars().count())?;
+fn check_document(identity: &Identity, text: &str) -> Result<(), Error> {
+    identity.allow(Quota::GuardRailSize, text.chars().count())?;
     Document::parse(text, DocumentKind::Identity)?;
     Ok(())
 }
@@ -296,9 +296,9 @@ pub(crate) fn create(
     may_create(identity, ctx, tags)?;
     let organization = managed(identity, ctx)?;
     tag::check(tags)?;
-    check_document(document)?;
+    check_document(identity, document)?;
     name_is_free(identity, organization, name, None)?;
-    Quota::GuardRails.allow(ids(identity, organization).len() + 1)?;
+    identity.allow(Quota::GuardRails, ids(identity, organization).len() + 1)?;
     let alphabet = b"abcdefghijklmnopqrstuvwxyz234567";
     let id = format!("p-{}", ctx.entropy.text("guard-rail-id", alphabet, 12));
     let Entity { account, id: place } = organization.entity();
@@ -364,7 +364,7 @@ pub(crate) fn update(
         return Err(contested(id));
     }
     if let Some(text) = document {
-        check_document(text)?;
+        check_document(identity, text)?;
         after.text.clone_from(text);
     }
     let Entity { account, id: place } = organization.entity();
@@ -458,7 +458,7 @@ pub(crate) fn attach(identity: &Identity, ctx: &Ctx<'_>, edge: &ScpEdge) -> Resu
     if must {
         return Err(Error::Organization(OrganizationRefusal::Attached));
     }
-    Quota::GuardRailsPerTarget.allow(count(identity, place) + usize::from(!may))?;
+    identity.allow(Quota::GuardRailsPerTarget, count(identity, place) + usize::from(!may))?;
     let mut writes = Writes::new(place.account);
     if id == FULL_ACCESS {
         writes.remove_of(&FULL_ACCESS_DETACHED, place.id, "");

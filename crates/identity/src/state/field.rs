@@ -87,8 +87,10 @@
 
 use std::marker::PhantomData;
 
+use crdt::Write;
 use model::{AccountId, Key, KeyRef, UniqueId};
-use wire::v1;
+use policy::Document;
+use wire::{Message as _, v1};
 
 use crate::{
     credentials::api_key,
@@ -121,6 +123,13 @@ const SINCE: &[(u16, u32)] = &[
     (CREATORS.tag(), 3),
 ];
 
+/// Below this level, a node cannot parse a policy with a short ARN, and reads it as a full deny.
+const SHORT_ARN_LEVEL: u32 = 3;
+
+/// The fields that hold a document in the grammar of identity policies.
+pub(crate) const IDENTITY_POLICIES: [u16; 4] =
+    [INLINE_POLICY.tag(), POLICY_VERSION.tag(), GUARD_RAIL.tag(), AWS_POLICY.tag()];
+
 /// What a version knows of fields. The default is this version; a simulator of upgrades has others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Features {
@@ -137,6 +146,14 @@ impl Default for Features {
 }
 
 impl Features {
+    /// The feature level that a cluster must have for a write's key and value.
+    pub fn level_of_write(&self, Write { key, value }: &Write) -> u32 {
+        let is_policy = Key::tag_of(key).is_some_and(|tag| IDENTITY_POLICIES.contains(&tag));
+        let policy = value.as_deref().filter(|_| is_policy).map(v1::Document::decode);
+        let has_short_arn = matches!(policy, Some(Ok(it)) if Document::has_short_arn(&it.text));
+        self.level_of(key).max(if has_short_arn { SHORT_ARN_LEVEL } else { 1 })
+    }
+
     /// The feature level that a cluster must have for a key to be written.
     pub fn level_of(&self, key: &[u8]) -> u32 {
         if api_key::id_in_slot(key).is_some() {

@@ -27,10 +27,10 @@ use crate::{
         field::{
             ACCESS_KEY, ACCOUNT_ACCESS, ATTACHMENT, AWS_POLICY, AWS_POLICY_DETAILS, BOUNDARY,
             DELEGATED_POLICY, DELEGATION_CHANGED, DELEGATION_DECISION, DELEGATION_TOKEN,
-            DIRECTORY_PROFILE, GUARD_RAIL, HEAD, INLINE_POLICY, INSTANCE_PROFILE_ROLE, KEY_USE,
-            LAST_SIGN_IN, MEMBERSHIP, MFA_COUNTER, MFA_OWNER, NAME, POLICY_VERSION, ROLE_DELETION,
-            ROLE_SOURCE, SERVICE_ACCESS, SESSIONS_ENDED, SESSIONS_REVOKED, SIGN_IN_FAILURES,
-            SIGN_OUT, TRUST_POLICY, USED_PASSWORD, USED_PROOF,
+            DIRECTORY_PROFILE, HEAD, IDENTITY_POLICIES, INSTANCE_PROFILE_ROLE, KEY_USE,
+            LAST_SIGN_IN, MEMBERSHIP, MFA_COUNTER, MFA_OWNER, NAME, ROLE_DELETION, ROLE_SOURCE,
+            SERVICE_ACCESS, SESSIONS_ENDED, SESSIONS_REVOKED, SIGN_IN_FAILURES, SIGN_OUT,
+            TRUST_POLICY, USED_PASSWORD, USED_PROOF,
         },
         read::read,
         small_set::{SmallSet, take},
@@ -267,6 +267,11 @@ impl Index {
     /// with these is not counted.
     pub(crate) fn leave_uncounted(&mut self, most: usize) {
         self.uncounted.retain(|counted| !counted.is_slots() || counted.never_over() < most);
+    }
+
+    /// Queues every exceeded limit for another count.
+    pub(crate) fn recount(&mut self) {
+        self.uncounted.extend(&self.over_limit);
     }
 
     /// The next that is to be counted again, for [`Self::limit`].
@@ -507,9 +512,7 @@ fn document_kind(key: &KeyRef<'_>) -> Option<DocumentKind> {
     let tag = key.tag;
     if tag == TRUST_POLICY.tag() {
         Some(DocumentKind::Trust)
-    } else if [INLINE_POLICY.tag(), POLICY_VERSION.tag(), GUARD_RAIL.tag(), AWS_POLICY.tag()]
-        .contains(&tag)
-    {
+    } else if IDENTITY_POLICIES.contains(&tag) {
         Some(DocumentKind::Identity)
     } else if tag == DELEGATED_POLICY.tag() {
         Some(DocumentKind::Session)
@@ -571,6 +574,7 @@ pub(crate) fn deny_all(kind: DocumentKind) -> Arc<Document> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::state::field::INLINE_POLICY;
 
     #[test]
     fn what_cannot_be_read_denies() {

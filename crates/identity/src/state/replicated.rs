@@ -115,7 +115,7 @@ impl Identity {
     pub fn in_place_of(mut self, other: &Self) -> Self {
         self.changes = other.changes.renewed();
         self.organization.clone_from(&other.organization);
-        self.quotas.clone_from(&other.quotas);
+        self.set_quotas(other.quotas.clone());
         (self.feature_level, self.node) = (other.feature_level, other.node);
         self
     }
@@ -346,7 +346,12 @@ impl Identity {
 
     /// Sets them. They should be the same at every node.
     pub fn set_quotas(&mut self, quotas: Quotas) {
-        self.quotas = quotas;
+        if self.quotas != quotas {
+            self.quotas = quotas;
+            // A node loads its state first, and counts it against the defaults.
+            self.index.recount();
+            let _closed_conflicts = self.keep_up_inbox();
+        }
     }
 
     /// Returns the cluster's feature level. A command stores only data that this level knows.
