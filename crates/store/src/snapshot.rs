@@ -39,7 +39,7 @@ pub const PIECE_BYTES: usize = 64 << 10;
 /// Snapshots that are kept.
 pub const SNAPSHOTS_KEPT: usize = 2;
 
-const DIR: &str = "snapshots";
+pub(crate) const DIR: &str = "snapshots";
 const MAGIC: &[u8] = b"writ snapshot\n";
 const VERSION: u8 = 1;
 const CHECK_BYTES: usize = 8;
@@ -214,7 +214,7 @@ impl Snapshots {
         state: &State,
         chain: &BTreeMap<u64, ChainHash>,
     ) -> Result<Self, Error> {
-        let mut kept = Vec::new();
+        let (mut kept, mut outdated) = (Vec::new(), Vec::new());
         for Found { header: Header { lsn, chain: hash }, info, file } in found {
             if lsn > state.last_lsn {
                 return Err(Error::damaged(format!(
@@ -223,8 +223,7 @@ impl Snapshots {
                 )));
             }
             if lsn.saturating_add(1) < state.first_lsn {
-                tracing::warn!(lsn, "removing a snapshot older than the start of the log");
-                fs::remove_file(path_of(&dir, lsn)).map_err(Error::io("removing a snapshot"))?;
+                outdated.push(lsn);
             } else if chain.get(&lsn) == Some(&hash) {
                 kept.push((info, file));
             } else {
@@ -239,6 +238,12 @@ impl Snapshots {
                 "the log begins at transaction {}, and there is no snapshot of those before",
                 state.first_lsn
             )));
+        }
+        // In a store that does not open, an outdated snapshot may be the last copy of its writes.
+        for lsn in outdated {
+            tracing::warn!(lsn, "removing a snapshot older than the start of the log");
+            let removed = fs::remove_file(path_of(&snapshots.dir, lsn));
+            removed.map_err(Error::io("removing a snapshot"))?;
         }
         Ok(snapshots)
     }

@@ -194,6 +194,18 @@ impl Store {
         Ok(Manifest::read(dir)?.map(|manifest| manifest.identity))
     }
 
+    /// Returns true if the directory is absent, or its store never held a transaction. Fails for a
+    /// store that is damaged or in use.
+    pub fn is_unused(dir: &Path) -> Result<bool, Error> {
+        if Manifest::read(dir)?.is_none() {
+            // `create` writes the manifest before either of these.
+            return Ok(!Journal::has_entries(dir)? && !dir.join(crate::snapshot::DIR).exists());
+        }
+        let store = Self::open(dir)?;
+        let is_unused = store.last_lsn() == 0;
+        store.close().map(|()| is_unused)
+    }
+
     /// Reads a directory's newest snapshot before the store is opened, or while it is. Whether it
     /// is of this store's log, only the open store tells, which has it among its snapshots then.
     /// `None` if there is none.

@@ -190,7 +190,16 @@ fn one_that_the_log_does_not_reach_back_to_is_removed() {
     write(&store, 5, b"five");
     store.submit_and_wait(Op::TrimLog { upto: 4 }).unwrap();
     store.close().unwrap();
+    let newer = files(dir.path());
     fs::write(&two, bytes).unwrap();
+    for path in &newer {
+        fs::rename(path, path.with_extension("lost")).unwrap();
+    }
+    assert!(open(dir.path()).contains("there is no snapshot"));
+    assert!(two.exists(), "the only snapshot stays");
+    for path in &newer {
+        fs::rename(path.with_extension("lost"), path).unwrap();
+    }
     let store = Store::open(dir.path()).unwrap();
     assert_eq!(store.snapshots().iter().map(|info| info.lsn).collect::<Vec<_>>(), [5, 4]);
     assert!(!two.exists());

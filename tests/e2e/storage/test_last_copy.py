@@ -1,4 +1,4 @@
-"""A read replica that outlives its writers: its data, and the staleness that it reports."""
+"""A node that outlives its cluster: its data, and the staleness that it reports."""
 
 import shutil
 import time
@@ -6,7 +6,7 @@ import time
 import pytest
 from support.check_clients import Http, make_api_key
 from support.cluster import START_SECONDS, eventually
-from support.restored import succeeds, users
+from support.restored import fails, succeeds, users
 from support.seeds import members, seeded
 from support.servers import ACCOUNT
 
@@ -70,6 +70,83 @@ def test_a_replica_deletes_its_old_store_once_it_has_the_same_writes_again(pair)
     eventually(lambda: not copies(replica), START_SECONDS, "the deletion")
 
 
+@pytest.mark.parametrize("source", ["backup", "volume"])
+def test_a_replica_keeps_writes_whose_dots_the_cluster_has_reused(servers, pair, source):
+    writer, replica = pair
+    writer.writ("backup", "create", servers.directory / "backup")
+    replica.stop()
+    writer.stop()
+    shutil.copytree(writer.data_dir, servers.directory / "volume")
+
+    def go_back():
+        writer.kill()
+        shutil.rmtree(writer.data_dir)
+        saved = servers.directory / source
+        if source == "backup":
+            succeeds(servers.writ("backup", "restore", saved, *target(servers, writer)))
+        else:
+            shutil.copytree(saved, writer.data_dir)
+        writer.start().ready()
+
+    go_back()
+    replica.start().ready()
+    eventually(lambda: not copies(replica), START_SECONDS, "the deletion")
+    writer.iam("~all/").create_user(UserName="lost")
+    replica.stop()
+    go_back()
+    for number in range(10):
+        writer.iam().create_user(UserName=f"other-{number}")
+    assert rebuilt_users(servers, kept_copy(replica)) == {"ada", "lost"}
+
+
+def test_a_replica_keeps_an_operators_directory_that_is_named_like_an_old_store(pair):
+    _, replica = pair
+    replica.stop()
+    rescued = replica.data_dir / "removed-node-2-rescued"
+    shutil.copytree(replica.data_dir / "store", rescued)
+    assert kept_copy(replica) == rescued
+
+
+@pytest.mark.parametrize("lost", [["node.toml"], ["node.toml", "store/MANIFEST"]])
+def test_a_node_that_waited_for_its_seeds_keeps_a_store_without_a_node_file(servers, pair, lost):
+    writer, replica = pair
+    replica.stop()
+    writer.kill()
+    replica.start().logs("waiting for the seeds")
+    replica.stop()
+    files = {replica.data_dir / name: (replica.data_dir / name).read_bytes() for name in lost}
+    for path in files:
+        path.unlink()
+    replica.start()
+    store = replica.data_dir / "store"
+    eventually(lambda: replica.process.poll() or not store.exists(), START_SECONDS, "a decision")
+    assert "may be the last copy" in replica.log.read_text()
+    for path, content in files.items():
+        path.write_bytes(content)
+    assert rebuilt_users(servers, replica.data_dir) == {"ada"}
+
+
+def test_a_founder_that_stopped_before_its_first_write_starts_afresh(servers):
+    (writer,), _ = seeded(servers, 1)
+    writer.start().ready().kill()
+    (writer.data_dir / "node.toml").rename(writer.data_dir / "incomplete")
+    writer.start().ready().create_account()
+
+
+def test_a_removed_writer_can_be_the_only_survivor(servers):
+    (writer,), flags = seeded(servers, 1)
+    writer.start().ready().create_account()
+    removed = servers.writer(*flags).start().ready()
+    writer.iam("~all/").create_user(UserName="ada")
+    writer.writ("node", "remove", "2")
+    eventually((removed.data_dir / "fenced").exists, START_SECONDS, "the fence")
+    writer.kill()
+    removed.kill()
+    both = (writer.data_dir, removed.data_dir, *target(servers, servers.writer()))
+    fails(servers.writ("backup", "rebuild", *both), "was removed")
+    assert rebuilt_users(servers, removed.data_dir) == {"ada"}
+
+
 @pytest.mark.parametrize("end", ["stop", "kill"])
 def test_staleness_counts_from_the_last_contact_before_a_restart(servers, end):
     (writer,), flags = seeded(servers, 1)
@@ -95,6 +172,16 @@ def test_staleness_counts_from_the_last_contact_before_a_restart(servers, end):
 
 def copies(replica):
     return list(replica.data_dir.glob("removed-node-*"))
+
+
+def kept_copy(replica):
+    """Starts the replica, and returns the one old store that it decides to keep."""
+    replica.start().ready()
+    eventually(
+        lambda: KEPT in replica.log.read_text() or not copies(replica), START_SECONDS, "a decision"
+    )
+    (copy,) = copies(replica)
+    return copy
 
 
 def target(servers, node):

@@ -72,8 +72,8 @@ pub enum DataDirError {
     },
     /// A first start that did not come to its end.
     #[error(
-        "`{}` holds a store but no `node.toml`: its first start was cut off; remove it, and begin \
-         again with a new join token or with `init`",
+        "`{}` holds a store but no `node.toml`: restore that file, or move the directory aside and \
+         start with an empty one; the store may be the last copy of some writes",
         path.display()
     )]
     Unfinished {
@@ -83,7 +83,7 @@ pub enum DataDirError {
     /// The node must never write or answer again.
     #[error(
         "`{}` must not start again: {why}; a node comes back with an empty directory and a new \
-         join token",
+         join token; keep this directory for `writ recover` or `writ backup rebuild`",
         path.display()
     )]
     Fenced {

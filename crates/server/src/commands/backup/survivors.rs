@@ -2,8 +2,8 @@
 //!
 //! **Invariants.** The replicated states are joined by the ordinary merge rule. The control state
 //! comes from the most recent Raft log, and every survivor must be a member in it: the others may
-//! have collected the tombstones that a removed node's writes raced. A removed replica can be the
-//! only survivor.
+//! have collected the tombstones that a removed node's writes raced. A removed or fenced node can
+//! be the only survivor.
 
 use std::{
     fmt::Display,
@@ -43,7 +43,7 @@ pub(super) fn open(paths: &[PathBuf]) -> Result<Vec<Survivor>, Error> {
         let local = LocalNode::load(path)?;
         let local = local.ok_or_else(|| unusable(path, "it is not a node's data directory"))?;
         // A fenced writer's dots may name other transactions elsewhere. A replica has no dots.
-        if local.role == Role::Writer {
+        if local.role == Role::Writer && paths.len() > 1 {
             local.check(path, local.role, &local.region)?;
         }
         if local.feature_level > FEATURE_LEVEL {
@@ -73,11 +73,16 @@ pub(super) async fn merge(
     check_keys(&control, keks)?;
     let mut identity = Identity::default();
     for Survivor { path, local, store } in survivors {
-        let is_last_copy =
-            survivors.len() == 1 && local.role == Role::Replica && !local.is_newcomer;
-        if !is_last_copy && !control.present().any(|member| member.node == NodeId(local.node)) {
-            let reason = format!("node {} was removed or never finished joining", local.node);
+        let is_member = control.present().any(|member| member.node == NodeId(local.node));
+        if !is_member && local.is_newcomer {
+            return Err(unusable(path, format!("node {} never finished joining", local.node)));
+        }
+        if !is_member && survivors.len() > 1 {
+            let reason = format!("node {} was removed; omit it, or pass it alone", local.node);
             return Err(unusable(path, reason));
+        }
+        if !is_member || path.join(data_dir::FENCE_FILE).exists() {
+            say(&format!("warning: node {} had left, and lacks all later revocations", local.node));
         }
         say(&format!("merging node {}", local.node));
         let node = replay(local, store, None).map_err(|error| unusable(path, error))?;

@@ -8,7 +8,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use crdt::VersionVector;
+use crdt::{Hlc, VersionVector};
 use rpc::peer::sha256_hex;
 use wire::{
     Message as _,
@@ -19,17 +19,42 @@ use wire::{
 use super::{
     CA_FILE, CHAIN_FILE, DataDirError, FENCE_FILE, KEY_FILE, LocalNode, NEWCOMER_FILE, NODE_FILE,
     ROSTER_FILE, create_dir, io_error,
-    reset::{discard_unusable, mark_incomplete, remove},
+    reset::{discard, discard_unusable, mark_incomplete, remove},
     store_dir, write,
 };
 use crate::config::Role;
 
-/// The version vector of a removed replica's store.
-pub(super) const VECTOR_FILE: &str = "last-vector.pb";
+/// The [`Contents`] of a removed replica's store: the hlc, big endian, and then the vector.
+pub(super) const CONTENTS_FILE: &str = "last-contents";
 const PREFIX: &str = "removed-node-";
 /// The files that describe a store.
-const FILES: [&str; 8] =
-    [FENCE_FILE, NEWCOMER_FILE, VECTOR_FILE, CA_FILE, CHAIN_FILE, KEY_FILE, ROSTER_FILE, NODE_FILE];
+const FILES: [&str; 8] = [
+    FENCE_FILE,
+    NEWCOMER_FILE,
+    CONTENTS_FILE,
+    CA_FILE,
+    CHAIN_FILE,
+    KEY_FILE,
+    ROSTER_FILE,
+    NODE_FILE,
+];
+
+/// The writes that a store holds.
+pub(crate) struct Contents {
+    pub(crate) vector: VersionVector,
+    /// The latest hlc of any value.
+    pub(crate) newest: Hlc,
+}
+
+/// The result of comparing an old store with the cluster.
+pub(crate) enum Comparison {
+    /// The cluster has all of the store's writes.
+    Covered,
+    /// The cluster lacks some of them, and may still receive them.
+    Ahead,
+    /// The cluster went back in time, and gave the store's dots to other writes.
+    Forked,
+}
 
 /// Returns the directory's node if that is a read replica which left or was removed.
 pub(crate) fn replica(data_dir: &Path) -> Result<Option<LocalNode>, DataDirError> {
@@ -40,8 +65,10 @@ pub(crate) fn replica(data_dir: &Path) -> Result<Option<LocalNode>, DataDirError
 }
 
 /// Records the writes that the directory's store holds.
-pub(crate) fn save_vector(data_dir: &Path, vector: &VersionVector) -> Result<(), DataDirError> {
-    write(data_dir, VECTOR_FILE, &encode_vector(vector).encode_to_vec())
+pub(crate) fn save_contents(data_dir: &Path, contents: &Contents) -> Result<(), DataDirError> {
+    let mut bytes = contents.newest.to_bits().to_be_bytes().to_vec();
+    bytes.extend(encode_vector(&contents.vector).encode_to_vec());
+    write(data_dir, CONTENTS_FILE, &bytes)
 }
 
 /// Moves a removed replica's data out of the way of its successor.
@@ -73,11 +100,11 @@ pub(crate) fn set_aside(data_dir: &Path) -> Result<(), DataDirError> {
     discard_unusable(data_dir).map(drop)
 }
 
-/// Deletes each copy of this cluster whose writes `held` covers, and returns the other copies.
+/// Deletes each copy of this cluster that is covered, and returns the other copies.
 pub(crate) fn delete_covered(
     data_dir: &Path,
     cluster_id: &str,
-    held: &VersionVector,
+    compare: impl Fn(&Contents) -> Comparison,
 ) -> Result<Vec<PathBuf>, DataDirError> {
     let mut kept = Vec::new();
     for entry in fs::read_dir(data_dir).map_err(io_error("read", data_dir))? {
@@ -86,23 +113,26 @@ pub(crate) fn delete_covered(
             continue;
         }
         let copy = entry.path();
-        let is_covered = vector(&copy, cluster_id).is_some_and(|own| crdt::dominates(held, &own));
-        // The store goes first, so that the next call completes an interrupted deletion.
-        if is_covered || !exists(&store_dir(&copy))? {
-            remove(&store_dir(&copy))?;
-            remove(&copy)?;
-        } else {
-            kept.push(copy);
+        match contents(&copy, cluster_id).as_ref().map(&compare) {
+            Some(Comparison::Covered) => discard(&copy)?,
+            Some(Comparison::Forked) => {
+                // Later writes can erase the evidence, so the copy is never compared again.
+                remove(&copy.join(CONTENTS_FILE))?;
+                kept.push(copy);
+            }
+            Some(Comparison::Ahead) | None => kept.push(copy),
         }
     }
     Ok(kept)
 }
 
 /// Returns `None` for a copy that is unreadable or from another cluster.
-fn vector(copy: &Path, cluster_id: &str) -> Option<VersionVector> {
+fn contents(copy: &Path, cluster_id: &str) -> Option<Contents> {
     LocalNode::load(copy).ok()?.filter(|local| local.cluster_id == cluster_id)?;
-    let bytes = fs::read(copy.join(VECTOR_FILE)).ok()?;
-    Some(decode_vector(&v1::VersionVector::decode(bytes.as_slice()).ok()?))
+    let bytes = fs::read(copy.join(CONTENTS_FILE)).ok()?;
+    let (newest, vector) = bytes.split_first_chunk()?;
+    let vector = decode_vector(&v1::VersionVector::decode(vector).ok()?);
+    Some(Contents { vector, newest: Hlc::from_bits(u64::from_be_bytes(*newest)) })
 }
 
 fn exists(path: &Path) -> Result<bool, DataDirError> {
