@@ -4,6 +4,7 @@
 //! file    header | control frame* | state frame* | end frame | checksum
 //! header  "writ backup\n" | version u8 = 1 | created_ms u64 | node u32 | length u8 | cluster id
 //!         | salt [32] | key check [32] | checksum
+//! salt    "key id: " | key id u64 | random [16], or random [32]
 //! frame   kind u8 (1 control, 2 state, 0 end) | length u32 | ciphertext with its tag
 //! ```
 //!
@@ -31,6 +32,7 @@ pub const VERSION: u8 = 1;
 pub const FRAME_BYTES_MAX: usize = 1 << 20;
 
 const MAGIC: &[u8] = b"writ backup\n";
+const KEY_ID_MARK: &[u8; 8] = b"key id: ";
 const TAG_BYTES: usize = 16;
 const END: u8 = 0;
 const CONTROL: u8 = 1;
@@ -71,6 +73,16 @@ pub struct Header {
     pub node: u32,
     /// That node's cluster.
     pub cluster_id: String,
+}
+
+/// Returns a salt that names the key, if `key_id` is 16 hexadecimal digits. The id is part of the
+/// salt so that earlier releases can read the file.
+pub fn salt_naming(key_id: &str, mut random: [u8; 32]) -> [u8; 32] {
+    if let Ok(id) = u64::from_str_radix(key_id, 16) {
+        random[..8].copy_from_slice(KEY_ID_MARK);
+        random[8..16].copy_from_slice(&id.to_be_bytes());
+    }
+    random
 }
 
 /// Encodes a backup incrementally. Each method appends the next bytes of the file to `out`.
@@ -132,6 +144,7 @@ impl Encoder {
 pub struct Reader<R> {
     input: Input<R>,
     header: Header,
+    salt: [u8; 32],
     header_hash: [u8; 32],
     key_check: [u8; 32],
 }
@@ -151,16 +164,23 @@ impl<R: Read> Reader<R> {
         let node = u32::from_be_bytes(input.array()?);
         let [length] = input.array()?;
         let cluster_id = String::from_utf8_lossy(&input.exactly(length.into())?).into_owned();
-        let _salt: [u8; 32] = input.array()?;
+        let salt = input.array()?;
         let header_hash = input.checksum.clone().finish();
         let key_check = input.array()?;
         input.expect_checksum()?;
-        Ok(Self { input, header: Header { created_ms, node, cluster_id }, header_hash, key_check })
+        let header = Header { created_ms, node, cluster_id };
+        Ok(Self { input, header, salt, header_hash, key_check })
     }
 
     /// Returns the header.
     pub fn header(&self) -> &Header {
         &self.header
+    }
+
+    /// Returns the id that [`salt_naming`] recorded. Backups of release 55342988 have none.
+    pub fn key_id(&self) -> Option<String> {
+        let id = self.salt.strip_prefix(KEY_ID_MARK)?.first_chunk()?;
+        Some(format!("{:016x}", u64::from_be_bytes(*id)))
     }
 
     /// Checks the framing and the checksum, which needs no key.

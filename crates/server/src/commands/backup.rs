@@ -20,7 +20,10 @@ use store::backup::Header;
 
 pub use self::error::BackupCommandError;
 use self::error::Error;
-use crate::{config::NodeConfig, crypto::kek::Source};
+use crate::{
+    config::NodeConfig,
+    crypto::{kek::Source, pki::KeyEncryptionKey},
+};
 
 /// The subcommands of `writ backup`.
 #[derive(Clone, Debug, Subcommand)]
@@ -109,8 +112,12 @@ async fn execute(command: Command, environment: &cli::Environment) -> Result<Str
             Ok(format!("{}saved as `{}`\n", describe(&header), file.display()))
         }
         Command::Verify { file, kek_file: None } => {
-            let header = describe(&read::verify(&file)?);
-            Ok(format!("{header}the checksum is correct; add --kek-file to test the key too\n"))
+            let (header, needed) = read::verify(&file)?;
+            let header = describe(&header);
+            Ok(format!(
+                "{header}it needs {needed}\n\
+                 the checksum is correct; add --kek-file to test the key too\n"
+            ))
         }
         Command::Verify { file, kek_file: Some(kek_file) } => {
             let keks = Source::File(kek_file).read()?;
@@ -138,6 +145,10 @@ async fn execute(command: Command, environment: &cli::Environment) -> Result<Str
 fn describe(Header { created_ms, node, cluster_id }: &Header) -> String {
     let (created, cluster_id) = (Timestamp::from_ms(*created_ms), cluster_id.escape_debug());
     format!("backup of cluster {cluster_id}, made by node {node} at {created}\n")
+}
+
+fn ids(keks: &[KeyEncryptionKey]) -> String {
+    keks.iter().map(KeyEncryptionKey::id).collect::<Vec<_>>().join(", ")
 }
 
 fn parse_region(text: &str) -> Result<String, String> {

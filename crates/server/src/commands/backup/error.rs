@@ -40,8 +40,10 @@ pub(super) enum Error {
     Restore(#[from] node::control::RestoreError),
     #[error(transparent)]
     KekFile(#[from] SourceError),
-    #[error("wrong key: the cluster uses a different key-encryption key")]
-    WrongKey,
+    #[error("wrong key: the cluster uses a different key-encryption key; the file holds {held}")]
+    WrongKey { held: String },
+    #[error("wrong key: the backup needs {needed}; the file holds {held}")]
+    WrongBackupKey { needed: String, held: String },
     #[error(transparent)]
     Pki(#[from] pki::Error),
     #[error(transparent)]

@@ -20,7 +20,7 @@ use wire::{
     v1,
 };
 
-use super::{Error, Saved, Target, progress::Progress};
+use super::{Error, Saved, Target, ids, progress::Progress};
 use crate::{
     cluster::{
         backup::file::{PARTIAL, parent, sync_parent},
@@ -56,7 +56,7 @@ pub(super) fn check_keys<'a>(
     control: &ControlState,
     keks: &'a [KeyEncryptionKey],
 ) -> Result<&'a KeyEncryptionKey, Error> {
-    crate::crypto::kek::in_use(keks, control).ok_or(Error::WrongKey)
+    crate::crypto::kek::in_use(keks, control).ok_or_else(|| Error::WrongKey { held: ids(keks) })
 }
 
 /// Writes the directory, and returns instructions for the operator.
