@@ -26,6 +26,12 @@ x-settings: &settings
   WRIT_BOOTSTRAP_SECRET_FILE: /etc/writ/bootstrap/secret
   WRIT_TRUSTED_PROXIES: ${WRIT_SUBNET:-172.29.74}.2/32
 
+x-writer-settings: &writer-settings
+  <<: *settings
+  WRIT_KEK_FILE: /etc/writ/kek/kek
+  # Only a new cluster reads this.
+  WRIT_PROFILE_NAME: ${WRIT_PROFILE_NAME:-production}
+
 services:
   # These two services generate a secret at the first start, and exit.
   kek:
@@ -46,8 +52,7 @@ services:
   writer-1:
     <<: *node
     environment:
-      <<: *settings
-      WRIT_KEK_FILE: /etc/writ/kek/kek
+      <<: *writer-settings
       WRIT_ADVERTISE_AWS: writer-1:7400
       WRIT_ADVERTISE_GRPC: writer-1:7401
     ports: ["127.0.0.1:7400:7400", "127.0.0.1:7401:7401"]
@@ -56,8 +61,7 @@ services:
   writer-2:
     <<: *node
     environment:
-      <<: *settings
-      WRIT_KEK_FILE: /etc/writ/kek/kek
+      <<: *writer-settings
       WRIT_ADVERTISE_AWS: writer-2:7400
       WRIT_ADVERTISE_GRPC: writer-2:7401
     ports: ["127.0.0.1:7410:7400", "127.0.0.1:7411:7401"]
@@ -66,8 +70,7 @@ services:
   writer-3:
     <<: *node
     environment:
-      <<: *settings
-      WRIT_KEK_FILE: /etc/writ/kek/kek
+      <<: *writer-settings
       WRIT_ADVERTISE_AWS: writer-3:7400
       WRIT_ADVERTISE_GRPC: writer-3:7401
     ports: ["127.0.0.1:7420:7400", "127.0.0.1:7421:7401"]

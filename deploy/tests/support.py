@@ -11,10 +11,14 @@ import tomllib
 from collections.abc import Callable
 from pathlib import Path
 
+import boto3
+
 ROOT = Path(__file__).resolve().parents[2]
 DEPLOY = ROOT / "deploy"
 CHART = DEPLOY / "helm/writ"
 VERSION = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
+RELEASE = "55342988"
+GIT = f"git -c safe.directory='{ROOT}' -C '{ROOT}'"
 LOGS = Path("/var/log")
 
 
@@ -59,9 +63,26 @@ def blocks(path: Path, title: str) -> list[str]:
     return found
 
 
+def values_in(path: Path, title: str) -> str:
+    """The first YAML block after a document's heading."""
+    return re.search(r"```yaml\n(.*?)```", path.read_text().split(f"# {title}\n")[1], re.DOTALL)[1]
+
+
+def unpack_released_chart(directory: Path) -> Path:
+    sh(f"{GIT} archive --prefix=released/ {RELEASE}:deploy/helm/writ | tar -xm", cwd=directory)
+    return directory / "released"
+
+
+def profile() -> str:
+    """The name of the cluster's profile."""
+    return re.search("production|compatible", sh("writ profile show"))[0]
+
+
 def use_key(printed: str) -> None:
     """Signs later calls with the key that `writ account create` printed."""
     os.environ.update(line.split("=", 1) for line in printed.splitlines())
+    # A session keeps the first key that it finds.
+    boto3.setup_default_session()
 
 
 def run_tour(writers: list[str]) -> None:

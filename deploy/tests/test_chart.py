@@ -1,12 +1,14 @@
 """Lints and renders the Helm chart, without a cluster."""
 
 import base64
+import json
 import re
 import shutil
+from pathlib import Path
 
 import pytest
 import yaml
-from support import CHART, DEPLOY, ROOT, VERSION, sh
+from support import CHART, DEPLOY, GIT, RELEASE, ROOT, VERSION, sh, unpack_released_chart, values_in
 
 pytestmark = pytest.mark.skipif(
     not shutil.which("helm"),
@@ -23,10 +25,13 @@ def test_the_chart_passes_lint(options):
 def test_the_default_images_have_the_workspace_version():
     assert f"localhost/writ:{VERSION}'" in str(render()["StatefulSet/writ-writer"])
     assert f"image: writ:{VERSION}\n" in (DEPLOY / "compose/compose.yaml").read_text()
+    for example in ("restore.yaml", "sidecar.yaml"):
+        assert f"image: localhost/writ:{VERSION}\n" in (CHART.parent / example).read_text()
 
 
 def test_every_variable_is_a_documented_setting():
     paths = ["compose/compose.yaml", "docker/Dockerfile", "systemd/README.md"]
+    paths += ["systemd/writ.service", "helm/sidecar.yaml", "helm/writ/templates/_pod.tpl"]
     text = str(render(EVERYTHING)) + "".join((DEPLOY / path).read_text() for path in paths)
     documented = re.findall(r"WRIT_\w+", (ROOT / "docs/reference/configuration.md").read_text())
     unknown = set(re.findall(r"WRIT_\w+", text)) - {*documented, "WRIT_SUBNET", "WRIT_COMMIT"}
@@ -73,8 +78,9 @@ def test_an_empty_peer_list_does_not_open_the_port_to_all():
     ]
 
 
-def test_the_longest_release_name_gives_valid_object_names():
-    for each in render(release="a" * 53).values():
+@pytest.mark.parametrize("options", ["", "--set replicas.storage.enabled=true"])
+def test_the_longest_release_name_gives_valid_object_names(options):
+    for each in render(options, release="a" * 53).values():
         assert len(each["metadata"]["name"]) <= (52 if each["kind"] == "StatefulSet" else 63)
 
 
@@ -87,6 +93,21 @@ def test_the_longest_release_name_gives_valid_object_names():
         ("trustedProxies={proxy}", "trustedProxies"),
         ("seeds={a.example:7401}", "must share that secret"),
         ("replicas.autoscaling.enabled=true,replicas.autoscaling.min=11", "greater than"),
+        (
+            "writers.count=0,replicas.count=0,seeds={a:1},bootstrap.existingSecret=b",
+            "needs replicas",
+        ),
+        ("writers.removedDownTo=1", "raise it to 3"),
+        ("replicas.leaseMs=60000", "replicas.leaseMs must be shorter"),
+        ("profile.leaseMs=10000,replicas.evictAfterSeconds=10", "profile.leaseMs must be shorter"),
+        ("writers.service.type=LoadBalancer", "plain HTTP"),
+        ("replicas.service.type=LoadBalancer", "plain HTTP"),
+        ("ingress.enabled=true,ingress.host=iam.example.com", "plain HTTP"),
+        ("ingress.enabled=true", "needs ingress.host"),
+        ("writers.service.loadBalancerSourceRanges={10.0.0.0/8}", "needs the type"),
+        (r"writers.podLabels.app\.kubernetes\.io/component=db", "cannot replace"),
+        ("kek.command=/bin/key,kek.existingSecret=own", "only one of"),
+        ("auditDelivery.url=https://s3.example.com/audit", "needs auditDelivery.existingSecret"),
     ],
 )
 def test_bad_values_are_refused(values, message):
@@ -94,12 +115,191 @@ def test_bad_values_are_refused(values, message):
         render(f"--set '{values}'")
 
 
-def render(options: str = "", release: str = "writ") -> dict[str, dict]:
-    text = sh(f"helm template {release} '{CHART}' --kube-version 1.30.0 {options}")
+@pytest.mark.parametrize(
+    "values",
+    [
+        "writers.count=1",
+        "replicas.leaseMs=59999",
+        "replicas.leaseMs=60000,replicas.evictAfterSeconds=0",
+        "writers.service.type=LoadBalancer,tls.allowPlaintext=true",
+        "writers.service.type=LoadBalancer,extraEnv[0].name=WRIT_TLS_CERT",
+    ],
+)
+def test_values_next_to_bad_ones_are_accepted(values):
+    render(f"--set '{values}'")
+
+
+def test_a_new_install_has_the_profile_and_a_spare_replica():
+    objects = render()
+    writer = environment(objects["StatefulSet/writ-writer"])
+    assert writer["WRIT_PROFILE_NAME"] == "production"
+    assert "" not in writer.values()
+    assert objects["Deployment/writ-replica"]["spec"]["replicas"] == 2
+    assert "WRIT_PROFILE" not in str(render("--set profile.name=compatible"))
+
+
+def test_the_production_values_limit_replicas_and_deliver_the_audit_trail():
+    objects = render(documented(CHART / "README.md", "Production values"))
+    assert environment(objects["StatefulSet/writ-writer"])["WRIT_PROFILE_SERVICES"] == "s3"
+    for name in ("StatefulSet/writ-writer", "Deployment/writ-replica"):
+        file = Path(environment(objects[name])["WRIT_AUDIT_DELIVERY_CREDENTIALS_FILE"])
+        mounts = pod(objects[name])["containers"][0]["volumeMounts"]
+        assert str(file.parent) in [mount["mountPath"] for mount in mounts]
+
+
+def test_the_optional_values_reach_their_objects():
+    digest = f"sha256:{'a' * 64}"
+    objects = render(f"{EVERYTHING} --set image.digest={digest}")
+    writers = objects["StatefulSet/writ-writer"]
+    images = [each["image"] for each in pod(writers)["initContainers"] + pod(writers)["containers"]]
+    assert images == ["localhost/prepare", f"localhost/other@{digest}", "localhost/logs"]
+    assert writers["spec"]["template"]["metadata"]["labels"]["team"] == "identity"
+    assert environment(writers)["WRIT_PROFILE_ACCOUNTS"] == "012345678901"
+    accounts = [name for name in objects if name.startswith("ServiceAccount/")]
+    assert accounts == [f"ServiceAccount/{pod(writers)['serviceAccountName']}"]
+    assert pod(objects["Deployment/writ-replica"])["serviceAccountName"] == "own"
+    assert objects["Service/writ"]["spec"]["loadBalancerSourceRanges"] == ["10.0.0.0/8"]
+
+
+def test_the_ingress_leads_to_the_writers_console():
+    objects = render(documented(CHART / "README.md", "Ingress"))
+    (rule,) = objects["Ingress/writ"]["spec"]["rules"]
+    assert rule["http"]["paths"][0]["backend"]["service"]["name"] == "writ"
+    writer = environment(objects["StatefulSet/writ-writer"])
+    assert writer["WRIT_CONSOLE_URL"] == f"https://{rule['host']}"
+
+
+def test_an_extra_variable_replaces_an_optional_setting():
+    objects = render("--set 'extraEnv[0].name=WRIT_PROFILE_NAME,extraEnv[0].value=compatible'")
+    assert str(objects["StatefulSet/writ-writer"]).count("WRIT_PROFILE_NAME") == 1
+
+
+def test_a_kek_command_replaces_the_secret():
+    objects = render("--set 'kek.command=/tools/key get'")
+    assert environment(objects["StatefulSet/writ-writer"])["WRIT_KEK_COMMAND"] == "/tools/key get"
+    assert str(objects).lower().count("kek") == 1
+
+
+def test_persistent_replicas_keep_their_address_and_membership():
+    objects = render("--set replicas.storage.enabled=true,replicas.autoscaling.enabled=true")
+    replicas = objects["StatefulSet/writ-replica"]
+    service = objects[f"Service/{replicas['spec']['serviceName']}"]["metadata"]["name"]
+    assert environment(replicas)["WRIT_ADVERTISE_GRPC"].startswith(f"$(POD_NAME).{service}.")
+    assert not re.search("LEAVE_ON_STOP|emptyDir", str(replicas))
+    assert "Deployment" not in str(objects)
+
+
+def test_a_region_of_replicas_has_no_writer_and_no_kek():
+    objects = render(documented(ROOT / "docs/operate/deployment.md", "A region of replicas only"))
+    assert pod(objects["StatefulSet/writ-replica"])
+    assert not re.search("'writer'|kek", str(objects))
+
+
+def test_a_parent_chart_turns_the_dependency_on_and_off(chart):
+    parent = chart.with_name("shop")
+    parent.mkdir()
+    dependency = values_in(CHART / "README.md", "Use as a dependency")
+    (parent / "Chart.yaml").write_text(f"apiVersion: v2\nname: shop\nversion: 1.0.0\n{dependency}")
+    sh("helm dependency build --skip-refresh", cwd=parent)
+    assert "StatefulSet/shop-writ-writer" in render("--set writ.enabled=true", "shop", parent)
+    assert not render("--set writ.enabled=false", "shop", parent)
+
+
+@pytest.mark.parametrize(
+    "counts", [(3, 1), (3, 2, 1), (2, 1), (4, 2), (5, 4, 3, 2), (7, 4), (1, 0)], ids=str
+)
+def test_the_step_that_loses_the_quorum_needs_confirmed_removals(chart, counts):
+    *accepted, last = (f"{EVERYTHING} --is-upgrade --set writers.count={n}" for n in counts)
+    for options in accepted:
+        set_live(chart, render(options, chart=chart))
+    with pytest.raises(AssertionError, match="could lose the quorum"):
+        render(last, chart=chart)
+    set_live(chart, render(f"{last},writers.removedDownTo={counts[-1]}", chart=chart))
+    render(last, chart=chart)
+
+
+def test_an_upgrade_cannot_rename_the_writers(chart):
+    set_live(chart, render())
+    with pytest.raises(AssertionError, match="set fullnameOverride=writ"):
+        render("--is-upgrade --set fullnameOverride=iam", chart=chart)
+    render("--is-upgrade", "other", chart)
+
+
+def test_no_kek_is_generated_for_existing_data(chart):
+    objects = render() | {"PersistentVolumeClaim/data-writ-writer-1": {"spec": {}}}
+    set_live(chart, objects)
+    assert render(chart=chart)["Secret/writ-kek"] == objects.pop("Secret/writ-kek")
+    set_live(chart, objects)
+    with pytest.raises(AssertionError, match="cannot open the data"):
+        render(chart=chart)
+
+
+@pytest.mark.parametrize(
+    "options", ["", "--set writers.service.type=LoadBalancer,replicas.leaseMs=60000"]
+)
+def test_values_reused_from_the_release_change_only_the_version(chart, released, options):
+    before = render(options, chart=released)
+    set_live(chart, before)
+    shutil.copy(released / "values.yaml", chart)
+    after = render(f"--is-upgrade {options}", chart=chart)
+    assert before.keys() == after.keys()
+    for name, old in before.items():
+        spec = json.loads(json.dumps(old.get("spec")).replace("0.1.0", VERSION))
+        assert (after[name].get("spec"), after[name].get("data")) == (spec, old.get("data"))
+
+
+def test_new_values_work_on_top_of_reused_ones(chart, released):
+    shutil.copy(released / "values.yaml", chart)
+    for options in (EVERYTHING, "--set profile.name=production,replicas.storage.enabled=true"):
+        assert not re.search(": None|: ''|<nil>", str(render(options, chart=chart)))
+
+
+def test_new_defaults_change_no_immutable_field(released):
+    before, after = render(chart=released), render("--set writers.podLabels.team=identity")
+    fields = ("selector", "serviceName", "podManagementPolicy", "volumeClaimTemplates", "clusterIP")
+    for name, old in before.items():
+        for field in fields:
+            assert after[name].get("spec", {}).get(field) == old.get("spec", {}).get(field)
+
+
+@pytest.fixture
+def chart(tmp_path) -> Path:
+    """A copy that the test may change."""
+    return shutil.copytree(CHART, tmp_path / "writ")
+
+
+@pytest.fixture
+def released(tmp_path) -> Path:
+    if not sh(f"{GIT} rev-parse --quiet --verify {RELEASE} || true"):
+        pytest.skip(f"this checkout lacks the commit {RELEASE}")
+    return unpack_released_chart(tmp_path)
+
+
+def set_live(chart: Path, objects: dict[str, dict]) -> None:
+    """Makes a copy of the chart find these objects in place of a cluster's."""
+    sets = [each for name, each in objects.items() if name.startswith("StatefulSet/")]
+    (chart / "live.json").write_text(json.dumps(objects | {"StatefulSet/": {"items": sets}}))
+    (chart / "templates/_live.tpl").write_text("""
+        {{- define "writ.live" -}}
+        {{ (first .).Files.Get "live.json" | fromJson | dig (slice . 2 | join "/") dict | toJson }}
+        {{- end }}
+    """)
+
+
+def documented(path: Path, title: str) -> str:
+    """The options that pass the values of a document's section."""
+    return f"-f - <<'END'\n{values_in(path, title)}END"
+
+
+def render(options: str = "", release: str = "writ", chart: Path = CHART) -> dict[str, dict]:
+    text = sh(f"helm template {release} '{chart}' --kube-version 1.30.0 {options}")
     objects = filter(None, yaml.safe_load_all(text))
     return {f"{each['kind']}/{each['metadata']['name']}": each for each in objects}
 
 
+def pod(workload: dict) -> dict:
+    return workload["spec"]["template"]["spec"]
+
+
 def environment(workload: dict) -> dict[str, str]:
-    (container,) = workload["spec"]["template"]["spec"]["containers"]
-    return {variable["name"]: variable.get("value") for variable in container["env"]}
+    return {each["name"]: each.get("value") for each in pod(workload)["containers"][0]["env"]}

@@ -22,6 +22,7 @@ from support import (
     healthy,
     ids,
     import_program,
+    profile,
     run_tour,
     sh,
     start_docker,
@@ -72,6 +73,7 @@ def test_compose_starts_a_cluster_as_its_readme_says():
     sh("\n".join(blocks(PROJECT / "README.md", "Start")), cwd=PROJECT)
     use_key((PROJECT / "root.env").read_text())
     healthy(writers=3, replicas=1)
+    assert profile() == "production"
 
 
 def test_the_readme_tour_works():

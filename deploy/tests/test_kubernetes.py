@@ -3,15 +3,19 @@
 import contextlib
 import json
 import os
-import re
 import threading
 import time
+import urllib.error
+import urllib.request
+from collections.abc import Iterator
+from functools import partial
+from ipaddress import ip_address
 from pathlib import Path
 
 import boto3
 import pytest
 import yaml
-from load import Load
+from load import POLICY, Load
 from support import (
     CHART,
     DEPLOY,
@@ -24,13 +28,17 @@ from support import (
     healthy,
     ids,
     import_program,
+    profile,
     run_tour,
     sh,
     start_docker,
+    unpack_released_chart,
     use_key,
+    values_in,
 )
 
 DATA = "/var/lib/writ/data"
+DEPLOYMENT = ROOT / "docs/operate/deployment.md"
 DOMAIN = "writ.svc.cluster.local"
 WRITERS = [f"writ-writer-{number}.writ-peers.{DOMAIN}" for number in range(3)]
 
@@ -41,7 +49,9 @@ def kubernetes(sandbox, figures):
     figures["image size"] = build_image(f"localhost/writ:{VERSION}")
     import_program("localhost/pause:1", "busybox", "sleep", "inf")
     sh(f"docker tag localhost/writ:{VERSION} localhost/writ:next")
-    sh("docker save -o images.tar localhost/writ localhost/pause")
+    import_program("localhost/shop:1", "busybox", "sh", "-c", "trap exit TERM; sleep inf & wait")
+    sh(f'{DEPLOY}/docker/build "$WRIT_RELEASED_BIN" localhost/writ:0.1.0')
+    sh("docker save -o images.tar localhost/writ localhost/pause localhost/shop")
     docker.terminate()
     docker.wait()
     sh(f"""
@@ -52,13 +62,12 @@ def kubernetes(sandbox, figures):
     """)
     threading.Thread(target=keep_pod_logs, daemon=True).start()
     yield
-    sh(f"kubectl get pods,pvc,events -o wide > {LOGS}/objects.log")
+    sh(f"kubectl get pods,pvc,events -A -o wide > {LOGS}/objects.log")
 
 
 @pytest.fixture(scope="module")
 def load(figures):
-    read = f"writ-read.{DOMAIN}"
-    load = Load(f"http://writ.{DOMAIN}:7400", f"http://{read}:7400", f"{read}:7401")
+    load = load_on("writ")
     yield load
     figures["load"] = str(load)
 
@@ -74,6 +83,7 @@ def test_helm_install_and_its_notes_give_a_working_cluster(figures):
     sh(blocks(CHART / "README.md", "Connect")[0])
     settle()
     sh("helm test writ")
+    assert profile() == "production"
 
 
 def test_the_readme_tour_works():
@@ -85,6 +95,71 @@ def test_the_api_server_accepts_the_optional_values():
         helm template other {CHART} -f {DEPLOY}/tests/values.yaml --set podMonitor.enabled=false |
             kubectl create --dry-run=server --validate=strict -f -
     """)
+
+
+def test_a_replica_that_is_cut_off_past_its_eviction_allows_nothing_revoked():
+    user = User("writ", "revoked")
+    replica = replica_pods()[0]
+    address = replica["status"]["podIP"]
+    assert user.check_at(address) == "allowed"
+    with cut_off(f"-s {address}", f"-d {address}"):
+        healthy(writers=3, replicas=1)
+        user.revoke()
+        assert {user.check_at(address) for _ in range(50)} == {"unavailable"}
+        assert user.check_at(f"writ-read.{DOMAIN}") == "denied"
+    answers = set()
+
+    def rejoined():
+        answers.add(user.check_at(address))
+        assert "denied" in answers
+
+    eventually(rejoined)
+    assert "allowed" not in answers
+    # Its container has restarted, which `settle` would take for a crash.
+    sh(f"kubectl delete pod {replica['metadata']['name']}")
+    settle()
+
+
+def test_checks_go_on_while_the_replicas_are_drained(load):
+    before = ids(settle())
+    with load:
+        for pod in replica_pods():
+            name = pod["metadata"]["name"]
+            eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": name}}
+            path = f"/api/v1/namespaces/writ/pods/{name}/eviction"
+            # The disruption budget refuses the second eviction until a successor is ready.
+            eventually(
+                partial(sh, f"kubectl create --raw {path} -f - <<< '{json.dumps(eviction)}'")
+            )
+        assert len(before - ids(settle())) == 2
+
+
+def test_the_sidecar_answers_its_application_and_leaves_with_it():
+    user = User("writ", "shop")
+    sh(blocks(CHART / "README.md", "A replica as a sidecar")[0], cwd=CHART.parent)
+    check = f"""
+        kubectl exec deployment/shop -c shop -- busybox sh -c 'wget -qO- "$@" "$CHECK_URL"' - \
+            --header 'Authorization: Bearer {user.key}' --post-data '{user.question}'
+    """
+    assert json.loads(sh(check))["allowed"]
+    user.revoke()
+    assert not json.loads(sh(check))["allowed"]
+    sh("kubectl delete -f sidecar.yaml --cascade=foreground", cwd=CHART.parent)
+    assert "fenced" not in sh("writ wait")
+    settle()
+
+
+@pytest.mark.parametrize(
+    ("values", "message"),
+    [
+        ("writers.count=1", "could lose the quorum"),
+        ("fullnameOverride=iam", "would replace all writers"),
+        ("kek.key=missing", "cannot open the data"),
+    ],
+)
+def test_an_upgrade_that_would_break_the_cluster_is_refused(values, message):
+    with pytest.raises(AssertionError, match=message):
+        upgrade(values)
 
 
 def test_a_deleted_leader_returns_as_the_same_member(load):
@@ -110,10 +185,10 @@ def test_replicas_scale_to_three_and_back(load):
     with load:
         upgrade("replicas.count=3")
         settle(replicas=3)
-        upgrade("replicas.count=1")
-        await_pods(4)
-        # A replica that left only by eviction would block this wait for a minute.
-        sh("writ wait")
+        upgrade("replicas.count=2")
+        await_pods(5)
+        # A replica that left only by eviction would be fenced for a minute.
+        assert "fenced" not in sh("writ wait")
         settle()
     assert_nothing_lost(load)
 
@@ -123,7 +198,7 @@ def test_a_rolling_upgrade_fails_no_call(load):
         # Without eviction, the old replica must leave by itself while the writers restart.
         upgrade("image.tag=next,replicas.evictAfterSeconds=0")
         settle()
-    assert {pod["spec"]["containers"][0]["image"] for pod in pods()} == {"localhost/writ:next"}
+    assert images() == {"localhost/writ:next"}
     assert_nothing_lost(load)
 
 
@@ -135,7 +210,7 @@ def test_writers_scale_to_five(load):
 
 
 def test_a_replica_that_dies_without_leaving_is_evicted(load):
-    (replica,) = (pod for pod in pods() if "replica" in pod["metadata"]["name"])
+    replica = replica_pods()[0]
     container = replica["status"]["containerStatuses"][0]["containerID"].split("//")[1]
     # A stopped process cannot handle SIGTERM.
     sh(f"ctr -n k8s.io task kill --signal SIGSTOP {container}")
@@ -148,7 +223,7 @@ def test_a_writer_is_removed_as_the_readme_says(load):
     nodes = settle(writers=5)["nodes"]
     (last,) = (node for node in nodes if node["grpc_address"].startswith("writ-writer-4."))
     sh(f"writ node remove {last['node']} --endpoint {WRITERS[0]}:7401")
-    upgrade("writers.count=4")
+    upgrade("writers.count=4,writers.removedDownTo=4")
     sh("kubectl delete pvc data-writ-writer-4")
     settle(writers=4)
     assert_nothing_lost(load)
@@ -179,7 +254,7 @@ def test_a_reinstall_with_tls_and_a_referenced_key_keeps_the_data(load, monkeypa
 def test_a_scheduled_backup_restores_the_cluster_after_all_volumes_are_lost(load, sandbox):
     restore = (DEPLOY / "helm/restore.yaml").read_text()
     claim = restore.split("---")[0].replace("data-writ-writer-0", "writ-backups")
-    writers = yaml.safe_load(values_in(CHART / "README.md"))["writers"]
+    writers = yaml.safe_load(values_in(CHART / "README.md", "Production values"))["writers"]
     (Path.home() / "claim.yaml").write_text(claim)
     (Path.home() / "backups.yaml").write_text(yaml.dump({"writers": writers}))
     sh(f"kubectl create -f claim.yaml; helm upgrade writ {CHART} --reuse-values -f backups.yaml")
@@ -193,30 +268,136 @@ def test_a_scheduled_backup_restores_the_cluster_after_all_volumes_are_lost(load
     sh(f"helm install writ {CHART} --set kek.existingSecret=own-kek --wait")
     connect("writ")
     settle()
+    assert profile() == "production"
     assert_nothing_lost(load)
 
 
 def test_three_releases_form_one_cluster_with_the_documented_values():
-    (Path.home() / "region.yaml").write_text(values_in(ROOT / "docs/operate/deployment.md"))
+    (Path.home() / "region.yaml").write_text(values_in(DEPLOYMENT, "Run in several regions"))
     secrets = blocks(CHART / "README.md", "Secrets")[0].replace("-n writ", "-n $region")
     sh(f"""
-        helm uninstall writ
+        helm uninstall writ --ignore-not-found
         for region in east west north; do
             kubectl create namespace $region
             {secrets}
-            helm install writ {CHART} -n $region -f region.yaml --set region=$region
+            helm install writ {CHART} -n $region -f region.yaml \
+                --set region=$region,replicas.count=1
         done
         kubectl -n east rollout status statefulset/writ-writer
     """)
-    writ = "kubectl -n east exec writ-writer-0 -- writ"
-    use_key(sh(f"{writ} account create 123456789012 --as-node {DATA} --endpoint 127.0.0.1:7401"))
-    connect("east")
+    create_account("east")
     regions = {node["region"] for node in healthy(writers=3, replicas=3)["nodes"]}
     assert regions == {"east", "west", "north"}
 
 
-def values_in(document: Path) -> str:
-    return re.search(r"```yaml\n(.*?)```", document.read_text(), re.DOTALL)[1]
+def test_a_region_of_persistent_replicas_restarts_while_it_is_cut_off():
+    (Path.home() / "south.yaml").write_text(values_in(DEPLOYMENT, "A region of replicas only"))
+    sh(f"""
+        kubectl create namespace south
+        kubectl config set-context --current --namespace south
+        kubectl create secret generic own-bootstrap --from-file=secret
+        helm install writ {CHART} -f south.yaml --set replicas.resources.requests.cpu=100m --wait
+        helm test writ
+    """)
+    before = healthy(writers=3, replicas=5)
+    user = User("east", "traveller")
+    assert user.check_at("writ-read.south.svc.cluster.local") == "allowed"
+
+    def answers(expected: str):
+        assert (
+            user.check_at("writ-replica-0.writ-replica-peers.south.svc.cluster.local") == expected
+        )
+
+    # Pod addresses rise, so the range holds this region's pods and their successors.
+    first = min(ip_address(pod["status"]["podIP"]) for pod in pods())
+    with cut_off(*(f"-m iprange --{end}-range {first}-10.244.0.254" for end in ("src", "dst"))):
+        sh("kubectl delete pod writ-replica-0")
+        eventually(lambda: answers("unavailable"))
+    eventually(lambda: answers("allowed"))
+    await_pods(2)
+    assert ids(healthy(writers=3, replicas=5)) == ids(before)
+
+
+def test_an_upgrade_from_the_release_fails_no_call_and_keeps_the_profile_off(figures):
+    sh(f"""
+        kubectl delete namespace east west north south --ignore-not-found
+        kubectl create namespace released
+        kubectl config set-context --current --namespace released
+        helm install writ {unpack_released_chart(Path.home())} --wait
+    """)
+    create_account("released")
+    before = settle(replicas=1)
+    with load_on("released") as load:
+        sh(f"helm upgrade writ {CHART} --reuse-values --wait --timeout 8m")
+        settle(replicas=1)
+        assert images() == {f"localhost/writ:{VERSION}"}
+        assert profile() == "compatible"
+        sh(f"helm upgrade writ {CHART} --reset-values --wait --timeout 8m")
+        assert settle()["cluster_id"] == before["cluster_id"]
+        assert profile() == "compatible"
+    figures["load during the upgrade"] = str(load)
+    sh("writ profile set production")
+    settle()
+    assert profile() == "production"
+    assert_nothing_lost(load)
+
+
+class User:
+    """A user that checks its own access with an API key, which a replica verifies by itself."""
+
+    def __init__(self, namespace: str, name: str):
+        self.name = name
+        url = f"http://writ.{namespace}.svc.cluster.local:7400/~all/"
+        self.iam = boto3.client("iam", endpoint_url=url)
+        arn = self.iam.create_user(UserName=name)["User"]["Arn"]
+        read = json.dumps(POLICY)
+        for policy, text in {
+            "read": read,
+            "check": read.replace("s3:GetObject", "writ:Check"),
+        }.items():
+            self.iam.put_user_policy(UserName=name, PolicyName=policy, PolicyDocument=text)
+        self.key = sh(f"writ api-key create --user {name}")
+        self.question = json.dumps({"principal": arn, "action": "s3:GetObject", "resource": "*"})
+        sh("writ wait")
+
+    def revoke(self) -> None:
+        self.iam.delete_user_policy(UserName=self.name, PolicyName="read")
+
+    def check_at(self, host: str) -> str:
+        headers = {"Authorization": f"Bearer {self.key}"}
+        request = urllib.request.Request(
+            f"http://{host}:7400/v1/check", self.question.encode(), headers
+        )
+        try:
+            with urllib.request.urlopen(request, timeout=15) as reply:
+                return "allowed" if json.load(reply)["allowed"] else "denied"
+        except urllib.error.HTTPError as error:
+            if error.code != 503:
+                raise
+            return "unavailable"
+
+
+@contextlib.contextmanager
+def cut_off(*matches: str) -> Iterator[None]:
+    """Drops the matching packets between pods. The tests and the kubelet still reach every pod."""
+    for match in matches:
+        sh(f"iptables -I FORWARD {match} -j DROP")
+    try:
+        yield
+    finally:
+        for match in matches:
+            sh(f"iptables -D FORWARD {match} -j DROP")
+
+
+def load_on(namespace: str) -> Load:
+    write, read = (f"{name}.{namespace}.svc.cluster.local" for name in ("writ", "writ-read"))
+    return Load(f"http://{write}:7400", f"http://{read}:7400", f"{read}:7401")
+
+
+def create_account(namespace: str) -> None:
+    writ = f"kubectl -n {namespace} exec writ-writer-0 -- writ"
+    use_key(sh(f"{writ} account create 123456789012 --as-node {DATA} --endpoint 127.0.0.1:7401"))
+    connect(namespace)
 
 
 def connect(namespace: str) -> None:
@@ -237,6 +418,14 @@ def pods() -> list[dict]:
     return json.loads(sh("kubectl get pods -l app.kubernetes.io/component -o json"))["items"]
 
 
+def replica_pods() -> list[dict]:
+    return [pod for pod in pods() if "replica" in pod["metadata"]["name"]]
+
+
+def images() -> set[str]:
+    return {pod["spec"]["containers"][0]["image"] for pod in pods()}
+
+
 def await_pods(count: int) -> None:
     """Waits for exactly `count` pods, all ready. No container may have crashed."""
 
@@ -248,7 +437,7 @@ def await_pods(count: int) -> None:
     assert [each["lastState"] for each in eventually(check) if each["restartCount"]] == []
 
 
-def settle(writers: int = 3, replicas: int = 1) -> dict:
+def settle(writers: int = 3, replicas: int = 2) -> dict:
     await_pods(writers + replicas)
     return healthy(writers, replicas)
 

@@ -5,7 +5,19 @@ from pathlib import Path
 
 import pytest
 from load import Load
-from support import DEPLOY, LOGS, blocks, daemon, eventually, healthy, ids, run_tour, sh, use_key
+from support import (
+    DEPLOY,
+    LOGS,
+    blocks,
+    daemon,
+    eventually,
+    healthy,
+    ids,
+    profile,
+    run_tour,
+    sh,
+    use_key,
+)
 
 
 class Machine:
@@ -106,6 +118,7 @@ def test_three_machines_form_a_cluster_as_the_readme_says(machines):
     use_key(first.sh("cat root.env"))
     sh(f"cp -r {first.root}/srv/.config .")
     healthy(writers=3, replicas=0)
+    assert profile() == "production"
     for machine in machines:
         assert (machine.unit("ActiveState"), machine.unit("NRestarts")) == ("active", "0")
 

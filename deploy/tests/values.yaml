@@ -7,11 +7,18 @@ bootstrap: {existingSecret: own-bootstrap, key: value}
 tls: {existingSecret: own-tls}
 trustedProxies: [10.0.0.0/24, "fd00::/64"]
 extraEnv: [{name: WRIT_LOG, value: warn}]
+profile: {leaseMs: 3000, services: [s3, shop], regions: [eu-west-1], accounts: ["012345678901"]}
+ingress: {enabled: true, className: edge, host: iam.example.com, tlsSecret: iam, annotations: {team: identity}}
+auditDelivery: {url: "https://s3.example.com/audit", existingSecret: audit}
+serviceAccount: {create: true, annotations: {team: identity}, automountToken: true}
 writers:
   count: 5
   storage: {size: 50Gi, className: fast}
   spread: {zones: DoNotSchedule}
-  service: {type: LoadBalancer, annotations: {team: identity}}
+  service: {type: LoadBalancer, annotations: {team: identity}, loadBalancerSourceRanges: [10.0.0.0/8]}
+  podLabels: {team: identity}
+  initContainers: [{name: prepare, image: localhost/prepare}]
+  extraContainers: [{name: logs, image: localhost/logs}]
   podAnnotations: {team: identity}
   nodeSelector: {disk: ssd}
   tolerations: [{key: dedicated, operator: Exists}]
@@ -24,6 +31,7 @@ writers:
   extraVolumes: [{name: backups, persistentVolumeClaim: {claimName: backups}}]
   extraVolumeMounts: [{name: backups, mountPath: /backups}]
 replicas:
+  serviceAccountName: own
   autoscaling: {enabled: true}
 networkPolicy:
   clients: [{ipBlock: {cidr: 10.0.0.0/8}}]

@@ -1,9 +1,14 @@
+# For a parent chart's `condition: writ.enabled`. This chart does not read it.
+enabled: true
+
 image:
   # No image is published. Name your own registry here; the default finds an image that was loaded
   # into the Kubernetes nodes.
   repository: localhost/writ
   # Defaults to the chart's appVersion.
   tag: ""
+  # sha256:HEX. It takes the place of the tag.
+  digest: ""
   pullPolicy: IfNotPresent
   # A list of {name: SECRET}.
   pullSecrets: []
@@ -16,11 +21,28 @@ region: local
 # The gRPC HOST:PORT of all writers. Set it only if the cluster spans several releases.
 seeds: []
 
+# The profile of a new cluster. An existing cluster ignores these values: use `writ profile set`.
+# See docs/operate/profile.md.
+profile:
+  # production or compatible.
+  name: production
+  # A cut-off replica stops serving after this time: 500 to 60000.
+  leaseMs: 5000
+  # Replicas verify signatures for these services, such as s3, and ask a writer about all others.
+  services: []
+  # The SigV4 regions of those signatures. Defaults to us-east-1.
+  regions: []
+  # The quoted ids of the accounts whose signatures replicas verify. Defaults to all.
+  accounts: []
+
 # The chart generates each of these two secrets unless existingSecret names a Secret.
 # The key-encryption key: 32 bytes as hex or base64. Only writers mount it.
 kek:
   existingSecret: ""
   key: kek
+  # A command that prints the key, in place of a Secret. The image has no shell or other program, so
+  # add yours with writers.initContainers and writers.extraVolumes.
+  command: ""
 # The secret that admits a node to the cluster: at least 32 characters.
 bootstrap:
   existingSecret: ""
@@ -29,8 +51,37 @@ bootstrap:
 tls:
   # A kubernetes.io/tls Secret for the IAM and STS port. Nodes reload it when it changes.
   existingSecret: ""
+  # Permits a LoadBalancer or an Ingress without a certificate, if something else terminates TLS.
+  allowPlaintext: false
 # CIDRs of the proxies whose X-Forwarded-For and X-Forwarded-Proto headers the nodes accept.
 trustedProxies: []
+
+# Routes IAM, STS, HTTP checks and the console to the writers. List the controller's pods in
+# networkPolicy.clients and trustedProxies.
+ingress:
+  enabled: false
+  className: ""
+  annotations: {}
+  host: ""
+  # A kubernetes.io/tls Secret for the host.
+  tlsSecret: ""
+
+# Uploads every node's audit trail to an S3-compatible bucket. See docs/administer/audit.md.
+auditDelivery:
+  # https://HOST/BUCKET/PREFIX
+  url: ""
+  region: us-east-1
+  # A Secret that holds an AWS credentials file under `key`.
+  existingSecret: ""
+  key: credentials
+
+# Writ does not call the Kubernetes API. kek.command and extra containers may need an identity.
+serviceAccount:
+  # Creates an account for each role, NAME-writer and NAME-replica, so that you can grant the
+  # key-encryption key to the writers alone. serviceAccountName in a role selects your own instead.
+  create: false
+  annotations: {}
+  automountToken: false
 
 # Environment variables for all nodes, as in a pod spec. See docs/reference/configuration.md.
 extraEnv: []
@@ -38,7 +89,11 @@ extraEnv: []
 drainSeconds: 5
 
 writers:
+  # 0, with seeds, gives a release of replicas only.
   count: 3
+  # Confirms that `writ node remove` has removed all but this many of the release's writers. Without
+  # it, `helm upgrade` refuses a lower count that could lose the quorum.
+  removedDownTo: null
   storage:
     # The audit trail alone may grow to 10 GiB.
     size: 20Gi
@@ -48,35 +103,45 @@ writers:
     requests: {cpu: 250m, memory: 1Gi}
   # ScheduleAnyway prefers an even spread. DoNotSchedule requires it.
   spread: {zones: ScheduleAnyway, hosts: ScheduleAnyway}
-  service: {type: ClusterIP, annotations: {}}
+  service: {type: ClusterIP, annotations: {}, loadBalancerSourceRanges: []}
+  serviceAccountName: ""
+  podLabels: {}
   podAnnotations: {}
   nodeSelector: {}
   tolerations: []
   affinity: {}
   priorityClassName: ""
   extraEnv: []
+  initContainers: []
+  extraContainers: []
   extraVolumes: []
   extraVolumeMounts: []
 
 replicas:
   # With 0 and no autoscaling, the read Service selects the writers.
-  count: 1
+  count: 2
+  # Gives each replica a volume, in a StatefulSet. It then restarts as the same member, with its data.
+  storage: {enabled: false, size: 20Gi, className: ""}
   autoscaling: {enabled: false, min: 2, max: 10, cpuPercent: 70}
   # The writers remove a replica that has been silent this long: at least 10, or 0 for never.
   evictAfterSeconds: 60
-  # A cut-off replica stops serving after this time, and waits report it as fenced: 500 to 60000,
-  # or 0 to keep serving. See docs/integrate/consistency.md.
+  # The serving lease in a cluster without the production profile: 500 to 60000, or 0 for none.
+  # See docs/integrate/consistency.md.
   leaseMs: 0
   resources:
     requests: {cpu: 250m, memory: 1Gi}
   spread: {zones: ScheduleAnyway, hosts: ScheduleAnyway}
-  service: {type: ClusterIP, annotations: {}}
+  service: {type: ClusterIP, annotations: {}, loadBalancerSourceRanges: []}
+  serviceAccountName: ""
+  podLabels: {}
   podAnnotations: {}
   nodeSelector: {}
   tolerations: []
   affinity: {}
   priorityClassName: ""
   extraEnv: []
+  initContainers: []
+  extraContainers: []
   extraVolumes: []
   extraVolumeMounts: []
 

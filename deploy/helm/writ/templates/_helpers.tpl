@@ -1,3 +1,8 @@
+{{/*
+INVARIANT: every template renders with the values of chart 0.1.0, because `helm upgrade --reuse-values`
+does not add this chart's defaults. Read a newer table as `(.Values.table).key`, which allows its absence.
+*/}}
+
 {{/* At most 45 characters: "-writer" follows, and a StatefulSet's name may have 52. */}}
 {{- define "writ.name" -}}
 {{- $name := ternary .Release.Name (printf "%s-writ" .Release.Name) (contains "writ" .Release.Name) -}}
@@ -26,7 +31,8 @@ labels:
 {{- end }}
 
 {{- define "writ.image" -}}
-image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+{{- $image := .Values.image -}}
+image: "{{ $image.repository }}{{ with $image.digest }}@{{ . }}{{ else }}:{{ $image.tag | default .Chart.AppVersion }}{{ end }}"
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 {{- end }}
 
@@ -45,4 +51,27 @@ imagePullPolicy: {{ .Values.image.pullPolicy }}
 
 {{- define "writ.hasReplicas" -}}
 {{- if or .Values.replicas.autoscaling.enabled (int .Values.replicas.count) }}true{{ end -}}
+{{- end }}
+
+{{/* The DNS domain of the replicas' pods. */}}
+{{- define "writ.replicaPeers" -}}
+{{ include "writ.name" . }}-replica-peers.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{- end }}
+
+{{/* The roles that have a workload in this release, separated by spaces. */}}
+{{- define "writ.roles" -}}
+{{ if int .Values.writers.count }}writer {{ end }}replica
+{{- end }}
+
+{{/* Takes a role's `storage`. INVARIANT: the result never changes, because the field is immutable. */}}
+{{- define "writ.claims" -}}
+volumeClaimTemplates:
+  - metadata: {name: data}
+    spec:
+      accessModes: [ReadWriteOnce]
+      {{- with .className }}
+      storageClassName: {{ quote . }}
+      {{- end }}
+      resources:
+        requests: {storage: {{ .size | default "20Gi" | quote }}}
 {{- end }}

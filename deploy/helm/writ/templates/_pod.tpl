@@ -6,16 +6,27 @@
 {{- $name := include "writ.name" $root -}}
 {{- $writer := eq $role "writer" -}}
 {{- $group := ternary $values.writers $values.replicas $writer -}}
-{{- $host := ternary (printf "$(POD_NAME).%s" (include "writ.peers" $root)) "$(POD_IP)" $writer -}}
+{{- $persistent := or $writer ($group.storage).enabled -}}
+{{- $kekFile := and $writer (not $values.kek.command) -}}
+{{- $host := "$(POD_IP)" -}}
+{{- if $persistent -}}
+{{- $host = printf "$(POD_NAME).%s" (include (ternary "writ.peers" "writ.replicaPeers" $writer) $root) -}}
+{{- end -}}
 metadata:
   labels:
     {{- include "writ.labels" $root | nindent 4 }}
     app.kubernetes.io/component: {{ $role }}
+    {{- with $group.podLabels }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
   {{- with $group.podAnnotations }}
   annotations: {{- toYaml . | nindent 4 }}
   {{- end }}
 spec:
-  automountServiceAccountToken: false
+  {{- if or $group.serviceAccountName ($values.serviceAccount).create }}
+  serviceAccountName: {{ $group.serviceAccountName | default (printf "%s-%s" $name $role) | quote }}
+  {{- end }}
+  automountServiceAccountToken: {{ ($values.serviceAccount).automountToken | default false }}
   # Service links would add WRIT_* variables, which Writ uses for settings.
   enableServiceLinks: false
   # After the drain, a node takes up to 15 s to finish its calls. A replica also leaves the cluster.
@@ -24,7 +35,7 @@ spec:
   {{- with $values.image.pullSecrets }}
   imagePullSecrets: {{- toYaml . | nindent 4 }}
   {{- end }}
-  {{- range $key, $value := pick $group "nodeSelector" "tolerations" "affinity" "priorityClassName" }}
+  {{- range $key, $value := pick $group "nodeSelector" "tolerations" "affinity" "priorityClassName" "initContainers" }}
   {{- if $value }}
   {{ $key }}: {{- toYaml $value | nindent 4 }}
   {{- end }}
@@ -51,11 +62,15 @@ spec:
         - {name: WRIT_ADVERTISE_GRPC, value: "{{ $host }}:7401"}
         - {name: WRIT_BOOTSTRAP_SEEDS, value: {{ include "writ.seeds" $root | quote }}}
         - {name: WRIT_BOOTSTRAP_SECRET_FILE, value: /etc/writ/bootstrap/secret}
-        {{- if $writer }}
+        {{- if $kekFile }}
         - {name: WRIT_KEK_FILE, value: /etc/writ/kek/kek}
+        {{- end }}
+        {{- if $writer }}
         - {name: WRIT_CLUSTER_EVICT_REPLICAS_AFTER_S, value: "{{ int $values.replicas.evictAfterSeconds }}"}
         {{- else }}
+        {{- if not $persistent }}
         - {name: WRIT_CLUSTER_LEAVE_ON_STOP, value: "true"}
+        {{- end }}
         {{- with $values.replicas.leaseMs }}
         - {name: WRIT_CHECKS_LEASE_MS, value: "{{ int . }}"}
         {{- end }}
@@ -67,7 +82,15 @@ spec:
         {{- with $values.trustedProxies }}
         - {name: WRIT_TRUSTED_PROXIES, value: {{ join "," . | quote }}}
         {{- end }}
-        {{- with concat $values.extraEnv $group.extraEnv }}
+        {{- $extraEnv := concat $values.extraEnv $group.extraEnv }}
+        {{- $settings := include "writ.settings" . | fromYaml }}
+        {{- range $extraEnv }}{{ $settings = omit $settings .name }}{{ end }}
+        {{- range $variable, $value := $settings }}
+        {{- if $value }}
+        - {name: {{ $variable }}, value: {{ quote $value }}}
+        {{- end }}
+        {{- end }}
+        {{- with $extraEnv }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
       ports:
@@ -92,35 +115,72 @@ spec:
       volumeMounts:
         - {name: data, mountPath: /var/lib/writ}
         - {name: bootstrap, mountPath: /etc/writ/bootstrap, readOnly: true}
-        {{- if $writer }}
+        {{- if $kekFile }}
         - {name: kek, mountPath: /etc/writ/kek, readOnly: true}
         {{- end }}
         {{- if $values.tls.existingSecret }}
         - {name: tls, mountPath: /etc/writ/tls, readOnly: true}
         {{- end }}
+        {{- if ($values.auditDelivery).url }}
+        - {name: audit-delivery, mountPath: /etc/writ/audit-delivery, readOnly: true}
+        {{- end }}
         {{- with $group.extraVolumeMounts }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
+    {{- with $group.extraContainers }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
   volumes:
     - name: bootstrap
       secret:
         secretName: {{ $values.bootstrap.existingSecret | default (printf "%s-bootstrap" $name) | quote }}
         items: [{key: {{ $values.bootstrap.key | quote }}, path: secret}]
         defaultMode: 0440
-    {{- if $writer }}
+    {{- if $kekFile }}
     - name: kek
       secret:
         secretName: {{ $values.kek.existingSecret | default (printf "%s-kek" $name) | quote }}
         items: [{key: {{ $values.kek.key | quote }}, path: kek}]
         defaultMode: 0440
-    {{- else }}
+    {{- end }}
+    {{- if not $persistent }}
     - {name: data, emptyDir: {}}
     {{- end }}
     {{- with $values.tls.existingSecret }}
     - name: tls
       secret: {secretName: {{ quote . }}, defaultMode: 0440}
     {{- end }}
+    {{- if ($values.auditDelivery).url }}
+    - name: audit-delivery
+      secret:
+        secretName: {{ $values.auditDelivery.existingSecret | quote }}
+        items: [{key: {{ $values.auditDelivery.key | default "credentials" | quote }}, path: credentials}]
+        defaultMode: 0440
+    {{- end }}
     {{- with $group.extraVolumes }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
+{{- end }}
+
+{{/* Optional variables. "writ.pod" passes its arguments, and omits those that are empty or in extraEnv. */}}
+{{- define "writ.settings" -}}
+{{- $values := (first .).Values -}}
+{{- if eq (last .) "writer" }}
+WRIT_KEK_COMMAND: {{ quote $values.kek.command }}
+{{- if eq (toString ($values.profile).name) "production" }}
+WRIT_PROFILE_NAME: production
+WRIT_PROFILE_LEASE_MS: {{ quote $values.profile.leaseMs }}
+WRIT_PROFILE_SERVICES: {{ join "," $values.profile.services | quote }}
+WRIT_PROFILE_REGIONS: {{ join "," $values.profile.regions | quote }}
+WRIT_PROFILE_ACCOUNTS: {{ join "," $values.profile.accounts | quote }}
+{{- end }}
+{{- if ($values.ingress).enabled }}
+WRIT_CONSOLE_URL: "https://{{ $values.ingress.host }}"
+{{- end }}
+{{- end }}
+{{- if ($values.auditDelivery).url }}
+WRIT_AUDIT_DELIVERY_URL: {{ quote $values.auditDelivery.url }}
+WRIT_AUDIT_DELIVERY_REGION: {{ quote $values.auditDelivery.region }}
+WRIT_AUDIT_DELIVERY_CREDENTIALS_FILE: /etc/writ/audit-delivery/credentials
+{{- end }}
 {{- end }}

@@ -1,4 +1,4 @@
-{{- range list "writer" "replica" }}
+{{- range include "writ.roles" . | splitList " " }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget

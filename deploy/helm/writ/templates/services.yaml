@@ -1,17 +1,30 @@
+{{- $writers := int .Values.writers.count -}}
+{{- $peers := dict -}}
+{{- $services := dict "-read" .Values.replicas.service -}}
+{{- if $writers -}}
+{{- $_ := set $peers "-peers" "writer" -}}
+{{- $_ := set $services "" .Values.writers.service -}}
+{{- end -}}
+{{- if or (.Values.replicas.storage).enabled (not $writers) -}}
+{{- $_ := set $peers "-replica-peers" "replica" -}}
+{{- end -}}
+{{- range $suffix, $role := $peers }}
+---
 apiVersion: v1
 kind: Service
 metadata:
-  {{- include "writ.metadata" (list . "-peers") | nindent 2 }}
+  {{- include "writ.metadata" (list $ $suffix) | nindent 2 }}
 spec:
   clusterIP: None
-  # The writers must find each other before any of them is ready.
+  # The nodes must find each other before they are ready.
   publishNotReadyAddresses: true
   selector:
-    {{- include "writ.selector" . | nindent 4 }}
-    app.kubernetes.io/component: writer
+    {{- include "writ.selector" $ | nindent 4 }}
+    app.kubernetes.io/component: {{ $role }}
   ports:
     - {name: grpc, port: 7401, targetPort: grpc, appProtocol: tls}
-{{- range $suffix, $service := dict "" .Values.writers.service "-read" .Values.replicas.service }}
+{{- end }}
+{{- range $suffix, $service := $services }}
 ---
 apiVersion: v1
 kind: Service
@@ -25,6 +38,9 @@ spec:
   {{- if ne $service.type "ClusterIP" }}
   # Preserves the client's address for aws:SourceIp and the audit trail.
   externalTrafficPolicy: Local
+  {{- end }}
+  {{- with $service.loadBalancerSourceRanges }}
+  loadBalancerSourceRanges: {{- toYaml . | nindent 4 }}
   {{- end }}
   {{- if not $suffix }}
   # A client stays on one writer while that writer is ready, and so reads its own writes.

@@ -1,7 +1,10 @@
+{{- if int .Values.writers.count -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   {{- include "writ.metadata" (list . "-writer") | nindent 2 }}
+  annotations:
+    writ/members: {{ include "writ.members" . | quote }}
 spec:
   replicas: {{ int .Values.writers.count }}
   serviceName: {{ include "writ.name" . }}-peers
@@ -14,12 +17,5 @@ spec:
       app.kubernetes.io/component: writer
   template:
     {{- include "writ.pod" (list . "writer") | nindent 4 }}
-  volumeClaimTemplates:
-    - metadata: {name: data}
-      spec:
-        accessModes: [ReadWriteOnce]
-        {{- with .Values.writers.storage.className }}
-        storageClassName: {{ quote . }}
-        {{- end }}
-        resources:
-          requests: {storage: {{ .Values.writers.storage.size | quote }}}
+  {{- include "writ.claims" .Values.writers.storage | nindent 2 }}
+{{- end }}

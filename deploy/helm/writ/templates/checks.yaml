@@ -1,0 +1,43 @@
+{{- /* Refuses combinations of values that the schema cannot express. It renders no object. */ -}}
+{{- include "writ.checkQuorum" . -}}
+
+{{- /* Values that are reused from chart 0.1.0 have no profile, and must keep rendering. */ -}}
+{{- with .Values.profile -}}
+{{- $evictMs := mul $.Values.replicas.evictAfterSeconds 1000 -}}
+{{- $leases := dict "replicas.leaseMs" $.Values.replicas.leaseMs -}}
+{{- if eq (toString .name) "production" }}{{ $_ := set $leases "profile.leaseMs" .leaseMs }}{{ end -}}
+{{- range $name, $leaseMs := $leases -}}
+{{- if and $evictMs (ge (int $leaseMs) $evictMs) -}}
+{{- fail (printf "%s must be shorter than replicas.evictAfterSeconds, so that a cut-off replica stops before its eviction" $name) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{- if and .Values.kek.command .Values.kek.existingSecret -}}
+{{- fail "set only one of kek.command and kek.existingSecret" -}}
+{{- end -}}
+{{- if and (.Values.auditDelivery).url (not .Values.auditDelivery.existingSecret) -}}
+{{- fail "auditDelivery.url needs auditDelivery.existingSecret" -}}
+{{- end -}}
+
+{{- $labels := set (include "writ.labels" . | fromYaml) "app.kubernetes.io/component" "" -}}
+{{- range $name, $group := pick .Values "writers" "replicas" -}}
+{{- range $label, $_ := $group.podLabels -}}
+{{- if hasKey $labels $label -}}
+{{- fail (printf "%s.podLabels cannot replace the chart's label %s" $name $label) -}}
+{{- end -}}
+{{- end -}}
+{{- if and $group.service.loadBalancerSourceRanges (ne $group.service.type "LoadBalancer") -}}
+{{- fail (printf "%s.service.loadBalancerSourceRanges needs the type LoadBalancer" $name) -}}
+{{- end -}}
+
+{{- $tls := or $.Values.tls.existingSecret $.Values.tls.allowPlaintext -}}
+{{- range concat $.Values.extraEnv $group.extraEnv }}{{ $tls = or $tls (eq .name "WRIT_TLS_CERT") }}{{ end -}}
+{{- if and (eq $group.service.type "LoadBalancer") (not $tls) -}}
+{{- /* An upgrade keeps a load balancer that exists already. */ -}}
+{{- $service := print (include "writ.name" $) (ternary "" "-read" (eq $name "writers")) -}}
+{{- if ne (include "writ.live" (list $ "v1" "Service" $service) | fromJson | dig "spec" "type" "") "LoadBalancer" -}}
+{{- fail (printf "%s.service would expose secrets over plain HTTP: set tls.existingSecret, or tls.allowPlaintext if the load balancer terminates TLS" $name) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
