@@ -45,13 +45,17 @@ pub(crate) enum Freshness {
     Unbounded,
     LeaseMs(u32),
     MaxStalenessMs(u32),
+    /// The cluster has the production profile, which gives every replica this lease.
+    ProfileLeaseMs(u32),
 }
 
 impl Freshness {
     pub(crate) fn limit_ms(self) -> Option<u64> {
         match self {
             Self::Unbounded => None,
-            Self::LeaseMs(ms) | Self::MaxStalenessMs(ms) => Some(ms.into()),
+            Self::LeaseMs(ms) | Self::MaxStalenessMs(ms) | Self::ProfileLeaseMs(ms) => {
+                Some(ms.into())
+            }
         }
     }
 }

@@ -77,7 +77,24 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
         .with(LEASES),
     Scenario::new("staleness", "A replica with a staleness limit is cut off", &[&[IsolateReplica]])
         .with(Freshness::MaxStalenessMs(3000)),
-    Scenario::new("mixed", "Every fault but rotations, some overlapping, with leases", MIXED)
+    Scenario::new(
+        "operator",
+        "Rotate, back up, move, replace, evict and stop all, with the production profile",
+        &[
+            &[RotateKek],
+            &[RotateData],
+            &[RotateSession],
+            &[RotateCa],
+            &[BackUp],
+            &[MoveOne],
+            &[MoveAll],
+            &[ReplaceWriter],
+            &[IsolateReplica, EvictReplica],
+            &[StopAll],
+        ],
+    )
+    .with(Freshness::ProfileLeaseMs(5000)),
+    Scenario::new("mixed", "Every fault but operator steps, some overlapping, with leases", MIXED)
         .with(LEASES),
 ];
 

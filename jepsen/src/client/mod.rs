@@ -27,6 +27,8 @@ pub(crate) struct Request {
     pub(crate) token: String,
     /// Signs the request in place of the root user's key.
     pub(crate) key: Option<AccessKey>,
+    /// Authenticates the request in place of a signature.
+    pub(crate) api_key: Option<String>,
     /// The offset of the signature's time from the true time.
     pub(crate) skew_s: i64,
 }
@@ -153,7 +155,7 @@ impl Client {
         request: &Request,
         root: &AccessKey,
     ) -> Result<Reply, Failure> {
-        let Request { service, body, method, path, token, key, skew_s } = request;
+        let Request { service, body, method, path, token, key, api_key, skew_s } = request;
         let now = time::OffsetDateTime::now_utc() + time::Duration::seconds(*skew_s);
         let format = if *service == "writ" { "json" } else { "x-www-form-urlencoded" };
         let mut head = http::Request::builder()
@@ -161,8 +163,12 @@ impl Client {
             .uri(format!("http://{address}{path}"))
             .header("content-type", format!("application/{format}"));
         let key = key.as_ref().unwrap_or(root);
-        for (name, value) in key.sign(service, method, &address.to_string(), path, body, now) {
-            head = head.header(name, value);
+        if let Some(api_key) = api_key {
+            head = head.header("authorization", format!("Bearer {api_key}"));
+        } else {
+            for (name, value) in key.sign(service, method, &address.to_string(), path, body, now) {
+                head = head.header(name, value);
+            }
         }
         if !token.is_empty() {
             head = head.header(TOKEN_HEADER, token);

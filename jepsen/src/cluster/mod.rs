@@ -27,6 +27,8 @@ use crate::{
 };
 
 pub(crate) const ACCOUNT: &str = "123456789012";
+/// Longer than any step keeps a replica down, so that only `evict-replica` evicts one.
+const EVICT_AFTER_S: u32 = 40;
 
 pub(crate) struct Cluster<'a> {
     /// The writers, then the replicas, then a spare of each role if the scenario adds nodes.
@@ -86,7 +88,7 @@ impl<'a> Cluster<'a> {
     pub(crate) async fn write_context(&self) -> Result<()> {
         let data = self.node(1).disk.data();
         let ca = system::output(self.writ(0).args(["node", "ca", &data])).await?;
-        let grpc = self.network.subnet.grpc(1);
+        let grpc = self.network.grpc(1);
         let node = format!("{{ id = 1, role = 'writer', region = 'n1', grpc = '{grpc}' }}");
         let context = format!("ca_pem = '''{ca}'''\nnodes = [{node}]\n");
         fs::write(format!("{}/context.toml", self.job.scratch), context)?;
@@ -101,6 +103,15 @@ impl<'a> Cluster<'a> {
         let path = format!("{}/kek", self.job.scratch);
         let keys = fs::read_to_string(&path)?;
         Ok(fs::write(path, keys.lines().last().context("the KEK file is empty")?)?)
+    }
+
+    pub(crate) async fn verify_backup(&self, file: &str) -> Result<()> {
+        let arguments = ["backup", "verify", file, "--kek-file=kek"];
+        system::output(self.writ(0).args(arguments)).await.map(drop)
+    }
+
+    pub(crate) fn log(&self, host: Host) -> Result<String> {
+        Ok(fs::read_to_string(self.job.out.join(format!("n{host}.log")))?)
     }
 
     pub(crate) fn node(&self, host: Host) -> &Node {
@@ -122,7 +133,7 @@ impl<'a> Cluster<'a> {
         command.args(["server", "--data-dir", &node.disk.data()]).args([
             format!("--region=n{host}"),
             format!("--listen-aws={}", subnet.aws(host)),
-            format!("--listen-grpc={}", subnet.grpc(host)),
+            format!("--listen-grpc={}", self.network.grpc(host)),
             format!("--listen-ops={}", subnet.ops(host)),
             format!("--advertise-grpc={}", self.network.advertised(host)),
         ]);
@@ -139,7 +150,7 @@ impl<'a> Cluster<'a> {
             "--snapshot-every-records=2000",
         ]);
         command.args(match plan.freshness {
-            Freshness::Unbounded => None,
+            Freshness::Unbounded | Freshness::ProfileLeaseMs(_) => None,
             Freshness::LeaseMs(ms) => {
                 (node.role == Role::Replica).then(|| format!("--checks-lease-ms={ms}"))
             }
@@ -147,6 +158,14 @@ impl<'a> Cluster<'a> {
                 (node.role == Role::Replica).then(|| format!("--checks-max-staleness-ms={ms}"))
             }
         });
+        if node.role == Role::Writer {
+            if let Freshness::ProfileLeaseMs(ms) = plan.freshness {
+                command.args(["--profile-name=production", &format!("--profile-lease-ms={ms}")]);
+            }
+            if plan.faults.contains(&Fault::EvictReplica) {
+                command.arg(format!("--cluster-evict-replicas-after-s={EVICT_AFTER_S}"));
+            }
+        }
         if plan.faults.contains(&Fault::ClockJump) {
             command.env("LD_PRELOAD", libfaketime()?);
             command.env("FAKETIME_TIMESTAMP_FILE", node.disk.beside("clock"));
@@ -227,7 +246,7 @@ impl<'a> Cluster<'a> {
             };
             retry(&format!("n{host} to be ready"), ready).await?;
             if let Some(host) = exited() {
-                let log = fs::read_to_string(self.job.out.join(format!("n{host}.log")))?;
+                let log = self.log(host)?;
                 let error = log.lines().rfind(|line| line.to_lowercase().contains("error"));
                 anyhow::bail!("n{host} exited; its last error: {}", error.unwrap_or("none"));
             }
@@ -261,7 +280,7 @@ impl<'a> Cluster<'a> {
         arguments: &[&str],
     ) -> Result<String> {
         let mut command = self.writ(0);
-        command.args(arguments).arg(format!("--endpoint={}", self.network.subnet.grpc(host)));
+        command.args(arguments).arg(format!("--endpoint={}", self.network.grpc(host)));
         command.env("WRIT_CONTEXT_FILE", "context.toml");
         if let Some(AccessKey { id, secret, .. }) = key {
             command.env("AWS_ACCESS_KEY_ID", id).env("AWS_SECRET_ACCESS_KEY", secret);
@@ -278,7 +297,7 @@ impl<'a> Cluster<'a> {
             format!("--listen-aws={aws}"),
             format!("--listen-grpc={grpc}"),
             format!("--listen-ops={ops}"),
-            format!("--join={}", subnet.grpc(1)),
+            format!("--join={}", self.network.grpc(1)),
         ]);
         let identity = Path::new(&data).join("node.toml");
         tokio::select! {

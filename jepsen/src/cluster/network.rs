@@ -5,6 +5,7 @@
 //! firewall or the scenario needs delay.
 
 use std::{
+    cell::RefCell,
     collections::BTreeMap,
     ffi::OsStr,
     net::SocketAddr,
@@ -41,7 +42,7 @@ impl Subnet {
         self.address(host, 7900)
     }
 
-    pub(crate) fn grpc(self, host: Host) -> SocketAddr {
+    pub(super) fn grpc(self, host: Host) -> SocketAddr {
         self.address(host, 7901)
     }
 
@@ -69,7 +70,10 @@ pub(crate) struct Network {
     /// The file that holds each host's namespace. Empty without root.
     namespaces: BTreeMap<Host, String>,
     proxy: Arc<Proxy>,
-    listeners: JoinSet<()>,
+    /// The task that accepts each host's connections at the proxy. Dropping its set ends it.
+    listeners: RefCell<BTreeMap<Host, JoinSet<()>>>,
+    /// The advertised port of each host that has moved.
+    moved: RefCell<BTreeMap<Host, u16>>,
 }
 
 impl Network {
@@ -80,7 +84,8 @@ impl Network {
             subnet,
             namespaces: BTreeMap::new(),
             proxy: Arc::default(),
-            listeners: JoinSet::new(),
+            listeners: RefCell::default(),
+            moved: RefCell::default(),
         };
         if job.plan.namespaces {
             let address = subnet.address(254, 0).ip();
@@ -99,8 +104,7 @@ impl Network {
                 }
             }
             if !job.plan.namespaces || job.plan.faults.contains(&Fault::Delay) {
-                let listener = listen(subnet.proxy(host)).await?;
-                network.listeners.spawn(Arc::clone(&network.proxy).serve(listener, subnet, host));
+                network.open_proxy(host, subnet.proxy(host)).await?;
             }
         }
         Ok(network)
@@ -108,7 +112,26 @@ impl Network {
 
     /// The address at which other nodes reach a host.
     pub(super) fn advertised(&self, host: Host) -> SocketAddr {
-        if self.listeners.is_empty() { self.subnet.grpc(host) } else { self.subnet.proxy(host) }
+        let mut address =
+            if self.has_proxy() { self.subnet.proxy(host) } else { self.subnet.grpc(host) };
+        if let Some(port) = self.moved.borrow().get(&host) {
+            address.set_port(*port);
+        }
+        address
+    }
+
+    /// The address of a host's gRPC listener.
+    pub(super) fn grpc(&self, host: Host) -> SocketAddr {
+        if self.has_proxy() { self.subnet.grpc(host) } else { self.advertised(host) }
+    }
+
+    /// Gives a stopped host an advertised address that it never had, and closes the old one.
+    pub(crate) async fn relocate(&self, host: Host) -> Result<()> {
+        *self.moved.borrow_mut().entry(host).or_insert(8000) += 1;
+        if self.has_proxy() {
+            self.open_proxy(host, self.advertised(host)).await?;
+        }
+        Ok(())
     }
 
     /// A command that runs on a host. Host 0 is the worker's own namespace.
@@ -145,6 +168,17 @@ impl Network {
             }
         }
         self.proxy.hits.load(Ordering::Relaxed) > 0
+    }
+
+    fn has_proxy(&self) -> bool {
+        !self.listeners.borrow().is_empty()
+    }
+
+    async fn open_proxy(&self, host: Host, address: SocketAddr) -> Result<()> {
+        let mut task = JoinSet::new();
+        task.spawn(Arc::clone(&self.proxy).serve(listen(address).await?, self.subnet, host));
+        self.listeners.borrow_mut().insert(host, task);
+        Ok(())
     }
 
     fn rules(&self, host: Host, links: &Links) -> String {

@@ -37,6 +37,12 @@ pub(crate) enum Fault {
     RotateData,
     RotateSession,
     RotateCa,
+    BackUp,
+    MoveOne,
+    MoveAll,
+    ReplaceWriter,
+    EvictReplica,
+    StopAll,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -48,6 +54,7 @@ pub(crate) enum Layer {
     Disk,
     Membership,
     Keys,
+    Backup,
 }
 
 impl Fault {
@@ -56,24 +63,30 @@ impl Fault {
         match self {
             DropHalves | DropOne | DropRing | DropBridge | DropOneWay | ResetHalves | ResetOne
             | ResetRing | ResetBridge | IsolateReplica | Delay | PacketLoss => Layer::Network,
-            KillOne | KillMajority | KillAll | Pause | Restart => Layer::Process,
+            KillOne | KillMajority | KillAll | Pause | Restart | StopAll | MoveOne | MoveAll => {
+                Layer::Process
+            }
             ClockJump => Layer::Clock,
             PowerLossOne | PowerLossAll | FullDisk | FsyncError | BitFlip | DiskLoss
             | StaleWriter | StaleReplica => Layer::Disk,
-            AddNode | RemoveNode => Layer::Membership,
+            AddNode | RemoveNode | ReplaceWriter | EvictReplica => Layer::Membership,
+            BackUp => Layer::Backup,
             RotateKek | RotateData | RotateSession | RotateCa => Layer::Keys,
         }
     }
 
     /// Whether the target may refuse writes until the fault is healed.
     pub(crate) fn stops_target(self) -> bool {
-        !matches!(self.layer(), Layer::Network | Layer::Clock | Layer::Keys)
+        !matches!(self.layer(), Layer::Network | Layer::Clock | Layer::Keys | Layer::Backup)
     }
 
     /// Whether the target's synced data is gone afterwards.
     pub(crate) fn destroys_data(self) -> bool {
         use Fault::*;
-        matches!(self, BitFlip | DiskLoss | StaleWriter | StaleReplica | AddNode | RemoveNode)
+        matches!(
+            self,
+            BitFlip | DiskLoss | StaleWriter | StaleReplica | AddNode | RemoveNode | ReplaceWriter
+        )
     }
 
     pub(crate) fn needs_loop_device(self) -> bool {

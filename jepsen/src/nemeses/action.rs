@@ -15,6 +15,13 @@ pub(super) enum Action {
     Network(Links),
     Kill,
     Terminate,
+    /// The targets stop, and start again at new addresses with the new seed list.
+    Move,
+    BackUp,
+    /// The leader removes a replica that is cut off. `via` is any writer.
+    Evict {
+        via: Host,
+    },
     Pause,
     Clock {
         offset_s: i64,
@@ -100,6 +107,12 @@ pub(super) fn choose(
         Fault::RotateData => (Action::Rotate("data"), vec![writers[1]]),
         Fault::RotateSession => (Action::Rotate("session"), vec![writers[1]]),
         Fault::RotateCa => (Action::Rotate("ca"), vec![writers[1]]),
+        Fault::BackUp => (Action::BackUp, writer),
+        Fault::MoveOne => (Action::Move, first),
+        Fault::MoveAll => (Action::Move, all),
+        Fault::StopAll => (Action::Terminate, all),
+        Fault::ReplaceWriter => (Action::Remove { via: writers[1] }, writer),
+        Fault::EvictReplica => (Action::Evict { via: writers[0] }, vec![replicas[0]]),
         Fault::AddNode => (Action::Add { via: writers[1] }, vec![spare + rng.u8(..2)]),
         Fault::RemoveNode => (Action::Remove { via: writers[1] }, first),
     }

@@ -7,7 +7,7 @@ use futures_util::future::try_join_all;
 use rustix::process::Signal;
 use tokio::{process::Child, time::timeout};
 
-use super::{action::Action, partition, rotation::Rotation, storage};
+use super::{action::Action, operator, partition, rotation::Rotation, storage};
 use crate::{
     client::Request,
     cluster::{Node, Role, network::Links},
@@ -69,9 +69,15 @@ impl<'a> Injection<'a> {
         Ok(took_effect)
     }
 
-    /// Removes an added node. This waits until the step's partition has healed, because the node
-    /// may need every member to finish joining.
-    pub(super) async fn retire_spare(&self) -> Result<()> {
+    /// Readmits the target or removes an added node. This waits until the step's partition has
+    /// healed, because a node may need every member to finish joining.
+    pub(super) async fn restore_membership(&self) -> Result<()> {
+        if self.fault == Fault::EvictReplica {
+            return operator::restart_evicted(self.run, self.target()).await.map_err(Stuck::wrap);
+        }
+        if matches!(self.action, Action::DiskLoss | Action::BitFlip { .. } | Action::StaleCopy) {
+            return operator::admit_successor(self.run, self.target()).await.map_err(Stuck::wrap);
+        }
         let Action::Add { via } = self.action else { return Ok(()) };
         super::settle(self.run).await?;
         self.remove(via).await?;
@@ -96,7 +102,17 @@ impl<'a> Injection<'a> {
                 cluster.network.set(links.clone()).await?;
             }
             Action::Kill => self.kill().await?,
-            Action::Terminate => node.stop(Signal::TERM).await.map_err(Stuck::wrap)?,
+            Action::Terminate | Action::Move => {
+                let stops = self.nodes().map(|node| node.stop(Signal::TERM));
+                try_join_all(stops).await.map_err(Stuck::wrap)?;
+            }
+            Action::BackUp => {
+                let bytes = operator::back_up(self.run, node.host).await.map_err(Stuck::wrap)?;
+                self.detail = format!("{bytes} bytes");
+            }
+            Action::Evict { via } => {
+                operator::await_eviction(self.run, *via, node.host).await.map_err(Stuck::wrap)?;
+            }
             Action::Pause => node.signal(Signal::STOP),
             Action::Clock { offset_s } => {
                 self.detail = format!("{offset_s:+} s");
@@ -133,7 +149,10 @@ impl<'a> Injection<'a> {
         let probe = || cluster.ops(node.host, "/livez");
         match &self.action {
             Action::Network(_) => cluster.network.was_hit().await,
-            Action::Kill | Action::Terminate | Action::DiskLoss => probe().await.is_err(),
+            Action::Kill | Action::Terminate | Action::Move | Action::DiskLoss => {
+                probe().await.is_err()
+            }
+            Action::BackUp => !self.detail.is_empty(),
             Action::Pause => timeout(Duration::from_millis(500), probe()).await.is_err(),
             Action::Clock { offset_s } => {
                 // A node with the true time would refuse this signature.
@@ -153,7 +172,9 @@ impl<'a> Injection<'a> {
                 self.rotation.as_ref().expect("`inject` set it").has_started(run).await
             }
             Action::Add { via } => matches!(cluster.member_id(*via, node.host).await, Ok(Some(_))),
-            Action::Remove { via } => matches!(cluster.member_id(*via, node.host).await, Ok(None)),
+            Action::Remove { via } | Action::Evict { via } => {
+                matches!(cluster.member_id(*via, node.host).await, Ok(None))
+            }
         }
     }
 
@@ -211,7 +232,14 @@ impl<'a> Injection<'a> {
                 node.in_rotation.set(true);
                 self.restart()?;
             }
-            Action::Add { .. } | Action::Rotate(_) => {}
+            Action::Move => {
+                for host in &self.targets {
+                    cluster.network.relocate(*host).await?;
+                }
+                cluster.write_context().await?;
+                self.restart()?;
+            }
+            Action::Add { .. } | Action::Rotate(_) | Action::BackUp | Action::Evict { .. } => {}
         }
         Ok(())
     }
@@ -231,7 +259,7 @@ impl<'a> Injection<'a> {
         node.in_rotation.set(false);
         let attempt = async || {
             if let Some(id) = cluster.member_id(via, node.host).await? {
-                cluster.operate(via, &["node", "remove", &id.to_string()]).await?;
+                operator::remove(self.run, via, id).await?;
             }
             Ok(())
         };

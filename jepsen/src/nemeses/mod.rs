@@ -5,6 +5,7 @@
 
 mod action;
 mod injection;
+mod operator;
 mod partition;
 mod rotation;
 mod storage;
@@ -82,7 +83,7 @@ impl Nemesis<'_> {
             active.push(Injection::start(run, *fault, action, targets).await?);
             let leavers = if active.len() == 1 { &mut leavers[..] } else { &mut [] };
             self.hold(&active, leavers).await;
-            if *fault == Fault::IsolateReplica {
+            if matches!(fault, Fault::IsolateReplica | Fault::EvictReplica) {
                 self.outlast_freshness(active[0].targets[0]).await?;
             }
         }
@@ -91,14 +92,15 @@ impl Nemesis<'_> {
             took_effect &= injection.end().await?;
         }
         for injection in &active {
-            injection.retire_spare().await?;
+            injection.restore_membership().await?;
         }
         tokio::try_join!(run.cluster.await_ready(), run.converge()).map_err(Stuck::wrap)?;
+        active.iter().for_each(|injection| injection.record(Function::Healed, None));
+        self.workloads.follow_up(leavers).await.map_err(Stuck::wrap)?;
+        // This deletes the leavers' doubted keys, so it must follow the attempts to use them.
         for rotation in active.iter().filter_map(|injection| injection.rotation.as_ref()) {
             rotation.finish(run).await.map_err(Stuck::wrap)?;
         }
-        active.iter().for_each(|injection| injection.record(Function::Healed, None));
-        self.workloads.follow_up(leavers).await.map_err(Stuck::wrap)?;
         run.recorder.borrow_mut().flush()?;
         Ok(took_effect)
     }
@@ -131,7 +133,7 @@ impl Nemesis<'_> {
         let freshness = self.run.plan.freshness;
         let limit = Duration::from_millis(freshness.limit_ms().unwrap_or(0) + FRESHNESS_GRACE_MS);
         let expired = Instant::now() + limit;
-        if let Freshness::LeaseMs(_) = freshness {
+        if let Freshness::LeaseMs(_) | Freshness::ProfileLeaseMs(_) = freshness {
             let revoke = async || self.workloads.revocation_round().await;
             retry("a revocation past a cut-off replica", revoke).await.map_err(Stuck::wrap)?;
         }

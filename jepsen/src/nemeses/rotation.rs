@@ -45,9 +45,13 @@ impl Rotation {
     /// Waits for the end, discards the old key, and uses an earlier access key at every node.
     pub(super) async fn finish(&self, run: &Run<'_>) -> Result<()> {
         let Self { kind, via, .. } = *self;
-        let wait =
-            if kind == "ca" { ["keys", "rotate", "ca"] } else { ["keys", "status", "--wait"] };
-        let finished = async || run.cluster.operate(via, &wait).await;
+        let finished = async || {
+            if kind == "ca" {
+                return run.cluster.operate(via, &["keys", "rotate", "ca"]).await;
+            }
+            remove_contested_keys(run, via).await?;
+            run.cluster.operate(via, &["keys", "status", "--wait", "--timeout=20s"]).await
+        };
         retry(&format!("the {kind} rotation to finish"), finished).await?;
         run.cluster.remove_old_keks()?;
         run.cluster.write_context().await?;
@@ -70,6 +74,18 @@ async fn status(run: &Run<'_>, via: Host, kind: &str) -> Result<Value> {
     let status: Value = serde_json::from_str(&text)?;
     let key = status.get(kind).with_context(|| format!("the status lacks `{kind}`"))?;
     Ok(["current", "phase", "fingerprint"].iter().map(|field| key[field].clone()).collect())
+}
+
+/// Resolves the conflicts that block re-encryption, as the manual tells an operator to. They are
+/// on the keys that leavers created. A race over a key's status is another kind, and stays open.
+async fn remove_contested_keys(run: &Run<'_>, via: Host) -> Result<()> {
+    let listed = run.cluster.operate(via, &["conflicts", "list", "-o", "json"]).await?;
+    let conflicts: Vec<Value> = serde_json::from_str(&listed)?;
+    for conflict in conflicts.iter().filter(|conflict| conflict["kind"] == "access_key") {
+        let id = conflict["id"].as_str().context("a conflict has no id")?;
+        run.cluster.operate(via, &["conflicts", "resolve", id, "--remove"]).await?;
+    }
+    Ok(())
 }
 
 async fn create_key(run: &Run<'_>, via: Host) -> Result<AccessKey> {

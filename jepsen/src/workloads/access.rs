@@ -9,6 +9,7 @@ use crate::{
     client::{Failure, Reply, Request, sigv4::AccessKey},
     cluster::ACCOUNT,
     history::{Function, Host, name},
+    run::Freshness,
     system::retry,
 };
 
@@ -80,6 +81,9 @@ impl Workloads<'_> {
         ] {
             self.run.send(1, &request).await?;
         }
+        if let Freshness::ProfileLeaseMs(_) = self.run.plan.freshness {
+            self.api_key = Some(self.create_api_key().await?);
+        }
         self.run.converge().await?;
         let probe = self.run.cluster.send(1, &http_check("absent")).await?;
         // A release without the route treats the request as an AWS call, and refuses it in XML.
@@ -148,6 +152,18 @@ impl Workloads<'_> {
         Ok(())
     }
 
+    /// A limited replica needs a writer to verify a signature, so it would refuse signed checks
+    /// during a cut even without a lease. It verifies an API key by itself.
+    async fn create_api_key(&self) -> Result<String> {
+        let (user, document) = (("UserName", "application"), policy("Allow", "writ:*"));
+        Call::add(user.1).send(self.run, 1).await?;
+        let grant = [user, ("PolicyName", "checks"), ("PolicyDocument", &document)];
+        self.run.send(1, &Request::iam("PutUserPolicy", &grant)).await?;
+        let service = ("ServiceName", "writ.amazonaws.com");
+        let create = Request::iam("CreateServiceSpecificCredential", &[user, service]);
+        Ok(self.run.send(1, &create).await?.element("ServiceCredentialSecret").to_owned())
+    }
+
     async fn queue_revocable(&self) -> Result<()> {
         use Method::*;
         let grant =
@@ -190,7 +206,9 @@ impl Workloads<'_> {
             request.key = Some(grant.key.clone());
             request
         } else if self.has_check_api {
-            http_check(user)
+            let mut request = http_check(user);
+            request.api_key.clone_from(&self.api_key);
+            request
         } else {
             let parameters = [("ActionNames.member.1", ACTION), ("PolicySourceArn", &arn(user))];
             Request::iam("SimulatePrincipalPolicy", &parameters)

@@ -56,6 +56,8 @@ pub(crate) struct Workloads<'a> {
     stopped: watch::Sender<bool>,
     /// Whether the binary serves `/v1/check` and `/v1/wait`. Release 0.1.0 does not.
     has_check_api: bool,
+    /// Authenticates checks under the production profile.
+    api_key: Option<String>,
     last_added: RefCell<String>,
     last_awaited: RefCell<String>,
     last_revoked: RefCell<Option<Call>>,
@@ -75,6 +77,7 @@ impl<'a> Workloads<'a> {
             run,
             stopped: watch::Sender::new(false),
             has_check_api: false,
+            api_key: None,
             last_added: "absent".to_owned().into(),
             last_awaited: "absent".to_owned().into(),
             last_revoked: RefCell::default(),
