@@ -54,12 +54,13 @@ pub(crate) async fn rotate(
     let started = client.rotate_ca(request(v1::RotateCaRequest { delay_ms })).await;
     let ca_fingerprint = started.map_err(Error::Refused)?.into_inner().ca_fingerprint;
     output.progress(&format!("moving the nodes to CA {ca_fingerprint}\n"))?;
-    let timeout = if delay_ms == 0 && !no_wait { timeout } else { Duration::ZERO };
-    let mut status = wait(caller.clone(), timeout).await?;
+    let timeout = if no_wait { Duration::ZERO } else { timeout };
+    let pending = if delay_ms == 0 { waiting_for } else { without_current_ca };
+    let mut status = wait(caller.clone(), timeout, pending).await?;
     if force || waiting_for(&status).is_empty() {
         let message = v1::RetireCaRequest { ca_fingerprint, force };
         client.retire_ca(request(message)).await.map_err(Error::Refused)?;
-        status = wait(caller, timeout).await?;
+        status = wait(caller, timeout, waiting_for).await?;
     }
     output.result(&match format {
         Format::Table => text(&status),
@@ -105,17 +106,22 @@ pub(crate) fn json(status: &CertificateStatus) -> Value {
     json!({
         "fingerprint": status.ca_fingerprint,
         "expires": time(status.ca_expires_ms),
+        "not_saved_by": without_current_ca(status),
         "previous": (!status.previous_fingerprint.is_empty()).then_some(previous),
         "nodes": status.nodes.iter().map(node).collect::<Vec<_>>(),
     })
 }
 
-/// Polls until every node has completed the current step, or the time is over.
-async fn wait(caller: Caller, timeout: Duration) -> Result<CertificateStatus, Error> {
+/// Polls until `pending` returns no node, or the time is over.
+async fn wait(
+    caller: Caller,
+    timeout: Duration,
+    pending: fn(&CertificateStatus) -> Vec<u32>,
+) -> Result<CertificateStatus, Error> {
     let started = Instant::now();
     loop {
         let status = status(caller.clone()).await?;
-        if waiting_for(&status).is_empty() || started.elapsed() >= timeout {
+        if pending(&status).is_empty() || started.elapsed() >= timeout {
             return Ok(status);
         }
         sleep(POLL_EVERY).await;
@@ -128,6 +134,12 @@ fn waiting_for(status: &CertificateStatus) -> Vec<u32> {
         node.from_current_ca && (status.trusts_previous || node.trusts_only_current_ca)
     };
     status.nodes.iter().filter(|node| !is_done(node)).map(|node| node.node).collect()
+}
+
+/// Returns the nodes whose `ca.pem` may lack the current CA.
+fn without_current_ca(status: &CertificateStatus) -> Vec<u32> {
+    let nodes = status.nodes.iter().filter(|node| node.lacks_current_ca || !node.error.is_empty());
+    nodes.map(|node| node.node).collect()
 }
 
 fn can_destroy_previous(status: &CertificateStatus) -> bool {
@@ -148,6 +160,9 @@ fn advice(status: &CertificateStatus) -> String {
     .to_owned();
     if status.reissue_ms != 0 {
         text += &format!("nodes keep their certificates until {}\n", time(status.reissue_ms));
+        for node in without_current_ca(status) {
+            text += &format!("the ca.pem of node {node} may lack the new CA\n");
+        }
     }
     for node in waiting_for(status) {
         text += &format!("waiting for node {node}\n");
