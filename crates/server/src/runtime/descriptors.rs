@@ -1,7 +1,7 @@
 //! Divides the process's file descriptors between the listeners and the rest of the node.
 //!
-//! **Invariants.** Incoming connections can never take the reserve, which the store, the audit
-//! trail and outgoing connections to peers need.
+//! **Invariants.** Clients can never exhaust the reserve, which the store, the audit trail and the
+//! connections between nodes need.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 

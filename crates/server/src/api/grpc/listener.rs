@@ -1,11 +1,13 @@
 //! gRPC's connections, and who is let in before a message is read.
 //!
-//! **Invariants.** Connections are counted; further ones wait to be accepted, and further ones of
-//! one address are hung up on: nobody who proves nothing keeps nodes from each other. Of a call
+//! **Invariants.** Connections are counted, in total and by address. At a running node, clients
+//! cannot take the [`reserve`] for other nodes. Of a call
 //! that comes with neither a verified signature nor a verified certificate no message is read: only
 //! `Join`, whose messages are small, is open to everybody.
 //!
 //! **Must not know:** what is called.
+
+mod reserve;
 
 use std::{
     io::{self, IoSlice},
@@ -16,7 +18,6 @@ use std::{
 
 use identity::Caller;
 use rpc::{
-    node_tls::NodeTls,
     peer::fingerprint,
     shares::{Share, Shares},
     sigv4::AuthenticatedBy,
@@ -26,13 +27,13 @@ use tokio::{
     net::{TcpListener, TcpStream},
     sync::{OwnedSemaphorePermit, Semaphore},
 };
-use tokio_rustls::server::TlsStream;
 use tokio_stream::{Stream, StreamExt as _};
 use tonic::{
     Request, Status,
     transport::server::{Connected, TcpConnectInfo, TcpIncoming},
 };
 
+pub(super) use self::reserve::admitted;
 use crate::observability::metrics::Count;
 
 /// Connections at a time.
@@ -70,42 +71,19 @@ pub fn incoming(
             let Some(share) = share else { return Ok(None) };
             let permit = permits.acquire_owned().await.map_err(io::Error::other)?;
             open.inc();
-            Ok(Some(Connection { stream, open, _place: (permit, share) }))
+            Ok(Some(Connection { stream, open, place: Some((permit, share)), reserved: None }))
         }
     });
     accepted.filter_map(Result::transpose)
-}
-
-/// Performs the TLS handshakes concurrently, and drops the connections that fail theirs.
-pub(super) fn secured(
-    incoming: impl Stream<Item = io::Result<Connection>>,
-    tls: NodeTls,
-) -> impl Stream<Item = io::Result<TlsStream<Connection>>> {
-    let (mut incoming, mut handshakes) = (Box::pin(incoming), tokio::task::JoinSet::new());
-    futures_util::stream::poll_fn(move |context| {
-        while let Poll::Ready(Some(ended)) = handshakes.poll_join_next(context) {
-            match ended.unwrap_or_else(|error| Err(io::Error::other(error))) {
-                Ok(stream) => return Poll::Ready(Some(Ok(stream))),
-                Err(error) => tracing::debug!(%error, "a TLS handshake failed"),
-            }
-        }
-        match std::task::ready!(incoming.as_mut().poll_next(context)) {
-            Some(Ok(connection)) => {
-                handshakes.spawn(tls.clone().accept(connection));
-                context.waker().wake_by_ref();
-                Poll::Pending
-            }
-            Some(Err(error)) => Poll::Ready(Some(Err(error))),
-            None => Poll::Ready(None),
-        }
-    })
 }
 
 /// A connection that counts while it lives.
 pub struct Connection {
     stream: TcpStream,
     open: Count,
-    _place: (OwnedSemaphorePermit, Share),
+    /// `None` for a connection over the caps.
+    place: Option<(OwnedSemaphorePermit, Share)>,
+    reserved: Option<reserve::Reserved>,
 }
 
 impl Drop for Connection {
