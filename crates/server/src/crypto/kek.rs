@@ -9,6 +9,7 @@ use std::{
     fmt,
     path::PathBuf,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::{Duration, Instant},
 };
 
 use model::Secret;
@@ -22,6 +23,9 @@ use crate::config::Config;
 /// The most keys in one source.
 pub(crate) const KEYS_MAX: usize = 64;
 
+/// Checks of the source reuse a command's output for this long, because it may call a key service.
+const OUTPUT_REUSE: Duration = Duration::from_secs(5);
+
 /// The place from which a writer reads its keys.
 #[derive(Clone, Debug)]
 pub enum Source {
@@ -32,12 +36,24 @@ pub enum Source {
 }
 
 /// A source that yields no keys.
-#[derive(Debug, Error)]
+#[derive(Clone, Debug, Error)]
 #[error("cannot read the key-encryption key from {place}: {cause}")]
 pub struct SourceError {
     place: String,
     cause: String,
 }
+
+/// Why a restart would not find the key in use.
+#[derive(Debug, Error)]
+pub(crate) enum Missing {
+    #[error(transparent)]
+    Unreadable(#[from] SourceError),
+    #[error("{place} lacks the key-encryption key in use, {id}")]
+    Replaced { place: Source, id: String },
+}
+
+/// The result of reading a source.
+type Found = Result<Vec<KeyEncryptionKey>, SourceError>;
 
 impl fmt::Display for Source {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -95,6 +111,8 @@ pub(crate) fn in_use<'a>(
 pub struct Keks {
     source: Source,
     held: Mutex<Held>,
+    /// The last read for [`Self::check_source`].
+    checked: tokio::sync::Mutex<Option<(Instant, Found)>>,
 }
 
 struct Held {
@@ -113,7 +131,8 @@ impl Keks {
     }
 
     pub(crate) fn new(keys: Vec<KeyEncryptionKey>, source: Source) -> Arc<Self> {
-        Arc::new(Self { source, held: Mutex::new(Held { keys, adopted: None }) })
+        let held = Mutex::new(Held { keys, adopted: None });
+        Arc::new(Self { source, held, checked: tokio::sync::Mutex::default() })
     }
 
     pub(crate) fn source(&self) -> &Source {
@@ -122,13 +141,31 @@ impl Keks {
 
     /// Reads the source again, and returns the keys that a restart would find.
     pub(crate) async fn reload(&self) -> Result<Vec<KeyEncryptionKey>, SourceError> {
-        let source = self.source.clone();
-        let read = tokio::task::spawn_blocking(move || source.read()).await;
-        let keys = read.map_err(|error| self.source.error(error.to_string()))??;
+        let keys = self.read().await?;
+        *self.checked.lock().await = None;
         let mut held = self.held();
         held.keys.retain(|old| keys.iter().all(|new| new.id() != old.id()));
         held.keys.extend_from_slice(&keys);
         Ok(keys)
+    }
+
+    /// Checks that a restart would find the key of `control`. The held keys do not change.
+    pub(crate) async fn check_source(&self, control: &ControlState) -> Result<(), Missing> {
+        // A joining writer has no key ring yet.
+        let Ok(current) = self.in_use(control) else { return Ok(()) };
+        let mut checked = self.checked.lock().await;
+        let found = match (&self.source, &*checked) {
+            // A pipe can be read only once.
+            (Source::File(path), _) if path.exists() && !path.is_file() => return Ok(()),
+            (Source::Command(_), Some((at, found))) if at.elapsed() < OUTPUT_REUSE => found.clone(),
+            (Source::File(_) | Source::Command(_), _) => {
+                let found = self.read().await;
+                *checked = Some((Instant::now(), found.clone()));
+                found
+            }
+        };
+        let replaced = || Missing::Replaced { place: self.source.clone(), id: current.id() };
+        in_use(&found?, control).map(drop).ok_or_else(replaced)
     }
 
     /// Returns the key for a new cluster.
@@ -191,6 +228,12 @@ impl Keks {
         let open = |kek: &KeyEncryptionKey| kek.open_authority(cluster_id, certificate, sealed);
         open(&self.newest())
             .or_else(|error| self.held().keys.iter().find_map(|kek| open(kek).ok()).ok_or(error))
+    }
+
+    async fn read(&self) -> Found {
+        let source = self.source.clone();
+        let read = tokio::task::spawn_blocking(move || source.read()).await;
+        read.map_err(|error| self.source.error(error.to_string()))?
     }
 
     fn held(&self) -> MutexGuard<'_, Held> {

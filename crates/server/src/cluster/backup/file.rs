@@ -1,7 +1,7 @@
 //! Saves a backup to disk.
 //!
 //! **Invariants.** The file gets its name only after it was synced, read back and verified. It
-//! never replaces another file. Only its owner can read it.
+//! does not replace an existing file. Only its owner can read it.
 
 use std::{
     fs::File,
@@ -52,16 +52,30 @@ impl PartialFile {
         let Self { mut file, temporary, path } = self;
         file.flush().await.map_err(io_error("write", &path))?;
         file.sync_all().await.map_err(io_error("sync", &path))?;
+        let written = file.into_std().await;
         spawn_blocking(move || {
+            // A mounted object store uploads a file when it is closed.
+            drop(written);
             let file = File::open(&temporary).map_err(io_error("read", &temporary))?;
             let reader = Reader::open(BufReader::new(file))?;
             let header = reader.header().clone();
             reader.verify()?;
-            let named = temporary.persist_noclobber(&path).map_err(|failure| failure.error);
+            let named = rename_new(temporary, &path);
             named.and_then(|()| sync_parent(&path)).map_err(io_error("create", &path))?;
             Ok(header)
         })
         .await?
+    }
+}
+
+/// Renames a file unless `path` exists. The atomic way needs hard links or `RENAME_NOREPLACE`, and
+/// mounted object stores have neither. On those, the check and the rename are two steps.
+fn rename_new(temporary: TempPath, path: &Path) -> io::Result<()> {
+    let Err(failure) = temporary.persist_noclobber(path) else { return Ok(()) };
+    match path.symlink_metadata() {
+        Ok(_) => Err(io::Error::other("it already exists")),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(failure.path.persist(path)?),
+        Err(error) => Err(error),
     }
 }
 
@@ -70,7 +84,11 @@ pub(crate) fn parent(path: &Path) -> &Path {
     path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
-/// Makes the name of a file or directory durable.
+/// Makes the name of a file or directory durable, if the file system can sync directories.
 pub(crate) fn sync_parent(path: &Path) -> io::Result<()> {
-    File::open(parent(path))?.sync_all()
+    let unsupported = [io::ErrorKind::InvalidInput, io::ErrorKind::Unsupported];
+    match File::open(parent(path))?.sync_all() {
+        Err(error) if unsupported.contains(&error.kind()) => Ok(()),
+        synced => synced,
+    }
 }

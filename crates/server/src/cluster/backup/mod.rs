@@ -71,7 +71,7 @@ pub(crate) struct Source {
 /// A backup that is encoded as it is read.
 pub(crate) struct Backup {
     pub(crate) header: Header,
-    /// Why the backup may lack acknowledged writes.
+    /// Why the backup may lack acknowledged writes, or may not open.
     pub(crate) warnings: Vec<String>,
     pub(crate) estimated_bytes: u64,
     encoded: Vec<u8>,
@@ -92,13 +92,17 @@ impl Source {
         let (node, cluster_id) = (cluster.local.node, cluster.local.cluster_id.clone());
         let header = Header { created_ms: clock::wall().ms(), node, cluster_id };
         self.check_serving()?;
-        let warnings = catch_up::run(cluster, freshness).await?;
+        let mut warnings = catch_up::run(cluster, freshness).await?;
         self.check_serving()?;
         let (control, snapshot) = snapshots::current(&cluster.core, store).await?;
         // The node may have found meanwhile that its state differs from the majority's.
         self.check_serving()?;
+        if let Err(missing) = kek.check_source(&control).await {
+            warnings.push(format!("{missing}; a restore needs the key in use"));
+        }
         let kek = kek.in_use(&control).map_err(|_| Error::NotServing)?;
-        let (key, salt, mut encoded) = (kek.backup_key(), random::bytes(), Vec::new());
+        let salt = store::backup::salt_naming(&kek.id(), random::bytes());
+        let (key, mut encoded) = (kek.backup_key(), Vec::new());
         let mut encoder =
             Encoder::new(&header, key.expose(), &salt, &control.encode(), &mut encoded)?;
         let state_bytes = snapshot.as_ref().map_or(0, |snapshot| snapshot.info().bytes);

@@ -130,7 +130,8 @@ impl Archive {
         self.list(PARTIAL)?.into_iter().try_for_each(fs::remove_file)?;
         let disk = rustix::fs::statvfs(&self.dir)?;
         let (free, needed) = (disk.f_bavail.saturating_mul(disk.f_frsize), bytes + RESERVED_BYTES);
-        if free < needed {
+        // Some mounted object stores report no size at all.
+        if disk.f_blocks > 0 && free < needed {
             return Err(io::Error::other(format!("{free} bytes are free, {needed} are needed")));
         }
         Ok(())

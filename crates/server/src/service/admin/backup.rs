@@ -9,6 +9,7 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 use super::operation;
 use crate::{
     cluster::backup::{self, Backup, Freshness, Source},
+    crypto::kek::Missing,
     service::{Call, Error},
 };
 
@@ -34,6 +35,15 @@ pub(crate) async fn create(
         let permit = DOWNLOADS.try_acquire().map_err(|_| {
             Error::unavailable(format!("this node is already sending {DOWNLOADS_MAX} backups"))
         })?;
+        if !allow_stale
+            && let Err(missing @ Missing::Replaced { .. }) =
+                source.kek.check_source(&source.cluster.rules().0).await
+        {
+            return Err(Error::precondition(format!(
+                "{missing}, and a restore needs it: put it back, or pass `--allow-stale` if you \
+                 have a copy"
+            )));
+        }
         Ok((source.begin(freshness).await?, permit))
     })
     .await
