@@ -75,6 +75,14 @@ impl Delivery {
         }
     }
 
+    /// Uploads all pending files, and stops at the first failure.
+    pub(super) async fn finish(self: &Arc<Self>) -> Result<(), DeliveryError> {
+        while self.outbox.oldest().is_some() {
+            self.upload_batch().await?;
+        }
+        Ok(())
+    }
+
     pub(crate) async fn status(self: &Arc<Self>) -> v1::AuditDeliveryStatus {
         let lost = self.blocking(|this| Ok(this.outbox.lost()?)).await;
         let error = self.error.lock().unwrap_or_else(PoisonError::into_inner).clone();

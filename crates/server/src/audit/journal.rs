@@ -18,6 +18,8 @@ use std::{
 
 use flate2::Crc;
 
+/// The journal's folder in the trail's directory.
+pub(super) const FOLDER: &str = "journal";
 /// Length and checksum.
 const HEAD_BYTES: usize = 8;
 /// Room that a disk must have to take records again.

@@ -17,6 +17,8 @@ pub mod journal;
 pub(crate) mod lookup;
 mod outbox;
 pub(crate) mod record;
+mod retention;
+pub(crate) mod retired;
 pub(crate) mod search;
 pub mod trail;
 mod writer;
@@ -103,6 +105,7 @@ pub struct Audit {
     messages: mpsc::Sender<Message>,
     calls: AtomicU64,
     failing: Arc<AtomicBool>,
+    is_removed: Arc<AtomicBool>,
     /// When there is room for all records of calls that nobody proved to have made.
     unproven: Mutex<Instant>,
     metrics: Arc<Metrics>,
@@ -205,8 +208,8 @@ impl Running {
         ended.err().unwrap_or(AuditError::Ended)
     }
 
-    /// Writes the queued records and ends the journal. With a bucket, it also signs and delivers
-    /// them.
+    /// Writes the queued records and turns the journal into signed files, because the node may
+    /// never start again. With a bucket, it also delivers them.
     ///
     /// # Errors
     /// When what was written may never be on the disk.
@@ -216,11 +219,13 @@ impl Running {
         let _ended = audit.messages.send(Message::Stop).await;
         writer.await.map_err(AuditError::Task)??;
         let keeper = self.stopped_keeper.and_then(|mut keeper| keeper.try_recv().ok());
-        if let (Some(delivery), Some(keeper)) = (self.delivery, keeper) {
+        if let Some(keeper) = keeper {
             let sealed = tokio::task::spawn_blocking(move || keeper.seal()).await;
             if let Err(error) = sealed.map_err(AuditError::Task)? {
                 tracing::warn!(%error, "the last audit records stay in the journal");
             }
+        }
+        if let Some(delivery) = self.delivery {
             delivery.flush().await;
         }
         Ok(())
@@ -244,10 +249,10 @@ fn open(
         trail.outbox = Some(Arc::clone(&outbox));
         delivery = Some(Arc::new(Delivery::new(bucket, outbox, trail.public_key().to_vec())));
     }
-    let journal = directory.join("journal");
+    let journal = directory.join(journal::FOLDER);
     let (mut writing, cut_off) =
         Journal::open(&journal, trail.segment()).map_err(io_error("open", &journal))?;
-    let completed = complete(cut_off, store);
+    let completed = complete(cut_off, Some(store));
     let written = writing.append(&completed).and_then(|()| writing.sync());
     written.map_err(io_error("write", &journal))?;
     let (messages, waiting) = mpsc::channel(WAITING_MAX);
@@ -257,6 +262,7 @@ fn open(
         messages,
         calls: AtomicU64::new(1),
         failing: Arc::clone(&failing),
+        is_removed: Arc::default(),
         unproven: Mutex::new(Instant::now()),
         metrics: Arc::clone(&metrics),
         searcher: Arc::new(Searcher::new(directory.clone(), names.node)),
@@ -266,15 +272,14 @@ fn open(
         public_key: trail.public_key().to_vec(),
     };
     let file_every = Duration::from_secs(settings.file_every_s);
-    let mut writer =
-        Writer::new(writing, waiting, segment, failing, Arc::clone(&metrics), file_every);
-    writer.closes_at_stop = audit.delivery.is_some();
-    let keeper = Keeper { trail: Some(trail), journal, closed, settings, metrics };
+    let writer = Writer::new(writing, waiting, segment, failing, Arc::clone(&metrics), file_every);
+    let (trail, store, is_removed) = (Some(trail), store.clone(), audit.is_removed.clone());
+    let keeper = Keeper { trail, journal, closed, settings, store, is_removed, metrics };
     Ok((audit, writer, keeper))
 }
 
 /// The records of calls that were begun and never ended, with what the log knows of them.
-fn complete(cut_off: Vec<Entry>, store: &StoreHandle) -> Vec<Entry> {
+fn complete(cut_off: Vec<Entry>, store: Option<&StoreHandle>) -> Vec<Entry> {
     if cut_off.is_empty() {
         return Vec::new();
     }
@@ -283,7 +288,7 @@ fn complete(cut_off: Vec<Entry>, store: &StoreHandle) -> Vec<Entry> {
         Entry::Begun { lsn, .. } => Some(*lsn).filter(|lsn| *lsn > 0),
         Entry::Ended { .. } => None,
     });
-    let done = since.min().map_or(Some(BTreeSet::new()), |lsn| requests_since(store, lsn + 1));
+    let done = since.min().map_or(Some(BTreeSet::new()), |lsn| requests_since(store?, lsn + 1));
     let at_ms = clock::wall().ms();
     let ended = |entry: Entry| match entry {
         Entry::Begun { call, account, json, lsn: _ } => {
@@ -373,6 +378,12 @@ impl Audit {
         takes
     }
 
+    /// Puts all records so far into signed files. A removed node may be killed at any time.
+    pub(crate) async fn note_removal(&self) {
+        self.is_removed.store(true, Ordering::SeqCst);
+        let _stopped = self.messages.send(Message::Close).await;
+    }
+
     /// Whether the disk took nothing the last time.
     pub fn is_failing(&self) -> bool {
         self.failing.load(Ordering::Relaxed)
@@ -387,6 +398,9 @@ pub struct Keeper {
     /// The segment that is written to: those before it are closed.
     closed: watch::Receiver<u64>,
     settings: AuditSettings,
+    store: StoreHandle,
+    /// A removed node signs each file at once.
+    is_removed: Arc<AtomicBool>,
     metrics: Arc<Metrics>,
 }
 
@@ -396,11 +410,15 @@ impl Keeper {
         self.work(stop).await;
     }
 
-    /// Turns the closed segments into files, and signs them.
+    /// Turns the whole journal into files, and signs them.
     fn seal(self) -> Result<(), DataDirError> {
         let Some(mut trail) = self.trail else { return Ok(()) };
-        take_closed(&mut trail, &self.journal, *self.closed.borrow())?;
-        trail.digest(clock::wall())
+        write_out(&mut trail, &self.journal, Some(&self.store))?;
+        // In a bucket, the last digest also shows when the node stopped.
+        if trail.outbox.is_some() {
+            trail.digest(clock::wall())?;
+        }
+        trail.seal(clock::wall())
     }
 
     async fn work(&mut self, mut stop: Stop) {
@@ -409,9 +427,13 @@ impl Keeper {
             let trail = self.trail.take().expect("it comes back from every thread");
             let (journal, settings) = (self.journal.clone(), self.settings);
             let metrics = Arc::clone(&self.metrics);
+            let is_removed = self.is_removed.load(Ordering::SeqCst);
             let turn = tokio::task::spawn_blocking(move || {
                 let mut trail = trail;
-                let kept = keep(&mut trail, &journal, open, settings, &metrics);
+                let mut kept = keep(&mut trail, &journal, open, settings, &metrics);
+                if is_removed && kept.is_ok() {
+                    kept = trail.seal(clock::wall());
+                }
                 (trail, kept)
             });
             // A panic there ends the process.
@@ -431,6 +453,19 @@ impl Keeper {
             }
         }
     }
+}
+
+/// Turns a journal without a writer into files, including the calls that never ended.
+fn write_out(
+    trail: &mut Trail,
+    journal: &Path,
+    store: Option<&StoreHandle>,
+) -> Result<(), DataDirError> {
+    let (mut last, cut_off) =
+        Journal::open(journal, trail.segment()).map_err(io_error("open", journal))?;
+    let written = last.append(&complete(cut_off, store)).and_then(|()| last.sync());
+    written.map_err(io_error("write", journal))?;
+    take_closed(trail, journal, u64::MAX)
 }
 
 fn take_closed(trail: &mut Trail, journal: &Path, open: u64) -> Result<(), DataDirError> {
@@ -478,6 +513,7 @@ mod tests {
             messages,
             calls: AtomicU64::new(1),
             failing: Arc::default(),
+            is_removed: Arc::default(),
             unproven: Mutex::new(Instant::now()),
             metrics: Arc::default(),
             directory: PathBuf::new(),

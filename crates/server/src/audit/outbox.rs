@@ -21,7 +21,7 @@ use crate::{engine::data_dir, observability::metrics::Metrics, runtime::clock};
 /// The destination's URL, then one delivered key per line.
 const LEDGER_FILE: &str = "delivered.log";
 /// One line for each file that was deleted before its delivery.
-const LOST_FILE: &str = "lost.log";
+pub(super) const LOST_FILE: &str = "lost.log";
 
 /// Sorts in upload order. A file that keeps failing does not hold up the others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -46,6 +46,12 @@ impl std::fmt::Debug for Outbox {
 }
 
 impl Outbox {
+    /// Whether the trail in `directory` was last delivered to `destination`.
+    pub(super) fn has_destination(directory: &Path, destination: &str) -> bool {
+        let ledger = fs::read(directory.join(LEDGER_FILE)).unwrap_or_default();
+        String::from_utf8_lossy(&ledger).lines().next() == Some(destination)
+    }
+
     pub(super) fn open(
         directory: &Path,
         destination: &str,

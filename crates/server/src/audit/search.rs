@@ -2,7 +2,8 @@
 //!
 //! **Invariants.** A record's position never changes. A page holds every match between its `next`
 //! and the requested position, even if files overlap in time. Each search lowers the position or
-//! learns a file's span, so paging ends. A damaged file does not hide other files.
+//! learns a file's span, so paging ends. A damaged file does not hide other files. A record in
+//! the journal already has the position that it will have in its file.
 
 use std::{
     cmp::Reverse,
@@ -13,18 +14,23 @@ use std::{
     sync::{Arc, Mutex, PoisonError},
 };
 
-use aws_api::audit::trail::Lookup;
+use aws_api::audit::{event::is_change, trail::Lookup};
 use model::{AccountId, Timestamp};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use tokio::sync::Semaphore;
 use wire::v1;
 
-use super::files::{CHANGES, Files, OTHERS, unpack};
+use super::{
+    files::{CHANGES, Files, OTHERS, unpack},
+    journal::{self, Entry},
+};
 
 /// A search ends its page after it has read this many files or bytes.
 const READ_FILES_MAX: usize = 256;
 const READ_BYTES_MAX: usize = 32 << 20;
+/// The newest journal segments that a search reads. There are more only while files fail.
+const SEGMENTS_MAX: usize = 4;
 /// The largest unpacked file. A journal segment and its last records fit.
 const FILE_BYTES_MAX: u64 = 64 << 20;
 /// A page ends with the record that reaches this size.
@@ -100,6 +106,8 @@ impl Searcher {
             Arc::clone(accounts.entry(account).or_default())
         };
         let mut spans = spans.lock().unwrap_or_else(PoisonError::into_inner);
+        // INVARIANT: the journal comes first, because a segment can turn into files meanwhile.
+        let mut found = self.scan_journal(account, lookup, from)?;
         let files = self.list(account)?;
         spans.retain(|bound, _| files.contains_key(bound));
         let mut queue = Vec::new();
@@ -110,7 +118,7 @@ impl Searcher {
             }
         }
         queue.sort_unstable();
-        let (mut found, mut bytes, known) = (BTreeMap::new(), 0, spans.len());
+        let (mut bytes, known) = (0, spans.len());
         for (count, (Reverse(newest), bound, key)) in queue.into_iter().enumerate() {
             let is_full = found.range(newest..).count() > lookup.max;
             let is_spent = count >= READ_FILES_MAX || bytes >= READ_BYTES_MAX;
@@ -126,11 +134,39 @@ impl Searcher {
             if let Some((oldest, newest)) = records.keys().next().zip(records.keys().next_back()) {
                 spans.insert(bound, *oldest..=*newest);
             }
-            let matches =
-                records.range(..=from).rev().filter(|(_, json)| lookup.find(json).is_some());
-            found.extend(matches.take(lookup.max + 1).map(|(at, json)| (*at, (*json).to_owned())));
+            found.extend(matches(&records, lookup, from));
         }
         Ok(page(found, lookup.max, None))
+    }
+
+    fn scan_journal(
+        &self,
+        account: AccountId,
+        lookup: &Lookup,
+        from: Position,
+    ) -> io::Result<BTreeMap<Position, String>> {
+        let (folder, mut found) = (self.directory.join(journal::FOLDER), BTreeMap::new());
+        for number in or_empty(journal::segments(&folder))?.into_iter().rev().take(SEGMENTS_MAX) {
+            let segment = or_empty(journal::read(&folder, number))?;
+            // The newest time and the records of each file that `Trail::take` will write.
+            let mut files = BTreeMap::<u64, (u64, Vec<&str>)>::new();
+            for entry in &segment.entries {
+                if let Entry::Ended { call: _, at_ms, account: owner, json } = entry
+                    && *owner == account.number()
+                {
+                    let file = (number << 1) | u64::from(is_change(json));
+                    let (newest_ms, records) = files.entry(file).or_default();
+                    *newest_ms = (*at_ms).max(*newest_ms);
+                    records.push(json);
+                }
+            }
+            for (file, (newest_ms, records)) in files {
+                let secs = newest_ms / 60_000 * 60 + 59;
+                let bound = Position { secs, node: self.node, file, index: u32::MAX };
+                found.extend(matches(&place(records, bound), lookup, from));
+            }
+        }
+        Ok(found)
     }
 
     fn list(&self, account: AccountId) -> io::Result<BTreeMap<Position, String>> {
@@ -156,9 +192,13 @@ fn upper_bound(key: &str, node: u32) -> Option<Position> {
 
 /// Returns a file's text, which is empty if the file is damaged or retention just deleted it.
 fn read(path: &Path) -> io::Result<String> {
-    match fs::read(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(String::new()),
-        bytes => Ok(unpack(&bytes?, FILE_BYTES_MAX).unwrap_or_default().0),
+    Ok(unpack(&or_empty(fs::read(path))?, FILE_BYTES_MAX).unwrap_or_default().0)
+}
+
+fn or_empty<T: Default>(read: io::Result<T>) -> io::Result<T> {
+    match read {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(T::default()),
+        read => read,
     }
 }
 
@@ -168,19 +208,37 @@ fn records(text: &str, bound: Position) -> Option<BTreeMap<Position, &str>> {
         #[serde(borrow, rename = "Records")]
         records: Vec<&'a RawValue>,
     }
+    let file: File<'_> = serde_json::from_str(text).ok()?;
+    Some(place(file.records.into_iter().map(RawValue::get), bound))
+}
+
+/// Gives the records of one file their positions.
+fn place<'a>(
+    records: impl IntoIterator<Item = &'a str>,
+    bound: Position,
+) -> BTreeMap<Position, &'a str> {
     #[derive(Deserialize)]
     struct Record<'a> {
         #[serde(rename = "eventTime")]
         time: &'a str,
     }
-    let file: File<'_> = serde_json::from_str(text).ok()?;
-    let placed = (0..).zip(file.records).filter_map(|(index, json)| {
-        let record: Record<'_> = serde_json::from_str(json.get()).ok()?;
+    let placed = (0..).zip(records).filter_map(|(index, json)| {
+        let record: Record<'_> = serde_json::from_str(json).ok()?;
         // A record can be newer than its file's name if the clock was set back.
         let secs = Timestamp::parse_iso8601(record.time)?.secs().min(bound.secs);
-        Some((Position { secs, index, ..bound }, json.get()))
+        Some((Position { secs, index, ..bound }, json))
     });
-    Some(placed.collect())
+    placed.collect()
+}
+
+/// Returns the newest matches at or below `from`: a page of them, and one more.
+fn matches(
+    records: &BTreeMap<Position, &str>,
+    lookup: &Lookup,
+    from: Position,
+) -> impl Iterator<Item = (Position, String)> {
+    let matches = records.range(..=from).rev().filter(|(_, json)| lookup.find(json).is_some());
+    matches.take(lookup.max + 1).map(|(at, json)| (*at, (*json).to_owned()))
 }
 
 /// Takes up to `max` matches above `next`, the highest position that may be in an unread file.

@@ -12,8 +12,7 @@
 //! **Must not know:** what a record says, who reads files.
 
 use std::{
-    cmp::Reverse,
-    collections::{BTreeMap, BTreeSet, BinaryHeap},
+    collections::BTreeMap,
     fs::{self, DirBuilder, File},
     io::{self, Write as _},
     os::unix::fs::DirBuilderExt as _,
@@ -30,9 +29,10 @@ use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
 use super::{
-    files::{CHANGES, Listed, OTHERS, list},
+    files::{CHANGES, OTHERS},
     journal::{self, Entry, Segment},
     outbox::Outbox,
+    retention::{self, on_disk},
 };
 use crate::{
     crypto::rsa_key::RsaKey,
@@ -42,12 +42,12 @@ use crate::{
 
 const KEY_FILE: &str = "signing.key";
 const CHAINS_FILE: &str = "chains.json";
+/// The folder with the keys that verify digests, as in the bucket.
+pub(super) const PUBLIC_KEYS: &str = "public-keys";
 /// How the signature is called.
 pub const ALGORITHM: &str = "SHA256withRSA";
 /// How far the newest digest's time may be ahead of the clock and be waited for.
 const AHEAD_MS_MAX: u64 = 86_400_000;
-/// What a disk gives a file is a multiple of this.
-const BLOCK_BYTES: u64 = 4096;
 
 /// Where a trail is, and what it is called.
 #[derive(Clone, Debug)]
@@ -147,15 +147,6 @@ pub struct Size {
     pub files: u64,
     /// What they take of the disk.
     pub bytes: u64,
-}
-
-/// An account's delivered or undelivered files. The greatest share loses a file first.
-#[derive(Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-struct Share {
-    is_expendable: bool,
-    bytes: u64,
-    /// The first to be removed last.
-    files: Vec<Listed>,
 }
 
 /// The trail of a node.
@@ -275,6 +266,21 @@ impl Trail {
         chains.digested_ms = now.ms();
         self.save(chains)?;
         self.write_digests()
+    }
+
+    /// Signs the files that are in no digest, and saves the public key. The directory can then be
+    /// verified without its node.
+    pub(super) fn seal(&mut self, now: Timestamp) -> Result<(), DataDirError> {
+        if self.chains.accounts.values().any(|chain| !chain.waiting.is_empty()) {
+            self.digest(now)?;
+        }
+        let folder = self.directory.join(PUBLIC_KEYS);
+        let name = format!("{}.der", fingerprint(self.public_key()));
+        if self.chains.accounts.is_empty() || folder.join(&name).exists() {
+            return Ok(());
+        }
+        self.create(&folder).map_err(data_dir::io_error("create", &folder))?;
+        data_dir::write(&folder, &name, self.public_key())
     }
 
     /// When a digest ends, which names it: a second that no other digest of the chain has.
@@ -407,66 +413,10 @@ impl Trail {
     /// # Errors
     /// When the operating system says no.
     pub fn prune(&mut self, days_max: u64, bytes_max: u64) -> Result<Size, DataDirError> {
-        let files = list(&self.directory, "AWSLogs")
-            .map_err(data_dir::io_error("list", &self.directory))?;
-        let days: BTreeSet<&str> = files.iter().map(Listed::day).collect();
-        let days_max = usize::try_from(days_max).unwrap_or(usize::MAX);
-        let since =
-            days.into_iter().rev().take(days_max).next_back().unwrap_or_default().to_owned();
-        let mut size = Size::default();
-        let mut accounts: BTreeMap<(String, bool), Share> = BTreeMap::new();
-        for file in files {
-            let is_expendable = self.outbox.as_ref().is_none_or(|it| !it.is_pending(&file.key));
-            if is_expendable && file.day() < since.as_str() {
-                self.remove(&file)?;
-                continue;
-            }
-            let bytes = on_disk(file.bytes);
-            (size.files, size.bytes) = (size.files + 1, size.bytes + bytes);
-            let share = accounts.entry((file.account().to_owned(), is_expendable)).or_default();
-            share.is_expendable = is_expendable;
-            share.bytes += bytes;
-            share.files.push(file);
-        }
-        let mut shares: BinaryHeap<Share> = accounts.into_values().map(Share::sorted).collect();
-        while size.bytes > bytes_max
-            && let Some(mut share) = shares.pop()
-        {
-            let Some(file) = share.files.pop() else { continue };
-            self.remove(&file)?;
-            let bytes = on_disk(file.bytes);
-            (size.files, size.bytes) = (size.files - 1, size.bytes - bytes);
-            share.bytes -= bytes;
-            shares.push(share);
-        }
+        let size = retention::prune(&self.directory, self.outbox.as_deref(), days_max, bytes_max)?;
         self.bytes = Some(size.bytes);
         Ok(size)
     }
-
-    /// Removes a file, and its day's folder if it was the last there.
-    fn remove(&self, file: &Listed) -> Result<(), DataDirError> {
-        let path = self.directory.join(&file.key);
-        // The report comes first, so that a crash cannot hide the loss.
-        if let Some(outbox) = &self.outbox {
-            outbox.discard(&file.key);
-        }
-        fs::remove_file(&path).map_err(data_dir::io_error("remove", &path))?;
-        let _others = path.parent().map(fs::remove_dir);
-        Ok(())
-    }
-}
-
-impl Share {
-    fn sorted(mut self) -> Self {
-        let last = |file: &Listed| (file.is_worth_more(), file.day().to_owned(), file.key.clone());
-        self.files.sort_by_cached_key(|file| Reverse(last(file)));
-        self
-    }
-}
-
-/// What a file of so many bytes takes of a disk.
-fn on_disk(bytes: u64) -> u64 {
-    bytes.next_multiple_of(BLOCK_BYTES)
 }
 
 /// How digests name the key that signed them: hex MD5 in AWS's, SHA-256 here.
@@ -496,7 +446,11 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use crate::audit::{files::unpack, journal::Journal};
+    use crate::audit::{
+        files::{Listed, list, unpack},
+        journal::Journal,
+        retention::BLOCK_BYTES,
+    };
 
     const START: u64 = 1_772_366_400_000;
 

@@ -45,6 +45,8 @@ const SEGMENT_BYTES_MAX: u64 = 16 << 20;
 pub(super) enum Message {
     /// To be written; `kept` is told once it is on the disk, and dropped if it cannot be.
     Write { entry: Entry, kept: Option<oneshot::Sender<()>> },
+    /// Closes the segment at once.
+    Close,
     /// Nothing more comes.
     Stop,
 }
@@ -67,8 +69,6 @@ pub(super) struct Writer {
     sync_at: Option<Instant>,
     /// When the segment must be closed.
     close_at: Option<Instant>,
-    /// Whether shutdown closes the segment, so that its records can still be delivered.
-    pub(super) closes_at_stop: bool,
 }
 
 /// What one turn at the disk came to.
@@ -100,7 +100,6 @@ impl Writer {
             file_every,
             sync_at: None,
             close_at: None,
-            closes_at_stop: false,
         }
     }
 
@@ -111,9 +110,6 @@ impl Writer {
     pub(super) async fn run(mut self) -> Result<(), AuditError> {
         loop {
             let goes_on = self.gather().await;
-            if !goes_on && self.closes_at_stop {
-                self.close_at = Some(Instant::now());
-            }
             self.write(goes_on).await.map_err(AuditError::Write)?;
             if !goes_on {
                 return Ok(());
@@ -139,6 +135,7 @@ impl Writer {
             for message in batch.drain(..) {
                 match message {
                     Message::Stop => return false,
+                    Message::Close => self.close_at = Some(Instant::now()),
                     Message::Write { entry, kept } => {
                         self.waiting.push(entry);
                         self.asked.extend(kept);
