@@ -77,9 +77,19 @@ enum Kind {
 impl Inventory {
     /// Reads an account. The shell authorizes the caller.
     pub fn of(identity: &Identity, account: AccountId, now: Timestamp) -> Self {
+        let users = identity.all(account, UniqueIdKind::User).map(|(_, user)| user);
+        Self::of_users(identity, account, users, now)
+    }
+
+    fn of_users(
+        identity: &Identity,
+        account: AccountId,
+        selected: impl IntoIterator<Item = Entity>,
+        now: Timestamp,
+    ) -> Self {
         let rules = Rules::of(identity, account);
         let mut users = Vec::new();
-        for (_, user) in identity.all(account, UniqueIdKind::User) {
+        for user in selected {
             let face = identity.face(user);
             users.push(Owner::read(identity, user, face.name, &face.arn, now));
         }

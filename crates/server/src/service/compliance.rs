@@ -3,11 +3,10 @@
 //! **Invariants.** Each change runs as the caller's own IAM call. The preset needs every writer's
 //! changes first, because a missing write may be a credential's last use or a stricter policy.
 
+mod change;
 pub(crate) mod node_controls;
+pub(crate) mod schedule;
 
-use std::sync::Arc;
-
-use aws_api::Service;
 use identity::reports::compliance::{Change, Inventory};
 use serde_json::{Value, json};
 use wire::v1;
@@ -15,8 +14,7 @@ use wire::v1;
 use super::{
     Call, Error,
     call::{Operation, Permission, WRIT},
-    dispatch::{Dispatcher, REACH_WITHIN},
-    iam,
+    dispatch::REACH_WITHIN,
 };
 use crate::{cluster::read_barrier, runtime::clock};
 
@@ -30,13 +28,12 @@ pub(crate) async fn get_report(call: Call) -> Result<v1::GetComplianceReportRepl
 
 pub(crate) async fn apply_preset(
     call: Call,
-    dispatcher: Arc<Dispatcher>,
     dry_run: bool,
 ) -> Result<v1::ApplyCompliancePresetReply, Error> {
     let permission = Permission::Account("writ:ApplyCompliancePreset");
     let parameters = json!({ "dryRun": dry_run });
     let operation = Operation::new(WRIT, "ApplyCompliancePreset", permission, parameters);
-    call.change(operation, move |call| apply(call, dispatcher, dry_run)).await
+    call.change(operation, move |call| apply(call, dry_run)).await
 }
 
 async fn report(call: Call) -> Result<v1::GetComplianceReportReply, Error> {
@@ -49,37 +46,34 @@ async fn report(call: Call) -> Result<v1::GetComplianceReportReply, Error> {
     Ok(v1::GetComplianceReportReply { account_id, generated_ms: clock::wall().ms(), checks })
 }
 
-async fn apply(
-    call: Call,
-    dispatcher: Arc<Dispatcher>,
-    dry_run: bool,
-) -> Result<v1::ApplyCompliancePresetReply, Error> {
-    let (inventory, stale) = read(&call).await?;
-    if let Some(cause) = stale {
-        return Err(Error::unavailable(format!("the preset needs current data: {cause}")));
-    }
+async fn apply(call: Call, dry_run: bool) -> Result<v1::ApplyCompliancePresetReply, Error> {
     let mut reply = v1::ApplyCompliancePresetReply::default();
-    let plan = inventory.preset(call.caller()?.0.unique_id());
-    for Change { action, parameters, resource, detail } in plan {
-        let (status, reason) = match parameters {
+    for change in plan(&call).await? {
+        let (action, resource, detail) =
+            (change.action.to_owned(), change.resource.clone(), change.detail.clone());
+        let (status, reason) = match change.parameters {
             Err(reason) => ("skipped", reason.to_owned()),
             Ok(_) if dry_run => ("planned", String::new()),
-            Ok(parameters) => {
-                let pairs: Vec<(&str, &str)> =
-                    parameters.iter().map(|(name, value)| (*name, value.as_str())).collect();
-                match iam::run(&dispatcher, call.another(), Service::Iam, action, &pairs).await {
-                    Ok(called) => {
-                        reply.consistency_token = called.token;
-                        ("applied", String::new())
-                    }
-                    Err(error) => ("failed", error.api.message),
+            Ok(_) => match change::make(call.another(), change).await {
+                Ok(token) => {
+                    reply.consistency_token = token;
+                    ("applied", String::new())
                 }
-            }
+                Err(error) => ("failed", error.api.message),
+            },
         };
-        let (action, status) = (action.to_owned(), status.to_owned());
+        let status = status.to_owned();
         reply.changes.push(v1::PresetChange { action, resource, detail, status, reason });
     }
     Ok(reply)
+}
+
+async fn plan(call: &Call) -> Result<Vec<Change>, Error> {
+    let (inventory, stale) = read(call).await?;
+    if let Some(cause) = stale {
+        return Err(Error::unavailable(format!("the preset needs current data: {cause}")));
+    }
+    Ok(inventory.preset_for(call.caller()?.0))
 }
 
 /// Returns the caller's account, and the reason why it may be out of date, if there is one.

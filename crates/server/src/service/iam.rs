@@ -81,7 +81,11 @@ pub(crate) async fn check_password(call: Call, user: &str, password: &str) -> Re
         .map(drop)
 }
 
-fn form(service: Service, action: &str, parameters: Parameters<'_>) -> Result<Form, ApiError> {
+pub(super) fn form(
+    service: Service,
+    action: &str,
+    parameters: Parameters<'_>,
+) -> Result<Form, ApiError> {
     let pairs = [&[("Action", action), ("Version", service.version())], parameters].concat();
     Form::parse("application/x-www-form-urlencoded", encode_form(pairs).as_bytes())
 }

@@ -1,12 +1,13 @@
 //! Plans the IAM calls of `writ compliance apply`.
 //!
 //! **Invariants.** The plan keeps every stricter password rule. It disables no credential of the
-//! caller or the root user, and does not expire a password that the caller could not replace.
+//! caller or the root user, and does not expire a password that the caller could not replace. A
+//! node's own plan grants nothing.
 
-use model::UniqueId;
+use model::{Credential, Timestamp, UniqueId, UniqueIdKind};
 
 use super::{DAYS_MAX, HISTORY_MIN, Held, Inventory, Kind, LENGTH_MIN, Owner};
-use crate::credentials::password_policy::PasswordPolicy;
+use crate::{Caller, Identity, credentials::password_policy::PasswordPolicy};
 
 /// The starting point for an account without a policy. Users must be able to replace a password
 /// that the preset expires.
@@ -37,10 +38,39 @@ pub struct Change {
     pub detail: String,
 }
 
+impl Change {
+    /// Returns the name of the credential's owner, or `None` for the password policy.
+    pub fn user(&self) -> Option<&str> {
+        let (_, name) = self.parameters.iter().flatten().find(|(key, _)| *key == "UserName")?;
+        Some(name)
+    }
+
+    /// Whether a new plan would still contain this call. It reads at most one user.
+    pub fn is_due(&self, identity: &Identity, caller: &Caller, now: Timestamp) -> bool {
+        let user = match self.user() {
+            Some(name) => identity.find(caller.account, UniqueIdKind::User, name),
+            None => caller.entity().filter(|it| it.id.kind() == Some(UniqueIdKind::User)),
+        };
+        let plan = Inventory::of_users(identity, caller.account, user, now).preset_for(caller);
+        plan.iter().any(|due| due.action == self.action && due.parameters == self.parameters)
+    }
+}
+
 impl Inventory {
+    /// Like [`Self::preset`]. If the caller is a node, a first password policy does not let users
+    /// change their passwords: an administrator may have deleted the policy to end that right.
+    pub fn preset_for(&self, caller: &Caller) -> Vec<Change> {
+        let allow_users_to_change = !matches!(caller.credential, Credential::Node(_));
+        self.plan(caller.unique_id(), &PasswordPolicy { allow_users_to_change, ..INITIAL })
+    }
+
     /// Returns the changes that bring the account to the preset.
     pub fn preset(&self, caller: UniqueId) -> Vec<Change> {
-        let mut changes = self.tighten_policy(caller);
+        self.plan(caller, &INITIAL)
+    }
+
+    fn plan(&self, caller: UniqueId, initial: &PasswordPolicy) -> Vec<Change> {
+        let mut changes = self.tighten_policy(caller, initial);
         for kind in [Kind::Password, Kind::AccessKey, Kind::ApiKey] {
             for (owner, held) in self.all(kind) {
                 let Some(detail) = held.unused() else { continue };
@@ -60,8 +90,10 @@ impl Inventory {
         changes
     }
 
-    fn tighten_policy(&self, caller: UniqueId) -> Vec<Change> {
-        let old = self.policy.as_ref().unwrap_or(&INITIAL);
+    fn tighten_policy(&self, caller: UniqueId, initial: &PasswordPolicy) -> Vec<Change> {
+        let old = self.policy.as_ref().unwrap_or(initial);
+        // A policy in conflict with its deletion does not let users change their passwords.
+        let may_be_deleted = self.policy.is_some() && self.has_default_rules;
         // The default rules demand three character classes, so their replacement does too.
         let three_classes = self.has_default_rules;
         let mut new = PasswordPolicy {
@@ -71,6 +103,7 @@ impl Inventory {
             require_lowercase: old.require_lowercase || three_classes || !old.require_uppercase,
             max_age_days: Some(old.max_age_days.unwrap_or(DAYS_MAX).min(DAYS_MAX)),
             reuse_prevention: old.reuse_prevention.max(Some(HISTORY_MIN)),
+            allow_users_to_change: old.allow_users_to_change && !may_be_deleted,
             ..old.clone()
         };
         let change = |detail, parameters| {

@@ -28,6 +28,7 @@ use wire::v1;
 
 use super::{
     Executed, FRAMES_BEFORE_HEARTBEAT_MAX, Journal, Message, Progress, Room, Shared, WaitSender,
+    conditional::Condition,
     count, execute_input,
     files::{Files, Job},
     root_key_input, wait_input,
@@ -161,6 +162,7 @@ pub struct Task {
     applied_lsn: u64,
     stopping: bool,
     repliers: BTreeMap<u64, oneshot::Sender<Executes>>,
+    conditions: BTreeMap<u64, Condition>,
     root_keys: BTreeMap<u64, oneshot::Sender<RootKeys>>,
     held: BTreeMap<u64, Vec<Held>>,
     waits: BTreeMap<u64, WaitSender>,
@@ -204,6 +206,7 @@ impl Task {
             applied_lsn: durable_lsn,
             stopping: false,
             repliers: BTreeMap::new(),
+            conditions: BTreeMap::new(),
             root_keys: BTreeMap::new(),
             held: BTreeMap::new(),
             waits: BTreeMap::new(),
@@ -311,9 +314,10 @@ impl Task {
                 }
                 (input, room, None)
             }
-            Message::Execute { request, traceparent, reply } => {
+            Message::Execute { request, condition, traceparent, reply } => {
                 let ticket = self.ticket();
                 self.repliers.insert(ticket, reply);
+                self.conditions.extend(condition.map(|condition| (ticket, condition)));
                 (execute_input(ticket, self.shared.clock.wall(), *request), None, traceparent)
             }
             Message::RootKey { request, traceparent, reply } => {
@@ -401,6 +405,13 @@ impl Task {
         while waiting < upto
             && let Some((input, room, traceparent)) = self.inbox.pop_front()
         {
+            if let Input::Execute(execute) = &input
+                && let Some(condition) = self.conditions.remove(&execute.ticket)
+                && let Err(refusal) = condition(node)
+            {
+                effects.push(Effect::Reply { ticket: execute.ticket, result: Err(refusal) });
+                continue;
+            }
             let more = node.handle_traced(now, input, traceparent.as_deref());
             waiting += persisted_bytes(&more);
             effects.extend(more);

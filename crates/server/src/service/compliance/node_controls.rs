@@ -52,8 +52,15 @@ pub(crate) async fn list(
     if guard.cluster.local.role != Role::Writer {
         return Err(Error::precondition("only a writer can ask the other nodes"));
     }
-    let members = guard.cluster.core.peek(|node| node.control().present().cloned().collect());
-    let members: Vec<RosterEntry> = members?;
+    let members = guard.cluster.core.peek(|node| node.control().present().cloned().collect())?;
+    Ok(v1::ListNodeControlsReply { members: ask_all(guard, configured, members).await })
+}
+
+pub(super) async fn ask_all(
+    guard: &Guard,
+    configured: &v1::NodeControls,
+    members: Vec<RosterEntry>,
+) -> Vec<v1::MemberControls> {
     let members = members.into_iter().map(|member| async move {
         let mut entry = v1::MemberControls { node: member.node.0, ..Default::default() };
         let sent_ms = clock::wall().ms();
@@ -64,11 +71,15 @@ pub(crate) async fn list(
                 entry.controls = Some(controls);
             }
             Ok(Err(Code::Unimplemented)) => entry.error = "the node runs an older release".into(),
-            Ok(Err(_)) | Err(_) => entry.error = format!("no answer at {}", member.grpc_address),
+            failed @ (Ok(Err(_)) | Err(_)) => {
+                entry.error = format!("no answer at {}", member.grpc_address);
+                // A member that does not know this writer yet refuses it.
+                entry.unreachable = !matches!(failed, Ok(Err(Code::Unauthenticated)));
+            }
         }
         entry
     });
-    Ok(v1::ListNodeControlsReply { members: join_all(members).await })
+    join_all(members).await
 }
 
 async fn ask(
