@@ -375,3 +375,125 @@ tests:
             exp_annotations:
               summary: The newest scheduled backup is over 26 hours old.
               runbook: deploy/monitoring/runbook.md#writbackupold
+
+  - interval: 1m
+    input_series:
+      - {series: 'writ_kek_missing{job="writ-bad",instance="a"}', values: 1x70}
+      - {series: 'writ_kek_missing{job="writ-good",instance="a"}', values: 0x70}
+    alert_rule_test:
+      - {alertname: WritKekMissing, eval_time: 0m}
+      - alertname: WritKekMissing
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: writ-bad, instance: a}
+            exp_annotations:
+              summary: The writer would not find its key-encryption key after a restart.
+              runbook: deploy/monitoring/runbook.md#writkekmissing
+
+  - interval: 1m
+    input_series:
+      - {series: 'writ_clock_timestamp_seconds{job="writ-bad",instance="a"}', values: 1200+60x40}
+      - {series: 'writ_clock_timestamp_seconds{job="writ-good",instance="a"}', values: 2+60x40}
+      - {series: 'writ_clock_timestamp_seconds{job="writ-good",instance="starting"}', values: 0x40}
+    alert_rule_test:
+      - {alertname: WritClockOff, eval_time: 1m}
+      - alertname: WritClockOff
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: writ-bad, instance: a}
+            exp_annotations:
+              summary: The node's clock is over 30 seconds from Prometheus's.
+              runbook: deploy/monitoring/runbook.md#writclockoff
+
+  - interval: 1m
+    input_series:
+      - {series: 'writ_profile_missing{job="writ-bad",instance="a"}', values: 1x70}
+      - {series: 'writ_profile_missing{job="writ-good",instance="a"}', values: 0x70}
+    alert_rule_test:
+      - {alertname: WritNoProfile, eval_time: 59m}
+      - alertname: WritNoProfile
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: writ-bad}
+            exp_annotations:
+              summary: The cluster lacks the production profile.
+              runbook: deploy/monitoring/runbook.md#writnoprofile
+
+  - interval: 1m
+    input_series:
+      - {series: 'writ_removed_replicas_unconfirmed{job="writ-bad",instance="a"}', values: 1x70}
+      - {series: 'writ_removed_replicas_unconfirmed{job="writ-good",instance="a"}', values: 0x70}
+    alert_rule_test:
+      - {alertname: WritRemovedReplicaMayServe, eval_time: 4m}
+      - alertname: WritRemovedReplicaMayServe
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: writ-bad}
+            exp_annotations:
+              summary: A removed replica may still allow revoked access.
+              runbook: deploy/monitoring/runbook.md#writremovedreplicamayserve
+
+  - interval: 1m
+    input_series:
+      - {series: 'writ_replica_unreachable{job="writ-bad",instance="a",peer="4"}', values: 1x40}
+      - {series: 'writ_replica_unreachable{job="writ-good",instance="a",peer="4"}', values: 1 stale}
+    alert_rule_test:
+      - {alertname: WritReplicaUnreachable, eval_time: 0m}
+      - alertname: WritReplicaUnreachable
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: writ-bad, peer: "4"}
+            exp_annotations:
+              summary: The Raft leader cannot connect to the replica.
+              runbook: deploy/monitoring/runbook.md#writreplicaunreachable
+
+  - interval: 1m
+    input_series:
+      - {series: 'writ_writers_heard{job="writ-bad",instance="a"}', values: 1x40}
+      - {series: 'writ_writers_heard{job="writ-bad",instance="b"}', values: 1x40}
+      - {series: 'writ_writers_heard{job="writ-good",instance="a"}', values: 2x40}
+      - {series: 'writ_writers_heard{job="writ-good",instance="b"}', values: 2x40}
+      - {series: 'writ_writers_heard{job="writ-good",instance="replica"}', values: 0x40}
+    alert_rule_test:
+      - {alertname: WritWriterIslands, eval_time: 1m}
+      - alertname: WritWriterIslands
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: writ-bad}
+            exp_annotations:
+              summary: Running writers do not exchange writes.
+              runbook: deploy/monitoring/runbook.md#writwriterislands
+
+  - interval: 1m
+    input_series:
+      - {series: 'writ_transactions_only_at_replicas{job="writ-bad",instance="a"}', values: 2x40}
+      - {series: 'writ_writers_heard{job="writ-bad",instance="a"}', values: 2x40}
+      - {series: 'writ_transactions_only_at_replicas{job="writ-bad",instance="replica"}', values: 0x40}
+      - {series: 'writ_writers_heard{job="writ-bad",instance="replica"}', values: 0x40}
+      - {series: 'writ_transactions_only_at_replicas{job="writ-good",instance="a"}', values: 2x40}
+      - {series: 'writ_writers_heard{job="writ-good",instance="a"}', values: 1x40}
+      - {series: 'writ_transactions_only_at_replicas{job="writ-good",instance="b"}', values: 0x40}
+      - {series: 'writ_writers_heard{job="writ-good",instance="b"}', values: 2x40}
+    alert_rule_test:
+      - {alertname: WritWritesOnlyAtReplicas, eval_time: 1m}
+      - alertname: WritWritesOnlyAtReplicas
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: writ-bad}
+            exp_annotations:
+              summary: A replica has writes of a silent writer that no other writer has.
+              runbook: deploy/monitoring/runbook.md#writwritesonlyatreplicas
+
+  - interval: 1m
+    input_series:
+      - {series: 'writ_compliance_failing{job="writ-bad",instance="a"}', values: 1x70}
+      - {series: 'writ_compliance_failing{job="writ-good",instance="a"}', values: 0x70}
+    alert_rule_test:
+      - {alertname: WritCompliancePresetFailing, eval_time: 29m}
+      - alertname: WritCompliancePresetFailing
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: writ-bad}
+            exp_annotations:
+              summary: The scheduled compliance preset fails.
+              runbook: deploy/monitoring/runbook.md#writcompliancepresetfailing

@@ -207,3 +207,67 @@ groups:
         annotations:
           summary: The newest scheduled backup is over 26 hours old.
           runbook: deploy/monitoring/runbook.md#writbackupold
+
+      - alert: WritKekMissing
+        expr: writ_kek_missing == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The writer would not find its key-encryption key after a restart.
+          runbook: deploy/monitoring/runbook.md#writkekmissing
+
+      - alert: WritClockOff
+        expr: abs((writ_clock_timestamp_seconds > 0) - timestamp(writ_clock_timestamp_seconds)) > 30
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: The node's clock is over 30 seconds from Prometheus's.
+          runbook: deploy/monitoring/runbook.md#writclockoff
+
+      - alert: WritNoProfile
+        expr: min by (job) (writ_profile_missing) == 1
+        for: 60m
+        labels: {severity: warning}
+        annotations:
+          summary: The cluster lacks the production profile.
+          runbook: deploy/monitoring/runbook.md#writnoprofile
+
+      - alert: WritRemovedReplicaMayServe
+        expr: max by (job) (writ_removed_replicas_unconfirmed) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: A removed replica may still allow revoked access.
+          runbook: deploy/monitoring/runbook.md#writremovedreplicamayserve
+
+      - alert: WritReplicaUnreachable
+        expr: max by (job, peer) (writ_replica_unreachable) == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: The Raft leader cannot connect to the replica.
+          runbook: deploy/monitoring/runbook.md#writreplicaunreachable
+
+      - alert: WritWriterIslands
+        expr: min by (job) (writ_writers_heard > 0) < count by (job) (writ_writers_heard > 0)
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: Running writers do not exchange writes.
+          runbook: deploy/monitoring/runbook.md#writwriterislands
+
+      - alert: WritWritesOnlyAtReplicas
+        expr: min by (job) (writ_transactions_only_at_replicas and writ_writers_heard > 0) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: A replica has writes of a silent writer that no other writer has.
+          runbook: deploy/monitoring/runbook.md#writwritesonlyatreplicas
+
+      - alert: WritCompliancePresetFailing
+        expr: max by (job) (writ_compliance_failing) == 1
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: The scheduled compliance preset fails.
+          runbook: deploy/monitoring/runbook.md#writcompliancepresetfailing

@@ -42,7 +42,8 @@ use crate::{
     v1::{
         access_server, api_keys_server, authorization_server, backup_server, certificates_server,
         cluster_server, compliance_server, conflicts_server, console_server, instances_server,
-        keys_server, offboarding_server, propagation_server, reads_server, transfer_server,
+        keys_server, membership_server, offboarding_server, propagation_server, reads_server,
+        transfer_server,
     },
 };
 
@@ -79,6 +80,7 @@ const SIGNED_SERVICES: &[&str] = &[
     conflicts_server::SERVICE_NAME,
     console_server::SERVICE_NAME,
     keys_server::SERVICE_NAME,
+    membership_server::SERVICE_NAME,
     offboarding_server::SERVICE_NAME,
     propagation_server::SERVICE_NAME,
     reads_server::SERVICE_NAME,
@@ -330,7 +332,7 @@ where
                 }
                 Err(status) => {
                     Box::pin(layer.credentials.refused(&head, &status)).await;
-                    Ok(status.into_http())
+                    Ok(dated(status.into_http()))
                 }
             }
         })
@@ -388,6 +390,15 @@ impl<C: Credentials> VerifyLayer<C> {
         let caller = self.credentials.authenticate(&signed).await?;
         Ok((caller, Body::new(Full::new(body.bytes))))
     }
+}
+
+/// Adds the time, from which a client can tell that a wrong clock caused a refusal. The header that
+/// hyper would add stands still after the clock is set back.
+fn dated(mut refusal: Response<Body>) -> Response<Body> {
+    if let Ok(date) = HeaderValue::try_from(httpdate::fmt_http_date(SystemTime::now())) {
+        refusal.headers_mut().insert(http::header::DATE, date);
+    }
+    refusal
 }
 
 fn unread(error: BodyError) -> Status {

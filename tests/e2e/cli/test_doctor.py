@@ -3,8 +3,10 @@
 import json
 
 from support.cluster import Credentials, eventually
+from support.cuts import cut, heal
 
 CHECKS = ["members", "quorum", "lag", "clocks", "disks", "certificates", "versions"]
+CHECKS += ["islands", "inbound", "writes", "removed", "kek", "profile"]
 NOTICE_SECONDS = 60
 
 
@@ -21,7 +23,13 @@ def faults(cluster) -> set[tuple]:
 
 
 def test_a_healthy_cluster_passes(cluster):
+    warning = {("profile", "warning", None)}
+    eventually(lambda: faults(cluster) == warning, NOTICE_SECONDS, "only the profile's warning")
+    assert cluster.metric(1, "writ_profile_missing") == 1
+    assert cluster.writ("profile", "set", "production").returncode == 0
     eventually(lambda: not faults(cluster), NOTICE_SECONDS, "no faults")
+    assert cluster.metric(1, "writ_profile_missing") == 0
+    assert [cluster.metric(n, "writ_writers_heard") for n in cluster.numbers()] == [3, 3, 3, 0]
     table = cluster.writ("doctor").stdout
     assert "MiB free" in table
     assert cluster.writ("version").stdout.split()[1] in table
@@ -34,6 +42,14 @@ def test_the_doctor_needs_the_status_permission(cluster):
     done = cluster.writ("doctor", env=key.environment())
     assert (done.returncode, done.stdout) == (1, "")
     assert "writ:GetClusterStatus" in done.stderr
+
+
+def test_islands_of_writers_are_a_problem(cluster):
+    cut(cluster, 3)
+    eventually(lambda: ("islands", "problem", None) in faults(cluster), NOTICE_SECONDS, "islands")
+    assert "[1, 2], [3]" in cluster.writ("doctor").stdout
+    assert [cluster.metric(n, "writ_writers_heard") for n in (1, 2, 3)] == [2, 2, 1]
+    heal(cluster)
 
 
 def test_stopped_nodes_and_a_lost_quorum_are_problems(cluster):

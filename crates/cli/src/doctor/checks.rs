@@ -1,5 +1,6 @@
 //! Judges a survey of the cluster. These functions do no I/O and read no clock.
 
+mod safety;
 #[cfg(test)]
 mod tests;
 
@@ -10,6 +11,7 @@ use tonic::Code;
 use wire::v1::{CertificateReport, DiskReport, NodeState, Role, node_status::DigestState};
 
 use super::survey::Survey;
+use crate::Error;
 
 const SKEW_WARNING_MS: u64 = 1_000;
 const SKEW_PROBLEM_MS: u64 = 30_000;
@@ -48,6 +50,7 @@ pub(super) fn run(survey: &Survey) -> Vec<Finding> {
     [members, quorum, lag, clocks, disks, certificates, versions]
         .into_iter()
         .flat_map(|check| check(survey))
+        .chain(safety::run(survey))
         .collect()
 }
 
@@ -116,11 +119,20 @@ fn members(survey: &Survey) -> Vec<Finding> {
             Some(Err(status)) => {
                 add(Level::Problem, format!("no report: {}", status.message()), "read its log");
             }
-            None if ["Signature expired", "Signature not yet"]
-                .iter()
-                .any(|words| failure.contains(words)) =>
-            {
+            None if far_clock(survey, node).is_some() => {
                 add(Level::Problem, format!("its clock is far off: {failure}"), SYNC_CLOCK);
+            }
+            None if failure.contains("certificate expired") => add(
+                Level::Problem,
+                format!("its certificate is not renewed, or its clock is far behind: {failure}"),
+                "check the node's clock and log",
+            ),
+            None if matches!(survey.failures.get(&entry.grpc_address), Some(Error::Refused(_))) => {
+                add(
+                    grade(true, !is_up(survey, node)),
+                    format!("up, but it refuses the call: {failure}"),
+                    "see the other checks, and read the node's log",
+                )
             }
             None if is_up(survey, node) => add(
                 Level::Warning,
@@ -157,7 +169,7 @@ fn links(survey: &Survey, check: &mut Check) {
 
 fn quorum(survey: &Survey) -> Vec<Finding> {
     let mut check = Check::new("quorum");
-    let newest = survey.views.values().max_by_key(|view| (view.term, view.leader == view.node));
+    let newest = survey.newest_view();
     let voters = match newest.and_then(|view| survey.reports.get(&view.node)) {
         Some(Ok(report)) => report.reply.voters.clone(),
         // Older releases do not list the voters. Writers vote, up to five of them.
@@ -220,6 +232,11 @@ fn lag(survey: &Survey) -> Vec<Finding> {
 /// Compares each clock with the median node's, so a wrong clock on this machine blames no node.
 fn clocks(survey: &Survey) -> Vec<Finding> {
     let mut check = Check::of_reports("clocks", survey);
+    for &node in survey.members.keys().filter(|node| !survey.views.contains_key(node)) {
+        if let Some(by) = far_clock(survey, node) {
+            check.add(Level::Problem, Some(node), format!("its clock is {by}"), SYNC_CLOCK);
+        }
+    }
     let mut reports: Vec<_> = survey.reported().collect();
     reports.sort_by_key(|(_, report)| report.offset_ms);
     // Of two middle clocks, the one closer to this machine's is more likely right.
@@ -247,6 +264,21 @@ fn clocks(survey: &Survey) -> Vec<Finding> {
         check.add(Level::Warning, None, detail, "check NTP on this machine and on the nodes");
     }
     check.or_pass(format!("all within {bound_ms} ms of node {reference}"))
+}
+
+/// Describes the wrong clock of a member that did not answer this machine.
+fn far_clock(survey: &Survey, node: u32) -> Option<String> {
+    let address = &survey.members.get(&node)?.grpc_address;
+    if let Some(by) = survey.far_clocks.get(address) {
+        return Some(by.clone());
+    }
+    // A writer renews its certificate by its own clock.
+    if survey.failures.get(address)?.to_string().contains("certificate not valid yet") {
+        return Some("or was so far ahead that its certificate is not valid yet".to_owned());
+    }
+    let (writer, members) = survey.probes.as_ref()?;
+    let offset_ms = members.iter().find(|member| member.node == node)?.clock_offset_ms;
+    (offset_ms > SKEW_PROBLEM_MS).then(|| format!("{offset_ms} ms from node {writer}'s"))
 }
 
 fn disks(survey: &Survey) -> Vec<Finding> {

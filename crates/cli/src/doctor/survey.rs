@@ -9,11 +9,12 @@ use std::{
     time::{Instant, SystemTime, UNIX_EPOCH},
 };
 
-use rpc::v1::cluster_client::ClusterClient;
+use rpc::v1::{cluster_client::ClusterClient, compliance_client::ComplianceClient};
 use tokio::task::JoinSet;
 use tonic::Status;
 use wire::v1::{
-    GetNodeReportReply, GetNodeReportRequest, GetStatusReply, NodeState, NodeStatus, RosterEntry,
+    GetNodeReportReply, GetNodeReportRequest, GetStatusReply, ListNodeControlsRequest,
+    MemberControls, NodeState, NodeStatus, Role, RosterEntry,
 };
 
 use crate::{
@@ -24,6 +25,8 @@ use crate::{
 
 /// Clock readings per node. The one with the shortest round trip is the most exact.
 const SAMPLES: usize = 3;
+/// A refusal's date is exact to a second and a round trip. A larger difference is a wrong clock.
+const FAR_OFF_S: u64 = 60;
 
 #[derive(Default)]
 pub(super) struct Survey {
@@ -35,6 +38,10 @@ pub(super) struct Survey {
     pub(super) members: BTreeMap<u32, RosterEntry>,
     /// The failed calls, by address.
     pub(super) failures: BTreeMap<String, Error>,
+    /// The differences from this machine's clock that refusals showed, by address.
+    pub(super) far_clocks: BTreeMap<String, String>,
+    /// A writer's id, and the results of its calls to all members.
+    pub(super) probes: Option<(u32, Vec<MemberControls>)>,
 }
 
 pub(super) struct Report {
@@ -49,21 +56,25 @@ pub(super) struct Report {
 pub(super) async fn collect(session: Session, common: &Common) -> Result<Survey, Error> {
     let session = Arc::new(session);
     let mut survey = Survey::default();
-    let mut tried = BTreeSet::new();
+    let (mut tried, mut reached) = (BTreeSet::new(), BTreeMap::new());
     let mut addresses = session.addresses(common, Prefer::Replicas);
     while !addresses.is_empty() {
         let mut calls = JoinSet::new();
         for address in addresses.into_iter().filter(|address| tried.insert(address.clone())) {
             let session = Arc::clone(&session);
-            calls.spawn(async move { (ask(&session, &address).await, address) });
+            calls.spawn(async move { (ask(&session, &address).await, SystemTime::now(), address) });
         }
-        for (answer, address) in calls.join_all().await {
+        for (answer, at, address) in calls.join_all().await {
             match answer {
-                Ok((view, report)) => {
+                Ok((view, report, connection)) => {
+                    reached.insert(view.node, connection);
                     survey.reports.insert(view.node, report);
                     survey.views.insert(view.node, view);
                 }
-                Err(error) => drop(survey.failures.insert(address, error)),
+                Err(error) => {
+                    survey.far_clocks.extend(far_clock(&error, at).map(|by| (address.clone(), by)));
+                    survey.failures.insert(address, error);
+                }
             }
         }
         survey.merge_rosters();
@@ -75,12 +86,17 @@ pub(super) async fn collect(session: Session, common: &Common) -> Result<Survey,
     survey.views.retain(|node, _| survey.members.contains_key(node));
     survey.reports.retain(|node, _| survey.members.contains_key(node));
     if survey.views.is_empty() {
+        if let Some((address, by)) = survey.far_clocks.first_key_value() {
+            let text = format!("{address} refuses the call, and its clock is {by}");
+            return Err(Error::Refused(Status::unauthenticated(text)));
+        }
         let refusal_first = |error: &Error| !matches!(error, Error::Refused(_));
         let error = survey.failures.into_values().min_by_key(refusal_first);
         return Err(
             error.unwrap_or_else(|| Error::Unreachable("no address leads to a member".into()))
         );
     }
+    survey.probes = probe(&survey, &reached).await;
     Ok(survey)
 }
 
@@ -93,6 +109,14 @@ impl Survey {
             };
             Some((view.node, view.nodes.iter().find(is_node)?))
         })
+    }
+
+    /// Returns the view that is most likely to have the current control state.
+    pub(super) fn newest_view(&self) -> Option<&GetStatusReply> {
+        // A writer that is cut off raises its term without finding a leader.
+        self.views
+            .values()
+            .max_by_key(|view| (view.leader != 0, view.term, view.leader == view.node))
     }
 
     /// Returns the reports that arrived, with their node ids.
@@ -113,10 +137,35 @@ impl Survey {
 async fn ask(
     session: &Session,
     address: &str,
-) -> Result<(GetStatusReply, Result<Report, Status>), Error> {
+) -> Result<(GetStatusReply, Result<Report, Status>, Connection), Error> {
     let connection = session.connect(address).await?;
     let view = get_status(connection.clone()).await.map_err(Error::Refused)?;
-    Ok((view, report(connection).await))
+    Ok((view, report(connection.clone()).await, connection))
+}
+
+/// Compares a refusal's `date` header with `now`. A node whose clock is far off refuses every
+/// signature, so it sends no report.
+fn far_clock(error: &Error, now: SystemTime) -> Option<String> {
+    let Error::Refused(status) = error else { return None };
+    let date = httpdate::parse_http_date(status.metadata().get("date")?.to_str().ok()?).ok()?;
+    let (seconds, side) = match date.duration_since(now) {
+        Ok(ahead) => (ahead.as_secs(), "ahead of"),
+        Err(behind) => (behind.duration().as_secs(), "behind"),
+    };
+    (seconds > FAR_OFF_S).then(|| format!("{seconds} s {side} this machine's"))
+}
+
+/// Has a writer, preferably the leader, call every member at its advertised address.
+async fn probe(
+    survey: &Survey,
+    reached: &BTreeMap<u32, Connection>,
+) -> Option<(u32, Vec<MemberControls>)> {
+    let writers = survey.members.values().filter(|entry| entry.role() == Role::Writer);
+    let views = writers.filter_map(|entry| survey.views.get(&entry.node));
+    let writer = views.max_by_key(|view| (view.leader == view.node, view.term))?.node;
+    let mut client = ComplianceClient::new(reached.get(&writer)?.clone());
+    let reply = client.list_node_controls(request(ListNodeControlsRequest {})).await.ok()?;
+    Some((writer, reply.into_inner().members))
 }
 
 async fn report(connection: Connection) -> Result<Report, Status> {

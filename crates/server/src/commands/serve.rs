@@ -10,6 +10,7 @@ mod last_copy;
 mod listeners;
 mod probes;
 mod services;
+mod upkeep;
 
 use std::{pin::pin, sync::Arc, time::Duration};
 
@@ -154,6 +155,7 @@ async fn serve(
     let kek = discovery.as_ref().map_or(kek, |discovery| discovery.keks());
     let mut cluster = Cluster::new(core.clone(), control.clone(), home, &config.data_dir);
     cluster.certificate_lifetime_s = config.cluster.certificate_lifetime_s;
+    cluster.keks.clone_from(&kek);
     let cluster = Arc::new(cluster);
     let renewer = Renewer::start(&cluster, kek.clone(), discovery.clone()).await;
     let (stopper, stop) = shutdown::pair();
@@ -172,6 +174,7 @@ async fn serve(
     let clients = listeners.spawn(&mut tasks, started, federation, config, &stop);
     probes.enter(running);
     trail.keep(&mut tasks, &stop);
+    upkeep::spawn(&mut tasks, &cluster, audit.clone(), config, &stop);
     let mut core_ended = None;
     let ended = tokio::select! {
         () = signal => Ok(()),
@@ -189,7 +192,6 @@ async fn serve(
     let mut ended = ended.and(clients.drain(&core).await.map_err(ServerError::Task));
     stopper.stop();
     let tasks = tasks.stopped(STOP_WITHIN).await;
-    let tasks = tasks.and(trail.stopped(audit.as_deref()).await.map_err(Into::into));
     let core = match core_ended {
         Some(result) => result,
         None => {
@@ -198,6 +200,8 @@ async fn serve(
             flatten(core_task.await)
         }
     };
+    // The log is final, so it tells the outcome of every call that was cut off.
+    let tasks = tasks.and(trail.stopped(audit.as_deref()).await.map_err(Into::into));
     // The node task has ended, so no open connection can get an answer after the replica leaves.
     if config.cluster.leave_on_stop && ended.is_ok() {
         ended = replacement::leave(&cluster, &config.data_dir).await.map_err(Into::into);

@@ -5,6 +5,8 @@
 //!
 //! **Must not know:** how the numbers come about.
 
+mod signals;
+
 use std::sync::atomic::AtomicU64;
 
 use prometheus_client::{
@@ -88,6 +90,7 @@ pub type Seconds = Gauge<f64, AtomicU64>;
 /// All metrics of the process. `docs/reference/metrics.md` says what they tell.
 pub struct Metrics {
     registry: Registry,
+    pub(crate) signals: signals::Signals,
     /// Requests answered.
     pub requests: Family<Request, Counter>,
     /// How long they took.
@@ -219,6 +222,7 @@ impl Default for Metrics {
     fn default() -> Self {
         let mut metrics = Self {
             registry: Registry::with_prefix("writ"),
+            signals: signals::Signals::default(),
             requests: Family::default(),
             durations: Family::new_with_constructor(seconds),
             decisions: Family::default(),
@@ -281,6 +285,7 @@ impl Default for Metrics {
             alarms: Counter::default(),
         };
         metrics.register();
+        metrics.signals.register(&mut metrics.registry);
         metrics.register_audit_delivery();
         metrics
     }
@@ -408,6 +413,7 @@ mod tests {
         let request = Request { api: "aws", op: "GetUser", code: "ok" };
         metrics.answered(request, std::time::Duration::from_millis(1));
         let (peer, outcome) = (Peer { peer: 2 }, Outcome { result: "allow" });
+        metrics.signals.unreachable.get_or_create(&peer).set(1);
         metrics.lag.get_or_create(&peer).set(7);
         metrics.connected.get_or_create(&peer).set(1);
         metrics.silence.get_or_create(&peer).set(0.5);

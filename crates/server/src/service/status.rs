@@ -1,5 +1,7 @@
 //! Reports on the cluster for `writ status`, and on this node for `writ doctor`.
 
+pub(crate) mod signals;
+
 use std::{os::unix::fs::MetadataExt as _, path::Path};
 
 use node::{DigestState, NodeStatus};
@@ -23,7 +25,11 @@ pub(crate) async fn cluster(call: Call) -> Result<v1::GetStatusReply, Error> {
     let core = &cluster.core;
     let nodes = core.peek(|node| node.status(core.now()))?;
     let raft = cluster.control.metrics();
+    let rules = cluster.rules();
     Ok(v1::GetStatusReply {
+        profile: rules.0.profile().cloned(),
+        may_still_serve: rules.0.may_still_serve().map(node::RosterEntry::to_message).collect(),
+        next_node: rules.0.next_node().0,
         cluster_id: cluster.local.cluster_id.clone(),
         node: cluster.local.node,
         leader: raft.leader.unwrap_or_default(),
@@ -42,6 +48,7 @@ pub(crate) async fn node(
     let cluster = &call.guard.cluster;
     let data_dir = cluster.data_dir.clone();
     let disks = tokio::task::spawn_blocking(move || disks(&data_dir)).await;
+    let writer = signals::writer_report(cluster).await?;
     let own = cluster.tls().current();
     let validity = Validity::of(&own.identity.chain_pem);
     let lifetime_ms = if validity.is_short_lived() { validity.lifetime_s() * 1000 } else { 0 };
@@ -57,6 +64,7 @@ pub(crate) async fn node(
         disks: disks.map_err(|_| Error::unavailable("the node is stopping"))?,
         certificates,
         voters: cluster.control.metrics().voters,
+        writer,
     })
 }
 

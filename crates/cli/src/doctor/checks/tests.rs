@@ -4,7 +4,7 @@ use tonic::Status;
 use wire::v1::{GetNodeReportReply, GetStatusReply, NodeStatus, RosterEntry};
 
 use super::*;
-use crate::{Error, doctor::survey::Report};
+use crate::doctor::survey::Report;
 
 #[test]
 fn a_slow_round_trip_is_not_clock_skew() {
@@ -53,16 +53,27 @@ fn a_renewing_certificate_is_graded_by_its_lifetime() {
 #[test]
 fn checks_that_cannot_run_are_warnings() {
     let unchecked = "members Warning 3, clocks Warning, disks Warning, certificates Warning, \
-                     versions Warning";
+                     versions Warning, writes Warning, kek Warning";
     let mut survey = healthy();
     survey.reports.insert(3, Err(Status::unimplemented("")));
     assert_eq!(faults(&survey), unchecked);
     survey.reports.remove(&3);
     survey.views.remove(&3);
     assert_eq!(faults(&survey), unchecked);
-    let expired = Error::Refused(Status::unauthenticated("Signature expired"));
-    survey.failures.insert("h:3".into(), expired);
+    survey.far_clocks.insert("h:3".into(), "1200 s behind".into());
     assert!(faults(&survey).starts_with("members Problem 3"));
+}
+
+#[test]
+fn writes_are_lost_only_if_every_writer_lacks_them() {
+    let mut survey = healthy();
+    let count = wire::v1::ReplicaOnlyCount { writer: 5, replica: 4, transactions: 2 };
+    for node in 1..=3 {
+        assert_eq!(faults(&survey), "");
+        let report = survey.reports.get_mut(&node).unwrap().as_mut().unwrap();
+        report.reply.writer.as_mut().unwrap().replica_only.push(count);
+    }
+    assert_eq!(faults(&survey), "writes Problem 4");
 }
 
 fn with_report(change: impl FnOnce(&mut Report)) -> String {
@@ -96,10 +107,12 @@ fn healthy() -> Survey {
         connected: true,
         ..NodeStatus::default()
     };
-    let mut survey = Survey::default();
+    let mut survey = Survey { probes: Some((1, Vec::new())), ..Survey::default() };
     for node in 1..=3 {
-        let nodes = (1..=3).map(status).collect();
-        survey.views.insert(node, GetStatusReply { node, leader: 1, nodes, ..Default::default() });
+        let (nodes, profile) = ((1..=3).map(status).collect(), Some(Default::default()));
+        survey
+            .views
+            .insert(node, GetStatusReply { node, leader: 1, nodes, profile, ..Default::default() });
         let reply = GetNodeReportReply {
             disks: vec![DiskReport {
                 free_bytes: 4 << 30,
@@ -112,6 +125,7 @@ fn healthy() -> Survey {
                 lifetime_ms: 0,
             }],
             voters: vec![1, 2, 3],
+            writer: Some(Default::default()),
             ..Default::default()
         };
         survey.reports.insert(node, Ok(Report { reply, offset_ms: 0, error_ms: 1 }));

@@ -20,6 +20,7 @@ use crate::{
     cluster::Cluster,
     observability::metrics::{Listener, Metrics},
     runtime::shutdown::{self, Stopper},
+    service::status::signals,
 };
 
 const EXTEND_EVERY: Duration = Duration::from_secs(10);
@@ -49,6 +50,7 @@ impl Probes {
         let refresh = Box::new(move || {
             if let Phase::Running { cluster, store, .. } = &*scraped.borrow() {
                 health::refresh_gauges(cluster, store);
+                signals::refresh_gauges(cluster);
             }
         });
         let ops = Arc::new(Ops::new(metrics.clone(), readiness, refresh));

@@ -1,0 +1,126 @@
+//! The checks for states in which a cluster answers calls, but may lose data or a revocation.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use wire::v1::{NodeState, ReplicaOnlyCount, WriterReport};
+
+use super::{CHECK_LINKS, Check, Finding, Level, Survey, is_up, is_writer, list};
+
+/// A running writer sends several heartbeats in this time.
+const HEARD_WITHIN_MS: u64 = 5_000;
+
+pub(super) fn run(survey: &Survey) -> impl Iterator<Item = Finding> {
+    [islands, inbound, writes, removed, kek, profile].into_iter().flat_map(|check| check(survey))
+}
+
+/// Finds groups of running writers that exchange no writes.
+fn islands(survey: &Survey) -> Vec<Finding> {
+    let mut check = Check::new("islands");
+    let mut groups: Vec<BTreeSet<u32>> = Vec::new();
+    for &node in survey.views.keys().filter(|node| is_writer(survey, **node)) {
+        let hearing = survey.views_of(node).filter(|(viewer, view)| {
+            is_writer(survey, *viewer) && (view.connected || view.heard_ms <= HEARD_WITHIN_MS)
+        });
+        let own: BTreeSet<_> = hearing.map(|(viewer, _)| viewer).chain([node]).collect();
+        let (apart, linked): (Vec<_>, Vec<_>) =
+            groups.into_iter().partition(|it| it.is_disjoint(&own));
+        groups = apart;
+        groups.push(linked.into_iter().flatten().chain(own).collect());
+    }
+    if groups.len() > 1 {
+        groups.sort();
+        let groups = list(groups.iter().map(|group| format!("[{}]", list(group))));
+        let detail = format!("the writers form islands, which no revocation leaves: {groups}");
+        let action = "open the gRPC port between the writers; if they moved, restart them with \
+                      the new addresses in `bootstrap.seeds`";
+        check.add(Level::Problem, None, detail, action);
+    }
+    check.or_pass("the writers that answered exchange writes".to_owned())
+}
+
+/// Finds replicas that accept no connection from a writer, and so get no control state.
+fn inbound(survey: &Survey) -> Vec<Finding> {
+    let mut check = Check::new("inbound");
+    let Some((writer, members)) = &survey.probes else {
+        let detail = "not checked: no writer called the replicas".to_owned();
+        check.add(Level::Warning, None, detail, "see the `members` and `versions` checks");
+        return check.findings;
+    };
+    let failed = members.iter().filter(|it| it.unreachable && !is_writer(survey, it.node));
+    for entry in failed.filter_map(|member| survey.members.get(&member.node)) {
+        // Without the control state, a new replica opens no stream that would show that it runs.
+        if entry.state() == NodeState::Joining || is_up(survey, entry.node) {
+            let address = &entry.grpc_address;
+            let detail = format!("node {writer} cannot reach its advertised address, {address}");
+            check.add(Level::Problem, Some(entry.node), detail, CHECK_LINKS);
+        }
+    }
+    check.or_pass(format!("node {writer} reaches every running replica"))
+}
+
+/// Finds replicas with writes of a lost writer that every reporting writer lacks.
+fn writes(survey: &Survey) -> Vec<Finding> {
+    let (mut check, reports) = of_writers("writes", survey);
+    let mut counts = BTreeMap::<_, Vec<u64>>::new();
+    for count in reports.values().flat_map(|report| &report.replica_only) {
+        let ReplicaOnlyCount { writer, replica, transactions } = *count;
+        counts.entry((writer, replica)).or_default().push(transactions);
+    }
+    counts.retain(|_, counts| counts.len() == reports.len());
+    for ((writer, replica), counts) in counts {
+        let count = counts.into_iter().min().unwrap_or_default();
+        let detail = format!(
+            "it answers from {count} transactions of node {writer} that no other writer has or \
+             can revoke"
+        );
+        let action = "start that writer; if it is lost, `writ node remove ID` lists the writes";
+        check.add(Level::Problem, Some(replica), detail, action);
+    }
+    check.or_pass("no write is only at replicas".to_owned())
+}
+
+fn removed(survey: &Survey) -> Vec<Finding> {
+    let mut check = Check::new("removed");
+    for entry in survey.newest_view().iter().flat_map(|view| &view.may_still_serve) {
+        let detail =
+            format!("removed, but it may still allow revoked access at {}", entry.grpc_address);
+        let action = "stop the replica, then run `writ node remove ID --stopped`";
+        check.add(Level::Problem, Some(entry.node), detail, action);
+    }
+    check.or_pass("no removed replica is known to serve".to_owned())
+}
+
+fn kek(survey: &Survey) -> Vec<Finding> {
+    let (mut check, reports) = of_writers("kek", survey);
+    for (node, report) in reports.into_iter().filter(|(_, it)| !it.kek_error.is_empty()) {
+        let action = "put the key back before any writer restarts; backups need it too";
+        check.add(Level::Problem, Some(node), report.kek_error.clone(), action);
+    }
+    check.or_pass("every writer would find its key after a restart".to_owned())
+}
+
+fn profile(survey: &Survey) -> Vec<Finding> {
+    let mut check = Check::new("profile");
+    if survey.newest_view().is_some_and(|view| view.profile.is_none()) {
+        let detail = "no production profile: leases and limits for replicas are optional";
+        check.add(Level::Warning, None, detail.to_owned(), "run `writ profile set production`");
+    }
+    check.or_pass("production".to_owned())
+}
+
+/// Starts a check that needs the writers' reports, and warns of the missing ones.
+fn of_writers<'a>(
+    name: &'static str,
+    survey: &'a Survey,
+) -> (Check, BTreeMap<u32, &'a WriterReport>) {
+    let reports = survey.reported().filter(|(node, _)| is_writer(survey, *node));
+    let reports: BTreeMap<_, _> =
+        reports.filter_map(|(node, it)| Some((node, it.reply.writer.as_ref()?))).collect();
+    let is_missing = |node: &&u32| is_writer(survey, **node) && !reports.contains_key(node);
+    let (mut check, missing) = (Check::new(name), list(survey.members.keys().filter(is_missing)));
+    if !missing.is_empty() {
+        let detail = format!("not checked on node {missing}");
+        check.add(Level::Warning, None, detail, "see the `members` check, or upgrade the node");
+    }
+    (check, reports)
+}

@@ -1,0 +1,47 @@
+//! Starts the tasks that watch for faults, tidy the audit trail and apply the compliance preset.
+
+use std::sync::Arc;
+
+use futures_util::{FutureExt as _, future::BoxFuture};
+
+use super::ServerError;
+use crate::{
+    audit::{Audit, retired::RetiredTrails},
+    cluster::Cluster,
+    config::Config,
+    runtime::{shutdown::Stop, supervisor::Supervisor},
+    service::{call::Guard, compliance::schedule, status::signals},
+};
+
+pub(super) fn spawn(
+    tasks: &mut Supervisor<ServerError>,
+    cluster: &Arc<Cluster>,
+    audit: Option<Arc<Audit>>,
+    config: &Config,
+    stop: &Stop,
+) {
+    // These tasks may finish early, and shutdown cancels them.
+    let mut spawn = |name, task: BoxFuture<'static, ()>| {
+        let mut stop = stop.clone();
+        tasks.spawn(name, async move {
+            tokio::select! {
+                () = stop.stopped() => {}
+                () = task => stop.stopped().await,
+            }
+            Ok(())
+        });
+    };
+    spawn("KEK source", signals::watch_kek(cluster.clone()).boxed());
+    spawn("replica probes", signals::probe_replicas(cluster.clone()).boxed());
+    let guard = Arc::new(Guard::new(cluster.clone(), audit.clone(), Arc::default()));
+    spawn("compliance preset", schedule::run(guard, config.compliance.clone()).boxed());
+    let Some(audit) = audit else { return };
+    spawn("earlier audit trails", RetiredTrails::new(config, &cluster.local).tidy().boxed());
+    let mut fences = cluster.core.fences();
+    let removal = async move {
+        if fences.wait_for(Option::is_some).await.is_ok() {
+            audit.note_removal().await;
+        }
+    };
+    spawn("audit at removal", removal.boxed());
+}

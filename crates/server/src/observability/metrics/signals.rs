@@ -1,0 +1,38 @@
+//! Metrics for the faults that `writ doctor` finds, and for the scheduled compliance preset.
+
+use prometheus_client::{
+    metrics::{counter::Counter, family::Family},
+    registry::Registry,
+};
+
+use super::{Count, Peer, Seconds, add};
+
+/// `docs/reference/metrics.md` describes each field.
+#[derive(Default)]
+pub(crate) struct Signals {
+    pub(crate) clock: Seconds,
+    pub(crate) kek_missing: Count,
+    pub(crate) profile_missing: Count,
+    pub(crate) may_still_serve: Count,
+    pub(crate) unreachable: Family<Peer, Count>,
+    pub(crate) writers_heard: Count,
+    pub(crate) replica_only: Count,
+    pub(crate) compliance_changes: Counter,
+    pub(crate) compliance_failing: Count,
+}
+
+impl Signals {
+    pub(super) fn register(&self, r: &mut Registry) {
+        add(r, "clock_timestamp_seconds", "The wall clock", &self.clock);
+        add(r, "kek_missing", "1: a restart would not find the KEK", &self.kek_missing);
+        add(r, "profile_missing", "1: the production profile is off", &self.profile_missing);
+        let help = "Removed replicas that may still serve";
+        add(r, "removed_replicas_unconfirmed", help, &self.may_still_serve);
+        add(r, "replica_unreachable", "1: the leader cannot connect", &self.unreachable);
+        add(r, "writers_heard", "Writers with recent news", &self.writers_heard);
+        let help = "Transactions of silent writers that only replicas have";
+        add(r, "transactions_only_at_replicas", help, &self.replica_only);
+        add(r, "compliance_changes", "Changes by the scheduled preset", &self.compliance_changes);
+        add(r, "compliance_failing", "1: the scheduled preset failed", &self.compliance_failing);
+    }
+}

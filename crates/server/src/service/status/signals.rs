@@ -1,0 +1,128 @@
+//! Finds the faults that no call would show, for the metrics and for `writ doctor`.
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+use futures_util::{StreamExt as _, stream};
+use node::{Node, NodeState, NodeStatus, Role, RosterEntry};
+use tokio::time::{sleep, timeout};
+use wire::v1;
+
+use crate::{
+    cluster::Cluster,
+    crypto::kek::{Keks, Source},
+    engine::handle::Stopping,
+    observability::metrics::Peer,
+    runtime::clock,
+};
+
+/// A running writer sends several heartbeats in this time.
+const HEARD_WITHIN_MS: u64 = 5_000;
+const READ_KEK_FILE_EVERY: Duration = Duration::from_secs(30);
+/// Each run may be a billed call to a key service.
+const RUN_KEK_COMMAND_EVERY: Duration = Duration::from_secs(600);
+/// The interval for replicas that are joining, or that failed their last probe.
+const PROBE_EVERY: Duration = Duration::from_secs(3);
+/// The number of such rounds after which the leader probes every replica.
+const ROUNDS: u32 = 20;
+const PROBES_MAX: usize = 16;
+
+/// Sets the gauges that need no I/O.
+pub(crate) fn refresh_gauges(cluster: &Cluster) {
+    let gauges = &cluster.core.metrics().signals;
+    gauges.clock.set(Duration::from_millis(clock::wall().ms()).as_secs_f64());
+    let _stopping = cluster.core.peek(|node| {
+        let control = node.control();
+        let is_known = !control.cluster_id().is_empty();
+        gauges.profile_missing.set(u64::from(is_known && control.profile().is_none()));
+        gauges.may_still_serve.set(control.may_still_serve().count() as u64);
+        let (heard, silent) = writers(cluster, node);
+        gauges.writers_heard.set(heard.len() as u64);
+        let most = |it: &NodeStatus| node.unshared(it.entry.node).map(|(_, count)| count).max();
+        gauges.replica_only.set(silent.iter().filter_map(most).fold(0, u64::saturating_add));
+    });
+}
+
+/// Checks a writer's KEK source at an interval.
+pub(crate) async fn watch_kek(cluster: Arc<Cluster>) {
+    let Some(keks) = &cluster.keks else { return };
+    let every = match keks.source() {
+        Source::File(_) => READ_KEK_FILE_EVERY,
+        Source::Command(_) => RUN_KEK_COMMAND_EVERY,
+    };
+    loop {
+        sleep(every).await;
+        kek_error(&cluster, keks).await;
+    }
+}
+
+/// Connects to the replicas' advertised addresses while this node leads. Replicas open their own
+/// replication streams, so those show nothing about this direction.
+pub(crate) async fn probe_replicas(cluster: Arc<Cluster>) {
+    let (gauge, mut failed) = (&cluster.core.metrics().signals.unreachable, BTreeSet::new());
+    for round in (1..=ROUNDS).cycle() {
+        sleep(PROBE_EVERY).await;
+        let leads = cluster.control.leader() == Some(cluster.local.node);
+        let mut probes = Vec::new();
+        for entry in cluster.rules().0.present().filter(|it| leads && it.role == Role::Replica) {
+            if round == ROUNDS
+                || entry.state == NodeState::Joining
+                || failed.contains(&entry.node.0)
+            {
+                probes.push(probe(cluster.clone(), entry.clone()));
+            }
+        }
+        let results: Vec<_> = stream::iter(probes).buffer_unordered(PROBES_MAX).collect().await;
+        let before = std::mem::replace(&mut failed, results.into_iter().flatten().collect());
+        for &peer in before.difference(&failed) {
+            gauge.remove(&Peer { peer });
+        }
+        for &peer in &failed {
+            gauge.get_or_create(&Peer { peer }).set(1);
+        }
+    }
+}
+
+/// Returns `None` at a read replica.
+pub(super) async fn writer_report(cluster: &Cluster) -> Result<Option<v1::WriterReport>, Stopping> {
+    let Some(keks) = &cluster.keks else { return Ok(None) };
+    let kek_error = kek_error(cluster, keks).await.unwrap_or_default();
+    let replica_only = cluster.core.peek(|node| replica_only(cluster, node))?;
+    Ok(Some(v1::WriterReport { kek_error, replica_only }))
+}
+
+/// Returns the replica's id if it accepts no connection.
+async fn probe(cluster: Arc<Cluster>, replica: RosterEntry) -> Option<u32> {
+    let target = cluster.target(replica.node, replica.grpc_address);
+    let connected = timeout(cluster.control.call_timeout(), rpc::client::connect(&target)).await;
+    (!matches!(connected, Ok(Ok(_)))).then_some(replica.node.0)
+}
+
+async fn kek_error(cluster: &Cluster, keks: &Keks) -> Option<String> {
+    let error = keks.check_source(&cluster.rules().0).await.err().map(|error| error.to_string());
+    let was_missing = cluster.core.metrics().signals.kek_missing.set(error.is_some().into()) > 0;
+    if error.is_some() && !was_missing {
+        tracing::error!(error, "this writer could not restart");
+    }
+    error
+}
+
+/// Returns the writers of which this node has recent news, and the silent ones. Both lists are
+/// empty unless this node is a serving writer.
+fn writers(cluster: &Cluster, node: &Node) -> (Vec<NodeStatus>, Vec<NodeStatus>) {
+    let is_writer = cluster.local.role == crate::config::Role::Writer && node.serves();
+    let mut members = if is_writer { node.status(cluster.core.now()) } else { Vec::new() };
+    members.retain(|it| it.entry.role == Role::Writer && it.entry.state != NodeState::Removed);
+    members.into_iter().partition(|it| it.entry.node == node.id() || it.heard_ms <= HEARD_WITHIN_MS)
+}
+
+fn replica_only(cluster: &Cluster, node: &Node) -> Vec<v1::ReplicaOnlyCount> {
+    let ((_, silent), mut counts) = (writers(cluster, node), Vec::new());
+    for writer in silent.iter().map(|writer| writer.entry.node) {
+        counts.extend(node.unshared(writer).map(|(replica, transactions)| v1::ReplicaOnlyCount {
+            writer: writer.0,
+            replica: replica.node.0,
+            transactions,
+        }));
+    }
+    counts
+}
