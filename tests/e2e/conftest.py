@@ -19,6 +19,7 @@ SLOWEST_FILES = [
     "test_partition.py",
     "test_jepsen.py",
     "test_console_routes.py",
+    "test_runbooks.py",
     "test_long_links.py",
     "test_seeds.py",
     "test_lifecycle.py",

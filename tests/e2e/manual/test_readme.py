@@ -1,4 +1,4 @@
-"""The README's five minutes, and how to start a cluster by hand, as pasted.
+"""The README's five minutes, as pasted.
 
 Invariants. What is run is what the documents say, block after block; nothing is edited but where the
 built binary and the AWS command are found.
@@ -8,7 +8,6 @@ Must not know: what the commands do.
 
 
 import pytest
-from support.cluster import binary
 from support.shell_blocks import blocks, documented_dev, paste
 
 pytestmark = pytest.mark.usefixtures("documented_ports")
@@ -22,11 +21,3 @@ def test_the_five_minute_tour_works_as_pasted(tmp_path):
         assert done.returncode == 0, done.stdout
         done = paste(tour[0] + blocks("docs/integrate/checks.md", "Your first check")[0], tmp_path)
         assert '"verdict":"implicit_deny"' in done.stdout
-
-
-def test_a_cluster_that_is_started_by_hand_works_as_pasted(tmp_path):
-    by_hand = blocks("docs/operate/operations.md", "A cluster of your own")
-    assert len(by_hand) == 3
-    (tmp_path / "writ").symlink_to(binary())
-    done = paste("PATH=$PWD:$PATH\n" + "\n".join(by_hand), tmp_path)
-    assert done.returncode == 0, done.stdout

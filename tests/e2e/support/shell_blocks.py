@@ -6,7 +6,7 @@ import re
 import signal
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 import pytest
@@ -48,8 +48,10 @@ def blocks(path: str, title: str) -> list[str]:
     return re.findall(r"```sh\n(.*?)```", section, re.DOTALL)
 
 
-def paste(commands: str, directory: Path) -> subprocess.CompletedProcess[str]:
-    """Runs commands in a shell that finds the AWS command and knows nothing else. What they leave
+def paste(
+    commands: str, directory: Path, env: Mapping[str, str] | None = None
+) -> subprocess.CompletedProcess[str]:
+    """Runs commands in a shell that finds the AWS command and knows only `env`. What they leave
     running ends with it.
     """
     (directory / "printed").unlink(missing_ok=True)
@@ -61,6 +63,7 @@ def paste(commands: str, directory: Path) -> subprocess.CompletedProcess[str]:
             "HOME": str(directory),
             "AWS_EC2_METADATA_DISABLED": "true",
             "AWS_PAGER": "",
+            **(env or {}),
         },
         stdout=(directory / "printed").open("wb"),
         stderr=subprocess.STDOUT,

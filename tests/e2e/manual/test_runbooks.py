@@ -1,0 +1,348 @@
+"""Follows each runbook with the commands on its page, and checks the outcome that it promises."""
+
+import json
+import re
+import shutil
+
+import pytest
+from support import issuer
+from support.cluster import NOT_PROPAGATED, START_SECONDS, eventually
+from support.collector import Collector
+from support.restored import users
+from support.runbooks import SECTIONS, Runbook, follows
+from support.seeds import members, one_cluster
+from support.shell_blocks import paste
+
+SEEDS = "a.example.com:7401,b.example.com:7401,c.example.com:7401"
+AS_REPLICA = {"--kek-file kek": "--role replica"}
+OWN_CLUSTER = "operations: A cluster of your own"
+ALERTS = [name for name in SECTIONS if name.startswith("runbook: ")]
+
+
+@pytest.fixture
+def book(servers):
+    return Runbook(servers)
+
+
+@pytest.fixture
+def writer(servers):
+    """A cluster of one writer, with the user `ada`."""
+    node = servers.writer().start("--init").ready().create_account()
+    node.iam().create_user(UserName="ada")
+    return node
+
+
+@follows(OWN_CLUSTER, mentions=("writ dev",))
+def test_a_cluster_that_is_started_by_hand_keeps_its_secrets_private(book, documented_ports):
+    home = book.servers.directory / "home"
+    home.mkdir()
+    done = paste("\n".join(["umask 022", *map(book.take, SECTIONS[OWN_CLUSTER].script)]), home)
+    assert done.returncode == 0, done.stdout
+    assert [(home / name).stat().st_mode & 0o777 for name in ("kek", "root")] == [0o600] * 2
+
+
+@follows("bootstrap: A cluster that forms itself")
+def test_a_cluster_forms_itself(book, servers):
+    servers.kek.unlink()
+    book.run("secret kek")
+    writers = [servers.add() for _ in range(3)]
+    for node in writers:
+        book.start(node, "writ server", addresses(node, writers))
+    one_cluster(writers)
+    book.run("health", {"health": f"health --address {node.ops}"})
+    here = {"writ-data": node.data_dir, "127.0.0.1:7401": node.grpc}
+    assert "AWS_SECRET_ACCESS_KEY=" in book.run("account create", here)
+
+
+@follows("operations: Move all nodes")
+def test_nodes_that_all_moved_meet_again(book, servers, writer):
+    old = [writer, *(join(writer, role) for role in ("writer", "writer", "replica"))]
+    one_cluster(old[:3])
+    book.run("backup create")
+    shutil.copy(writer.data_dir / "ca.pem", servers.directory)
+    *writers, replica = new = [servers.add() for _ in old]
+    for before, after in zip(old, new, strict=True):
+        before.stop()
+        before.data_dir.rename(after.data_dir)
+    book.run("secret bootstrap")
+    for node in new:
+        role = AS_REPLICA if node is replica else {}
+        book.start(node, "writ server", addresses(node, writers) | role)
+    del servers.env["WRIT_CONTEXT_FILE"]
+    for words in ("--no-discover", "context use", "until", "context add"):
+        book.run(words, addresses(writers[0], writers))
+    status = writers[0].write_context().status()
+    assert all(node.grpc in json.dumps(status) for node in new)
+    writers[1].iam("~all/").delete_user(UserName="ada")
+    assert not any(users(node.iam()) for node in new)
+
+
+@follows("operations: Replace a lost node", "operations: Add a node", mentions=("writ recover",))
+def test_a_lost_writer_is_replaced(book, servers, writer):
+    def add():
+        token = book.run("token create").strip()
+        values = {"=…": f"={token}", "HOST:PORT": writer.grpc, "…": "--kek-file kek"}
+        return book.start(servers.add(), "--join", values).ready()
+
+    *_, lost = writers = [writer, add(), add()]
+    one_cluster(writers)
+    lost.kill()
+    await_leader(writer, {1, 2})
+    book.run("node remove", {"ID": 3})
+    assert users(add().iam()) == {"ada"}
+    assert members(writer) == {1, 2, 4}
+    assert '"node": 3' in book.run("recover", {"DATA_DIR": lost.data_dir})
+
+
+@follows("operations: Writes that only a replica has")
+def test_writes_that_only_a_replica_has_are_resubmitted_or_discarded(book, writer):
+    survivors = [writer, join(writer, "writer")]
+    replica = join(writer, "replica", "--region", "edge")
+
+    def lose_a_writer(user):
+        lost = join(writer, "writer")
+        one_cluster([*survivors, lost])
+        writer.writ("wait")
+        for node in survivors:
+            node.kill()
+        lost.iam("~region:edge/").create_user(UserName=user)
+        lost.kill()
+        for node in [node.start() for node in survivors]:
+            node.ready()
+        await_leader(writer, {1, 2})
+        writer.iam("~region:edge/").create_group(GroupName=user)
+        values = {"ID": lost.identity()["node"]}
+        listed = book.run("node remove", values, status=1)
+        return values | {"LIST_ID": re.search(r"--resubmit (\w+)", listed)[1]}
+
+    book.run("--resubmit", lose_a_writer("kept"))
+    book.run("--discard", lose_a_writer("discarded"))
+    assert users(writer.iam()) == {"ada", "kept"}
+    replica.logs("stranded")
+
+
+@follows("operations: Remove a node")
+def test_a_replica_that_is_down_is_removed(book, writer):
+    join(writer, "replica").kill()
+    assert "may still serve" in book.run("node remove", {"ID": 2})
+    assert "may still serve" not in book.run("--stopped", {"ID": 2})
+
+
+@follows(
+    "backup: Create a backup",
+    "backup: Verify a backup",
+    "backup: Restore a backup",
+    "backup: Start the new cluster",
+)
+def test_a_backup_is_restored(book, servers, writer):
+    book.run("backup create")
+    kek = re.search(r"needs the key-encryption key (\w{16})\n", book.run("backup verify"))[1]
+    assert kek in book.run("keys status")
+    book.run("verify writ.backup --kek-file")
+    writer.iam().delete_user(UserName="ada")
+    writer.stop()
+    book.run("backup restore")
+    restored = restored_node(servers)
+    book.start(restored, "writ server").ready().write_context()
+    assert "DeleteUser" in book.run("recover", {"DATA_DIR": writer.data_dir})
+    assert users(join(restored, "replica").iam()) == {"ada"}
+    assert "1002" in book.run("writ status")
+    book.run("conflicts list")
+
+
+@follows("backup: Rebuild from the survivors")
+def test_a_cluster_is_rebuilt(book, servers, writer):
+    for name, node in {"replica4": join(writer, "replica"), "writer3": writer}.items():
+        node.stop()
+        shutil.copytree(node.data_dir, servers.directory / name)
+    book.run("backup rebuild")
+    assert users(restored_node(servers).start().ready().iam()) == {"ada"}
+
+
+@follows("backup: Create a backup", "backup: Restore a backup")
+def test_a_restore_with_a_later_kek_names_the_one_that_it_needs(book, servers, writer):
+    book.run("backup create")
+    old = key_status(writer)["kek"]["current"]
+    servers.writ("secret", "--append", servers.kek)
+    writer.writ("keys", "rotate", "kek")
+    drop_old_kek(servers)
+    new = key_status(writer)["kek"]["current"]
+    printed = book.run("backup restore", status=1)
+    assert f"needs the key-encryption key {old}; the file holds {new}" in printed
+
+
+@follows(
+    "keys: After a leak",
+    "keys: Rotate the KEK",
+    "bootstrap: Protect the secret",
+    "security: A compromised replica",
+    mentions=("writ dev", "writ backup verify"),
+)
+def test_after_a_leak_the_old_secrets_admit_no_node(book, servers, writer):
+    secret, leaked = servers.directory / "bootstrap", servers.directory / "leaked"
+    servers.writ("secret", secret)
+    shutil.copy(secret, leaked)
+    seeds = ("--bootstrap-seeds", writer.grpc, "--bootstrap-secret-file")
+    writer.stop()
+    writer.start(*seeds, secret).ready()
+    stolen = servers.writer(*seeds, leaked).start().ready()
+    token = stolen.writ("token", "create", "--role", "replica").strip()
+
+    book.run("mv bootstrap")
+    writer.stop()
+    await_leader(writer.start(*seeds, secret).ready(), {1, 2})
+    book.run("writ status")
+    book.run("node remove", {"ID": 2})
+    book.run("token revoke", {"ID": book.run("token list").splitlines()[1].split()[0]})
+    book.run("--append")
+    book.run("rotate kek")
+    drop_old_kek(servers)
+    for words in ("--revoke-sessions", "rotate ca", "keys status"):
+        book.run(words)
+
+    assert key_status(writer)["exposed_to_old_kek"] == []
+    servers.add("--role", "replica", *seeds, leaked).start().logs("the bootstrap secret")
+    guest = servers.add("--role", "replica", "--join", writer.grpc)
+    guest.start(env={"WRIT_JOIN_TOKEN": token}).logs("the join token")
+    assert members(writer) == {1}
+    assert users(servers.add("--role", "replica", *seeds, secret).start().ready().iam()) == {"ada"}
+
+
+@follows(
+    "keys: Rotate the data key",
+    "keys: Rotate the session key",
+    "keys: Follow a rotation",
+    "certificates: Certificates",
+    "certificates: Rotate the CA",
+)
+def test_each_key_is_rotated(book, writer):
+    before = key_status(writer)
+    for words in ("rotate data", "rotate session", "--wait", "rotate ca", "writ status"):
+        book.run(words)
+    after = key_status(writer)
+    assert all(before[kind]["current"] != after[kind]["current"] for kind in ("data", "session"))
+    assert "it can be destroyed" in book.run("keys status")
+    assert book.run("node ca", {"DATA_DIR": writer.data_dir}).count("BEGIN") == 1
+
+
+@follows("certificates: Clients")
+def test_a_delayed_rotation_returns_once_every_node_has_both_cas(book, servers, writer):
+    replica = join(writer, "replica")
+    assert "may lack" not in book.run("--delay", status=NOT_PROPAGATED)
+    assert [cas(node.data_dir) for node in (writer, replica)] == [2, 2]
+    book.run("node ca", {"/var/lib/writ/data": replica.data_dir})
+    book.run("context add", {"writ-1:7401": writer.grpc})
+    assert cas(servers.directory) == 2
+    replica.kill()
+    printed = book.run("--delay", {"24h": "24h --timeout 100ms"}, status=NOT_PROPAGATED)
+    assert re.findall(r"node (\d+) may lack", printed) == ["2"]
+    # The test cannot wait for the delay to end.
+    replica.start().ready()
+    book.run("rotate ca", {"rotate ca": "rotate ca --timeout 100ms"}, status=NOT_PROPAGATED)
+
+
+@follows("upgrading: Upgrade a cluster")
+def test_the_checks_around_an_upgrade_pass(book, writer):
+    """`tests/e2e/compatibility` upgrades the earlier releases."""
+    assert "LEVEL" in book.run("writ status")
+    writer.stop()
+    await_leader(writer.start().ready(), {1})
+    book.run("health", {"health": f"health --address {writer.ops}"})
+    book.run("doctor")
+
+
+@follows("profile: Switch an existing cluster", "profile: Let replicas verify signatures")
+def test_a_cluster_switches_its_profile(book, writer):
+    replica = join(writer, "replica")
+    book.run("set production")
+    book.run("--services")
+    assert "orders" in book.run("show")
+    assert users(replica.ready().iam()) == {"ada"}
+    book.run("set compatible")
+    assert "compatible" in book.run("show")
+
+
+@follows("network: Serve TLS")
+def test_a_node_serves_tls(book, servers):
+    issuer.Host(servers.directory).stop()
+    node = book.start(servers.add(), "--tls-cert", {"…": "--init --kek-file kek"})
+    node.ready().create_account()
+    assert not users(servers.client(f"https://{node.aws}", verify=f"{servers.directory}/ca.pem"))
+
+
+@follows("tracing: Tracing", mentions=("writ dev",))
+def test_a_node_exports_traces(book, servers):
+    with Collector("http") as collector:
+        values = {"http://collector.example:4318": collector.url, "0.01": 1}
+        script = [book.take("ENDPOINT", values), book.take("SAMPLER", values), 'exec "$@"']
+        node = servers.writer().start("--init", wrapper=["sh", "-c", "\n".join(script), "sh"])
+        users(node.ready().create_account().iam())
+        node.stop()
+        assert collector.named("aws")
+
+
+@follows(*ALERTS)
+def test_the_commands_for_each_alert_work(book, writer):
+    other = join(writer, "writer")
+    one_cluster([writer, other])
+    for up, down in ((writer, other), (other, writer)):
+        down.kill()
+        if up is other:
+            up.start().ready()
+        up.iam().tag_user(UserName="ada", Tags=[{"Key": "team", "Value": up.data_dir.name}])
+    await_leader(writer.start().ready(), {1, 2})
+    writer.writ("wait")
+    conflict = re.search(r"\b[0-9a-f]{20}\b", book.run("conflicts list"))[0]
+    book.run("conflicts show", {"ID": conflict})
+    writer.writ("conflicts", "resolve", conflict, "--remove")
+    join(writer, "replica").kill()
+    for command in dict.fromkeys(book.commands):
+        if "node remove" in command:
+            book.run(command, {"ID": 3})
+    assert "no bucket is set" in book.run("compliance report", status=1)
+    for command in sorted(set(book.commands) - book.taken):
+        book.run(command, {"FILE": "writ.backup"})
+
+
+def join(member, role, *flags):
+    group, token = member.group, member.writ("token", "create", "--role", role).strip()
+    node = group.writer(*flags) if role == "writer" else group.add("--role", role, *flags)
+    return node.start("--join", member.grpc, env={"WRIT_JOIN_TOKEN": token}).ready()
+
+
+def addresses(node, writers):
+    return {
+        SEEDS: ",".join(writer.grpc for writer in writers),
+        "0.0.0.0:7401": node.grpc,
+        "a.example.com:7401": node.grpc,
+        "writ-data": node.data_dir,
+    }
+
+
+def await_leader(node, running):
+    """Waits until the node has a link to each running writer, and one of them leads."""
+
+    def holds():
+        status = node.status()
+        linked = {it["node"] for it in status["nodes"] if it["connected"]} | {status["node"]}
+        return status["leader"] in running and running <= linked
+
+    eventually(holds, START_SECONDS, "a leader")
+
+
+def restored_node(servers):
+    node = servers.writer()
+    node.data_dir = servers.directory / "restored"
+    return node
+
+
+def key_status(node):
+    return json.loads(node.writ("keys", "status", "-o", "json"))
+
+
+def drop_old_kek(servers):
+    servers.kek.write_text(servers.kek.read_text().split()[-1])
+
+
+def cas(directory):
+    return (directory / "ca.pem").read_text().count("BEGIN")
