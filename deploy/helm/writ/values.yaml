@@ -125,7 +125,7 @@ replicas:
   autoscaling: {enabled: false, min: 2, max: 10, cpuPercent: 70}
   # The writers remove a replica that has been silent this long: at least 10, or 0 for never.
   evictAfterSeconds: 60
-  # The serving lease in a cluster without the production profile: 500 to 60000, or 0 for none.
+  # The replicas' own serving lease: 500 to 60000, or 0 for none. It can only shorten the profile's.
   # See docs/integrate/consistency.md.
   leaseMs: 0
   resources:
