@@ -148,6 +148,8 @@ def test_down_and_up_keeps_the_members_and_the_data(load):
 
 def test_the_nodes_export_every_metric_of_the_alert_rules():
     names = set(re.findall(r"\bwrit_\w+", (DEPLOY / "monitoring/alerts.yaml").read_text()))
+    # A healthy cluster has no such series. tests/e2e/cli/test_doctor_faults.py causes one.
+    names.remove("writ_replica_unreachable")
 
     def check():
         assert not [name for name in names if not query(name)]
