@@ -23,6 +23,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "api_keys",
         "console",
         "offboarding",
+        "membership",
     ]
     .map(|name| format!("{root}/writ/v1/{name}.proto"));
     let descriptors = protox::compile(files, [root])?;

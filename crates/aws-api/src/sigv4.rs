@@ -122,6 +122,11 @@ impl SigningKey {
         &self.0
     }
 
+    /// Returns true if this key made `signature`. The comparison takes constant time.
+    pub fn verifies(&self, string_to_sign: &str, signature: &str) -> bool {
+        self.signature(string_to_sign).expose().as_bytes().ct_eq(signature.as_bytes()).into()
+    }
+
     fn signature(&self, string_to_sign: &str) -> Secret<String> {
         Secret::new(hex(hmac(self.0.expose(), string_to_sign.as_bytes()).expose()))
     }
@@ -322,6 +327,11 @@ impl SignedRequest {
         &self.string_to_sign
     }
 
+    /// Returns the signature, in hexadecimal.
+    pub fn signature(&self) -> &Secret<String> {
+        &self.signature
+    }
+
     /// The key that must have signed it, if `secret` is the access key's.
     pub fn signing_key(&self, secret: &Secret<String>) -> SigningKey {
         SigningKey::derive(secret, &self.day(), self.scope())
@@ -342,9 +352,7 @@ impl SignedRequest {
     /// Checks the time and the signature. `key` is the access key's, for this day and scope.
     pub fn verify(&self, key: &SigningKey, now: Timestamp) -> Result<(), AuthError> {
         self.check_time(now)?;
-        let expected = key.signature(&self.string_to_sign);
-        let (expected, given) = (expected.expose().as_bytes(), self.signature.expose().as_bytes());
-        if bool::from(expected.ct_eq(given)) {
+        if key.verifies(&self.string_to_sign, self.signature.expose()) {
             Ok(())
         } else {
             Err(AuthError::SignatureDoesNotMatch)

@@ -16,8 +16,8 @@ use wire::v1::{self, compare_tokens_reply::Order};
 use crate::{
     Admin, Common, Environment, Exit, Output, arguments, duration,
     exit::Error,
-    join_token, node,
-    session::{CALL_WITHIN, Prefer, Session, request},
+    join_token, node, removal,
+    session::{Prefer, Session, request},
 };
 
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
@@ -110,6 +110,9 @@ pub(crate) async fn account(
 ) -> Result<Exit, Error> {
     let (account_id, admin) = match command {
         arguments::Account::Create { account_id, admin } => (account_id, admin),
+        arguments::Account::List { output: format, common } => {
+            return crate::lookup::accounts(format, &common, environment, output).await;
+        }
         arguments::Account::RootLink { account_id, reset_mfa, admin } => {
             let message =
                 v1::CreateRootLinkRequest { account_id: account_id.to_string(), reset_mfa };
@@ -146,27 +149,16 @@ pub(crate) async fn node(
     environment: &Environment,
     output: &mut Output<'_>,
 ) -> Result<Exit, Error> {
-    let (node, admin) = match command {
-        arguments::Node::Remove { node, admin } => (node, admin),
+    match command {
+        arguments::Node::Remove { node, resubmit, discard, stopped, admin } => {
+            let resubmit = resubmit.unwrap_or_default();
+            let message = v1::RemoveNodeRequest { node, resubmit, discard, stopped };
+            // A node does not remove itself.
+            removal::run(message, caller(&admin, environment, Some(node)).await?, output).await
+        }
         arguments::Node::Ca { data_dir } => {
             output.result(&node::read(&data_dir, "ca.pem")?)?;
-            return Ok(Exit::Ok);
+            Ok(Exit::Ok)
         }
-    };
-    let message = v1::RemoveNodeRequest { node };
-    // A node does not remove itself.
-    let mut client = client(&admin, environment, Some(node)).await?;
-    let mut message = request(message);
-    // It is drained first, and the others have to go on without it.
-    message.set_timeout(2 * CALL_WITHIN);
-    let reply = client.remove_node(message).await;
-    let v1::RemoveNodeReply { not_drained } = reply.map_err(Error::Refused)?.into_inner();
-    output.result(&format!("node {node} is removed\n"))?;
-    if !not_drained.is_empty() {
-        output.progress(&format!(
-            "other nodes may lack its last acknowledged writes; run `writ recover` on its data \
-             directory to find them: {not_drained}\n"
-        ))?;
     }
-    Ok(Exit::Ok)
 }

@@ -62,7 +62,7 @@ pub struct Wait {
 /// `writ check`.
 #[derive(Clone, Debug, Args)]
 pub struct Check {
-    /// The principal's ARN or unique id.
+    /// The principal's ARN or unique id, or a user's name. A name requires iam:GetUser.
     #[arg(long)]
     pub principal: String,
     /// The action, such as s3:GetObject.
@@ -130,7 +130,7 @@ pub struct WhoCan {
 /// `writ access what-can`.
 #[derive(Clone, Debug, Args)]
 pub struct WhatCan {
-    /// The ARN or unique id of a user, a role or the root user.
+    /// The ARN or unique id of a user, a role or the root user, or a user's name.
     #[arg(long)]
     pub principal: String,
     /// A condition key and its value (repeatable).
@@ -332,6 +332,15 @@ pub enum Account {
         #[command(flatten)]
         admin: Admin,
     },
+    /// List the cluster's accounts. Requires organizations:ListAccounts in the first account.
+    List {
+        /// The output format.
+        #[arg(short, long, default_value = "table")]
+        output: Format,
+        /// Connection options.
+        #[command(flatten)]
+        common: Common,
+    },
     /// Print a one-time link that sets the root user's e-mail address and console password.
     RootLink {
         /// The 12-digit account id.
@@ -358,6 +367,16 @@ pub enum Node {
     Remove {
         /// The node's id, from `writ status`.
         node: u32,
+        /// First apply the node's writes that only a read replica has. Without this option, the
+        /// command lists such writes and prints the list's id.
+        #[arg(long, value_name = "LIST_ID", conflicts_with = "discard")]
+        resubmit: Option<String>,
+        /// Lose the node's writes that only read replicas have.
+        #[arg(long)]
+        discard: bool,
+        /// Confirm that this read replica does not run, so that waits stop naming it.
+        #[arg(long)]
+        stopped: bool,
         /// Connection and authentication options.
         #[command(flatten)]
         admin: Admin,
@@ -383,7 +402,7 @@ fn parse_conflict(text: &str) -> Result<String, String> {
     known.then(|| text.to_ascii_lowercase()).ok_or_else(|| "20 hexadecimal digits".to_owned())
 }
 
-fn parse_account(text: &str) -> Result<AccountId, String> {
+pub(crate) fn parse_account(text: &str) -> Result<AccountId, String> {
     text.parse().map_err(|constraint: Constraint| constraint.to_string())
 }
 

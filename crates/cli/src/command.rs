@@ -64,12 +64,15 @@ pub enum Command {
     /// Create, list and revoke join tokens, and compare consistency tokens.
     #[command(subcommand)]
     Token(Token),
-    /// Create accounts.
+    /// Create and list accounts.
     #[command(subcommand)]
     Account(Account),
     /// Remove nodes, and print the cluster's CA certificate.
     #[command(subcommand)]
     Node(Node),
+    /// Show and switch the cluster's profile: leases, limited replicas and strict verdicts.
+    #[command(subcommand)]
+    Profile(crate::profile::Command),
 }
 
 #[cfg(test)]

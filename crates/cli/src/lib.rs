@@ -29,10 +29,13 @@ mod instance;
 mod join_token;
 mod keys;
 mod login;
+mod lookup;
 mod node;
 mod offboarding;
 mod options;
 mod policy;
+mod profile;
+mod removal;
 mod session;
 mod status;
 mod table;
@@ -49,6 +52,8 @@ pub use environment::Environment;
 pub use exit::{Error, Exit};
 pub use import::Dump;
 pub use options::{Admin, Common};
+#[doc(hidden)]
+pub use profile::default_profile;
 pub use session::CALL_WITHIN;
 pub use status::{Known, known};
 
@@ -114,6 +119,7 @@ pub async fn run(
         Command::Instance(command) => instance::run(command, environment, output).await,
         Command::ApiKey(command) => api_key::run(command, environment, output).await,
         Command::Keys(command) => keys::run(command, environment, output).await,
+        Command::Profile(command) => profile::run(command, environment, output).await,
         Command::Token(command) => admin::token(command, environment, output).await,
         Command::Account(command) => admin::account(command, environment, output).await,
         Command::Node(command) => admin::node(command, environment, output).await,

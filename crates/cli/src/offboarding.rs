@@ -176,6 +176,7 @@ impl Report {
         self.json["propagated"] = is_everywhere.into();
         self.json["missing_nodes"] = nodes(&outcome.missing);
         self.json["fenced_nodes"] = nodes(&outcome.fenced);
+        self.json["may_still_serve"] = nodes(&outcome.may_still_serve);
         self.json["overruled"] = fates.map(|fate| fate.what.as_str()).collect();
         self.json["consistency_token"] = token.as_str().into();
         if is_everywhere {

@@ -126,6 +126,10 @@ impl Session {
                     // The command itself may not need `writ:GetClusterStatus`.
                     Err(_) => return Ok(connection),
                 };
+                // This node's refusal says more than that of a node that does not serve.
+                if self.avoided == Some(status.node) {
+                    fallback = Some(connection.clone());
+                }
                 let entries = status.nodes.into_iter().filter_map(|node| node.entry);
                 for writer in entries.filter(|entry| self.is_suitable(entry)) {
                     if writer.node == status.node {

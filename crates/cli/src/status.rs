@@ -58,8 +58,11 @@ pub async fn known(common: &Common, environment: &Environment) -> Result<Known, 
 }
 
 fn known_of(reply: GetStatusReply) -> Known {
-    let GetStatusReply { cluster_id, nodes, .. } = reply;
-    let (mut removed, mut durable) = (Vec::new(), Vec::new());
+    let GetStatusReply { cluster_id, nodes, next_node, .. } = reply;
+    let entries = nodes.iter().filter_map(|status| status.entry.as_ref());
+    let listed: std::collections::BTreeSet<u32> = entries.map(|entry| entry.node).collect();
+    let pruned = (1..next_node).filter(|node| !listed.contains(node));
+    let (mut removed, mut durable) = (Vec::from_iter(pruned), Vec::new());
     for status in nodes {
         let entry = status.entry.unwrap_or_default();
         if entry.state() == NodeState::Removed {
@@ -79,7 +82,7 @@ const HEADINGS: [&str; 10] =
     ["NODE", "ROLE", "STATE", "REGION", "LEVEL", "LINK", "HEARD", "LAG", "DIGEST", "VISIBLE"];
 
 fn table(reply: &GetStatusReply) -> String {
-    let GetStatusReply { cluster_id, node, leader, term, nodes, control_plane_stalled } = reply;
+    let GetStatusReply { cluster_id, node, leader, term, nodes, control_plane_stalled, .. } = reply;
     let leader_text = if *leader == 0 { "none".to_owned() } else { format!("node {leader}") };
     let mut text = format!(
         "cluster {cluster_id}, as node {node} sees it; leader: {leader_text}, term {term}\n"
@@ -165,7 +168,7 @@ fn vector(vector: Option<&VersionVector>) -> String {
 }
 
 fn json(reply: &GetStatusReply) -> Value {
-    let GetStatusReply { cluster_id, node, leader, term, nodes, control_plane_stalled } = reply;
+    let GetStatusReply { cluster_id, node, leader, term, nodes, control_plane_stalled, .. } = reply;
     json!({
         "cluster_id": cluster_id,
         "node": node,
@@ -237,6 +240,7 @@ mod tests {
                 node(2, Role::Writer, DigestState::Different),
                 node(3, Role::Replica, DigestState::Unknown),
             ],
+            ..GetStatusReply::default()
         }
     }
 

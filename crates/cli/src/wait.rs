@@ -54,7 +54,7 @@ async fn everything(
     output: &mut Output<'_>,
 ) -> Result<Exit, Error> {
     let mut exit = Exit::Ok;
-    let mut fenced = BTreeMap::new();
+    let mut uncovered = BTreeMap::new();
     let (mut silent, mut told) = (Vec::new(), BTreeSet::new());
     while let Some(address) = unasked.next() {
         // Whatever a writer has that cannot be asked, it is not known to be anywhere else.
@@ -79,7 +79,7 @@ async fn everything(
             Err(error) => return Err(error),
         };
         unasked.hear(&outcome);
-        fenced.extend(outcome.fenced.iter().map(|node| (node.node, fenced_line(node))));
+        uncovered.extend(uncovered_lines(&outcome));
         if outcome.result() != WaitResult::Propagated && told.insert(render(&outcome).0) {
             exit = conclude(&outcome, output)?;
         }
@@ -88,7 +88,7 @@ async fn everything(
         return Err(Error::Unreachable(silent.join("; ")));
     }
     // A saved address may have outlived its node. It hides no write if every writer has answered.
-    if session.follows_roster() && !unasked.roster.is_empty() && unasked.writers().count() == 0 {
+    if !unasked.roster.is_empty() && unasked.writers().count() == 0 {
         silent.clear();
     }
     // Another node may have answered at a writer's address.
@@ -104,7 +104,7 @@ async fn everything(
     }
     if exit == Exit::Ok {
         output.result("propagated\n")?;
-        output.result(&fenced.into_values().collect::<String>())?;
+        output.result(&uncovered.into_values().collect::<String>())?;
     }
     Ok(exit)
 }
@@ -217,8 +217,12 @@ fn node_text(node: &NodeWait) -> String {
     format!("node {}: {}", node.node, node.why)
 }
 
-fn fenced_line(node: &NodeWait) -> String {
-    format!("fenced: {}\n", node_text(node))
+/// Returns a line for each replica that may lack the writes after a successful wait.
+fn uncovered_lines(outcome: &WaitOutcome) -> impl Iterator<Item = (u32, String)> {
+    let kinds = [("fenced", &outcome.fenced), ("may still serve", &outcome.may_still_serve)];
+    kinds.into_iter().flat_map(|(kind, nodes)| {
+        nodes.iter().map(move |node| (node.node, format!("{kind}: {}\n", node_text(node))))
+    })
 }
 
 fn render(outcome: &WaitOutcome) -> (String, Exit) {
@@ -226,9 +230,9 @@ fn render(outcome: &WaitOutcome) -> (String, Exit) {
     (text + &remarks(outcome), exit)
 }
 
-/// Returns the lines about fenced replicas, and about writes that are not in effect.
+/// Returns the lines about fenced and removed replicas, and about writes that are not in effect.
 pub(crate) fn remarks(outcome: &WaitOutcome) -> String {
-    let mut text: String = outcome.fenced.iter().map(fenced_line).collect();
+    let mut text: String = uncovered_lines(outcome).map(|(_, line)| line).collect();
     for fate in outcome.survival.iter().flat_map(|survival| &survival.fates) {
         let Fate { state: _, what, by } = fate;
         let word = match fate.state() {

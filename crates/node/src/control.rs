@@ -4,8 +4,8 @@
 //! **Invariants.** [`ControlState::apply`] is total and deterministic: every node that applies the
 //! same commands holds the same bytes. Node ids are never used twice; a join token admits one node;
 //! an alias belongs to one account, a name to its first claimant until it gives it up; a request id
-//! has one answer while it is remembered. The epoch grows with each change of the roster, never
-//! otherwise.
+//! has one answer while it is remembered. The epoch grows with each change of a member or of the
+//! profile, never otherwise.
 //!
 //! **Must not know:** Raft, clocks: the time in a command is the proposer's.
 //!
@@ -16,15 +16,21 @@ mod answer;
 mod barrier;
 mod ca;
 mod codec;
+mod departure;
 mod join;
 mod keys;
 pub(crate) mod lease;
 mod name;
+mod profile;
 mod proposal;
 mod restore;
 mod roster;
 
-use std::{collections::BTreeMap, fmt, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    sync::Arc,
+};
 
 use crdt::{Barrier, NodeId};
 use identity::{Names, Organization};
@@ -35,11 +41,13 @@ use self::answer::Answers;
 pub use answer::{ANSWERS_MAX, RequestId};
 pub use ca::CERTIFICATES_LEVEL;
 pub use codec::ControlDecodeError;
+pub use departure::DEPARTURE_LEVEL;
 pub use join::{
     JOIN_TOKEN_ID_BYTES, JOIN_TOKEN_REVOCATION_LEVEL, JOIN_TOKENS_MAX, JoinToken, TokenHash,
 };
 pub use keys::{KEY_ROTATION_LEVEL, OLD_SESSION_KEYS_MAX, Rotation, SESSION_KEY_KEPT_MS, key_ids};
 pub use name::{NAMES_MAX, claim_message};
+pub use profile::PROFILE_LEVEL;
 pub use proposal::{ProposalRefusal, may_propose};
 pub use restore::{Replacement, RestoreError};
 pub use roster::{ADDRESS_BYTES_MAX, NodeState, REGION_BYTES_MAX, Role, RosterEntry};
@@ -67,6 +75,9 @@ pub struct ControlState {
     barrier: Barrier,
     feature_level: u32,
     leases: BTreeMap<NodeId, v1::Lease>,
+    profile: Option<v1::Profile>,
+    /// The removed read replicas that are not known to have stopped.
+    departing: BTreeSet<NodeId>,
 }
 
 /// An account.
@@ -136,6 +147,9 @@ impl ControlState {
             Some(C::RemoveAlias(remove)) => self.remove_alias(remove.account, &remove.alias),
             Some(C::ClaimNames(claim)) => self.claim_names(claim),
             Some(C::SetLease(lease)) => self.set_lease(lease),
+            Some(C::SetProfile(set)) => self.set_profile(set.profile.as_ref()),
+            Some(C::NoteStopped(note)) => self.note_stopped(NodeId(note.node)),
+            Some(C::Prune(prune)) => self.prune(prune),
             Some(C::AdvanceBarrier(advance)) => self.advance_barrier(advance),
         }
     }
@@ -143,7 +157,8 @@ impl ControlState {
     fn init_cluster(&mut self, init: &v1::InitCluster) -> Applied {
         /// The least length of a MAC key, in bytes.
         const MAC_KEY_BYTES_MIN: usize = 16;
-        let v1::InitCluster { cluster_id, key_ring, ca_certificate, ca_key, first_node } = init;
+        let v1::InitCluster { cluster_id, key_ring, ca_certificate, ca_key, first_node, profile } =
+            init;
         if !self.cluster_id.is_empty() {
             return Err(ControlRefusal::AlreadyInitialized);
         }
@@ -161,6 +176,7 @@ impl ControlState {
         self.key_ring.clone_from(key_ring);
         self.ca_certificate.clone_from(ca_certificate);
         self.ca_key.clone_from(ca_key);
+        self.profile.clone_from(profile);
         Ok(self.admit(first_node))
     }
 
@@ -211,7 +227,7 @@ impl ControlState {
         Some(Organization::new(&self.cluster_id, self.first_account?, accounts))
     }
 
-    /// Every node that ever was a member, by id.
+    /// Returns the members, all removed writers and the recently removed read replicas.
     pub fn roster(&self) -> &BTreeMap<NodeId, RosterEntry> {
         &self.roster
     }

@@ -1,11 +1,12 @@
 //! The staleness bound and the serving lease, as the node that holds them enforces them.
 //!
-//! **Invariants.** A replica enforces the shorter of its configured lease and the one in the
-//! control state. It shortens a lease before waits may rely on that. It lengthens one only when it
+//! **Invariants.** A replica enforces the shortest of the leases in its settings, the profile and
+//! its own terms. It shortens a lease before waits may rely on that. It lengthens one only when it
 //! has every write for which a wait could have reported it as fenced.
 //!
 //! **Must not know:** how freshness is proven, how a refusal reaches the client.
 
+use crdt::NodeId;
 use model::Timestamp;
 use thiserror::Error;
 use wire::v1;
@@ -88,7 +89,7 @@ impl Node {
 
     /// Whether this replica is configured with a lease, and Raft could record it but has none yet.
     pub fn is_lease_unrecorded(&self) -> bool {
-        self.limits.lease_ms > 0
+        self.wanted_lease_ms() > 0
             && self.control.feature_level() >= LEASE_LEVEL
             && self.control.lease(self.me).promised_ms == 0
     }
@@ -99,7 +100,7 @@ impl Node {
         if self.fence.is_some() || self.control.feature_level() < LEASE_LEVEL {
             return None;
         }
-        let wanted_ms = self.limits.lease_ms;
+        let wanted_ms = self.wanted_lease_ms();
         let (node, epoch) = (self.me.0, self.control.epoch());
         let terms = v1::Lease { node, epoch, ..self.control.lease(self.me) };
         if limit_ms(wanted_ms) < limit_ms(terms.enforced_ms) {
@@ -115,14 +116,40 @@ impl Node {
             .then_some(v1::Lease { enforced_ms: wanted_ms, ..terms })
     }
 
+    /// Returns each departing replica that can renew its lease nowhere, with the time after which
+    /// that lease has certainly expired.
+    pub fn ending_leases(&self) -> impl Iterator<Item = (NodeId, u64)> {
+        self.control.departing().filter_map(|entry| {
+            Some((entry.node, self.replication.last_lease_ms(entry.node, entry.epoch)?))
+        })
+    }
+
+    /// Returns the members that are not known to apply the profile of roster `epoch`.
+    pub fn lacking_profile(&self, epoch: u64) -> impl Iterator<Item = NodeId> {
+        let longest_ms = self.control.profile().map_or(u64::MAX, |profile| profile.lease_ms);
+        let lacking = self.control.present().filter(move |entry| {
+            let lease_ms = limit_ms(self.control.lease(entry.node).promised_ms);
+            self.replication.progress_of(entry.node).epoch < epoch
+                || entry.role == Role::Replica && lease_ms > longest_ms
+        });
+        lacking.map(|entry| entry.node)
+    }
+
     /// Passes the current limits and leases to replication.
     pub(crate) fn apply_limits(&mut self) {
         self.replication.set_freshness_bound(self.bound_ms());
         self.replication.set_leases(crate::roster::leases(&self.control));
+        self.replication.set_stopped(self.control.stopped().map(|entry| entry.node).collect());
     }
 
     fn enforced_lease_ms(&self) -> u64 {
-        limit_ms(self.limits.lease_ms).min(limit_ms(self.control.lease(self.me).enforced_ms))
+        limit_ms(self.wanted_lease_ms()).min(limit_ms(self.control.lease(self.me).enforced_ms))
+    }
+
+    fn wanted_lease_ms(&self) -> u64 {
+        let profile = self.control.profile().filter(|_| self.role == Role::Replica);
+        let own_ms = self.limits.lease_ms;
+        profile.map_or(own_ms, |profile| profile.lease_ms.min(limit_ms(own_ms)))
     }
 
     fn bound_ms(&self) -> Option<u64> {

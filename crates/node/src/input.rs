@@ -165,6 +165,11 @@ pub enum Input {
         /// The member.
         by: NodeId,
     },
+    /// An operator has approved transactions that only a read replica had.
+    Resubmit {
+        /// Their encodings, oldest first.
+        transactions: Vec<Vec<u8>>,
+    },
     /// A status report needs the progress of all members ([`crate::Node::is_surveyed`]).
     Survey,
     /// Time has passed.

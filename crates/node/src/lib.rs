@@ -27,6 +27,7 @@ mod standing;
 mod start;
 mod status;
 pub mod token;
+mod unshared;
 
 pub use control::{ControlState, NodeState, Role, RosterEntry};
 pub use frame::Received;

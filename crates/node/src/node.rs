@@ -25,7 +25,7 @@ use wire::{
 use crate::{
     Answer, Effect, Execute, Fence, FreshnessLimits, Input, Received, Refusal,
     checkpoint::Checkpoints,
-    control::{ControlState, NodeState, Role},
+    control::{ControlState, Role},
     frame,
     joining::Newcomer,
     kept::KeptCopy,
@@ -212,6 +212,7 @@ impl Node {
                 self.thaw();
                 Vec::new()
             }
+            Input::Resubmit { transactions } => self.resubmit(now, transactions),
             Input::Survey => self.replication.survey(now_ms),
             Input::Tick => self.replication.tick(now_ms),
         };
@@ -323,7 +324,8 @@ impl Node {
             return Err(Refusal::TooLarge);
         }
         let level = self.control.feature_level();
-        if writes.iter().any(|write| self.features.level_of(&write.key) > level) {
+        let is_too_new = |write| self.features.level_of_write(write) > level;
+        if level < identity::FEATURE_LEVEL && writes.iter().any(is_too_new) {
             return Err(Refusal::FeatureLevel);
         }
         let hlc = self.hlc.tick(now.ms());
@@ -401,7 +403,7 @@ impl Node {
         self.accounts = Accounts(accounts.collect());
         self.identity.set_organization(control.organization());
         self.identity.set_feature_level(control.feature_level());
-        let roster = roster(&control);
+        let roster = roster(&control, &self.control);
         self.conflicts.extend(self.identity.set_names(Arc::clone(control.names())));
         self.note_joining(&control);
         self.control = control;
@@ -410,8 +412,7 @@ impl Node {
         let mut effects = self.replication.set_roster(now.ms(), roster);
         effects.extend(self.replication.set_barrier(now.ms(), self.control.barrier()));
         let mut out = self.perform(now, effects);
-        let own = self.control.node(self.me);
-        if own.is_some_and(|own| own.state == NodeState::Removed) {
+        if self.control.is_removed(self.me) {
             out.extend(self.fence(Fence::Removed));
         }
         out

@@ -7,16 +7,20 @@ use replication::{Lease, Leases, Member, MemberState, Roster};
 
 use crate::control::{ControlState, NodeState, Role};
 
-pub(crate) fn roster(control: &ControlState) -> Roster {
+/// A member of `before` that is already pruned appears as removed once, which closes its streams.
+pub(crate) fn roster(control: &ControlState, before: &ControlState) -> Roster {
+    let pruned = before.present().filter(|entry| control.node(entry.node).is_none());
     let members: BTreeMap<NodeId, Member> = control
         .roster()
         .values()
+        .chain(pruned)
         .map(|entry| {
             let role = match entry.role {
                 Role::Writer => replication::Role::Writer,
                 Role::Replica => replication::Role::Replica,
             };
             let state = match entry.state {
+                _ if control.is_removed(entry.node) => MemberState::Removed,
                 NodeState::Joining => MemberState::Joining,
                 NodeState::Active => MemberState::Active,
                 NodeState::Removed => MemberState::Removed,
@@ -28,7 +32,7 @@ pub(crate) fn roster(control: &ControlState) -> Roster {
 }
 
 pub(crate) fn leases(control: &ControlState) -> Leases {
-    let terms = control.present().map(|entry| control.lease(entry.node));
+    let terms = control.present().chain(control.departing()).map(|entry| control.lease(entry.node));
     let replicas = terms.filter(|terms| terms.promised_ms > 0).map(|terms| {
         (NodeId(terms.node), Lease { duration_ms: terms.promised_ms, epoch: terms.epoch })
     });

@@ -140,7 +140,7 @@ impl Node {
         }
     }
 
-    fn since_start_ms(&self, now: Timestamp) -> u64 {
+    pub(crate) fn since_start_ms(&self, now: Timestamp) -> u64 {
         self.first_input.map_or(0, |first| now.since_ms(first))
     }
 }

@@ -46,6 +46,11 @@ pub enum TokenError {
     /// This node has not got the cluster's keys yet.
     #[error("this node has not received the cluster's token key yet")]
     NoKey,
+    /// The token covers writes that were lost with this removed writer.
+    #[error(
+        "a consistency token covers writes that were lost with the removed node {0}: drop the token"
+    )]
+    Lost(u32),
 }
 
 /// Makes and opens the tokens of one cluster.

@@ -63,6 +63,7 @@ const ACTIONS: &[(&str, Privilege)] = {
         ("writ:removenode", Control),
         ("writ:revokejointoken", Control),
         ("writ:rotatekey", Control),
+        ("writ:setclusterprofile", Control),
         // A read is `Control` for the objects that `kubernetes::is_sensitive` lists.
         ("kubernetes:get", Ordinary),
         ("kubernetes:list", Ordinary),

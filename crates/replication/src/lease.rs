@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 
 use crdt::VersionVector;
 
-use crate::{MemberState, NodeId, Replication, Scope, Stage, WaitRequest};
+use crate::{Member, MemberState, NodeId, Replication, Scope, Stage, WaitRequest};
 
 /// A wait adds one part in this many to a lease, for clocks that run at different rates.
 const DRIFT_PARTS: u64 = 50;
@@ -21,7 +21,7 @@ const DRIFT_PARTS: u64 = 50;
 /// The serving leases that belong to a roster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Leases {
-    /// The read replicas that have one.
+    /// The read replicas that have one, including removed ones that may not have stopped.
     pub replicas: BTreeMap<NodeId, Lease>,
     /// For each current or removed writer, the epoch in which its entry last changed.
     pub writer_epochs: BTreeMap<NodeId, u64>,
@@ -40,6 +40,39 @@ impl<P> Replication<P> {
     /// Sets the leases of the roster that the next call of [`Self::set_roster`] brings.
     pub fn set_leases(&mut self, leases: Leases) {
         self.leases = leases;
+    }
+
+    /// Sets the removed replicas that are known to have stopped.
+    pub fn set_stopped(&mut self, stopped: Vec<NodeId>) {
+        self.stopped = stopped;
+    }
+
+    /// Returns the time within which a replica that was removed in `epoch` stops serving. It is
+    /// `None` while a writer may still renew its lease.
+    pub fn last_lease_ms(&self, node: NodeId, epoch: u64) -> Option<u64> {
+        let is_known = self.active_writers().all(|writer| self.progress_of(writer).epoch >= epoch);
+        self.lease_left_ms(node, self.monotonic_ms).filter(|_| is_known)
+    }
+
+    /// Whether a former member has stopped. The roster omits only such replicas.
+    pub(crate) fn has_stopped(&self, node: NodeId) -> bool {
+        self.stopped.contains(&node) || !self.roster.members.contains_key(&node)
+    }
+
+    /// Returns the removed replicas whose leases a wait must outlast.
+    pub(crate) fn departing(&self, request: &WaitRequest) -> Vec<NodeId> {
+        let is_in_scope = |member: &Member| match &request.scope {
+            Scope::All | Scope::Serving => true,
+            Scope::Region(region) => member.region == *region,
+            Scope::Nodes(_) | Scope::Quorum | Scope::Regions => false,
+        };
+        let is_departing = |member: &Member| {
+            member.state == MemberState::Removed
+                && matches!(request.stage, Stage::Visible | Stage::Stable)
+                && is_in_scope(member)
+        };
+        let leased = self.leases.replicas.keys().copied();
+        leased.filter(|node| self.roster.members.get(node).is_some_and(is_departing)).collect()
     }
 
     /// Sets the reading of a clock that never jumps. Waits time leases with it.

@@ -318,6 +318,13 @@ impl Log {
         first.min().unwrap_or(self.applied_lsn().saturating_add(1))
     }
 
+    /// Returns nothing if the log has dropped the transaction that follows `after`.
+    pub(crate) fn lsns_after(&self, origin: NodeId, after: u64) -> impl Iterator<Item = u64> {
+        let known = after.checked_sub(self.base.get(&origin));
+        let known = known.and_then(|known| usize::try_from(known).ok()).unwrap_or(usize::MAX);
+        self.lsns.get(&origin).into_iter().flatten().skip(known).copied()
+    }
+
     /// From `from` on, the first durable record that a subscriber lacks, of what is kept.
     pub(crate) fn next_wanted(
         &self,

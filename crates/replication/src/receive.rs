@@ -51,6 +51,27 @@ impl<P> Replication<P> {
         }
     }
 
+    /// Applies transactions of a member that an operator has approved, as if a writer had relayed
+    /// them. It skips each one that is not the next of its origin, or lacks a dependency.
+    pub fn resubmit(
+        &mut self,
+        now_ms: u64,
+        items: impl Iterator<Item = Item<P>>,
+    ) -> Vec<Effect<P>> {
+        self.now_ms = now_ms;
+        for item in items {
+            // INVARIANT: after a removal, peers rely on this node's report as final.
+            if self.roster.has(item.dot.actor)
+                && matches!(self.judge(self.me, &item), Judgement::Take)
+                && self.log.admits(&item.dot, &item.deps)
+            {
+                self.take_in(self.me, item);
+            }
+        }
+        self.after_applying();
+        self.take()
+    }
+
     fn judge(&self, peer: NodeId, item: &Item<P>) -> Judgement {
         let Item { dot, deps, bytes, .. } = item;
         let epoch = self.streams.get(&peer).and_then(|stream| stream.epoch).unwrap_or_default();

@@ -36,6 +36,8 @@ pub struct Replication<P> {
     pub(crate) origins: Vec<NodeId>,
     pub(crate) freshness: Freshness,
     pub(crate) leases: Leases,
+    /// The removed replicas of the roster that are known to have stopped.
+    pub(crate) stopped: Vec<NodeId>,
     pub(crate) monotonic_ms: u64,
     /// Until this time, a replica asks for the other replicas' progress.
     pub(crate) survey_until_ms: u64,
@@ -250,6 +252,7 @@ impl<P> Replication<P> {
             origins: Vec::new(),
             freshness: Freshness::default(),
             leases: Leases::default(),
+            stopped: Vec::new(),
             monotonic_ms: 0,
             survey_until_ms: 0,
             log: Log::default(),
@@ -338,6 +341,10 @@ impl<P> Replication<P> {
         if self.roster != roster {
             let nodes = roster.members.keys().copied();
             self.origins = nodes.filter(|node| roster.is_origin(*node)).collect();
+            for pruned in self.roster.members.keys().filter(|id| !roster.members.contains_key(id)) {
+                self.progress.remove(pruned);
+                self.links.remove(pruned);
+            }
             self.roster = roster;
             self.confirm_freshness();
             self.roster_changed();

@@ -1,6 +1,6 @@
 //! Who takes part, as far as replication needs to know.
 //!
-//! **Invariants.** A node that was removed stays listed as removed: its transactions still arrive
+//! **Invariants.** A writer that was removed stays listed as removed: its transactions still arrive
 //! by relay and are still authentic, its streams are refused.
 //!
 //! **Must not know:** addresses, certificates, how the roster came to be.
@@ -14,7 +14,7 @@ use crate::NodeId;
 pub struct Roster {
     /// Grows with each change; 0 before the first roster is known.
     pub epoch: u64,
-    /// Everybody who ever was a member.
+    /// The members, all removed writers and the recently removed read replicas.
     pub members: BTreeMap<NodeId, Member>,
 }
 

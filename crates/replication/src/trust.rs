@@ -5,6 +5,8 @@
 //!
 //! **Must not know:** how the transport identifies a peer, how a replica leaves the cluster.
 
+use crdt::VersionVector;
+
 use crate::{Frame, NodeId, Replication, Role};
 
 impl<T> Frame<T> {
@@ -35,22 +37,35 @@ impl<P> Replication<P> {
         self.roster.members.get(&node).is_some_and(|member| member.role == Role::Replica)
     }
 
+    pub(crate) fn check_stranded(&mut self) {
+        if !self.is_stranded && self.is_replica(self.me) {
+            self.is_stranded = self.lost_origin(self.log.applied()).is_some();
+        }
+    }
+
+    /// Returns a removed writer of which `vector` covers transactions that no writer can get.
+    ///
     /// A writer accepts nothing from a node that it knows as removed. So once every writer has
     /// reported under this roster, the reports bound the transactions that any writer can get.
-    pub(crate) fn check_stranded(&mut self) {
-        if self.is_stranded || !self.is_replica(self.me) {
-            return;
-        }
+    pub fn lost_origin(&self, vector: &VersionVector) -> Option<NodeId> {
         let writers = || self.origins.iter().filter(|writer| self.roster.has(**writer));
         let lacks = |writer: &NodeId, removed: &NodeId| {
+            if *writer == self.me {
+                return self.log.applied().get(removed) < vector.get(removed);
+            }
             // A report from before the roster changed here omits the origins that were unknown.
             self.streams.get(writer).is_some_and(|stream| stream.is_newcomer.is_some())
                 && self.progress.get(writer).is_some_and(|progress| {
                     progress.epoch == self.roster.epoch
-                        && progress.received.get(removed) < self.log.applied().get(removed)
+                        && progress.received.get(removed) < vector.get(removed)
                 })
         };
         let mut removed = self.origins.iter().filter(|writer| !self.roster.has(**writer));
-        self.is_stranded = removed.any(|removed| writers().all(|writer| lacks(writer, removed)));
+        removed.find(|removed| writers().all(|writer| lacks(writer, removed))).copied()
+    }
+
+    /// Returns the log positions of the transactions of `origin` after sequence number `after`.
+    pub fn lsns_after(&self, origin: NodeId, after: u64) -> impl Iterator<Item = u64> {
+        self.log.lsns_after(origin, after)
     }
 }

@@ -6,6 +6,7 @@
 //! settled by and the newest. Therefore
 //! - who is *removed* during a wait stays in it: it counts if it is known to have been there; if
 //!   the scope cannot be had without it the wait ends, as one that cannot be;
+//! - a removed replica with a lease belongs to every wait until that lease has expired;
 //! - who *joins* during a wait, or begins to serve, belongs to it from then on;
 //! - a quorum is one of the writers that were asked for, and one of those that there are.
 //!
@@ -381,24 +382,31 @@ impl<P> Replication<P> {
             }
             Some(Settled::Groups { .. }) | None => return self.unsettled(request),
         };
+        let departing = self.departing(request);
+        let departing = Group { needed: departing.len(), nodes: departing };
+        let groups = || first.iter().chain(newest).chain([&departing]);
         let everybody: BTreeSet<NodeId> =
-            first.iter().chain(newest).flat_map(|group| group.nodes.iter().copied()).collect();
+            groups().flat_map(|group| group.nodes.iter().copied()).collect();
         let nodes: Vec<_> = everybody.iter().map(|node| self.node_wait(*node, request)).collect();
-        let is_fenced =
-            |node: &NodeWait| !node.reached && self.fenced_in_ms(node.node, wait) == Some(0);
+        let is_fenced = |NodeWait { node, reached, .. }: &NodeWait| {
+            let has_stopped = || request.accepts_fenced() && self.has_stopped(*node);
+            !reached && (self.fenced_in_ms(*node, wait) == Some(0) || has_stopped())
+        };
         let reached: BTreeSet<NodeId> = nodes
             .iter()
             .filter(|node| node.reached || is_fenced(node))
             .map(|node| node.node)
             .collect();
         let mut awaited = BTreeSet::<NodeId>::new();
-        for Group { nodes, needed } in first.iter().chain(newest) {
+        for Group { nodes, needed } in groups() {
             let there = nodes.iter().filter(|node| reached.contains(node)).count();
             if there >= *needed {
                 continue;
             }
             let absent = || nodes.iter().filter(|node| !reached.contains(node));
-            let gone: Vec<_> = absent().filter(|node| !self.roster.has(**node)).collect();
+            let is_gone =
+                |node: &&NodeId| !self.roster.has(**node) && !departing.nodes.contains(node);
+            let gone: Vec<_> = absent().filter(is_gone).collect();
             if nodes.len() - gone.len() < *needed {
                 let names: Vec<String> = gone.iter().map(|node| format!("node {node}")).collect();
                 let before = match request.stage {

@@ -74,6 +74,36 @@ mod tests {
         assert!(!is_fenced_at(&mut waiting_writer(Stage::Visible, &[2, 3]), 9_000));
     }
 
+    #[test]
+    fn a_wait_outlasts_the_lease_of_a_removed_replica() {
+        let mut writer = machine(1, &[REPLICA]);
+        writer.append(Dot::new(NodeId(1), 1), &VersionVector::new(), (*b"x").into());
+        writer.persisted(0, 1);
+        let (token, scope, stage) = (writer.durable().clone(), Scope::All, Stage::Visible);
+        writer.wait(0, 1, WaitRequest { token, scope, stage, deadline_ms: u64::MAX });
+        report(&mut writer, 2, echo(2, 1, EPOCH));
+        report(&mut writer, 3, echo(3, 1, EPOCH));
+        assert!(!is_fenced_at(&mut writer, 500));
+        assert!(is_fenced_at(&mut writer, 1_020));
+    }
+
+    #[test]
+    fn a_removed_replicas_last_lease_begins_when_every_writer_knows_of_the_removal() {
+        let mut writer = machine(1, &[REPLICA]);
+        report(&mut writer, 2, echo(2, 0, EPOCH));
+        report(&mut writer, 3, echo(3, 0, EPOCH - 1));
+        assert_eq!(writer.last_lease_ms(NodeId(REPLICA), EPOCH), None);
+        report(&mut writer, 3, echo(3, 0, EPOCH));
+        assert_eq!(writer.last_lease_ms(NodeId(REPLICA), EPOCH), Some(1_020));
+    }
+
+    #[test]
+    fn a_replica_that_stops_during_a_wait_is_fenced_at_once() {
+        let mut writer = waiting_writer(Stage::Visible, &[]);
+        writer.set_stopped(vec![NodeId(REPLICA)]);
+        assert!(is_fenced_at(&mut writer, 0));
+    }
+
     /// Returns a node with streams to writers 1 to 3. The replica has a lease of one second.
     fn machine(me: u32, removed: &[u32]) -> Machine {
         let mut machine = Machine::new(NodeId(me), "c".into());
@@ -113,8 +143,9 @@ mod tests {
     }
 
     fn echo(writer: u32, seq: u64, epoch: u64) -> Heartbeat {
-        let durable = [Dot::new(NodeId(1), seq)].into_iter().collect();
-        let progress = vec![(NodeId(writer), Progress { durable, epoch, ..Progress::default() })];
+        let durable: VersionVector = [Dot::new(NodeId(1), seq)].into_iter().collect();
+        let has = Progress { visible: durable.clone(), durable, epoch, ..Progress::default() };
+        let progress = vec![(NodeId(writer), has)];
         Heartbeat { progress, echo_ms: 1_000, ..Heartbeat::default() }
     }
 

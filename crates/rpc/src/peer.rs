@@ -16,7 +16,7 @@ use tonic::{
     Request, Status,
     transport::server::{TcpConnectInfo, TlsConnectInfo},
 };
-use x509_parser::{certificate::X509Certificate, prelude::FromDer as _};
+use x509_parser::{certificate::X509Certificate, extensions::GeneralName, prelude::FromDer as _};
 
 /// Hex SHA-256 of a certificate's subject public key info, as roster entries hold it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -44,6 +44,17 @@ impl Fingerprint {
 pub fn fingerprint<T>(request: &Request<T>) -> Option<Fingerprint> {
     let certificates = request.peer_certs()?;
     Fingerprint::of_certificate(certificates.first()?)
+}
+
+/// Returns the node id in the client certificate. It does not prove that the node is a member.
+pub fn certified_node<T>(request: &Request<T>) -> Option<u32> {
+    let certificates = request.peer_certs()?;
+    let (_, certificate) = X509Certificate::from_der(certificates.first()?).ok()?;
+    let names = certificate.subject_alternative_name().ok()??;
+    names.value.general_names.iter().find_map(|name| {
+        let GeneralName::DNSName(name) = name else { return None };
+        name.strip_prefix("node-")?.split_once('.')?.0.parse().ok()
+    })
 }
 
 /// The node that makes a call, found by `lookup` from its certificate.

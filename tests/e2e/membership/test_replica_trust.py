@@ -1,12 +1,9 @@
-"""Membership when replicas are not trusted: false seeds, stranded replicas and exemptions."""
+"""Membership when replicas are not trusted: false seeds and exemptions."""
 
-import shutil
-
-import pytest
-from botocore.exceptions import ClientError
-from support.cluster import START_SECONDS, eventually
+from support.cluster import START_SECONDS, Credentials, eventually
 from support.peer import Peer, message
-from support.seeds import members, one_cluster, seeded
+from support.rpcs import key_request
+from support.seeds import one_cluster, seeded
 
 
 def test_a_replica_at_a_seeds_address_cannot_fence_a_writer(servers):
@@ -37,35 +34,16 @@ def test_a_replica_cannot_answer_a_join(servers):
     new.ready()
 
 
-def test_a_replica_with_a_lost_writers_last_write_joins_again_without_it(servers):
-    writers, flags = seeded(servers, 3)
-    *survivors, lost = writers
-    replica = servers.add("--role", "replica", "--region", "edge", *flags).start()
-    one_cluster([node.start() for node in writers])
-    old_id = replica.ready().identity()["node"]
-    lost.create_account().iam("~all/").create_user(UserName="kept")
-    for node in survivors:
-        node.kill()
-    lost.iam("~region:edge/").create_user(UserName="lost")
-    lost.kill()
-    shutil.rmtree(lost.data_dir)
-    one_cluster([node.start() for node in writers])
-    assert replica.process.wait(START_SECONDS) != 0
-    assert "this replica is stranded" in replica.log.read_text()
-    replica.start().ready()
-    assert old_id not in members(replica)
-    for node in *writers, replica:
-        assert [user["UserName"] for user in node.iam().list_users()["Users"]] == ["kept"]
-
-
 def test_only_the_writers_settings_exempt_a_replica_from_the_limit(servers):
     (writer,), flags = seeded(servers, 1)
     writer.start("--signing-keys-services=s3", "--signing-keys-trusted-replicas=2")
     writer.ready().create_account()
     flags = [*flags, "--role=replica", "--signing-keys-trusted-replicas=3"]
     trusted, limited = (servers.add(*flags).start().ready() for _ in range(2))
-    trusted.iam().list_users()
-    with pytest.raises(ClientError, match=r"signing_keys\.services"):
-        limited.iam().list_users()
+    request = key_request(Credentials(servers.env["AWS_ACCESS_KEY_ID"], ""), "iam")
+    for replica in trusted, limited:
+        with Peer(replica.data_dir) as peer:
+            reply = peer.call(writer.grpc, "Peer/DeriveSigningKey", request)
+        assert bool(reply.signing_key) == (replica is trusted)
     with Peer(limited.data_dir) as peer:
         assert peer.call(trusted.grpc, "Replication/Stream", {}) == "PERMISSION_DENIED"

@@ -29,6 +29,7 @@ from support.trail import validate
 # Every RPC must be in one of these two tables. An open RPC needs a test of its own below.
 OPEN = {
     "Peer": "DeriveSigningKey DeriveDayKeys NoteKeyUses NoteServiceUses Standing Members Latest",
+    "Member": "Locate",
     "Raft": "Propose",
     "AuditTrail": "ForwardLookup",
     "Replication": "Stream",
@@ -112,13 +113,12 @@ def test_a_limited_replica_verifies_only_its_services_also_without_writers(clust
         return authorize(cluster, REPLICA, api_key, sign(key, service=service))
 
     assert ask(session, "s3") == "allowed"
-    assert "signing_keys.services" in ask(key, "sqs")
-    with pytest.raises(ClientError, match=r"signing_keys\.services"):
-        cluster.iam(REPLICA).list_users()
+    assert ask(key, "sqs") == "allowed"
     assert Client(cluster, REPLICA).get("signin").status_code == 403
     wait_for_day_keys(cluster, 3)
     kill_writers(cluster)
     assert {ask(one, service) for one in (key, session) for _, service in SCOPES} == {"allowed"}
+    assert ask(key, "sqs") != "allowed"
     assert "SignatureDoesNotMatch" in ask(Credentials(key.access_key_id, "wrong"), "s3")
     with mock.patch.dict("os.environ", LIMIT):
         cluster.restart_together(*WRITER_NUMBERS)
@@ -224,7 +224,7 @@ def test_forged_raft_replies_neither_depose_nor_crash_the_leader(cluster, peer, 
 
 def test_a_replica_proposes_nothing_about_other_nodes(cluster, peer):
     for field in message("ControlCommand").DESCRIPTOR.oneofs_by_name["command"].fields:
-        is_own = field.name in ("update_node", "remove_node", "set_lease")
+        is_own = field.name in ("update_node", "remove_node", "set_lease", "note_stopped")
         for node in [2] if is_own else [2, REPLICA]:
             fields = {"node": node} if "node" in field.message_type.fields_by_name else {}
             assert propose(cluster, peer, {field.name: fields}) in DENIED, field.name
@@ -236,7 +236,11 @@ def test_a_limited_replica_gets_no_key_that_signs_at_a_writer(cluster, peer):
     for one in key, session:
         for service in "iam", "sts", "writ", "organizations", "cloudtrail", "S3":
             reply = peer.call(address, "Peer/DeriveSigningKey", key_request(one, service))
-            assert reply == message("DeriveSigningKeyReply")(service_refused=True)
+            assert reply == message("DeriveSigningKeyReply")(
+                service_refused=True,
+                s3_keys_shared=True,
+                verification="VERIFICATION_WRONG_SIGNATURE",
+            )
     [of_key] = peer.call(
         address, "Peer/DeriveDayKeys", {"access_key_ids": [key.access_key_id]}
     ).keys
@@ -253,6 +257,11 @@ def test_a_limited_replica_gets_no_key_that_signs_at_a_writer(cluster, peer):
     for _, service in SCOPES:
         call = sign(key, cluster.endpoint(1) + "/", service, method="POST", data=body, headers=form)
         assert "scoped to correct service" in requests.request(**call, data=body, timeout=60).text
+
+
+def test_a_replica_cannot_move_a_writer(cluster, peer):
+    reply = peer.call(cluster.grpc(1), "Member/Locate", {"grpc_address": cluster.grpc(REPLICA)})
+    assert reply.writers == [cluster.grpc(number) for number in WRITER_NUMBERS]
 
 
 def test_a_replica_cannot_mint_a_session(cluster, peer):

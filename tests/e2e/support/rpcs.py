@@ -21,6 +21,8 @@ REFUSED = {
     "Console": "CreateRootLink Forward",
     "Offboarding": "DisableUser EnableUser ListCreatedCredentials RevokeRoleSessions "
     "ListJoinTokens RevokeJoinToken",
+    "Member": "ReportStop ReadTransactions",
+    "Membership": "SetClusterProfile ListUnsharedWrites",
     "Peer": "Leave",
     "Propagation": "WaitForPropagation CompareTokens",
     "Raft": "AppendEntries Vote InstallSnapshot",

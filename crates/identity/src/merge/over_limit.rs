@@ -1,13 +1,11 @@
 //! What an owner has more of than it may. Each call keeps to the limits; concurrent ones may pass
 //! them together, and then all that they gave is kept, and reported.
 //!
-//! What can be set ([`Quotas`](crate::quotas::Quotas)) is left out, for nodes may hold to different
-//! numbers, and a conflict is the same at every node: all that an account has of a kind, a user's
-//! groups, and policies that are attached. So are an organization's guard rails and delegation
-//! requests: no owner has one too many. What is written as a whole, such as thumbprints, is refused
-//! as a whole.
+//! A limit that the node's [`Quotas`](crate::quotas::Quotas) raise is left out. So are the counts
+//! per account or organization, a user's groups and attached policies. A value that is written as a
+//! whole, such as a list of thumbprints, is refused as a whole.
 //!
-//! **Invariants.** What is over its limit depends on the state alone.
+//! **Invariants.** Nodes with the same state and the same quotas report the same excess.
 //!
 //! **Must not know:** when it is counted.
 
@@ -147,7 +145,8 @@ impl Counted {
         if keys.len() <= self.never_over() {
             return Vec::new();
         }
-        let Some((quota, _)) = self.limit() else { return Vec::new() };
+        let limit = self.limit().filter(|(quota, _)| !identity.quotas().is_raised(*quota));
+        let Some((quota, _)) = limit else { return Vec::new() };
         let place = Entity { account: self.account, id: self.owner };
         let has_more = self.tag == GUARD_RAIL_EDGE.tag()
             && !identity.read(&FULL_ACCESS_DETACHED, place).is_possible();

@@ -297,7 +297,8 @@ fn make_room(identity: &Identity, ctx: &Ctx<'_>, writes: &mut Writes) -> Result<
     let all = identity.index().heads(account, KIND);
     let over = all.filter(|id| is_over(identity, ctx, *id)).take(FORGOTTEN_MAX);
     let over: Vec<UniqueId> = over.collect();
-    Quota::DelegationRequestsPerAccount.allow(identity.count(account, KIND) - over.len() + 1)?;
+    let count = identity.count(account, KIND) - over.len() + 1;
+    identity.allow(Quota::DelegationRequestsPerAccount, count)?;
     over.into_iter().for_each(|id| writes.remove_entity(identity, id));
     Ok(())
 }

@@ -36,6 +36,17 @@ impl Answers {
         self.0.push_back((request, answer));
     }
 
+    pub(super) fn newest(&self) -> Option<RequestId> {
+        self.0.back().map(|(request, _)| *request)
+    }
+
+    /// Drops the answer to `request`, and all older ones.
+    pub(super) fn forget_up_to(&mut self, request: &[u8]) {
+        if let Some(at) = self.0.iter().position(|(known, _)| known == request) {
+            self.0.drain(..=at);
+        }
+    }
+
     pub(super) fn to_message(&self) -> Vec<v1::ControlAnswer> {
         let answer = |(request, reply): &(RequestId, v1::ControlReply)| v1::ControlAnswer {
             request_id: request.to_vec(),

@@ -62,6 +62,8 @@ impl ControlState {
             barrier,
             feature_level,
             leases,
+            profile,
+            departing,
         } = self;
         v1::ControlState {
             cluster_id: cluster_id.clone(),
@@ -100,6 +102,8 @@ impl ControlState {
             barrier: barrier::to_message(barrier),
             feature_level: *feature_level,
             leases: leases.values().copied().collect(),
+            profile: profile.clone(),
+            departing: departing.iter().map(|node| node.0).collect(),
         }
     }
 
@@ -172,6 +176,8 @@ impl ControlState {
             names: names.into(),
             barrier: barrier::from_message(message.barrier.as_ref()).ok_or(Field("barrier"))?,
             feature_level: message.feature_level,
+            profile: message.profile.clone(),
+            departing: message.departing.iter().copied().map(NodeId).collect(),
             leases: message.leases.iter().map(|lease| (NodeId(lease.node), *lease)).collect(),
         })
     }

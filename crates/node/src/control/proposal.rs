@@ -57,6 +57,7 @@ pub fn may_propose(
         Command::ActivateNode(_) => writer,
         // A read replica may leave by itself.
         Command::RemoveNode(remove) => own(remove.node).or(writer),
+        Command::NoteStopped(note) => own(note.node).or(writer),
         Command::UpdateNode(update) => own(update.node),
         Command::SetLease(lease) => own(lease.node),
         Command::ChangeKeys(v1::ChangeKeys { step: Some(Step::Report(report)), .. }) => {
@@ -68,6 +69,8 @@ pub fn may_propose(
         | Command::CreateJoinToken(_)
         | Command::RevokeJoinToken(_)
         | Command::ForgetAdmission(_)
+        | Command::SetProfile(_)
+        | Command::Prune(_)
         | Command::AddNode(_)
         | Command::RotateCa(_)
         | Command::RetireCa(_)

@@ -92,6 +92,7 @@ impl ControlState {
         self.join_tokens.clear();
         self.admissions.clear();
         self.leases.clear();
+        self.departing.clear();
         self.answers = Answers::default();
         // A peer's snapshot can be ahead of Raft, and a state ignores barrier numbers it has seen.
         self.barrier.number = self.barrier.number.max(data.collected);

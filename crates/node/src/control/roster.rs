@@ -1,6 +1,6 @@
 //! The roster: who belongs to the cluster, and how members come and go.
 //!
-//! **Invariants.** An entry is never deleted and its id never used again. A certificate belongs to
+//! **Invariants.** A writer's entry is never deleted, and no id is reused. A certificate belongs to
 //! one present node. At least one writer is serving. The cluster's feature level is one that every
 //! member had, and never falls: what is written by it no member can do without.
 //!
@@ -152,6 +152,7 @@ impl ControlState {
         self.epoch = entry.epoch;
         // INVARIANT: `add_node` refuses when the next id is the greatest, so that none is repeated.
         self.next_node = entry.node.0.saturating_add(1);
+        self.start_lease(&entry);
         self.roster.insert(entry.node, entry);
         self.raise_feature_level();
         reply
@@ -177,7 +178,7 @@ impl ControlState {
     pub(super) fn remove_node(&mut self, remove: &v1::RemoveNode) -> Applied {
         let v1::RemoveNode { node, epoch } = *remove;
         let node = NodeId(node);
-        if self.roster.get(&node).is_some_and(|entry| entry.state == NodeState::Removed) {
+        if self.is_removed(node) {
             return done();
         }
         // Of two writers that each have what the other has, one stays.
@@ -189,8 +190,16 @@ impl ControlState {
         if self.roster.contains_key(&node) && last_writer {
             return Err(ControlRefusal::LastWriter);
         }
-        self.leases.remove(&node);
-        self.change(node, |entry| entry.state = NodeState::Removed)
+        let serves = |entry: &RosterEntry| entry.state == NodeState::Active;
+        let replica = self.node(node).filter(|entry| entry.role == Role::Replica);
+        let may_serve = replica.is_some_and(serves);
+        self.change(node, |entry| entry.state = NodeState::Removed)?;
+        if may_serve && self.feature_level() >= super::DEPARTURE_LEVEL {
+            self.departing.insert(node);
+        } else {
+            self.leases.remove(&node);
+        }
+        done()
     }
 
     /// Changes nothing but how new the roster is.

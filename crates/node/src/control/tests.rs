@@ -129,6 +129,7 @@ fn entry(digit: &str, role: i32) -> v1::RosterEntry {
 fn init(cluster_id: &str) -> v1::InitCluster {
     let data_key = v1::DataKey { id: 1, nonce: vec![0; 12], sealed_key: vec![0; 48] };
     v1::InitCluster {
+        profile: None,
         cluster_id: cluster_id.into(),
         key_ring: Some(v1::KeyRing {
             data_keys: vec![data_key],

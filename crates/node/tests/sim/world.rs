@@ -106,6 +106,7 @@ fn control() -> ControlState {
     let key_ring =
         v1::KeyRing { data_keys: vec![data_key], token_mac_key: vec![7; 32], current: 1 };
     let mut commands = vec![C::InitCluster(v1::InitCluster {
+        profile: None,
         cluster_id: "sim".into(),
         key_ring: Some(key_ring),
         ca_certificate: Vec::new(),

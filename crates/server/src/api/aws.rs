@@ -70,6 +70,8 @@ const REQUEST_ID: &str = "x-amzn-requestid";
 const CONTESTED: &str = "x-writ-contested";
 /// Lists the read replicas that a wait reported as fenced.
 const FENCED: &str = "x-writ-fenced";
+/// Lists the removed read replicas that a wait cannot cover.
+const MAY_STILL_SERVE: &str = "x-writ-may-still-serve";
 
 /// Names the action of a request that is JSON.
 const TARGET: &str = "x-amz-target";
@@ -271,6 +273,7 @@ impl Handler for AwsHttp {
         {
             return Box::pin(self.issuer_page(account, page, observation)).await;
         }
+        let has_prefix = request.uri().path() != "/";
         let answer = self.answer(client, request, &request_id).instrument(observation.span()).await;
         let Answer { body, content_type, status, token, action, code, contested, fenced } = answer;
         observation.with_action(action).finish(self.core.metrics(), code);
@@ -284,13 +287,22 @@ impl Handler for AwsHttp {
         let contested = (!contested.is_empty()).then(|| (CONTESTED, contested.join(",")));
         let fenced: Vec<String> = fenced.iter().map(ToString::to_string).collect();
         let fenced = (!fenced.is_empty()).then(|| (FENCED, fenced.join(",")));
+        let removed = (has_prefix && status == 200).then(|| self.may_still_serve()).flatten();
         let always = [(REQUEST_ID, request_id), (TOKEN, token)];
-        for (name, value) in always.into_iter().chain(contested).chain(fenced) {
+        for (name, value) in always.into_iter().chain(contested).chain(fenced).chain(removed) {
             if let Ok(value) = HeaderValue::try_from(value) {
                 headers.insert(name, value);
             }
         }
         response
+    }
+}
+
+impl AwsHttp {
+    fn may_still_serve(&self) -> Option<(&'static str, String)> {
+        let removed = self.core.peek(crate::service::waits::may_still_serve).ok()?;
+        let ids: Vec<String> = removed.iter().map(|one| one.node.to_string()).collect();
+        (!ids.is_empty()).then(|| (MAY_STILL_SERVE, ids.join(",")))
     }
 }
 

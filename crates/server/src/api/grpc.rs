@@ -28,6 +28,7 @@ mod instances;
 mod join;
 mod keys;
 mod listener;
+pub(crate) mod membership;
 mod offboarding;
 mod peer;
 mod propagation;

@@ -1,7 +1,8 @@
 //! Authenticates SigV4 signatures and API keys.
 //!
 //! A writer derives a signing key from the secret. A read replica derives it from a
-//! [day key](day_keys), or requests it from a writer.
+//! [day key](day_keys), or requests it from a writer. If the replica may not hold that key, the
+//! writer verifies each signature.
 //!
 //! **Invariants.** Only a serving member authenticates. An unknown key and an unusable key get the
 //! same error. Each request revalidates a cached caller against this node's state. A refusal waits
@@ -119,7 +120,8 @@ type CacheKey = [u8; 32];
 
 /// A signing key and the caller that it authenticates.
 struct Signer {
-    key: SigningKey,
+    /// `None` if a writer verifies each signature.
+    key: Option<SigningKey>,
     caller: ValidCaller,
     weight: u64,
     /// When the access key's use was last queued for recording.
@@ -199,6 +201,9 @@ impl Authenticator {
     async fn verify(&self, signed: &SignedRequest) -> Result<Caller, Unauthenticated> {
         let (now, cache_key) = (clock::wall(), signer_cache_key(signed));
         let cached = self.signers.get(&cache_key);
+        let reported_ms = cached.as_ref().map_or(0, |it| it.reported_ms.load(Ordering::Relaxed));
+        // INVARIANT: an entry without a key proves nothing about this request.
+        let cached = cached.filter(|signer| signer.key.is_some());
         let is_current = self.peek_serving(|node| {
             cached.as_ref().is_some_and(|signer| signer.caller.is_current(node.identity(), now))
         })?;
@@ -208,8 +213,7 @@ impl Authenticator {
             Some(stale) => {
                 let signer =
                     self.signer(signed, stale.caller.caller().clone(), stale.key.clone())?;
-                let reported_ms = stale.reported_ms.load(Ordering::Relaxed).into();
-                Arc::new(Signer { reported_ms, ..signer })
+                Arc::new(Signer { reported_ms: reported_ms.into(), ..signer })
             }
             None if !is_region(signed.scope().region) => return Err(Unauthenticated::Region),
             None => {
@@ -217,10 +221,15 @@ impl Authenticator {
                     Role::Writer => self.peek_serving(|node| from_secret(node, signed, now))??,
                     Role::Replica => Box::pin(self.replica.find(signed)).await?,
                 };
-                Arc::new(self.signer(signed, caller, key)?)
+                Arc::new(Signer {
+                    reported_ms: reported_ms.into(),
+                    ..self.signer(signed, caller, key)?
+                })
             }
         };
-        signed.verify(&signer.key, now)?;
+        if let Some(key) = &signer.key {
+            signed.verify(key, now)?;
+        }
         // Cached signing keys outlive the key of their session token.
         if let Some(token) = signed.session_token()
             && self.cluster.core.peek(|node| node.keys().has_retired(token.expose()))?
@@ -240,7 +249,7 @@ impl Authenticator {
         &self,
         signed: &SignedRequest,
         caller: Caller,
-        key: SigningKey,
+        key: Option<SigningKey>,
     ) -> Result<Signer, Unauthenticated> {
         let now = clock::wall();
         let caller = self.peek_serving(|node| ValidCaller::new(node.identity(), caller, now))?;
@@ -309,7 +318,7 @@ fn from_secret(
     node: &Node,
     signed: &SignedRequest,
     now: Timestamp,
-) -> Result<(Caller, SigningKey), Unauthenticated> {
+) -> Result<(Caller, Option<SigningKey>), Unauthenticated> {
     let (identity, keys, key_id) = (node.identity(), node.keys(), signed.access_key_id());
     let (caller, secret) = match signed.session_token() {
         None => {
@@ -318,7 +327,7 @@ fn from_secret(
         Some(token) => identity::open_session(identity, keys, token.expose(), key_id, now)
             .map_err(refused_session)?,
     };
-    Ok((caller, signed.signing_key(&secret)))
+    Ok((caller, Some(signed.signing_key(&secret))))
 }
 
 fn refused_session(error: SessionError) -> Unauthenticated {

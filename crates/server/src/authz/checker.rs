@@ -141,10 +141,11 @@ impl Checker {
         let Some(profile) = self.profile(node, subject).filter(is_visible) else {
             return unknown(subject);
         };
-        let owner = (has_owner || self.ownership == Ownership::Applied).then(|| {
-            let named = check.resource_account.or_else(|| account_in(&check.resource));
-            named.or(account).unwrap_or(profile.account())
-        });
+        let owner =
+            (has_owner || ownership(node, self.ownership) == Ownership::Applied).then(|| {
+                let named = check.resource_account.or_else(|| account_in(&check.resource));
+                named.or(account).unwrap_or(profile.account())
+            });
         let question = Question {
             credential,
             context: &check.context,
@@ -216,4 +217,9 @@ fn unknown(subject: Identified<'_>) -> Answer {
         }
         Identified::Credential(_) => Error::InvalidClientTokenId,
     }))
+}
+
+/// Returns the rule for checks by name. The production profile overrides the node's setting.
+pub(crate) fn ownership(node: &Node, configured: Ownership) -> Ownership {
+    if node.control().profile().is_some() { Ownership::Applied } else { configured }
 }

@@ -152,6 +152,13 @@ impl Checks {
 
     /// Returns the rule for checks by name, which searches must follow too.
     pub(crate) fn ownership(&self) -> Ownership {
+        let configured = self.configured_ownership();
+        let current = self.core.peek(|node| super::checker::ownership(node, configured));
+        current.unwrap_or(Ownership::Applied)
+    }
+
+    /// Returns the rule that applies without the production profile.
+    pub(crate) fn configured_ownership(&self) -> Ownership {
         self.checker.ownership
     }
 

@@ -45,7 +45,9 @@ impl ControlMachine for Rules {
     }
 
     fn is_replica(&self, node: u32) -> bool {
-        self.0.node(crdt::NodeId(node)).is_some_and(|entry| entry.role == node::Role::Replica)
+        let node = crdt::NodeId(node);
+        // Only the entries of replicas are pruned.
+        self.0.node(node).map_or(self.0.is_removed(node), |entry| entry.role == node::Role::Replica)
     }
 
     fn members(&self) -> Vec<Member> {
@@ -89,7 +91,7 @@ fn refusal_text(refusal: ControlRefusal) -> &'static str {
         ControlRefusal::AliasTaken => "the alias is taken",
         ControlRefusal::AliasUnknown => "the account has no such alias",
         ControlRefusal::LastWriter => {
-            "no serving writer would remain: activate another one before this one is removed"
+            "no serving writer would remain: add another before you remove the last serving writer"
         }
         ControlRefusal::KeysChanged => "the keys have changed meanwhile",
         ControlRefusal::NamesFull => "the limit of unsettled name claims is reached",

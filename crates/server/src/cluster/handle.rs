@@ -23,7 +23,7 @@ use rpc::{
     peer::Fingerprint,
 };
 use tokio::sync::watch;
-use wire::v1::ControlCommand;
+use wire::v1::{ControlCommand, Profile};
 
 use super::{
     control::{self, Rules},
@@ -58,6 +58,8 @@ pub struct Cluster {
     pub(crate) data_dir: PathBuf,
     /// The lifetime of the certificates that this node issues.
     pub(crate) certificate_lifetime_s: u64,
+    /// The key-encryption keys; `None` at a read replica.
+    pub(crate) keks: Option<Arc<crate::crypto::kek::Keks>>,
     /// The certificate and the trusted CAs that are in the data directory.
     pub(super) saved_credentials: watch::Sender<Arc<Credentials>>,
     /// Set once this node knows that limited replicas get signing keys for `s3`.
@@ -83,6 +85,7 @@ impl Cluster {
             data_dir: data_dir.to_owned(),
             leaving: Leaving::new(data_dir.to_owned(), local.leaving),
             local,
+            keks: None,
             writers: WriterClient::default(),
             s3_keys_shared: AtomicBool::new(false),
             peer_reported: PeerReported::default(),
@@ -131,7 +134,7 @@ impl Cluster {
     pub fn target(&self, node: NodeId, address: String) -> Target {
         let cluster_id = self.local.cluster_id.clone();
         Target {
-            address,
+            address: self.control.moves().resolve(node.0, address),
             trust: Trust::Member(self.tls().clone()),
             name: ServerName::Node { node: node.0, cluster_id },
             identity: None,
@@ -145,6 +148,8 @@ impl Cluster {
 
     /// Whether a limited replica could forge an S3 request outside the reserved region.
     pub(crate) fn shares_s3_keys(&self) -> bool {
+        let lists_s3 = |profile: &Profile| profile.services.iter().any(|service| service == "s3");
+        self.note_s3_keys(self.rules().0.profile().is_some_and(lists_s3));
         self.s3_keys_shared.load(Ordering::SeqCst)
     }
 
@@ -192,7 +197,7 @@ pub fn member(
 fn member_at_join(cluster: &Cluster, fingerprint: &Fingerprint) -> Option<RosterEntry> {
     let mut entries = cluster.local.first_roster.iter().filter_map(RosterEntry::from_message);
     let entry = entries.find(|entry| entry.certificate == fingerprint.as_str())?;
-    cluster.core.peek(|node| node.control().node(entry.node).is_none()).ok()?.then_some(entry)
+    cluster.core.peek(|node| node.control().next_node() <= entry.node).ok()?.then_some(entry)
 }
 
 /// Returns the functions with which Raft identifies and authorizes its callers.

@@ -45,13 +45,14 @@ const WARN_AFTER: Duration = Duration::from_secs(5);
 /// Keeps one dialer for each node that this one has to dial, until told to stop.
 pub async fn dial_all(cluster: Arc<Cluster>, mut stop: Stop) {
     let mut state = cluster.control.watch();
+    let mut moves = cluster.control.moves().watch();
     let mut dialers: BTreeMap<(NodeId, String), tokio::task::AbortHandle> = BTreeMap::new();
     let mut tasks = JoinSet::new();
     loop {
-        let wanted = {
-            let rules = state.borrow_and_update();
-            to_dial(&rules.0, NodeId(cluster.local.node))
-        };
+        let mut wanted = to_dial(&state.borrow_and_update().0, NodeId(cluster.local.node));
+        for (peer, address) in &mut wanted {
+            *address = cluster.control.moves().resolve(peer.0, address.clone());
+        }
         dialers.retain(|target, dialer| {
             let keep = wanted.contains(target);
             if !keep {
@@ -72,6 +73,7 @@ pub async fn dial_all(cluster: Arc<Cluster>, mut stop: Stop) {
                 stop.stopped().await;
                 break;
             },
+            Ok(()) = moves.changed() => {}
             Some(ended) = tasks.join_next() => {
                 if let Err(error) = ended && !error.is_cancelled() {
                     tracing::error!(%error, "a dialer failed");

@@ -10,7 +10,7 @@ use model::Secret;
 
 use super::{
     AuditFlags, BackupFlags, Cidr, Config, ConsoleFlags, DecisionLogFlags, GatewayFlags, LogFormat,
-    RateLimitFlags, Role, SigningKeyFlags,
+    ProfileFlags, RateLimitFlags, Role, SigningKeyFlags,
 };
 
 /// The same as flags and environment variables.
@@ -168,6 +168,9 @@ pub struct Flags {
     /// Signature verification at cut-off replicas.
     #[command(flatten)]
     pub signing_keys: SigningKeyFlags,
+    /// The profile of a new cluster.
+    #[command(flatten)]
+    pub profile: ProfileFlags,
     /// Route rules for reverse proxies.
     #[command(flatten)]
     pub gateways: GatewayFlags,
@@ -180,6 +183,9 @@ pub struct Flags {
     /// Scheduled backups.
     #[command(flatten)]
     pub backup: BackupFlags,
+    /// The schedule of the compliance preset.
+    #[command(flatten)]
+    pub compliance: super::ComplianceFlags,
     /// Sign-in to the web console.
     #[command(flatten)]
     pub console: ConsoleFlags,
@@ -259,10 +265,12 @@ impl Config {
         self.audit.overlay(&flags.audit);
         self.audit_delivery.overlay(flags.audit_delivery);
         self.signing_keys.overlay(&flags.signing_keys);
+        self.profile.overlay(&flags.profile);
         self.rate_limits.overlay(&flags.rate_limits);
         self.gateways.overlay(flags.gateways);
         self.decision_log.overlay(flags.decision_log);
         self.backup.overlay(flags.backup);
+        self.compliance.overlay(flags.compliance);
         self.console.overlay(flags.console);
         web_identity.issuer_url = flags.web_identity_issuer_url.or(web_identity.issuer_url.take());
         set(&mut self.log.format, flags.log_format);

@@ -10,11 +10,13 @@ mod audit;
 mod audit_delivery;
 mod backup;
 mod cluster;
+mod compliance;
 mod console;
 mod decision_log;
 mod flags;
 mod gateways;
 mod network;
+mod profile;
 mod rate_limits;
 mod reference;
 mod signing_keys;
@@ -31,10 +33,14 @@ pub use self::audit::{AuditFlags, AuditSettings};
 pub use self::audit_delivery::{AuditDeliveryFlags, AuditDeliverySettings};
 pub use self::backup::{BackupFlags, BackupSettings};
 pub(crate) use self::cluster::CERTIFICATE_LIFETIME_S_MAX;
+pub use self::compliance::{ComplianceFlags, ComplianceSettings};
 pub use self::console::{ConsoleFlags, ConsoleSettings};
 pub use self::decision_log::{DecisionLogFlags, DecisionLogSettings};
 pub use self::gateways::{GatewayFlags, GatewaySettings};
+pub(crate) use self::profile::profile_fault;
+pub use self::profile::{ProfileFlags, ProfileName, ProfileSettings};
 pub use self::rate_limits::{RateLimitFlags, RateLimitSettings};
+pub(crate) use self::signing_keys::KeyLimit;
 pub use self::signing_keys::{SigningKeyFlags, SigningKeySettings};
 pub use self::telemetry::{Log, LogFormat, Otlp};
 pub use self::{
@@ -290,6 +296,8 @@ pub struct Config {
     pub audit_delivery: AuditDeliverySettings,
     /// Signature verification at cut-off replicas.
     pub signing_keys: SigningKeySettings,
+    /// The profile of a new cluster.
+    pub profile: ProfileSettings,
     /// Route rules for reverse proxies.
     pub gateways: GatewaySettings,
     /// Rate limits per caller and per address.
@@ -298,6 +306,8 @@ pub struct Config {
     pub decision_log: DecisionLogSettings,
     /// Scheduled backups.
     pub backup: BackupSettings,
+    /// The schedule of the compliance preset.
+    pub compliance: ComplianceSettings,
     /// Sign-in to the web console.
     pub console: ConsoleSettings,
     /// Logging.
@@ -329,10 +339,12 @@ impl Default for Config {
             audit: AuditSettings::default(),
             audit_delivery: AuditDeliverySettings::default(),
             signing_keys: SigningKeySettings::default(),
+            profile: ProfileSettings::default(),
             gateways: GatewaySettings::default(),
             rate_limits: RateLimitSettings::default(),
             decision_log: DecisionLogSettings::default(),
             backup: BackupSettings::default(),
+            compliance: ComplianceSettings::default(),
             console: ConsoleSettings::default(),
             log: Log::default(),
             otlp: Otlp::default(),
@@ -349,6 +361,9 @@ pub enum ConfigError {
     /// The file is invalid. The error holds a line number and a cause, never the line.
     #[error("the configuration file is wrong: {}", .0.message())]
     Parse(toml::de::Error),
+    /// An entry of `quotas` is invalid.
+    #[error("the `quotas` setting is wrong: {0}")]
+    Quota(String),
     /// Settings that do not go together.
     #[error("the configuration is wrong: {0}")]
     Contradiction(&'static str),
@@ -362,7 +377,11 @@ impl Config {
                 .map_err(|error| ConfigError::Read(path.clone(), error))?,
             None => String::new(),
         };
-        Self::effective(flags, &text)
+        let source = flags.config.clone().map(|path| (path, flags.gateways.clone()));
+        let mut config = Self::effective(flags, &text)?;
+        Quotas::try_parse(config.quotas.iter().map(String::as_str)).map_err(ConfigError::Quota)?;
+        config.gateways.source = source;
+        Ok(config)
     }
 
     /// As [`Config::load`], with the file's text.
@@ -419,12 +438,14 @@ impl Config {
             "`snapshots.check_every_s` is at least 1"
         } else if !self.audit.are_possible() {
             "`audit.file_every_s`, `audit.digest_every_s` and `audit.keep_days` are at least 1"
+        } else if let Some(fault) = self.profile.fault() {
+            fault
         } else if let Some(fault) = self.signing_keys.fault().or(self.decision_log.fault()) {
             fault
         } else if let Some(fault) = self.console.fault().or(self.audit_delivery.fault(&self.audit))
         {
             fault
-        } else if let Some(fault) = self.backup.fault(self.node.role) {
+        } else if let Some(fault) = self.backup.fault(self.node.role).or(self.compliance.fault()) {
             fault
         } else if self.quotas().is_none() {
             "`quotas` are `NAME=NUMBER`, such as `UsersPerAccount=100000`"

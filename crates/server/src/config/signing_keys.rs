@@ -5,7 +5,10 @@ use std::{collections::BTreeSet, mem::take};
 use aws_api::audit::trail::RESERVED_REGION;
 use aws_api::sigv4::{API_SERVICES, KeyScopes, RPC_SERVICES, is_service};
 use clap::Args;
+use model::AccountId;
+use node::{ControlState, RosterEntry};
 use serde::{Deserialize, Serialize};
+use wire::v1::Profile;
 
 const OFFLINE_HOURS_MAX: u64 = 168;
 /// The most pairs of region and service. A batch of their keys must fit in one message.
@@ -63,34 +66,25 @@ pub struct SigningKeyFlags {
 }
 
 impl SigningKeySettings {
-    /// Whether `member` is a replica to which `services` applies.
-    pub(crate) fn limits(&self, member: &node::RosterEntry) -> bool {
-        member.role == node::Role::Replica
-            && !self.services.is_empty()
-            && !self.trusted_replicas.contains(&member.node.0)
-    }
-
-    /// Whether `member` may get signing keys for `service`.
-    pub(crate) fn grants(&self, member: &node::RosterEntry, service: &str) -> bool {
-        !self.limits(member) || self.services.iter().any(|granted| granted == service)
+    /// Returns the limit on the keys of `member`, if it has one. These settings can only narrow the
+    /// production profile.
+    pub(crate) fn limit(&self, control: &ControlState, member: &RosterEntry) -> Option<KeyLimit> {
+        if member.role == node::Role::Writer {
+            return None;
+        }
+        let applies = !self.services.is_empty() && !self.trusted_replicas.contains(&member.node.0);
+        let Some(Profile { mut services, regions, accounts, .. }) = control.profile().cloned()
+        else {
+            let (services, regions) = (self.services.clone(), self.regions.clone());
+            return applies.then_some(KeyLimit { services, regions, accounts: Vec::new() });
+        };
+        services.retain(|service| !applies || self.services.contains(service));
+        Some(KeyLimit { services, regions, accounts })
     }
 
     /// Whether limited replicas get keys for `s3`, which also signs reads of audit files.
     pub(crate) fn shares_s3_keys(&self) -> bool {
         self.services.iter().any(|service| service == "s3")
-    }
-
-    /// Returns the scopes of the keys that `member` gets in advance.
-    pub(crate) fn scopes(&self, member: &node::RosterEntry) -> KeyScopes {
-        if !self.limits(member) {
-            return KeyScopes::default();
-        }
-        // INVARIANT: `fault` rejects an empty `regions`, which would lift the limit here.
-        let pairs = self.regions.iter().flat_map(|region| {
-            self.services.iter().map(move |service| (region.clone(), service.clone()))
-        });
-        // The set makes the order the same at every writer.
-        BTreeSet::from_iter(pairs).into_iter().collect()
     }
 
     pub(super) fn overlay(&mut self, flags: &SigningKeyFlags) {
@@ -121,6 +115,36 @@ impl SigningKeySettings {
         } else {
             return None;
         })
+    }
+}
+
+/// The signing keys that a limited replica may hold.
+pub(crate) struct KeyLimit {
+    services: Vec<String>,
+    regions: Vec<String>,
+    /// Empty means all.
+    accounts: Vec<u64>,
+}
+
+impl KeyLimit {
+    pub(crate) fn grants_scope(&self, region: &str, service: &str) -> bool {
+        region != RESERVED_REGION && self.services.iter().any(|granted| granted == service)
+    }
+
+    pub(crate) fn grants_account(&self, account: AccountId) -> bool {
+        self.accounts.is_empty() || self.accounts.contains(&account.number())
+    }
+
+    /// Returns the scopes of the keys that a member gets in advance; `None` if it gets no keys.
+    pub(crate) fn scopes(limit: Option<&Self>) -> Option<KeyScopes> {
+        let Some(Self { services, regions, .. }) = limit else { return Some(KeyScopes::default()) };
+        let pairs = regions.iter().flat_map(|region| {
+            services.iter().map(move |service| (region.clone(), service.clone()))
+        });
+        // The set makes the order the same at every writer.
+        let pairs = BTreeSet::from_iter(pairs);
+        // INVARIANT: empty `KeyScopes` stand for every scope.
+        (!pairs.is_empty()).then(|| pairs.into_iter().collect())
     }
 }
 

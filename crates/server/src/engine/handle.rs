@@ -10,10 +10,12 @@
 //!
 //! Start reading at [`Task::run`].
 
+mod conditional;
 mod files;
 mod freshness;
 mod journal;
 mod task;
+mod tokens;
 
 use std::{
     sync::{
@@ -23,7 +25,7 @@ use std::{
     time::Duration,
 };
 
-use crdt::{NodeId, VersionVector, dominates, lag};
+use crdt::{NodeId, VersionVector};
 use identity::{
     Caller, Command, ConflictEvent, ControlChange, NewAccessKey, Reply, RequestContext,
 };
@@ -63,6 +65,7 @@ enum Message {
     },
     Execute {
         request: Box<Execute>,
+        condition: Option<conditional::Condition>,
         traceparent: Option<String>,
         reply: oneshot::Sender<Result<Executed, Refusal>>,
     },
@@ -313,31 +316,6 @@ impl Core {
         self.shared.clock.now()
     }
 
-    /// Waits until the state covers all that a client's tokens cover.
-    ///
-    /// # Errors
-    /// When one of them is no token, or the state does not get there within `limit`.
-    pub async fn reached(&self, tokens: &str, limit: Duration) -> Result<(), NotReached> {
-        let target = self.peek(|node| node.open_token(tokens))??;
-        self.covers(&target, limit).await
-    }
-
-    /// Waits until the state covers a version vector.
-    ///
-    /// # Errors
-    /// When it does not get there within `limit`.
-    pub async fn covers(&self, target: &VersionVector, limit: Duration) -> Result<(), NotReached> {
-        let covered = self.unless_closing(self.until(|node| dominates(node.vector(), target)));
-        match tokio::time::timeout(limit, covered).await {
-            Ok(result) => Ok(result??),
-            Err(_) => {
-                let lag = self.peek(|node| lag(target, node.vector()))?;
-                let waited_ms = u64::try_from(limit.as_millis()).unwrap_or(u64::MAX);
-                Err(NotReached::Behind { lag, waited_ms })
-            }
-        }
-    }
-
     /// Ends the waits of client calls, so that each gets its reply before the process exits.
     pub fn close(&self) {
         self.shared.closing.send_replace(true);
@@ -381,10 +359,7 @@ impl Core {
     /// # Errors
     /// When the node is stopping; the inner result is the node's.
     pub async fn execute(&self, request: Execute) -> Result<Result<Executed, Refusal>, Stopping> {
-        let (reply, answer) = oneshot::channel();
-        let traceparent = traces::traceparent();
-        self.send(Message::Execute { request: Box::new(request), traceparent, reply }).await?;
-        answer.await.map_err(|_| Stopping)
+        self.submit(Box::new(request), None).await
     }
 
     /// Writes the first key of an account that the control plane knows.
@@ -468,6 +443,7 @@ impl Core {
             | Input::LevelTold
             | Input::Leave { .. }
             | Input::Removed { .. }
+            | Input::Resubmit { .. }
             | Input::Survey
             | Input::Tick => None,
         };

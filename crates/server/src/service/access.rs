@@ -26,7 +26,7 @@ pub(crate) async fn who_can(
             ctx.now,
             ctx.caller.account,
             question,
-            ownership,
+            crate::authz::checker::ownership(node, ownership),
         ))
     })
     .await

@@ -8,7 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use crdt::{Dot, covers};
+use crdt::{Dot, VersionVector, covers};
 use identity::{
     NameVerdict, NamesOf,
     merge::conflict::{Fate, Survival, Written},
@@ -35,6 +35,8 @@ const TIMEOUT_MAX: Duration = Duration::from_secs(3600);
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// Lost names that an outcome tells, at most.
 const LOST_SHOWN_MAX: usize = 20;
+/// The most removed replicas that an outcome names.
+const REMOVED_SHOWN_MAX: usize = 100;
 
 /// Starts a wait. Without a token, the wait covers this node's whole state.
 pub(crate) async fn begin(call: Call, request: &v1::WaitRequest) -> Result<Begun, Error> {
@@ -57,8 +59,8 @@ pub(crate) async fn begin(call: Call, request: &v1::WaitRequest) -> Result<Begun
     let names = (request.stage() == v1::Stage::Confirmed)
         .then(|| NamesOf::Account { account, upto: token.clone() });
     let writes = Write::of(&call.guard, tokens, account)?;
-    let wait = core.wait(WaitRequest { token, scope, stage, timeout }).await?;
-    Ok(Begun { guard: call.guard, wait, names, writes, deadline: Instant::now() + timeout })
+    let wait = core.wait(WaitRequest { token: token.clone(), scope, stage, timeout }).await?;
+    Ok(Begun { guard: call.guard, token, wait, names, writes, deadline: Instant::now() + timeout })
 }
 
 /// Returns the order of two tokens; `None` if they are concurrent.
@@ -110,6 +112,7 @@ fn stage(asked: v1::Stage) -> Stage {
 /// A wait that began.
 pub(crate) struct Begun {
     guard: Arc<Guard>,
+    token: VersionVector,
     wait: Wait,
     /// Names that must be confirmed as well.
     names: Option<NamesOf>,
@@ -198,16 +201,20 @@ async fn outcome<F: Future>(
     begun: Begun,
     report: impl Fn(v1::WaitProgress) -> F,
 ) -> Result<v1::WaitOutcome, Stopping> {
-    let Begun { ref guard, wait, names, mut writes, deadline } = begun;
+    let Begun { ref guard, token, wait, names, mut writes, deadline } = begun;
     let started = Instant::now();
     let (outcome, reason) = tokio::select! {
         ended = end(guard, wait, names, deadline, report) => ended?,
+        Some(lost) = guard.cluster.core.lost(&token) => {
+            (WaitOutcome::Unsatisfiable { reason: lost.to_string() }, String::new())
+        }
         Err(stopping) = Write::arrive(guard, &mut writes) => return Err(stopping),
     };
     count(&guard.cluster.core, &outcome, started);
     let mut outcome = wire_outcome(outcome);
     outcome.node = guard.cluster.local.node;
     outcome.writers = guard.cluster.core.peek(writers)?;
+    outcome.may_still_serve = guard.cluster.core.peek(may_still_serve)?;
     if !reason.is_empty() {
         outcome.reason = reason;
     }
@@ -249,6 +256,17 @@ async fn end<F: Future>(
         }
         (outcome, _) => Ok((outcome, String::new())),
     }
+}
+
+/// Returns the removed replicas that no wait can cover.
+pub(crate) fn may_still_serve(node: &Node) -> Vec<v1::NodeWait> {
+    let replicas = node.control().may_still_serve().take(REMOVED_SHOWN_MAX);
+    let named = replicas.map(|entry| v1::NodeWait {
+        node: entry.node.0,
+        why: "it was removed without a lease, and has not confirmed its stop".to_owned(),
+        ..Default::default()
+    });
+    named.collect()
 }
 
 fn writers(node: &Node) -> Vec<v1::wait_outcome::Writer> {

@@ -72,6 +72,7 @@ pub(super) fn wait(outcome: &v1::WaitOutcome) -> Vec<u8> {
         "result": word(outcome.result().as_str_name(), "RESULT_"),
         "missing": nodes(&outcome.missing),
         "fenced": nodes(&outcome.fenced),
+        "may_still_serve": nodes(&outcome.may_still_serve),
         "reason": outcome.reason,
         "not_in_effect": fates,
     });

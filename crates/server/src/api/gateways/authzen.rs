@@ -58,7 +58,7 @@ impl GatewaysHttp {
             }
             Endpoint::SearchAction => {
                 let mut search = PermissionSearch::parse_actions(body, id).map_err(invalid)?;
-                search.consider(self.proxies.router.actions(), Vec::new());
+                search.consider(self.proxies.rules.current().actions(), Vec::new());
                 self.search_permissions(requester, search).await?
             }
         })

@@ -10,7 +10,10 @@ use rpc::v1::audit_trail_server::{AuditTrail, AuditTrailServer};
 use tonic::{Request, Response, Status};
 use wire::v1;
 
-use super::{Guard, counted, peer::member};
+use super::{
+    Guard, counted,
+    peer::{key_limit, member},
+};
 use crate::{api::edge::forwarded::ForwardedHandler, audit::Audit, config::SigningKeySettings};
 
 pub(super) fn server(
@@ -61,7 +64,7 @@ impl AuditTrail for Service {
         request: Request<v1::ConsoleRequest>,
     ) -> Result<Response<v1::ConsoleResponse>, Status> {
         counted(&self.guard, "ForwardLookup", async {
-            let is_limited = self.signing_keys.limits(&member(&self.guard, &request)?);
+            let is_limited = key_limit(&self.guard, &self.signing_keys, &request)?.is_some();
             let mut request = request.into_inner();
             if is_limited {
                 // Its claims about the client must not satisfy a policy condition.

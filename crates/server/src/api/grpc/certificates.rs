@@ -75,8 +75,11 @@ impl Certificates for Service {
 impl Renewal for Service {
     async fn renew(&self, request: Request<v1::RenewRequest>) -> Reply<v1::RenewReply> {
         counted(&self.guard, "Renew", async {
-            let request = &request.get_ref().certificate_request;
+            let v1::RenewRequest { certificate_request: request, node } = request.get_ref();
             let kek = certificates::writer_key(self.kek.as_deref())?;
+            if self.guard.cluster.rules().0.is_removed(crdt::NodeId(*node)) {
+                return Ok(v1::RenewReply { removed: true, ..Default::default() });
+            }
             issue(&self.guard.cluster, kek, request).map_err(status)
         })
         .await

@@ -66,9 +66,6 @@ impl Cluster for Clusters {
         &self,
         request: Request<v1::RemoveNodeRequest>,
     ) -> Reply<v1::RemoveNodeReply> {
-        serve(&self.guard, "RemoveNode", request, |call, message| {
-            members::remove_node(call, message.node)
-        })
-        .await
+        serve(&self.guard, "RemoveNode", request, members::remove_node).await
     }
 }

@@ -7,14 +7,10 @@ use tonic::{Request, Status};
 use wire::v1;
 
 use super::{Guard, Reply, counted, peer::member, serve};
-use crate::service::{
-    compliance::{self, node_controls},
-    dispatch::Dispatcher,
-};
+use crate::service::compliance::{self, node_controls};
 
 pub(super) struct ComplianceCalls {
     pub(super) guard: Arc<Guard>,
-    pub(super) dispatcher: Arc<Dispatcher>,
     pub(super) controls: v1::NodeControls,
 }
 
@@ -56,7 +52,7 @@ impl Compliance for ComplianceCalls {
         request: Request<v1::ApplyCompliancePresetRequest>,
     ) -> Reply<v1::ApplyCompliancePresetReply> {
         serve(&self.guard, "ApplyCompliancePreset", request, |call, message| {
-            compliance::apply_preset(call, self.dispatcher.clone(), message.dry_run)
+            compliance::apply_preset(call, message.dry_run)
         })
         .await
     }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use tonic::{Request, Status};
 use wire::v1;
 
-use super::{Guard, Reply, counted, peer::member, serve};
+use super::{Guard, Reply, counted, peer::key_limit, serve};
 use crate::{
     api::edge::forwarded::ForwardedHandler, config::SigningKeySettings, service::admin::accounts,
 };
@@ -36,7 +36,7 @@ impl rpc::v1::console_server::Console for ConsoleCalls {
     async fn forward(&self, request: Request<v1::ConsoleRequest>) -> Reply<v1::ConsoleResponse> {
         counted(&self.guard, "Forward", async {
             // A forwarding replica sees passwords and cookies, and states the client's address.
-            if self.signing_keys.limits(&member(&self.guard, &request)?) {
+            if key_limit(&self.guard, &self.signing_keys, &request)?.is_some() {
                 return Err(Status::permission_denied(
                     "a limited replica cannot serve the console",
                 ));

@@ -7,20 +7,23 @@
 
 use std::{ops::Range, sync::Arc, time::Duration};
 
-use aws_api::audit::trail::RESERVED_REGION;
-use aws_api::sigv4::{KeyScopes, Scope, SigningKey, is_service};
+use aws_api::sigv4::{Scope, SigningKey, is_service};
+use crdt::NodeId;
 use identity::{SessionError, credentials::key_feed};
-use model::Secret;
+use model::{AccountId, Secret};
 use node::{Node, NodeState, Role, RosterEntry};
 use rpc::{peer, v1::peer_server::Peer};
 use tonic::{Request, Response, Status};
-use wire::{Message as _, transaction, v1};
+use wire::{
+    Message as _, transaction,
+    v1::{self, derive_signing_key_reply::Verification},
+};
 
 use super::{Guard, counted, status};
 use crate::{
     authn::sigv4::{day_keys, is_near},
     cluster::membership::drain,
-    config::SigningKeySettings,
+    config::{KeyLimit, SigningKeySettings},
     engine::handle::Core,
     runtime::clock,
     usage::{
@@ -61,7 +64,10 @@ impl Peers {
             .ok_or_else(|| Status::unauthenticated("this call needs a node's certificate"))?;
         let removed = self.guard.cluster.core.peek(|node| {
             // A node that is itself cut off from the others is not to be believed.
-            node.serves() && node.control().removed(fingerprint.as_str()).is_some()
+            let is_pruned = |id| node.control().is_removed(NodeId(id));
+            node.serves()
+                && (node.control().removed(fingerprint.as_str()).is_some()
+                    || peer::certified_node(request).is_some_and(is_pruned))
         });
         Ok(v1::StandingReply { removed: removed.map_err(status)? })
     }
@@ -70,7 +76,7 @@ impl Peers {
         &self,
         request: &Request<v1::DeriveSigningKeyRequest>,
     ) -> Result<v1::DeriveSigningKeyReply, Status> {
-        let member = self.check_member(request)?;
+        let limit = key_limit(&self.guard, &self.settings, request)?;
         let request = request.get_ref();
         let now = clock::wall();
         if !is_near(&request.date, now) && !day_keys::is_recent(&request.date, now) {
@@ -82,15 +88,11 @@ impl Peers {
         if !is_service(&request.service) {
             return Err(Status::invalid_argument("`service` is not a valid signing name"));
         }
-        let is_reserved = request.region == RESERVED_REGION && self.settings.limits(&member);
-        if is_reserved || !self.settings.grants(&member, &request.service) {
-            return Ok(v1::DeriveSigningKeyReply { service_refused: true, ..Default::default() });
-        }
-        let (core, scopes) = (&self.guard.cluster.core, self.settings.scopes(&member));
-        let mut reply = derive_as_seen(core, request, &scopes, CATCH_UP_WITHIN).await?;
+        let cluster = &self.guard.cluster;
+        let mut reply =
+            derive_as_seen(&cluster.core, request, limit.as_ref(), CATCH_UP_WITHIN).await?;
         reply.day_keys.take_if(|_| self.settings.offline_hours == 0);
-        reply.s3_keys_shared = self.settings.shares_s3_keys();
-        reply.scopes = day_keys::encode_scopes(&scopes);
+        reply.s3_keys_shared = cluster.shares_s3_keys();
         Ok(reply)
     }
 
@@ -98,8 +100,16 @@ impl Peers {
         &self,
         request: &Request<v1::DeriveDayKeysRequest>,
     ) -> Result<v1::DeriveDayKeysReply, Status> {
-        let scopes = self.settings.scopes(&self.check_member(request)?);
-        let v1::DeriveDayKeysRequest { access_key_ids: ids, first_day, seen } = request.get_ref();
+        let v1::DeriveDayKeysRequest { access_key_ids: ids, first_day, seen, profile_epoch } =
+            request.get_ref();
+        let epoch = self.guard.cluster.rules().0.epoch();
+        let limit = key_limit(&self.guard, &self.settings, request)?;
+        if epoch < *profile_epoch {
+            return Err(Status::unavailable("this writer has not received the profile yet"));
+        }
+        let Some(scopes) = KeyLimit::scopes(limit.as_ref()) else {
+            return Ok(v1::DeriveDayKeysReply::default());
+        };
         if ids.len() > day_keys::BATCH_MAX {
             let limit = day_keys::BATCH_MAX;
             return Err(Status::invalid_argument(format!("at most {limit} `access_key_ids`")));
@@ -107,7 +117,13 @@ impl Peers {
         let core = &self.guard.cluster.core;
         let decrypt = |node: &Node| -> Vec<_> {
             let secret = |id: &str| key_feed::secret(node.identity(), node.keys(), id);
-            ids.iter().filter_map(|id| Some((id, secret(id)?))).collect()
+            let is_granted = |id: &&String| {
+                limit.as_ref().is_none_or(|limit| {
+                    let found = identity::find_key(node.identity(), id);
+                    found.is_some_and(|key| limit.grants_account(key.account))
+                })
+            };
+            ids.iter().filter(is_granted).filter_map(|id| Some((id, secret(id)?))).collect()
         };
         let (mut secrets, _token) = core.answer(decrypt).await.map_err(status)?;
         if secrets.len() < ids.len() {
@@ -125,7 +141,7 @@ impl Peers {
         Ok(v1::DeriveDayKeysReply {
             granted: Some(v1::Days { start, end }),
             keys: keys.collect(),
-            s3_keys_shared: self.settings.shares_s3_keys(),
+            s3_keys_shared: self.guard.cluster.shares_s3_keys(),
             scopes: day_keys::encode_scopes(&scopes),
         })
     }
@@ -199,6 +215,20 @@ pub(super) fn member<T>(guard: &Guard, request: &Request<T>) -> Result<RosterEnt
     member.filter(|entry| entry.state != NodeState::Removed).ok_or_else(no_member)
 }
 
+/// Returns the limit on the calling member's signing keys, if it has one.
+pub(super) fn key_limit<T>(
+    guard: &Guard,
+    settings: &SigningKeySettings,
+    request: &Request<T>,
+) -> Result<Option<KeyLimit>, Status> {
+    let (member, rules) = (member(guard, request)?, guard.cluster.rules());
+    // A new writer replays Raft's log from the start, and may not have reached the profile.
+    if rules.0.node(NodeId(guard.cluster.local.node)).is_none() {
+        return Err(Status::unavailable("this node has not received the membership yet"));
+    }
+    Ok(settings.limit(&rules.0, &member))
+}
+
 fn queue_full() -> Status {
     Status::resource_exhausted("the usage queue is full")
 }
@@ -223,18 +253,17 @@ fn latest(node: &Node) -> Result<v1::LatestReply, &'static str> {
 async fn derive_as_seen(
     core: &Core,
     request: &v1::DeriveSigningKeyRequest,
-    scopes: &KeyScopes,
-    limit: Duration,
+    limit: Option<&KeyLimit>,
+    within: Duration,
 ) -> Result<v1::DeriveSigningKeyReply, Status> {
-    let first = core.answer(|node| (derive(node, request, scopes), is_hopeless(node, request)));
+    let first = core.answer(|node| (derive(node, request, limit), is_hopeless(node, request)));
     let ((reply, is_hopeless), _token) = first.await.map_err(status)?;
-    if reply.signing_key.is_some() || is_hopeless {
+    if reply.verification() != Verification::NoCredential || is_hopeless {
         return Ok(reply);
     }
     let seen = request.seen.as_ref().map(transaction::decode_vector).unwrap_or_default();
-    core.covers(&seen, limit).await.map_err(status)?;
-    let (reply, _token) =
-        core.answer(|node| derive(node, request, scopes)).await.map_err(status)?;
+    core.covers(&seen, within).await.map_err(status)?;
+    let (reply, _token) = core.answer(|node| derive(node, request, limit)).await.map_err(status)?;
     Ok(reply)
 }
 
@@ -245,46 +274,63 @@ fn is_hopeless(node: &Node, request: &v1::DeriveSigningKeyRequest) -> bool {
     !token.is_empty() && identity::open_claims(node.keys(), token, key_id, clock::wall()).is_err()
 }
 
+/// Returns the signing key, or only a verdict on the signature if `limit` withholds the key.
 fn derive(
     node: &Node,
     request: &v1::DeriveSigningKeyRequest,
-    scopes: &KeyScopes,
+    limit: Option<&KeyLimit>,
 ) -> v1::DeriveSigningKeyReply {
-    let scope = Scope { region: &request.region, service: &request.service };
-    let reply = |secret: &Secret<String>, session: Vec<u8>| {
-        let key = SigningKey::derive(secret, &request.date, scope);
-        let signing_key = Some(key.bytes().expose().to_vec());
-        v1::DeriveSigningKeyReply { signing_key, session, ..Default::default() }
+    let v1::DeriveSigningKeyRequest { access_key_id, date, region, service, .. } = request;
+    let mut reply = v1::DeriveSigningKeyReply {
+        service_refused: limit.is_some_and(|limit| !limit.grants_scope(region, service)),
+        ..Default::default()
     };
-    let (identity, keys, key_id) = (node.identity(), node.keys(), request.access_key_id.as_str());
-    if request.session_token.is_empty() {
-        return match identity::authenticate_key(identity, keys, key_id) {
-            Some((_, secret)) => reply(&secret, Vec::new()),
-            None => v1::DeriveSigningKeyReply::default(),
-        };
-    }
-    match session(node, request) {
-        Ok((secret, mut claims)) => {
-            claims.secret_access_key = Vec::new();
-            let day_keys =
-                Some(day_keys::derive(key_id, &secret, day_keys::session_days(&claims), scopes));
-            v1::DeriveSigningKeyReply { day_keys, ..reply(&secret, claims.encode_to_vec()) }
+    let Opened { account, secret, claims } = match open(node, request) {
+        Ok(opened) => opened,
+        Err(error) => {
+            reply.set_verification(Verification::NoCredential);
+            return v1::DeriveSigningKeyReply { expired: error == SessionError::Expired, ..reply };
         }
-        Err(error) => v1::DeriveSigningKeyReply {
-            expired: error == SessionError::Expired,
-            ..Default::default()
-        },
+    };
+    let key = SigningKey::derive(&secret, date, Scope { region, service });
+    reply.service_refused |= limit.is_some_and(|limit| !limit.grants_account(account));
+    if !reply.service_refused {
+        reply.signing_key = Some(key.bytes().expose().to_vec());
+        if let Some((claims, scopes)) = claims.as_ref().zip(KeyLimit::scopes(limit)) {
+            let days = day_keys::session_days(claims);
+            reply.day_keys = Some(day_keys::derive(access_key_id, &secret, days, &scopes));
+            reply.scopes = day_keys::encode_scopes(&scopes);
+        }
+    } else if key.verifies(&request.string_to_sign, &request.signature) {
+        reply.set_verification(Verification::Valid);
+    } else {
+        reply.set_verification(Verification::WrongSignature);
+        return reply;
     }
+    reply.session = claims.map(|claims| claims.encode_to_vec()).unwrap_or_default();
+    reply
 }
 
-fn session(
-    node: &Node,
-    request: &v1::DeriveSigningKeyRequest,
-) -> Result<(Secret<String>, v1::SessionClaims), SessionError> {
+/// A usable credential.
+struct Opened {
+    account: AccountId,
+    secret: Secret<String>,
+    /// A session's claims, without its secret.
+    claims: Option<v1::SessionClaims>,
+}
+
+fn open(node: &Node, request: &v1::DeriveSigningKeyRequest) -> Result<Opened, SessionError> {
     let (token, key_id) = (request.session_token.as_str(), request.access_key_id.as_str());
-    let now = clock::wall();
-    let (_, secret) = identity::open_session(node.identity(), node.keys(), token, key_id, now)?;
-    Ok((secret, identity::open_claims(node.keys(), token, key_id, now)?))
+    let (identity, keys, now) = (node.identity(), node.keys(), clock::wall());
+    if token.is_empty() {
+        let found = identity::authenticate_key(identity, keys, key_id);
+        let (caller, secret) = found.ok_or(SessionError::KeyGone)?;
+        return Ok(Opened { account: caller.account, secret, claims: None });
+    }
+    let (caller, secret) = identity::open_session(identity, keys, token, key_id, now)?;
+    let mut claims = identity::open_claims(keys, token, key_id, now)?;
+    claims.secret_access_key = Vec::new();
+    Ok(Opened { account: caller.account, secret, claims: Some(claims) })
 }
 
 #[tonic::async_trait]
@@ -348,8 +394,6 @@ impl Peer for Peers {
 
 #[cfg(test)]
 mod tests {
-    use crdt::NodeId;
-
     use super::*;
     use crate::engine::handle::tests::{account, start};
 
@@ -365,9 +409,7 @@ mod tests {
                 seen: Some(transaction::encode_vector(&seen)),
                 ..Default::default()
             };
-            let reply =
-                derive_as_seen(&running.core, &request, &KeyScopes::default(), Duration::ZERO)
-                    .await;
+            let reply = derive_as_seen(&running.core, &request, None, Duration::ZERO).await;
             reply.map(|reply| reply.signing_key.is_some()).map_err(|status| status.code())
         };
         assert_eq!(check(made.id.as_str(), "", 2).await, Ok(true));

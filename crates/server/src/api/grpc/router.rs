@@ -10,7 +10,8 @@ use rpc::{
         authorization_server::AuthorizationServer, backup_server::BackupServer,
         cluster_server::ClusterServer, compliance_server::ComplianceServer,
         conflicts_server::ConflictsServer, console_server::ConsoleServer,
-        instances_server::InstancesServer, peer_server::PeerServer,
+        instances_server::InstancesServer, member_server::MemberServer,
+        membership_server::MembershipServer, peer_server::PeerServer,
         propagation_server::PropagationServer, reads_server::ReadsServer,
         replication_server::ReplicationServer, transfer_server::TransferServer,
     },
@@ -39,7 +40,7 @@ use crate::{
     cluster::{backup, discovery::Discovery, raft_peers, streams::Streams},
     crypto::{kek::Keks, server_certificate::ServerCertificate},
     observability::metrics::Listener,
-    runtime::{descriptors::per_address, shutdown::Stop},
+    runtime::shutdown::Stop,
     service::dispatch::Dispatcher,
 };
 
@@ -52,6 +53,7 @@ const PUBLIC_BYTES_MAX: usize = 4096;
 /// The dependencies of the gRPC services. Each service receives only its own.
 pub(crate) struct Router {
     pub(crate) peer: Peers,
+    pub(crate) membership: super::membership::MembershipCalls,
     pub(crate) callers: Arc<Callers>,
     pub(crate) dispatcher: Arc<Dispatcher>,
     pub(crate) checks: Arc<Checks>,
@@ -81,9 +83,9 @@ pub(crate) async fn serve(
     let cluster = &callers.guard.cluster;
     let peers = raft_peers(cluster);
     let own = || Arc::clone(&callers.guard);
-    let access = AccessQuestions::new(own()).with_ownership(checks.ownership());
+    let access = AccessQuestions::new(own()).with_ownership(checks.configured_ownership());
     let iam = IamCalls { guard: own(), dispatcher: dispatcher.clone() };
-    let compliance = ComplianceCalls { guard: own(), dispatcher: dispatcher.clone(), controls };
+    let compliance = ComplianceCalls { guard: own(), controls };
     let console =
         ConsoleCalls { guard: own(), console, origin, signing_keys: peer.settings.clone() };
     let replication = ReplicationServer::new(Streams::new(Arc::clone(cluster), stop.clone()))
@@ -119,6 +121,8 @@ pub(crate) async fn serve(
         .add_service(known(TransferServer::new(iam)))
         .add_service(known(BackupServer::new(Backups { guard: own(), source: backups })))
         .add_service(known(super::audit_trail::server(own(), lookups, peer.settings.clone())))
+        .add_service(known(MemberServer::new(router.membership.clone())))
+        .add_service(known(MembershipServer::new(router.membership)))
         .add_service(known(PeerServer::new(peer)))
         .add_service(known(ComplianceServer::new(compliance)))
         .add_service(known(ConflictsServer::new(ConflictInbox::new(own()))))
@@ -126,9 +130,7 @@ pub(crate) async fn serve(
         .add_service(known(ReadsServer::new(ReadCalls::new(own(), dispatcher))));
     let open =
         cluster.core.metrics().connections.get_or_create_owned(&Listener { listener: "grpc" });
-    let incoming =
-        listener::incoming(listener, connections_max, per_address(connections_max), open);
-    let incoming = listener::secured(incoming, cluster.tls().clone());
+    let incoming = listener::admitted(listener, connections_max, cluster.tls().clone(), open);
 
     let mut until = stop.clone();
     let stopped = async move { until.stopped().await };

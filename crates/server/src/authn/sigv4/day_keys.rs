@@ -20,7 +20,11 @@ use tokio::time::{Instant, sleep, timeout_at};
 use wire::{transaction::encode_vector, v1};
 
 use super::{AHEAD_MS, Authenticator, replica::DERIVE_WITHIN};
-use crate::{cluster::Cluster, engine::handle::Stopping, runtime::shutdown::Stop};
+use crate::{
+    cluster::{Cluster, control::Rules},
+    engine::handle::Stopping,
+    runtime::shutdown::Stop,
+};
 
 /// The most access keys in one call.
 pub(crate) const BATCH_MAX: usize = 256;
@@ -103,26 +107,29 @@ impl DayKeyStore {
 /// Fetches the day keys of up to `keys_max` access keys, until shutdown. Only replicas run it.
 pub async fn prefetch(authenticator: Arc<Authenticator>, keys_max: usize, mut stop: Stop) {
     let (cluster, store) = (&*authenticator.cluster, &authenticator.replica.day_keys);
-    let mut fetcher = Fetcher {
-        cluster,
-        store,
-        keys_max,
-        days: 0..0,
-        scopes: KeyScopes::default(),
-        position: None,
-        has_skipped: false,
-    };
-    let run = async {
-        loop {
-            if let Err(error) = fetcher.follow().await {
-                tracing::debug!(%error, "cannot fetch day keys");
-                sleep(RETRY_AFTER).await;
-            }
+    let mut rules = cluster.control.watch();
+    let epoch_of = |rules: &Rules| rules.0.profile().map(|profile| profile.epoch);
+    loop {
+        let epoch = epoch_of(&cluster.rules());
+        let mut fetcher = Fetcher {
+            cluster,
+            store,
+            keys_max,
+            profile_epoch: epoch.unwrap_or_default(),
+            days: 0..0,
+            scopes: KeyScopes::default(),
+            position: None,
+            has_skipped: false,
+        };
+        tokio::select! {
+            () = stop.stopped() => return,
+            () = fetcher.run() => return,
+            true = async { rules.wait_for(|rules| epoch_of(rules) != epoch).await.is_ok() } => {}
         }
-    };
-    tokio::select! {
-        () = stop.stopped() => {}
-        () = run => {}
+        // The new profile may forbid the keys that this replica holds.
+        store.write().clear();
+        authenticator.replica.forget_sessions();
+        authenticator.signers.clear();
     }
 }
 
@@ -140,6 +147,7 @@ struct Fetcher<'a> {
     cluster: &'a Cluster,
     store: &'a DayKeyStore,
     keys_max: usize,
+    profile_epoch: u64,
     /// The days that a writer last granted.
     days: Range<u64>,
     /// The scopes of all keys in the store.
@@ -151,6 +159,15 @@ struct Fetcher<'a> {
 }
 
 impl Fetcher<'_> {
+    async fn run(&mut self) {
+        loop {
+            if let Err(error) = self.follow().await {
+                tracing::debug!(%error, "cannot fetch day keys");
+                sleep(RETRY_AFTER).await;
+            }
+        }
+    }
+
     /// Requests the granted days, then follows the key feed for one polling interval.
     async fn follow(&mut self) -> Result<(), FetchError> {
         let core = &self.cluster.core;
@@ -284,7 +301,8 @@ impl Fetcher<'_> {
         first_day: u64,
     ) -> Result<(Range<u64>, KeyScopes, Vec<v1::DayKeys>), FetchError> {
         let seen = Some(self.cluster.core.peek(|node| encode_vector(node.vector()))?);
-        let message = &v1::DeriveDayKeysRequest { access_key_ids, first_day, seen };
+        let profile_epoch = self.profile_epoch;
+        let message = &v1::DeriveDayKeysRequest { access_key_ids, first_day, seen, profile_epoch };
         let reply = self.cluster.writers.ask(self.cluster, |mut writer| async move {
             let mut request = tonic::Request::new(message.clone());
             request.set_timeout(DERIVE_WITHIN.max(self.cluster.control.call_timeout()));

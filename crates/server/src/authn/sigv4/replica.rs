@@ -5,13 +5,17 @@
 
 use std::{sync::Arc, time::Duration};
 
-use aws_api::sigv4::{DayKeys, SignedRequest, SigningKey};
+use aws_api::sigv4::{AuthError, DayKeys, SignedRequest, SigningKey};
 use identity::Caller;
 use model::Secret;
 use quick_cache::{Weighter, sync::Cache};
 use tokio::sync::Semaphore;
 use tonic::Request;
-use wire::{Message as _, transaction::encode_vector, v1};
+use wire::{
+    Message as _,
+    transaction::encode_vector,
+    v1::{self, derive_signing_key_reply::Verification},
+};
 
 use super::{
     CacheKey, Unauthenticated, credential_hash,
@@ -67,11 +71,16 @@ impl ReplicaKeys {
         }
     }
 
+    pub(super) fn forget_sessions(&self) {
+        self.sessions.clear();
+    }
+
     /// Returns the caller that the request claims to be, and the key that must have signed it.
+    /// Without a key, a writer has verified the signature.
     pub(super) async fn find(
         &self,
         signed: &SignedRequest,
-    ) -> Result<(Caller, SigningKey), Unauthenticated> {
+    ) -> Result<(Caller, Option<SigningKey>), Unauthenticated> {
         if signed.session_token().is_some() {
             return self.find_session(signed).await;
         }
@@ -79,7 +88,7 @@ impl ReplicaKeys {
         let found = self.cluster.core.peek(|node| identity::find_key(node.identity(), key_id))?;
         let caller = found.and_then(|found| found.caller()).ok_or(Unauthenticated::InvalidKey)?;
         match self.day_keys.signing_key(signed) {
-            Some(key) => Ok((caller, key)),
+            Some(key) => Ok((caller, Some(key))),
             None => Ok((caller, self.ask_writers(signed).await?.0)),
         }
     }
@@ -87,12 +96,12 @@ impl ReplicaKeys {
     async fn find_session(
         &self,
         signed: &SignedRequest,
-    ) -> Result<(Caller, SigningKey), Unauthenticated> {
+    ) -> Result<(Caller, Option<SigningKey>), Unauthenticated> {
         let cache_key = credential_hash(signed, &[]);
         if let Some(session) = self.sessions.get(&cache_key) {
             let caller = self.session_caller(&session.claims)?;
             if let Some(key) = session.day_keys.signing_key(signed) {
-                return Ok((caller, key));
+                return Ok((caller, Some(key)));
             }
         }
         let (key, reply) = self.ask_writers(signed).await?;
@@ -113,11 +122,11 @@ impl ReplicaKeys {
             .map_err(refused_session)
     }
 
-    /// Returns the signing key, and the rest of the writer's reply.
+    /// Returns the signing key unless the writer verified the signature, and the rest of its reply.
     async fn ask_writers(
         &self,
         signed: &SignedRequest,
-    ) -> Result<(SigningKey, v1::DeriveSigningKeyReply), Unauthenticated> {
+    ) -> Result<(Option<SigningKey>, v1::DeriveSigningKeyReply), Unauthenticated> {
         signed.check_time(clock::wall())?;
         let turn = tokio::time::timeout(DERIVE_WITHIN, self.calls.acquire()).await;
         let _turn = turn.map_err(|_| Unauthenticated::NoWriter("too many requests".to_owned()))?;
@@ -127,6 +136,8 @@ impl ReplicaKeys {
             date: signed.day(),
             region: signed.scope().region.to_owned(),
             service: signed.scope().service.to_owned(),
+            string_to_sign: signed.string_to_sign().to_owned(),
+            signature: signed.signature().expose().clone(),
             seen: Some(self.cluster.core.peek(|node| encode_vector(node.vector()))?),
         };
         let reply = self.cluster.writers.ask(&self.cluster, |mut writer| async move {
@@ -136,11 +147,18 @@ impl ReplicaKeys {
         });
         let mut reply = reply.await?.map_err(Unauthenticated::NoWriter)?;
         self.cluster.note_s3_keys(reply.s3_keys_shared);
-        match reply.signing_key.take().and_then(|key| key.try_into().ok()) {
-            Some(key) => Ok((SigningKey::from_bytes(Secret::new(key)), reply)),
-            None if reply.service_refused => Err(Unauthenticated::Service(message.service.clone())),
-            None if reply.expired => Err(Unauthenticated::Expired),
-            None => Err(Unauthenticated::InvalidKey),
+        if let Some(key) = reply.signing_key.take().and_then(|key| key.try_into().ok()) {
+            return Ok((Some(SigningKey::from_bytes(Secret::new(key))), reply));
         }
+        Err(match reply.verification() {
+            Verification::Valid => return Ok((None, reply)),
+            Verification::WrongSignature => AuthError::SignatureDoesNotMatch.into(),
+            // A writer of an earlier release verifies nothing.
+            Verification::Unspecified if reply.service_refused => {
+                Unauthenticated::Service(message.service.clone())
+            }
+            _ if reply.expired => Unauthenticated::Expired,
+            Verification::Unspecified | Verification::NoCredential => Unauthenticated::InvalidKey,
+        })
     }
 }

@@ -168,7 +168,11 @@ impl Renewer {
             let trust = Trust::Member(self.cluster.tls().anonymous());
             let target =
                 Target { trust, identity: None, ..self.cluster.target(node, grpc_address) };
-            let call = timeout(self.cluster.control.call_timeout(), call(target, self.request()?));
+            let request = v1::RenewRequest {
+                certificate_request: self.request()?,
+                node: self.cluster.local.node,
+            };
+            let call = timeout(self.cluster.control.call_timeout(), call(target, request));
             let late = |_| Err(Status::deadline_exceeded("no answer in time"));
             calls.spawn(async move { (node, call.await.unwrap_or_else(late)) });
         }
@@ -246,9 +250,9 @@ impl Renewer {
     }
 }
 
-async fn call(target: Target, certificate_request: Vec<u8>) -> Result<v1::RenewReply, Status> {
+async fn call(target: Target, request: v1::RenewRequest) -> Result<v1::RenewReply, Status> {
     let channel = connect(&target).await.map_err(|error| Status::unavailable(error.to_string()))?;
-    let reply = RenewalClient::new(channel).renew(v1::RenewRequest { certificate_request }).await?;
+    let reply = RenewalClient::new(channel).renew(request).await?;
     Ok(reply.into_inner())
 }
 

@@ -87,6 +87,7 @@ pub(crate) fn describe(cluster: &Cluster, ca: &[u8]) -> v1::NodeCertificate {
         expires_ms: Validity::of(&own.identity.chain_pem).expires_ms(),
         from_current_ca: is_issued_by(&own.identity.chain_pem, ca),
         trusts_only_current_ca: own.ca_pem == to_pem(ca),
+        lacks_current_ca: !own.ca_pem.contains(&to_pem(ca)),
         error: String::new(),
     }
 }

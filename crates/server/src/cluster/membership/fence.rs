@@ -21,9 +21,10 @@ use super::MembershipError;
 use crate::{
     cluster::{
         Cluster,
-        membership::peer_reported,
+        membership::{departure, peer_reported},
         writer_client::{Writer, WriterClient},
     },
+    config::Role,
     engine::{data_dir, handle::Core},
     runtime::shutdown::Stop,
 };
@@ -108,7 +109,18 @@ pub async fn remember(
     data_dir: PathBuf,
     mut stop: Stop,
 ) -> Result<(), MembershipError> {
-    save_next(&cluster.core, data_dir, stop.clone()).await?;
+    let is_saved = save_next(&cluster.core, data_dir, stop.clone()).await?;
+    if is_saved && cluster.local.role == Role::Replica {
+        let report = async {
+            while !departure::report_stop(&cluster).await {
+                tokio::time::sleep(ASK_BESIDE_MOST_EVERY).await;
+            }
+        };
+        tokio::select! {
+            () = stop.stopped() => {}
+            () = report => {}
+        }
+    }
     stop.stopped().await;
     Ok(())
 }

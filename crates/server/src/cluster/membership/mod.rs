@@ -2,12 +2,15 @@
 
 pub mod activation;
 pub(crate) mod admission;
+pub(crate) mod departure;
 pub mod drain;
 pub mod fence;
 pub mod lease;
+pub(crate) mod location;
 pub mod peer_reported;
 pub mod removal;
 pub mod replacement;
+pub(crate) mod unshared;
 
 use crate::engine::data_dir::DataDirError;
 

@@ -14,7 +14,7 @@ use std::{
 
 use crdt::NodeId;
 use model::Timestamp;
-use node::{NodeState, Role};
+use node::{Node, NodeState, NodeStatus, Role};
 use tokio::time::{Instant, MissedTickBehavior, interval};
 use wire::v1::{self, control_command::Command};
 
@@ -70,6 +70,7 @@ fn gone(
             roles.contains(&status.entry.role)
                 && status.entry.node != node.id()
                 && status.entry.state != NodeState::Removed
+                && is_evictable(node, status)
         });
         others.map(|s| (s.entry.node, at(now, s.heard_ms))).collect::<Vec<_>>()
     })?;
@@ -77,6 +78,18 @@ fn gone(
     let leads = cluster.control.leader() == Some(cluster.local.node);
     let longest = silent.into_iter().max_by_key(|(_, silence)| *silence);
     Ok(longest.filter(|(_, silence)| leads && *silence > after).map(|(node, _)| node))
+}
+
+/// Whether evicting a member loses no write and, under the profile, leaves no replica serving.
+fn is_evictable(own: &Node, NodeStatus { entry, heard_ms, .. }: &NodeStatus) -> bool {
+    match entry.role {
+        Role::Writer => own.unshared(entry.node).next().is_none(),
+        Role::Replica => {
+            own.control().profile().is_none()
+                || entry.state == NodeState::Joining
+                || (1..*heard_ms).contains(&own.control().lease(entry.node).promised_ms)
+        }
+    }
 }
 
 fn at(now: Timestamp, ago_ms: u64) -> Timestamp {

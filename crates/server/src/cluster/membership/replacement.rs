@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use node::{Fence, NodeState, Role};
+use node::{Fence, Input, NodeState, Role};
 use rpc::{
     client::{ServerName, Target, connect},
     v1::peer_client::PeerClient,
@@ -14,7 +14,7 @@ use rpc::{
 use tokio::time::{sleep, timeout};
 use wire::v1::{self, control_command::Command};
 
-use super::{MembershipError, fence, removal};
+use super::{MembershipError, departure, fence, removal, unshared};
 use crate::{
     cluster::{Cluster, control},
     engine::handle::Core,
@@ -28,8 +28,8 @@ const STRANDED_CHECK_EVERY: Duration = Duration::from_secs(1);
 /// Removes the offline member whose address an empty node of the same role has taken.
 ///
 /// # Errors
-/// When a live member of that role has the address, a replica claims a writer's address, or Raft
-/// lacks a quorum.
+/// When a live member of that role has the address, a replica claims a writer's address, only
+/// replicas have some of the member's writes, or Raft lacks a quorum.
 pub async fn retire_predecessor(
     cluster: &Cluster,
     address: &str,
@@ -51,8 +51,22 @@ pub async fn retire_predecessor(
         let quorum = removal::agree_without(cluster, node).map_err(|error| error.to_string())?;
         quorum
             .map_err(|why| format!("{why}; if most writers are lost, use `writ backup rebuild`"))?;
-        remove(cluster, node).await?;
+        if role == Role::Writer {
+            unshared::check(cluster, entry.node).await.map_err(|error| error.to_string())?;
+        }
+        let has_lease = cluster.rules().0.lease(entry.node).promised_ms > 0;
+        if role == Role::Replica && !has_lease {
+            // Without a lease, its address is the only evidence that it has stopped.
+            departure::note_stopped(cluster, node).await.map_err(|error| error.to_string())?;
+        } else {
+            remove(cluster, node).await?;
+        }
         tracing::warn!(node, address, "removed a member: an empty node has taken its address");
+    }
+    let rules = cluster.rules();
+    let evicted = rules.0.may_still_serve().find(|entry| entry.grpc_address == address);
+    if let Some(entry) = evicted {
+        departure::note_stopped(cluster, entry.node.0).await.map_err(|error| error.to_string())?;
     }
     Ok(())
 }
@@ -65,9 +79,9 @@ pub async fn retire_predecessor(
 pub async fn leave(cluster: &Cluster, data_dir: &Path) -> Result<(), MembershipError> {
     // The fence comes first: after a lost reply, the directory must not serve as a member again.
     fence::save(data_dir.to_owned(), "it left the cluster when it stopped".to_owned()).await?;
-    match remove(cluster, cluster.local.node).await {
+    match departure::note_stopped(cluster, cluster.local.node).await {
         Ok(()) => tracing::info!("left the cluster"),
-        Err(error) => tracing::warn!(error, "cannot leave the cluster; the entry stays"),
+        Err(error) => tracing::warn!(%error, "cannot leave the cluster; the entry stays"),
     }
     Ok(())
 }
@@ -141,6 +155,12 @@ pub async fn watch_seeds(
         () = removed => {}
     }
     fence::save(cluster.data_dir.clone(), Fence::Removed.to_string()).await?;
+    let writer = cluster.rules().0.writers().next().map(|entry| entry.node);
+    if let Some(by) = writer.filter(|_| cluster.local.role == crate::config::Role::Replica)
+        && cluster.core.input(Input::Removed { by }).await.is_ok()
+    {
+        departure::report_stop(&cluster).await;
+    }
     Err(MembershipError::Removed)
 }
 

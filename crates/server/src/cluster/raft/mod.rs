@@ -19,6 +19,7 @@ mod in_flight;
 mod log;
 mod machine;
 mod members;
+mod moves;
 mod network;
 pub(crate) mod offline;
 mod progress;
@@ -238,8 +239,9 @@ impl<M: ControlMachine> ControlPlane<M> {
         });
         let roles = state.clone();
         let is_replica = Arc::new(move |id| roles.borrow().is_replica(self::node(id)));
-        let (timeout, clients) = (timing.call_timeout(), Arc::default());
-        let network = Network { me, cluster_id, tls, addresses, is_replica, timeout, clients };
+        let (timeout, (clients, moves)) = (timing.call_timeout(), Default::default());
+        let network =
+            Network { me, cluster_id, tls, addresses, is_replica, timeout, clients, moves };
         let raft = Raft::new(me, Arc::new(config), network.clone(), log, machine).await;
         let raft = raft.map_err(|error| StartError::Raft(error.to_string()))?;
         let (stop, stopped) = watch::channel(false);
@@ -443,6 +445,10 @@ impl<M: ControlMachine> ControlPlane<M> {
     /// Returns the credentials with which this node connects to others.
     pub fn tls(&self) -> &NodeTls {
         &self.network.tls
+    }
+
+    pub(crate) fn moves(&self) -> &moves::Moves {
+        &self.network.moves
     }
 
     /// Returns the time limit of a call to another node, including a new connection.

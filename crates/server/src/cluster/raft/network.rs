@@ -65,6 +65,7 @@ pub(crate) struct Network {
     /// The connection to each node, with its address. openraft makes a new [`Peer`] for each
     /// election, whose time limit may be too short for a handshake.
     pub(crate) clients: Arc<Mutex<Clients>>,
+    pub(crate) moves: super::moves::Moves,
 }
 
 impl Network {
@@ -73,15 +74,16 @@ impl Network {
     }
 
     fn client(&self, node: RaftId, address: String) -> Result<Client, ConnectError> {
+        let target = self.target(node, address);
         if let Some((at, client)) = self.clients().get(&node)
-            && *at == address
+            && *at == target.address
         {
             return Ok(client.clone());
         }
-        let client = limited(client::connect_lazy(&self.target(node, address.clone()))?);
+        let client = limited(client::connect_lazy(&target)?);
         let mut clients = self.clients();
         clients.retain(|node, _| (self.addresses)(*node).is_some());
-        clients.insert(node, (address, client.clone()));
+        clients.insert(node, (target.address, client.clone()));
         Ok(client)
     }
 
@@ -89,7 +91,7 @@ impl Network {
         // Ids are given out as 32 bits; another one is no node's name.
         let node = u32::try_from(node).unwrap_or_default();
         Target {
-            address,
+            address: self.moves.resolve(node, address),
             trust: Trust::Member(self.tls.clone()),
             name: ServerName::Node { node, cluster_id: self.cluster_id.clone() },
             identity: None,

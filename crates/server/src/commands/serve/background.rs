@@ -10,7 +10,10 @@ use super::ServerError;
 use crate::{
     cluster::{
         Cluster, backup, gc_barrier, keys,
-        membership::{activation, admission, drain, fence, lease, removal, replacement},
+        membership::{
+            MembershipError, activation, admission, departure, drain, fence, lease, location,
+            removal, replacement,
+        },
         name_claims, streams,
     },
     commands::dev::switch,
@@ -37,6 +40,7 @@ pub(super) fn spawn(
         tasks.spawn("development switch", done(switch));
     }
     spawn_key_rotation(&mut tasks, cluster, kek.as_ref(), stop);
+    spawn_moves_and_departures(&mut tasks, cluster, config, stop);
     tasks.spawn("control feed", feed_control(Arc::clone(cluster), kek, stop.clone()));
     tasks.spawn("dialers", done(streams::dial_all(Arc::clone(cluster), stop.clone())));
     tasks.spawn("activation", done(activation::activate(Arc::clone(cluster), stop.clone())));
@@ -83,18 +87,39 @@ pub(super) fn spawn(
     let every = Duration::from_secs(config.snapshots.check_every_s);
     let scrubbed = scrub::scrub(cluster.core.clone(), store.clone(), every, stop.clone());
     tasks.spawn("scrub", done(scrubbed));
-    let data_dir = config.data_dir.clone();
-    let contact = last_contact::record(cluster.core.clone(), data_dir.clone(), stop.clone());
+    let contact = last_contact::record(cluster.core.clone(), config.data_dir.clone(), stop.clone());
     tasks.spawn("last contact", done(contact));
     tasks.spawn("old stores", until(stop.clone(), super::last_copy::release(cluster.clone())));
-    if config.node.role == Role::Replica && !config.bootstrap.seeds.is_empty() {
-        let exit = replacement::exit_when_removed(cluster.core.clone(), data_dir, stop.clone());
-        tasks.spawn("fence", fallible(exit));
-    } else {
-        tasks
-            .spawn("fence", fallible(fence::remember(Arc::clone(cluster), data_dir, stop.clone())));
-    }
     tasks
+}
+
+fn spawn_moves_and_departures(
+    tasks: &mut Supervisor<ServerError>,
+    cluster: &Arc<Cluster>,
+    config: &Config,
+    stop: &Stop,
+) {
+    let seeds = [&config.bootstrap.seeds[..], &config.join.addresses].concat();
+    let search = location::search(cluster.clone(), config.grpc_address(), seeds);
+    tasks.spawn("moved writers", until(stop.clone(), search));
+    let warn = location::warn_if_unreached(cluster.clone(), config.grpc_address());
+    tasks.spawn("reachability", until(stop.clone(), warn));
+    if config.node.role == Role::Writer {
+        tasks.spawn("departures", until(stop.clone(), departure::expire(cluster.clone())));
+        tasks.spawn("pruning", until(stop.clone(), departure::prune(cluster.clone())));
+    }
+    let (cluster, data_dir, stop) = (cluster.clone(), config.data_dir.clone(), stop.clone());
+    if config.node.role == Role::Replica && !config.bootstrap.seeds.is_empty() {
+        tasks.spawn("fence", async move {
+            let exit = replacement::exit_when_removed(cluster.core.clone(), data_dir, stop).await;
+            if matches!(exit, Err(MembershipError::Removed)) {
+                departure::report_stop(&cluster).await;
+            }
+            Ok(exit?)
+        });
+    } else {
+        tasks.spawn("fence", fallible(fence::remember(cluster, data_dir, stop)));
+    }
 }
 
 fn spawn_key_rotation(

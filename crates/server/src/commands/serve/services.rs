@@ -11,8 +11,8 @@ use crate::{
         checks::ChecksHttp,
         console::{self, Console},
         edge::callers::Callers,
-        gateways::{GatewaysHttp, ProxyChecks},
-        grpc::{Peers, router::Router},
+        gateways::{GatewaysHttp, ProxyChecks, rules::RouteRules},
+        grpc::{Peers, membership::MembershipCalls, router::Router},
         http::Routes,
         listener::{Limits, Proxies},
         scim::ScimHttp,
@@ -104,8 +104,11 @@ impl Services {
         });
         let checker = Checker::new(cache, services).with_settings(&config.checks);
         let checks = Arc::new(Checks::new(cluster, authenticator.clone(), checker, log));
+        let rules = RouteRules::new(&config.gateways);
+        let reloading = rules.clone().watch(config.gateways.clone(), stop.clone());
+        tasks.spawn("route rules", done(reloading));
         let proxies = Arc::new(ProxyChecks {
-            router: config.gateways.router(),
+            rules,
             trusted: Proxies::of(config),
             authenticator: authenticator.clone(),
             checks: checks.clone(),
@@ -137,6 +140,11 @@ impl Services {
         let Started { cluster, kek, discovery, store, .. } = &self.started;
         let source = |kek| backup::Source { cluster: cluster.clone(), store: store.clone(), kek };
         Router {
+            membership: MembershipCalls {
+                guard: self.callers.guard.clone(),
+                store: store.clone(),
+                grpc_address: config.grpc_address(),
+            },
             peer: Peers::new(
                 self.callers.guard.clone(),
                 self.keys.clone(),

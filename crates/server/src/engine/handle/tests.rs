@@ -63,6 +63,7 @@ fn control_of(two: bool) -> Input {
     let key = v1::DataKey { id: 1, nonce: vec![0; 12], sealed_key: vec![0; 48] };
     let ring = v1::KeyRing { data_keys: vec![key], token_mac_key: vec![7; 32], current: 1 };
     let init = v1::InitCluster {
+        profile: None,
         cluster_id: CLUSTER.to_owned(),
         key_ring: Some(ring),
         ca_certificate: vec![1],

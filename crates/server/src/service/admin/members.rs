@@ -7,7 +7,7 @@ use std::time::Duration;
 use crdt::NodeId;
 use data_encoding::HEXLOWER;
 use identity::{Issue, Reply};
-use node::{Node, NodeState, Refusal, RosterEntry, control::TokenHash};
+use node::{Node, Refusal, control::TokenHash};
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 use wire::v1::{self, ControlRefusal, control_command::Command};
@@ -18,7 +18,7 @@ use crate::{
         Cluster,
         bootstrap::writer_proof,
         control::{self, CommandError},
-        membership::{drain, removal},
+        membership::{departure, drain, removal, unshared},
     },
     crypto::chain::Lineage,
     runtime::{clock, random},
@@ -33,6 +33,9 @@ const TOKEN_VALID_MS_MAX: u64 = 7 * 24 * 3_600_000;
 const DRAINS_MAX: usize = 5;
 /// How long the voters may take to go on without a node that was removed.
 const GO_ON_WITHIN: Duration = Duration::from_secs(5);
+/// How long a connected replica may take to report that it has stopped.
+const REPORT_WITHIN: Duration = Duration::from_secs(3);
+pub(super) const REMOVE_NODE: &str = "writ:RemoveNode";
 const CREATE_TOKEN: &str = "writ:CreateJoinToken";
 /// The start of every join token, so that people and secret scanners recognize one.
 pub(crate) const TOKEN_PREFIX: &str = "writ-join-";
@@ -46,9 +49,29 @@ pub(crate) async fn create_join_token(
     call.change(operation(CREATE_TOKEN, parameters), body).await
 }
 
-pub(crate) async fn remove_node(call: Call, node: u32) -> Result<v1::RemoveNodeReply, Error> {
-    let body = move |call: Call| async move { remove(&call.guard.cluster, node).await };
-    call.change(operation("writ:RemoveNode", json!({ "node": node })), body).await
+pub(crate) async fn remove_node(
+    call: Call,
+    request: v1::RemoveNodeRequest,
+) -> Result<v1::RemoveNodeReply, Error> {
+    let v1::RemoveNodeRequest { node, resubmit, discard, stopped } = &request;
+    let mut parameters = json!({ "node": node });
+    let options = [
+        (!resubmit.is_empty()).then(|| ("resubmit", json!(format!("{resubmit:.64}")))),
+        discard.then(|| ("discard", json!(true))),
+        stopped.then(|| ("stopped", json!(true))),
+    ];
+    for (name, value) in options.into_iter().flatten() {
+        parameters[name] = value;
+    }
+    let body = move |call: Call| async move {
+        let cluster = &call.guard.cluster;
+        let was_connected = cluster.core.peek(|own| own.is_connected(NodeId(request.node)))?;
+        let not_drained = remove(cluster, &request).await?;
+        let patience = if was_connected { REPORT_WITHIN } else { Duration::ZERO };
+        let may_still_serve = may_still_serve(cluster, &request, patience).await?;
+        Ok(v1::RemoveNodeReply { not_drained, may_still_serve })
+    };
+    call.change(operation(REMOVE_NODE, parameters), body).await
 }
 
 /// Records the use of a token, unless it was revoked. Returns the admission to store with the
@@ -103,11 +126,30 @@ async fn join_token(
     Ok(v1::CreateJoinTokenReply { token: format!("{TOKEN_PREFIX}{secret}.{fingerprint}") })
 }
 
-async fn remove(cluster: &Cluster, node: u32) -> Result<v1::RemoveNodeReply, Error> {
+/// Returns true if the removed node is a replica that has no lease and reports no stop in time.
+async fn may_still_serve(
+    cluster: &Cluster,
+    request: &v1::RemoveNodeRequest,
+    patience: Duration,
+) -> Result<bool, Error> {
+    let (core, node) = (&cluster.core, NodeId(request.node));
+    let applied = core.until(|own| own.control().is_removed(node));
+    tokio::time::timeout(GO_ON_WITHIN, applied).await.unwrap_or(Ok(()))?;
+    let is_departing = core.peek(|own| own.control().departing().any(|it| it.node == node))?;
+    if request.stopped && is_departing {
+        departure::note_stopped(cluster, node.0).await?;
+        return Ok(false);
+    }
+    let stopped = core.until(|own| own.control().may_still_serve().all(|it| it.node != node));
+    Ok(tokio::time::timeout(patience, stopped).await.is_err())
+}
+
+/// Returns the reason why the node was not drained, or nothing.
+async fn remove(cluster: &Cluster, request: &v1::RemoveNodeRequest) -> Result<String, Error> {
     check_writer(cluster)?;
+    let node = request.node;
     let look = |own: &Node| {
-        let is_removed = |entry: &RosterEntry| entry.state == NodeState::Removed;
-        let is_removed = own.control().node(NodeId(node)).is_some_and(is_removed);
+        let is_removed = own.control().is_removed(NodeId(node));
         let mut writers = own.control().writers();
         (writers.any(|entry| entry.node.0 != node), is_removed)
     };
@@ -119,20 +161,26 @@ async fn remove(cluster: &Cluster, node: u32) -> Result<v1::RemoveNodeReply, Err
     }
     if is_removed {
         voters_without(cluster, node).await?;
-        return Ok(v1::RemoveNodeReply::default());
+        return Ok(String::new());
+    }
+    if !request.resubmit.is_empty() {
+        let applied = unshared::resubmit(cluster, NodeId(node), &request.resubmit).await;
+        applied.map_err(Error::precondition)?;
     }
     for _ in 0..DRAINS_MAX {
         let voters = removal::agree_without(cluster, node)?;
         voters.map_err(Error::precondition)?;
         let drained = drain::drain(cluster, NodeId(node)).await?;
-        // Who cannot be drained is removed whatever the others have.
+        if drained.is_err() && !request.discard {
+            unshared::check(cluster, NodeId(node)).await.map_err(Error::precondition)?;
+        }
+        // Epoch 0 removes a node that cannot be drained under any membership.
         let epoch = *drained.as_ref().unwrap_or(&0);
         let command = Command::RemoveNode(v1::RemoveNode { node, epoch });
         match control::propose(&cluster.control, command).await {
             Ok(_) => {
                 voters_without(cluster, node).await?;
-                let not_drained = drained.err().unwrap_or_default();
-                return Ok(v1::RemoveNodeReply { not_drained });
+                return Ok(drained.err().unwrap_or_default());
             }
             Err(CommandError::Refused(ControlRefusal::RosterChanged)) => {
                 roster_after(cluster, epoch).await?;

@@ -6,6 +6,8 @@ pub(crate) mod certificates;
 pub(crate) mod join_tokens;
 pub(crate) mod keys;
 pub(crate) mod members;
+pub(crate) mod profile;
+pub(crate) mod unshared;
 
 use serde_json::Value;
 

@@ -24,6 +24,8 @@ use crate::{
 const READ_PROPAGATES_WITHIN: Duration = Duration::from_secs(5);
 /// How long a write waits until it has propagated, where the endpoint's prefix asks for it.
 const PROPAGATE_WITHIN: Duration = Duration::from_secs(10);
+/// Both waits outlast the profile's lease by this much, so that they can fence a replica.
+const AFTER_LEASE: Duration = Duration::from_secs(3);
 
 /// Lets an answer leave, refusals included, once every serving node has the state that it was read
 /// from: what is there is there everywhere then, and what is gone is gone everywhere.
@@ -101,6 +103,8 @@ async fn wait(
     let started = Instant::now();
     let vector = cluster.core.peek(|node| node.open_token(token))?;
     let vector = vector.map_err(|error| ApiError::service_unavailable(error.to_string()))?;
+    let lease_ms = cluster.rules().0.profile().map_or(0, |profile| profile.lease_ms);
+    let timeout = timeout.max(Duration::from_millis(lease_ms) + AFTER_LEASE);
     let stage = Stage::Visible;
     let wait = cluster.core.wait(WaitRequest { token: vector, scope, stage, timeout }).await?;
     let outcome = cluster.core.unless_closing(wait.outcome).await?.map_err(|_| Stopping)?;

@@ -1,0 +1,156 @@
+//! `writ profile`: shows and switches the cluster's profile.
+
+use std::time::Duration;
+
+use clap::{Args, Subcommand, ValueEnum};
+use model::AccountId;
+use rpc::v1::{cluster_client::ClusterClient, membership_client::MembershipClient};
+use serde_json::json;
+use wire::v1::{self, Profile};
+
+use crate::{
+    Admin, Environment, Exit, Output,
+    admin::{self, Caller},
+    arguments::parse_account,
+    duration,
+    exit::Error,
+    options::Format,
+    session::{CALL_WITHIN, request},
+};
+
+/// `writ profile`.
+#[derive(Clone, Debug, Subcommand)]
+pub enum Command {
+    /// Show the cluster's profile. Requires writ:GetClusterStatus.
+    Show {
+        /// The output format.
+        #[arg(short, long, value_enum, default_value = "table")]
+        output: Format,
+        #[command(flatten)]
+        admin: Admin,
+    },
+    /// Switch the profile. Omitted options keep their values. Exits with 3 if a member has not
+    /// applied it yet. Requires writ:SetClusterProfile and writ:GetClusterStatus.
+    Set {
+        /// The profile.
+        name: Name,
+        #[command(flatten)]
+        terms: Terms,
+        #[command(flatten)]
+        admin: Admin,
+    },
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+pub enum Name {
+    /// Each node's own settings apply.
+    Compatible,
+    /// Leases, limited replicas and strict verdicts apply at every node.
+    Production,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Args)]
+pub struct Terms {
+    /// The time after which a cut-off replica stops serving. It is 5s at first.
+    #[arg(long, value_parser = duration::parse)]
+    lease: Option<Duration>,
+    /// The services, such as `s3`, for which replicas get signing keys. No value means none.
+    #[arg(long, value_delimiter = ',', num_args = 0..=1)]
+    services: Option<Vec<String>>,
+    /// The SigV4 regions for which replicas get those keys in advance.
+    #[arg(long, value_delimiter = ',')]
+    regions: Option<Vec<String>>,
+    /// The accounts for which replicas get those keys. No value means all.
+    #[arg(long, value_delimiter = ',', num_args = 0..=1, value_parser = parse_account)]
+    accounts: Option<Vec<AccountId>>,
+}
+
+/// Returns the production profile's default terms. The lease is half of a default wait's timeout.
+pub fn default_profile() -> Profile {
+    Profile { lease_ms: 5000, regions: vec!["us-east-1".to_owned()], ..Profile::default() }
+}
+
+pub(crate) async fn run(
+    command: Command,
+    environment: &Environment,
+    output: &mut Output<'_>,
+) -> Result<Exit, Error> {
+    let (Command::Show { admin, .. } | Command::Set { admin, .. }) = &command;
+    let caller = admin::caller(admin, environment, None).await?;
+    let mut cluster = ClusterClient::new(caller.clone());
+    let status = cluster.get_status(request(v1::GetStatusRequest {})).await;
+    let current = status.map_err(Error::Refused)?.into_inner().profile;
+    match command {
+        Command::Show { output: format, .. } => {
+            output.result(&describe(current.as_ref(), format)).map(|()| Exit::Ok)
+        }
+        Command::Set { name: Name::Compatible, terms, .. } if terms != Terms::default() => {
+            Err(Error::Usage("only the profile `production` takes options".to_owned()))
+        }
+        Command::Set { name: Name::Compatible, .. } => set(caller, None, output).await,
+        Command::Set { name: Name::Production, terms, .. } => {
+            set(caller, Some(terms.over(current.unwrap_or_else(default_profile))), output).await
+        }
+    }
+}
+
+async fn set(
+    caller: Caller,
+    profile: Option<Profile>,
+    output: &mut Output<'_>,
+) -> Result<Exit, Error> {
+    let text = describe(profile.as_ref(), Format::Table);
+    let mut message = request(v1::SetProfile { profile });
+    message.set_timeout(3 * CALL_WITHIN);
+    let reply = MembershipClient::new(caller).set_cluster_profile(message).await;
+    let pending = reply.map_err(Error::Refused)?.into_inner().pending;
+    output.result(&text)?;
+    for node in &pending {
+        output.progress(&format!("node {node} has not applied the profile yet\n"))?;
+    }
+    Ok(if pending.is_empty() { Exit::Ok } else { Exit::NotPropagated })
+}
+
+impl Terms {
+    fn over(self, current: Profile) -> Profile {
+        let accounts = self.accounts.map(|ids| ids.into_iter().map(AccountId::number).collect());
+        Profile {
+            lease_ms: self.lease.map_or(current.lease_ms, |lease| duration::to_ms(lease).into()),
+            services: self.services.unwrap_or(current.services),
+            regions: self.regions.unwrap_or(current.regions),
+            accounts: accounts.unwrap_or(current.accounts),
+            epoch: 0,
+        }
+    }
+}
+
+fn describe(profile: Option<&Profile>, format: Format) -> String {
+    let Some(Profile { lease_ms, services, regions, accounts, epoch: _ }) = profile else {
+        return match format {
+            Format::Table => "profile: compatible\n".to_owned(),
+            Format::Json => format!("{:#}\n", json!({ "name": "compatible" })),
+        };
+    };
+    let accounts: Vec<String> = accounts.iter().map(|id| format!("{id:012}")).collect();
+    let list = |items: &[String], none: &str| {
+        if items.is_empty() { none.to_owned() } else { items.join(",") }
+    };
+    match format {
+        Format::Table => format!(
+            "profile: production\nlease: {lease_ms} ms\nservices: {}\nregions: {}\naccounts: {}\n",
+            list(services, "none"),
+            regions.join(","),
+            list(&accounts, "all"),
+        ),
+        Format::Json => {
+            let shown = json!({
+                "name": "production",
+                "lease_ms": lease_ms,
+                "services": services,
+                "regions": regions,
+                "accounts": accounts,
+            });
+            format!("{shown:#}\n")
+        }
+    }
+}

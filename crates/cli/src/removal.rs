@@ -1,0 +1,71 @@
+//! `writ node remove`, and its list of the writes that the removal would lose.
+
+use model::Timestamp;
+use rpc::v1::{cluster_client::ClusterClient, membership_client::MembershipClient};
+use tonic::Code;
+use wire::v1;
+
+use crate::{
+    Exit, Output,
+    admin::Caller,
+    exit::Error,
+    session::{CALL_WITHIN, request},
+};
+
+pub(crate) async fn run(
+    message: v1::RemoveNodeRequest,
+    caller: Caller,
+    output: &mut Output<'_>,
+) -> Result<Exit, Error> {
+    let node = message.node;
+    let mut message = request(message);
+    // The writer drains the node, and waits until the voters go on without it.
+    message.set_timeout(3 * CALL_WITHIN);
+    let reply = match ClusterClient::new(caller.clone()).remove_node(message).await {
+        Ok(reply) => reply.into_inner(),
+        Err(refusal) => {
+            if refusal.code() == Code::FailedPrecondition {
+                show_unshared(node, caller, output).await?;
+            }
+            return Err(Error::Refused(refusal));
+        }
+    };
+    let v1::RemoveNodeReply { not_drained, may_still_serve } = reply;
+    output.result(&format!("node {node} is removed\n"))?;
+    if !not_drained.is_empty() {
+        output.progress(&format!(
+            "other nodes may lack its last acknowledged writes; run `writ recover` on its data \
+             directory to find them: {not_drained}\n"
+        ))?;
+    }
+    if may_still_serve {
+        output.progress(&format!(
+            "it has no lease and may still serve: stop it, then run \
+             `writ node remove {node} --stopped`\n"
+        ))?;
+    }
+    Ok(Exit::Ok)
+}
+
+async fn show_unshared(node: u32, caller: Caller, output: &mut Output<'_>) -> Result<(), Error> {
+    let message = request(v1::ListUnsharedWritesRequest { node });
+    let list = match MembershipClient::new(caller).list_unshared_writes(message).await {
+        Ok(list) if list.get_ref().count > 0 => list.into_inner(),
+        Err(why) if why.code() == Code::FailedPrecondition => {
+            return output.progress(&format!("{}\n", why.message()));
+        }
+        Ok(_) | Err(_) => return Ok(()),
+    };
+    let v1::ListUnsharedWritesReply { replica, count, id, writes } = list;
+    let shown = writes.len();
+    let mut lines = vec![format!("{shown} of {count} writes that only replica {replica} has:")];
+    for v1::UnsharedWrite { revokes, at_ms, action, author, changes } in writes {
+        let kind = if revokes { "revocation" } else { "change" };
+        lines.push(format!("{kind}: {action} by {author} at {}", Timestamp::from_ms(at_ms)));
+        lines.extend(changes.iter().map(|change| format!("  {change}")));
+    }
+    lines.push("A compromised replica could forge this list. If it is right, run:".to_owned());
+    lines.push(format!("  writ node remove {node} --resubmit {id}"));
+    // A forged write must not hide itself with terminal escapes.
+    lines.iter().try_for_each(|line| output.result(&(line.replace(char::is_control, " ") + "\n")))
+}

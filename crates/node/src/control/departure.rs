@@ -1,0 +1,158 @@
+//! The end of a read replica's entry: removed, then known to have stopped, then pruned.
+//!
+//! A replica that is cut off does not learn of its removal. It is *departing* until it confirms its
+//! stop, its lease has expired, or an operator vouches for it.
+//!
+//! **Invariants.** A departing replica keeps its entry and its lease. A writer's entry is never
+//! pruned, because its transactions and version vectors name it.
+
+use crdt::NodeId;
+use wire::v1::{self, ControlRefusal};
+
+use super::{Applied, ControlState, NodeState, Role, RosterEntry, done};
+
+/// The feature level from which the control plane tracks and prunes removed replicas.
+pub const DEPARTURE_LEVEL: u32 = 3;
+/// The most stopped replicas that stay listed until the leader prunes them.
+const STOPPED_MAX: usize = 4;
+
+impl ControlState {
+    /// Returns true if the node was removed, also if its entry was pruned since.
+    pub fn is_removed(&self, node: NodeId) -> bool {
+        let is_assigned = (1..self.next_node).contains(&node.0);
+        self.node(node).map_or(is_assigned, |entry| entry.state == NodeState::Removed)
+    }
+
+    /// Returns the id of the next node that joins.
+    pub fn next_node(&self) -> NodeId {
+        NodeId(self.next_node)
+    }
+
+    /// Returns the removed replicas that are not known to have stopped.
+    pub fn departing(&self) -> impl Iterator<Item = &RosterEntry> {
+        self.departing.iter().filter_map(|node| self.node(*node))
+    }
+
+    /// Returns the departing replicas that no lease stops.
+    pub fn may_still_serve(&self) -> impl Iterator<Item = &RosterEntry> {
+        self.departing().filter(|entry| self.lease(entry.node).promised_ms == 0)
+    }
+
+    /// Returns the command that prunes the replicas that have stopped by now, and all of today's
+    /// cached replies. The leader proposes it once no proposer can still be retrying.
+    pub fn pruning(&self) -> Option<v1::Prune> {
+        let epoch = self.stopped().map(|entry| entry.epoch).max()?;
+        let request_id = self.answers.newest().map(Vec::from).unwrap_or_default();
+        Some(v1::Prune { epoch, request_id })
+    }
+
+    pub(crate) fn stopped(&self) -> impl Iterator<Item = &RosterEntry> {
+        self.roster.values().filter(|entry| {
+            (entry.role, entry.state) == (Role::Replica, NodeState::Removed)
+                && !self.departing.contains(&entry.node)
+                && self.feature_level() >= DEPARTURE_LEVEL
+        })
+    }
+
+    pub(super) fn note_stopped(&mut self, node: NodeId) -> Applied {
+        let is_writer = self.node(node).is_some_and(|entry| entry.role == Role::Writer);
+        if self.feature_level() < DEPARTURE_LEVEL || is_writer {
+            return Err(ControlRefusal::Malformed);
+        }
+        self.remove_node(&v1::RemoveNode { node: node.0, epoch: 0 })?;
+        self.departing.remove(&node);
+        self.leases.remove(&node);
+        let mut epochs: Vec<u64> = self.stopped().map(|entry| entry.epoch).collect();
+        epochs.sort_unstable();
+        if let Some(epoch) = epochs.into_iter().rev().nth(STOPPED_MAX) {
+            self.forget_stopped(epoch);
+        }
+        done()
+    }
+
+    pub(super) fn prune(&mut self, v1::Prune { epoch, request_id }: &v1::Prune) -> Applied {
+        if self.feature_level() < DEPARTURE_LEVEL {
+            return Err(ControlRefusal::Malformed);
+        }
+        self.forget_stopped(*epoch);
+        self.answers.forget_up_to(request_id);
+        done()
+    }
+
+    fn forget_stopped(&mut self, epoch: u64) {
+        let old = self.stopped().filter(|entry| entry.epoch <= epoch).map(|entry| entry.node);
+        for node in old.collect::<Vec<_>>() {
+            self.roster.remove(&node);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::control::tests::command;
+
+    #[test]
+    fn a_thousand_replicas_that_came_and_went_leave_only_larger_counters() {
+        let mut state = cluster(DEPARTURE_LEVEL);
+        let first = state.encode().len();
+        for _ in 0..1000 {
+            let node = join(&mut state);
+            state.note_stopped(node).unwrap();
+            assert!(state.roster.len() <= 1 + STOPPED_MAX);
+        }
+        state.prune(&state.pruning().unwrap()).unwrap();
+        assert_eq!(state.encode().len(), first + 2);
+        assert_eq!(
+            [1, 2, 1001, 1002].map(|id| state.is_removed(NodeId(id))),
+            [false, true, true, false]
+        );
+    }
+
+    #[test]
+    fn a_replica_that_may_serve_keeps_its_entry_and_its_lease() {
+        let mut state = cluster(DEPARTURE_LEVEL);
+        let unleased = join(&mut state);
+        state.set_profile(Some(&v1::Profile { lease_ms: 900, ..Default::default() })).unwrap();
+        let leased = join(&mut state);
+        for node in [unleased, leased] {
+            state.apply(&command(&format!("remove {node}")));
+        }
+        state.prune(&v1::Prune { epoch: u64::MAX, request_id: Vec::new() }).unwrap();
+        assert!(state.departing().map(|entry| entry.node).eq([unleased, leased]));
+        assert!(state.may_still_serve().map(|entry| entry.node).eq([unleased]));
+        assert_eq!(state.lease(leased).promised_ms, 900);
+        assert_eq!(state.note_stopped(NodeId(1)), Err(ControlRefusal::Malformed));
+        assert_eq!(ControlState::decode(&state.encode()), Ok(state));
+    }
+
+    #[test]
+    fn level_2_stores_nothing_that_its_nodes_do_not_know() {
+        let mut state = cluster(2);
+        let node = join(&mut state);
+        state.apply(&command(&format!("remove {node}")));
+        assert!(state.departing.is_empty() && state.pruning().is_none());
+        let prune = v1::Prune::default();
+        let replies = [state.note_stopped(node), state.prune(&prune), state.set_profile(None)];
+        assert!(replies.iter().all(|reply| *reply == Err(ControlRefusal::Malformed)));
+    }
+
+    fn cluster(level: u32) -> ControlState {
+        let mut state = ControlState::default();
+        state.apply(&command("init c"));
+        state.apply(&command(&format!("update 1 host0:1 {level}")));
+        state
+    }
+
+    fn join(state: &mut ControlState) -> NodeId {
+        let node = state.next_node();
+        let add = format!("add a {} replica 1 3", 1 + node.0 % 9);
+        for (step, line) in
+            ["token a replica 100", &add, &format!("activate {node}")].iter().enumerate()
+        {
+            let request_id = format!("{:015}{step}", node.0).into();
+            state.apply(&v1::ControlCommand { request_id, ..command(line) });
+        }
+        node
+    }
+}

@@ -1,0 +1,38 @@
+//! The production profile. The control plane holds it, so that no node's settings can lack it.
+//!
+//! **Invariants.** A replica that joins under the profile has a lease before it first serves.
+
+use wire::v1::{self, ControlRefusal};
+
+use super::{Applied, ControlState, Role, RosterEntry, done};
+
+/// The feature level from which the control plane holds a profile.
+pub const PROFILE_LEVEL: u32 = 3;
+
+impl ControlState {
+    /// Returns the production profile, if the cluster has it.
+    pub fn profile(&self) -> Option<&v1::Profile> {
+        self.profile.as_ref()
+    }
+
+    pub(super) fn set_profile(&mut self, profile: Option<&v1::Profile>) -> Applied {
+        if self.feature_level() < PROFILE_LEVEL || profile.is_some_and(|it| it.lease_ms == 0) {
+            return Err(ControlRefusal::Malformed);
+        }
+        // Heartbeats carry the epoch, and so show which members have the change.
+        self.epoch = self.epoch.checked_add(1).ok_or(ControlRefusal::Malformed)?;
+        self.profile = profile.map(|profile| v1::Profile { epoch: self.epoch, ..profile.clone() });
+        done()
+    }
+
+    /// Promises a new replica's lease in one step. It cannot serve without having read this state.
+    pub(super) fn start_lease(&mut self, entry: &RosterEntry) {
+        if let Some(v1::Profile { lease_ms, .. }) = self.profile
+            && entry.role == Role::Replica
+        {
+            let (node, epoch) = (entry.node.0, entry.epoch);
+            let terms = v1::Lease { node, promised_ms: lease_ms, enforced_ms: lease_ms, epoch };
+            self.leases.insert(entry.node, terms);
+        }
+    }
+}

@@ -1,0 +1,110 @@
+//! The services `Membership`, for operators, and `Member`, for nodes.
+
+use std::sync::Arc;
+
+use crdt::NodeId;
+use node::Role;
+use rpc::v1::{member_server::Member, membership_server::Membership};
+use store::StoreHandle;
+use tonic::{Request, Status};
+use wire::v1;
+
+use super::{Guard, Reply, counted, peer::member, serve, status};
+use crate::{
+    cluster::membership::{
+        departure, location,
+        unshared::{LISTED_BYTES_MAX, LISTED_MAX},
+    },
+    service::admin::{profile, unshared},
+};
+
+#[derive(Clone)]
+pub(crate) struct MembershipCalls {
+    pub(crate) guard: Arc<Guard>,
+    pub(crate) store: StoreHandle,
+    /// This node's advertised address.
+    pub(crate) grpc_address: String,
+}
+
+#[tonic::async_trait]
+impl Membership for MembershipCalls {
+    async fn set_cluster_profile(
+        &self,
+        request: Request<v1::SetProfile>,
+    ) -> Reply<v1::SetClusterProfileReply> {
+        serve(&self.guard, "SetClusterProfile", request, profile::set).await
+    }
+
+    async fn list_unshared_writes(
+        &self,
+        request: Request<v1::ListUnsharedWritesRequest>,
+    ) -> Reply<v1::ListUnsharedWritesReply> {
+        serve(&self.guard, "ListUnsharedWrites", request, unshared::list).await
+    }
+}
+
+#[tonic::async_trait]
+impl Member for MembershipCalls {
+    async fn locate(&self, request: Request<v1::LocateRequest>) -> Reply<v1::LocateReply> {
+        counted(&self.guard, "Locate", async {
+            let (cluster, caller) = (&self.guard.cluster, member(&self.guard, &request)?);
+            location::record(cluster, caller.node, &request.get_ref().grpc_address);
+            let (rules, moves) = (cluster.rules(), cluster.control.moves());
+            let writers =
+                rules.0.writers().map(|it| moves.resolve(it.node.0, it.grpc_address.clone()));
+            let (node, grpc_address) = (cluster.local.node, self.grpc_address.clone());
+            Ok(v1::LocateReply { node, grpc_address, writers: writers.collect() })
+        })
+        .await
+    }
+
+    async fn report_stop(
+        &self,
+        request: Request<v1::ReportStopRequest>,
+    ) -> Reply<v1::ReportStopReply> {
+        counted(&self.guard, "ReportStop", async {
+            let (cluster, rules) = (&self.guard.cluster, self.guard.cluster.rules());
+            let node = rpc::peer::certified_node(&request).map(NodeId);
+            let node = node.filter(|node| rules.0.is_removed(*node));
+            let node =
+                node.ok_or_else(|| Status::permission_denied("the caller is not removed"))?;
+            if rules.0.departing().any(|entry| entry.node == node) {
+                departure::note_stopped(cluster, node.0).await.map_err(status)?;
+            }
+            Ok(v1::ReportStopReply {})
+        })
+        .await
+    }
+
+    async fn read_transactions(
+        &self,
+        request: Request<v1::ReadTransactionsRequest>,
+    ) -> Reply<v1::ReadTransactionsReply> {
+        counted(&self.guard, "ReadTransactions", async {
+            if member(&self.guard, &request)?.role != Role::Writer {
+                return Err(Status::permission_denied("only writers may ask this"));
+            }
+            let v1::ReadTransactionsRequest { origin, after } = *request.get_ref();
+            let lsns = self.guard.cluster.core.peek(|node| {
+                node.lsns_after(NodeId(origin), after).take(LISTED_MAX).collect::<Vec<_>>()
+            });
+            let (lsns, store) = (lsns.map_err(status)?, self.store.clone());
+            let read = tokio::task::spawn_blocking(move || read(&store, &lsns)).await;
+            let transactions = read.map_err(|_| Status::unavailable("the node is stopping"))?;
+            Ok(v1::ReadTransactionsReply { transactions })
+        })
+        .await
+    }
+}
+
+/// Reads records up to the size limit, or up to the first one that the log lacks.
+fn read(store: &StoreHandle, lsns: &[u64]) -> Vec<Vec<u8>> {
+    let mut bytes = 0;
+    let records = lsns.iter().map_while(|lsn| {
+        let room = LISTED_BYTES_MAX.checked_sub(bytes)?;
+        let (_, record) = store.read_log(*lsn, 1, room).ok()?.into_iter().next()?;
+        bytes += record.len();
+        Some(record.to_vec())
+    });
+    records.collect()
+}

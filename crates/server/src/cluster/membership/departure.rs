@@ -1,0 +1,83 @@
+//! Establishes that removed read replicas have stopped, and prunes their entries.
+//!
+//! **Invariants.** A replica reports its stop only after it has stopped answering. The leader times
+//! a lease on the monotonic clock, from the moment at which no writer can renew it.
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use node::{Node, control::DEPARTURE_LEVEL};
+use rpc::v1::member_client::MemberClient;
+use tokio::time::{Instant, sleep, timeout};
+use wire::v1::{self, control_command::Command};
+
+use crate::cluster::{
+    Cluster,
+    control::{self, CommandError},
+};
+
+const LOOK_EVERY: Duration = Duration::from_millis(500);
+/// The least age of a pruned record. A proposer retries for [`control::PROPOSE_WITHIN`].
+const PRUNE_AFTER: Duration = Duration::from_secs(300);
+
+/// Removes a replica that is known to have stopped.
+pub(crate) async fn note_stopped(cluster: &Cluster, node: u32) -> Result<(), CommandError> {
+    let command = if cluster.rules().0.feature_level() >= DEPARTURE_LEVEL {
+        Command::NoteStopped(v1::NoteStopped { node })
+    } else {
+        Command::RemoveNode(v1::RemoveNode { node, epoch: 0 })
+    };
+    control::propose(&cluster.control, command).await.map(drop)
+}
+
+/// Tells a writer that this replica is fenced. Returns false if it is not, or if none confirms.
+pub(crate) async fn report_stop(cluster: &Cluster) -> bool {
+    let report = async {
+        cluster.core.until(|node| node.fenced().is_some()).await.ok()?;
+        for (_, channel) in cluster.writers.active_channels(cluster) {
+            if MemberClient::new(channel).report_stop(v1::ReportStopRequest {}).await.is_ok() {
+                return Some(());
+            }
+        }
+        None
+    };
+    timeout(cluster.control.call_timeout(), report).await == Ok(Some(()))
+}
+
+/// While this node leads, records each removed replica whose lease has expired as stopped.
+pub(crate) async fn expire(cluster: Arc<Cluster>) {
+    let mut ends = BTreeMap::new();
+    loop {
+        sleep(LOOK_EVERY).await;
+        let ending = cluster.core.peek(|node: &Node| node.ending_leases().collect::<Vec<_>>());
+        let now = Instant::now();
+        let end =
+            |(node, ms)| (node, *ends.get(&node).unwrap_or(&(now + Duration::from_millis(ms))));
+        ends = ending.unwrap_or_default().into_iter().map(end).collect();
+        for (node, end) in &ends {
+            if *end <= now
+                && leads(&cluster)
+                && let Err(error) = note_stopped(&cluster, node.0).await
+            {
+                tracing::debug!(%node, %error, "cannot record the end of a lease; retrying");
+            }
+        }
+    }
+}
+
+/// While this node leads, prunes the entries of stopped replicas.
+pub(crate) async fn prune(cluster: Arc<Cluster>) {
+    loop {
+        let pruning = cluster.rules().0.pruning();
+        sleep(PRUNE_AFTER).await;
+        if let Some(prune) = pruning.filter(|_| leads(&cluster))
+            && let Err(error) =
+                control::propose_again(&cluster.control, Command::Prune(prune)).await
+        {
+            tracing::debug!(%error, "cannot prune removed replicas; retrying");
+        }
+    }
+}
+
+fn leads(cluster: &Cluster) -> bool {
+    cluster.control.leader() == Some(cluster.local.node)
+}

@@ -1,0 +1,46 @@
+//! Waits until this node has the writes that a consistency token covers.
+
+use std::time::Duration;
+
+use crdt::{VersionVector, dominates, lag};
+use node::{Node, TokenError};
+
+use super::{Core, NotReached};
+
+impl Core {
+    /// Waits until the state covers all that a client's tokens cover.
+    ///
+    /// # Errors
+    /// When a token is invalid or covers lost writes, or the writes do not arrive within `limit`.
+    pub async fn reached(&self, tokens: &str, limit: Duration) -> Result<(), NotReached> {
+        let target = self.peek(|node| node.open_token(tokens))??;
+        tokio::select! {
+            biased;
+            covered = self.covers(&target, limit) => covered,
+            Some(lost) = self.lost(&target) => Err(lost.into()),
+        }
+    }
+
+    /// Waits until the state covers a version vector.
+    ///
+    /// # Errors
+    /// When it does not get there within `limit`.
+    pub async fn covers(&self, target: &VersionVector, limit: Duration) -> Result<(), NotReached> {
+        let covered = self.unless_closing(self.until(|node| dominates(node.vector(), target)));
+        match tokio::time::timeout(limit, covered).await {
+            Ok(result) => Ok(result??),
+            Err(_) => {
+                let lag = self.peek(|node| lag(target, node.vector()))?;
+                let waited_ms = u64::try_from(limit.as_millis()).unwrap_or(u64::MAX);
+                Err(NotReached::Behind { lag, waited_ms })
+            }
+        }
+    }
+
+    /// Waits until this node has the writes of `target`, or returns the error that they are lost.
+    pub(crate) async fn lost(&self, target: &VersionVector) -> Option<TokenError> {
+        let is_lost = |node: &Node| node.check_reachable(target).is_err();
+        self.until(|node| dominates(node.vector(), target) || is_lost(node)).await.ok()?;
+        self.peek(|node| node.check_reachable(target)).ok()?.err()
+    }
+}

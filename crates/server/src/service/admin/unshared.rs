@@ -1,0 +1,50 @@
+//! Describes the writes that a writer's removal would lose, for an operator's review.
+
+use crdt::NodeId;
+use identity::merge::conflict::{ConflictEntity, Review, ReviewedWrite};
+use wire::v1;
+
+use super::{check_writer, members::REMOVE_NODE};
+use crate::{
+    cluster::membership::unshared,
+    service::{Call, Error, call::Permission},
+};
+
+/// The verbs of the actions that usually take access away. They decide only the list's order.
+const REVOKING: [&str; 6] = ["Deactivate", "Delete", "Detach", "Disable", "Remove", "Revoke"];
+
+pub(crate) async fn list(
+    call: Call,
+    request: v1::ListUnsharedWritesRequest,
+) -> Result<v1::ListUnsharedWritesReply, Error> {
+    call.authorize(&Permission::Cluster(REMOVE_NODE), "").await?;
+    let cluster = &call.guard.cluster;
+    check_writer(cluster)?;
+    let list = unshared::read(cluster, NodeId(request.node)).await.map_err(Error::precondition)?;
+    let Some(list) = list else { return Ok(v1::ListUnsharedWritesReply::default()) };
+    let mut writes: Vec<v1::UnsharedWrite> = cluster.core.peek(|node| {
+        list.transactions.iter().map(|one| describe(node.identity().review(one))).collect()
+    })?;
+    writes.sort_by_key(|write| !write.revokes);
+    let (replica, count) = (list.replica.0, list.count);
+    Ok(v1::ListUnsharedWritesReply { replica, count, id: list.id(), writes })
+}
+
+fn describe(Review { author, author_arn, at, action, writes, .. }: Review) -> v1::UnsharedWrite {
+    let restricts = |write: &ReviewedWrite| {
+        ["inactive", "disabled"].iter().any(|word| write.value.to_lowercase().starts_with(word))
+            || write.document.as_ref().is_some_and(|text| text.contains("\"Deny\""))
+    };
+    let change = |ReviewedWrite { entity, field, value, document }: &ReviewedWrite| {
+        let ConflictEntity { noun, name, arn, id: _ } = entity;
+        format!("{noun} {name} ({arn}), {field}: {}", document.as_ref().unwrap_or(value))
+    };
+    v1::UnsharedWrite {
+        revokes: REVOKING.iter().any(|verb| action.starts_with(verb))
+            || writes.iter().any(restricts),
+        at_ms: at.ms(),
+        action,
+        author: author_arn.unwrap_or_else(|| author.to_string()),
+        changes: writes.iter().map(change).collect(),
+    }
+}

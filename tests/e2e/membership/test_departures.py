@@ -1,0 +1,118 @@
+"""Removed nodes: replicas that may still serve, pruned entries, and a lost writer's writes."""
+
+import re
+import shutil
+
+import pytest
+from botocore.exceptions import ClientError
+from support.check_clients import Http, make_api_key, make_user
+from support.cluster import START_SECONDS, eventually, token_of
+from support.restored import succeeds, users
+from support.seeds import members, one_cluster, seeded
+from support.servers import ACCOUNT
+
+
+def test_waits_name_a_removed_replica_until_it_is_known_to_have_stopped(servers):
+    (writer,), flags = seeded(servers, 1)
+    writer.start().ready().create_account()
+    live, returning, gone = (servers.add("--role=replica", *flags).start().ready() for _ in "123")
+    http = Http(f"http://{writer.aws}", make_api_key(writer.iam("~all/"), "app")[0])
+    returning.kill()
+    gone.kill()
+    assert ["--stopped" in servers.writ("node", "remove", n).stderr for n in "234"][1:] == [
+        True
+    ] * 2
+    live.process.wait(START_SECONDS)
+    written = writer.iam("~all/").create_user(UserName="ada")
+    assert written["ResponseMetadata"]["HTTPHeaders"]["x-writ-may-still-serve"] == "3,4"
+    _, reply = http.post("/v1/wait", {"consistency_token": token_of(written)})
+    assert [one["node"] for one in reply["may_still_serve"]] == [3, 4]
+    returning.start().process.wait(START_SECONDS)
+    assert re.findall(r"may still serve: node (\d)", writer.writ("wait")) == ["4"]
+    writer.writ("node", "remove", "4", "--stopped")
+    assert writer.writ("wait") == "propagated\n"
+
+
+def test_stopped_replicas_are_pruned_and_one_that_returns_learns_of_its_removal(servers):
+    (writer,), flags = seeded(servers, 1)
+    writer.start().ready().create_account()
+    old = servers.add("--role=replica", *flags).start().ready()
+    old.kill()
+    writer.writ("node", "remove", "2", "--stopped")
+    replica = servers.add("--role=replica", "--cluster-leave-on-stop", *flags)
+    for _ in range(5):
+        replica.start().ready().stop()
+    assert [one["node"] for one in writer.status()["nodes"]] == [1, 4, 5, 6, 7]
+    assert '"node": 2' in writer.writ("recover", old.data_dir)
+    assert old.start().process.wait(START_SECONDS) != 0
+    assert old.start().ready().identity()["node"] == 8
+
+
+def test_commands_work_with_a_context_that_lists_removed_writers(own_cluster):
+    for node in 3, 2:
+        succeeds(own_cluster.writ("node", "remove", node))
+        own_cluster.wait()
+    assert "last serving writer" in own_cluster.writ("node", "remove", 1).stderr
+
+
+class Loss:
+    """A writer is lost. Only the replica has its new user, and its deletion of `ada`'s key."""
+
+    def __init__(self, servers):
+        writers, flags = seeded(servers, 3)
+        *self.survivors, self.lost = writers
+        self.replica = servers.add("--role=replica", "--region=edge", *flags).start()
+        one_cluster([node.start() for node in writers])
+        self.id, self.writer = str(self.lost.identity()["node"]), self.survivors[0]
+        self.replica.ready()
+        iam = self.writer.create_account().iam("~all/")
+        _, key = make_user(iam, "ada")
+        self.api_key, _ = make_api_key(iam, "app")
+        for node in self.survivors:
+            node.kill()
+        iam = self.lost.iam("~region:edge/")
+        iam.create_user(UserName="new")
+        self.token = token_of(iam.delete_access_key(UserName="ada", AccessKeyId=key.access_key_id))
+        self.lost.kill()
+        shutil.rmtree(self.lost.data_dir)
+        for node in [node.start() for node in self.survivors]:
+            node.ready()
+
+        def refusal():
+            done = servers.writ("node", "remove", self.id)
+            assert done.returncode != 0
+            return done.stdout
+
+        self.listing = eventually(refusal, START_SECONDS, "the list of writes")
+
+
+def test_a_removal_lists_the_writes_that_only_a_replica_has_and_resubmits_them(servers):
+    loss = Loss(servers)
+    listed = re.findall(r"^(revocation|change): (\w+)", loss.listing, re.M)
+    assert listed[0] == ("revocation", "DeleteAccessKey") and ("change", "CreateUser") in listed
+    loss.lost.start().logs("--resubmit")
+    wrong = servers.writ("node", "remove", loss.id, "--resubmit", "0" * 64)
+    assert "not that of the current list" in wrong.stderr and "new" not in users(loss.writer.iam())
+    loss.writer.writ(*loss.listing.splitlines()[-1].split()[1:])
+    loss.lost.ready()
+    loss.writer.writ("wait", "--token", loss.token, "--stage=stable", "--timeout=60s")
+    for node in *loss.survivors, loss.lost, loss.replica:
+        assert "new" in users(node.iam())
+        assert node.iam().list_access_keys(UserName="ada")["AccessKeyMetadata"] == []
+
+
+def test_discarded_writes_strand_the_replica_and_their_token_gets_a_final_error(servers):
+    loss = Loss(servers)
+    replica, old_id = loss.replica, loss.replica.identity()["node"]
+    loss.writer.writ("node", "remove", loss.id, "--discard")
+    assert replica.process.wait(START_SECONDS) != 0
+    assert "this replica is stranded" in replica.log.read_text()
+    assert old_id not in members(replica.start().ready())
+    assert "were lost" in servers.writ("wait", "--token", loss.token, "--timeout=1h").stdout
+    check = {"principal": f"arn:aws:iam::{ACCOUNT}:user/ada", "action": "a:B", "resource": "*"}
+    for node in *loss.survivors, replica:
+        http = Http(f"http://{node.aws}", loss.api_key)
+        status, reply = http.post("/v1/check", check | {"consistency_token": loss.token})
+        assert status == 400 and "drop the token" in str(reply)
+        with pytest.raises(ClientError, match="NoSuchEntity"):
+            node.iam().get_user(UserName="new")
