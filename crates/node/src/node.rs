@@ -154,8 +154,7 @@ impl Node {
 
     fn effects(&mut self, now: Timestamp, input: Input, traceparent: Option<&str>) -> Vec<Effect> {
         self.first_input.get_or_insert(now);
-        let now_ms = now.ms();
-        let mut joined = None;
+        let (now_ms, mut joined) = (now.ms(), None);
         let effects = match input {
             Input::Execute(execute) => return self.execute(now, *execute, traceparent),
             Input::RootKey { ticket, account, authority, wall, entropy, request_id } => {

@@ -58,7 +58,8 @@ class Section:
 
 def split(page: str, text: str) -> dict[str, Section]:
     """Returns a page's sections by names such as `keys: After a leak`."""
-    sections, name, in_block = {}, page, False
+    sections: dict[str, Section] = {}
+    name, in_block = page, False
     for line in text.splitlines(keepends=True):
         in_block ^= line.lstrip().startswith("```")
         if line.startswith("#") and not in_block:
@@ -111,10 +112,13 @@ class Runbook:
         return node
 
 
-def follows(*names: str, mentions: tuple[str, ...] = ()) -> Callable:
+Body = Callable[..., None]
+
+
+def follows(*names: str, mentions: tuple[str, ...] = ()) -> Callable[[Body], Body]:
     """Opens sections for a test's `book`. The test may omit `mentions`, which are not steps."""
 
-    def decorate(test: Callable) -> Callable:
+    def decorate(test: Body) -> Body:
         @functools.wraps(test)
         def checked(book: Runbook, **fixtures: object) -> None:
             sections = [SECTIONS[name] for name in names]
@@ -124,7 +128,7 @@ def follows(*names: str, mentions: tuple[str, ...] = ()) -> Callable:
             omitted = set(book.commands) - book.taken
             assert not omitted, f"the test does not run {sorted(omitted)}"
 
-        checked.sections = names
+        vars(checked)["sections"] = names
         return checked
 
     return decorate
