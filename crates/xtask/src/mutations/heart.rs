@@ -367,7 +367,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "a writer that lags tells a replica that a key is none",
         file: "crates/server/src/api/grpc/peer.rs",
-        from: "core.covers(&seen, limit).await.map_err(status)?;",
+        from: "core.covers(&seen, within).await.map_err(status)?;",
         to: "",
         caught_by: "-p server --lib only_who_has_all_that_a_replica_has",
     },
