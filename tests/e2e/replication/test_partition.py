@@ -543,12 +543,11 @@ def test_a_node_that_was_removed_while_cut_off_finds_out_and_never_serves_again(
         deployment.iam(3, lambda iam: iam.create_user(UserName="nobody-would-hear"))
     assert refused.value.response["ResponseMetadata"]["HTTPStatusCode"] == 503
 
-    # Whose context file names it still hears that it was not asked.
+    # The wait ignores the removed node, although the context file still lists it.
     waited = deployment.writ(1, "wait", "--timeout", "60s")
     deployment.gone.add(3)
     deployment.write_context()
-    assert waited.returncode == 3, waited.stdout + waited.stderr
-    assert waited.stdout.startswith(f"not asked what it has: {deployment.grpc(3)}: ")
+    assert (waited.returncode, waited.stdout) == (0, "propagated\n"), waited.stderr
 
     fence = deployment.data_dir(3) / "fenced"
     eventually(fence.exists, QUORUM_SECONDS, "the fence is on disk")
