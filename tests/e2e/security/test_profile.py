@@ -103,8 +103,8 @@ def test_one_command_switches_an_existing_cluster(servers):
     assert is_lenient() and eventually(has_keys, START_SECONDS)
     for bad in "--services=iam", "--lease=61s", "--regions=writ-audit":
         assert "the profile's" in servers.writ("profile", "set", "production", bad).stderr
-    writer.writ("profile", "set", "production", "--lease=2s")
-    assert json.loads(replica.ready().writ("profile", "show", "-o", "json"))["lease_ms"] == 2000
+    writer.writ("profile", "set", "production", "--lease=4s")
+    assert json.loads(replica.ready().writ("profile", "show", "-o", "json"))["lease_ms"] == 4000
     assert not is_lenient() and eventually(lambda: not has_keys(), START_SECONDS)
     replica.kill()
     assert headers(writer.iam("~all/").create_user(UserName="b"))["x-writ-fenced"] == "2"

@@ -16,6 +16,7 @@ use crate::cluster::{
 };
 
 const LOOK_EVERY: Duration = Duration::from_millis(500);
+const REPORT_AGAIN_AFTER: Duration = Duration::from_millis(200);
 /// The least age of a pruned record. A proposer retries for [`control::PROPOSE_WITHIN`].
 const PRUNE_AFTER: Duration = Duration::from_secs(300);
 
@@ -33,12 +34,15 @@ pub(crate) async fn note_stopped(cluster: &Cluster, node: u32) -> Result<(), Com
 pub(crate) async fn report_stop(cluster: &Cluster) -> bool {
     let report = async {
         cluster.core.until(|node| node.fenced().is_some()).await.ok()?;
-        for (_, channel) in cluster.writers.active_channels(cluster) {
-            if MemberClient::new(channel).report_stop(v1::ReportStopRequest {}).await.is_ok() {
-                return Some(());
+        // A replica can apply its removal before the writers do, and they refuse until then.
+        loop {
+            for (_, channel) in cluster.writers.active_channels(cluster) {
+                if MemberClient::new(channel).report_stop(v1::ReportStopRequest {}).await.is_ok() {
+                    return Some(());
+                }
             }
+            sleep(REPORT_AGAIN_AFTER).await;
         }
-        None
     };
     timeout(cluster.control.call_timeout(), report).await == Ok(Some(()))
 }
