@@ -110,12 +110,14 @@ pub async fn prefetch(authenticator: Arc<Authenticator>, keys_max: usize, mut st
     let mut rules = cluster.control.watch();
     let epoch_of = |rules: &Rules| rules.0.profile().map(|profile| profile.epoch);
     loop {
-        let epoch = epoch_of(&cluster.rules());
+        let current = cluster.rules();
+        let epoch = epoch_of(&current);
         let mut fetcher = Fetcher {
             cluster,
             store,
             keys_max,
-            profile_epoch: epoch.unwrap_or_default(),
+            // The roster epoch also covers the removal of a profile.
+            profile_epoch: current.0.epoch(),
             days: 0..0,
             scopes: KeyScopes::default(),
             position: None,
