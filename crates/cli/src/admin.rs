@@ -151,10 +151,10 @@ pub(crate) async fn node(
 ) -> Result<Exit, Error> {
     match command {
         arguments::Node::Remove { node, resubmit, discard, stopped, admin } => {
-            let resubmit = resubmit.unwrap_or_default();
-            let message = v1::RemoveNodeRequest { node, resubmit, discard, stopped };
+            let message = v1::RemoveNodeRequest { node, discard, stopped };
             // A node does not remove itself.
-            removal::run(message, caller(&admin, environment, Some(node)).await?, output).await
+            removal::run(message, resubmit, caller(&admin, environment, Some(node)).await?, output)
+                .await
         }
         arguments::Node::Ca { data_dir } => {
             output.result(&node::read(&data_dir, "ca.pem")?)?;

@@ -14,10 +14,18 @@ use crate::{
 
 pub(crate) async fn run(
     message: v1::RemoveNodeRequest,
+    resubmit: Option<String>,
     caller: Caller,
     output: &mut Output<'_>,
 ) -> Result<Exit, Error> {
     let node = message.node;
+    if let Some(id) = resubmit {
+        let list = request(v1::ResubmitWritesRequest { node, id });
+        MembershipClient::new(caller.clone())
+            .resubmit_writes(list)
+            .await
+            .map_err(Error::Refused)?;
+    }
     let mut message = request(message);
     // The writer drains the node, and waits until the voters go on without it.
     message.set_timeout(3 * CALL_WITHIN);

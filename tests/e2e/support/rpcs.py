@@ -22,7 +22,7 @@ REFUSED = {
     "Offboarding": "DisableUser EnableUser ListCreatedCredentials RevokeRoleSessions "
     "ListJoinTokens RevokeJoinToken",
     "Member": "ReportStop ReadTransactions",
-    "Membership": "SetClusterProfile ListUnsharedWrites",
+    "Membership": "SetClusterProfile ListUnsharedWrites ResubmitWrites",
     "Peer": "Leave",
     "Propagation": "WaitForPropagation CompareTokens",
     "Raft": "AppendEntries Vote InstallSnapshot",

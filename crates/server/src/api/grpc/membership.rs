@@ -35,6 +35,13 @@ impl Membership for MembershipCalls {
         serve(&self.guard, "SetClusterProfile", request, profile::set).await
     }
 
+    async fn resubmit_writes(
+        &self,
+        request: Request<v1::ResubmitWritesRequest>,
+    ) -> Reply<v1::ResubmitWritesReply> {
+        serve(&self.guard, "ResubmitWrites", request, unshared::resubmit).await
+    }
+
     async fn list_unshared_writes(
         &self,
         request: Request<v1::ListUnsharedWritesRequest>,

@@ -53,22 +53,19 @@ pub(crate) async fn remove_node(
     call: Call,
     request: v1::RemoveNodeRequest,
 ) -> Result<v1::RemoveNodeReply, Error> {
-    let v1::RemoveNodeRequest { node, resubmit, discard, stopped } = &request;
+    let v1::RemoveNodeRequest { node, discard, stopped } = &request;
     let mut parameters = json!({ "node": node });
-    let options = [
-        (!resubmit.is_empty()).then(|| ("resubmit", json!(format!("{resubmit:.64}")))),
-        discard.then(|| ("discard", json!(true))),
-        stopped.then(|| ("stopped", json!(true))),
-    ];
+    let options =
+        [discard.then(|| ("discard", json!(true))), stopped.then(|| ("stopped", json!(true)))];
     for (name, value) in options.into_iter().flatten() {
         parameters[name] = value;
     }
     let body = move |call: Call| async move {
         let cluster = &call.guard.cluster;
         let was_connected = cluster.core.peek(|own| own.is_connected(NodeId(request.node)))?;
-        let not_drained = remove(cluster, &request).await?;
+        let not_drained = remove(cluster, request).await?;
         let patience = if was_connected { REPORT_WITHIN } else { Duration::ZERO };
-        let may_still_serve = may_still_serve(cluster, &request, patience).await?;
+        let may_still_serve = may_still_serve(cluster, request, patience).await?;
         Ok(v1::RemoveNodeReply { not_drained, may_still_serve })
     };
     call.change(operation(REMOVE_NODE, parameters), body).await
@@ -129,7 +126,7 @@ async fn join_token(
 /// Returns true if the removed node is a replica that has no lease and reports no stop in time.
 async fn may_still_serve(
     cluster: &Cluster,
-    request: &v1::RemoveNodeRequest,
+    request: v1::RemoveNodeRequest,
     patience: Duration,
 ) -> Result<bool, Error> {
     let (core, node) = (&cluster.core, NodeId(request.node));
@@ -145,7 +142,7 @@ async fn may_still_serve(
 }
 
 /// Returns the reason why the node was not drained, or nothing.
-async fn remove(cluster: &Cluster, request: &v1::RemoveNodeRequest) -> Result<String, Error> {
+async fn remove(cluster: &Cluster, request: v1::RemoveNodeRequest) -> Result<String, Error> {
     check_writer(cluster)?;
     let node = request.node;
     let look = |own: &Node| {
@@ -162,10 +159,6 @@ async fn remove(cluster: &Cluster, request: &v1::RemoveNodeRequest) -> Result<St
     if is_removed {
         voters_without(cluster, node).await?;
         return Ok(String::new());
-    }
-    if !request.resubmit.is_empty() {
-        let applied = unshared::resubmit(cluster, NodeId(node), &request.resubmit).await;
-        applied.map_err(Error::precondition)?;
     }
     for _ in 0..DRAINS_MAX {
         let voters = removal::agree_without(cluster, node)?;

@@ -1,13 +1,17 @@
-//! Describes the writes that a writer's removal would lose, for an operator's review.
+//! Lists and resubmits the writes that a writer's removal would lose.
 
 use crdt::NodeId;
 use identity::merge::conflict::{ConflictEntity, Review, ReviewedWrite};
+use serde_json::json;
 use wire::v1;
 
 use super::{check_writer, members::REMOVE_NODE};
 use crate::{
     cluster::membership::unshared,
-    service::{Call, Error, call::Permission},
+    service::{
+        Call, Error,
+        call::{Operation, Permission, WRIT},
+    },
 };
 
 /// The verbs of the actions that usually take access away. They decide only the list's order.
@@ -28,6 +32,21 @@ pub(crate) async fn list(
     writes.sort_by_key(|write| !write.revokes);
     let (replica, count) = (list.replica.0, list.count);
     Ok(v1::ListUnsharedWritesReply { replica, count, id: list.id(), writes })
+}
+
+pub(crate) async fn resubmit(
+    call: Call,
+    v1::ResubmitWritesRequest { node, id }: v1::ResubmitWritesRequest,
+) -> Result<v1::ResubmitWritesReply, Error> {
+    let parameters = json!({ "node": node, "id": format!("{id:.64}") });
+    let operation =
+        Operation::new(WRIT, "ResubmitWrites", Permission::Cluster(REMOVE_NODE), parameters);
+    let body = move |call: Call| async move {
+        check_writer(&call.guard.cluster)?;
+        let applied = unshared::resubmit(&call.guard.cluster, NodeId(node), &id).await;
+        applied.map(|()| v1::ResubmitWritesReply {}).map_err(Error::precondition)
+    };
+    call.change(operation, body).await
 }
 
 fn describe(Review { author, author_arn, at, action, writes, .. }: Review) -> v1::UnsharedWrite {
