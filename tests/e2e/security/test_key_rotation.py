@@ -12,7 +12,7 @@ import pytest
 from botocore.exceptions import ClientError
 from support.cluster import START_SECONDS, Credentials, eventually
 from support.deployment import QUORUM_SECONDS
-from support.restored import kek_of
+from support.restored import kek_of, users
 from support.seeds import members, one_cluster, seeded
 from support.sign_in import Client, add_user
 
@@ -190,13 +190,28 @@ def test_sessions_survive_rotations_until_they_are_revoked(cluster):
     old, new = kek.read_text().split()
     for text, error in (
         (f"{new}\n{old}", "cannot be used again"),
-        ("ab" * 32, "lacks the key-encryption key in use"),
         (f"{new}\nnonsense", "line 2"),
         (new, "already in use"),
     ):
         kek.write_text(text)
         fails(cluster.writ("keys", "rotate", "kek"), error)
     assert old not in cluster.output() and new not in cluster.output()
+
+
+def test_a_kek_that_is_only_in_memory_can_be_replaced(servers):
+    writers, _ = seeded(servers, 3)
+    one_cluster([node.start() for node in writers])
+    writers[0].create_account().iam("~all/").create_user(UserName="ada")
+    servers.kek.write_text("ab" * 32)
+    writers[0].writ("keys", "rotate", "kek")
+    writers[0].writ("backup", "create", servers.directory / "backup")
+    for node in writers:
+        node.kill()
+    for node in [node.start() for node in writers]:
+        assert users(node.ready().iam()) == {"ada"}
+    succeeds(
+        servers.writ("backup", "verify", servers.directory / "backup", "--kek-file", servers.kek)
+    )
 
 
 def test_sessions_are_revoked_with_one_writer_down(cluster):

@@ -93,7 +93,8 @@ fn removed(survey: &Survey) -> Vec<Finding> {
 fn kek(survey: &Survey) -> Vec<Finding> {
     let (mut check, reports) = of_writers("kek", survey);
     for (node, report) in reports.into_iter().filter(|(_, it)| !it.kek_error.is_empty()) {
-        let action = "put the key back before any writer restarts; backups need it too";
+        let action = "restart no writer, and put the key back; if it is lost, give every writer a \
+            new one, run `writ keys rotate kek`, and take a backup";
         check.add(Level::Problem, Some(node), report.kek_error.clone(), action);
     }
     check.or_pass("every writer would find its key after a restart".to_owned())

@@ -12,11 +12,7 @@ use wire::{
 };
 
 use super::{Error, Warnings, propose};
-use crate::{
-    cluster::Cluster,
-    crypto::kek::{self, Keks},
-    runtime::clock,
-};
+use crate::{cluster::Cluster, crypto::kek::Keks, runtime::clock};
 
 const CHECK_EVERY: Duration = Duration::from_millis(250);
 /// The pause after a failure. It limits the calls that `kek_command` makes to a key service.
@@ -54,7 +50,7 @@ async fn report(cluster: &Cluster, keks: &Keks) -> Result<(), Error> {
     let ((node, control, written), _) = cluster.core.read(read).await?;
     let next = control.rotation().kek.next;
     let checked = match &next {
-        Some(next) => check_source(keks, &control, next).await,
+        Some(next) => check_source(keks, next).await,
         None => Ok(()),
     };
     let has_next_kek = next.is_some() && checked.is_ok();
@@ -77,14 +73,8 @@ fn owes_report(node: &Node) -> bool {
         && control.key_report(node.id()).is_none_or(lacks_kek)
 }
 
-/// Checks that this node could restart both before and after the switch to the KEK `next`.
-async fn check_source(keks: &Keks, control: &node::ControlState, next: &str) -> Result<(), Error> {
-    let keys = keks.reload().await?;
-    if kek::in_use(&keys, control).is_none() {
-        Err(Error::CurrentKekMissing(keks.source().clone()))
-    } else if keys.iter().all(|key| key.id() != next) {
-        Err(Error::NextKekMissing(keks.source().clone()))
-    } else {
-        Ok(())
-    }
+/// Checks that this node could restart after the switch to the KEK `next`.
+async fn check_source(keks: &Keks, next: &str) -> Result<(), Error> {
+    let has_next = keks.reload().await?.iter().any(|key| key.id() == next);
+    if has_next { Ok(()) } else { Err(Error::NextKekMissing(keks.source().clone())) }
 }

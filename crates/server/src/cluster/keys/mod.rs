@@ -22,7 +22,7 @@ use super::{
 };
 use crate::{
     crypto::{
-        kek::{self, Keks, Source, SourceError},
+        kek::{Keks, Source, SourceError},
         pki::{self, KeyEncryptionKey},
     },
     engine::handle::Stopping,
@@ -34,8 +34,6 @@ use crate::{
 pub(crate) enum Error {
     #[error("key rotation needs feature level {KEY_ROTATION_LEVEL}: upgrade every node")]
     FeatureLevel,
-    #[error("{0} lacks the key-encryption key in use: put it back, before the new key")]
-    CurrentKekMissing(Source),
     #[error("{0} lacks the new key-encryption key: add it as the last line")]
     NextKekMissing(Source),
     #[error(
@@ -102,12 +100,12 @@ pub(crate) async fn start(
     }
 }
 
+/// The key in use may be in memory alone: a rotation is then the only way to a restartable writer.
 async fn announce_kek(control: &ControlState, keks: &Keks) -> Result<Option<Step>, Error> {
     let (keys, source, rotation) =
         (keks.reload().await?, keks.source().clone(), control.rotation());
-    let (Some(current), Some(last)) = (kek::in_use(&keys, control), keys.last()) else {
-        return Err(Error::CurrentKekMissing(source));
-    };
+    let current = keks.in_use(control)?;
+    let last = keys.last().unwrap_or(&current);
     let (id, kek) = (last.id(), &rotation.kek);
     if kek.replaced.contains(&id) {
         Err(Error::ReplacedKek(source))

@@ -56,7 +56,6 @@ impl From<keys::Error> for Error {
             E::Command(error) => error.into(),
             E::Stopping(_) | E::Pki(_) => Self::unavailable(error),
             E::FeatureLevel
-            | E::CurrentKekMissing(_)
             | E::NextKekMissing(_)
             | E::NoNewKek(_)
             | E::ReplacedKek(_)
