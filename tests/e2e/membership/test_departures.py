@@ -77,13 +77,9 @@ class Loss:
         shutil.rmtree(self.lost.data_dir)
         for node in [node.start() for node in self.survivors]:
             node.ready()
-
-        def refusal():
-            done = servers.writ("node", "remove", self.id)
-            assert done.returncode != 0
-            return done.stdout
-
-        self.listing = eventually(refusal, START_SECONDS, "the list of writes")
+        self.listing = eventually(
+            lambda: unshared_writes(servers, self.id), START_SECONDS, "the list of writes"
+        )
 
 
 def test_a_removal_lists_the_writes_that_only_a_replica_has_and_resubmits_them(servers):
@@ -99,6 +95,39 @@ def test_a_removal_lists_the_writes_that_only_a_replica_has_and_resubmits_them(s
     for node in *loss.survivors, loss.lost, loss.replica:
         assert "new" in users(node.iam())
         assert node.iam().list_access_keys(UserName="ada")["AccessKeyMetadata"] == []
+
+
+def test_writes_of_two_lost_writers_that_depend_on_each_other_are_resubmitted_together(servers):
+    writers, flags = seeded(servers, 5)
+    survivors, lost = writers[:3], writers[3:]
+    replica = servers.add("--role=replica", *flags).start()
+    one_cluster([node.start() for node in writers])
+    replica.ready()
+    survivors[0].create_account().iam("~all/").create_user(UserName="ada")
+    for node in survivors:
+        node.kill()
+    names = [f"user-{number}" for number in range(6)]
+    for number, name in enumerate(names):
+        lost[number % 2].iam().create_user(UserName=name)
+        for node in *lost, replica:
+            eventually(lambda n=node, u=name: u in users(n.iam()), START_SECONDS, "the user")
+    ids = [str(node.identity()["node"]) for node in lost]
+    for node in lost:
+        node.kill()
+    for node in [node.start() for node in survivors]:
+        node.ready()
+    for node in ids:
+        listing = eventually(lambda n=node: unshared_writes(servers, n), START_SECONDS, "the list")
+        survivors[0].writ(*listing.splitlines()[-1].split()[1:])
+    survivors[0].writ("wait")
+    for node in *survivors, replica:
+        assert users(node.iam()) == {"ada", *names}
+
+
+def unshared_writes(servers, node):
+    done = servers.writ("node", "remove", node)
+    assert done.returncode != 0
+    return done.stdout
 
 
 def test_discarded_writes_strand_the_replica_and_their_token_gets_a_final_error(servers):

@@ -3,9 +3,9 @@
 //! **Invariants.** A replica could forge them. So this writer decodes and describes them itself,
 //! and applies only the bytes whose hash an operator has approved.
 
-use std::time::Duration;
+use std::{collections::VecDeque, time::Duration};
 
-use crdt::{Dot, NodeId, covers};
+use crdt::{Dot, NodeId, VersionVector, advance, covers, dominates};
 use node::{Input, Node};
 use rpc::{MESSAGE_BYTES_MAX, client::connect, v1::member_client::MemberClient};
 use sha2::{Digest as _, Sha256};
@@ -26,10 +26,13 @@ pub(crate) const LISTED_BYTES_MAX: usize = 512 << 10;
 const REPORT_WITHIN: Duration = Duration::from_secs(8);
 const APPLY_WITHIN: Duration = Duration::from_secs(5);
 
-/// The oldest unshared writes of a writer.
+/// A transaction and its bytes.
+type Record = (Transaction, Vec<u8>);
+
+/// The oldest unshared writes of a writer, and the unshared writes that they depend on.
 pub(crate) struct Unshared {
     pub(crate) replica: NodeId,
-    /// The number of all its unshared writes.
+    /// The number of all its unshared writes, plus the other writers' in this list.
     pub(crate) count: u64,
     pub(crate) transactions: Vec<Transaction>,
     encoded: Vec<Vec<u8>>,
@@ -47,7 +50,12 @@ pub(crate) enum UnsharedError {
     Unread(NodeId, String),
     #[error("the id is not that of the current list of writes")]
     Changed,
-    #[error("the writes depend on others that this writer lacks: resubmit those first")]
+    #[error(
+        "the writes depend on others that were discarded: remove the node with `--discard`, and \
+         list them with `writ recover` on the replica's directory"
+    )]
+    Orphaned,
+    #[error("this writer did not apply the writes in time: check `writ status`, and try again")]
     NotApplied,
     #[error(transparent)]
     Stopping(#[from] Stopping),
@@ -74,36 +82,76 @@ fn holder(cluster: &Cluster, writer: NodeId) -> Result<Option<(NodeId, String, u
     })
 }
 
-/// Reads the unshared writes of `writer` from a replica.
+/// Reads the unshared writes of `writer` from a replica, with the writes of other lost writers
+/// that they depend on. The list is in causal order, and this node can apply all of it.
 pub(crate) async fn read(
     cluster: &Cluster,
     writer: NodeId,
 ) -> Result<Option<Unshared>, UnsharedError> {
     let Some((replica, address, count)) = holder(cluster, writer)? else { return Ok(None) };
-    let after = cluster.core.peek(|own| own.vector().get(&writer))?;
+    let (have, writers) = cluster.core.peek(|own| {
+        (own.vector().clone(), own.control().writers().map(|it| it.node).collect::<Vec<_>>())
+    })?;
+    let own = read_log(cluster, (replica, &address), have.dot(writer)).await?;
+    let needed = own.back().map(|(last, _)| last.deps.clone()).unwrap_or_default();
+    let mut logs = vec![own];
+    for other in writers.into_iter().filter(|it| *it != writer && needed.get(it) > have.get(it)) {
+        let mut log = read_log(cluster, (replica, &address), have.dot(other)).await?;
+        log.retain(|(one, _)| covers(&needed, &one.dot));
+        logs.push(log);
+    }
+    let (transactions, encoded): (Vec<_>, _) = in_causal_order(have, logs).into_iter().unzip();
+    if transactions.is_empty() {
+        return Err(UnsharedError::Orphaned);
+    }
+    let others = transactions.iter().filter(|one| one.dot.actor != writer).count() as u64;
+    Ok(Some(Unshared { replica, count: count.saturating_add(others), transactions, encoded }))
+}
+
+/// Reads the transactions that follow the dot `after` at its origin. Returns at least one.
+async fn read_log(
+    cluster: &Cluster,
+    (replica, address): (NodeId, &str),
+    after: Dot,
+) -> Result<VecDeque<Record>, UnsharedError> {
     let unread = |why: &str| UnsharedError::Unread(replica, why.to_owned());
     let call = async {
-        let channel = connect(&cluster.target(replica, address)).await;
+        let channel = connect(&cluster.target(replica, address.to_owned())).await;
         let channel = channel.map_err(|error| unread(&error.to_string()))?;
         let mut client = MemberClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
-        let request = v1::ReadTransactionsRequest { origin: writer.0, after };
+        let request = v1::ReadTransactionsRequest { origin: after.actor.0, after: after.counter };
         client
             .read_transactions(request)
             .await
             .map_err(|status| unread(status.code().description()))
     };
     let reply = timeout(2 * cluster.control.call_timeout(), call).await;
-    let mut encoded = reply.map_err(|_| unread("no answer in time"))??.into_inner().transactions;
-    encoded.truncate(LISTED_MAX);
-    let decoded = encoded.iter().zip(after + 1..).map(|(bytes, seq)| {
-        transaction::decode(bytes).ok().filter(|one| one.dot == Dot::new(writer, seq))
-    });
-    let transactions: Vec<_> =
+    let encoded = reply.map_err(|_| unread("no answer in time"))??.into_inner().transactions;
+    let decoded =
+        encoded.into_iter().take(LISTED_MAX).zip(after.counter + 1..).map(|(bytes, seq)| {
+            let one = transaction::decode(&bytes).ok()?;
+            (one.dot == Dot::new(after.actor, seq)).then_some((one, bytes))
+        });
+    let records: VecDeque<_> =
         decoded.collect::<Option<_>>().ok_or(unread("they are malformed"))?;
-    if transactions.is_empty() {
+    if records.is_empty() {
         return Err(unread("its log lacks them; `writ recover` can list them after the removal"));
     }
-    Ok(Some(Unshared { replica, count, transactions, encoded }))
+    Ok(records)
+}
+
+/// Merges the writers' logs, up to the limits of a list. It omits each transaction that depends on
+/// one that is neither in `have` nor in the result.
+fn in_causal_order(mut have: VersionVector, mut logs: Vec<VecDeque<Record>>) -> Vec<Record> {
+    let (mut merged, mut bytes) = (Vec::new(), 0);
+    while merged.len() < LISTED_MAX && bytes <= LISTED_BYTES_MAX {
+        let is_ready = |(one, _): &mut Record| dominates(&have, &one.deps);
+        let Some(next) = logs.iter_mut().find_map(|log| log.pop_front_if(is_ready)) else { break };
+        advance(&mut have, next.0.dot);
+        bytes += next.1.len();
+        merged.push(next);
+    }
+    merged
 }
 
 /// Applies the list with this id, and waits until it is durable here.
