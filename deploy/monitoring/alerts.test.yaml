@@ -497,3 +497,17 @@ tests:
             exp_annotations:
               summary: The scheduled compliance preset fails.
               runbook: deploy/monitoring/runbook.md#writcompliancepresetfailing
+
+  - interval: 1m
+    input_series:
+      - {series: 'writ_config_reload_failing{job="writ",instance="a"}', values: 1x10}
+      - {series: 'writ_config_reload_failing{job="writ",instance="b"}', values: 0x10}
+    alert_rule_test:
+      - {alertname: WritConfigReloadFailing, eval_time: 4m}
+      - alertname: WritConfigReloadFailing
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: writ, instance: a}
+            exp_annotations:
+              summary: A node cannot use its configuration file.
+              runbook: deploy/monitoring/runbook.md#writconfigreloadfailing

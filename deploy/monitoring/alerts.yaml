@@ -271,3 +271,11 @@ groups:
         annotations:
           summary: The scheduled compliance preset fails.
           runbook: deploy/monitoring/runbook.md#writcompliancepresetfailing
+
+      - alert: WritConfigReloadFailing
+        expr: writ_config_reload_failing == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A node cannot use its configuration file.
+          runbook: deploy/monitoring/runbook.md#writconfigreloadfailing

@@ -7,7 +7,7 @@ import tomllib
 
 import grpc
 import pytest
-from support.cluster import eventually
+from support.cluster import eventually, metric_at
 from support.gateways import (
     BALANCER,
     EXAMPLES,
@@ -313,8 +313,10 @@ def test_routes_reload_and_a_bad_file_keeps_the_old_rules(tmp_path):
         file.unlink()
         site.replica.logs("cannot read")
         assert routed() == ["/sales/1"]
+        assert metric_at(site.replica.ops, "writ_config_reload_failing") == 1
         file.symlink_to(CONFIG)
         eventually(lambda: routed() == ["/orders/1"], 20, "the rules behind the link")
+        assert metric_at(site.replica.ops, "writ_config_reload_failing") == 0
 
 
 def test_a_stale_or_unreachable_writ_denies(site, ports, ada):

@@ -13,6 +13,7 @@ use model::Secret;
 
 use crate::{
     config::{Config, Flags, GatewayFlags, GatewaySettings},
+    observability::metrics::Count,
     runtime::shutdown::Stop,
 };
 
@@ -33,8 +34,14 @@ impl RouteRules {
         Arc::clone(&self.0.read().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Follows the file that `settings` came from, until shutdown.
-    pub(crate) async fn watch(self: Arc<Self>, mut settings: GatewaySettings, mut stop: Stop) {
+    /// Follows the file that `settings` came from, until shutdown. `failing` is 1 while the file
+    /// is unusable.
+    pub(crate) async fn watch(
+        self: Arc<Self>,
+        mut settings: GatewaySettings,
+        failing: Count,
+        mut stop: Stop,
+    ) {
         // A pipe can be read only once.
         let Some(source) = settings.source.take().filter(|(path, _)| path.is_file()) else {
             return stop.stopped().await;
@@ -46,6 +53,7 @@ impl RouteRules {
             let reading = reading.unwrap_or_else(|error| Err(error.to_string()));
             // A half-written file can be valid, so a change counts only when two polls agree.
             if reading == previous && reading != handled {
+                failing.set(reading.is_err().into());
                 self.apply(&reading);
                 handled.clone_from(&reading);
             }

@@ -105,7 +105,8 @@ impl Services {
         let checker = Checker::new(cache, services).with_settings(&config.checks);
         let checks = Arc::new(Checks::new(cluster, authenticator.clone(), checker, log));
         let rules = RouteRules::new(&config.gateways);
-        let reloading = rules.clone().watch(config.gateways.clone(), stop.clone());
+        let failing = metrics.signals.config_reload_failing.clone();
+        let reloading = rules.clone().watch(config.gateways.clone(), failing, stop.clone());
         tasks.spawn("route rules", done(reloading));
         let proxies = Arc::new(ProxyChecks {
             rules,

@@ -1,4 +1,4 @@
-//! Metrics for the faults that `writ doctor` finds, and for the scheduled compliance preset.
+//! Metrics for the faults that `writ doctor` finds, and for background work that can fail.
 
 use prometheus_client::{
     metrics::{counter::Counter, family::Family},
@@ -19,6 +19,7 @@ pub(crate) struct Signals {
     pub(crate) replica_only: Count,
     pub(crate) compliance_changes: Counter,
     pub(crate) compliance_failing: Count,
+    pub(crate) config_reload_failing: Count,
 }
 
 impl Signals {
@@ -34,5 +35,7 @@ impl Signals {
         add(r, "transactions_only_at_replicas", help, &self.replica_only);
         add(r, "compliance_changes", "Changes by the scheduled preset", &self.compliance_changes);
         add(r, "compliance_failing", "1: the scheduled preset failed", &self.compliance_failing);
+        let help = "1: the configuration file is unusable, so the old route rules apply";
+        add(r, "config_reload_failing", help, &self.config_reload_failing);
     }
 }
