@@ -29,7 +29,7 @@ from support.trail import validate
 # Every RPC must be in one of these two tables. An open RPC needs a test of its own below.
 OPEN = {
     "Peer": "DeriveSigningKey DeriveDayKeys NoteKeyUses NoteServiceUses Standing Members Latest",
-    "Member": "Locate",
+    "Member": "Locate ListStarts",
     "Raft": "Propose",
     "AuditTrail": "ForwardLookup",
     "Replication": "Stream",
@@ -262,6 +262,12 @@ def test_a_limited_replica_gets_no_key_that_signs_at_a_writer(cluster, peer):
 def test_a_replica_cannot_move_a_writer(cluster, peer):
     reply = peer.call(cluster.grpc(1), "Member/Locate", {"grpc_address": cluster.grpc(REPLICA)})
     assert reply.writers == [cluster.grpc(number) for number in WRITER_NUMBERS]
+
+
+def test_a_replica_learns_only_the_times_and_positions_of_a_writers_starts(cluster, peer):
+    first, *_ = peer.call(cluster.grpc(1), "Member/ListStarts", {}).starts
+    assert [field.name for field in first.DESCRIPTOR.fields] == ["seq", "at_ms"]
+    assert first.seq == 0 and first.at_ms > 0
 
 
 def test_a_replica_cannot_mint_a_session(cluster, peer):

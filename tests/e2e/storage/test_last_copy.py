@@ -70,8 +70,9 @@ def test_a_replica_deletes_its_old_store_once_it_has_the_same_writes_again(pair)
     eventually(lambda: not copies(replica), START_SECONDS, "the deletion")
 
 
+@pytest.mark.parametrize("evidence", ["starts", "values"])
 @pytest.mark.parametrize("source", ["backup", "volume"])
-def test_a_replica_keeps_writes_whose_dots_the_cluster_has_reused(servers, pair, source):
+def test_a_replica_keeps_writes_whose_dots_the_cluster_has_reused(servers, pair, source, evidence):
     writer, replica = pair
     writer.writ("backup", "create", servers.directory / "backup")
     replica.stop()
@@ -95,8 +96,29 @@ def test_a_replica_keeps_writes_whose_dots_the_cluster_has_reused(servers, pair,
     replica.stop()
     go_back()
     for number in range(10):
-        writer.iam().create_user(UserName=f"other-{number}")
-    assert rebuilt_users(servers, kept_copy(replica)) == {"ada", "lost"}
+        if evidence == "values":
+            writer.iam().create_user(UserName=f"other-{number}")
+        else:
+            # Each tag overwrites the previous one, so no value keeps a reused dot.
+            writer.iam().tag_user(UserName="ada", Tags=[{"Key": "n", "Value": str(number)}])
+    if evidence == "values":
+        (writer.data_dir / "starts.pb").unlink(missing_ok=True)
+    copy = kept_copy(replica)
+    listed = writer.write_context().writ("recover", copy)
+    # Only the starts show the point to which the writer went back.
+    assert "user/lost" in listed and ("user/ada" in listed) == (evidence == "values")
+    assert rebuilt_users(servers, copy) == {"ada", "lost"}
+
+
+def test_a_restart_of_the_writer_is_no_rollback(pair):
+    writer, replica = pair
+    writer.kill()
+    writer.start().ready().iam("~all/").delete_user(UserName="ada")
+    replica.stop()
+    writer.kill()
+    writer.start().ready()
+    replica.start().ready()
+    eventually(lambda: not copies(replica), START_SECONDS, "the deletion")
 
 
 def test_a_replica_keeps_an_operators_directory_that_is_named_like_an_old_store(pair):

@@ -97,13 +97,18 @@ pub async fn run(
         let (found, asked) = (home.cluster_id, cluster_id);
         return Err(RecoverError::OtherCluster { found, asked });
     }
-    if !removed.contains(&home.node) {
+    // A cluster that went back in time may have given the node's id to another member.
+    let fork = data_dir::removed::fork(data_dir);
+    if !removed.contains(&home.node) && fork.is_none() {
         return Err(RecoverError::Member(home.node));
     }
     let mut known = VersionVector::new();
     for vector in &durable {
         let vector = transaction::decode_vector(vector);
         vector.iter().for_each(|dot| advance(&mut known, Dot::new(*dot.actor, dot.counter)));
+    }
+    if let Some(shared) = &fork {
+        known.glb(shared);
     }
     let bundle = format!("{:#}\n", bundle(&home, data_dir, &known)?);
     let Some(output) = output else { return Ok(bundle) };

@@ -45,8 +45,9 @@ use crate::{
         data_dir::{self, LocalNode, reset},
         handle,
         snapshots::{self, Preloaded},
+        starts,
     },
-    runtime::{panics, shutdown},
+    runtime::{clock, panics, shutdown},
 };
 
 /// The time that tasks get to end at shutdown, after the AWS listener has drained.
@@ -143,6 +144,10 @@ async fn serve(
     let metrics = probes.metrics.clone();
     node.set_freshness_limits(config.checks.freshness_limits());
     node.set_last_contact(crate::engine::last_contact::load(&config.data_dir));
+    if home.role == Role::Writer {
+        let seq = node.vector().get(&node.id());
+        starts::record(&config.data_dir, seq, clock::wall()).map_err(BootstrapError::Home)?;
+    }
     node.set_quotas(config.quotas().unwrap_or_default());
     let (core, task) = handle::new(node, store.handle(), Arc::clone(&metrics));
     let mut panics = panics::watch();

@@ -10,3 +10,4 @@ pub(crate) mod huge_pages;
 pub(crate) mod last_contact;
 pub mod scrub;
 pub mod snapshots;
+pub(crate) mod starts;

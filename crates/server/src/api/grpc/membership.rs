@@ -15,6 +15,7 @@ use crate::{
         departure, location,
         unshared::{LISTED_BYTES_MAX, LISTED_MAX},
     },
+    engine::starts,
     service::admin::{profile, unshared},
 };
 
@@ -79,6 +80,19 @@ impl Member for MembershipCalls {
                 departure::note_stopped(cluster, node.0).await.map_err(status)?;
             }
             Ok(v1::ReportStopReply {})
+        })
+        .await
+    }
+
+    async fn list_starts(
+        &self,
+        request: Request<v1::ListStartsRequest>,
+    ) -> Reply<v1::ListStartsReply> {
+        counted(&self.guard, "ListStarts", async {
+            member(&self.guard, &request)?;
+            let data_dir = self.guard.cluster.data_dir.clone();
+            let read = tokio::task::spawn_blocking(move || starts::load(&data_dir)).await;
+            read.map_err(|_| Status::unavailable("the node is stopping"))
         })
         .await
     }

@@ -1,11 +1,18 @@
 //! Deletes a removed replica's old store once the cluster has sent the same writes again.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use crdt::{covers, dominates};
+use crdt::{Dot, Hlc, NodeId, VersionVector, advance, covers, dominates};
+use model::Timestamp;
 use node::Node;
+use rpc::v1::member_client::MemberClient;
 use store::Store;
-use tokio::task::spawn_blocking;
+use tokio::{
+    task::spawn_blocking,
+    time::{sleep, timeout},
+};
+use tonic::Code;
+use wire::v1;
 
 use super::{ServerError, replay};
 use crate::{
@@ -20,12 +27,19 @@ use crate::{
             removed::{self, Comparison, Contents},
         },
         handle::{Core, Stopping},
+        last_contact, starts,
     },
 };
 
 const LOOK_EVERY: Duration = Duration::from_secs(600);
+/// A writer refuses a replica until it has applied the join, so the replica asks several times.
+const ASKS_MAX: usize = 10;
+const ASK_AGAIN_AFTER: Duration = Duration::from_millis(500);
 /// The most slots that a comparison reads while it holds the node's lock.
 const SLOTS_PER_READ: usize = 4096;
+
+/// The starts of each current writer; `None` if it did not answer.
+type Starts = BTreeMap<NodeId, Option<Vec<v1::WriterStart>>>;
 
 /// Returns true if the data directory belongs to a removed replica, and records its writes. The
 /// node replays the old store before it joins, so that it never holds two states in memory.
@@ -41,7 +55,7 @@ pub(super) async fn inspect(config: &Config) -> Result<bool, ServerError> {
     let record = move || {
         let store = Store::open_expecting(&data_dir::store_dir(&path), &store_identity(&local));
         let store = store.map_err(ServerError::Store)?;
-        let contents = contents(&replay(&local, &store, None)?);
+        let contents = contents(&replay(&local, &store, None)?, last_contact::load(&path));
         store.close().map_err(ServerError::Store)?;
         removed::save_contents(&path, &contents).map_err(BootstrapError::Home)?;
         Ok::<_, ServerError>(())
@@ -58,10 +72,11 @@ pub(super) async fn inspect(config: &Config) -> Result<bool, ServerError> {
 /// Deletes the old stores that the cluster does not need, and warns about the others.
 pub(super) async fn release(cluster: Arc<Cluster>) {
     let _stopping = cluster.core.until(|node| !node.is_newcomer()).await;
-    loop {
-        let own = Arc::clone(&cluster);
+    while removed::has_copies(&cluster.data_dir) {
+        let (own, starts) = (Arc::clone(&cluster), ask_writers(&cluster).await);
         let delete = move || {
-            let compare = |old: &Contents| compare(&own.core, old).unwrap_or(Comparison::Ahead);
+            let compare =
+                |old: &Contents| compare(&own.core, old, &starts).unwrap_or(Comparison::Ahead);
             removed::delete_covered(&own.data_dir, &own.local.cluster_id, compare)
         };
         match spawn_blocking(delete).await {
@@ -77,40 +92,83 @@ pub(super) async fn release(cluster: Arc<Cluster>) {
             Ok(Err(error)) => tracing::warn!(%error, "cannot delete an old store"),
             Err(_panicked) => break,
         }
-        tokio::time::sleep(LOOK_EVERY).await;
+        sleep(LOOK_EVERY).await;
     }
     std::future::pending().await
 }
 
-fn contents(node: &Node) -> Contents {
+fn contents(node: &Node, last_contact: Option<Timestamp>) -> Contents {
     let state = node.identity().state();
     let siblings = state.range(&[]).flat_map(|(_, siblings)| siblings);
     let newest = siblings.map(|sibling| sibling.meta.hlc).max().unwrap_or_default();
-    Contents { vector: state.vector().clone(), newest }
+    // The last transactions may have left no value behind.
+    let contact = last_contact.map(|at| Hlc::default().tick(at.ms())).unwrap_or_default();
+    Contents { vector: state.vector().clone(), newest: newest.max(contact) }
+}
+
+async fn ask_writers(cluster: &Cluster) -> Starts {
+    let writers = |node: &Node| node.control().writers().map(|it| (it.node, None)).collect();
+    let mut all: Starts = cluster.core.peek(writers).unwrap_or_default();
+    for _ in 0..ASKS_MAX {
+        for ((writer, _), channel) in cluster.writers.active_channels(cluster) {
+            let Some(starts @ None) = all.get_mut(&writer) else { continue };
+            let mut client = MemberClient::new(channel);
+            let asked = client.list_starts(v1::ListStartsRequest {});
+            *starts = match timeout(cluster.control.call_timeout(), asked).await {
+                Ok(Ok(reply)) => Some(reply.into_inner().starts),
+                // A writer of an earlier release records no starts.
+                Ok(Err(status)) if status.code() == Code::Unimplemented => Some(Vec::new()),
+                Ok(Err(_)) | Err(_) => None,
+            };
+        }
+        if all.values().all(Option::is_some) {
+            break;
+        }
+        sleep(ASK_AGAIN_AFTER).await;
+    }
+    all
 }
 
 /// Compares an old store with this replica, which receives only writes that a writer has stored.
 ///
 /// Vectors are not enough: writers reuse dots after a second restore of one backup, or a rollback
-/// of their volumes. A value with one of the store's dots is then newer than the whole store.
-fn compare(core: &Core, old: &Contents) -> Result<Comparison, Stopping> {
+/// of their volumes. Their starts show that.
+fn compare(core: &Core, old: &Contents, writers: &Starts) -> Result<Comparison, Stopping> {
+    let (mut shared, seen_at) = (VersionVector::new(), Timestamp::from_ms(old.newest.ms()));
+    for (&writer, &seen) in &old.vector.dots {
+        let rollback = match writers.get(&writer) {
+            Some(Some(starts)) => starts::rollback(starts, seen, seen_at),
+            Some(None) => return Ok(Comparison::Ahead),
+            None => None,
+        };
+        advance(&mut shared, Dot::new(writer, rollback.unwrap_or(seen)));
+    }
+    if shared != old.vector {
+        return Ok(Comparison::Forked(shared));
+    }
     let is_covered = core.peek(|node| dominates(node.identity().state().vector(), &old.vector))?;
-    let (mut after, mut is_forked) = (None::<Box<[u8]>>, false);
+    if has_reused_dot(core, old)? {
+        return Ok(Comparison::Forked(VersionVector::new()));
+    }
+    Ok(if is_covered { Comparison::Covered } else { Comparison::Ahead })
+}
+
+/// Looks for a value that has one of the store's dots, and is newer than the whole store. This
+/// finds a rollback of a writer that has left the cluster, or that records no starts.
+fn has_reused_dot(core: &Core, old: &Contents) -> Result<bool, Stopping> {
+    let (mut after, mut is_found) = (None::<Box<[u8]>>, false);
     loop {
         after = core.peek(|node| {
             let (slots, mut last) = (node.identity().state().slots_after(after.as_deref()), None);
             for (key, siblings) in slots.take(SLOTS_PER_READ) {
                 let mut newer = siblings.iter().filter(|sibling| sibling.meta.hlc > old.newest);
-                is_forked |= newer.any(|sibling| covers(&old.vector, &sibling.dot));
+                is_found |= newer.any(|sibling| covers(&old.vector, &sibling.dot));
                 last = Some(key);
             }
             last
         })?;
-        if is_forked {
-            return Ok(Comparison::Forked);
-        }
-        if after.is_none() {
-            return Ok(if is_covered { Comparison::Covered } else { Comparison::Ahead });
+        if is_found || after.is_none() {
+            return Ok(is_found);
         }
     }
 }

@@ -26,6 +26,8 @@ use crate::config::Role;
 
 /// The [`Contents`] of a removed replica's store: the hlc, big endian, and then the vector.
 pub(super) const CONTENTS_FILE: &str = "last-contents";
+/// In a copy that is [`Comparison::Forked`]: the vector of the writes that the cluster still has.
+const FORK_FILE: &str = "fork.pb";
 const PREFIX: &str = "removed-node-";
 /// The files that describe a store.
 const FILES: [&str; 8] = [
@@ -42,7 +44,7 @@ const FILES: [&str; 8] = [
 /// The writes that a store holds.
 pub(crate) struct Contents {
     pub(crate) vector: VersionVector,
-    /// The latest hlc of any value.
+    /// The latest hlc of any value, or the time of the replica's last contact if that is later.
     pub(crate) newest: Hlc,
 }
 
@@ -52,8 +54,8 @@ pub(crate) enum Comparison {
     Covered,
     /// The cluster lacks some of them, and may still receive them.
     Ahead,
-    /// The cluster went back in time, and gave the store's dots to other writes.
-    Forked,
+    /// The cluster went back in time, so the store's dots beyond this vector name other writes there.
+    Forked(VersionVector),
 }
 
 /// Returns the directory's node if that is a read replica which left or was removed.
@@ -100,6 +102,17 @@ pub(crate) fn set_aside(data_dir: &Path) -> Result<(), DataDirError> {
     discard_unusable(data_dir).map(drop)
 }
 
+/// Returns true if the directory has the store of an earlier replica.
+pub(crate) fn has_copies(data_dir: &Path) -> bool {
+    copies(data_dir).is_ok_and(|copies| !copies.is_empty())
+}
+
+/// Returns the writes that a copy shares with its cluster, if that cluster went back in time.
+pub(crate) fn fork(copy: &Path) -> Option<VersionVector> {
+    let bytes = fs::read(copy.join(FORK_FILE)).ok()?;
+    Some(decode_vector(&v1::VersionVector::decode(bytes.as_slice()).unwrap_or_default()))
+}
+
 /// Deletes each copy of this cluster that is covered, and returns the other copies.
 pub(crate) fn delete_covered(
     data_dir: &Path,
@@ -107,23 +120,30 @@ pub(crate) fn delete_covered(
     compare: impl Fn(&Contents) -> Comparison,
 ) -> Result<Vec<PathBuf>, DataDirError> {
     let mut kept = Vec::new();
-    for entry in fs::read_dir(data_dir).map_err(io_error("read", data_dir))? {
-        let entry = entry.map_err(io_error("read", data_dir))?;
-        if !entry.file_name().to_string_lossy().starts_with(PREFIX) {
-            continue;
-        }
-        let copy = entry.path();
-        match contents(&copy, cluster_id).as_ref().map(&compare) {
+    for copy in copies(data_dir)? {
+        let contents = contents(&copy, cluster_id).filter(|_| fork(&copy).is_none());
+        match contents.as_ref().map(&compare) {
             Some(Comparison::Covered) => discard(&copy)?,
-            Some(Comparison::Forked) => {
-                // Later writes can erase the evidence, so the copy is never compared again.
-                remove(&copy.join(CONTENTS_FILE))?;
+            Some(Comparison::Forked(shared)) => {
+                // The evidence can disappear, so the copy is never compared again.
+                write(&copy, FORK_FILE, &encode_vector(&shared).encode_to_vec())?;
                 kept.push(copy);
             }
             Some(Comparison::Ahead) | None => kept.push(copy),
         }
     }
     Ok(kept)
+}
+
+fn copies(data_dir: &Path) -> Result<Vec<PathBuf>, DataDirError> {
+    let mut copies = Vec::new();
+    for entry in fs::read_dir(data_dir).map_err(io_error("read", data_dir))? {
+        let entry = entry.map_err(io_error("read", data_dir))?;
+        if entry.file_name().to_string_lossy().starts_with(PREFIX) {
+            copies.push(entry.path());
+        }
+    }
+    Ok(copies)
 }
 
 /// Returns `None` for a copy that is unreadable or from another cluster.
