@@ -8,15 +8,20 @@
 use std::{
     collections::BTreeMap,
     sync::{Mutex, MutexGuard, PoisonError},
+    time::Duration,
 };
 
 use crdt::NodeId;
+use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use node::NodeState;
 use rpc::{client, v1::peer_client::PeerClient};
-use tokio::task::JoinSet;
+use tokio::{task::JoinSet, time::timeout};
 use tonic::{Response, Status, transport::Channel};
 
 use crate::{cluster::Cluster, engine::handle::Stopping};
+
+/// Longer than a round trip between most regions.
+const HEDGE_AFTER: Duration = Duration::from_millis(250);
 
 /// A node and its address.
 pub type Writer = (NodeId, String);
@@ -48,6 +53,28 @@ impl WriterClient {
             }
         }
         Ok(Err(failures.join("; ")))
+    }
+
+    /// Like [`Self::ask`], but a silent writer delays the next one only briefly. The question must
+    /// be safe to ask of several writers at once.
+    pub(crate) async fn ask_hedged<T, F>(
+        &self,
+        cluster: &Cluster,
+        question: impl Fn(PeerClient<Channel>) -> F,
+    ) -> Result<Result<T, String>, Stopping>
+    where
+        F: Future<Output = Result<Response<T>, Status>>,
+    {
+        let ((_epoch, mut writers), question) = (self.others(cluster)?, &question);
+        writers.retain(|(_, state)| *state == NodeState::Active);
+        let mut attempts = Vec::new();
+        for (writer, _) in writers {
+            attempts.push(async move {
+                let answer = self.ask_one(cluster, &writer, question).await;
+                answer.map_err(|failure| format!("node {}: {failure}", writer.0))
+            });
+        }
+        Ok(first_success(attempts).await.map_err(|failures| failures.join("; ")))
     }
 
     /// The answer of this one.
@@ -169,6 +196,23 @@ impl WriterClient {
     }
 }
 
+/// Starts the attempts in order, each when an earlier one has failed or [`HEDGE_AFTER`] has passed.
+async fn first_success<T, E>(
+    attempts: Vec<impl Future<Output = Result<T, E>>>,
+) -> Result<T, Vec<E>> {
+    let (mut waiting, mut running) = (attempts.into_iter(), FuturesUnordered::new());
+    let mut failures = Vec::new();
+    loop {
+        running.extend(waiting.next());
+        match timeout(HEDGE_AFTER, running.next()).await {
+            Ok(Some(Ok(answer))) => return Ok(answer),
+            Ok(Some(Err(failure))) => failures.push(failure),
+            Ok(None) => return Err(failures),
+            Err(_elapsed) => {}
+        }
+    }
+}
+
 /// Why there is no answer. A node of an older version says nothing of a question that it lacks.
 pub(super) fn reason(status: &Status) -> String {
     let message = status.message();
@@ -178,3 +222,19 @@ pub(super) fn reason(status: &Status) -> String {
 // Names of release 0.1.0.
 #[doc(hidden)]
 pub use self::WriterClient as Writers;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_silent_writer_does_not_hold_up_the_answer_of_the_next() {
+        let attempt = |result: Option<Result<u8, u8>>| async move {
+            let Some(result) = result else { return std::future::pending().await };
+            result
+        };
+        let all = |results: &[_]| first_success(results.iter().copied().map(attempt).collect());
+        assert_eq!(all(&[None, Some(Err(2)), Some(Ok(3)), Some(Ok(4))]).await, Ok(3));
+        assert_eq!(all(&[Some(Err(1)), Some(Err(2))]).await, Err(vec![1, 2]));
+    }
+}

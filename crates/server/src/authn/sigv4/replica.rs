@@ -140,7 +140,7 @@ impl ReplicaKeys {
             signature: signed.signature().expose().clone(),
             seen: Some(self.cluster.core.peek(|node| encode_vector(node.vector()))?),
         };
-        let reply = self.cluster.writers.ask(&self.cluster, |mut writer| async move {
+        let reply = self.cluster.writers.ask_hedged(&self.cluster, |mut writer| async move {
             let mut request = Request::new(message.clone());
             request.set_timeout(DERIVE_WITHIN.max(self.cluster.control.call_timeout()));
             writer.derive_signing_key(request).await
