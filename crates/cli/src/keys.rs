@@ -3,6 +3,7 @@
 //! **Invariants.** The cluster carries out a rotation, so interrupting the command changes nothing.
 //! Only a CA rotation needs the command again, for its last step.
 
+mod replicas;
 mod report;
 
 use std::time::{Duration, Instant};
@@ -125,8 +126,12 @@ pub(crate) async fn run(
         output.progress("this rotation is already in progress\n")?;
     }
     let rotated = if kind == KeyKind::Kek { ALL_KINDS } else { &[kind] };
-    let (mut status, exit) =
-        poll(client, if *no_wait { &[] } else { rotated }, options, output).await?;
+    let deadline = Instant::now() + options.timeout;
+    let (mut status, mut exit) =
+        poll(client.clone(), if *no_wait { &[] } else { rotated }, options, output).await?;
+    if revoke_sessions && !no_wait && exit == Exit::Ok {
+        (status.replicas_behind, exit) = replicas::outlast(client, deadline).await?;
+    }
     for key in status.keys.iter_mut().filter(|key| key.kind() == KeyKind::Session) {
         // The node does not report a finished revocation, and an older node reports none.
         key.revokes_sessions |= revoke_sessions;

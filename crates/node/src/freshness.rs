@@ -124,6 +124,16 @@ impl Node {
         })
     }
 
+    /// Returns each replica that may serve without the current control state. With it comes the time
+    /// after which its lease has certainly expired, if there is such a time.
+    pub fn replicas_behind(&self) -> impl Iterator<Item = (NodeId, Option<u64>)> {
+        let epoch = self.control.epoch();
+        let replicas = self.control.present().filter(|entry| entry.role == Role::Replica);
+        let all = replicas.chain(self.control.departing()).map(|entry| entry.node);
+        all.filter(move |node| self.replication.progress_of(*node).epoch < epoch)
+            .map(move |node| (node, self.replication.last_lease_ms(node, epoch)))
+    }
+
     /// Returns the members that are not known to apply the profile of roster `epoch`.
     pub fn lacking_profile(&self, epoch: u64) -> impl Iterator<Item = NodeId> {
         let longest_ms = self.control.profile().map_or(u64::MAX, |profile| profile.lease_ms);

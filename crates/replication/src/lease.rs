@@ -47,8 +47,8 @@ impl<P> Replication<P> {
         self.stopped = stopped;
     }
 
-    /// Returns the time within which a replica that was removed in `epoch` stops serving. It is
-    /// `None` while a writer may still renew its lease.
+    /// Returns the time within which a replica stops serving if it was removed in `epoch`, or lacks
+    /// that epoch. It is `None` while a writer may still renew its lease.
     pub fn last_lease_ms(&self, node: NodeId, epoch: u64) -> Option<u64> {
         let is_known = self.active_writers().all(|writer| self.progress_of(writer).epoch >= epoch);
         self.lease_left_ms(node, self.monotonic_ms).filter(|_| is_known)

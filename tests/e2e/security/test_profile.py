@@ -5,10 +5,11 @@ import signal
 
 import pytest
 from botocore.exceptions import ClientError
-from support import clients
+from support import client_requests, clients
 from support.check_clients import Http, make_api_key, make_user, signed
 from support.cluster import START_SECONDS, Credentials, eventually, metric_at
 from support.peer import Peer
+from support.relays import Relays
 from support.rpcs import key_request
 from support.seeds import members, seeded
 from support.servers import ACCOUNT
@@ -135,3 +136,36 @@ def test_the_profile_evicts_only_replicas_that_a_lease_stops(servers):
 
 def headers(response):
     return response["ResponseMetadata"]["HTTPHeaders"]
+
+
+def test_a_replica_that_the_leader_cannot_reach_stops_before_a_revocation_of_sessions_returns(
+    servers,
+):
+    (writer,), flags = seeded(servers, 1)
+    writer.start("--profile-name=production", "--profile-services=shop").ready().create_account()
+    replica, relay = servers.add("--role", "replica", *flags), Relays()
+    iam = writer.iam("~all/")
+    with relay.running(replica.port, nodes=1):
+        # Raft comes in through the relay, and the replica's own streams go around it.
+        replica.start("--advertise-grpc", f"127.0.0.1:{replica.port + 3}").ready()
+        session = session_of(writer, make_user(iam, "ada", {"Action": "*"})[1])
+        http = Http(f"http://{replica.aws}", make_api_key(iam, "app")[0])
+
+        def answer():
+            request = client_requests.sign(session, "http://shop.example/", "shop")
+            status, reply = http.post(
+                "/v1/authorize", {"request": request, "action": "shop:Get", "resource": "*"}
+            )
+            return reply["allowed"] if status == 200 else status
+
+        assert answer() is True
+        relay.cut = True
+        printed = writer.writ("keys", "rotate", "session", "--revoke-sessions", "-o", "json")
+        assert answer() == 503
+        assert json.loads(printed)["replicas_may_accept"] == []
+        relay.cut = False
+        eventually(lambda: answer() is False, START_SECONDS, "the refusal")
+    assert (
+        "use a writer's URL"
+        in servers.writ("login", "--no-browser", "--url", f"http://{replica.aws}").stderr
+    )

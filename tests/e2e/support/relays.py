@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import threading
+from collections.abc import Iterator
 
 from support.cluster import (
     REPLICAS,
@@ -18,8 +19,19 @@ class Relays:
     def __init__(self):
         self.cut, self.delay, self.done = False, 0, threading.Event()
 
-    async def serve(self, base_port):
-        ports = [base_port + 10 * node + 3 for node in range(WRITERS + REPLICAS)]
+    @contextlib.contextmanager
+    def running(self, base_port: int, nodes: int = WRITERS + REPLICAS) -> Iterator[None]:
+        """Relays each node's spare port to its gRPC port."""
+        thread = threading.Thread(target=asyncio.run, args=[self.serve(base_port, nodes)])
+        thread.start()
+        try:
+            yield
+        finally:
+            self.done.set()
+            thread.join()
+
+    async def serve(self, base_port, nodes):
+        ports = [base_port + 10 * node + 3 for node in range(nodes)]
         servers = [await asyncio.start_server(self.forward, "127.0.0.1", port) for port in ports]
         await asyncio.to_thread(self.done.wait)
         for server in servers:
@@ -43,9 +55,5 @@ class Relays:
 @contextlib.contextmanager
 def relayed_cluster(directory, relays, env=None):
     port = free_base_port()
-    thread = threading.Thread(target=asyncio.run, args=[relays.serve(port)])
-    thread.start()
-    with contextlib.ExitStack() as cleanup:
-        cleanup.callback(thread.join)
-        cleanup.callback(relays.done.set)
-        yield cleanup.enter_context(dev_cluster(directory, env, ["--relayed"], port))
+    with relays.running(port), dev_cluster(directory, env, ["--relayed"], port) as cluster:
+        yield cluster

@@ -13,7 +13,9 @@ pub(super) fn to_text(status: &v1::GetKeyStatusReply) -> String {
         rows.push([name(key), key.current.clone(), rotated, progress(key)]);
     }
     let revoked = status.keys.iter().filter_map(revocation).map(|(_, text)| format!("\n{text}\n"));
-    table::render(&rows) + &revoked.collect::<String>() + &old_kek_advice(status)
+    let replicas = accepting_replicas(status)
+        .map(|node| format!("Read replica {node} may accept them until it reconnects.\n"));
+    table::render(&rows) + &revoked.chain(replicas).collect::<String>() + &old_kek_advice(status)
 }
 
 pub(super) fn to_json(status: &v1::GetKeyStatusReply) -> Value {
@@ -21,6 +23,7 @@ pub(super) fn to_json(status: &v1::GetKeyStatusReply) -> Value {
         "removable_kek": Some(&status.removable_kek).filter(|id| !id.is_empty()),
         "exposed_to_old_kek": status.exposed_to_old_kek,
         "sessions_revoked": status.keys.iter().find_map(revocation).map(|(word, _)| word),
+        "replicas_may_accept": Vec::from_iter(accepting_replicas(status)),
     });
     for key in &status.keys {
         report[name(key)] = json!({
@@ -68,9 +71,14 @@ fn awaited(key: &v1::KeyStatus) -> String {
     key.waiting_for.iter().map(|node| format!("node {node}")).collect::<Vec<_>>().join(", ")
 }
 
+/// Returns the read replicas that may still accept revoked sessions.
+fn accepting_replicas(status: &v1::GetKeyStatusReply) -> impl Iterator<Item = u32> {
+    let is_revoking = status.keys.iter().any(|key| key.revokes_sessions);
+    status.replicas_behind.iter().map(|replica| replica.node).filter(move |_| is_revoking)
+}
+
 /// Says where a revocation of all sessions is in force, as a word for JSON and as a sentence.
 fn revocation(key: &v1::KeyStatus) -> Option<(&'static str, String)> {
-    const REPLICAS: &str = "A cut-off read replica accepts them until it reconnects.";
     let nodes = awaited(key);
     key.revokes_sessions.then(|| match key.phase() {
         Phase::Distributing => (
@@ -82,16 +90,17 @@ fn revocation(key: &v1::KeyStatus) -> Option<(&'static str, String)> {
         ),
         Phase::Switching => (
             "confirmed_writers",
-            format!("Earlier sessions are revoked, but {nodes} may still accept them. {REPLICAS}"),
+            format!("Earlier sessions are revoked, but {nodes} may still accept them."),
         ),
         Phase::Idle | Phase::Reencrypting | Phase::Expiring => {
-            ("all_writers", format!("Every writer refuses earlier sessions. {REPLICAS}"))
+            ("all_writers", "Every writer refuses earlier sessions.".to_owned())
         }
     })
 }
 
 fn old_kek_advice(status: &v1::GetKeyStatusReply) -> String {
-    let v1::GetKeyStatusReply { keys: _, removable_kek, exposed_to_old_kek } = status;
+    let v1::GetKeyStatusReply { keys: _, removable_kek, exposed_to_old_kek, replicas_behind: _ } =
+        status;
     if removable_kek.is_empty() {
         return String::new();
     }

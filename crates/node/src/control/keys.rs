@@ -161,6 +161,9 @@ impl ControlState {
             // sessions until it has the key, and no stored secret depends on a session key.
             if self.feature_level() >= PROMPT_REVOCATION_LEVEL {
                 switch(&mut rotation.session, add.now_ms);
+                // A replica renews its lease only with the writers' epoch, so one that misses this
+                // entry stops serving.
+                self.epoch = self.epoch.saturating_add(1);
             }
         }
         self.key_ring.data_keys.push(key.clone());

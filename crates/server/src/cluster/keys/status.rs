@@ -1,5 +1,6 @@
 //! Reports the progress of rotations, as this writer sees it.
 
+use crdt::NodeId;
 use node::{ControlState, control::key_ids};
 use wire::v1::{self, KeyKind, key_status::Phase};
 
@@ -30,7 +31,10 @@ pub(crate) async fn read(core: &Core, keks: &Keks) -> Result<v1::GetKeyStatusRep
         control.ca_key().filter(|key| !control.is_under_current_kek(key)).map(|_| "ca"),
     ];
     let removable = kek.replaced.last().filter(|_| kek.next.is_none() && !kek.switching);
+    let behind =
+        |(node, stops_within_ms): (NodeId, _)| v1::ReplicaBehind { node: node.0, stops_within_ms };
     Ok(v1::GetKeyStatusReply {
+        replicas_behind: core.peek(|node| node.replicas_behind().map(behind).collect())?,
         keys: vec![kek_status(&control, kek, keks.in_use(&control)?.id()), data, session],
         removable_kek: removable.cloned().unwrap_or_default(),
         exposed_to_old_kek: exposed.into_iter().flatten().map(str::to_owned).collect(),
