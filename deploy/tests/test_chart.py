@@ -107,6 +107,8 @@ def test_the_longest_release_name_gives_valid_object_names(options):
         ("writers.service.loadBalancerSourceRanges={10.0.0.0/8}", "needs the type"),
         (r"writers.podLabels.app\.kubernetes\.io/component=db", "cannot replace"),
         ("kek.command=/bin/key,kek.existingSecret=own", "only one of"),
+        ("profile.services={s3,iam}", "cannot list iam"),
+        ("profile.services={a,b,c,d,e,f},profile.regions={x,y,z}", "more than 16 pairs"),
         ("auditDelivery.url=https://s3.example.com/audit", "needs auditDelivery.existingSecret"),
     ],
 )

@@ -11,6 +11,14 @@
 {{- fail (printf "%s must be shorter than replicas.evictAfterSeconds, so that a cut-off replica stops before its eviction" $name) -}}
 {{- end -}}
 {{- end -}}
+{{- range .services -}}
+{{- if has . (list "iam" "sts" "organizations" "writ" "cloudtrail") -}}
+{{- fail (printf "profile.services cannot list %s: its keys could change the cluster" .) -}}
+{{- end -}}
+{{- end -}}
+{{- if gt (mul (len (.services | default list)) (len (.regions | default list))) 16 -}}
+{{- fail "profile.services and profile.regions make more than 16 pairs" -}}
+{{- end -}}
 {{- end -}}
 
 {{- if and .Values.kek.command .Values.kek.existingSecret -}}
