@@ -117,9 +117,15 @@ pub(crate) async fn propagate(
         timeout: PROPAGATE_WITHIN,
         common,
     };
-    let mut silent = Output { out: &mut std::io::sink(), progress: &mut std::io::sink() };
-    let cause = match wait::run(arguments, environment, &mut silent).await {
-        Ok(Exit::Ok) => return Ok(Exit::Ok),
+    let mut printed = Vec::new();
+    let mut quiet = Output { out: &mut printed, progress: &mut std::io::sink() };
+    let cause = match wait::run(arguments, environment, &mut quiet).await {
+        Ok(Exit::Ok) => {
+            let printed = String::from_utf8_lossy(&printed);
+            let warnings = printed.split_inclusive('\n').filter(|it| it.starts_with(wait::SERVING));
+            output.progress(&warnings.collect::<String>())?;
+            return Ok(Exit::Ok);
+        }
         Ok(_) => "not every node confirmed it in time".to_owned(),
         Err(error) => format!("the wait for other nodes failed: {error}"),
     };

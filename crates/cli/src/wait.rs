@@ -25,6 +25,9 @@ use crate::{
     session::{CALL_WITHIN, Connection, Prefer, Session},
 };
 
+/// The start of each line about a removed replica that no lease stops.
+pub(crate) const SERVING: &str = "may still serve";
+
 pub(crate) async fn run(
     arguments: arguments::Wait,
     environment: &Environment,
@@ -56,6 +59,7 @@ async fn everything(
     let mut exit = Exit::Ok;
     let mut uncovered = BTreeMap::new();
     let (mut silent, mut told) = (Vec::new(), BTreeSet::new());
+    let mut message = message.clone();
     while let Some(address) = unasked.next() {
         // Whatever a writer has that cannot be asked, it is not known to be anywhere else.
         let connection = match session.connect(&address).await {
@@ -65,7 +69,7 @@ async fn everything(
                 continue;
             }
         };
-        let outcome = match wait(connection, message, output).await {
+        let outcome = match wait(connection, &message, output).await {
             Ok(outcome) => outcome,
             // What the first one refuses is the caller's fault, unless it answers nobody.
             Err(Error::Refused(why)) if is_unavailable(&why) || !unasked.answered.is_empty() => {
@@ -78,6 +82,10 @@ async fn everything(
             }
             Err(error) => return Err(error),
         };
+        if outcome.result() == WaitResult::TimedOut {
+            // The time is up, so the other writers only add the nodes that they miss.
+            message.timeout_ms = 1;
+        }
         unasked.hear(&outcome);
         uncovered.extend(uncovered_lines(&outcome));
         if outcome.result() != WaitResult::Propagated && told.insert(render(&outcome).0) {
@@ -219,7 +227,7 @@ fn node_text(node: &NodeWait) -> String {
 
 /// Returns a line for each replica that may lack the writes after a successful wait.
 fn uncovered_lines(outcome: &WaitOutcome) -> impl Iterator<Item = (u32, String)> {
-    let kinds = [("fenced", &outcome.fenced), ("may still serve", &outcome.may_still_serve)];
+    let kinds = [("fenced", &outcome.fenced), (SERVING, &outcome.may_still_serve)];
     kinds.into_iter().flat_map(|(kind, nodes)| {
         nodes.iter().map(move |node| (node.node, format!("{kind}: {}\n", node_text(node))))
     })
