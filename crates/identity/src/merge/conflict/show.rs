@@ -28,7 +28,11 @@ use crate::{
     organizations::scp,
     state::{
         entity::Entity,
-        field::{ACCESS_KEY, ISSUED, MEMBERS_REPLACED, NAME, RELIED_ON},
+        field::{
+            ACCESS_KEY, ACCOUNT_ACCESS, CREATORS, ISSUED, KEY_USE, LAST_SIGN_IN, MEMBERS_REPLACED,
+            MFA_COUNTER, NAME, RELIED_ON, SERVICE_ACCESS, SESSIONS_ENDED, SESSIONS_REVOKED,
+            SIGN_IN_FAILURES, SIGN_OUT, USED_PASSWORD, USED_PROOF,
+        },
     },
 };
 
@@ -326,8 +330,8 @@ pub(super) fn review(identity: &Identity, transaction: &Transaction) -> Review {
         let key = Key::from_bytes(&write.key).ok()?;
         let slot = Slot::of(&key);
         let (value, document) = value(identity, &slot, write.value.as_deref());
-        let (entity, field) = (entity(identity, slot.entity), field(identity, &slot));
-        Some(ReviewedWrite { entity, field, value, document })
+        let field = record_name(&write.key).unwrap_or_else(|| field(identity, &slot));
+        Some(ReviewedWrite { entity: entity(identity, slot.entity), field, value, document })
     });
     Review {
         author: author.principal,
@@ -338,6 +342,26 @@ pub(super) fn review(identity: &Identity, transaction: &Transaction) -> Review {
         action: cut(action),
         writes: shown.collect(),
     }
+}
+
+/// Names a field that is never in conflict.
+fn record_name(key: &[u8]) -> Option<String> {
+    let names = [
+        (SESSIONS_ENDED.tag(), "end of a user's sessions"),
+        (SESSIONS_REVOKED.tag(), "end of a role's sessions"),
+        (SIGN_OUT.tag(), "sign-out"),
+        (KEY_USE.tag(), "last use"),
+        (SERVICE_ACCESS.tag(), "last use of a service"),
+        (ACCOUNT_ACCESS.tag(), "last use of a service"),
+        (LAST_SIGN_IN.tag(), "last sign-in"),
+        (SIGN_IN_FAILURES.tag(), "failed sign-ins"),
+        (CREATORS.tag(), "creator"),
+        (USED_PASSWORD.tag(), "password history"),
+        (USED_PROOF.tag(), "used sign-in proof"),
+        (MFA_COUNTER.tag(), "used MFA code"),
+    ];
+    let found = names.into_iter().find(|(tag, _)| Key::tag_of(key) == Some(*tag));
+    found.map(|(_, name)| name.to_owned())
 }
 
 /// Who has a name that others have too: what kind of conflict that is, whose it is, its sides.

@@ -56,6 +56,8 @@ fn describe(Review { author, author_arn, at, action, writes, .. }: Review) -> v1
     };
     let change = |ReviewedWrite { entity, field, value, document }: &ReviewedWrite| {
         let ConflictEntity { noun, name, arn, id: _ } = entity;
+        // This node has no ARN for an entity that the listed writes create.
+        let arn = if arn.is_empty() { "new" } else { arn };
         format!("{noun} {name} ({arn}), {field}: {}", document.as_ref().unwrap_or(value))
     };
     v1::UnsharedWrite {
