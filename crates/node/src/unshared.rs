@@ -9,16 +9,23 @@ use wire::transaction::Transaction;
 use crate::{Node, NodeState, Role, RosterEntry, TokenError, frame};
 
 impl Node {
-    /// Returns the replicas that report unshared writes of `writer`, each with their number.
+    /// Returns the replicas that report unshared writes of `writer`, each with their number. The
+    /// last report of a removed replica counts too.
     pub fn unshared(&self, writer: NodeId) -> impl Iterator<Item = (&RosterEntry, u64)> {
-        let of = |role| self.control.present().filter(move |entry| entry.role == role);
-        let held = move |entry: &RosterEntry| {
-            self.replication.progress_of(entry.node).durable.get(&writer)
-        };
-        let shared = of(Role::Writer).filter(|entry| entry.node != writer).map(held).max();
-        let ahead = of(Role::Replica)
-            .filter_map(move |entry| Some((entry, held(entry).checked_sub(shared?)?)));
+        let shared = self.last_shared(writer);
+        let replicas = self.control.roster().values().filter(|entry| entry.role == Role::Replica);
+        let ahead = replicas.filter_map(move |entry| {
+            let held = self.replication.progress_of(entry.node).durable.get(&writer);
+            Some((entry, held.checked_sub(shared?)?))
+        });
         ahead.filter(|(_, count)| *count > 0)
+    }
+
+    /// Returns the last sequence number of `writer` that another writer has, if there is another.
+    pub fn last_shared(&self, writer: NodeId) -> Option<u64> {
+        let others =
+            self.control.present().filter(|it| it.role == Role::Writer && it.node != writer);
+        others.map(|entry| self.replication.progress_of(entry.node).durable.get(&writer)).max()
     }
 
     /// Returns the time for which this node has run, if a serving replica has not reported yet.

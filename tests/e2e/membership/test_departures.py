@@ -2,8 +2,10 @@
 
 import re
 import shutil
+import time
 
 import pytest
+import requests
 from botocore.exceptions import ClientError
 from support.check_clients import Http, make_api_key, make_user
 from support.cluster import START_SECONDS, eventually, token_of
@@ -29,6 +31,8 @@ def test_waits_name_a_removed_replica_until_it_is_known_to_have_stopped(servers)
     assert [one["node"] for one in reply["may_still_serve"]] == [3, 4]
     returning.start().process.wait(START_SECONDS)
     assert re.findall(r"may still serve: node (\d)", writer.writ("wait")) == ["4"]
+    key = writer.writ("api-key", "create", "--user=ada").split("_")[1]
+    assert "may still serve: node 4" in servers.writ("api-key", "revoke", key).stderr
     writer.writ("node", "remove", "4", "--stopped")
     assert writer.writ("wait") == "propagated\n"
 
@@ -72,6 +76,8 @@ class Loss:
             node.kill()
         iam = self.lost.iam("~region:edge/")
         iam.create_user(UserName="new")
+        disable = "user", "disable", "new", "--timeout=1ms", "--endpoint", self.lost.grpc
+        assert servers.writ(*disable).returncode == 3
         self.token = token_of(iam.delete_access_key(UserName="ada", AccessKeyId=key.access_key_id))
         self.lost.kill()
         shutil.rmtree(self.lost.data_dir)
@@ -85,7 +91,9 @@ class Loss:
 def test_a_removal_lists_the_writes_that_only_a_replica_has_and_resubmits_them(servers):
     loss = Loss(servers)
     listed = re.findall(r"^(revocation|change): (\w+)", loss.listing, re.M)
-    assert listed[0] == ("revocation", "DeleteAccessKey") and ("change", "CreateUser") in listed
+    assert listed[:2] == [("revocation", "DisableUser"), ("revocation", "DeleteAccessKey")]
+    assert ("change", "CreateUser") in listed
+    assert "does not know" not in loss.listing and "()" not in loss.listing
     loss.lost.start().logs("--resubmit")
     wrong = servers.writ("node", "remove", loss.id, "--resubmit", "0" * 64)
     assert "not that of the current list" in wrong.stderr and "new" not in users(loss.writer.iam())
@@ -95,6 +103,30 @@ def test_a_removal_lists_the_writes_that_only_a_replica_has_and_resubmits_them(s
     for node in *loss.survivors, loss.lost, loss.replica:
         assert "new" in users(node.iam())
         assert node.iam().list_access_keys(UserName="ada")["AccessKeyMetadata"] == []
+
+
+def test_writes_that_only_a_replica_received_outlast_that_replica_and_a_restart(servers):
+    loss = Loss(servers)
+    saved = [node.data_dir / "unshared.pb" for node in loss.survivors]
+    eventually(lambda: all(path.exists() for path in saved), START_SECONDS, "the copies")
+    replica = str(loss.replica.identity()["node"])
+    loss.replica.kill()
+    shutil.rmtree(loss.replica.data_dir)
+    loss.writer.writ("node", "remove", replica, "--stopped")
+    for node in loss.survivors:
+        node.kill()
+    for node in [node.start() for node in loss.survivors]:
+        node.ready()
+    listing = eventually(lambda: unshared_writes(servers, loss.id), START_SECONDS, "the list")
+    assert listing == loss.listing
+    eventually(
+        lambda: "lists the writes" in servers.writ("doctor").stdout, START_SECONDS, "the problem"
+    )
+    loss.writer.writ(*listing.splitlines()[-1].split()[1:])
+    loss.writer.writ("wait")
+    for node in loss.survivors:
+        assert node.iam().list_access_keys(UserName="ada")["AccessKeyMetadata"] == []
+    eventually(lambda: not any(path.read_bytes() for path in saved), START_SECONDS, "the cleanup")
 
 
 def test_writes_of_two_lost_writers_that_depend_on_each_other_are_resubmitted_together(servers):
@@ -145,3 +177,26 @@ def test_discarded_writes_strand_the_replica_and_their_token_gets_a_final_error(
         assert status == 400 and "drop the token" in str(reply)
         with pytest.raises(ClientError, match="NoSuchEntity"):
             node.iam().get_user(UserName="new")
+
+
+def test_a_new_leader_counts_a_replicas_silence_from_its_own_election(servers):
+    writers, flags = seeded(servers, 3)
+    evict = "--cluster-evict-replicas-after-s=10"
+    one_cluster([node.start(evict) for node in writers])
+    writers[0].create_account()
+    replica = servers.add("--role=replica", *flags).start().ready()
+    last, *others = writers
+    for node in *others, replica:
+        node.kill()
+    # Without a quorum, the writer cannot tell the replica's silence from its own.
+    silence = f'writ_replication_silence_seconds{{peer="{replica.identity()["node"]}"}} '
+
+    def silent_seconds():
+        metrics = requests.get(f"http://{last.ops}/metrics", timeout=60).text
+        return float(metrics.partition(silence)[2].split()[0]) if silence in metrics else 0
+
+    eventually(lambda: silent_seconds() > 11, START_SECONDS, "a long silence")
+    returned = time.monotonic()
+    others[0].start(evict)
+    eventually(lambda: len(members(last)) == 3, START_SECONDS, "the eviction")
+    assert time.monotonic() - returned > 10

@@ -27,7 +27,7 @@ use wire::v1::{ControlCommand, Profile};
 
 use super::{
     control::{self, Rules},
-    membership::{drain::Leaving, peer_reported::PeerReported},
+    membership::{drain::Leaving, peer_reported::PeerReported, unshared::saved::SavedWrites},
     raft::{self, ControlPlane, Peers},
     read_barrier::ReadBarrier,
     writer_client::WriterClient,
@@ -67,6 +67,7 @@ pub struct Cluster {
     pub(super) leaving: Leaving,
     pub(super) peer_reported: PeerReported,
     pub(super) read_barrier: ReadBarrier,
+    pub(super) saved_writes: SavedWrites,
 }
 
 impl Cluster {
@@ -90,6 +91,7 @@ impl Cluster {
             s3_keys_shared: AtomicBool::new(false),
             peer_reported: PeerReported::default(),
             read_barrier: ReadBarrier::default(),
+            saved_writes: SavedWrites::load(data_dir),
         }
     }
 

@@ -61,16 +61,16 @@ fn inbound(survey: &Survey) -> Vec<Finding> {
 /// Finds replicas with writes of a lost writer that every reporting writer lacks.
 fn writes(survey: &Survey) -> Vec<Finding> {
     let (mut check, reports) = of_writers("writes", survey);
-    let mut counts = BTreeMap::<_, Vec<u64>>::new();
+    let mut counts = BTreeMap::<_, Vec<(u64, u32)>>::new();
     for count in reports.values().flat_map(|report| &report.replica_only) {
         let ReplicaOnlyCount { writer, replica, transactions } = *count;
-        counts.entry((writer, replica)).or_default().push(transactions);
+        counts.entry(writer).or_default().push((transactions, replica));
     }
     counts.retain(|_, counts| counts.len() == reports.len());
-    for ((writer, replica), counts) in counts {
-        let count = counts.into_iter().min().unwrap_or_default();
+    for (writer, counts) in counts {
+        let (count, replica) = counts.into_iter().min().unwrap_or_default();
         let detail = format!(
-            "it answers from {count} transactions of node {writer} that no other writer has or \
+            "it received {count} transactions of node {writer} that no other writer has or \
              can revoke"
         );
         let action = "start that writer; if it is lost, `writ node remove ID` lists the writes";

@@ -1,8 +1,8 @@
 //! Nodes that are gone for long are removed; and a removal leaves voters that can agree.
 //!
-//! **Invariants.** Only the leader evicts, one node at a time, and only while it has watched
-//! without a pause: a machine that slept must not take its peers for the sleepers. Silence is
-//! measured by the monotonic clock.
+//! **Invariants.** Only the leader evicts, one node at a time. It counts a member's silence only
+//! while it leads, is connected to a majority and runs without a pause: otherwise the silence may be
+//! its own. The monotonic clock measures it.
 //!
 //! **Must not know:** what becomes of a node that was removed.
 
@@ -18,6 +18,7 @@ use node::{Node, NodeState, NodeStatus, Role};
 use tokio::time::{Instant, MissedTickBehavior, interval};
 use wire::v1::{self, control_command::Command};
 
+use super::unshared;
 use crate::{
     cluster::{Cluster, control},
     engine::handle::Stopping,
@@ -70,20 +71,23 @@ fn gone(
             roles.contains(&status.entry.role)
                 && status.entry.node != node.id()
                 && status.entry.state != NodeState::Removed
-                && is_evictable(node, status)
+                && is_evictable(cluster, node, status)
         });
         others.map(|s| (s.entry.node, at(now, s.heard_ms))).collect::<Vec<_>>()
     })?;
-    let silent = watch.look(Instant::now(), &heard);
-    let leads = cluster.control.leader() == Some(cluster.local.node);
+    // No node has the id 0, so this tests the quorum alone.
+    let can_judge =
+        cluster.control.leader() == Some(cluster.local.node) && agree_without(cluster, 0)?.is_ok();
+    let silent = watch.look(Instant::now(), if can_judge { &heard } else { &[] });
     let longest = silent.into_iter().max_by_key(|(_, silence)| *silence);
-    Ok(longest.filter(|(_, silence)| leads && *silence > after).map(|(node, _)| node))
+    Ok(longest.filter(|(_, silence)| *silence > after).map(|(node, _)| node))
 }
 
 /// Whether evicting a member loses no write and, under the profile, leaves no replica serving.
-fn is_evictable(own: &Node, NodeStatus { entry, heard_ms, .. }: &NodeStatus) -> bool {
+fn is_evictable(cluster: &Cluster, own: &Node, status: &NodeStatus) -> bool {
+    let NodeStatus { entry, heard_ms, .. } = status;
     match entry.role {
-        Role::Writer => own.unshared(entry.node).next().is_none(),
+        Role::Writer => unshared::holder(cluster, own, entry.node).is_none(),
         Role::Replica => {
             own.control().profile().is_none()
                 || entry.state == NodeState::Joining

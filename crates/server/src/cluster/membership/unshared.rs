@@ -3,10 +3,12 @@
 //! **Invariants.** A replica could forge them. So this writer decodes and describes them itself,
 //! and applies only the bytes whose hash an operator has approved.
 
+pub(crate) mod saved;
+
 use std::{collections::VecDeque, time::Duration};
 
 use crdt::{Dot, NodeId, VersionVector, advance, covers, dominates};
-use node::{Input, Node};
+use node::{Input, Node, Role, RosterEntry};
 use rpc::{MESSAGE_BYTES_MAX, client::connect, v1::member_client::MemberClient};
 use sha2::{Digest as _, Sha256};
 use thiserror::Error;
@@ -24,6 +26,8 @@ pub(crate) const LISTED_MAX: usize = 1000;
 pub(crate) const LISTED_BYTES_MAX: usize = 512 << 10;
 /// The time after this node's start within which each running replica has connected and reported.
 const REPORT_WITHIN: Duration = Duration::from_secs(8);
+const OFFLINE: &str = "it is offline or was removed. Start it, or remove the writer with \
+    `--discard` and run `writ recover` on the replica's old store";
 const APPLY_WITHIN: Duration = Duration::from_secs(5);
 
 /// A transaction and its bytes.
@@ -41,7 +45,7 @@ pub(crate) struct Unshared {
 #[derive(Debug, Error)]
 pub(crate) enum UnsharedError {
     #[error(
-        "only replica {replica} has the last {count} writes of node {writer}, which may include \
+        "only replica {replica} received the last {count} writes of node {writer}, which may include \
          revocations: start node {writer}, or run `writ node remove {writer}` with `--resubmit` \
          or `--discard`"
     )]
@@ -69,17 +73,20 @@ pub(crate) async fn check(cluster: &Cluster, writer: NodeId) -> Result<(), Unsha
         let left = REPORT_WITHIN.saturating_sub(Duration::from_millis(running_ms));
         timeout(left, reported).await.unwrap_or(Ok(()))?;
     }
-    let Some((replica, _, count)) = holder(cluster, writer)? else { return Ok(()) };
+    let Some((replica, count)) = core.peek(|own| holder(cluster, own, writer))? else {
+        return Ok(());
+    };
     Err(UnsharedError::Held { writer, replica, count })
 }
 
-/// Returns the replica to ask, its address and its number of unshared writes.
-fn holder(cluster: &Cluster, writer: NodeId) -> Result<Option<(NodeId, String, u64)>, Stopping> {
-    cluster.core.peek(|own| {
-        let best =
-            own.unshared(writer).max_by_key(|(it, count)| (own.is_connected(it.node), *count));
-        best.map(|(entry, count)| (entry.node, entry.grpc_address.clone(), count))
-    })
+/// Returns the replica that received the most unshared writes of `writer`, and their number. That
+/// replica may be gone, if this node has saved them.
+pub(crate) fn holder(cluster: &Cluster, own: &Node, writer: NodeId) -> Option<(NodeId, u64)> {
+    let reported = own.unshared(writer).map(|(entry, count)| (entry.node, count));
+    let saved = cluster.saved_writes.last(writer).and_then(|(replica, seq)| {
+        Some((replica, seq.checked_sub(own.last_shared(writer)?).filter(|count| *count > 0)?))
+    });
+    reported.chain(saved).max_by_key(|(replica, count)| (*count, own.is_connected(*replica)))
 }
 
 /// Reads the unshared writes of `writer` from a replica, with the writes of other lost writers
@@ -88,15 +95,17 @@ pub(crate) async fn read(
     cluster: &Cluster,
     writer: NodeId,
 ) -> Result<Option<Unshared>, UnsharedError> {
-    let Some((replica, address, count)) = holder(cluster, writer)? else { return Ok(None) };
+    let Some((replica, count)) = cluster.core.peek(|own| holder(cluster, own, writer))? else {
+        return Ok(None);
+    };
     let (have, writers) = cluster.core.peek(|own| {
         (own.vector().clone(), own.control().writers().map(|it| it.node).collect::<Vec<_>>())
     })?;
-    let own = read_log(cluster, (replica, &address), have.dot(writer)).await?;
+    let own = read_log(cluster, replica, have.dot(writer)).await?;
     let needed = own.back().map(|(last, _)| last.deps.clone()).unwrap_or_default();
     let mut logs = vec![own];
     for other in writers.into_iter().filter(|it| *it != writer && needed.get(it) > have.get(it)) {
-        let mut log = read_log(cluster, (replica, &address), have.dot(other)).await?;
+        let mut log = read_log(cluster, replica, have.dot(other)).await?;
         log.retain(|(one, _)| covers(&needed, &one.dot));
         logs.push(log);
     }
@@ -108,15 +117,37 @@ pub(crate) async fn read(
     Ok(Some(Unshared { replica, count: count.saturating_add(others), transactions, encoded }))
 }
 
-/// Reads the transactions that follow the dot `after` at its origin. Returns at least one.
+/// Reads the transactions that follow the dot `after` at its origin, from a connected replica or
+/// else from the saved copy. Returns at least one.
 async fn read_log(
     cluster: &Cluster,
-    (replica, address): (NodeId, &str),
+    replica: NodeId,
     after: Dot,
 ) -> Result<VecDeque<Record>, UnsharedError> {
+    let saved = || decode(after, cluster.saved_writes.after(after)).filter(|it| !it.is_empty());
+    match fetch(cluster, after).await {
+        Ok(Some((_, records))) => Ok(records),
+        Ok(None) => saved().ok_or_else(|| UnsharedError::Unread(replica, OFFLINE.to_owned())),
+        Err(error) => saved().ok_or(error),
+    }
+}
+
+/// Reads the transactions that follow `after` from the connected replica that has the most.
+/// Returns `None` if no such replica has one.
+async fn fetch(
+    cluster: &Cluster,
+    after: Dot,
+) -> Result<Option<(NodeId, VecDeque<Record>)>, UnsharedError> {
+    let best = cluster.core.peek(|own| {
+        let mut members = own.status(cluster.core.now());
+        members.retain(|it| it.connected && it.entry.role == Role::Replica);
+        let best = members.into_iter().max_by_key(|it| it.durable.get(&after.actor));
+        best.filter(|it| it.durable.get(&after.actor) > after.counter).map(|it| it.entry)
+    })?;
+    let Some(RosterEntry { node: replica, grpc_address, .. }) = best else { return Ok(None) };
     let unread = |why: &str| UnsharedError::Unread(replica, why.to_owned());
     let call = async {
-        let channel = connect(&cluster.target(replica, address.to_owned())).await;
+        let channel = connect(&cluster.target(replica, grpc_address)).await;
         let channel = channel.map_err(|error| unread(&error.to_string()))?;
         let mut client = MemberClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
         let request = v1::ReadTransactionsRequest { origin: after.actor.0, after: after.counter };
@@ -127,17 +158,21 @@ async fn read_log(
     };
     let reply = timeout(2 * cluster.control.call_timeout(), call).await;
     let encoded = reply.map_err(|_| unread("no answer in time"))??.into_inner().transactions;
-    let decoded =
-        encoded.into_iter().take(LISTED_MAX).zip(after.counter + 1..).map(|(bytes, seq)| {
-            let one = transaction::decode(&bytes).ok()?;
-            (one.dot == Dot::new(after.actor, seq)).then_some((one, bytes))
-        });
-    let records: VecDeque<_> =
-        decoded.collect::<Option<_>>().ok_or(unread("they are malformed"))?;
+    let records = decode(after, encoded).ok_or(unread("they are malformed"))?;
     if records.is_empty() {
         return Err(unread("its log lacks them; `writ recover` can list them after the removal"));
     }
-    Ok(records)
+    Ok(Some((replica, records)))
+}
+
+/// Decodes the first transactions, which must follow `after` without a gap.
+fn decode(after: Dot, encoded: Vec<Vec<u8>>) -> Option<VecDeque<Record>> {
+    let numbered = encoded.into_iter().take(LISTED_MAX).zip(after.counter + 1..);
+    let records = numbered.map(|(bytes, seq)| {
+        let one = transaction::decode(&bytes).ok()?;
+        (one.dot == Dot::new(after.actor, seq)).then_some((one, bytes))
+    });
+    records.collect()
 }
 
 /// Merges the writers' logs, up to the limits of a list. It omits each transaction that depends on

@@ -12,7 +12,7 @@ use crate::{
         Cluster, backup, gc_barrier, keys,
         membership::{
             MembershipError, activation, admission, departure, drain, fence, lease, location,
-            removal, replacement,
+            removal, replacement, unshared,
         },
         name_claims, streams,
     },
@@ -106,6 +106,7 @@ fn spawn_moves_and_departures(
     tasks.spawn("reachability", until(stop.clone(), warn));
     if config.node.role == Role::Writer {
         tasks.spawn("departures", until(stop.clone(), departure::expire(cluster.clone())));
+        tasks.spawn("unshared writes", until(stop.clone(), unshared::saved::keep(cluster.clone())));
         tasks.spawn("pruning", until(stop.clone(), departure::prune(cluster.clone())));
     }
     let (cluster, data_dir, stop) = (cluster.clone(), config.data_dir.clone(), stop.clone());

@@ -8,7 +8,7 @@ use tokio::time::{sleep, timeout};
 use wire::v1;
 
 use crate::{
-    cluster::Cluster,
+    cluster::{Cluster, membership::unshared::holder},
     crypto::kek::{Keks, Source},
     engine::handle::Stopping,
     observability::metrics::Peer,
@@ -37,7 +37,7 @@ pub(crate) fn refresh_gauges(cluster: &Cluster) {
         gauges.may_still_serve.set(control.may_still_serve().count() as u64);
         let (heard, silent) = writers(cluster, node);
         gauges.writers_heard.set(heard.len() as u64);
-        let most = |it: &NodeStatus| node.unshared(it.entry.node).map(|(_, count)| count).max();
+        let most = |it: &NodeStatus| holder(cluster, node, it.entry.node).map(|(_, count)| count);
         gauges.replica_only.set(silent.iter().filter_map(most).fold(0, u64::saturating_add));
     });
 }
@@ -118,10 +118,8 @@ fn writers(cluster: &Cluster, node: &Node) -> (Vec<NodeStatus>, Vec<NodeStatus>)
 fn replica_only(cluster: &Cluster, node: &Node) -> Vec<v1::ReplicaOnlyCount> {
     let ((_, silent), mut counts) = (writers(cluster, node), Vec::new());
     for writer in silent.iter().map(|writer| writer.entry.node) {
-        counts.extend(node.unshared(writer).map(|(replica, transactions)| v1::ReplicaOnlyCount {
-            writer: writer.0,
-            replica: replica.node.0,
-            transactions,
+        counts.extend(holder(cluster, node, writer).map(|(replica, transactions)| {
+            v1::ReplicaOnlyCount { writer: writer.0, replica: replica.0, transactions }
         }));
     }
     counts
