@@ -66,6 +66,9 @@ pub struct Question<'a> {
     pub context: &'a [(String, Vec<String>)],
     /// With a credential: the prefixes of keys whose values the caller cannot determine.
     pub unknown_keys: &'a [&'a str],
+    /// The keys whose values the request has but cannot pass on. The keys below one, such as
+    /// `KEY/part`, are unknown too.
+    pub unreadable_keys: &'a [String],
     /// The resource's account. With it, the simulator's rules apply: another account's resource, a
     /// KMS key and a role need a resource policy, and `sts:GetCallerIdentity` needs no permission.
     pub owner: Option<AccountId>,
@@ -85,6 +88,7 @@ impl<'a> Question<'a> {
             resource,
             context: &[],
             unknown_keys: &[],
+            unreadable_keys: &[],
             owner: None,
             resource_policy: None,
             now,
@@ -183,6 +187,10 @@ impl<'a> Question<'a> {
             Some(caller) if needed.groups.any => self.credential_context(identity, caller, needed),
             Some(_) => Context::new(),
         };
+        for key in self.unreadable_keys {
+            context.insert_unknown(key);
+            context.insert_unknown_under(&format!("{key}/"));
+        }
         let owner = self.owner.unwrap_or(caller.account);
         let node = NodeKeys { now: self.now, resource: self.resource, owner };
         node.insert(&mut context, identity, needed.groups);

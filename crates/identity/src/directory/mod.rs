@@ -1,15 +1,18 @@
 //! Users and groups as an external directory sees them: by unique id, with a profile.
 //!
 //! **Invariants.** A change is one transaction. It needs the permissions of the IAM calls that it
-//! stands for, and merges as those calls would. No access decision reads a profile.
+//! stands for, and merges as those calls would. No policy reads a profile; only [`find_user`] does,
+//! to tell which user a name or an external id means.
 //!
 //! **Must not know:** SCIM's syntax, the contents of a profile's attributes.
 
 pub(crate) mod deprovision;
+mod lookup;
 mod names;
 pub(crate) mod provision;
 mod read;
 
+pub use lookup::{UserKey, arn_by_name, find_user, user_arn};
 use model::{Key, UniqueId, UniqueIdKind};
 pub use names::{group_name, iam_name};
 pub use provision::{GroupChange, Provision, UserChange, member_over_quota};

@@ -232,9 +232,9 @@ fn unanswered(identity: &Identity, role: Entity, given: [&Keys; 2]) -> Vec<Strin
     keys.into_iter().collect()
 }
 
-/// Asks the role's trust policy for all that the provider says. A role that there is not trusts
-/// nobody.
-fn permit(
+/// Evaluates the role's trust policy on the provider's claims. A missing role gives the same error
+/// as a refusal.
+pub(crate) fn permit(
     identity: &Identity,
     unsigned: &Unsigned<'_>,
     role_arn: &Arn,

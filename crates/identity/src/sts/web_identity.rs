@@ -10,6 +10,7 @@
 //!
 //! **Must not know:** signatures, where keys come from.
 
+pub mod bearer;
 pub(crate) mod built_in;
 mod token;
 
@@ -291,33 +292,62 @@ fn assume_registered(
     identity: &Identity,
     unsigned: &Unsigned<'_>,
     AssumeRoleWithWebIdentity { wanted, session_name, token: _ }: &AssumeRoleWithWebIdentity,
-    VerifiedToken { claims, source }: &VerifiedToken,
+    token: &VerifiedToken,
 ) -> Result<WebIdentitySession, Error> {
-    let provider = find_provider(identity, unsigned.accounts, &wanted.role_arn, claims)?;
+    let provider = accepting_provider(identity, unsigned, &wanted.role_arn, token)?;
+    let audience = token.claims.audience(|id| is_client(identity, provider, id));
+    let audience = audience.ok_or(TokenRefusal::Audience)?;
+    let origin = origin_of(identity, provider, &token.claims)?;
+    let (arn, name) = (
+        identity.face(provider).arn.to_string(),
+        token.claims.session_name(session_name.as_ref())?,
+    );
+    let vouched = vouched((provider, &arn), &token.claims, audience, &name, &origin);
+    let role = federation::assume(identity, unsigned, wanted, vouched)?;
+    let (subject, audience) = (token.claims.subject.clone(), audience.to_owned());
+    Ok(WebIdentitySession { role, subject, provider: arn, audience, origin })
+}
+
+/// Returns the token's provider in the account of `arn`, if it trusts the token's keys and the
+/// token is in force.
+fn accepting_provider(
+    identity: &Identity,
+    unsigned: &Unsigned<'_>,
+    arn: &Arn,
+    VerifiedToken { claims, source }: &VerifiedToken,
+) -> Result<Entity, TokenRefusal> {
+    let provider = find_provider(identity, unsigned.accounts, arn, claims)?;
     check_hosts(identity, provider, source)?;
-    claims.check_time(unsigned.now)?;
-    let is_client = |id: &str| identity.read_of(&OIDC_CLIENT_ID, provider, id).must().is_some();
-    let audience = claims.audience(is_client).ok_or(TokenRefusal::Audience)?;
-    let origin = origin_of(identity, provider, claims)?;
-    let (entity, provider) = (provider, identity.face(provider).arn.to_string());
-    let vouched = Vouched {
+    claims.check_time(unsigned.now).map(|()| provider)
+}
+
+fn is_client(identity: &Identity, provider: Entity, client_id: &str) -> bool {
+    identity.read_of(&OIDC_CLIENT_ID, provider, client_id).must().is_some()
+}
+
+/// Returns a registered provider's statement, as a trust policy sees it.
+fn vouched<'a>(
+    (entity, arn): (Entity, &'a str),
+    claims: &'a TokenClaims,
+    audience: &'a str,
+    session_name: &'a SessionName,
+    origin: &'a OriginContext,
+) -> Vouched<'a> {
+    Vouched {
         action: "sts:AssumeRoleWithWebIdentity",
-        provider: &provider,
+        provider: arn,
         alias: built_in::host(claims),
         entity: Some(entity),
         client_id: audience,
         tenant_keys: &[],
-        session_name: &claims.session_name(session_name.as_ref())?,
-        origin: &origin,
+        session_name,
+        origin,
         keys: subject_keys(claims, audience),
         more_keys: trust_keys(claims),
         tags: &claims.tags,
         source_identity: claims.source_identity.as_ref(),
         secs_max: None,
-    };
-    let role = federation::assume(identity, unsigned, wanted, vouched)?;
-    let (subject, audience) = (claims.subject.clone(), audience.to_owned());
-    Ok(WebIdentitySession { role, subject, provider, audience, origin })
+    }
 }
 
 fn origin_of(

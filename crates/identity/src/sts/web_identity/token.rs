@@ -124,6 +124,16 @@ impl TokenClaims {
         &self.issuer
     }
 
+    /// Returns true if `aud` lists this audience.
+    pub fn is_for(&self, audience: &str) -> bool {
+        self.audiences.iter().any(|own| own == audience)
+    }
+
+    /// Returns the times of `iat` and `exp`.
+    pub(super) fn period(&self) -> (Timestamp, Timestamp) {
+        (self.begins.last().copied().unwrap_or(self.expires), self.expires)
+    }
+
     /// For whom it is: to whom it was issued, or else its one audience. It must be for a client of
     /// the provider besides: else a token for one service would do for another.
     pub(super) fn audience(&self, is_client: impl Fn(&str) -> bool) -> Option<&str> {

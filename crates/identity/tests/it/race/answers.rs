@@ -16,7 +16,7 @@ use identity::{
         signing_certificate::ListSigningCertificates,
         ssh_public_key::ListSshPublicKeys,
     },
-    sts::{self, session_tags::SessionTags},
+    sts::{self, session_tags::SessionTags, web_identity::bearer::Mapping},
 };
 use model::{Arn, Credential, Timestamp, UniqueId, UniqueIdKind, UserName};
 
@@ -79,6 +79,10 @@ enum Question {
     AssumesRoot(&'static str),
     /// `AssumeRoleWithWebIdentity` by whom a provider vouches for.
     Federates(UniqueId),
+    /// Whether a JWT stands for this role in a check.
+    BearerIsRole(UniqueId),
+    /// Whether a JWT for the name `bob` stands for this user in a check.
+    BearerIsBob(UniqueId),
     /// `AssumeRoleWithSAML` by whom a provider vouches for.
     FederatesBySaml(UniqueId),
     /// Whether a user's credential of this id is active.
@@ -245,6 +249,13 @@ impl Who {
         if races(&["UpdateRole ", " secs:"]) {
             all.extend(self.each(Question::AssumesForLong));
         }
+        if races(&["OpenIDConnect", "RevokeRoleSessions", "UpdateAssumeRolePolicy web"]) {
+            let web = |id: &&UniqueId| race.names.get(*id).is_some_and(|name| name == "web");
+            all.extend(roles.iter().filter(web).copied().map(Question::BearerIsRole));
+        }
+        if races(&["OpenIDConnect", "User bob", "UpdateUser", "ScimCreateUser"]) {
+            all.extend(users.iter().copied().map(Question::BearerIsBob));
+        }
         if races(&["InstanceProfile"]) {
             all.extend(roles.iter().copied().map(Question::IsHandedOut));
         }
@@ -320,6 +331,12 @@ fn ask(known: &Known<'_>, question: &Question) -> bool {
         }
         Question::Federates(role) => {
             known.name_of(*role).is_some_and(|name| world.federates(identity, name))
+        }
+        Question::BearerIsRole(role) => {
+            world.bearer(identity, &Mapping::Role("web".parse().unwrap())) == Some(*role)
+        }
+        Question::BearerIsBob(user) => {
+            world.bearer(identity, &Mapping::UserName("name".to_owned())) == Some(*user)
         }
         Question::FederatesBySaml(role) => {
             known.name_of(*role).is_some_and(|name| world.federates_by_saml(identity, name))

@@ -19,6 +19,7 @@ use identity::{
         federation::Unsigned,
         saml_assertion::{self, Assertion, VerifiedAssertion, provider_keys},
         web_identity,
+        web_identity::bearer::{Bearer, Mapping, Presentation},
     },
 };
 use model::{AccountId, Credential, Entropy, Timestamp, UniqueId};
@@ -282,6 +283,23 @@ impl World {
     /// Whether a token of `idp` for the client `web` gives a session of a role.
     pub(crate) fn federates(&self, identity: &Identity, role: &str) -> bool {
         self.vouch(identity, role).is_ok()
+    }
+
+    /// Returns the principal that a JWT of `idp` with the claim `name` = `bob` stands for.
+    pub(crate) fn bearer(&self, identity: &Identity, mapping: &Mapping) -> Option<UniqueId> {
+        let claims =
+            r#"{"iss":"https://idp","sub":"s","name":"bob","aud":"web","exp":1800000000,"iat":1}"#;
+        let claims = web_identity::TokenClaims::parse(claims.as_bytes()).unwrap();
+        let presentation = Presentation {
+            token: &web_identity::VerifiedToken { claims, ..id_token() },
+            account: self.root.account,
+            audience: "web",
+            mapping,
+            request: &self.request,
+            now: Timestamp::from_secs(BEGIN_SECS),
+        };
+        let bearer = Bearer::new(identity, &self.accounts, presentation).ok()?;
+        Some(bearer.caller.caller().unique_id())
     }
 
     fn vouch(

@@ -1,0 +1,85 @@
+//! Finds the user that an identity provider or a proxy names.
+//!
+//! **Invariants.** A key identifies a user only if it does so in every reading of a conflict, and
+//! no other user may have it. Spelling is exact, because a provider may tell `ada` from `ADA`.
+
+use model::{AccountId, Arn, Credential, UniqueIdKind};
+use wire::v1;
+
+use super::{Kind, names::candidates};
+use crate::{
+    Caller, Identity, NameKey, Principal,
+    state::{
+        entity::Entity,
+        field::{DIRECTORY_PROFILE, NAME},
+    },
+};
+
+/// The attribute by which another system knows a user.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum UserKey {
+    /// The user's name in its directory, or its IAM name if no directory gave it another one.
+    Name(String),
+    /// The id that a directory gave it.
+    ExternalId(String),
+}
+
+/// Returns the user as a caller without a credential of its own. The user may be disabled.
+pub fn find_user(identity: &Identity, account: AccountId, key: &UserKey) -> Option<Caller> {
+    let principal = Principal::User(holder(identity, account, key)?.id);
+    Some(Caller { account, principal, credential: Credential::Node(0), session: None })
+}
+
+/// Returns the ARN of the user with this key.
+pub fn user_arn(identity: &Identity, account: AccountId, key: &UserKey) -> Option<Arn> {
+    Some(identity.face(holder(identity, account, key)?).arn)
+}
+
+/// Returns the ARN of the user or role with this IAM name, whatever its path.
+pub fn arn_by_name(
+    identity: &Identity,
+    account: AccountId,
+    kind: UniqueIdKind,
+    name: &str,
+) -> Option<Arn> {
+    let arns = identity.arns(identity.find_by_spelling(account, kind, name)?);
+    arns.into_iter().find(|arn| arn.resource().rsplit('/').next() == Some(name))
+}
+
+fn holder(identity: &Identity, account: AccountId, key: &UserKey) -> Option<Entity> {
+    let index = identity.index();
+    let named = |name: String| index.named(&NameKey::new(account, UniqueIdKind::User, &name));
+    let mut ids: Vec<_> = match key {
+        UserKey::Name(name) => candidates(Kind::User, name).into_iter().flat_map(named).collect(),
+        UserKey::ExternalId(id) => index.with_external_id(account, id).collect(),
+    };
+    ids.sort();
+    ids.dedup();
+    let mut possible = ids
+        .into_iter()
+        .map(|id| Entity { account, id })
+        .filter(|user| user.id.kind() == Some(UniqueIdKind::User) && identity.may_exist(*user))
+        .map(|user| (user, readings(identity, user, key)))
+        .filter(|(_, readings)| readings.contains(&true));
+    let (user, readings) = possible.next().filter(|_| possible.next().is_none())?;
+    (identity.can_act(user) && !readings.contains(&false)).then_some(user)
+}
+
+/// Returns, for each combination of the user's concurrent values, whether the user has the key.
+fn readings(identity: &Identity, user: Entity, key: &UserKey) -> Vec<bool> {
+    let (stored, none) = (identity.read(&DIRECTORY_PROFILE, user), v1::DirectoryProfile::default());
+    let profiles = stored.may().chain(stored.may_be_absent().then_some(&none));
+    let names = identity.read(&NAME, user);
+    match key {
+        UserKey::ExternalId(id) => profiles.map(|profile| profile.external_id == *id).collect(),
+        UserKey::Name(wanted) => {
+            let is_wanted = |stored: &String, name: &String| {
+                let is_current =
+                    !stored.is_empty() && candidates(Kind::User, stored).contains(name);
+                wanted == if is_current { stored } else { name }
+            };
+            let pairs = profiles.flat_map(|profile| names.may().map(move |name| (profile, name)));
+            pairs.map(|(profile, name)| is_wanted(&profile.display_name, &name.text)).collect()
+        }
+    }
+}
