@@ -78,6 +78,24 @@ impl ClientRequest {
         Ok(head.with_payload_hash(&hash))
     }
 
+    /// Returns the request with its path in S3's canonical form, if that differs. Some SDKs send
+    /// characters such as `=` as they are, and sign their escapes.
+    pub fn with_canonical_s3_path(&self) -> Option<Self> {
+        // Stores differ on the meaning of a plus.
+        const ESCAPED: &str = "!$&'()*,:;=@[]";
+        self.parse().ok().filter(|signed| is_s3(&signed.service))?;
+        let path = Url::split(&self.url).ok()?.path;
+        let (before, after) = self.url.split_at(self.url.find('?').unwrap_or(self.url.len()));
+        let origin =
+            before.strip_suffix(path).filter(|_| path.contains(|c| ESCAPED.contains(c)))?;
+        let escape = |c: char| match ESCAPED.contains(c) {
+            true => format!("%{:02X}", u32::from(c)),
+            false => c.to_string(),
+        };
+        let path: String = path.chars().map(escape).collect();
+        Some(Self { url: format!("{origin}{path}{after}"), ..self.clone() })
+    }
+
     fn check_syntax(&self) -> Result<(), &'static str> {
         let Self { method, url, headers, body_sha256 } = self;
         let header_bytes: usize = headers.iter().map(|(name, text)| name.len() + text.len()).sum();

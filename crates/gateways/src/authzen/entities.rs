@@ -1,8 +1,8 @@
 //! Maps AuthZEN's subject, action, resource and context to IAM's terms.
 //!
 //! **Invariants.** The id of a `user` or `role` is never read as a unique id, because a name can
-//! look like one. Properties cannot set an `aws:` key. A value that a condition cannot see is an
-//! error: dropping it could disable a `Deny`.
+//! look like one. Properties cannot set an `aws:` key. A value that a condition cannot
+//! represent makes its key unknown: dropping it could disable a `Deny`.
 
 use std::collections::BTreeSet;
 
@@ -17,6 +17,28 @@ const DEFAULT_SERVICE: &str = "app";
 /// The most values in the context and all properties together.
 const VALUES_MAX: usize = 200;
 const DEPTH_MAX: usize = 8;
+
+/// A subject that the node must look up, because its id is not enough for an ARN.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Alias {
+    /// A user's name, under any path.
+    User(String),
+    /// A role's name, under any path.
+    Role(String),
+    /// The id that a directory gave a user.
+    ExternalId(String),
+}
+
+/// One evaluation.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Evaluation {
+    /// The question. Its principal applies unless the node finds the alias.
+    pub question: Question,
+    /// Another name of the subject.
+    pub alias: Option<Alias>,
+    /// The condition keys whose values a condition cannot represent, with all keys below them.
+    pub unknown_keys: Vec<String>,
+}
 
 /// The four parts of an evaluation.
 pub(super) struct Entities<'a> {
@@ -47,13 +69,28 @@ impl<'a> Entities<'a> {
         })
     }
 
-    pub(super) fn question(&self, account: &str) -> Result<Question, InvalidField> {
-        Ok(Question { principal: self.principal(account)?, permission: self.permission()? })
+    pub(super) fn evaluation(&self, account: &str) -> Result<Evaluation, InvalidField> {
+        let (principal, alias) = (self.principal(account)?, self.alias()?);
+        let (permission, unknown_keys) = self.permission()?;
+        Ok(Evaluation { question: Question { principal, permission }, alias, unknown_keys })
     }
 
-    pub(super) fn permission(&self) -> Result<Permission, InvalidField> {
+    /// Returns the permission and its unknown keys.
+    pub(super) fn permission(&self) -> Result<(Permission, Vec<String>), InvalidField> {
         let (action, resource) = (self.action_name()?, self.resource_arn()?);
-        Ok(Permission { action, resource, context: self.condition_keys()? })
+        let (context, unknown_keys) = self.condition_keys()?;
+        Ok((Permission { action, resource, context }, unknown_keys))
+    }
+
+    pub(super) fn alias(&self) -> Result<Option<Alias>, InvalidField> {
+        let id = self.subject.get("id")?.text(TEXT_BYTES_MAX)?.to_owned();
+        Ok(match entity_type(&self.subject)? {
+            "external_id" => Some(Alias::ExternalId(id)),
+            _ if id.contains('/') => None,
+            "user" | "identity" => Some(Alias::User(id)),
+            "role" => Some(Alias::Role(id)),
+            _ => None,
+        })
     }
 
     pub(super) fn principal(&self, account: &str) -> Result<String, InvalidField> {
@@ -88,7 +125,8 @@ impl<'a> Entities<'a> {
         }
     }
 
-    pub(super) fn condition_keys(&self) -> Result<Context, InvalidField> {
+    /// Returns the known keys with their values, and the unknown keys.
+    pub(super) fn condition_keys(&self) -> Result<(Context, Vec<String>), InvalidField> {
         let mut keys = Keys::default();
         let entities =
             [("subject", &self.subject), ("action", &self.action), ("resource", &self.resource)];
@@ -98,7 +136,7 @@ impl<'a> Entities<'a> {
         let key =
             |name: &str| if name.contains(':') { name.into() } else { format!("context:{name}") };
         keys.add_members(&self.context, 1, &key)?;
-        Ok(keys.context)
+        Ok((keys.context, keys.unknown))
     }
 }
 
@@ -107,6 +145,8 @@ pub(super) fn entity_type<'a>(entity: &Field<'a>) -> Result<&'a str, InvalidFiel
 }
 
 pub(super) fn subject_prefix(account: &str, kind: &str) -> String {
+    // The working group's gateway scenario calls a user an identity.
+    let kind = if kind == "identity" { "user" } else { kind };
     format!("arn:aws:iam::{account}:{kind}/")
 }
 
@@ -127,6 +167,7 @@ fn prefixed(prefix: String, field: &Field<'_>, bytes_max: usize) -> Result<Strin
 #[derive(Default)]
 struct Keys {
     context: Context,
+    unknown: Vec<String>,
     /// The keys in lower case, as conditions compare them.
     seen: BTreeSet<String>,
     values: usize,
@@ -139,37 +180,44 @@ impl Keys {
         depth: usize,
         key_of: &dyn Fn(&str) -> String,
     ) -> Result<(), InvalidField> {
-        object.within(depth, DEPTH_MAX, "levels")?;
         for (name, value) in object.members()?.into_iter().flatten() {
             let key = key_of(name);
             object.within(key.len(), NAME_BYTES_MAX, "bytes in a condition key")?;
-            self.values += value.as_array().map_or(1, Vec::len).max(1);
-            object.within(self.values, VALUES_MAX, "values in context and properties")?;
-            let field = object.get(name)?;
             let values = match value {
-                Value::Null => continue,
-                Value::Object(_) => {
-                    self.add_members(&field, depth + 1, &|name| format!("{key}/{name}"))?;
-                    continue;
+                Value::Array(items) if items.len() <= VALUES_MAX => {
+                    items.iter().map(scalar).collect()
                 }
-                Value::Array(_) => field.items(VALUES_MAX)?,
-                Value::Bool(_) | Value::Number(_) | Value::String(_) => vec![field.clone()],
+                Value::Array(_) | Value::Object(_) | Value::Null => None,
+                Value::Bool(_) | Value::Number(_) | Value::String(_) => {
+                    scalar(value).map(|one| vec![one])
+                }
             };
-            if !self.seen.insert(key.to_lowercase()) {
-                return Err(field.invalid(format!("repeats the condition key `{key}`")));
+            self.values += values.as_ref().map_or(1, Vec::len).max(1);
+            object.within(self.values, VALUES_MAX, "values in context and properties")?;
+            if value.is_object() && depth < DEPTH_MAX {
+                self.add_members(&object.get(name)?, depth + 1, &|name| format!("{key}/{name}"))?;
+            } else if !value.is_null() {
+                let is_first = self.seen.insert(key.to_lowercase());
+                match values.filter(|_| is_first) {
+                    Some(values) => self.context.push((key, values)),
+                    None => self.unknown.push(key),
+                }
             }
-            self.context.push((key, values.iter().map(scalar).collect::<Result<_, _>>()?));
         }
         Ok(())
     }
 }
 
-fn scalar(field: &Field<'_>) -> Result<String, InvalidField> {
-    match field.value {
-        Value::String(_) => field.text_or_empty(TEXT_BYTES_MAX).map(str::to_owned),
-        Value::Bool(_) | Value::Number(_) => Ok(field.value.to_string()),
-        Value::Null | Value::Array(_) | Value::Object(_) => {
-            Err(field.invalid("must be a string, a number or a boolean"))
-        }
+fn scalar(value: &Value) -> Option<String> {
+    match value {
+        Value::String(text) => (text.len() <= TEXT_BYTES_MAX).then(|| text.clone()),
+        Value::Bool(_) | Value::Number(_) => Some(value.to_string()),
+        Value::Null | Value::Array(_) | Value::Object(_) => None,
     }
+}
+
+/// The error for a caller that cannot pass an unknown key on.
+pub(super) fn check_all_known(unknown_keys: &[String]) -> Result<(), InvalidField> {
+    let problem = "must be unique, and hold at most 200 strings of 2048 bytes, numbers or booleans";
+    unknown_keys.first().map_or(Ok(()), |key| Err(InvalidField::new(key, problem)))
 }

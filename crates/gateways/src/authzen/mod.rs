@@ -4,20 +4,28 @@
 //! size after the defaults are copied into each item.
 
 mod entities;
+mod released;
 mod search;
 
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 use self::entities::Entities;
-pub use self::search::{Page, PermissionSearch, SubjectSearch};
+#[doc(hidden)]
+pub use self::released::Evaluations;
+pub use self::{
+    entities::{Alias, Evaluation},
+    search::{Names, Page, PermissionSearch, SubjectSearch},
+};
 use crate::{
-    InvalidField, NAME_BYTES_MAX, Question, Verdict,
+    InvalidField, NAME_BYTES_MAX, Verdict,
     json::{self, Field},
 };
 
 /// The path of the metadata document.
 pub const METADATA_PATH: &str = "/.well-known/authzen-configuration";
 
+const UNKNOWN_SUBJECT: &str = "no subject of this account has that type and id; the types are \
+    `user`, `identity`, `external_id`, `role`, `session` and `principal`";
 const EVALUATIONS_MAX: usize = 1000;
 const BATCH_CONTEXT_BYTES_MAX: usize = 1 << 20;
 
@@ -70,11 +78,22 @@ pub struct Freshness {
 
 /// A request for one decision or for a batch.
 #[derive(Debug)]
-pub struct Evaluations {
-    /// The questions, in order. There is at least one.
-    pub questions: Vec<Question>,
+pub struct Batch {
+    /// The items, in order. There is at least one. An invalid item is denied by itself.
+    pub items: Vec<Result<Evaluation, InvalidField>>,
     /// The form of the reply.
     pub form: ReplyForm,
+}
+
+/// The result of one item.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Outcome {
+    /// The policies decided.
+    Decided(Verdict),
+    /// A deny, because no principal has the subject's type and id.
+    UnknownSubject,
+    /// A deny, because the item is malformed.
+    Invalid(InvalidField),
 }
 
 /// The decisions that a reply contains.
@@ -90,7 +109,7 @@ pub enum ReplyForm {
     PermitOnFirstPermit,
 }
 
-impl Evaluations {
+impl Batch {
     /// Parses a single evaluation. Subject names refer to `account`.
     pub fn parse_single(body: &[u8], account: &str) -> Result<Self, InvalidField> {
         Self::single(&Field::root(&json::parse(body)?), account)
@@ -111,35 +130,48 @@ impl Evaluations {
             }
         };
         let list = root.get("evaluations")?;
-        let (mut questions, mut bytes) = (Vec::new(), 0);
+        let (mut items, mut bytes) = (Vec::new(), 0);
         for item in list.items(EVALUATIONS_MAX)? {
-            let question = Entities::with_defaults(&item, &root)?.question(account)?;
-            for (key, values) in &question.permission.context {
-                bytes += key.len() + values.iter().map(String::len).sum::<usize>();
+            let item = Entities::with_defaults(&item, &root).and_then(|it| it.evaluation(account));
+            if let Ok(Evaluation { question, unknown_keys, alias: _ }) = &item {
+                let length = |texts: &[String]| texts.iter().map(String::len).sum::<usize>();
+                let context = question.permission.context.iter();
+                bytes += context.map(|(key, values)| key.len() + length(values)).sum::<usize>();
+                bytes += length(unknown_keys);
             }
             list.within(bytes, BATCH_CONTEXT_BYTES_MAX, "bytes of context and properties")?;
-            questions.push(question);
+            items.push(item);
         }
-        if questions.is_empty() {
-            Self::single(&root, account)
-        } else {
-            Ok(Self { questions, form })
-        }
+        if items.is_empty() { Self::single(&root, account) } else { Ok(Self { items, form }) }
     }
 
     fn single(root: &Field<'_>, account: &str) -> Result<Self, InvalidField> {
-        let questions = vec![Entities::of(root)?.question(account)?];
-        Ok(Self { questions, form: ReplyForm::Single })
+        let items = vec![Ok(Entities::of(root)?.evaluation(account)?)];
+        Ok(Self { items, form: ReplyForm::Single })
     }
 }
 
 impl ReplyForm {
-    /// Renders the verdicts of a request's questions.
-    pub fn render(self, verdicts: &[Verdict], freshness: &Freshness) -> Value {
+    /// Renders the outcomes of a request's items.
+    pub fn reply(self, outcomes: &[Outcome], freshness: &Freshness) -> Value {
         let mut decisions = Vec::new();
-        for verdict in verdicts {
-            let allowed = *verdict == Verdict::Allow;
-            let context = json!({"verdict": verdict, "metadata": freshness});
+        for outcome in outcomes {
+            let (verdict, error) = match outcome {
+                Outcome::Decided(verdict) => (*verdict, None),
+                Outcome::UnknownSubject => {
+                    (Verdict::ImplicitDeny, Some((404, UNKNOWN_SUBJECT.into())))
+                }
+                Outcome::Invalid(field) => (Verdict::ImplicitDeny, Some((400, field.to_string()))),
+            };
+            let allowed = verdict == Verdict::Allow;
+            let mut context = Map::new();
+            context.extend([
+                ("verdict".into(), json!(verdict)),
+                ("metadata".into(), json!(freshness)),
+            ]);
+            context.extend(error.map(|(status, message): (u16, String)| {
+                ("error".into(), json!({"status": status, "message": message}))
+            }));
             let decision = json!({"decision": allowed, "context": context});
             let is_last = match self {
                 Self::Single => return decision,

@@ -3,7 +3,8 @@
 //! Writ stores no resources and no list of actions. The searches for those test the names that the
 //! subject's policies spell out.
 //!
-//! **Invariants.** A page token works only for the search that returned it.
+//! **Invariants.** A page token works only for the search that returned it. A reply says that it
+//! is complete only if no pattern of those policies can match a further result.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +12,9 @@ use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
-use super::entities::{Entities, action_prefix, entity_type, resource_prefix, subject_prefix};
+use super::entities::{
+    Alias, Entities, action_prefix, check_all_known, entity_type, resource_prefix, subject_prefix,
+};
 use crate::{
     Context, InvalidField, NAME_BYTES_MAX, Permission, Question, TEXT_BYTES_MAX, Verdict,
     json::{self, Field},
@@ -22,6 +25,42 @@ const RESULTS_MAX: usize = 1000;
 /// The most resources or actions that one page tests. Each test copies the context.
 const CANDIDATES_MAX: usize = 100;
 const TOKEN_BYTES_MAX: usize = 4096;
+const INCOMPLETE: &str = "a policy allows a pattern, whose matches Writ cannot list; \
+    `POST /v1/plan` returns a filter for resources";
+
+/// The actions or the resources of a statement.
+#[derive(Debug)]
+pub struct Names {
+    /// Names and patterns.
+    pub listed: Vec<String>,
+    /// True for `NotAction` and `NotResource`.
+    pub all_but: bool,
+}
+
+impl Names {
+    fn has_pattern_under(&self, prefix: &str) -> bool {
+        let overlaps = |start: &str| start.starts_with(prefix) || prefix.starts_with(start);
+        self.all_but || self.listed.iter().filter_map(|name| pattern_start(name)).any(overlaps)
+    }
+
+    /// Returns false only if `name` certainly does not match.
+    fn may_match(&self, name: &str) -> bool {
+        let name = name.to_lowercase();
+        let matches = |listed: &String| {
+            let listed = listed.to_lowercase();
+            pattern_start(&listed).map_or(listed == name, |start| name.starts_with(start))
+        };
+        self.all_but || self.listed.iter().any(matches)
+    }
+}
+
+/// Returns the literal start of a pattern, or `None` for a plain name. The missing fields of a
+/// short ARN match anything.
+fn pattern_start(name: &str) -> Option<&str> {
+    let is_short = name.starts_with("arn:") && name.matches(':').count() < 5;
+    let wildcard = [name.find(['*', '?']), name.find("${")].into_iter().flatten().min();
+    name.get(..wildcard.or(is_short.then_some(name.len()))?)
+}
 
 /// The position and size of a page.
 #[derive(Debug)]
@@ -56,7 +95,13 @@ impl Page {
     }
 
     /// Renders results, each with its marker. `next` is the marker at which the scan stopped early.
-    fn render(&self, mut found: Vec<(String, Value)>, mut next: Option<String>) -> Value {
+    /// `gap` is the reason why the search as a whole may miss results.
+    fn render(
+        &self,
+        mut found: Vec<(String, Value)>,
+        mut next: Option<String>,
+        gap: Option<&str>,
+    ) -> Value {
         if found.len() > self.limit {
             found.truncate(self.limit);
             next = found.last().map(|(marker, _)| marker.clone());
@@ -64,7 +109,12 @@ impl Page {
         let token = next.map(|marker| [self.fingerprint.as_slice(), marker.as_bytes()].concat());
         let token = URL_SAFE_NO_PAD.encode(token.unwrap_or_default());
         let results: Vec<Value> = found.into_iter().map(|(_, result)| result).collect();
-        json!({"page": {"next_token": token, "count": results.len()}, "results": results})
+        let context = match gap {
+            None => json!({"complete": true}),
+            Some(reason) => json!({"complete": false, "reason": reason}),
+        };
+        let page = json!({"next_token": token, "count": results.len()});
+        json!({"page": page, "context": context, "results": results})
     }
 }
 
@@ -89,7 +139,12 @@ impl SubjectSearch {
         let kind = entity_type(&entities.subject)?.to_owned();
         let prefix =
             if kind == "principal" { String::new() } else { subject_prefix(account, &kind) };
-        Ok(Self { permission: entities.permission()?, page: Page::parse(&root)?, kind, prefix })
+        if kind == "external_id" {
+            return Err(entities.subject.get("type")?.invalid("cannot be searched: use `user`"));
+        }
+        let (permission, unknown_keys) = entities.permission()?;
+        check_all_known(&unknown_keys)?;
+        Ok(Self { permission, page: Page::parse(&root)?, kind, prefix })
     }
 
     /// Renders the principals of the requested type. Each comes as its marker and its ARN.
@@ -97,7 +152,7 @@ impl SubjectSearch {
         let result = |(marker, arn): (String, String)| {
             Some((marker, json!({"type": self.kind, "id": arn.strip_prefix(&self.prefix)?})))
         };
-        self.page.render(principals.into_iter().filter_map(result).collect(), next)
+        self.page.render(principals.into_iter().filter_map(result).collect(), next, None)
     }
 }
 
@@ -106,6 +161,10 @@ impl SubjectSearch {
 pub struct PermissionSearch {
     /// An ARN or a unique id.
     pub principal: String,
+    /// Another name of the subject.
+    pub alias: Option<Alias>,
+    /// True if a pattern may allow results that are not among the candidates.
+    is_open: bool,
     sought: Sought,
     context: Context,
     page: Page,
@@ -135,6 +194,19 @@ impl PermissionSearch {
         })
     }
 
+    /// Takes the candidates from an `Allow`, and notes whether it may allow further results.
+    pub fn consider_statement(&mut self, actions: Names, resources: Names) {
+        self.is_open |= match &self.sought {
+            Sought::Resources { action, kind } => {
+                actions.may_match(action) && resources.has_pattern_under(&resource_prefix(kind))
+            }
+            Sought::Actions { resource } => {
+                resources.may_match(resource) && actions.has_pattern_under("")
+            }
+        };
+        self.consider(actions.listed, resources.listed);
+    }
+
     /// Adds the actions or the resources of a statement to the candidates, except for patterns.
     pub fn consider(&mut self, actions: Vec<String>, resources: Vec<String>) {
         let (names, prefix, bytes_max) = match &self.sought {
@@ -142,7 +214,7 @@ impl PermissionSearch {
             Sought::Actions { .. } => (actions, String::new(), NAME_BYTES_MAX),
         };
         self.candidates.extend(names.into_iter().filter(|name| {
-            let is_pattern = name.contains(['*', '?']) || name.contains("${");
+            let is_pattern = pattern_start(name).is_some();
             let is_ahead = Some(name) > self.page.after.as_ref();
             !is_pattern && is_ahead && name.starts_with(&prefix) && name.len() <= bytes_max
         }));
@@ -175,7 +247,8 @@ impl PermissionSearch {
         let allowed = tested.filter(|(_, verdict)| **verdict == Verdict::Allow);
         let last = self.candidates.iter().nth(CANDIDATES_MAX - 1);
         let next = last.filter(|_| self.candidates.len() > CANDIDATES_MAX).cloned();
-        self.page.render(allowed.map(|(name, _)| (name.clone(), result(name))).collect(), next)
+        let found = allowed.map(|(name, _)| (name.clone(), result(name))).collect();
+        self.page.render(found, next, self.is_open.then_some(INCOMPLETE))
     }
 
     fn parse(
@@ -186,10 +259,15 @@ impl PermissionSearch {
         let body = json::parse(body)?;
         let root = Field::root(&body);
         let entities = Entities::of(&root)?;
+        let (principal, sought) = (entities.principal(account)?, sought(&entities)?);
+        let (context, unknown_keys) = entities.condition_keys()?;
+        check_all_known(&unknown_keys)?;
         Ok(Self {
-            principal: entities.principal(account)?,
-            sought: sought(&entities)?,
-            context: entities.condition_keys()?,
+            principal,
+            alias: entities.alias()?,
+            is_open: false,
+            sought,
+            context,
             page: Page::parse(&root)?,
             candidates: BTreeSet::new(),
         })

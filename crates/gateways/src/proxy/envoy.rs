@@ -59,17 +59,24 @@ impl CheckRequest {
         let raw_headers = header_map.unwrap_or_default().headers.into_iter().map(|header| {
             (header.key, header.value + &*String::from_utf8_lossy(&header.raw_value))
         });
-        let mut headers: Vec<_> = headers.into_iter().chain(raw_headers).collect();
+        // Envoy joins a repeated header with commas, and an S3 key can have commas of its own.
+        let headers = headers.into_iter().flat_map(|(name, value)| match name.as_str() {
+            "x-amz-copy-source" => value.split(',').map(|it| (name.clone(), it.into())).collect(),
+            _ => vec![(name, value)],
+        });
+        let mut headers: Vec<_> = headers.chain(raw_headers).collect();
         headers.retain(|(name, _)| !name.starts_with(':') && name != "host");
         headers.push(("host".to_owned(), host));
         let has = |name, value| headers.iter().any(|header| header.0 == name && header.1 == value);
         // An HTTP/2 client chooses `:scheme`. Envoy sets this header from the connection.
         let secure = has("x-forwarded-proto", "https");
-        let body_sha256 = has("x-envoy-auth-partial-body", "false").then(|| {
-            let hash = Sha256::new_with_prefix(body).chain_update(raw_body).finalize();
-            format!("{hash:x}")
-        });
-        Ok((service, ProxiedRequest { method, uri: path, headers, body_sha256, source, secure }))
+        let is_whole = has("x-envoy-auth-partial-body", "false");
+        let whole = is_whole.then(|| [body, raw_body].concat());
+        let body_sha256 = whole.as_ref().map(|body| format!("{:x}", Sha256::digest(body)));
+        let mut request =
+            ProxiedRequest { method, uri: path, headers, body_sha256, body: None, source, secure };
+        request.body = whole.filter(|_| request.needs_body(&service));
+        Ok((service, request))
     }
 }
 

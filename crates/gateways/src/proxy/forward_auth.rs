@@ -14,14 +14,7 @@ pub const KEY_HEADER: &str = "x-writ-gateway-key";
 
 /// Rebuilds the client's request from the subrequest's headers, whose names are in lower case.
 pub fn parse(mut headers: Vec<(String, String)>) -> Result<ProxiedRequest, InvalidField> {
-    let mut take = |name: &str| {
-        let mut values = headers.extract_if(.., |(key, _)| key == name);
-        match (values.next(), values.next()) {
-            (Some((_, value)), None) => Ok(value),
-            (None, _) => Err(InvalidField::new(name, "is missing")),
-            (Some(_), Some(_)) => Err(InvalidField::new(name, "is repeated")),
-        }
-    };
+    let mut take = |name: &str| take(&mut headers, name);
     let (method, uri) = (take("x-forwarded-method")?, take("x-forwarded-uri")?);
     let host = take("x-forwarded-host")?;
     let secure = matches!(take("x-forwarded-proto")?.as_str(), "https" | "wss");
@@ -36,7 +29,38 @@ pub fn parse(mut headers: Vec<(String, String)>) -> Result<ProxiedRequest, Inval
     headers.retain(|(name, _)| !["host", "content-length", KEY_HEADER].contains(&name.as_str()));
     headers.extend([("host".to_owned(), host), ("x-forwarded-for".to_owned(), hops)]);
     headers.extend(length.map(|length| ("content-length".to_owned(), length)));
-    Ok(ProxiedRequest { method, uri, headers, body_sha256: None, source, secure })
+    Ok(ProxiedRequest { method, uri, headers, body_sha256: None, body: None, source, secure })
+}
+
+/// Like [`parse`], for the subrequest of ingress-nginx's `auth-url`. That proxy passes a client's
+/// own `X-Forwarded-Uri` on, so the two forms must never be mixed.
+pub fn parse_ingress_nginx(
+    mut headers: Vec<(String, String)>,
+) -> Result<ProxiedRequest, InvalidField> {
+    let url = take(&mut headers, "x-original-url")?;
+    let method = take(&mut headers, "x-original-method")?;
+    // nginx refuses a `Host` with a slash.
+    let split = url
+        .split_once("://")
+        .and_then(|(scheme, rest)| Some((scheme, rest.split_at_checked(rest.find('/')?)?)));
+    let (scheme, (host, uri)) =
+        split.ok_or_else(|| InvalidField::new("x-original-url", "is not an absolute URL"))?;
+    for (part, value) in [("method", &*method), ("proto", scheme), ("host", host), ("uri", uri)] {
+        let name = format!("x-forwarded-{part}");
+        headers.retain(|(other, _)| *other != name);
+        headers.push((name, value.to_owned()));
+    }
+    parse(headers)
+}
+
+/// Removes a header that must occur exactly once, and returns its value.
+fn take(headers: &mut Vec<(String, String)>, name: &str) -> Result<String, InvalidField> {
+    let mut values = headers.extract_if(.., |(key, _)| key == name);
+    match (values.next(), values.next()) {
+        (Some((_, value)), None) => Ok(value),
+        (None, _) => Err(InvalidField::new(name, "is missing")),
+        (Some(_), Some(_)) => Err(InvalidField::new(name, "is repeated")),
+    }
 }
 
 /// Reads one entry of `X-Forwarded-For`. Some proxies add brackets or a port.

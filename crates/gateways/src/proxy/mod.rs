@@ -11,21 +11,25 @@ pub mod forward_auth;
 mod reply;
 mod routes;
 mod s3;
+mod services;
 mod uri;
 
 use std::net::IpAddr;
 
+use sha2::{Digest as _, Sha256};
+
 pub use self::{
     reply::{Refusal, Reply},
     routes::{InvalidRoute, Route, RouteRule},
-    s3::{InvalidHost, S3Host, UNKNOWN_KEYS},
+    s3::{InvalidHost, S3Host, UNKNOWN_KEYS, UPLOAD_KEYS},
+    services::{ServiceSettings, UserBy, UserHeader},
 };
 use crate::{Permission, TEXT_BYTES_MAX, entry};
 
 /// The header that tells the backend the client's ARN.
 const PRINCIPAL_HEADER: &str = "x-writ-principal";
 /// The name of the built-in rule set.
-const S3: &str = "s3";
+pub const S3: &str = "s3";
 
 /// Headers that a client must not send. Web frameworks let them replace the method or the path.
 const RESERVED_HEADERS: [&str; 6] = [
@@ -47,6 +51,8 @@ pub struct ProxiedRequest {
     pub headers: Vec<(String, String)>,
     /// The SHA-256 of the body in hex, if the proxy sent the whole body.
     pub body_sha256: Option<String>,
+    /// The body, if the proxy sent it and the rules [need it](Self::needs_body).
+    pub body: Option<Vec<u8>>,
     /// The address that the proxy received the request from, which can be a load balancer's.
     pub source: IpAddr,
     /// True if the client used TLS.
@@ -54,10 +60,29 @@ pub struct ProxiedRequest {
 }
 
 impl ProxiedRequest {
-    /// Returns the client's API key, if the request has one.
+    /// Returns the client's API key or JWT, if the request has one.
     pub fn bearer_key(&self) -> Result<Option<&str>, Refusal> {
         let parts = self.header("authorization")?.and_then(|value| value.split_once(' '));
         Ok(parts.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer")).map(|(_, key)| key))
+    }
+
+    /// Returns true if the body names the resources of this request to `service`.
+    pub fn needs_body(&self, service: &str) -> bool {
+        service == S3 && s3::deletes_several(self)
+    }
+
+    /// Attaches a whole body.
+    pub fn set_body(&mut self, body: &[u8]) {
+        self.body_sha256 = Some(format!("{:x}", Sha256::digest(body)));
+        self.body = Some(body.to_vec());
+    }
+
+    /// Returns the method that a CORS preflight asks about.
+    fn preflight_method(&self) -> Result<Option<&str>, Refusal> {
+        if self.method != "OPTIONS" || self.header("origin")?.is_none() {
+            return Ok(None);
+        }
+        self.header("access-control-request-method")
     }
 
     fn header(&self, name: &str) -> Result<Option<&str>, Refusal> {
@@ -82,8 +107,7 @@ impl ProxiedRequest {
 
     fn check_headers(&self) -> Result<(), Refusal> {
         for (name, value) in &self.headers {
-            // CGI and WSGI servers read `x_writ_principal` as `x-writ-principal`.
-            let normal = name.replace(|c: char| !c.is_ascii_alphanumeric(), "-");
+            let normal = normal_name(name);
             if RESERVED_HEADERS.contains(&normal.as_str()) {
                 return Err(Refusal::Header(normal, "is not allowed"));
             }
@@ -105,37 +129,68 @@ pub struct Router {
     pub s3_hosts: Vec<S3Host>,
 }
 
+/// The needs of one request.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Routed {
+    /// The position of the configured rule that applies; `None` for S3.
+    pub rule: Option<usize>,
+    /// The client needs all of them. There are none if the request is public.
+    pub permissions: Vec<Permission>,
+    /// The condition keys whose values are too long to pass on.
+    pub unknown_keys: Vec<String>,
+    /// True for the later calls of a multipart upload, which do not repeat the [`UPLOAD_KEYS`].
+    pub continues_upload: bool,
+}
+
 impl Router {
-    /// Returns the permissions that a request to `service` needs. There is at least one.
-    pub fn route(
-        &self,
-        service: &str,
-        request: &ProxiedRequest,
-    ) -> Result<Vec<Permission>, Refusal> {
+    /// Applies the rules of `service` to a request.
+    pub fn resolve(&self, service: &str, request: &ProxiedRequest) -> Result<Routed, Refusal> {
         request.check_headers()?;
         let (path, query) = uri::split(&request.uri)?;
-        let mut permissions = match service {
+        let mut routed = match service {
             S3 => s3::route(&self.s3_hosts, request, path, query)?,
-            _ => routes::route(&self.routes, service, &request.method, path, query)?,
+            _ => routes::route(&self.routes, service, request, path, query)?,
         };
-        for Permission { action: _, resource, context } in &mut permissions {
+        for Permission { action: _, resource, context } in &mut routed.permissions {
             context.push(entry("aws:SourceIp", request.source.to_canonical().to_string()));
             context.push(entry("aws:SecureTransport", request.secure.to_string()));
             let keys = [("user-agent", "aws:UserAgent"), ("referer", "aws:Referer")];
             request.copy_headers(&keys, context)?;
             within("resource", resource, TEXT_BYTES_MAX)?;
-            for (key, values) in context {
-                values.iter().try_for_each(|value| within(key, value, TEXT_BYTES_MAX))?;
-            }
+            let is_long = |value: &String| value.len() > TEXT_BYTES_MAX;
+            let long = context.extract_if(.., |(_, values)| values.iter().any(is_long));
+            routed.unknown_keys.extend(long.map(|(key, _)| key));
         }
-        Ok(permissions)
+        routed.unknown_keys.sort();
+        routed.unknown_keys.dedup();
+        Ok(routed)
+    }
+
+    // A method of release 55342988. It refuses each request that permissions alone cannot express.
+    #[doc(hidden)]
+    pub fn route(
+        &self,
+        service: &str,
+        request: &ProxiedRequest,
+    ) -> Result<Vec<Permission>, Refusal> {
+        let Routed { permissions, mut unknown_keys, .. } = self.resolve(service, request)?;
+        match unknown_keys.pop() {
+            Some(field) => Err(Refusal::TooLong { field, bytes_max: TEXT_BYTES_MAX }),
+            None if permissions.is_empty() => Err(Refusal::NoRoute),
+            None => Ok(permissions),
+        }
     }
 
     /// Returns the actions that the rules name.
     pub fn actions(&self) -> Vec<String> {
         let built_in = s3::actions().filter(|_| !self.s3_hosts.is_empty());
-        self.routes.iter().map(|route| route.action().to_owned()).chain(built_in).collect()
+        self.routes.iter().filter_map(Route::action).map(str::to_owned).chain(built_in).collect()
     }
+}
+
+/// Returns a header's name as CGI and WSGI servers read it: `x_user` is `x-user` there.
+fn normal_name(name: &str) -> String {
+    name.replace(|c: char| !c.is_ascii_alphanumeric(), "-")
 }
 
 fn within(field: &str, text: &str, bytes_max: usize) -> Result<(), Refusal> {

@@ -29,9 +29,15 @@ pub enum Refusal {
     /// The service has no rule for the request.
     #[error("no route rule matches the request")]
     NoRoute,
-    /// S3's `DeleteObjects`, whose keys are in the body.
-    #[error("multi-object delete is not supported: delete each object separately")]
+    /// S3's `DeleteObjects`, without the body that holds its keys.
+    #[error("multi-object delete needs a proxy that sends the body: delete each object separately")]
     MultiObjectDelete,
+    /// The body of `DeleteObjects`, and its problem.
+    #[error("the list of keys {0}")]
+    KeyList(&'static str),
+    /// The proxy names a user that does not exist, is disabled or is in conflict.
+    #[error("the signed-in user has no active account")]
+    UnknownUser,
     /// The signature is for another service than this one.
     #[error("the credential must be scoped to service `{0}`")]
     WrongService(String),
@@ -72,6 +78,12 @@ impl Reply {
         Self { status: 200, headers: vec![(PRINCIPAL_HEADER, principal_arn)], body: String::new() }
     }
 
+    /// Lets a request pass that needs no credential.
+    pub fn allow_anonymous() -> Self {
+        // Caddy copies a placeholder to the backend in place of a missing header.
+        Self::allow("anonymous".to_owned())
+    }
+
     /// Refuses a client's request to `service`.
     pub fn refuse(service: &str, refusal: &Refusal) -> Self {
         let unauthenticated = if service == S3 { 403 } else { 401 };
@@ -81,7 +93,8 @@ impl Reply {
             Refusal::NoRoute | Refusal::MultiObjectDelete => (403, "UnsupportedOperation"),
             Refusal::WrongService(_) => (unauthenticated, "SignatureDoesNotMatch"),
             Refusal::Unauthenticated { code, .. } => (unauthenticated, code.as_str()),
-            Refusal::Denied { .. } => (403, "AccessDenied"),
+            Refusal::KeyList(_) => (403, "MalformedXML"),
+            Refusal::Denied { .. } | Refusal::UnknownUser => (403, "AccessDenied"),
         };
         Self::error(service, status, code, &refusal.to_string())
     }

@@ -1,13 +1,15 @@
 //! Configured rules that map a method and a path to an action and a resource.
 //!
 //! **Invariants.** Many backends ignore letter case and a trailing slash. A path that misses a rule
-//! only in those is refused, so it cannot reach a later, wider rule. A variable cannot change the
-//! service, region or account of the resource.
+//! only in those cannot reach a later, wider rule. A variable cannot change the service, region or
+//! account of the resource. A preflight passes only where no rule covers `OPTIONS` itself.
+
+use std::ops::Not;
 
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use super::{Refusal, S3, uri};
+use super::{ProxiedRequest, Refusal, Routed, S3, uri};
 use crate::{NAME_BYTES_MAX, Permission};
 
 /// A rule as the configuration spells it.
@@ -20,10 +22,18 @@ pub struct RouteRule {
     pub methods: Vec<String>,
     /// The path. `{name}` matches one segment, and a final `{*name}` matches the rest.
     pub path: String,
-    /// `service:Action`.
+    /// `service:Action`; empty for a public rule.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
     pub action: String,
-    /// The ARN, in which `{name}` stands for a variable of the path.
+    /// The ARN, in which `{name}` stands for a variable of the path; empty for a public rule.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
     pub resource: String,
+    /// True if the request needs no credential.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub public: bool,
+    /// True if a CORS preflight for one of the methods needs no credential.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub preflight: bool,
 }
 
 /// A validated rule.
@@ -61,33 +71,58 @@ pub struct InvalidRoute {
 pub(super) fn route(
     routes: &[Route],
     service: &str,
-    method: &str,
+    request: &ProxiedRequest,
     path: &str,
     query: &str,
-) -> Result<Vec<Permission>, Refusal> {
+) -> Result<Routed, Refusal> {
     let path = uri::decode_path(path)?;
     for name in query.split(['&', ';']).filter_map(|pair| pair.split('=').next()) {
         if uri::decode(name)?.eq_ignore_ascii_case("_method") {
             return Err(Refusal::Ambiguous("a `_method` parameter"));
         }
     }
+    if let Some(method) = request.preflight_method()?
+        && let Ok((rule, route, _)) = find(routes, service, method, &path)
+        && (route.rule.preflight || route.rule.public)
+        && find(routes, service, "OPTIONS", &path) == Err(Refusal::NoRoute)
+    {
+        return Ok(Routed { rule: Some(rule), ..Routed::default() });
+    }
+    let (rule, route, values) = find(routes, service, &request.method, &path)?;
+    let mut permissions = Vec::new();
+    if !route.rule.public {
+        // `{*name}` can end in a slash, which the backend may ignore.
+        let slashless: Vec<_> = values.iter().map(|one| one.trim_end_matches('/')).collect();
+        permissions.push(route.permission(&values));
+        permissions.extend((slashless != values).then(|| route.permission(&slashless)));
+    }
+    Ok(Routed { rule: Some(rule), permissions, ..Routed::default() })
+}
+
+/// Returns the first matching rule, with its position and the parts of the path.
+fn find<'a>(
+    routes: &'a [Route],
+    service: &str,
+    method: &str,
+    path: &'a str,
+) -> Result<(usize, &'a Route, Vec<&'a str>), Refusal> {
+    let ambiguous = Refusal::Ambiguous("another letter case or trailing slash than its rule");
     let accepts = |known: &String| known == method || (known == "GET" && method == "HEAD");
-    let applies =
-        |route: &&Route| route.rule.service == service && route.rule.methods.iter().any(accepts);
     let bare = path.trim_end_matches('/');
-    let variants = [bare, &format!("{bare}/")];
-    for route in routes.iter().filter(applies) {
-        if let Some(values) = route.capture(&path, |one, other| one == other) {
-            // `{*name}` can end in a slash, which the backend may ignore.
-            let slashless: Vec<_> = values.iter().map(|one| one.trim_end_matches('/')).collect();
-            let second = (slashless != values).then(|| route.permission(&slashless));
-            return Ok([route.permission(&values)].into_iter().chain(second).collect());
+    let (variants, mut missed) = ([bare, &format!("{bare}/")], Vec::<&Route>::new());
+    for (at, route) in routes.iter().enumerate() {
+        if route.rule.service != service || !route.rule.methods.iter().any(accepts) {
+            continue;
+        }
+        if let Some(values) = route.capture(path, |one, other| one == other) {
+            let is_meant = missed.iter().all(|other| route.is_as_exact_as(other));
+            return if is_meant { Ok((at, route, values)) } else { Err(ambiguous) };
         }
         if variants.iter().any(|path| route.capture(path, equal_ignoring_case).is_some()) {
-            return Err(Refusal::Ambiguous("another letter case or trailing slash than its rule"));
+            missed.push(route);
         }
     }
-    Err(Refusal::NoRoute)
+    Err(if missed.is_empty() { Refusal::NoRoute } else { ambiguous })
 }
 
 fn equal_ignoring_case(one: &str, other: &str) -> bool {
@@ -98,8 +133,22 @@ fn equal_ignoring_case(one: &str, other: &str) -> bool {
 }
 
 impl Route {
-    pub(super) fn action(&self) -> &str {
-        &self.rule.action
+    /// Returns the rule as the configuration spells it.
+    pub fn rule(&self) -> &RouteRule {
+        &self.rule
+    }
+
+    pub(super) fn action(&self) -> Option<&str> {
+        (!self.rule.public).then_some(&self.rule.action)
+    }
+
+    /// Returns true if this rule spells out every name that `other` does. Its author then meant
+    /// the difference in letter case or in the trailing slash.
+    fn is_as_exact_as(&self, other: &Self) -> bool {
+        let is_name = |segment: &Segment| matches!(segment, Segment::Literal(it) if !it.is_empty());
+        let mut pairs = self.segments.iter().zip(&other.segments);
+        !matches!(self.segments.last(), Some(Segment::Rest(_)))
+            && pairs.all(|(own, other)| is_name(own) || !is_name(other))
     }
 
     /// Returns the part of `path` for each segment, if the path matches.
@@ -141,7 +190,10 @@ impl TryFrom<RouteRule> for Route {
         let invalid = |problem| InvalidRoute { path: rule.path.clone(), problem };
         check_names(&rule).map_err(invalid)?;
         let segments = parse_path(&rule.path).map_err(invalid)?;
-        let resource = parse_resource(&rule.resource, &segments).map_err(invalid)?;
+        let resource = match rule.public {
+            true => Vec::new(),
+            false => parse_resource(&rule.resource, &segments).map_err(invalid)?,
+        };
         Ok(Self { rule, segments, resource })
     }
 }
@@ -152,7 +204,8 @@ impl From<Route> for RouteRule {
     }
 }
 
-fn check_names(RouteRule { service, methods, action, .. }: &RouteRule) -> Result<(), &'static str> {
+fn check_names(rule: &RouteRule) -> Result<(), &'static str> {
+    let RouteRule { service, methods, action, resource, public, .. } = rule;
     let is_method = |method: &String| is_name(method) && *method == method.to_uppercase();
     let is_action = action.split_once(':').is_some_and(|(one, two)| is_name(one) && is_name(two));
     if service == S3 {
@@ -161,7 +214,9 @@ fn check_names(RouteRule { service, methods, action, .. }: &RouteRule) -> Result
         Err("`service` must consist of letters, digits, `-` and `_`")
     } else if methods.is_empty() || !methods.iter().all(is_method) {
         Err("`methods` must list HTTP methods in upper case")
-    } else if !is_action || action.len() > NAME_BYTES_MAX {
+    } else if *public && !(action.is_empty() && resource.is_empty()) {
+        Err("a rule with `public = true` takes no `action` and no `resource`")
+    } else if !public && (!is_action || action.len() > NAME_BYTES_MAX) {
         Err("`action` must be `service:Action`, in at most 256 bytes")
     } else {
         Ok(())

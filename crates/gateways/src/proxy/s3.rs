@@ -1,22 +1,19 @@
 //! The built-in rules for S3's common bucket and object calls.
 //!
 //! **Invariants.** A query parameter can turn one S3 call into another, so a call matches only if
-//! its rule lists every parameter. The host can name the bucket, so an unlisted host is refused.
-//! Calls that name their keys in the body have no rule.
+//! its rule lists every parameter. A header that a presigned URL carries in its query counts as
+//! that header.
 
-use std::str::FromStr;
+mod delete;
+mod target;
 
-use serde::{Deserialize, Serialize};
-use thiserror::Error;
-
+pub use self::target::{InvalidHost, S3Host};
+use self::target::{Target, hosted_bucket};
 use super::{
-    ProxiedRequest, Refusal,
+    ProxiedRequest, Refusal, Routed, normal_name,
     uri::{self, Query},
-    within,
 };
 use crate::{Context, Permission, entry};
-
-const KEY_BYTES_MAX: usize = 1024;
 
 /// The method, the required parameters, the optional parameters and the action of a call.
 type Call = (&'static str, Names, Names, &'static str);
@@ -43,6 +40,8 @@ const OBJECT_CALLS: &[Call] = &[
     ("HEAD", &[], READ, "GetObject"),
     ("GET", &["versionId"], READ, "GetObjectVersion"),
     ("HEAD", &["versionId"], READ, "GetObjectVersion"),
+    ("GET", &["attributes"], &[], "GetObject"),
+    ("GET", &["attributes", "versionId"], &[], "GetObjectVersion"),
     ("PUT", &[], &[], "PutObject"),
     ("DELETE", &[], &[], "DeleteObject"),
     ("DELETE", &["versionId"], &[], "DeleteObjectVersion"),
@@ -119,8 +118,7 @@ const OBJECT_HEADERS: &[(&str, &str)] = &[
     ("x-amz-bypass-governance-retention", "BypassGovernanceRetention"),
 ];
 /// The starts of header names with which some stores act on other keys than the request's.
-const REFUSED_HEADERS: Names =
-    &["x-amz-meta-snowball-", "x-amz-rename-", "x-minio-", "x_amz", "x-amz_", "x-amz-copy_"];
+const REFUSED_HEADERS: Names = &["x-amz-meta-snowball-", "x-amz-rename-", "x-minio-"];
 /// Headers that become the condition key `s3:NAME`.
 const CONDITION_HEADERS: Names = &[
     "x-amz-acl",
@@ -149,41 +147,24 @@ pub const UNKNOWN_KEYS: &[&str] = &[
     "s3:object-lock-",
     "s3:ObjectCreationOperation",
     "s3:RequestObjectTag",
-    "s3:ResourceAccount",
-    "s3:signatureAge",
     "s3:TlsVersion",
 ];
-
-/// A host name of the store: `NAME` for path-style requests, `*.NAME` for virtual-hosted buckets.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(try_from = "String")]
-pub struct S3Host(String);
-
-/// A host name is malformed.
-#[derive(Clone, Copy, Debug, Error, PartialEq, Eq)]
-#[error("an S3 host is `NAME` or `*.NAME` in lower case, without a scheme or a port")]
-pub struct InvalidHost;
-
-impl FromStr for S3Host {
-    type Err = InvalidHost;
-
-    fn from_str(text: &str) -> Result<Self, InvalidHost> {
-        let name = text.strip_prefix("*.").unwrap_or(text);
-        is_dns_name(name).then(|| Self(text.to_owned())).ok_or(InvalidHost)
-    }
-}
-
-impl TryFrom<String> for S3Host {
-    type Error = InvalidHost;
-
-    fn try_from(text: String) -> Result<Self, InvalidHost> {
-        text.parse()
-    }
-}
+/// The prefixes of the condition keys that only the first call of a multipart upload carries.
+pub const UPLOAD_KEYS: &[&str] = &[
+    "s3:x-amz-acl",
+    "s3:x-amz-grant-",
+    "s3:x-amz-server-side-encryption",
+    "s3:x-amz-storage-class",
+];
 
 pub(super) fn actions() -> impl Iterator<Item = String> {
     let calls = [SERVICE_CALLS, BUCKET_CALLS, OBJECT_CALLS].into_iter().flatten();
     calls.map(|(.., action)| format!("s3:{action}"))
+}
+
+pub(super) fn deletes_several(request: &ProxiedRequest) -> bool {
+    let query = uri::split(&request.uri).and_then(|(_, query)| Query::parse(query));
+    request.method == "POST" && query.is_ok_and(|query| query.get("delete").is_some())
 }
 
 pub(super) fn route(
@@ -191,104 +172,144 @@ pub(super) fn route(
     request: &ProxiedRequest,
     path: &str,
     query: &str,
-) -> Result<Vec<Permission>, Refusal> {
-    let has_header = |start: &str| request.headers.iter().any(|(name, _)| name.starts_with(start));
-    if let Some(start) = REFUSED_HEADERS.iter().find(|start| has_header(start)) {
+) -> Result<Routed, Refusal> {
+    let mut query = Query::parse(query)?;
+    let request = &with_query_headers(request, &mut query)?;
+    request.headers.iter().try_for_each(|(name, _)| check_header(name))?;
+    let target = match hosted_bucket(hosts, request.header("host")?.unwrap_or_default())? {
+        Some(bucket) => Target::of_path(&format!("{bucket}/{path}"))?,
+        None => Target::of_path(path)?,
+    };
+    let mut permissions = match &target {
+        Target::Bucket(bucket) if deletes_several(request) => deletions(bucket, request, &query)?,
+        Target::Service | Target::Bucket(_) | Target::Object(_) => {
+            let actions = needed_actions(&target, request, &query)?;
+            permissions(&actions, &target, &query_keys(&query)?)
+        }
+    };
+    let mut headers = Context::new();
+    for name in CONDITION_HEADERS {
+        request.copy_headers(&[(name, &format!("s3:{name}"))], &mut headers)?;
+    }
+    permissions.iter_mut().for_each(|one| one.context.extend(headers.clone()));
+    if let Some(source) = request.header("x-amz-copy-source")? {
+        permissions.extend(copy_source(source)?);
+    }
+    let kind = query.get("X-Amz-Signature").map_or("REST-HEADER", |_| "REST-QUERY-STRING");
+    let signature = [entry("s3:authType", kind), entry("s3:signatureversion", "AWS4-HMAC-SHA256")];
+    permissions.iter_mut().for_each(|one| one.context.extend(signature.clone()));
+    let continues_upload =
+        query.get("uploadId").is_some() && matches!(request.method.as_str(), "PUT" | "POST");
+    Ok(Routed { permissions, continues_upload, ..Routed::default() })
+}
+
+/// Moves the headers that a presigned URL carries in its query to the request's headers.
+fn with_query_headers(
+    request: &ProxiedRequest,
+    query: &mut Query,
+) -> Result<ProxiedRequest, Refusal> {
+    let is_presigned = query.get("X-Amz-Signature").is_some();
+    // A name with an escape stays in the query, where no rule lists it.
+    let is_header = |name: &str| {
+        is_presigned
+            && name.to_ascii_lowercase().starts_with("x-amz-")
+            && !NEUTRAL.iter().any(|neutral| neutral.eq_ignore_ascii_case(name))
+            && name.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c))
+    };
+    let mut headers = request.headers.clone();
+    for (name, value) in query.extract(is_header) {
+        let name = name.to_ascii_lowercase();
+        if headers.iter().any(|(other, _)| *other == name) {
+            return Err(Refusal::Header(name, "is repeated"));
+        }
+        headers.push((name, value));
+    }
+    let (method, uri, body) = (request.method.clone(), request.uri.clone(), request.body.clone());
+    Ok(ProxiedRequest { method, uri, headers, body, body_sha256: None, ..*request })
+}
+
+fn check_header(name: &str) -> Result<(), Refusal> {
+    let normal = normal_name(name);
+    if let Some(start) = REFUSED_HEADERS.iter().find(|start| normal.starts_with(*start)) {
         return Err(Refusal::Header(format!("{start}*"), "is not allowed"));
     }
-    let target = match hosted_bucket(hosts, request.header("host")?.unwrap_or_default())? {
-        Some(bucket) => Target::parse(&format!("{bucket}/{path}"))?,
-        None => Target::parse(path)?,
+    // A store may read `x-amz-grant_read` as the header that needs a permission.
+    if normal != name && normal.starts_with("x-amz") && !name.starts_with("x-amz-meta-") {
+        return Err(Refusal::Header(normal, "has another spelling"));
+    }
+    Ok(())
+}
+
+/// Returns the call's own action, and the further actions that its headers need.
+fn needed_actions(
+    target: &Target,
+    request: &ProxiedRequest,
+    query: &Query,
+) -> Result<Vec<&'static str>, Refusal> {
+    let (calls, headers) = match target {
+        Target::Service => (SERVICE_CALLS, &[] as &[_]),
+        Target::Bucket(_) => (BUCKET_CALLS, BUCKET_HEADERS),
+        Target::Object(_) => (OBJECT_CALLS, OBJECT_HEADERS),
     };
-    let (calls, headers, resource) = match target {
-        Target::Service => (SERVICE_CALLS, &[] as &[_], "arn:aws:s3:::*".to_owned()),
-        Target::Bucket(arn) => (BUCKET_CALLS, BUCKET_HEADERS, arn),
-        Target::Object(arn) => (OBJECT_CALLS, OBJECT_HEADERS, arn),
-    };
-    let query = Query::parse(query)?;
-    let mut actions = vec![find_action(calls, &request.method, &query)?];
-    actions.extend(headers.iter().filter(|(start, _)| has_header(start)).map(|(_, more)| *more));
+    let action = find_action(calls, &request.method, query)?;
+    let mut actions = vec![action];
+    if query.get("attributes").is_some() {
+        let is_versioned = query.get("versionId").is_some();
+        actions.push(if is_versioned {
+            "GetObjectVersionAttributes"
+        } else {
+            "GetObjectAttributes"
+        });
+    }
+    // A new bucket is private anyway.
+    let is_default = action == "CreateBucket" && request.header("x-amz-acl")? == Some("private");
+    actions.extend(header_actions(headers, request, |start| !(is_default && start == "x-amz-acl")));
     actions.dedup();
+    Ok(actions)
+}
 
-    let mut context = query_keys(&query)?;
-    for name in CONDITION_HEADERS {
-        request.copy_headers(&[(name, &format!("s3:{name}"))], &mut context)?;
-    }
-    let mut source = request.header("x-amz-copy-source")?.map(copy_source).transpose()?;
-    let kind = query.get("X-Amz-Signature").map_or("REST-HEADER", |_| "REST-QUERY-STRING");
-    for context in source.iter_mut().map(|source| &mut source.context).chain([&mut context]) {
-        context
-            .extend([entry("s3:authType", kind), entry("s3:signatureversion", "AWS4-HMAC-SHA256")]);
-    }
-    let permission = |action| Permission {
-        action: format!("s3:{action}"),
-        resource: resource.clone(),
-        context: context.clone(),
+fn header_actions(
+    table: &[(&str, &'static str)],
+    request: &ProxiedRequest,
+    counts: impl Fn(&str) -> bool,
+) -> Vec<&'static str> {
+    let has = |start: &str| request.headers.iter().any(|(name, _)| name.starts_with(start));
+    table.iter().filter(|(start, _)| has(start) && counts(start)).map(|(_, more)| *more).collect()
+}
+
+fn permissions(actions: &[&str], target: &Target, context: &Context) -> Vec<Permission> {
+    let on_each = |action: &&str| {
+        let action = format!("s3:{action}");
+        let on = move |resource| Permission {
+            action: action.clone(),
+            resource,
+            context: context.clone(),
+        };
+        target.arns().into_iter().map(on)
     };
-    Ok(actions.into_iter().map(permission).chain(source).flat_map(with_slashless_key).collect())
+    actions.iter().flat_map(on_each).collect()
 }
 
-/// Stores on a file system read `key/` as `key`, so the request needs the permission on both.
-fn with_slashless_key(permission: Permission) -> impl Iterator<Item = Permission> {
-    let slashless = permission.resource.strip_suffix('/').map(str::to_owned);
-    let second = slashless.map(|resource| Permission { resource, ..permission.clone() });
-    [permission].into_iter().chain(second)
-}
-
-/// Returns the bucket in a virtual host's name, or `None` for a path-style host.
-fn hosted_bucket<'a>(hosts: &[S3Host], host: &'a str) -> Result<Option<&'a str>, Refusal> {
-    let with_port = host.split_once(':').filter(|(_, port)| port.parse::<u16>().is_ok());
-    let name = with_port.map_or(host, |(name, _)| name);
-    let mut readings = hosts.iter().filter_map(|S3Host(known)| match known.strip_prefix('*') {
-        Some(suffix) => name.strip_suffix(suffix).map(Some),
-        None => (known == name).then_some(None),
-    });
-    let problem = match readings.next().filter(|_| is_dns_name(name)) {
-        Some(bucket) if readings.all(|other| other == bucket) => return Ok(bucket),
-        Some(_) => "matches two entries of `gateways.s3_hosts`",
-        None => "is not in `gateways.s3_hosts`",
-    };
-    Err(Refusal::Header("host".to_owned(), problem))
-}
-
-fn is_dns_name(name: &str) -> bool {
-    let is_plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
-    name.split('.').all(|label| !label.is_empty() && label.chars().all(is_plain))
-}
-
-/// The target of a call, with its ARN.
-enum Target {
-    Service,
-    Bucket(String),
-    Object(String),
-}
-
-impl Target {
-    /// Parses an escaped `BUCKET/KEY`.
-    fn parse(path: &str) -> Result<Self, Refusal> {
-        // Some stores read a plus in a key as a space.
-        if path.contains('+') {
-            return Err(Refusal::Ambiguous("an unescaped plus"));
-        }
-        let path = uri::decode_path(path)?;
-        match path.split_once('/').unwrap_or((&path, "")) {
-            ("", _) => Ok(Self::Service),
-            (bucket, _) if !is_dns_name(bucket) => {
-                Err(Refusal::Ambiguous("an invalid bucket name"))
-            }
-            (bucket, "") => Ok(Self::Bucket(format!("arn:aws:s3:::{bucket}"))),
-            (_, key) => {
-                within("key", key, KEY_BYTES_MAX)?;
-                Ok(Self::Object(format!("arn:aws:s3:::{path}")))
-            }
-        }
+/// Returns the permissions of `DeleteObjects`: those of one `DeleteObject` for each key.
+fn deletions(
+    bucket: &str,
+    request: &ProxiedRequest,
+    query: &Query,
+) -> Result<Vec<Permission>, Refusal> {
+    find_action(&[("POST", &["delete"], &[], "")], &request.method, query)?;
+    let body = request.body.as_deref().filter(|body| !body.is_empty());
+    let objects = delete::parse(body.ok_or(Refusal::MultiObjectDelete)?)?;
+    let (more, mut all) = (header_actions(OBJECT_HEADERS, request, |_| true), Vec::new());
+    for delete::Object { key, version } in objects {
+        let action = if version.is_some() { "DeleteObjectVersion" } else { "DeleteObject" };
+        let context = Vec::from_iter(version.map(|id| entry("s3:versionId", id)));
+        let target = Target::of_decoded(&format!("{bucket}/{key}"))?;
+        all.extend(permissions(&[&[action], &more[..]].concat(), &target, &context));
     }
+    Ok(all)
 }
 
 fn find_action(calls: &[Call], method: &str, query: &Query) -> Result<&'static str, Refusal> {
-    if method == "POST" && query.get("delete").is_some() {
-        return Err(Refusal::MultiObjectDelete);
-    }
     // A store may ignore an empty id: aborting an upload would then delete the object.
     if ["uploadId", "versionId", "partNumber"].iter().any(|name| query.get(name) == Some("")) {
         return Err(Refusal::Ambiguous("an empty id"));
@@ -304,22 +325,23 @@ fn find_action(calls: &[Call], method: &str, query: &Query) -> Result<&'static s
 }
 
 fn query_keys(query: &Query) -> Result<Context, Refusal> {
-    uri::check_segments(query.get("prefix").unwrap_or_default())?;
+    // The last segment of a prefix is only the start of a name, such as that of a dot file.
+    let prefix = query.get("prefix").unwrap_or_default();
+    let directory = prefix.strip_suffix('.').filter(|rest| rest.is_empty() || rest.ends_with('/'));
+    uri::check_segments(directory.unwrap_or(prefix))?;
     let key = |name| Some(entry(format!("s3:{name}"), query.get(name)?));
     Ok(["prefix", "delimiter", "max-keys", "versionId"].into_iter().filter_map(key).collect())
 }
 
-/// Returns the permission to read the source of a copy.
-fn copy_source(header: &str) -> Result<Permission, Refusal> {
+/// Returns the permissions to read the source of a copy.
+fn copy_source(header: &str) -> Result<Vec<Permission>, Refusal> {
     let source = format!("/{}", header.strip_prefix('/').unwrap_or(header));
     let (path, query) = uri::split(&source)?;
     let query = Query::parse(query)?;
-    // Envoy joins repeated headers with a comma.
-    let is_plain = !header.contains(',') && query.names().all(|name| name == "versionId");
-    let (Target::Object(resource), true) = (Target::parse(path)?, is_plain) else {
+    let is_plain = query.names().all(|name| name == "versionId");
+    let (target @ Target::Object(_), true) = (Target::of_header(path)?, is_plain) else {
         let problem = "must be an escaped `BUCKET/KEY`, with an optional `versionId`";
         return Err(Refusal::Header("x-amz-copy-source".to_owned(), problem));
     };
-    let action = format!("s3:{}", find_action(OBJECT_CALLS, "GET", &query)?);
-    Ok(Permission { action, resource, context: query_keys(&query)? })
+    Ok(permissions(&[find_action(OBJECT_CALLS, "GET", &query)?], &target, &query_keys(&query)?))
 }

@@ -31,6 +31,79 @@ fn an_ambiguous_path_does_not_reach_the_wider_rule() {
 }
 
 #[test]
+fn an_exact_rule_applies_after_one_that_differs_only_in_the_slash() {
+    check(
+        "shop",
+        "
+        GET /catalog => shop:Index index
+        GET /cart => shop:Cart cart
+        GET /cart/ => shop:Cart cart/
+        GET /CART/ => InvalidURI
+        GET /files/secret => InvalidURI
+        GET /admin/ => InvalidURI",
+    );
+}
+
+#[test]
+fn public_rules_and_their_preflights_need_no_permission() {
+    let preflight = "origin=a access-control-request-method";
+    check(
+        "shop",
+        &format!(
+            "
+            GET /healthz => public
+            GET /admin/logo.png => public
+            POST /healthz => UnsupportedOperation
+            GET /healthz x-writ-principal=root => InvalidRequest
+            GET /admin/../orders/1 => InvalidURI
+            OPTIONS /api/1 {preflight}=GET => public
+            OPTIONS /healthz {preflight}=GET => public
+            OPTIONS /api/1 {preflight}=PUT => UnsupportedOperation
+            OPTIONS /api/1 => UnsupportedOperation
+            OPTIONS /api/dav {preflight}=GET => shop:Dav dav
+            OPTIONS /orders/1 {preflight}=GET => UnsupportedOperation
+            GET /api/1 {preflight}=GET => shop:Api api/1"
+        ),
+    );
+    assert!(Route::try_from(RouteRule { public: true, ..rule("/x", "A", "x") }).is_err());
+    assert!(Route::try_from(RouteRule { public: false, ..public("/x") }).is_err());
+}
+
+#[test]
+fn a_header_that_is_too_long_for_a_condition_is_unknown() {
+    let referer = "r".repeat(2048);
+    check("shop", &format!("GET /admin referer={referer} => shop:Admin admin"));
+    check("shop", &format!("GET /admin referer={referer}r => shop:Admin admin, aws:Referer"));
+}
+
+#[test]
+fn a_presigned_url_carries_headers_in_its_query() {
+    check(
+        "s3",
+        "
+        PUT /b/k?X-Amz-Signature=0&x-amz-meta-user_id=7 => s3:PutObject b/k
+        PUT /b/k?X-Amz-Signature=0&X-Amz-Acl=public-read => s3:PutObject b/k, s3:PutObjectAcl b/k
+        PUT /b/k?X-Amz-Signature=0&x-amz-copy-source=s%2Fk => s3:PutObject b/k, s3:GetObject s/k
+        PUT /b/k?X-Amz-Signature=0&x-amz-%61cl=public-read => UnsupportedOperation
+        PUT /b/k?X-Amz-Signature=0&x-amz-grant_read=all => InvalidRequest
+        PUT /b/k?X-Amz-Signature=0&x-amz-acl=private&X-AMZ-ACL=public-read => InvalidRequest
+        PUT /b/k?X-Amz-Signature=0&x-amz-acl=private x-amz-acl=public-read => InvalidRequest
+        PUT /b/k?X-Amz-Signature=0&x-amz-meta-snowball-auto-extract=true => InvalidRequest",
+    );
+}
+
+#[test]
+fn a_key_with_an_escape_needs_the_permission_on_both_readings() {
+    check(
+        "s3",
+        "
+        PUT /b/tz%3DEurope%252FParis => s3:PutObject b/tz=Europe%2FParis, s3:PutObject b/tz=Europe/Paris
+        PUT /b/%252e%252e/s/k => InvalidURI
+        PUT /b/a%25252Fb => InvalidURI",
+    );
+}
+
+#[test]
 fn a_trailing_slash_needs_the_permission_on_both_names() {
     check("shop", "GET /x/ => shop:Page page/x/, shop:Page page/x");
     check("s3", "DELETE /b/k/ => s3:DeleteObject b/k/, s3:DeleteObject b/k");
@@ -62,6 +135,11 @@ fn s3_calls_map_to_their_actions() {
         PUT /b/k?partNumber=1&uploadId=u => s3:PutObject b/k
         DELETE /b/k?uploadId=u => s3:AbortMultipartUpload b/k
         PUT /b/k x-amz-grant-read=all => s3:PutObject b/k, s3:PutObjectAcl b/k
+        PUT /b/k x-amz-meta-user_id=7 => s3:PutObject b/k
+        GET /b/k?attributes => s3:GetObject b/k, s3:GetObjectAttributes b/k
+        GET /b?prefix=t/. => s3:ListBucket b
+        PUT /b x-amz-acl=private => s3:CreateBucket b
+        PUT /b x-amz-acl=private x-amz-grant-read=all => s3:CreateBucket b, s3:PutBucketAcl b
         PUT /b x-amz-acl=public-read => s3:CreateBucket b, s3:PutBucketAcl b",
     );
 }
@@ -83,6 +161,9 @@ fn unknown_or_ambiguous_s3_calls_are_refused() {
         GET /b?prefix=a&prefix=b => InvalidURI
         GET /b?prefix=a;acl => InvalidURI
         GET /b?prefix=a/../b => InvalidURI
+        GET /b?prefix=a/.. => InvalidURI
+        GET /b?prefix=a/./ => InvalidURI
+        PUT /b/k x-amz-grant_read=all => InvalidRequest
         GET /b/../s/k => InvalidURI
         GET /B/k => InvalidURI
         GET /b/a+b => InvalidURI
@@ -101,7 +182,9 @@ fn a_copy_also_reads_its_source() {
         PUT /b/k x-amz-copy-source=//b/s/k => InvalidURI
         PUT /b/k x-amz-copy-source=s/k?acl => InvalidRequest
         PUT /b/k x-amz-copy-source=s => InvalidRequest
-        PUT /b/k x-amz-copy-source=b/k,s/k => InvalidRequest
+        PUT /b/k x-amz-copy-source=s/a,b;c => s3:PutObject b/k, s3:GetObject s/a,b;c
+        PUT /b/k x-amz-copy-source=s%2Fa%2Fb => s3:PutObject b/k, s3:GetObject s/a/b
+        PUT /b/k x-amz-copy-source=b/..%2Fs/k => InvalidURI
         PUT /b/k x-amz-copy-source=b/k x-amz-copy-source=s/k => InvalidRequest",
     );
 }
@@ -154,13 +237,29 @@ fn rule(path: &str, action: &str, resource: &str) -> RouteRule {
         path: path.to_owned(),
         action: format!("shop:{action}"),
         resource: format!("arn:aws:shop:::{resource}"),
+        public: false,
+        preflight: false,
     }
+}
+
+fn public(path: &str) -> RouteRule {
+    RouteRule { public: true, action: String::new(), resource: String::new(), ..rule(path, "", "") }
 }
 
 fn check(service: &str, table: &str) {
     let rules = [
         rule("/admin", "Admin", "admin"),
         rule("/orders/{id}", "Order", "order/{id}"),
+        rule("/catalog/{*page}", "Catalog", "catalog/{page}"),
+        rule("/catalog", "Index", "index"),
+        rule("/cart", "Cart", "cart"),
+        rule("/cart/", "Cart", "cart/"),
+        rule("/files/secret/", "Secret", "secret"),
+        rule("/files/{name}", "File", "file/{name}"),
+        RouteRule { preflight: true, ..rule("/api/{id}", "Api", "api/{id}") },
+        RouteRule { methods: vec!["OPTIONS".to_owned()], ..rule("/api/dav", "Dav", "dav") },
+        public("/healthz"),
+        public("/admin/{*asset}"),
         rule("/{*rest}", "Page", "page/{rest}"),
     ];
     let router = Router {
@@ -172,8 +271,11 @@ fn check(service: &str, table: &str) {
     };
     for line in table.trim().lines() {
         let (input, expected) = line.split_once(" => ").unwrap();
-        let outcome = match router.route(service, &request(input)) {
-            Ok(permissions) => permissions.iter().map(show).collect::<Vec<_>>().join(", "),
+        let outcome = match router.resolve(service, &request(input)) {
+            Ok(routed) if routed.permissions.is_empty() => "public".to_owned(),
+            Ok(Routed { permissions, unknown_keys, .. }) => {
+                permissions.iter().map(show).chain(unknown_keys).collect::<Vec<_>>().join(", ")
+            }
             Err(refusal) => Reply::refuse(service, &refusal).headers[1].1.clone(),
         };
         assert_eq!(outcome, expected, "{input}");
@@ -187,5 +289,5 @@ fn request(input: &str) -> ProxiedRequest {
     let pairs = words.chain(host).map(|word| word.split_once('=').unwrap());
     let headers = pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
     let source = [127, 0, 0, 1].into();
-    ProxiedRequest { method, uri, headers, body_sha256: None, source, secure: false }
+    ProxiedRequest { method, uri, headers, body_sha256: None, body: None, source, secure: false }
 }

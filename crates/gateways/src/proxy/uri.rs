@@ -23,6 +23,12 @@ pub(super) fn split(uri: &str) -> Result<(&str, &str), Refusal> {
 
 /// Decodes a path from [`split`].
 pub(super) fn decode_path(escaped: &str) -> Result<String, Refusal> {
+    let path = decode_once(escaped)?;
+    if has_second_reading(&path) { Err(Ambiguous("a double escape")) } else { Ok(path) }
+}
+
+/// Like [`decode_path`], but the result may have a [second reading](has_second_reading).
+pub(super) fn decode_once(escaped: &str) -> Result<String, Refusal> {
     // Servlet containers drop the part of a segment after a semicolon.
     if escaped.contains(';') {
         return Err(Ambiguous("an unescaped semicolon"));
@@ -33,10 +39,12 @@ pub(super) fn decode_path(escaped: &str) -> Result<String, Refusal> {
         return Err(Ambiguous("an escaped slash, dot, letter, digit, `-` or `_`"));
     }
     let path = decode(escaped)?;
-    if escapes(&path).flatten().any(|byte| b"/\\.%".contains(&byte)) {
-        return Err(Ambiguous("a double escape"));
-    }
     check_segments(&path).map(|()| path)
+}
+
+/// Returns true if a server that decodes twice would find other segments in a decoded path.
+pub(super) fn has_second_reading(path: &str) -> bool {
+    escapes(path).flatten().any(|byte| b"/\\.%".contains(&byte))
 }
 
 /// Refuses a decoded relative path that a file system would resolve to another path.
@@ -75,6 +83,11 @@ impl Query {
 
     pub(super) fn get(&self, name: &str) -> Option<&str> {
         self.0.get(name).map(String::as_str)
+    }
+
+    /// Removes the parameters whose names pass a test, and returns them.
+    pub(super) fn extract(&mut self, test: impl Fn(&str) -> bool) -> Vec<(String, String)> {
+        self.0.extract_if(.., |name, _| test(name)).collect()
     }
 
     pub(super) fn names(&self) -> impl Iterator<Item = &str> {
