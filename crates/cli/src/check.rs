@@ -45,6 +45,7 @@ pub(crate) async fn run(
         context: group(context),
         consistency_token,
         wait_ms: 0,
+        bearer_token: String::new(),
         explain,
         verdict_only,
         resource_policy: resource_policy.unwrap_or_default(),

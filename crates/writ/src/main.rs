@@ -16,7 +16,7 @@ use mimalloc::MiMalloc;
 use server::{
     commands::{
         dev::{DevArguments, partition},
-        health, secret,
+        health, route, secret,
     },
     config::{Config, Flags, Log, LogFormat, Otlp},
     observability::telemetry,
@@ -66,6 +66,9 @@ enum Command {
     /// Prints JSON with the author, time and writes of each transaction that the members lack.
     /// The command restores nothing: repeat the changes that you want with ordinary API calls.
     Recover(server::commands::recover::Arguments),
+    /// Test the route rules for reverse proxies.
+    #[command(subcommand)]
+    Route(route::Command),
     #[command(flatten)]
     Operator(cli::Command),
     /// Exit with 0 if a node is ready, else print the reason.
@@ -165,6 +168,9 @@ fn main() -> ExitCode {
             .map_or_else(|error| fail(&error.to_string()), |text| show(&text)),
         Command::Backup(command) => runtime.block_on(backup(command)),
         Command::Recover(arguments) => runtime.block_on(recover(&arguments)),
+        Command::Route(command) => {
+            route::run(command).map_or_else(|error| fail(&error.to_string()), |text| show(&text))
+        }
         Command::Operator(command) => runtime.block_on(operate(command)),
     }
 }

@@ -5,6 +5,8 @@
 //!
 //! **Must not know:** tokens, assertions, AWS's words.
 
+use std::sync::Arc;
+
 use aws_api::Federated;
 use identity::{
     Caller, Command, Error, Issue, Principal, Reply, RequestContext,
@@ -23,7 +25,7 @@ use crate::{
 
 /// This node's federation settings and its cache of providers' keys.
 pub struct Federation {
-    pub(crate) verifier: Verifier,
+    pub(crate) verifier: Arc<Verifier>,
     /// An accepted recipient of SAML assertions, besides AWS's sign-in URLs.
     saml_endpoint: Option<String>,
     /// The base URL of the tokens that this cluster issues.
@@ -37,7 +39,7 @@ impl Federation {
     /// When the CA certificates cannot be read.
     pub fn new(settings: &WebIdentity) -> Result<Self, TrustError> {
         Ok(Self {
-            verifier: Verifier::new(settings)?,
+            verifier: Arc::new(Verifier::new(settings)?),
             saml_endpoint: settings.saml_endpoint.clone(),
             issuer_url: settings.issuer_url.clone(),
         })

@@ -7,6 +7,7 @@
 //!
 //! **Must not know:** client ids, trust policies.
 
+pub(crate) mod bearer;
 pub(crate) mod code_flow;
 mod fetch;
 mod jwt;
@@ -238,10 +239,7 @@ impl Verifier {
         issuer: &OidcProviderName,
         token: &Jwt<'_>,
     ) -> Result<KeySource, TokenRefusal> {
-        let entry = {
-            let mut issuers = self.issuers.lock().unwrap_or_else(PoisonError::into_inner);
-            issuers.entry(account, issuer.as_str())
-        };
+        let entry = self.issuer(account, issuer);
         let verify = |keys: Keys| token.check_signature(&keys.keys).map(|()| keys.source);
         if let Some(Ok(source)) = entry.keys(Instant::now()).map(verify) {
             return Ok(source);
@@ -254,6 +252,10 @@ impl Verifier {
         }
         let keys = entry.keys(Instant::now()).ok_or(TokenRefusal::Unreachable)?;
         verify(keys).map_err(|cause| TokenRefusal::Unverified { cause })
+    }
+
+    fn issuer(&self, account: AccountId, issuer: &OidcProviderName) -> Arc<Issuer> {
+        self.issuers.lock().unwrap_or_else(PoisonError::into_inner).entry(account, issuer.as_str())
     }
 
     async fn renew(&self, account: AccountId, issuer: &OidcProviderName, entry: &Issuer) {

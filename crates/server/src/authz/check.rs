@@ -1,8 +1,8 @@
 //! The request and the result of an authorization check, shared by all protocols.
 
 use aws_api::{ApiError, sigv4::ClientRequest};
-use identity::{Caller, RequestContext};
-use model::AccountId;
+use identity::{Caller, RequestContext, directory::UserKey};
+use model::{AccountId, Secret};
 use policy::{Decision, Explanation, Layer, Verdict};
 use thiserror::Error;
 
@@ -39,6 +39,20 @@ pub enum Subject {
     Verified(Box<Caller>),
     /// The signer of a request that the node must verify.
     Signed(Box<ClientRequest>),
+    /// The holder of a JWT or an API key that the node must verify.
+    Bearer(Secret<String>),
+    /// A user of the requester's account that has signed in at the requester.
+    SignedIn(UserKey),
+}
+
+impl Subject {
+    /// Returns the ARN or unique id that the requester gave.
+    pub(crate) fn name(&self) -> Option<&str> {
+        match self {
+            Self::Named(name) => Some(name),
+            Self::Verified(_) | Self::Signed(_) | Self::Bearer(_) | Self::SignedIn(_) => None,
+        }
+    }
 }
 
 /// One authorization check.
@@ -54,6 +68,8 @@ pub struct Check {
     pub context: Vec<(String, Vec<String>)>,
     /// See [`identity::authz::question::Question::unknown_keys`].
     pub unknown_keys: &'static [&'static str],
+    /// See [`identity::authz::question::Question::unreadable_keys`].
+    pub unreadable_keys: Vec<String>,
     /// The resource's policy, as JSON.
     pub resource_policy: Option<String>,
     /// The account that owns the resource.
@@ -75,6 +91,7 @@ impl Check {
             resource,
             context: Vec::new(),
             unknown_keys: &[],
+            unreadable_keys: Vec::new(),
             resource_policy: None,
             resource_account: None,
             consistency_token: String::new(),

@@ -34,6 +34,8 @@ const CREDENTIALS_MAX: usize = 10_000;
 pub(super) enum Identified<'a> {
     Named(&'a str),
     Credential(&'a Caller),
+    /// A credential that the node has validated in the state of this check.
+    Valid(&'a Arc<ValidCaller>),
 }
 
 /// The inputs that the checks of one call share.
@@ -126,6 +128,7 @@ impl Checker {
                 Ok(valid) => Some(valid),
                 Err(error) => return Answer::unidentified(error),
             },
+            Identified::Valid(valid) => Some(Arc::clone(valid)),
         };
         let credential = credential.as_deref();
         // By default, a check with none of these fields asks about identity policies alone.
@@ -150,6 +153,7 @@ impl Checker {
             credential,
             context: &check.context,
             unknown_keys: check.unknown_keys,
+            unreadable_keys: &check.unreadable_keys,
             owner,
             resource_policy,
             ..Question::new(&check.action, &check.resource, now)
@@ -194,6 +198,7 @@ impl Checker {
             Identified::Credential(caller) => {
                 find(caller.unique_id().as_str()).filter(|found| found.account() == caller.account)
             }
+            Identified::Valid(valid) => self.profile(node, Identified::Credential(valid.caller())),
         }
     }
 
@@ -215,7 +220,7 @@ fn unknown(subject: Identified<'_>) -> Answer {
         Identified::Named(name) => {
             Error::NoSuchEntity { noun: EntityType::Principal, name: name.to_owned() }
         }
-        Identified::Credential(_) => Error::InvalidClientTokenId,
+        Identified::Credential(_) | Identified::Valid(_) => Error::InvalidClientTokenId,
     }))
 }
 

@@ -4,23 +4,26 @@
 //! and fresh and that the requester is authorized. No answer or refusal leaves before the state
 //! behind it is durable.
 
+mod subjects;
+
 use std::{
     sync::Arc,
     time::{Duration, Instant},
 };
 
-use aws_api::{ApiError, Fault, sigv4::ClientRequest};
+use aws_api::{ApiError, sigv4::ClientRequest};
 use identity::{Caller, authz::question::Ownership};
 use node::Node;
-use policy::Document;
+use policy::{Document, NearMiss};
 
+use self::subjects::Resolved;
 pub use super::check::{Answer, Check, Decided, Detail, Refusal, Requester, Served, Subject};
 use super::{
-    checker::{Call, Checker, Identified},
+    checker::{Call, Checker},
     limits,
 };
 use crate::{
-    authn::sigv4::Authenticator,
+    authn::{oidc::bearer::BearerTokens, sigv4::Authenticator},
     cluster::Cluster,
     engine::handle::Core,
     observability::metrics::Outcome,
@@ -45,6 +48,7 @@ pub struct Checks {
     authenticator: Arc<Authenticator>,
     checker: Checker,
     log: Option<DecisionLog>,
+    tokens: Option<Arc<BearerTokens>>,
 }
 
 /// A check with the results of the slow steps, which run outside the read lock.
@@ -52,11 +56,6 @@ struct Ready<'a> {
     check: &'a Check,
     subject: Resolved<'a>,
     resource_policy: Option<Arc<Document>>,
-}
-
-enum Resolved<'a> {
-    Given(Identified<'a>),
-    Signer(Box<Result<Caller, ApiError>>),
 }
 
 impl Checks {
@@ -73,7 +72,13 @@ impl Checks {
             authenticator,
             checker,
             log,
+            tokens: None,
         }
+    }
+
+    /// Lets checks take the JWTs of clients.
+    pub(crate) fn with_tokens(self, tokens: Arc<BearerTokens>) -> Self {
+        Self { tokens: Some(tokens), ..self }
     }
 
     /// Returns one answer for each check, in order. The token covers every state that they read.
@@ -150,6 +155,24 @@ impl Checks {
         served
     }
 
+    /// Returns the values of condition keys with which a denied check would be allowed. They
+    /// reveal policies, so they must not leave the node.
+    pub(crate) async fn near_misses(
+        &self,
+        requester: &Requester,
+        check: &Check,
+    ) -> Result<Vec<NearMiss>, Refusal> {
+        let explained = [Check { detail: Detail::Explanation, ..check.clone() }];
+        let (pending, mut answers) = (self.prepare(requester, &explained).await?, Vec::new());
+        let decide = |call: Call<'_>| self.decide_slice(call, pending.into_iter(), &mut answers);
+        self.look(requester, &[CHECK], decide)?.0?;
+        Ok(match answers.pop().map(|answer| answer.decided) {
+            Some(Decided::Explanation(explanation)) => explanation.near_misses,
+            Some(Decided::Verdict(_) | Decided::Statements(_) | Decided::Unidentified(_))
+            | None => Vec::new(),
+        })
+    }
+
     /// Returns the rule for checks by name, which searches must follow too.
     pub(crate) fn ownership(&self) -> Ownership {
         let configured = self.configured_ownership();
@@ -189,51 +212,25 @@ impl Checks {
         requester: &Requester,
         checks: &'a [Check],
     ) -> Result<Vec<Ready<'a>>, Refusal> {
-        let is_costly = |check: &Check| {
-            check.resource_policy.is_some() || matches!(check.subject, Subject::Signed(_))
-        };
-        if checks.iter().any(is_costly) {
-            self.read(requester, CHECK, |_| ()).await?;
-        }
-        let mut ready = Vec::with_capacity(checks.len());
+        let (mut ready, mut is_authorized) = (Vec::with_capacity(checks.len()), false);
         for (at, check) in checks.iter().enumerate() {
-            let resource_policy =
-                self.checker.resource_policy(check).map_err(|bad| bad.at(at, checks.len()))?;
-            let subject = match &check.subject {
-                Subject::Named(name) => Resolved::Given(Identified::Named(name)),
-                Subject::Verified(caller) => Resolved::Given(Identified::Credential(caller)),
-                Subject::Signed(request) => {
-                    Resolved::Signer(Box::new(Box::pin(self.signer(request)).await?))
+            let known = self.known_subject(requester, check);
+            if known.is_none() || check.resource_policy.is_some() {
+                // Only an authorized requester may cause the slow steps.
+                if !std::mem::replace(&mut is_authorized, true) {
+                    self.read(requester, CHECK, |_| ()).await?;
                 }
-            };
-            ready.push(Ready { check, subject, resource_policy });
-            if is_costly(check) {
                 tokio::task::consume_budget().await;
             }
+            let resource_policy =
+                self.checker.resource_policy(check).map_err(|bad| bad.at(at, checks.len()))?;
+            let subject = match known {
+                Some(subject) => subject,
+                None => Box::pin(self.verify_subject(requester, check)).await?,
+            };
+            ready.push(Ready { check, subject, resource_policy });
         }
         Ok(ready)
-    }
-
-    async fn signer(&self, request: &ClientRequest) -> Result<Result<Caller, ApiError>, Refusal> {
-        let signed = match request.parse() {
-            Ok(signed) => signed,
-            Err(error) => return Ok(Err(error.into())),
-        };
-        match self.authenticator.authenticate(&signed).await.map_err(ApiError::from) {
-            Err(error) if error.fault == Fault::Receiver => {
-                Err(Refusal::Unavailable(error.message))
-            }
-            // Kubernetes may authorize with its own RBAC, so no check would record this principal.
-            Ok(caller) if signed.is_eks_token() => {
-                self.checker.service_uses.called(
-                    &caller,
-                    "sts:GetCallerIdentity",
-                    signed.scope().region,
-                );
-                Ok(Ok(caller))
-            }
-            signer => Ok(signer),
-        }
     }
 
     /// Reads under one lock. The caller must hold the result until the returned lsn is durable.
@@ -264,16 +261,10 @@ impl Checks {
     ) {
         let end = Instant::now() + SLICE;
         for Ready { check, subject, resource_policy } in pending {
-            let decide = |subject: Identified<'_>| {
+            let answer = subject.identify(call, check, |subject| {
                 self.checker.decide(call, subject, check, resource_policy.as_ref())
-            };
-            answers.push(match subject {
-                Resolved::Given(subject) => decide(subject),
-                Resolved::Signer(signer) => match *signer {
-                    Ok(caller) => decide(Identified::Credential(&caller)),
-                    Err(error) => Answer::unidentified(error),
-                },
             });
+            answers.push(answer.unwrap_or_else(Answer::unidentified));
             // Reading the clock costs a tenth of a cached decision.
             if answers.len().is_multiple_of(4) && Instant::now() >= end {
                 break;
@@ -289,10 +280,7 @@ fn log_entry(requester: &Requester, check: &Check, answer: &Answer, staleness_ms
             Requester::Caller(caller, _) => Some(caller.user_id()),
             Requester::Own => None,
         },
-        principal: match &check.subject {
-            Subject::Named(name) => Some(name.clone()),
-            Subject::Verified(_) | Subject::Signed(_) => answer.principal.clone(),
-        },
+        principal: check.subject.name().map(str::to_owned).or_else(|| answer.principal.clone()),
         action: check.action.clone(),
         resource: check.resource.clone(),
         verdict: answer.verdict_name(),

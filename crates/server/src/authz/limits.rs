@@ -4,6 +4,7 @@ use aws_api::sigv4::ClientRequest;
 use rpc::CHECKS_MAX;
 
 use super::check::{Check, Refusal, Subject};
+use crate::authn::oidc::bearer::TOKEN_BYTES_MAX;
 
 /// The longest principal and the longest resource, in bytes. AWS: an ARN has at most 2048
 /// characters.
@@ -60,7 +61,10 @@ pub(super) fn check_all(checks: &[Check]) -> Result<(), Refusal> {
 fn check_one(check: &Check) -> Result<(), BadField> {
     let principal = match &check.subject {
         Subject::Named(name) => name.as_str(),
-        Subject::Verified(_) => "",
+        Subject::Verified(_) | Subject::SignedIn(_) => "",
+        Subject::Bearer(token) => {
+            within("bearer_token", token.expose().len(), TOKEN_BYTES_MAX, "bytes").map(|()| "")?
+        }
         Subject::Signed(request) => check_request(request).map(|()| "")?,
     };
     let policy_bytes = check.resource_policy.as_ref().map_or(0, String::len);

@@ -5,5 +5,6 @@ pub mod backup;
 pub mod dev;
 pub mod health;
 pub mod recover;
+pub mod route;
 pub mod secret;
 pub mod serve;

@@ -1,10 +1,12 @@
-//! Route rules for reverse proxies: the `[gateways]` table of the configuration, and its flags.
+//! Route rules and the credentials of applications' users: the `[gateways]` table of the configuration, and its flags.
 
 use std::path::PathBuf;
 
 use clap::Args;
-use gateways::proxy::{Route, Router, S3Host};
-use serde::{Deserialize, Serialize};
+use gateways::proxy::{Route, Router, S3Host, ServiceSettings};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+
+use super::TokenRule;
 
 /// The rules that map proxied requests to actions and resources.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -14,6 +16,10 @@ pub struct GatewaySettings {
     pub routes: Vec<Route>,
     /// The host names for the built-in S3 rules.
     pub s3_hosts: Vec<S3Host>,
+    /// The services whose users sign in at the proxy.
+    pub services: Vec<ServiceSettings>,
+    /// The rules for clients' JWTs, in order.
+    pub tokens: Vec<TokenRule>,
     /// The configuration file that a node watches, and the flags that override it.
     #[serde(skip)]
     pub source: Option<(PathBuf, GatewayFlags)>,
@@ -23,14 +29,25 @@ pub struct GatewaySettings {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
 pub struct GatewayFlags {
     /// The route rules for Envoy and forward-auth, as a TOML array of tables with `service`,
-    /// `methods`, `path`, `action` and `resource`. The first match applies. The node reloads the
-    /// `[gateways]` table when its configuration file changes.
-    #[arg(long, env = "WRIT_GATEWAYS_ROUTES", value_parser = parse_routes)]
+    /// `methods`, `path`, and either `action` and `resource` or `public`. `preflight` lets CORS
+    /// preflights pass. The first match applies. The node reloads the `[gateways]` table when its
+    /// configuration file changes.
+    #[arg(long, env = "WRIT_GATEWAYS_ROUTES", value_parser = parse_tables::<Route>)]
     pub gateways_routes: Option<Box<[Route]>>,
     /// The host names for the built-in S3 rules: `NAME` for path-style requests, and `*.NAME` for
     /// virtual-hosted buckets. The rules refuse every other host.
     #[arg(long, env = "WRIT_GATEWAYS_S3_HOSTS", value_delimiter = ',')]
     pub gateways_s3_hosts: Option<Vec<S3Host>>,
+    /// The services whose users sign in at the proxy, as a TOML array of tables with `name`,
+    /// `user_header` and an optional `user_by` (`name` or `external_id`). The proxy must overwrite
+    /// that header in every request.
+    #[arg(long, env = "WRIT_GATEWAYS_SERVICES", value_parser = parse_tables::<ServiceSettings>)]
+    pub gateways_services: Option<Box<[ServiceSettings]>>,
+    /// The JWTs that clients may present, as a TOML array of tables with `provider`, `audience`,
+    /// `services`, and one of `name_claim`, `external_id_claim` and `role`. The first match
+    /// applies.
+    #[arg(long, env = "WRIT_GATEWAYS_TOKENS", value_parser = parse_tables::<TokenRule>)]
+    pub gateways_tokens: Option<Box<[TokenRule]>>,
 }
 
 impl GatewaySettings {
@@ -39,16 +56,23 @@ impl GatewaySettings {
     }
 
     pub(super) fn overlay(&mut self, flags: GatewayFlags) {
-        let GatewayFlags { gateways_routes, gateways_s3_hosts } = flags;
+        let GatewayFlags { gateways_routes, gateways_s3_hosts, gateways_services, gateways_tokens } =
+            flags;
         if let Some(routes) = gateways_routes {
             self.routes = routes.into();
         }
         if let Some(hosts) = gateways_s3_hosts {
             self.s3_hosts = hosts;
         }
+        if let Some(services) = gateways_services {
+            self.services = services.into();
+        }
+        if let Some(tokens) = gateways_tokens {
+            self.tokens = tokens.into();
+        }
     }
 }
 
-fn parse_routes(text: &str) -> Result<Box<[Route]>, toml::de::Error> {
+fn parse_tables<T: DeserializeOwned>(text: &str) -> Result<Box<[T]>, toml::de::Error> {
     text.trim().parse::<toml::Value>()?.try_into()
 }

@@ -21,6 +21,7 @@ mod rate_limits;
 mod reference;
 mod signing_keys;
 mod telemetry;
+mod token_rules;
 
 use std::{net::SocketAddr, path::PathBuf};
 
@@ -43,6 +44,7 @@ pub use self::rate_limits::{RateLimitFlags, RateLimitSettings};
 pub(crate) use self::signing_keys::KeyLimit;
 pub use self::signing_keys::{SigningKeyFlags, SigningKeySettings};
 pub use self::telemetry::{Log, LogFormat, Otlp};
+pub use self::token_rules::TokenRule;
 pub use self::{
     cluster::{Bootstrap, Cluster, EVICT_AFTER_S_MIN},
     flags::Flags,

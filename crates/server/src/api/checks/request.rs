@@ -62,8 +62,8 @@ pub(super) fn check(body: &[u8]) -> Result<Call, ApiError> {
 
 pub(super) fn authorize(body: &[u8]) -> Result<Call, ApiError> {
     let item: Item<'_> = parse(body)?;
-    if item.request.is_none() {
-        return Err(ApiError::invalid_input("`request` is required"));
+    if item.request.is_none() && item.bearer_token.as_deref().is_none_or(str::is_empty) {
+        return Err(ApiError::invalid_input("`request` is required, or else `bearer_token`"));
     }
     Ok(Call::One(check_messages::all(vec![item], Item::into_check)?))
 }
@@ -123,6 +123,7 @@ fn without_value(message: String) -> String {
 struct Item<'a> {
     principal: Option<String>,
     request: Option<Box<Signed>>,
+    bearer_token: Option<String>,
     action: String,
     resource: String,
     context: Option<Entries>,
@@ -164,8 +165,9 @@ struct Wait {
 impl Item<'_> {
     fn into_check(self) -> Result<Check, BadField> {
         let bad = |field, problem: &str| Err(BadField { field, problem: problem.to_owned() });
-        if self.request.is_none() && self.principal.as_deref().is_none_or(str::is_empty) {
-            return bad("principal", "or `request` is required");
+        let is_empty = |text: &Option<String>| text.as_deref().is_none_or(str::is_empty);
+        if self.request.is_none() && is_empty(&self.principal) && is_empty(&self.bearer_token) {
+            return bad("principal", "or `request` is required, or else `bearer_token`");
         }
         if self.action.is_empty() {
             return bad("action", "must not be empty");
@@ -179,6 +181,7 @@ impl Item<'_> {
         check_messages::check(v1::CheckRequest {
             principal: self.principal.unwrap_or_default(),
             request: self.request.map(|signed| signed.into_message()),
+            bearer_token: self.bearer_token.unwrap_or_default(),
             action: self.action,
             resource: self.resource,
             context: self.context.unwrap_or_default().0,

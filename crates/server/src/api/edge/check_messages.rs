@@ -1,6 +1,7 @@
 //! Converts checks and their answers from and to protobuf messages.
 
 use aws_api::sigv4::ClientRequest;
+use model::Secret;
 use policy::{Effect, MatchedStatement, SourceLabel, Verdict};
 use wire::v1;
 
@@ -37,6 +38,7 @@ pub(crate) fn check(message: v1::CheckRequest) -> Result<Check, BadField> {
         resource_policy,
         resource_account,
         request,
+        bearer_token,
     } = message;
     let bad = |field, problem: &str| BadField { field, problem: problem.to_owned() };
     let detail = match (explain, verdict_only) {
@@ -45,10 +47,12 @@ pub(crate) fn check(message: v1::CheckRequest) -> Result<Check, BadField> {
         (false, true) => Detail::Verdict,
         (false, false) => Detail::Statements,
     };
-    let subject = match request {
-        None => Subject::Named(principal),
-        Some(request) if principal.is_empty() => Subject::Signed(Box::new(signed(request))),
-        Some(_) => return Err(bad("principal", "and `request` exclude each other")),
+    let subject = match (present(principal), request, present(bearer_token)) {
+        (principal, None, None) => Subject::Named(principal.unwrap_or_default()),
+        (None, Some(request), None) => credential(signed(request)),
+        (None, None, Some(token)) => Subject::Bearer(Secret::new(token)),
+        (Some(_), Some(_), _) => return Err(bad("principal", "and `request` exclude each other")),
+        (_, _, Some(_)) => return Err(bad("bearer_token", "excludes `principal` and `request`")),
     };
     let account = present(resource_account).map(|text| text.parse()).transpose();
     Ok(Check {
@@ -57,12 +61,26 @@ pub(crate) fn check(message: v1::CheckRequest) -> Result<Check, BadField> {
         resource,
         context: context.into_iter().map(|entry| (entry.key, entry.values)).collect(),
         unknown_keys: &[],
+        unreadable_keys: Vec::new(),
         resource_policy: present(resource_policy),
         resource_account: account.map_err(|_| bad("resource_account", "must be 12 digits"))?,
         consistency_token,
         wait_ms,
         detail,
     })
+}
+
+/// Returns the holder of a request's bearer token, or else its signer.
+fn credential(request: ClientRequest) -> Subject {
+    let headers = request.headers.iter();
+    let mut values = headers.filter(|(name, _)| name.eq_ignore_ascii_case("authorization"));
+    let only = values.next().filter(|_| values.next().is_none());
+    match only.and_then(|(_, value)| value.trim().split_once(' ')) {
+        Some((scheme, token)) if scheme.eq_ignore_ascii_case("bearer") => {
+            Subject::Bearer(Secret::new(token.trim().to_owned()))
+        }
+        Some(_) | None => Subject::Signed(Box::new(request)),
+    }
 }
 
 fn signed(request: v1::SignedHttpRequest) -> ClientRequest {
@@ -93,10 +111,7 @@ pub(crate) fn reply(check: &Check, answer: Answer) -> v1::CheckReply {
         }
         Decided::Statements(decision) => decision.statements,
         Decided::Explanation(explained) => {
-            let principal = match &check.subject {
-                Subject::Named(name) => name,
-                Subject::Verified(_) | Subject::Signed(_) => &reply.principal,
-            };
+            let principal = check.subject.name().unwrap_or(&reply.principal);
             reply.explanation = Some(explanation::message(principal, check, &explained));
             explained.decision.statements
         }

@@ -5,6 +5,7 @@
 //! gateway and refuses when the node is stale.
 
 mod authzen;
+mod forward_auth;
 mod kubernetes;
 mod proxy;
 pub(crate) mod rules;
@@ -58,7 +59,7 @@ impl Protocol {
     pub(super) fn at(path: &str) -> Option<Self> {
         if path.starts_with(authzen::PREFIX) || path == gateways::authzen::METADATA_PATH {
             Some(Self::AuthZen)
-        } else if path.starts_with(proxy::PREFIX) {
+        } else if path.starts_with(forward_auth::PREFIX) {
             Some(Self::ForwardAuth)
         } else {
             path.starts_with(kubernetes::PREFIX).then_some(Self::Kubernetes)
@@ -82,7 +83,7 @@ impl Protocol {
     fn refuse(self, parts: &Parts, error: &ApiError) -> HttpResponse {
         let body = match self {
             Self::AuthZen => Value::from(error.message.as_str()),
-            Self::ForwardAuth => return proxy::refuse_gateway(parts, error),
+            Self::ForwardAuth => return forward_auth::refuse_gateway(parts, error),
             Self::Kubernetes => gateways::kubernetes::failure(error.status, &error.message),
         };
         json_response(error.status, body.to_string())
@@ -101,7 +102,7 @@ impl GatewaysHttp {
         let answer = async {
             match protocol {
                 Protocol::AuthZen => self.authzen(&client, &parts, body).await.map(json),
-                Protocol::ForwardAuth => self.forward_auth(&client, &parts).await,
+                Protocol::ForwardAuth => self.forward_auth(&client, &parts, body).await,
                 Protocol::Kubernetes => self.kubernetes(&client, &parts, body).await.map(json),
             }
         };

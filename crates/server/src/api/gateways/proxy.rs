@@ -1,38 +1,37 @@
-//! Decides the requests of a reverse proxy's clients, and serves forward-auth.
+//! Decides the requests of a reverse proxy's clients.
 //!
 //! **Invariants.** A signature counts only for the service that the proxy names. A request passes
 //! only if every one of its permissions is allowed.
+
+mod s3;
 
 use std::sync::Arc;
 
 use aws_api::{ApiError, Fault, sigv4::ClientRequest};
 use gateways::proxy::{
-    ProxiedRequest, Refusal as ClientRefusal, Reply,
-    forward_auth::{self, KEY_HEADER},
+    ProxiedRequest, Refusal as ClientRefusal, Reply, Routed, S3, ServiceSettings, UNKNOWN_KEYS,
+    UserBy,
 };
-use http::{HeaderValue, Response, request::Parts};
-use http_body_util::Full;
-use identity::Caller;
+use identity::directory::UserKey;
+use model::Secret;
+use rpc::CHECKS_MAX;
 use thiserror::Error;
 
-use super::{GatewaysHttp, HttpResponse, Protocol, check, invalid, rules::RouteRules, status_code};
+use super::{check, rules::RouteRules};
 use crate::{
     api::{
-        edge::{callers::Credential, forwarded::ProxyHandler},
-        listener::{Client, FORWARDED_FOR, Proxies},
+        edge::forwarded::ProxyHandler,
+        listener::{FORWARDED_FOR, Proxies},
     },
-    authn::sigv4::Authenticator,
-    authz::checks::{CHECK, Checks, Refusal, Requester, Subject},
+    authz::checks::{CHECK, Check, Checks, Decided, Refusal, Requester, Subject},
+    runtime::clock,
 };
-
-pub(super) const PREFIX: &str = "/v1/forward-auth/";
 
 /// Routes, authenticates and authorizes proxied requests.
 pub(crate) struct ProxyChecks {
     pub(crate) rules: Arc<RouteRules>,
     /// The load balancers that may stand between a client and the gateway.
     pub(crate) trusted: Proxies,
-    pub(crate) authenticator: Arc<Authenticator>,
     pub(crate) checks: Arc<Checks>,
 }
 
@@ -52,74 +51,120 @@ impl ProxyHandler for ProxyChecks {
         service: &str,
         request: ProxiedRequest,
     ) -> Result<Reply, Refusal> {
-        match self.authorize(gateway, service, request).await {
-            Ok(principal) => Ok(Reply::allow(principal)),
-            Err(Failure::Gateway(refusal)) => Err(refusal),
-            Err(Failure::Client(refusal)) => {
-                // A refusal reveals the rules and the state, so it too needs permission.
-                self.checks.read(gateway, CHECK, |_| ()).await?;
-                Ok(Reply::refuse(service, &refusal))
-            }
-        }
+        let reply = match self.authorize(gateway, service, request).await {
+            Ok(Some(principal)) => return Ok(Reply::allow(principal)),
+            Err(Failure::Gateway(refusal)) => return Err(refusal),
+            Ok(None) => Reply::allow_anonymous(),
+            Err(Failure::Client(refusal)) => Reply::refuse(service, &refusal),
+        };
+        // These replies reveal the rules and the state, so they too need permission.
+        self.checks.read(gateway, CHECK, |_| ()).await?;
+        Ok(reply)
     }
 }
 
 impl ProxyChecks {
-    /// Returns the ARN of an authorized client.
+    /// Returns the ARN of an authorized client, or `None` for a public request.
     async fn authorize(
         &self,
         gateway: &Requester,
         service: &str,
         mut request: ProxiedRequest,
-    ) -> Result<String, Failure> {
+    ) -> Result<Option<String>, Failure> {
         let hops = request.headers.iter().filter(|(name, _)| name == FORWARDED_FOR);
         let client = self.trusted.client(request.source, hops.map(|(_, hop)| hop.as_bytes()));
         request.source = client.ok_or_else(|| {
             ClientRefusal::Header(FORWARDED_FOR.to_owned(), "has an entry that is no IP address")
         })?;
-        let permissions = self.rules.current().route(service, &request)?;
-        let (caller, region) = self.authenticate(gateway, service, request).await?;
-        let client = Subject::Verified(Box::new(caller));
+        let rules = self.rules.current();
+        let Routed { permissions, unknown_keys, continues_upload, rule: _ } =
+            rules.router.resolve(service, &request)?;
+        if permissions.is_empty() {
+            return Ok(None);
+        }
+        let (client, keys) = match rules.services.iter().find(|it| it.name == service) {
+            Some(settings) => (signed_in(settings, &request)?, Vec::new()),
+            None => self.authenticate(gateway, service, request).await?,
+        };
         let mut checks: Vec<_> =
             permissions.into_iter().map(|one| check(client.clone(), one)).collect();
         for check in &mut checks {
-            check.unknown_keys = gateways::proxy::UNKNOWN_KEYS;
-            check.context.push(("aws:RequestedRegion".to_owned(), Vec::from_iter(region.clone())));
-        }
-        let answers = self.checks.decide(gateway, &checks).await?.value;
-        let principal = answers.first().and_then(|one| one.principal.clone()).unwrap_or_default();
-        match checks.into_iter().zip(answers).find(|(_, answer)| !answer.is_allowed()) {
-            None => Ok(principal),
-            Some((denied, _)) => {
-                let (action, resource) = (denied.action, denied.resource);
-                Err(ClientRefusal::Denied { principal, action, resource }.into())
+            (check.unknown_keys, check.unreadable_keys) = (UNKNOWN_KEYS, unknown_keys.clone());
+            check.context.extend(keys.iter().cloned());
+            s3::add_owner(check, gateway);
+            if continues_upload {
+                s3::assume_upload_headers(&self.checks, gateway, check).await.map_err(too_large)?;
             }
         }
+        self.decide_all(gateway, &checks).await.map(Some)
     }
 
-    /// Returns the client, and the region of its signature.
+    async fn decide_all(&self, gateway: &Requester, checks: &[Check]) -> Result<String, Failure> {
+        let mut principal = String::new();
+        for checks in checks.chunks(CHECKS_MAX) {
+            let answers = self.checks.decide(gateway, checks).await.map_err(too_large)?.value;
+            for (check, answer) in checks.iter().zip(answers) {
+                let is_allowed = answer.is_allowed();
+                principal = answer.principal.unwrap_or_default();
+                if let Decided::Unidentified(error) = answer.decided {
+                    // A 401 would send the browser to the sign-in page again.
+                    let is_signed_in = matches!(check.subject, Subject::SignedIn(_));
+                    let unknown = is_signed_in.then(|| ClientRefusal::UnknownUser.into());
+                    return Err(unknown.unwrap_or_else(|| unauthenticated(*error)));
+                }
+                if !is_allowed {
+                    let (action, resource) = (check.action.clone(), check.resource.clone());
+                    return Err(ClientRefusal::Denied { principal, action, resource }.into());
+                }
+            }
+        }
+        Ok(principal)
+    }
+
+    /// Returns the client, and the condition keys of its signature.
     async fn authenticate(
         &self,
         gateway: &Requester,
         service: &str,
         request: ProxiedRequest,
-    ) -> Result<(Caller, Option<String>), Failure> {
-        if let Some(key) = request.bearer_key()? {
-            let caller = self.authenticator.authenticate_bearer(key).await;
-            return Ok((caller.map_err(unauthenticated)?, None));
+    ) -> Result<(Subject, gateways::Context), Failure> {
+        if let Some(token) = request.bearer_key()? {
+            return Ok((Subject::Bearer(Secret::new(token.trim().to_owned())), Vec::new()));
         }
-        let ProxiedRequest { method, uri, headers, body_sha256, source: _, secure: _ } = request;
+        let ProxiedRequest { method, uri, headers, body_sha256, .. } = request;
         let request = ClientRequest { method, url: uri, headers, body_sha256 };
-        let signed = request.parse().map_err(unauthenticated)?;
-        let region = Some(signed.scope().region.to_owned());
+        let refuse = |error: ApiError| match service {
+            S3 => unauthenticated(s3::error(&request, error)),
+            _ => unauthenticated(error),
+        };
+        let signed = request.parse().map_err(|error| refuse(error.into()))?;
         if signed.scope().service != service {
             return Err(ClientRefusal::WrongService(service.to_owned()).into());
         }
-        match self.checks.verify(gateway, &request).await {
-            // An oversized request is the client's fault, not the gateway's.
-            Err(invalid @ Refusal::Invalid(_)) => Err(unauthenticated(invalid)),
-            verified => Ok((verified?.map_err(unauthenticated)?, region)),
-        }
+        let caller = self.checks.verify(gateway, &request).await.map_err(too_large)?;
+        let age_ms = clock::wall().since_ms(signed.date());
+        let keys = [
+            ("aws:RequestedRegion", signed.scope().region.to_owned()),
+            ("s3:signatureAge", age_ms.to_string()),
+        ];
+        let keys = keys.map(|(key, value)| (key.to_owned(), vec![value]));
+        Ok((Subject::Verified(Box::new(caller.map_err(refuse)?)), keys.into()))
+    }
+}
+
+fn signed_in(settings: &ServiceSettings, request: &ProxiedRequest) -> Result<Subject, Failure> {
+    let user = settings.user(request)?.to_owned();
+    Ok(Subject::SignedIn(match settings.user_by {
+        UserBy::Name => UserKey::Name(user),
+        UserBy::ExternalId => UserKey::ExternalId(user),
+    }))
+}
+
+/// An oversized credential is the client's fault, not the gateway's.
+fn too_large(refusal: Refusal) -> Failure {
+    match refusal {
+        Refusal::Invalid(_) => unauthenticated(refusal),
+        Refusal::Denied(_) | Refusal::Throttled(_) | Refusal::Unavailable(_) => refusal.into(),
     }
 }
 
@@ -129,50 +174,4 @@ fn unauthenticated(error: impl Into<ApiError>) -> Failure {
         Fault::Sender => ClientRefusal::Unauthenticated { code: code.to_owned(), message }.into(),
         Fault::Receiver => Refusal::Unavailable(message).into(),
     }
-}
-
-impl GatewaysHttp {
-    pub(super) async fn forward_auth(
-        &self,
-        client: &Client,
-        parts: &Parts,
-    ) -> Result<HttpResponse, ApiError> {
-        let mut keys = parts.headers.get_all(KEY_HEADER).iter();
-        let key = keys.next().filter(|_| keys.next().is_none()).and_then(|key| key.to_str().ok());
-        let (key, action) =
-            (Credential::ApiKey(key.unwrap_or_default()), Protocol::ForwardAuth.action());
-        // The forwarding headers describe the gateway's client, and the caller is the gateway.
-        let gateway = self.callers.requester(&client.peer(), parts, key, action, &|| None).await?;
-        let headers = parts.headers.iter().map(|(name, value)| {
-            (name.to_string(), String::from_utf8_lossy(value.as_bytes()).into_owned())
-        });
-        let request = forward_auth::parse(headers.collect()).map_err(invalid)?;
-        Ok(respond(self.proxies.decide(&gateway, service(parts), request).await?))
-    }
-}
-
-/// Caddy and Traefik pass this reply to the client, so it does not name the gateway's principal.
-pub(super) fn refuse_gateway(parts: &Parts, error: &ApiError) -> HttpResponse {
-    let (code, message) = match error.status {
-        401 => ("InvalidGatewayKey", "the proxy sent no valid API key in `X-Writ-Gateway-Key`"),
-        403 => ("GatewayNotAuthorized", "the proxy is not authorized to perform writ:Check"),
-        _ => (error.code, error.message.as_str()),
-    };
-    respond(Reply::error(service(parts), error.status, code, message))
-}
-
-fn service(parts: &Parts) -> &str {
-    parts.uri.path().strip_prefix(PREFIX).unwrap_or_default()
-}
-
-fn respond(Reply { status, headers, body }: Reply) -> HttpResponse {
-    let mut response = Response::new(Full::from(body));
-    *response.status_mut() = status_code(status);
-    for (name, value) in headers {
-        match HeaderValue::try_from(value) {
-            Ok(value) => drop(response.headers_mut().insert(name, value)),
-            Err(_) => *response.status_mut() = http::StatusCode::INTERNAL_SERVER_ERROR,
-        }
-    }
-    response
 }

@@ -8,10 +8,11 @@ use std::{
     time::Duration,
 };
 
-use gateways::proxy::Router;
+use gateways::proxy::{Router, ServiceSettings};
 use model::Secret;
 
 use crate::{
+    authn::oidc::bearer::BearerTokens,
     config::{Config, Flags, GatewayFlags, GatewaySettings},
     observability::metrics::Count,
     runtime::shutdown::Stop,
@@ -23,15 +24,28 @@ const POLL_EVERY: Duration = Duration::from_millis(500);
 /// The `[gateways]` table of a file, or the reason why the file is unusable.
 type Reading = Result<GatewaySettings, String>;
 
-pub(crate) struct RouteRules(RwLock<Arc<Router>>);
+pub(crate) struct RouteRules {
+    current: RwLock<Arc<Rules>>,
+    tokens: Arc<BearerTokens>,
+}
+
+/// One set of rules for proxies.
+#[derive(Default)]
+pub(super) struct Rules {
+    pub(super) router: Router,
+    pub(super) services: Vec<ServiceSettings>,
+}
 
 impl RouteRules {
-    pub(crate) fn new(settings: &GatewaySettings) -> Arc<Self> {
-        Arc::new(Self(RwLock::new(Arc::new(settings.router()))))
+    /// Puts the settings in force, also at `tokens`.
+    pub(crate) fn new(settings: &GatewaySettings, tokens: Arc<BearerTokens>) -> Arc<Self> {
+        let rules = Self { current: RwLock::default(), tokens };
+        rules.set(settings);
+        Arc::new(rules)
     }
 
-    pub(super) fn current(&self) -> Arc<Router> {
-        Arc::clone(&self.0.read().unwrap_or_else(PoisonError::into_inner))
+    pub(super) fn current(&self) -> Arc<Rules> {
+        Arc::clone(&self.current.read().unwrap_or_else(PoisonError::into_inner))
     }
 
     /// Follows the file that `settings` came from, until shutdown. `failing` is 1 while the file
@@ -64,12 +78,17 @@ impl RouteRules {
     fn apply(&self, reading: &Reading) {
         match reading {
             Ok(settings) => {
-                let router = Arc::new(settings.router());
-                *self.0.write().unwrap_or_else(PoisonError::into_inner) = router;
+                self.set(settings);
                 tracing::info!(routes = settings.routes.len(), "reloaded the route rules");
             }
             Err(error) => tracing::warn!(%error, "keeping the previous route rules"),
         }
+    }
+
+    fn set(&self, settings: &GatewaySettings) {
+        let rules = Rules { router: settings.router(), services: settings.services.clone() };
+        *self.current.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(rules);
+        self.tokens.set_rules(&settings.tokens);
     }
 }
 

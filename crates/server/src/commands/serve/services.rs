@@ -20,6 +20,7 @@ use crate::{
     audit::{Audit, bucket::Bucket},
     authn::{
         federation::Federation,
+        oidc::bearer::BearerTokens,
         rate_limits::RateLimits,
         sigv4::{Authenticator, day_keys},
     },
@@ -92,6 +93,7 @@ impl Services {
                 done(day_keys::prefetch(authenticator.clone(), keys_max, stop.clone())),
             );
         }
+        let tokens = Arc::new(BearerTokens::new(cluster.core.clone(), federation.verifier.clone()));
         let dispatcher =
             Arc::new(Dispatcher::new(cluster.clone(), audit.clone(), services.clone(), federation));
         let callers =
@@ -103,17 +105,15 @@ impl Services {
             log
         });
         let checker = Checker::new(cache, services).with_settings(&config.checks);
-        let checks = Arc::new(Checks::new(cluster, authenticator.clone(), checker, log));
-        let rules = RouteRules::new(&config.gateways);
+        let checks = Checks::new(cluster, authenticator.clone(), checker, log);
+        let checks = Arc::new(checks.with_tokens(tokens.clone()));
+        let rules = RouteRules::new(&config.gateways, tokens.clone());
+        tasks.spawn("provider keys", done(tokens.renew_keys(stop.clone())));
         let failing = metrics.signals.config_reload_failing.clone();
         let reloading = rules.clone().watch(config.gateways.clone(), failing, stop.clone());
         tasks.spawn("route rules", done(reloading));
-        let proxies = Arc::new(ProxyChecks {
-            rules,
-            trusted: Proxies::of(config),
-            authenticator: authenticator.clone(),
-            checks: checks.clone(),
-        });
+        let proxies =
+            Arc::new(ProxyChecks { rules, trusted: Proxies::of(config), checks: checks.clone() });
         Self { started, keys, callers, dispatcher, checks, proxies }
     }
 

@@ -1,0 +1,208 @@
+//! Verifies the JWTs of applications' users, at any node and without another node.
+//!
+//! **Invariants.** The node fetches keys only for a provider that is registered and that a rule
+//! names. It renews them in the background, so a provider's outage delays no check. The cache
+//! holds a token's hash and claims, never the token.
+
+use std::{
+    sync::{Arc, Mutex, PoisonError, RwLock},
+    time::{Duration, Instant},
+};
+
+use aws_api::{ApiError, error_of};
+use futures_util::future::join_all;
+use identity::{
+    Error, RequestContext, ValidCaller,
+    sts::web_identity::{
+        KeySource, TokenClaims, TokenRefusal, VerifiedToken,
+        bearer::{Bearer, Presentation, has_provider},
+    },
+};
+use model::{AccountId, Timestamp};
+use node::Node;
+use quick_cache::{Weighter, sync::Cache};
+use sha2::{Digest as _, Sha256};
+
+use super::{KEYS_KEPT_FOR, Verifier, jwt::Jwt};
+use crate::{config::TokenRule, engine::handle::Core, runtime::shutdown::Stop};
+
+/// The limit of `AssumeRoleWithWebIdentity`.
+pub(crate) const TOKEN_BYTES_MAX: usize = 20_000;
+/// After this time the node verifies a token again, because the provider may have withdrawn its key.
+const VERIFIED_FOR: Duration = Duration::from_secs(60);
+const RENEW_EVERY: Duration = Duration::from_secs(30);
+const CACHE_BYTES_MAX: u64 = 64 << 20;
+/// An estimate of an entry's size, as a multiple of the token's length.
+const GROWTH: u64 = 8;
+const TOKENS_EXPECTED: usize = 10_000;
+
+/// Verifies tokens by the rules in force.
+pub(crate) struct BearerTokens {
+    core: Core,
+    verifier: Arc<Verifier>,
+    rules: RwLock<Vec<Arc<TokenRule>>>,
+    verified: Cache<(AccountId, [u8; 32]), Arc<Signed>, Bytes>,
+}
+
+/// A token with a valid signature.
+struct Signed {
+    token: VerifiedToken,
+    until: Instant,
+    weight: u64,
+    /// The last mapping to a principal, with its rule.
+    mapped: Mutex<Option<(Arc<TokenRule>, Bearer)>>,
+}
+
+/// A token with a valid signature, and the rule that covers it in one check.
+pub(crate) struct RuledToken {
+    signed: Arc<Signed>,
+    rule: Arc<TokenRule>,
+}
+
+#[derive(Clone)]
+struct Bytes;
+
+impl Weighter<(AccountId, [u8; 32]), Arc<Signed>> for Bytes {
+    fn weight(&self, _: &(AccountId, [u8; 32]), signed: &Arc<Signed>) -> u64 {
+        signed.weight
+    }
+}
+
+impl BearerTokens {
+    pub(crate) fn new(core: Core, verifier: Arc<Verifier>) -> Self {
+        let verified = Cache::with_weighter(TOKENS_EXPECTED, CACHE_BYTES_MAX, Bytes);
+        Self { core, verifier, rules: RwLock::default(), verified }
+    }
+
+    pub(crate) fn set_rules(&self, rules: &[TokenRule]) {
+        *self.rules.write().unwrap_or_else(PoisonError::into_inner) =
+            rules.iter().cloned().map(Arc::new).collect();
+    }
+
+    /// Returns a token that this node has verified lately, if a rule covers it.
+    pub(crate) fn known(&self, account: AccountId, text: &str, action: &str) -> Option<RuledToken> {
+        let signed = self.verified.get(&(account, Sha256::digest(text).into()));
+        let signed = signed.filter(|signed| Instant::now() < signed.until)?;
+        Some(RuledToken { rule: self.rule(account, &signed.token.claims, action)?, signed })
+    }
+
+    /// Verifies a token's signature. The error has `Fault::Receiver` if the node lacks the keys.
+    pub(crate) async fn verify(
+        &self,
+        account: AccountId,
+        text: &str,
+        action: &str,
+    ) -> Result<RuledToken, ApiError> {
+        let jwt = Jwt::parse(text).map_err(|cause| refusal(TokenRefusal::Malformed { cause }))?;
+        let claims = TokenClaims::parse(&jwt.payload).map_err(refusal)?;
+        let rule = self.rule(account, &claims, action).ok_or_else(no_rule)?;
+        let source = self.key_source(&rule, &jwt).await.map_err(refusal)?;
+        let signed = Arc::new(Signed {
+            token: VerifiedToken { claims, source },
+            until: Instant::now() + VERIFIED_FOR,
+            weight: text.len() as u64 * GROWTH,
+            mapped: Mutex::default(),
+        });
+        self.verified.insert((account, Sha256::digest(text).into()), Arc::clone(&signed));
+        Ok(RuledToken { signed, rule })
+    }
+
+    /// Fetches the keys of the rules' providers before a token needs them, until shutdown.
+    pub(crate) async fn renew_keys(self: Arc<Self>, mut stop: Stop) {
+        let renew_all = async {
+            let _stopping = self.core.until(Node::serves).await;
+            loop {
+                let rules = self.rules.read().unwrap_or_else(PoisonError::into_inner).clone();
+                join_all(rules.iter().map(|rule| self.renew_if_due(rule))).await;
+                tokio::time::sleep(RENEW_EVERY).await;
+            }
+        };
+        tokio::select! {
+            () = stop.stopped() => {}
+            () = renew_all => {}
+        }
+    }
+
+    fn rule(
+        &self,
+        account: AccountId,
+        claims: &TokenClaims,
+        action: &str,
+    ) -> Option<Arc<TokenRule>> {
+        let rules = self.rules.read().unwrap_or_else(PoisonError::into_inner);
+        rules.iter().find(|rule| rule.applies(account, claims, action)).cloned()
+    }
+
+    fn is_registered(&self, rule: &TokenRule) -> bool {
+        let read = |node: &Node| has_provider(node.identity(), rule.account, &rule.issuer);
+        self.core.peek(read).unwrap_or(false)
+    }
+
+    async fn key_source(&self, rule: &TokenRule, jwt: &Jwt<'_>) -> Result<KeySource, TokenRefusal> {
+        if !self.is_registered(rule) {
+            return Err(TokenRefusal::NoProvider { issuer: format!("https://{}", rule.issuer) });
+        }
+        let kept = self.verifier.issuer(rule.account, &rule.issuer).known().keys.clone();
+        let kept = kept.filter(|keys| Instant::now() < keys.old + KEYS_KEPT_FOR);
+        match kept.filter(|keys| jwt.check_signature(&keys.keys).is_ok()) {
+            Some(keys) => Ok(keys.source),
+            None => self.verifier.find_key(rule.account, &rule.issuer, jwt).await,
+        }
+    }
+
+    async fn renew_if_due(&self, rule: &TokenRule) {
+        if !self.is_registered(rule) {
+            return;
+        }
+        let (entry, now) = (self.verifier.issuer(rule.account, &rule.issuer), Instant::now());
+        let Ok(_turn) = entry.asking.try_lock() else { return };
+        let is_good = entry.known().keys.as_ref().is_some_and(|keys| now < keys.old);
+        if !is_good && !entry.was_asked(now) {
+            self.verifier.renew(rule.account, &rule.issuer, &entry).await;
+        }
+    }
+}
+
+impl RuledToken {
+    /// Returns the token's principal in the node's state. `request` describes the client's
+    /// connection.
+    pub(crate) fn caller(
+        &self,
+        node: &Node,
+        request: impl FnOnce() -> RequestContext,
+        now: Timestamp,
+    ) -> Result<Arc<ValidCaller>, ApiError> {
+        let (Self { signed, rule }, identity) = (self, node.identity());
+        let mut mapped = signed.mapped.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((own, bearer)) = &*mapped
+            && Arc::ptr_eq(own, rule)
+            && bearer.is_current(identity, now)
+        {
+            return Ok(Arc::clone(&bearer.caller));
+        }
+        let presentation = Presentation {
+            token: &signed.token,
+            account: rule.account,
+            audience: rule.audience(),
+            mapping: &rule.mapping,
+            request: &request(),
+            now,
+        };
+        let bearer = Bearer::new(identity, node.accounts(), presentation);
+        let (_, bearer) = mapped.insert((Arc::clone(rule), bearer.map_err(|it| error_of(&it))?));
+        Ok(Arc::clone(&bearer.caller))
+    }
+}
+
+pub(crate) fn no_rule() -> ApiError {
+    let message = "No entry of `gateways.tokens` has the token's issuer and audience, and the \
+        action's service.";
+    ApiError { message: message.to_owned(), ..refusal(TokenRefusal::Audience) }
+}
+
+fn refusal(refusal: TokenRefusal) -> ApiError {
+    if refusal == TokenRefusal::Unreachable {
+        return ApiError::service_unavailable("The node cannot get the identity provider's keys.");
+    }
+    error_of(&Error::Token(refusal))
+}

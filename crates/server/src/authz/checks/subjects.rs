@@ -1,0 +1,154 @@
+//! Finds the principal behind a check's subject.
+//!
+//! **Invariants.** Signatures are verified outside the read lock. A token or a name is mapped to its
+//! principal under the same lock as the decision.
+
+use aws_api::{ApiError, Fault, error_of, sigv4::ClientRequest};
+use identity::{
+    Caller, Error, RequestContext,
+    directory::{UserKey, find_user},
+};
+
+use super::{Check, Checks, Refusal, Requester, Subject};
+use crate::{
+    authn::oidc::bearer::{RuledToken, no_rule},
+    authz::checker::{Call, Identified},
+};
+
+/// A subject after the steps that need no state of the decision.
+pub(super) enum Resolved<'a> {
+    Given(Identified<'a>),
+    /// The signer of a request, or the user of an API key.
+    Holder(Box<Caller>),
+    Token(RuledToken),
+    SignedIn(&'a UserKey),
+    /// The client's credential is not valid.
+    Invalid(Box<ApiError>),
+}
+
+impl Resolved<'_> {
+    /// Passes the principal in the call's state to `decide`. The error is for the client.
+    pub(super) fn identify<T>(
+        self,
+        call: Call<'_>,
+        check: &Check,
+        decide: impl FnOnce(Identified<'_>) -> T,
+    ) -> Result<T, ApiError> {
+        Ok(match self {
+            Self::Given(subject) => decide(subject),
+            Self::Holder(caller) => decide(Identified::Credential(&caller)),
+            Self::Token(token) => decide(Identified::Valid(&token.caller(
+                call.node,
+                || connection(check),
+                call.now,
+            )?)),
+            Self::SignedIn(key) => {
+                let account = call.requester.account();
+                let user = account.and_then(|own| find_user(call.node.identity(), own, key));
+                decide(Identified::Credential(
+                    &user.ok_or_else(|| error_of(&Error::InvalidClientTokenId))?,
+                ))
+            }
+            Self::Invalid(error) => return Err(*error),
+        })
+    }
+}
+
+impl Checks {
+    /// Returns the subject, unless the node must verify a credential first.
+    pub(super) fn known_subject<'a>(
+        &self,
+        requester: &Requester,
+        check: &'a Check,
+    ) -> Option<Resolved<'a>> {
+        Some(match &check.subject {
+            Subject::Named(name) => Resolved::Given(Identified::Named(name)),
+            Subject::Verified(caller) => Resolved::Given(Identified::Credential(caller)),
+            Subject::SignedIn(key) => Resolved::SignedIn(key),
+            Subject::Bearer(token) if is_jwt(token.expose()) => {
+                let (tokens, account) = (self.tokens.as_ref()?, requester.account()?);
+                Resolved::Token(tokens.known(account, token.expose(), &check.action)?)
+            }
+            Subject::Bearer(_) | Subject::Signed(_) => return None,
+        })
+    }
+
+    pub(super) async fn verify_subject<'a>(
+        &self,
+        requester: &Requester,
+        check: &'a Check,
+    ) -> Result<Resolved<'a>, Refusal> {
+        let holder = |caller| Resolved::Holder(Box::new(caller));
+        let verified = match &check.subject {
+            Subject::Signed(request) => self.signer(request).await?.map(holder),
+            Subject::Bearer(key) if !is_jwt(key.expose()) => self
+                .authenticator
+                .authenticate_bearer(key.expose())
+                .await
+                .map(holder)
+                .map_err(Into::into),
+            Subject::Bearer(token) => match self.tokens.as_ref().zip(requester.account()) {
+                Some((tokens, account)) => {
+                    tokens.verify(account, token.expose(), &check.action).await.map(Resolved::Token)
+                }
+                None => Err(no_rule()),
+            },
+            Subject::Named(_) | Subject::Verified(_) | Subject::SignedIn(_) => {
+                self.known_subject(requester, check).ok_or_else(no_rule)
+            }
+        };
+        Ok(own_fault(verified)?.unwrap_or_else(|error| Resolved::Invalid(Box::new(error))))
+    }
+
+    /// Verifies a client's signed request. The inner error is for that client.
+    pub(super) async fn signer(
+        &self,
+        request: &ClientRequest,
+    ) -> Result<Result<Caller, ApiError>, Refusal> {
+        let mut signer = self.verify_signature(request).await;
+        if signer.as_ref().is_err_and(|error| error.code == "SignatureDoesNotMatch")
+            && let Some(canonical) = request.with_canonical_s3_path()
+        {
+            signer = self.verify_signature(&canonical).await;
+        }
+        own_fault(signer)
+    }
+
+    async fn verify_signature(&self, request: &ClientRequest) -> Result<Caller, ApiError> {
+        let signed = request.parse()?;
+        let caller = self.authenticator.authenticate(&signed).await?;
+        // Kubernetes may authorize with its own RBAC, so no check would record this principal.
+        if signed.is_eks_token() {
+            let region = signed.scope().region;
+            self.checker.service_uses.called(&caller, "sts:GetCallerIdentity", region);
+        }
+        Ok(caller)
+    }
+}
+
+/// An API key has no dot.
+fn is_jwt(token: &str) -> bool {
+    token.contains('.')
+}
+
+/// Separates the node's own failure from an error for the client.
+fn own_fault<T>(result: Result<T, ApiError>) -> Result<Result<T, ApiError>, Refusal> {
+    match result {
+        Err(error) if error.fault == Fault::Receiver => Err(Refusal::Unavailable(error.message)),
+        Ok(_) | Err(_) => Ok(result),
+    }
+}
+
+/// Returns the client's connection, as the check's condition keys describe it.
+fn connection(check: &Check) -> RequestContext {
+    let value = |wanted: &str| {
+        let entry = check.context.iter().rfind(|(key, _)| key.eq_ignore_ascii_case(wanted));
+        entry.and_then(|(_, values)| values.first()).cloned().unwrap_or_default()
+    };
+    RequestContext {
+        source_ip: value("aws:SourceIp").parse().ok(),
+        secure_transport: value("aws:SecureTransport").eq_ignore_ascii_case("true"),
+        region: value("aws:RequestedRegion"),
+        user_agent: value("aws:UserAgent"),
+    }
+}
