@@ -153,12 +153,89 @@ def test_a_consistency_token_covers_a_new_policy(site):
     assert site.post(path, body, headers={TOKEN_HEADER: "wrong"}).status_code == 400
 
 
-def test_bad_input_gets_an_error_that_names_the_field_and_the_limit(site):
-    deep = 1
-    for _ in range(8):
+def test_a_subject_is_found_as_an_identity_and_under_any_path(site):
+    site.user("clerk", allow("app:read"))
+    site.iam.update_user(UserName="clerk", NewPath="/staff/")
+    for kind, name in ("identity", "alice"), ("user", "clerk"), ("identity", "staff/clerk"):
+        assert decision(site, subject={"type": kind, "id": name})
+    for kind, name in ("robot", "alice"), ("user", "nobody"), ("user", "other/clerk"):
+        reply = site.post(
+            "/access/v1/evaluation", QUESTION | {"subject": {"type": kind, "id": name}}
+        )
+        assert not reply.json()["decision"]
+        assert "no subject of this account" in reply.json()["context"]["error"]["message"]
+
+
+def test_a_value_that_no_condition_can_represent_is_unknown(site):
+    def tested(name, key, effect):
+        condition = {"Condition": {"ForAnyValue:StringEquals": {key: "sales"}}}
+        statements = [effect("app:read", **condition), *([allow("app:read")] * (effect is deny))]
+        site.user(name, *statements)
+        return {"type": "user", "id": name}
+
+    denied = tested("denied", "resource:shares", deny)
+    denied_below = tested("denied-below", "resource:shares/team", deny)
+    granted, beside = (
+        tested("granted", "resource:shares", allow),
+        tested("beside", "resource:shares2", allow),
+    )
+    for value in [{"team": "sales"}], "x" * 3000, ["sales"] * 201, ["sales", None]:
+        resource = record("1", properties={"shares": value, "shares2": "sales"})
+        subjects = ALICE, beside, denied, denied_below, granted
+        verdicts = [decision(site, subject=subject, resource=resource) for subject in subjects]
+        assert verdicts == [True, True, False, False, False], value
+    twice = record("1", properties={"shares": "sales", "SHARES": "other"})
+    assert not any(decision(site, subject=it, resource=twice) for it in (denied, granted))
+    deep = "sales"
+    for _ in range(20):
         deep = {"a": deep}
-    for at_limit in deep, {"a": [1] * 200}, {"a": "x" * 2048}:
-        assert decision(site, context=at_limit)
+    assert decision(site, context=deep)
+    assert not decision(
+        site, subject=tested("deep", "context:" + "/".join("a" * 20), deny), context=deep
+    )
+
+
+def test_an_invalid_item_of_a_batch_is_denied_by_itself(site):
+    items = [{"resource": record("1")}, {}, {"resource": record("2")}, {"resource": record("3")}]
+    reply = site.post("/access/v1/evaluations", QUESTION | {"resource": None, "evaluations": items})
+    answers = reply.json()["evaluations"]
+    assert [answer["decision"] for answer in answers] == [True, False, False, True]
+    error = {"status": 400, "message": "`evaluations[1].resource.type` is missing"}
+    assert answers[1]["context"]["error"] == error
+
+
+def test_a_body_of_another_media_type_is_refused(site):
+    def status(media_type):
+        headers = {"Content-Type": media_type}
+        return site.post("/access/v1/evaluation", QUESTION, headers=headers).status_code
+
+    assert [status("text/plain"), status("Application/JSON; charset=utf-8")] == [400, 200]
+
+
+def test_a_search_says_whether_a_pattern_may_allow_more(site):
+    def is_complete(kind, **changes):
+        reply = site.post(f"/access/v1/search/{kind}", QUESTION | changes, site.auditor).json()
+        assert reply["context"]["complete"] or "/v1/plan" in reply["context"]["reason"]
+        return reply["context"]["complete"]
+
+    listed = {
+        "type": "user",
+        "id": site.user(
+            "listed", allow("app:read", RECORD + "1"), allow("s3:*", "arn:aws:s3:::*")
+        ).name,
+    }
+    assert all(is_complete(kind, subject=listed) for kind in ("resource", "action", "subject"))
+    assert not is_complete("resource")
+    for name, statement in [
+        ("wild", allow("app:*", RECORD + "?")),
+        ("short", allow("*", "arn:aws:app")),
+        ("inverse", {"Effect": "Allow", "NotAction": "app:write", "NotResource": RECORD + "2"}),
+    ]:
+        subject = {"type": "user", "id": site.user(name, statement).name}
+        assert not any(is_complete(kind, subject=subject) for kind in ("resource", "action")), name
+
+
+def test_bad_input_gets_an_error_that_names_the_field_and_the_limit(site):
     for change, message in [
         (b"{", "`body` is not valid JSON"),
         (b"[]", "`body` must be an object"),
@@ -167,13 +244,8 @@ def test_bad_input_gets_an_error_that_names_the_field_and_the_limit(site):
         ({"subject": {"id": "alice"}}, "`subject.type` is missing"),
         ({"action": {"name": 1}}, "`action.name` must be a string"),
         ({"resource": record("x" * 2049)}, "`resource.id` is over its limit of 2048 bytes"),
-        ({"context": {"a": deep}}, "a.a` is over its limit of 8 levels"),
-        ({"context": {"a": [1] * 201}}, "`context` is over its limit of 200 values"),
-        ({"context": {"a": "x" * 2049}}, "`context.a` is over its limit of 2048 bytes"),
-        ({"context": {"a": [{}]}}, "`context.a[0]` must be a string"),
-        ({"context": {"a": 1, "A": 2}}, "repeats the condition key"),
+        ({"context": {"a": [1] * 200, "b": 1}}, "`context` is over its limit of 200 values"),
         ({"evaluations": [{}] * 1001}, "`evaluations` is over its limit of 1000 items"),
-        ({"evaluations": [{}], "action": None}, "`evaluations[0].action.name` is missing"),
         ({"evaluations": [{}] * 1000, "context": {"a": "x" * 2048}}, "limit of 1048576 bytes"),
         ({"options": {"evaluations_semantic": "x"}}, "`options.evaluations_semantic` must be"),
     ]:

@@ -8,6 +8,7 @@ reference is the signed request, so a check by name must agree with it wherever 
 
 import collections
 import itertools
+import json
 import os
 import random
 import subprocess
@@ -31,9 +32,12 @@ from support.gateways import (
     send,
     sign,
 )
+from support.issuer import Issuer
 from support.servers import ACCOUNT
 
 SEED = int(os.environ.get("WRIT_TEST_SEED", "1"))
+ISSUER = Issuer("https://idp.example.com")
+PROVIDER = f"arn:aws:iam::{ACCOUNT}:oidc-provider/idp.example.com"
 OTHER = "210987654321"
 # The cluster in the ARNs of each account's resources. An ARN without an account is the gateway's.
 CLUSTERS = {"own": "arn:aws:kubernetes:::demo", "other": f"arn:aws:kubernetes::{OTHER}:demo"}
@@ -130,15 +134,30 @@ def statements(rng, count):
 @pytest.fixture(scope="module")
 def site(tmp_path_factory):
     routes = ",".join(
-        f'{{service="shop", methods=["{method}"], path="/{owner}/{{space}}/{{name}}", '
+        f'{{service="{service}", methods=["{method}"], path="/{owner}/{{space}}/{{name}}", '
         f'action="kubernetes:{verb}", resource="{cluster}/{{space}}/core/pods/{{name}}"}}'
         for method, verb in VERBS.items()
         for owner, cluster in CLUSTERS.items()
+        for service in ("shop", "site")
     )
+    tokens = ",".join(
+        f'{{provider="{PROVIDER}", audience="{kind}", services=["kubernetes"], {mapping}}}'
+        for kind, mapping in [("user", 'name_claim="sub"'), ("role", 'role="worker"')]
+    )
+    keys = tmp_path_factory.mktemp("issuer") / "keys.json"
+    keys.write_text(json.dumps(ISSUER.keys.set()))
     flags = ["--gateways-routes", f"[{routes}]", "--trusted-proxies", BALANCER]
+    flags += [
+        "--gateways-tokens",
+        f"[{tokens}]",
+        "--web-identity-key-files",
+        f"{ISSUER.url}={keys}",
+    ]
+    flags += ["--gateways-services", '[{name="site", user_header="x-user"}]']
     with open_site(tmp_path_factory.mktemp("site"), *flags, "--checks-resource-ownership") as site:
         site.auditor = site.user("auditor", allow("writ:*"))
         site.users = [site.user(name, allow("sts:*")) for name in USERS]
+        site.iam.create_open_id_connect_provider(Url=ISSUER.url, ClientIDList=["user", "role"])
         site.iam.create_group(GroupName="group")
         for name in USERS[::2]:
             site.iam.add_user_to_group(GroupName="group", UserName=name)
@@ -245,6 +264,37 @@ def test_json_checks(site, named, expected):
 def test_authorize(site, cases, verdicts):
     replies = [site.post("/v1/authorize", case.signed(site)).json() for case in cases]
     assert [reply["verdict"] for reply in replies] == verdicts
+
+
+def test_a_jwt_stands_for_a_session_and_an_api_key_or_user_header_for_its_user(
+    site, named, expected
+):
+    trust = allow("sts:*", Principal={"AWS": ACCOUNT, "Federated": PROVIDER})
+    del trust["Resource"]
+    site.iam.update_assume_role_policy(RoleName="worker", PolicyDocument=document(trust))
+    for case, verdict in zip(named, expected, strict=True):
+        (kind, name), question = case.subject.name.split("/"), case.question()
+        if case.subject.keys:
+            token = ISSUER.token(sub=name, aud=kind)
+        else:
+            token = site.users[USERS.index(name)].api_key
+            headers = {
+                "X-User": name,
+                "User-Agent": case.agent,
+                "X-Writ-Gateway-Key": site.gateway.api_key,
+                "X-Forwarded-Method": case.method,
+                "X-Forwarded-Uri": case.uri,
+                "X-Forwarded-Host": "site.test",
+                "X-Forwarded-Proto": "http",
+                "X-Forwarded-For": case.address,
+            }
+            status = send(site.replica.port, "GET", "/v1/forward-auth/site", headers).status
+            assert status == (200 if verdict == "allow" else 403), case
+        for more in {}, {"explain": True}:
+            reply = site.post(
+                "/v1/authorize", {"bearer_token": token, **question, **more}, site.auditor
+            )
+            assert reply.json()["verdict"] == verdict, case
 
 
 def test_a_resource_policy_across_accounts(site, cases, subjects):

@@ -99,6 +99,83 @@ def test_denied_unrouted_and_anonymous_requests_stop_at_the_proxy(port, ada):
     assert "Bearer" in anonymous.headers["WWW-Authenticate"]
 
 
+def test_a_public_rule_and_a_preflight_need_no_credential(port, ada):
+    reply = send(port, "GET", "/healthz")
+    assert (reply.status, principals(reply)) == (200, ["anonymous"])
+    assert send(port, "GET", "/healthz", {"X-Writ-Principal": ada.arn}).status == 403
+    assert send(port, "DELETE", "/healthz").status == 403
+
+    def preflight(method):
+        headers = {"Origin": "https://app.example", "Access-Control-Request-Method": method}
+        return send(port, "OPTIONS", "/orders/1", headers).status
+
+    assert [preflight("PUT"), preflight("POST")] == [200, 403]
+
+
+def test_an_exact_rule_applies_after_a_wider_one_for_its_subpages(port, ada):
+    assert send(port, "GET", "/catalog", bearer(ada)).status == 200
+
+
+def test_a_long_referer_is_an_unknown_value(site, port, ada):
+    long = {"Referer": "https://example.com/" + "x" * 2100}
+    assert send(port, "GET", "/orders/1", bearer(ada) | long).status == 200
+    linked = deny("*", Condition={"StringLike": {"aws:Referer": "https://example.com/*"}})
+    user = site.user(f"linked-{port}", allow("shop:*"), linked)
+    assert send(port, "GET", "/orders/1", bearer(user)).status == 200
+    assert send(port, "GET", "/orders/1", bearer(user) | long).status == 403
+
+
+def test_ingress_nginx_describes_the_request_with_its_own_headers(site, ada):
+    def status(url, form="ingress-nginx/", **more):
+        headers = {
+            "X-Original-URL": url,
+            "X-Original-Method": "GET",
+            "X-Forwarded-For": "127.0.0.1",
+        }
+        headers |= {"X-Writ-Gateway-Key": site.gateway.api_key, **bearer(ada), **more}
+        return send(site.replica.port, "GET", f"/v1/forward-auth/{form}shop", headers).status
+
+    assert (
+        status("http://shop.test/orders/1?a=b") == status("https://shop.test/orders/secure") == 200
+    )
+    assert status("http://shop.test/orders/2", **FORWARDED) == 403
+    assert status("http://shop.test/orders/secure", **FORWARDED) == 403
+    assert status("/orders/1") == status("http://shop.test/orders/1", form="") == 400
+
+
+def test_a_service_with_a_user_header_takes_only_that_header(tmp_path):
+    services = '[{name="shop", user_header="X-Auth-Request-User"}]'
+    with open_site(tmp_path, "--config", CONFIG, "--gateways-services", services) as site:
+        user, named = site.user("ada", allow("shop:GetOrder")), {"X-Auth-Request-User": "ada"}
+        assert ask_directly(site, named).headers["X-Writ-Principal"] == user.arn
+        assert ask_directly(site, bearer(user)).status == 401
+        assert ask_directly(site, named | {"X-Forwarded-Method": "PUT"}).status == 403
+        assert ask_directly(site, named | {"X_Auth_Request_User": "eve"}).status == 403
+        for stranger in "ADA", "nobody", user.arn, user.unique_id:
+            assert ask_directly(site, {"X-Auth-Request-User": stranger}).status == 403
+        site.writer.writ("user", "disable", "ada")
+        assert ask_directly(site, named).status == 403
+
+
+def test_route_test_shows_the_rule_or_the_refusal(site):
+    def test(*arguments):
+        done = site.servers.writ("route", "test", "--config", CONFIG, *arguments)
+        return done.returncode, " ".join((done.stdout + done.stderr).split())
+
+    shown = (
+        f"rule: 2 (PUT,DELETE /orders/{{id}}) action: shop:ChangeOrder resource: {SHOP}order/a b"
+    )
+    assert test("put", "https://shop.test/orders/a%20b?x=1") == (0, shown)
+    assert "needs no credential" in test("GET", "/healthz")[1]
+    assert test("GET", "/orders/../x") == (
+        1,
+        "writ: refused: the URI is ambiguous: it has a dot segment",
+    )
+    s3 = "--gateways-s3-hosts=s3.test", "GET", "http://s3.test/bucket/key"
+    assert test(*s3) == (1, "writ: choose a service with `--service`: s3, shop")
+    assert "s3:GetObject resource: arn:aws:s3:::bucket/key" in test("--service=s3", *s3)[1]
+
+
 def test_a_signature_is_bound_to_its_service_uri_and_host(port, ada):
     assert signed_get(port, ada.credentials, "/orders/1", service="billing").status == 401
     headers = sign(ada.credentials, port, "GET", "/catalog/a")

@@ -23,7 +23,7 @@ from support.calls import MEMBER, TASK, allow, of
 from support.client_requests import SERVICE, create_api_key
 from support.cluster import PORTS_PER_CLUSTER, START_SECONDS, Credentials, dev_cluster, eventually
 from support.console_pages import policy, signed_in
-from support.entries import ROUTES, Entries
+from support.entries import ROUTES, SERVICES, Entries, Jwt, UserHeader
 from support.federation import anonymous, attributes, provider
 from support.issuer import Issuer, encode
 from support.peer import message
@@ -40,10 +40,12 @@ CHAINED_SUBJECT = {"chained web identity", "delegate of a chain"}
 OF_SUBJECT = {"web identity", "saml"} | CHAINED_SUBJECT
 ASSUMED = {"role", "chained role", "scoped role", "switched role", "join token of role"}
 TOKENS = {"join token", "enrolment token"}
-OF_USER = OF_KEY | OF_PASSWORD | ASSUMED | TOKENS | {"api key"}
+OF_USER = OF_KEY | OF_PASSWORD | ASSUMED | TOKENS | {"api key", "jwt of user", "user header"}
 UNRELATED = {"other subject", "instance", "root link"}
-EVERY_KIND = OF_USER | OF_SUBJECT | UNRELATED
-LONG_TERM = {"access key", "api key"}
+EVERY_KIND = OF_USER | OF_SUBJECT | UNRELATED | {"jwt of role"}
+LONG_TERM = {"access key", "api key", "user header"}
+# No session key protects a provider's own tokens.
+JWTS = {"jwt of user", "jwt of role"}
 
 ENDS = {
     "disable": OF_USER,
@@ -55,15 +57,26 @@ ENDS = {
     "delete_access_key": OF_KEY,
     "delete_api_key": {"api key"},
     "delete_password": OF_PASSWORD,
-    "change_trust_policy": set(),
-    "revoke_role_sessions": ASSUMED | OF_SUBJECT | {"other subject"},
-    "revoke_subject": OF_SUBJECT,
+    "change_trust_policy": {"jwt of role"},
+    "revoke_role_sessions": ASSUMED | OF_SUBJECT | {"other subject", "jwt of role"},
+    "revoke_subject": OF_SUBJECT | {"jwt of role"},
     "revoke_subject_of_later_role": CHAINED_SUBJECT,
     "revoke_tokens": TOKENS,
     "revoke_instance": {"instance"},
     "set_root_password": {"root link"},
-    "revoke_all_sessions": EVERY_KIND - LONG_TERM - TOKENS - {"join token of role"},
+    "revoke_all_sessions": EVERY_KIND - LONG_TERM - TOKENS - JWTS - {"join token of role"},
 }
+
+
+def token_rules():
+    """The audience `users` maps to users, and each row's name to its role."""
+    arn = "arn:aws:iam::123456789012:oidc-provider/idp.example.com"
+    mappings = {"users": 'name_claim="sub"'} | {name: f'role="{name}"' for name in ENDS}
+    rules = (
+        f'{{provider="{arn}", audience="{audience}", services=["shop"], {mapping}}}'
+        for audience, mapping in mappings.items()
+    )
+    return f"[{','.join(rules)}]"
 
 
 @pytest.fixture(scope="module")
@@ -72,6 +85,7 @@ def site(tmp_path_factory, nothing_from_this_machine):
     keys = directory / "keys.json"
     keys.write_text(json.dumps(ISSUER.keys.set()))
     env = {"WRIT_WEB_IDENTITY_KEY_FILES": f"{ISSUER.url}={keys}", "WRIT_GATEWAYS_ROUTES": ROUTES}
+    env |= {"WRIT_GATEWAYS_SERVICES": SERVICES, "WRIT_GATEWAYS_TOKENS": token_rules()}
     with dev_cluster(directory, env) as cluster:
         iam, idp = cluster.iam(1), IdentityProvider(directory)
         printed = succeeds(cluster.writ("account", "create", MEMBER, "--endpoint", cluster.grpc(1)))
@@ -85,6 +99,11 @@ def site(tmp_path_factory, nothing_from_this_machine):
         iam.attach_role_policy(RoleName="chained", PolicyArn=ADMINISTRATOR)
         create_profile(iam, "web")
         add_user(cluster, "admin")
+        oidc = provider(cluster, ISSUER)
+        for audience in "users", *ENDS:
+            iam.add_client_id_to_open_id_connect_provider(
+                OpenIDConnectProviderArn=oidc, ClientID=audience
+            )
         gateway_key = create_api_key(cluster, "gateway", "*")
         yield SimpleNamespace(
             cluster=cluster,
@@ -92,7 +111,7 @@ def site(tmp_path_factory, nothing_from_this_machine):
             idp=idp,
             member=member,
             template=template["Policy"]["Arn"],
-            providers=[provider(cluster, ISSUER), saml["SAMLProviderArn"]],
+            providers=[oidc, saml["SAMLProviderArn"]],
             chained=chained,
             gateway_key=gateway_key,
             entries={number: Entries(cluster, number, gateway_key) for number in (WRITER, REPLICA)},
@@ -106,14 +125,14 @@ def test_a_revocation_ends_exactly_its_credentials(site, revocation):
     site.cluster.wait()
     # This also fills the caches that the revocation must invalidate.
     for entries in site.entries.values():
-        assert [kind for kind, secret in row.secrets.items() if not entries.check(secret)] == []
+        assert [kind for kind, secret in row.secrets.items() if not entries.any(secret)] == []
 
     getattr(row, revocation)()
     site.cluster.wait()
 
     accepted = {(kind, "its own entry"): works() for kind, works in row.others.items()}
     for kind, secret in row.secrets.items():
-        accepted[kind, "writer"] = site.entries[WRITER].check(secret)
+        accepted[kind, "writer"] = site.entries[WRITER].any(secret)
         accepted |= {(kind, name): it for name, it in site.entries[REPLICA].all(secret).items()}
     wrong = {case: it for case, it in accepted.items() if it == (case[0] in ENDS[revocation])}
     assert wrong == {}
@@ -132,6 +151,9 @@ class Row:
         self.api_key = made["ServiceSpecificCredential"]
         # `secrets` work at every entry. `others` have one entry each, which a function tries.
         self.secrets = {"access key": self.key, "api key": self.api_key["ServiceCredentialSecret"]}
+        self.secrets["jwt of user"] = Jwt(ISSUER.token(sub=name, aud="users"))
+        self.secrets["jwt of role"] = Jwt(ISSUER.token(sub="alice", aud=name))
+        self.secrets["user header"] = UserHeader(name)
         self.others = {}
         self.start_sessions(self.create_role())
         self.delegate("delegate", self.key)

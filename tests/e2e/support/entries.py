@@ -18,14 +18,26 @@ from support.check_clients import Grpc
 from support.clients import Json
 from support.cluster import Cluster, Credentials
 
-# The gateway rule that the nodes need.
-ROUTES = '[{service="shop", methods=["GET"], path="/order", action="shop:Get", resource="*"}]'
+# The gateway settings that the nodes need.
+_RULE = 'methods=["GET"], path="/order", action="shop:Get", resource="*"'
+ROUTES = f'[{{service="shop", {_RULE}}}, {{service="site", {_RULE}}}]'
+SERVICES = '[{name="site", user_header="x-user"}]'
 SHOP = "http://shop.example/order"
 REFUSED = "InvalidClientTokenId"
+# The refusals of a JWT and of a user that a proxy names.
+UNKNOWN = f"{REFUSED}|no active (user|account)|Not authorized to perform sts:AssumeRoleWithWeb"
 FORM = {"content-type": "application/x-www-form-urlencoded"}
 
-# An access key or session, or an API key.
+# An access key or session, or an API key, a `Jwt` or a `UserHeader`.
 Secret = Credentials | str
+
+
+class Jwt(str):
+    """A client's token. Only a gateway or a service can present it."""
+
+
+class UserHeader(str):
+    """The name of a user that has signed in at a proxy."""
 
 
 class Entries:
@@ -36,12 +48,18 @@ class Entries:
         self.http, self.channel = requests.Session(), Grpc(cluster, number).channel
         self.http.trust_env = False
 
+    def any(self, secret: Secret) -> bool:
+        """Tries one entry that takes this kind of credential."""
+        return (self.forward_auth if isinstance(secret, Jwt | UserHeader) else self.check)(secret)
+
     def all(self, secret: Secret) -> dict[str, bool]:
-        entries: list[Callable[..., bool]] = [
-            self.check, self.authzen, self.scim, self.grpc, self.forward_auth, self.envoy,
-        ]  # fmt: skip
+        entries: list[Callable[..., bool]] = [self.forward_auth, self.envoy]
+        if not isinstance(secret, UserHeader):
+            entries += [self.authorize]
+        if not isinstance(secret, Jwt | UserHeader):
+            entries += [self.check, self.authzen, self.scim, self.grpc]
         if isinstance(secret, Credentials):
-            entries += [self.query, self.presigned, self.authorize, self.kubernetes]
+            entries += [self.query, self.presigned, self.kubernetes]
         return {entry.__name__: entry(secret) for entry in entries}
 
     def query(self, key: Credentials) -> bool:
@@ -73,10 +91,13 @@ class Entries:
         assert code.name in ("OK", "NOT_FOUND", "PERMISSION_DENIED", "UNAUTHENTICATED"), code
         return code != grpc.StatusCode.UNAUTHENTICATED
 
-    def authorize(self, key: Credentials) -> bool:
-        request = client_requests.sign(key, SHOP, "shop")
-        reply = self._ask("/v1/authorize", {"request": request, "action": "a:B", "resource": "*"})
-        return _knows(reply)
+    def authorize(self, secret: Secret) -> bool:
+        body: Json = {"action": "shop:Get", "resource": "*"}
+        if isinstance(secret, str):
+            body["bearer_token"] = secret
+        else:
+            body["request"] = client_requests.sign(secret, SHOP, "shop")
+        return _knows(self._ask("/v1/authorize", body))
 
     def forward_auth(self, secret: Secret) -> bool:
         headers = _headers(secret, "GET", SHOP, b"", "shop") | {
@@ -87,7 +108,7 @@ class Entries:
             "x-forwarded-uri": "/order",
             "x-forwarded-for": "127.0.0.1",
         }
-        url = f"{self.url}/v1/forward-auth/shop"
+        url = f"{self.url}/v1/forward-auth/{_service(secret)}"
         return _knows(self.http.get(url, headers=headers, timeout=60))
 
     def envoy(self, secret: Secret) -> bool:
@@ -95,12 +116,13 @@ class Entries:
         pairs = (_field(3, _field(1, name), _field(2, value)) for name, value in headers.items())
         http = _field(2, _field(2, "GET"), *pairs, _field(4, "/order"), _field(5, "shop.example"))
         source = _field(1, _field(1, _field(1, _field(2, "127.0.0.1"))))
-        service = _field(10, _field(1, "writ_service"), _field(2, "shop"))
+        service = _field(10, _field(1, "writ_service"), _field(2, _service(secret)))
         call = self.channel.unary_unary("/envoy.service.auth.v3.Authorization/Check")
         metadata = [("authorization", f"Bearer {self.gateway_key}")]
         reply = call(_field(1, source, _field(4, http), service), 60, metadata)
-        assert REFUSED.encode() in reply or b"arn:aws:" in reply, reply
-        return REFUSED.encode() not in reply
+        is_refused = re.search(UNKNOWN.encode(), reply)
+        assert is_refused or b"arn:aws:" in reply, reply
+        return not is_refused
 
     def kubernetes(self, key: Credentials) -> bool:
         url = self._presign(key, headers={"x-k8s-aws-id": "demo"})
@@ -134,14 +156,20 @@ class Entries:
 
 
 def _knows(reply: requests.Response) -> bool:
-    if reply.status_code == 401 or REFUSED in reply.text:
+    if reply.status_code == 401 or re.search(UNKNOWN, reply.text):
         return False
     is_denied = re.search("AccessDenied|is not authorized|Cannot call", reply.text)
     assert reply.ok or is_denied, (reply.url, reply.text)
     return True
 
 
+def _service(secret: Secret) -> str:
+    return "site" if isinstance(secret, UserHeader) else "shop"
+
+
 def _headers(secret: Secret, method: str, url: str, body: bytes, service: str) -> dict[str, str]:
+    if isinstance(secret, UserHeader):
+        return {"x-user": secret}
     if isinstance(secret, str):
         return {"authorization": f"Bearer {secret}"}
     digest = {"x-amz-content-sha256": hashlib.sha256(body).hexdigest()}

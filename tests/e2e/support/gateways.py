@@ -196,7 +196,7 @@ class _Echo(http.server.BaseHTTPRequestHandler):
         self.end_headers()
         self.wfile.write(body)
 
-    do_PUT = do_DELETE = do_POST = do_GET
+    do_PUT = do_DELETE = do_POST = do_OPTIONS = do_GET
 
     def log_message(self, *_):
         pass

@@ -8,6 +8,7 @@ import os
 import shutil
 import socket
 import subprocess
+import sys
 import sysconfig
 from pathlib import Path
 
@@ -73,6 +74,17 @@ def from_npm(package):
         subprocess.run(["npm", "install", "--prefix", directory, *quiet, package], check=True)
 
     return _find(package.replace("/", "-"), "node_modules", "npm", install)
+
+
+def from_pypi(package: str) -> str:
+    """Returns a directory for PYTHONPATH, for a package whose pins conflict with the tests' own."""
+
+    def install(directory: Path) -> None:
+        pip = [sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check"]
+        target = ["--no-compile", "--no-warn-conflicts", "--target", str(directory / "packages")]
+        subprocess.run([*pip, *target, package], check=True)
+
+    return str(_find(package, "packages", sys.executable, install))
 
 
 def _find(package, path, installer, install):
