@@ -32,7 +32,7 @@ const EXAMPLES_MAX: usize = 8;
 
 /// How the values of a key are taken together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Quantifier {
+pub(crate) enum Quantifier {
     One,
     ForAll,
     ForAny,
@@ -45,15 +45,15 @@ pub(crate) struct Condition {
     key: String,
     /// The key's number.
     number: u32,
-    quantifier: Quantifier,
-    if_exists: bool,
-    negated: bool,
-    test: Test,
+    pub(crate) quantifier: Quantifier,
+    pub(crate) if_exists: bool,
+    pub(crate) negated: bool,
+    pub(crate) test: Test,
 }
 
 /// The operator's family with the policy's values.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Test {
+pub(crate) enum Test {
     Text(Vec<Pattern>),
     Arn(Vec<Pattern>),
     Binary(Vec<Binary>),
@@ -66,7 +66,7 @@ enum Test {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Comparison {
+pub(crate) enum Comparison {
     Equal,
     Less,
     LessOrEqual,

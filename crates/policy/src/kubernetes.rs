@@ -30,6 +30,10 @@ const ON_COLLECTIONS: [(&str, &str); 3] = [
 /// Two names that no policy mentions. A pattern that matches both matches every name.
 const STRANGERS: [&str; 2] = ["\u{1}", "\u{2}\u{3}\u{4}"];
 
+/// An object that is not sensitive, and one that is.
+pub(crate) const EXAMPLES: [&str; 2] =
+    ["arn:aws:kubernetes:::c/n/core/pods/p", "arn:aws:kubernetes:::c/n/core/secrets/s"];
+
 /// The parts of an object's ARN. The namespace and the name may be empty.
 struct Object<'a> {
     cluster: &'a str,
@@ -62,6 +66,26 @@ pub(crate) fn is_sensitive(arn: &str) -> bool {
         || matches!(subresource, "attach" | "exec" | "portforward" | "proxy" | "*")
 }
 
+/// Returns true if an ARN that begins with `prefix` could be that of a Kubernetes resource.
+pub(crate) fn may_begin_with(prefix: &str) -> bool {
+    prefix.starts_with(PREFIX) || PREFIX.starts_with(prefix)
+}
+
+/// Returns true if [`is_sensitive`] is equal for all ARNs that begin with `prefix`.
+pub(crate) fn fixes_sensitivity(prefix: &str) -> bool {
+    !may_begin_with(prefix) || Object::parse(prefix).is_some()
+}
+
+/// Returns true if the statement denies `action` on a collection, or its action on the members.
+pub(crate) fn denies_members(statement: &Statement, action: &str, scope: Scope<'_>) -> bool {
+    let covers = |action: &str| statement.names_action(action, scope) != Truth::False;
+    // A `NotAction` that lists the collection's verb exempts it on purpose.
+    let is_implied = matches!(statement.actions, Actions::Any(_));
+    let mut listed = ON_COLLECTIONS.iter().filter(|(listed, _)| equals(action, listed));
+    statement.effect == Effect::Deny
+        && listed.any(|(_, on_member)| covers(action) || (is_implied && covers(on_member)))
+}
+
 /// Returns true if the statement could refuse a collection because of one member.
 pub(crate) fn may_protect_members(statement: &Statement) -> bool {
     statement.effect == Effect::Deny && statement.may_be_of_service(&["kubernetes:"])
@@ -71,21 +95,29 @@ pub(crate) fn is_on_collection(action: &str) -> bool {
     ON_COLLECTIONS.iter().any(|(listed, _)| equals(action, listed))
 }
 
+/// Returns a context in which a condition may hold if it may hold for a member of any collection.
+pub(crate) fn any_member_context(request: &Context) -> Context {
+    let mut context = request.clone();
+    context.insert_unknown("kubernetes:namespace");
+    context.insert_unknown("kubernetes:name");
+    context
+}
+
 /// The objects that a request for a collection reaches.
 pub(crate) struct Members<'a> {
     action: &'a str,
-    member_action: &'static str,
     /// The members' ARNs.
     shape: Vec<Slot>,
     /// The request's keys, in which the parts that differ between members are unknown.
-    context: Context,
+    pub(crate) context: Context,
 }
 
 impl<'a> Members<'a> {
     /// Returns `None` unless the request is for a collection.
     pub(crate) fn of(request: &Request<'a>) -> Option<Self> {
-        let (_, member_action) =
-            ON_COLLECTIONS.into_iter().find(|(action, _)| equals(request.action, action))?;
+        if !is_on_collection(request.action) {
+            return None;
+        }
         let Object { cluster, namespace, group, resource, name } = Object::parse(request.resource)?;
         let (mut shape, mut context) = (Vec::new(), request.context.clone());
         let text = |text: String| text.chars().map(Slot::Char).collect::<Vec<_>>();
@@ -101,16 +133,20 @@ impl<'a> Members<'a> {
             shape.push(Slot::Run { without: &['/'] });
             context.insert_unknown("kubernetes:name");
         }
-        Some(Self { action: request.action, member_action, shape, context })
+        Some(Self { action: request.action, shape, context })
     }
 
     /// Returns true if the statement may deny the request for at least one member.
     pub(crate) fn are_protected_by(&self, statement: &Statement, budget: &Budget) -> bool {
         let scope = Scope { context: &self.context, budget };
-        let covers = |action: &str| statement.names_action(action, scope) != Truth::False;
-        // A `NotAction` that lists the collection's verb exempts it on purpose.
-        let is_implied = matches!(statement.actions, Actions::Any(_));
-        let fits = || match &statement.resources {
+        denies_members(statement, self.action, scope)
+            && self.may_be_named_by(statement, scope)
+            && statement.conditions_hold(scope) != Truth::False
+    }
+
+    /// Returns true if the statement's resources may include a member.
+    pub(crate) fn may_be_named_by(&self, statement: &Statement, scope: Scope<'_>) -> bool {
+        match &statement.resources {
             Resources::All => true,
             Resources::Any(patterns) => {
                 patterns.iter().any(|pattern| pattern.may_match_shape(&self.shape, scope))
@@ -118,11 +154,7 @@ impl<'a> Members<'a> {
             Resources::AllBut(_) => STRANGERS
                 .iter()
                 .any(|name| statement.names_resource(&self.example(name), scope) != Truth::False),
-        };
-        statement.effect == Effect::Deny
-            && (covers(self.action) || (is_implied && covers(self.member_action)))
-            && fits()
-            && statement.conditions_hold(scope) != Truth::False
+        }
     }
 
     /// Returns the ARN of the member that has `name` in each open part.

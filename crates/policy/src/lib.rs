@@ -60,6 +60,7 @@ mod message;
 mod name;
 mod operand;
 mod pattern;
+pub mod plan;
 mod principal;
 mod privilege;
 mod reliance;

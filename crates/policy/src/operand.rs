@@ -30,11 +30,11 @@ impl fmt::Display for Binary {
 }
 
 /// One, as a [`Decimal`] holds it.
-const ONE: i128 = 1_000_000_000;
+pub(crate) const ONE: i128 = 1_000_000_000;
 
 /// A decimal number as a multiple of 10⁻⁹: up to 18 digits before the point and 9 after it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Decimal(i128);
+pub(crate) struct Decimal(pub(crate) i128);
 
 impl Decimal {
     pub(crate) fn parse(text: &str) -> Option<Self> {
@@ -57,13 +57,16 @@ impl Decimal {
 
     /// The number, the one below it and the one above it.
     pub(crate) fn around(&self) -> [String; 3] {
-        [0, -ONE, ONE].map(|step| {
-            let Self(value) = Self(self.0 + step);
-            let sign = if value < 0 { "-" } else { "" };
-            let (whole, fraction) = (value.abs() / ONE, value.abs() % ONE);
-            let text = format!("{sign}{whole}.{fraction:09}");
-            text.trim_end_matches('0').trim_end_matches('.').to_owned()
-        })
+        [0, -ONE, ONE].map(|step| Self(self.0 + step).to_string())
+    }
+}
+
+impl fmt::Display for Decimal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let sign = if self.0 < 0 { "-" } else { "" };
+        let (whole, fraction) = (self.0.abs() / ONE, self.0.abs() % ONE);
+        let text = format!("{sign}{whole}.{fraction:09}");
+        f.write_str(text.trim_end_matches('0').trim_end_matches('.'))
     }
 }
 

@@ -25,7 +25,7 @@ use crate::{
 pub const PATTERN_CHARS_MAX: usize = 4_096;
 
 /// How many colons part an ARN.
-const ARN_COLONS: usize = 5;
+pub(crate) const ARN_COLONS: usize = 5;
 
 /// One step of a pattern without variables.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,7 +38,7 @@ pub(crate) enum Token {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Piece {
+pub(crate) enum Piece {
     Token(Token),
     /// The value of a condition key, or the default if it has none.
     Variable {
@@ -76,7 +76,7 @@ pub(crate) struct Pattern {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Body {
+pub(crate) enum Body {
     /// Without variables: most patterns, and four bytes a character.
     Plain(Vec<Token>),
     Template(Vec<Piece>),
@@ -162,6 +162,10 @@ impl Pattern {
         let Body::Plain(tokens) = &self.body else { return false };
         let mut tokens = tokens.iter();
         prefix.into_iter().all(|token| tokens.next() == Some(&token))
+    }
+
+    pub(crate) fn body(&self) -> &Body {
+        &self.body
     }
 
     /// Whether letters compare without case.

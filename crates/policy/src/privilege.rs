@@ -49,6 +49,8 @@ const ACTIONS: &[(&str, Privilege)] = {
         ("writ:getprincipalaccess", ReadsEntities),
         ("writ:listconflicts", ReadsEntities),
         ("writ:listprincipalswithaccess", ReadsEntities),
+        // A plan quotes the values in a principal's policies.
+        ("writ:plan", ReadsEntities),
         ("writ:getcompliancereport", ReadsCredentials),
         ("writ:listjointokens", ReadsCredentials),
         // Each change of these three needs its own IAM action, so only their replies count.
@@ -178,7 +180,7 @@ pub(crate) enum Author {
 pub(crate) struct Withheld {
     bits: u8,
     /// True for an `Allow` whose conditions may hold for a request, and for no IAM call.
-    is_conditional: bool,
+    pub(crate) is_conditional: bool,
     author: Author,
 }
 
@@ -222,7 +224,7 @@ impl Withheld {
         self.bits == 0 && !self.is_conditional
     }
 
-    fn contains(self, privilege: Privilege) -> bool {
+    pub(crate) fn contains(self, privilege: Privilege) -> bool {
         self.bits & privilege.bit() != 0
     }
 }
@@ -257,7 +259,7 @@ pub(crate) fn allows<'a>(
 }
 
 /// Returns the context that an IAM call of the same caller would have, on any entity.
-fn iam_context(request: &Context, privilege: Privilege) -> Context {
+pub(crate) fn iam_context(request: &Context, privilege: Privilege) -> Context {
     let mut context = request.clone();
     context.insert("aws:RequestedRegion", Privilege::IAM_REGION);
     for (resource, principal) in Privilege::ACCOUNT_KEYS {
@@ -271,16 +273,41 @@ fn iam_context(request: &Context, privilege: Privilege) -> Context {
 
 /// Returns true if the statement spells out the action's service, in an action or in a resource.
 fn names(statement: &Statement, request: &Request<'_>, scope: Scope<'_>) -> bool {
-    let service = service_of(request.action);
-    let spells = |pattern: &Pattern, part: usize, text: &str| {
-        pattern.skeleton().split(':').nth(part).is_some_and(|own| equals(service, own))
-            && pattern.matches(text, scope) == Truth::True
+    names_in_action(statement, request.action, scope)
+        || naming_resources(statement, request.action)
+            .any(|pattern| pattern.matches(request.resource, scope) == Truth::True)
+}
+
+/// Returns true if a pattern that matches the action spells out its service.
+pub(crate) fn names_in_action(statement: &Statement, action: &str, scope: Scope<'_>) -> bool {
+    let Actions::Any(patterns) = &statement.actions else { return false };
+    spelling(statement, patterns, 0, action).any(|one| one.matches(action, scope) == Truth::True)
+}
+
+/// Returns the statement's resource patterns that spell out the action's service.
+pub(crate) fn naming_resources<'a>(
+    statement: &'a Statement,
+    action: &'a str,
+) -> impl Iterator<Item = &'a Pattern> {
+    let patterns = match &statement.resources {
+        Resources::Any(patterns) => patterns.as_slice(),
+        Resources::All | Resources::AllBut(_) => &[],
     };
-    let in_action = matches!(&statement.actions, Actions::Any(patterns)
-        if patterns.iter().any(|pattern| spells(pattern, 0, request.action)));
-    let in_resource = matches!(&statement.resources, Resources::Any(patterns)
-        if patterns.iter().any(|pattern| spells(pattern, 2, request.resource)));
-    statement.withheld.author == Author::Customer && (in_action || in_resource)
+    spelling(statement, patterns, 2, action)
+}
+
+/// Returns the patterns of a customer's statement that have the action's service as field `part`.
+fn spelling<'a>(
+    statement: &'a Statement,
+    patterns: &'a [Pattern],
+    part: usize,
+    action: &'a str,
+) -> impl Iterator<Item = &'a Pattern> {
+    patterns.iter().filter(move |pattern| {
+        let is_service = |own| equals(service_of(action), own);
+        statement.withheld.author == Author::Customer
+            && pattern.skeleton().split(':').nth(part).is_some_and(is_service)
+    })
 }
 
 fn service_of(action: &str) -> &str {
