@@ -11,7 +11,8 @@ use crate::{Identity, authz::profile::KeyGroups, organizations::organization};
 
 pub(crate) const VIA_SERVICE: &str = "aws:viaawsservice";
 const RESOURCE_ACCOUNT: &str = "aws:resourceaccount";
-const RESOURCE_KEYS: [&str; 3] = [RESOURCE_ACCOUNT, "aws:resourceorgid", "aws:resourceorgpaths"];
+pub(crate) const RESOURCE_KEYS: [&str; 3] =
+    [RESOURCE_ACCOUNT, "aws:resourceorgid", "aws:resourceorgpaths"];
 
 /// The facts behind the node's keys.
 #[derive(Clone, Copy)]
@@ -44,6 +45,11 @@ impl NodeKeys<'_> {
             }
         }
     }
+}
+
+/// Returns true if the node sets the key, which is in lower case, or gives it a default.
+pub(crate) fn is_node_key(key: &str) -> bool {
+    matches!(key, "aws:currenttime" | "aws:epochtime" | VIA_SERVICE) || RESOURCE_KEYS.contains(&key)
 }
 
 pub(crate) fn insert_time(context: &mut Context, now: Timestamp) {

@@ -4,6 +4,8 @@
 //! for every condition key that a policy mentions. The question cannot set a key that derives from
 //! the principal or from its credential.
 
+mod plan;
+
 use std::sync::Arc;
 
 use model::{AccountId, Arn, Timestamp, fold};
@@ -266,12 +268,23 @@ impl<'a> Question<'a> {
         context: &Context,
     ) -> Option<ResourceLayer> {
         let caller = self.caller().unwrap_or(&asked.caller);
+        let is_needed = self.resource_policy.is_some()
+            || self.owner.is_some_and(|owner| {
+                owner != caller.account || needs_resource_policy(self.action, self.resource)
+            });
+        is_needed.then(|| self.resource_side(identity, asked, context))
+    }
+
+    /// Returns the resource's layer, even if it cannot change the decision.
+    fn resource_side(
+        &self,
+        identity: &Identity,
+        asked: &Asked,
+        context: &Context,
+    ) -> ResourceLayer {
+        let caller = self.caller().unwrap_or(&asked.caller);
         let (account, unique_id) = (caller.account, caller.unique_id());
         let owner = self.owner.unwrap_or(account);
-        let is_needed = self.owner.is_some() && needs_resource_policy(self.action, self.resource);
-        if owner == account && self.resource_policy.is_none() && !is_needed {
-            return None;
-        }
         let own = caller.entity().map(|entity| identity.arns(entity)).unwrap_or_default();
         let mut arns: Vec<String> = own.iter().map(Arn::to_string).collect();
         arns.push(caller.arn(identity).to_string());
@@ -294,7 +307,7 @@ impl<'a> Question<'a> {
             certain: true,
             alternatives: vec![Arc::clone(document)],
         };
-        Some(ResourceLayer {
+        ResourceLayer {
             sources: self.resource_policy.map(source).into_iter().collect(),
             bindings,
             caller: TrustCaller { account, arns, unique_id },
@@ -303,7 +316,7 @@ impl<'a> Question<'a> {
             has_boundary: caller
                 .entity()
                 .is_some_and(|entity| !boundary::may_limit(identity, entity).is_empty()),
-        })
+        }
     }
 
     /// Returns the session ARNs in the resource policy that could be the principal's.
