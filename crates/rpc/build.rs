@@ -24,6 +24,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "console",
         "offboarding",
         "membership",
+        "plan",
     ]
     .map(|name| format!("{root}/writ/v1/{name}.proto"));
     let descriptors = protox::compile(files, [root])?;

@@ -24,6 +24,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "console",
         "offboarding",
         "membership",
+        "plan",
     ]
     .map(|name| format!("{root}/writ/v1/{name}.proto"));
     let descriptors = protox::compile(files, [root])?;
@@ -46,6 +47,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         ".writ.v1.SessionClaims",
         ".writ.v1.SignedHttpRequest",
     ]);
+    config.btree_map([".writ.v1.PlanRequest"]);
     config.compile_fds(descriptors)?;
     Ok(())
 }

@@ -42,8 +42,8 @@ use crate::{
     v1::{
         access_server, api_keys_server, authorization_server, backup_server, certificates_server,
         cluster_server, compliance_server, conflicts_server, console_server, instances_server,
-        keys_server, membership_server, offboarding_server, propagation_server, reads_server,
-        transfer_server,
+        keys_server, membership_server, offboarding_server, plans_server, propagation_server,
+        reads_server, transfer_server,
     },
 };
 
@@ -73,6 +73,7 @@ const SIGNED_SERVICES: &[&str] = &[
     api_keys_server::SERVICE_NAME,
     instances_server::SERVICE_NAME,
     authorization_server::SERVICE_NAME,
+    plans_server::SERVICE_NAME,
     backup_server::SERVICE_NAME,
     certificates_server::SERVICE_NAME,
     cluster_server::SERVICE_NAME,
@@ -88,10 +89,15 @@ const SIGNED_SERVICES: &[&str] = &[
 ];
 
 /// The services that accept an API key.
-const BEARER_SERVICES: [&str; 3] =
-    [authorization_server::SERVICE_NAME, propagation_server::SERVICE_NAME, ENVOY_SERVICE];
+const BEARER_SERVICES: [&str; 4] = [
+    authorization_server::SERVICE_NAME,
+    plans_server::SERVICE_NAME,
+    propagation_server::SERVICE_NAME,
+    ENVOY_SERVICE,
+];
 /// The services that count checks, not calls, against a caller's rate limit.
-const CHECK_SERVICES: [&str; 2] = [authorization_server::SERVICE_NAME, ENVOY_SERVICE];
+const CHECK_SERVICES: [&str; 3] =
+    [authorization_server::SERVICE_NAME, plans_server::SERVICE_NAME, ENVOY_SERVICE];
 const ENVOY_SERVICE: &str = "envoy.service.auth.v3.Authorization";
 
 type BoxError = Box<dyn std::error::Error + Send + Sync>;

@@ -31,6 +31,7 @@ mod listener;
 pub(crate) mod membership;
 mod offboarding;
 mod peer;
+mod plans;
 mod propagation;
 mod reads;
 pub(crate) mod router;

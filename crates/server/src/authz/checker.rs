@@ -46,6 +46,14 @@ pub(super) struct Call<'a> {
     pub(super) now: Timestamp,
 }
 
+/// A check that is ready for the policies.
+pub(super) struct Asked<'a> {
+    pub(super) question: Question<'a>,
+    pub(super) profile: &'a Profile,
+    /// True if the requester may see the principal's policies.
+    pub(super) is_own: bool,
+}
+
 /// Decides checks and records the use of services.
 pub struct Checker {
     /// The last validated long-term credential of each principal.
@@ -120,14 +128,39 @@ impl Checker {
         check: &Check,
         resource_policy: Option<&Arc<Document>>,
     ) -> Answer {
+        let identity = call.node.identity();
+        let decide = |Asked { question, profile, is_own }: Asked<'_>| match if is_own {
+            check.detail
+        } else {
+            Detail::Verdict
+        } {
+            Detail::Verdict | Detail::Probe => {
+                Decided::Verdict(question.verdict(identity, profile))
+            }
+            Detail::Statements => Decided::Statements(question.decision(identity, profile)),
+            Detail::Explanation => {
+                Decided::Explanation(Box::new(question.explain(identity, profile)))
+            }
+        };
+        self.ask(call, subject, check, resource_policy, decide)
+            .map_or_else(Answer::unidentified, |(decided, principal)| Answer { decided, principal })
+    }
+
+    /// Finds the principal and passes its question to `answer`. It also returns the ARN of a
+    /// verified credential.
+    pub(super) fn ask<T>(
+        &self,
+        call: Call<'_>,
+        subject: Identified<'_>,
+        check: &Check,
+        resource_policy: Option<&Arc<Document>>,
+        answer: impl FnOnce(Asked<'_>) -> T,
+    ) -> Result<(T, Option<String>), ApiError> {
         let Call { node, requester, now } = call;
         let (identity, account) = (node.identity(), requester.account());
         let credential = match subject {
             Identified::Named(_) => None,
-            Identified::Credential(caller) => match self.validate(call, caller) {
-                Ok(valid) => Some(valid),
-                Err(error) => return Answer::unidentified(error),
-            },
+            Identified::Credential(caller) => Some(self.validate(call, caller)?),
             Identified::Valid(valid) => Some(Arc::clone(valid)),
         };
         let credential = credential.as_deref();
@@ -142,7 +175,7 @@ impl Checker {
                 || (has_owner && account == node.control().first_account())
         };
         let Some(profile) = self.profile(node, subject).filter(is_visible) else {
-            return unknown(subject);
+            return Err(unknown(subject));
         };
         let owner =
             (has_owner || ownership(node, self.ownership) == Ownership::Applied).then(|| {
@@ -161,19 +194,8 @@ impl Checker {
         if !matches!(check.detail, Detail::Explanation | Detail::Probe) {
             self.record_use(&profile, check, now);
         }
-        let decided = match if is_own(&profile) { check.detail } else { Detail::Verdict } {
-            Detail::Verdict | Detail::Probe => {
-                Decided::Verdict(question.verdict(identity, &profile))
-            }
-            Detail::Statements => Decided::Statements(question.decision(identity, &profile)),
-            Detail::Explanation => {
-                Decided::Explanation(Box::new(question.explain(identity, &profile)))
-            }
-        };
-        Answer {
-            decided,
-            principal: credential.map(|valid| valid.caller().arn(identity).to_string()),
-        }
+        let answer = answer(Asked { question, profile: &profile, is_own: is_own(&profile) });
+        Ok((answer, credential.map(|valid| valid.caller().arn(identity).to_string())))
     }
 
     /// Confirms that a credential has not expired or been revoked since its verification.
@@ -215,13 +237,13 @@ impl Checker {
     }
 }
 
-fn unknown(subject: Identified<'_>) -> Answer {
-    Answer::unidentified(aws_api::error_of(&match subject {
+fn unknown(subject: Identified<'_>) -> ApiError {
+    aws_api::error_of(&match subject {
         Identified::Named(name) => {
             Error::NoSuchEntity { noun: EntityType::Principal, name: name.to_owned() }
         }
         Identified::Credential(_) | Identified::Valid(_) => Error::InvalidClientTokenId,
-    }))
+    })
 }
 
 /// Returns the rule for checks by name. The production profile overrides the node's setting.

@@ -4,6 +4,7 @@
 //! and fresh and that the requester is authorized. No answer or refusal leaves before the state
 //! behind it is durable.
 
+pub(crate) mod plan;
 mod subjects;
 
 use std::{
@@ -95,7 +96,7 @@ impl Checks {
         if checks.iter().any(|check| !check.consistency_token.is_empty()) {
             Box::pin(self.reach(checks)).await?;
         }
-        let mut pending = self.prepare(requester, checks).await?.into_iter();
+        let mut pending = self.prepare(requester, CHECK, checks).await?.into_iter();
         let explains = checks.iter().any(|check| check.detail == Detail::Explanation);
         let actions: &[&str] = if explains { &[CHECK, EXPLAIN] } else { &[CHECK] };
         let mut answers = Vec::with_capacity(checks.len());
@@ -163,7 +164,8 @@ impl Checks {
         check: &Check,
     ) -> Result<Vec<NearMiss>, Refusal> {
         let explained = [Check { detail: Detail::Explanation, ..check.clone() }];
-        let (pending, mut answers) = (self.prepare(requester, &explained).await?, Vec::new());
+        let (pending, mut answers) =
+            (self.prepare(requester, CHECK, &explained).await?, Vec::new());
         let decide = |call: Call<'_>| self.decide_slice(call, pending.into_iter(), &mut answers);
         self.look(requester, &[CHECK], decide)?.0?;
         Ok(match answers.pop().map(|answer| answer.decided) {
@@ -210,6 +212,7 @@ impl Checks {
     async fn prepare<'a>(
         &self,
         requester: &Requester,
+        permission: &str,
         checks: &'a [Check],
     ) -> Result<Vec<Ready<'a>>, Refusal> {
         let (mut ready, mut is_authorized) = (Vec::with_capacity(checks.len()), false);
@@ -218,7 +221,7 @@ impl Checks {
             if known.is_none() || check.resource_policy.is_some() {
                 // Only an authorized requester may cause the slow steps.
                 if !std::mem::replace(&mut is_authorized, true) {
-                    self.read(requester, CHECK, |_| ()).await?;
+                    self.read(requester, permission, |_| ()).await?;
                 }
                 tokio::task::consume_budget().await;
             }

@@ -1,5 +1,6 @@
-//! The JSON API for checks and waits, under `/v1/`. `proto/openapi.json` describes it.
+//! The JSON API for checks, plans and waits, under `/v1/`. `proto/openapi.json` describes it.
 
+mod plan;
 mod reply;
 mod request;
 
@@ -18,6 +19,7 @@ use super::{
         callers::Callers,
         json_response::json_response,
         observation::Observation,
+        plan_messages,
         request::{check_post, not_found, tokens},
     },
     listener::Client,
@@ -50,6 +52,7 @@ impl ChecksHttp {
             "/v1/check" => ("Check", request::check),
             "/v1/check/batch" => ("BatchCheck", request::batch),
             "/v1/authorize" => ("Authorize", request::authorize),
+            "/v1/plan" => ("Plan", plan::request),
             "/v1/wait" => ("Wait", request::wait),
             "/v1/openapi.json" => return json_response(200, OPENAPI),
             _ => return refuse(&not_found("No such path: see /v1/openapi.json")),
@@ -81,6 +84,11 @@ impl ChecksHttp {
             Call::One(check) => reply::one(&check, self.checks.decide(&requester, &check).await?),
             Call::Batch(checks) => {
                 reply::batch(&checks, self.checks.decide(&requester, &checks).await?)
+            }
+            Call::Plan(request) => {
+                let (check, options) = *request;
+                let answer = plan_messages::answer(&self.checks, &requester, check, options);
+                plan::reply(&Box::pin(answer).await?)
             }
             Call::Wait(wait) => {
                 let wait = Box::pin(waits::begin(self.callers.admit(requester)?, &wait)).await?;

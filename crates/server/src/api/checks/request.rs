@@ -14,7 +14,7 @@ use serde_json::value::RawValue;
 use wire::v1;
 
 use crate::{
-    api::edge::check_messages,
+    api::edge::{check_messages, plan_messages::Options},
     authz::{check::Check, limits::BadField},
 };
 
@@ -28,6 +28,7 @@ pub(super) enum Call {
     /// Exactly one check.
     One(Vec<Check>),
     Batch(Vec<Check>),
+    Plan(Box<(Check, Options)>),
     Wait(v1::WaitRequest),
 }
 
@@ -38,6 +39,7 @@ impl Call {
             Self::One(checks) | Self::Batch(checks) => {
                 checks.first_mut().map(|check| &mut check.consistency_token)
             }
+            Self::Plan(plan) => Some(&mut plan.0.consistency_token),
             Self::Wait(wait) => Some(&mut wait.consistency_token),
         };
         if let Some(own) = own.filter(|_| !token.is_empty()) {
@@ -89,7 +91,7 @@ pub(super) fn wait(body: &[u8]) -> Result<Call, ApiError> {
     }))
 }
 
-fn parse<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T, ApiError> {
+pub(super) fn parse<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T, ApiError> {
     let text = str::from_utf8(body)
         .map_err(|error| ApiError::invalid_input(format!("The body is not UTF-8: {error}")))?;
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
@@ -120,25 +122,25 @@ fn without_value(message: String) -> String {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, expecting = "an object")]
-struct Item<'a> {
-    principal: Option<String>,
-    request: Option<Box<Signed>>,
-    bearer_token: Option<String>,
-    action: String,
-    resource: String,
-    context: Option<Entries>,
+pub(super) struct Item<'a> {
+    pub(super) principal: Option<String>,
+    pub(super) request: Option<Box<Signed>>,
+    pub(super) bearer_token: Option<String>,
+    pub(super) action: String,
+    pub(super) resource: String,
+    pub(super) context: Option<Entries>,
     #[serde(borrow)]
-    resource_policy: Option<&'a RawValue>,
-    resource_account: Option<String>,
-    consistency_token: Option<String>,
-    wait_ms: Option<u32>,
-    explain: Option<bool>,
-    verdict_only: Option<bool>,
+    pub(super) resource_policy: Option<&'a RawValue>,
+    pub(super) resource_account: Option<String>,
+    pub(super) consistency_token: Option<String>,
+    pub(super) wait_ms: Option<u32>,
+    pub(super) explain: Option<bool>,
+    pub(super) verdict_only: Option<bool>,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, expecting = "an object")]
-struct Signed {
+pub(super) struct Signed {
     method: String,
     url: String,
     headers: Option<Entries>,
@@ -163,7 +165,7 @@ struct Wait {
 }
 
 impl Item<'_> {
-    fn into_check(self) -> Result<Check, BadField> {
+    pub(super) fn into_check(self) -> Result<Check, BadField> {
         let bad = |field, problem: &str| Err(BadField { field, problem: problem.to_owned() });
         let is_empty = |text: &Option<String>| text.as_deref().is_none_or(str::is_empty);
         if self.request.is_none() && is_empty(&self.principal) && is_empty(&self.bearer_token) {
@@ -210,7 +212,7 @@ impl Signed {
 
 /// An object whose members each have one value or a list of values.
 #[derive(Default)]
-struct Entries(Vec<v1::ContextEntry>);
+pub(super) struct Entries(Vec<v1::ContextEntry>);
 
 impl<'de> Deserialize<'de> for Entries {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {

@@ -9,4 +9,5 @@ mod explanation;
 pub(crate) mod forwarded;
 pub(crate) mod json_response;
 pub(crate) mod observation;
+pub(crate) mod plan_messages;
 pub(crate) mod request;

@@ -113,6 +113,7 @@ pub(crate) async fn serve(
         .add_service(certificates.for_nodes())
         .add_service(Joins::server(own(), kek, discovery.clone()))
         .add_service(super::discovery::server(discovery))
+        .add_service(known(super::plans::server(own(), checks.clone())))
         .add_service(known(AuthorizationServer::new(Authorizations::new(own(), checks))))
         .add_service(known(ExtAuthz { guard: own(), proxies }))
         .add_service(known(AccessServer::new(access)))
