@@ -75,7 +75,9 @@ mod tests {
             let mut lower = c.to_lowercase();
             assert!(lower.clone().all(|lower| lower.to_lowercase().eq([lower])), "{c:?}");
             match (lower.next().unwrap(), lower.next()) {
-                (one, None) => assert!(one == c || UPPER_CASES[&one].contains(&c), "{c:?}"),
+                (one, None) => {
+                    assert!(one == c || UPPER_CASES.get(&one).unwrap().contains(&c), "{c:?}")
+                }
                 _ => assert_eq!((&*c.to_string(), &*c.to_lowercase().to_string()), DOTTED_I),
             }
         }
