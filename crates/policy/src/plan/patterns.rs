@@ -15,7 +15,7 @@ use crate::{
     pattern::{ARN_COLONS, Body, Pattern, Piece, Token},
 };
 
-/// The steps for each byte of a variable's value, so that the budget also bounds a pattern's memory.
+/// The steps for each byte of a variable's value, so that the budget also bounds memory.
 const VARIABLE_STEPS: usize = 16;
 
 /// The source of a condition key's value.

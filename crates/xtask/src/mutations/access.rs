@@ -320,8 +320,8 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "a Deny of get does not refuse a list",
         file: "crates/policy/src/kubernetes.rs",
-        from: "is_implied && covers(self.member_action)",
-        to: "is_implied && self.member_action.is_empty()",
+        from: "is_implied && covers(on_member)",
+        to: "is_implied && on_member.is_empty()",
         caught_by: "-p policy --test evaluate kubernetes::",
     },
     Mutation {

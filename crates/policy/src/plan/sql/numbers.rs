@@ -29,14 +29,16 @@ impl Writer {
     /// SQLite has no regular expressions and no decimals. So this compares pairs of the whole part
     /// and the fraction, which both carry the sign.
     fn text_between_in_sqlite(&mut self, column: &Column, min: Number, max: Number) {
-        // `t` is the text, `u` is `t` without its sign, and `p` is the position of the point in `u`.
+        // `t` is the text, `u` is `t` without its sign, and `p` is the point's position in `u`.
         self.push("(WITH writ_0(t) AS (SELECT ").text(column).push("), ");
         self.push(
-            "writ_1(t, u) AS (SELECT t, SUBSTR(t, 1 + (UNICODE(t || ' ') IN (43, 45))) FROM writ_0), \
+            "writ_1(t, u) AS (SELECT t, SUBSTR(t, 1 + (UNICODE(t || ' ') IN (43, 45))) \
+             FROM writ_0), \
              writ_2(t, u, p) AS (SELECT t, u, INSTR(u || '.', '.') FROM writ_1) \
              SELECT p BETWEEN 2 AND 19 AND LENGTH(u) - p BETWEEN -1 AND 9 AND LENGTH(u) <> p \
              AND LENGTH(LTRIM(SUBSTR(u, 1, p - 1) || SUBSTR(u, p + 1), '0123456789')) = 0 \
-             AND (CAST(t AS INTEGER), CAST(SUBSTR(SUBSTR(u, p + 1) || '000000000', 1, 9) AS INTEGER) \
+             AND (CAST(t AS INTEGER), \
+             CAST(SUBSTR(SUBSTR(u, p + 1) || '000000000', 1, 9) AS INTEGER) \
              * (1 - 2 * (UNICODE(t) = 45))) BETWEEN ",
         );
         self.pair(min).push(" AND ").pair(max).push(" FROM writ_2)");
