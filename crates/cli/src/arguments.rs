@@ -406,7 +406,7 @@ pub(crate) fn parse_account(text: &str) -> Result<AccountId, String> {
     text.parse().map_err(|constraint: Constraint| constraint.to_string())
 }
 
-fn parse_pair(text: &str) -> Result<(String, String), String> {
+pub(crate) fn parse_pair(text: &str) -> Result<(String, String), String> {
     match text.split_once('=') {
         Some((key, value)) if !key.is_empty() => Ok((key.to_owned(), value.to_owned())),
         Some(_) | None => Err("KEY=VALUE is expected".to_owned()),

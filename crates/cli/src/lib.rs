@@ -33,6 +33,7 @@ mod lookup;
 mod node;
 mod offboarding;
 mod options;
+mod plan;
 mod policy;
 mod profile;
 mod removal;
@@ -52,6 +53,7 @@ pub use environment::Environment;
 pub use exit::{Error, Exit};
 pub use import::Dump;
 pub use options::{Admin, Common};
+pub use plan::{PlanArguments, plan};
 #[doc(hidden)]
 pub use profile::default_profile;
 pub use session::CALL_WITHIN;

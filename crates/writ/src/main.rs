@@ -71,6 +71,10 @@ enum Command {
     Route(route::Command),
     #[command(flatten)]
     Operator(cli::Command),
+    /// Print a SQL filter for the rows that a principal may act on. Requires writ:Plan.
+    ///
+    /// The three lines are the kind (all, none or conditional), the SQL and its parameters.
+    Plan(Box<cli::PlanArguments>),
     /// Exit with 0 if a node is ready, else print the reason.
     Health {
         /// The node's `--listen-ops` address.
@@ -172,6 +176,7 @@ fn main() -> ExitCode {
             route::run(command).map_or_else(|error| fail(&error.to_string()), |text| show(&text))
         }
         Command::Operator(command) => runtime.block_on(operate(command)),
+        Command::Plan(arguments) => runtime.block_on(plan(*arguments)),
     }
 }
 
@@ -276,7 +281,17 @@ async fn operate(command: cli::Command) -> ExitCode {
     let environment = cli::Environment::of_process();
     let (mut out, mut progress) = (stdout(), stderr());
     let mut output = cli::Output { out: &mut out, progress: &mut progress };
-    match cli::run_boxed(command, &environment, &mut output).await {
+    exit_code(cli::run_boxed(command, &environment, &mut output).await)
+}
+
+async fn plan(arguments: cli::PlanArguments) -> ExitCode {
+    let (mut out, mut progress) = (stdout(), stderr());
+    let mut output = cli::Output { out: &mut out, progress: &mut progress };
+    exit_code(cli::plan(arguments, &cli::Environment::of_process(), &mut output).await)
+}
+
+fn exit_code(result: Result<cli::Exit, cli::Error>) -> ExitCode {
+    match result {
         Ok(exit) => exit.code().into(),
         Err(error) => {
             fail(&error.to_string());

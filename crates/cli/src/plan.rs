@@ -1,0 +1,102 @@
+//! `writ plan`: prints the SQL filter for the rows that a principal may act on.
+
+use std::collections::BTreeMap;
+
+use clap::{Args, builder::NonEmptyStringValueParser};
+use rpc::v1::plans_client::PlansClient;
+use serde_json::Value;
+use tonic::Status;
+use wire::v1::{CheckRequest, PlanKind, PlanRequest};
+
+use crate::{
+    Common, Environment, Exit, Output,
+    arguments::parse_pair,
+    check::group,
+    exit::Error,
+    lookup,
+    session::{Prefer, Session, request},
+};
+
+/// `writ plan`.
+#[derive(Clone, Debug, Args)]
+pub struct PlanArguments {
+    /// The principal's ARN or unique id, or a user's name. A name requires iam:GetUser.
+    #[arg(long)]
+    principal: String,
+    /// The action, such as shop:GetOrder.
+    #[arg(long)]
+    action: String,
+    /// A row's ARN, with {name} for each part that comes from a column.
+    #[arg(long, value_name = "TEMPLATE")]
+    resource: String,
+    /// The column of a template variable or a condition key (repeatable).
+    #[arg(long = "column", value_name = "KEY=COLUMN", value_parser = parse_pair)]
+    columns: Vec<(String, String)>,
+    /// A column's type: text, integer or boolean (repeatable).
+    #[arg(long = "type", value_name = "COLUMN=TYPE", value_parser = parse_pair)]
+    types: Vec<(String, String)>,
+    /// A resource condition key that no row has (repeatable).
+    #[arg(long, value_name = "KEY")]
+    absent: Vec<String>,
+    /// A condition key that is equal for all rows, and its value (repeatable).
+    #[arg(long, value_name = "KEY=VALUE", value_parser = parse_pair)]
+    context: Vec<(String, String)>,
+    /// The id of the account that owns the rows.
+    #[arg(long, value_name = "ACCOUNT")]
+    resource_account: Option<String>,
+    /// The database's SQL.
+    #[arg(long, default_value = "postgres", value_parser = ["postgres", "sqlite", "mysql"])]
+    dialect: String,
+    /// Evaluate a state that includes this consistency token's writes (repeatable).
+    #[arg(long, value_parser = NonEmptyStringValueParser::new())]
+    token: Vec<String>,
+    #[command(flatten)]
+    common: Common,
+}
+
+/// Prints the plan's kind, its SQL, and its parameters as a JSON list, each on one line.
+///
+/// # Errors
+/// When the node refuses the plan or does not know the principal.
+pub async fn plan(
+    arguments: PlanArguments,
+    environment: &Environment,
+    output: &mut Output<'_>,
+) -> Result<Exit, Error> {
+    let PlanArguments { principal, action, resource, absent, dialect, common, .. } = arguments;
+    let (columns, types) = (map("column", arguments.columns)?, map("type", arguments.types)?);
+    let connection = Session::new(environment)?.connect_any(&common, Prefer::Replicas).await?;
+    let consistency_token = arguments.token.join(",");
+    let check = Some(CheckRequest {
+        principal: lookup::principal(&connection, principal, &consistency_token).await?,
+        action,
+        resource,
+        context: group(arguments.context),
+        resource_account: arguments.resource_account.unwrap_or_default(),
+        consistency_token,
+        ..CheckRequest::default()
+    });
+    let message = PlanRequest { check, columns, types, absent, dialect, first_parameter: 0 };
+    let reply = PlansClient::new(connection).plan(request(message)).await;
+    let reply = reply.map_err(Error::Refused)?.into_inner();
+    if !reply.error_code.is_empty() {
+        return Err(Error::Refused(Status::not_found(reply.error_message)));
+    }
+    let kind = match reply.kind() {
+        PlanKind::All => "all",
+        PlanKind::Conditional => "conditional",
+        PlanKind::None | PlanKind::Unspecified => "none",
+    };
+    output.result(&format!("{kind}\n{}\n{}\n", reply.sql, Value::from(reply.parameters)))?;
+    Ok(Exit::Ok)
+}
+
+fn map(flag: &str, pairs: Vec<(String, String)>) -> Result<BTreeMap<String, String>, Error> {
+    let mut map = BTreeMap::new();
+    for (key, value) in pairs {
+        if map.insert(key.clone(), value).is_some() {
+            return Err(Error::Usage(format!("--{flag} names `{key}` twice")));
+        }
+    }
+    Ok(map)
+}
