@@ -85,6 +85,16 @@ def check(user):
     return user.post("/v1/check", body, user.bearer).ok
 
 
+def plan(user):
+    body = {"principal": "arn:aws:iam::123456789012:root", "action": "a:B", "resource": "*"}
+    return user.post("/v1/plan", body, user.bearer).ok
+
+
+def grpc_plan(user):
+    message = field(1, field(1, b"any"), field(2, b"a:B"), field(3, b"*"))
+    return user.grpc("/writ.v1.Plans/Plan", message, user.bearer)
+
+
 def wait(user):
     return user.post("/v1/wait", {}, user.sign).ok
 
@@ -185,6 +195,8 @@ PROTOCOLS = [
         (SIGN_IN, "refused", "ConsoleLogin", "AccessDenied"),
     ),
     unrecorded(check, "Check"),
+    unrecorded(plan, "Plan"),
+    Protocol(grpc_plan, "grpc", ("Plan", "ok"), ("Unknown", GRPC, "Plan", GRPC)),
     unrecorded(wait, "Wait", SIGNATURE),
     unrecorded(authzen, "AuthZen"),
     unrecorded(kubernetes, "KubernetesReview"),

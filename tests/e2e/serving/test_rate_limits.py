@@ -46,6 +46,8 @@ def test_each_check_of_a_batch_counts(cluster, limit):
     assert (reply.status_code, reply.headers["Retry-After"]) == (429, "1")
     assert "`rate_limits.caller_checks_per_s` is 1" in reply.text
     assert exhausted(Grpc(cluster, 4), "Check", noisy, CHECK)
+    assert api.post("/v1/plan", CHECK)[0] == 429
+    assert exhausted(Grpc(cluster, 4), "Plan", noisy, {"check": CHECK}, "writ.v1.Plans")
     assert Http(cluster.endpoint(4), quiet).post("/v1/check", CHECK)[0] == 200
 
 

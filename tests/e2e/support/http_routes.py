@@ -26,6 +26,7 @@ ROUTES = [
     "POST /v1/check/batch",
     "POST /v1/kubernetes/{cluster}/subject-access-review",
     "POST /v1/kubernetes/{cluster}/token-review",
+    "POST /v1/plan",
     "POST /v1/wait",
     *(
         f"{method} /scim/v2/{collection}{rest}"

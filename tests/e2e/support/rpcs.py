@@ -24,6 +24,7 @@ REFUSED = {
     "Member": "ReportStop ReadTransactions",
     "Membership": "SetClusterProfile ListUnsharedWrites ResubmitWrites",
     "Peer": "Leave",
+    "Plans": "Plan",
     "Propagation": "WaitForPropagation CompareTokens",
     "Raft": "AppendEntries Vote InstallSnapshot",
     "Reads": "Query",
@@ -45,6 +46,7 @@ REQUESTS = {
     "Offboarding/ListCreatedCredentials": {"user": "any"},
     "Offboarding/RevokeRoleSessions": {"role": "any"},
     "Offboarding/RevokeJoinToken": {"id": "0" * 16},
+    "Plans/Plan": {"check": {"principal": "any", "action": "a:B", "resource": "*"}},
     "Reads/Query": {"form": b"Action=ListUsers&Version=2010-05-08"},
 }
 DENIED = ("PERMISSION_DENIED", "UNAUTHENTICATED")
