@@ -1,0 +1,29 @@
+"""A client for Writ's authorization checks.
+
+`writ_client.asgi` has the middleware, and `writ_client.sqlalchemy` has the filter for plans.
+"""
+
+from ._client import AsyncClient, Client
+from ._errors import RefusedError, TokenRefusedError, UnavailableError, WritError
+from ._replies import Decision, ErrorDetail, Plan, Statement, WaitOutcome
+from ._requests import Check, Context, PlanRequest, SignedRequest, Subject, WaitOptions
+
+__all__ = [
+    "AsyncClient",
+    "Check",
+    "Client",
+    "Context",
+    "Decision",
+    "ErrorDetail",
+    "Plan",
+    "PlanRequest",
+    "RefusedError",
+    "SignedRequest",
+    "Statement",
+    "Subject",
+    "TokenRefusedError",
+    "UnavailableError",
+    "WaitOptions",
+    "WaitOutcome",
+    "WritError",
+]

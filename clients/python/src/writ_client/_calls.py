@@ -1,0 +1,126 @@
+"""The calls of the API, and the consistency tokens that they carry.
+
+An answer covers every answer that the client returned before the call began. A reply's token
+replaces the tokens of its request, so the client holds at most one token per concurrent call.
+"""
+
+import threading
+import time
+from collections.abc import Callable, Sequence
+from typing import TypeVar
+
+from . import _replies
+from ._errors import TokenRefusedError
+from ._nodes import Nodes, Steps
+from ._replies import Decision, Json, Plan, WaitOutcome
+from ._requests import Check, PlanRequest, WaitOptions
+
+T = TypeVar("T")
+# A node's limit for the tokens of one request.
+TOKENS_CHARS_MAX = 8192
+# A node that is behind gets this part of its time to catch up, and the rest to report its lag.
+WAIT_PART = 0.8
+
+
+class Calls:
+    def __init__(self, nodes: Nodes) -> None:
+        self.nodes = nodes
+        self._lock = threading.Lock()
+        self._tokens: set[str] = set()
+
+    def decide(self, path: str, check: Check, token: str | None) -> Steps[Decision]:
+        return self._read(path, lambda wait: {**check, **wait}, _replies.decision, token)
+
+    def batch(self, checks: Sequence[Check], token: str | None) -> Steps[list[Decision]]:
+        # A node ignores the token of an empty batch, so its reply could be older.
+        if not checks:
+            return []
+        return (
+            yield from self._read(
+                "/v1/check/batch",
+                lambda wait: {"checks": [{**checks[0], **wait}, *checks[1:]]},
+                lambda reply: _replies.decisions(reply, len(checks)),
+                token,
+            )
+        )
+
+    def plan(self, request: PlanRequest, token: str | None) -> Steps[Plan]:
+        return self._read("/v1/plan", lambda wait: {**request, **wait}, _replies.plan, token)
+
+    def wait(self, token: str, timeout: float, options: WaitOptions) -> Steps[WaitOutcome]:
+        if not token:
+            raise ValueError("a wait needs a consistency token")
+        end, share = time.monotonic() + timeout, self.nodes.share
+
+        def attempt() -> tuple[Json, float]:
+            left = max(end - time.monotonic(), min(timeout, share / 2), 0)
+            body = {**options, "consistency_token": token, "timeout_ms": _milliseconds(left)}
+            return body, left + share
+
+        return self.nodes.post("/v1/wait", attempt, _replies.wait_outcome, end + self.nodes.timeout)
+
+    def _read(
+        self, path: str, body: Callable[[Json], Json], parse: Callable[[Json], T], token: str | None
+    ) -> Steps[T]:
+        deadline, share = time.monotonic() + self.nodes.timeout, self.nodes.share
+
+        def post(tokens: list[str]) -> Steps[tuple[T, str]]:
+            wait = {
+                "consistency_token": ",".join(tokens),
+                "wait_ms": _milliseconds(share * WAIT_PART),
+            }
+            return self.nodes.post(
+                path,
+                lambda: (body(wait), share),
+                lambda reply: (parse(reply), reply["consistency_token"]),
+                deadline,
+            )
+
+        with self._lock:
+            held = list(self._tokens)
+        try:
+            answer, newest = yield from _covering([*held, token] if token else held, post)
+        except TokenRefusedError:
+            # A bad token from the caller must not make the client forget its own.
+            if not token or (held and (yield from _is_refused(held, post))):
+                self._replace(held, [])
+            raise
+        self._replace(held, [newest])
+        return answer
+
+    def _replace(self, old: list[str], new: list[str]) -> None:
+        with self._lock:
+            self._tokens.difference_update(old)
+            self._tokens.update(new)
+
+
+def _covering(
+    tokens: list[str], post: Callable[[list[str]], Steps[tuple[T, str]]]
+) -> Steps[tuple[T, str]]:
+    """Returns an answer that covers all tokens. If they need several requests, the last counts."""
+    while True:
+        count, size = 0, -1
+        for token in tokens:
+            size += 1 + len(token)
+            if count >= 2 and size > TOKENS_CHARS_MAX:
+                break
+            count += 1
+        answer, newest = yield from post(tokens[:count])
+        if count == len(tokens):
+            return answer, newest
+        tokens = [newest, *tokens[count:]]
+
+
+def _is_refused(
+    tokens: list[str], post: Callable[[list[str]], Steps[tuple[T, str]]]
+) -> Steps[bool]:
+    try:
+        yield from _covering(tokens, post)
+    except TokenRefusedError:
+        return True
+    return False
+
+
+def _milliseconds(seconds: float) -> int:
+    """A node reads 0 as its default."""
+    return max(1, round(seconds * 1000))

@@ -1,0 +1,200 @@
+"""The sync and the async client. They do the I/O for the steps of `Calls`."""
+
+import ssl
+import time
+from collections.abc import Sequence
+from typing import Any, Self, TypeVar, Unpack
+
+import anyio
+import httpx
+
+from ._calls import Calls
+from ._nodes import Attempt, Nodes, Response, Steps
+from ._replies import Decision, Plan, WaitOutcome
+from ._requests import Check, PlanRequest, WaitOptions
+
+T = TypeVar("T")
+TIMED_OUT = "timed out"
+
+
+class Client:
+    """A client for the threads of a service. Create one and share it.
+
+    Each method raises a `WritError` if Writ gives no answer.
+
+    Args:
+        endpoints: The URLs of the nodes, nearest first, as a list or separated by commas.
+        api_key: The service's own key.
+        timeout: The seconds that a call may take. Each node gets an equal share.
+        failback: After a failover, the seconds between two tries of the first node.
+        tls: The default trusts the system's CAs.
+    """
+
+    def __init__(
+        self,
+        endpoints: str | Sequence[str],
+        api_key: str,
+        *,
+        timeout: float = 5,
+        failback: float = 30,
+        tls: ssl.SSLContext | None = None,
+    ) -> None:
+        self._calls = Calls(Nodes(endpoints, api_key, timeout, failback))
+        self._http = httpx.Client(**_http_options(self._calls.nodes, tls))
+
+    def check(self, *, consistency_token: str | None = None, **check: Unpack[Check]) -> Decision:
+        """Decides one check."""
+        return self._run(self._calls.decide("/v1/check", check, consistency_token))
+
+    def batch(
+        self, checks: Sequence[Check], *, consistency_token: str | None = None
+    ) -> list[Decision]:
+        """Decides up to 1,000 checks, in order."""
+        return self._run(self._calls.batch(checks, consistency_token))
+
+    def authorize(
+        self, *, consistency_token: str | None = None, **check: Unpack[Check]
+    ) -> Decision:
+        """Verifies a client's `request` or `bearer_token`, and decides for that client."""
+        return self._run(self._calls.decide("/v1/authorize", check, consistency_token))
+
+    def plan(self, *, consistency_token: str | None = None, **request: Unpack[PlanRequest]) -> Plan:
+        """Returns a filter for the rows that a check would allow."""
+        return self._run(self._calls.plan(request, consistency_token))
+
+    def wait(
+        self, consistency_token: str, *, timeout: float = 10, **options: Unpack[WaitOptions]
+    ) -> WaitOutcome:
+        """Waits up to `timeout` seconds for the token's writes to propagate."""
+        return self._run(self._calls.wait(consistency_token, timeout, options))
+
+    def close(self) -> None:
+        """Closes the connections."""
+        self._http.close()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def __repr__(self) -> str:
+        return f"Client({self._calls.nodes.endpoints})"
+
+    def _run(self, steps: Steps[T]) -> T:
+        try:
+            attempt = next(steps)
+            while True:
+                attempt = steps.send(self._send(attempt))
+        except StopIteration as stop:
+            answer: T = stop.value
+            return answer
+
+    def _send(self, attempt: Attempt) -> Response:
+        end, body = time.monotonic() + attempt.seconds, bytearray()
+        try:
+            with self._http.stream(
+                "POST", attempt.url, content=attempt.body, timeout=attempt.seconds
+            ) as response:
+                # The timeout of httpx applies to each read, so a slow body could outlast it.
+                for chunk in response.iter_bytes():
+                    body += chunk
+                    if time.monotonic() > end:
+                        return TIMED_OUT
+                return response.status_code, bytes(body)
+        except httpx.HTTPError as error:
+            return _cause(error)
+
+
+class AsyncClient:
+    """`Client` for asyncio and Trio, with the same arguments."""
+
+    def __init__(
+        self,
+        endpoints: str | Sequence[str],
+        api_key: str,
+        *,
+        timeout: float = 5,
+        failback: float = 30,
+        tls: ssl.SSLContext | None = None,
+    ) -> None:
+        self._calls = Calls(Nodes(endpoints, api_key, timeout, failback))
+        self._http = httpx.AsyncClient(**_http_options(self._calls.nodes, tls))
+
+    async def check(
+        self, *, consistency_token: str | None = None, **check: Unpack[Check]
+    ) -> Decision:
+        """Decides one check."""
+        return await self._run(self._calls.decide("/v1/check", check, consistency_token))
+
+    async def batch(
+        self, checks: Sequence[Check], *, consistency_token: str | None = None
+    ) -> list[Decision]:
+        """Decides up to 1,000 checks, in order."""
+        return await self._run(self._calls.batch(checks, consistency_token))
+
+    async def authorize(
+        self, *, consistency_token: str | None = None, **check: Unpack[Check]
+    ) -> Decision:
+        """Verifies a client's `request` or `bearer_token`, and decides for that client."""
+        return await self._run(self._calls.decide("/v1/authorize", check, consistency_token))
+
+    async def plan(
+        self, *, consistency_token: str | None = None, **request: Unpack[PlanRequest]
+    ) -> Plan:
+        """Returns a filter for the rows that a check would allow."""
+        return await self._run(self._calls.plan(request, consistency_token))
+
+    async def wait(
+        self, consistency_token: str, *, timeout: float = 10, **options: Unpack[WaitOptions]
+    ) -> WaitOutcome:
+        """Waits up to `timeout` seconds for the token's writes to propagate."""
+        return await self._run(self._calls.wait(consistency_token, timeout, options))
+
+    async def aclose(self) -> None:
+        """Closes the connections."""
+        await self._http.aclose()
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.aclose()
+
+    def __repr__(self) -> str:
+        return f"AsyncClient({self._calls.nodes.endpoints})"
+
+    async def _run(self, steps: Steps[T]) -> T:
+        try:
+            attempt = next(steps)
+            while True:
+                attempt = steps.send(await self._send(attempt))
+        except StopIteration as stop:
+            answer: T = stop.value
+            return answer
+
+    async def _send(self, attempt: Attempt) -> Response:
+        with anyio.move_on_after(attempt.seconds):
+            try:
+                response = await self._http.post(attempt.url, content=attempt.body, timeout=None)
+            except httpx.HTTPError as error:
+                return _cause(error)
+            return response.status_code, response.content
+        return TIMED_OUT
+
+
+def _http_options(nodes: Nodes, tls: ssl.SSLContext | None) -> dict[str, Any]:
+    """Neither a proxy from the environment nor the target of a redirect may see the API key."""
+    return {
+        "headers": nodes.headers(),
+        "verify": tls or ssl.create_default_context(),
+        "trust_env": False,
+        "follow_redirects": False,
+    }
+
+
+def _cause(error: httpx.HTTPError) -> str:
+    """Returns only text, because the exception holds the request with its credentials."""
+    if isinstance(error, httpx.TimeoutException):
+        return TIMED_OUT
+    return str(error) or type(error).__name__

@@ -1,0 +1,128 @@
+"""Failover between nodes, without I/O. The sync and async clients run the same generators."""
+
+import json
+import re
+import threading
+import time
+from collections.abc import Callable, Generator, Sequence
+from dataclasses import dataclass, field
+from typing import TypeVar
+
+import httpx
+
+from ._errors import RefusedError, TokenRefusedError, UnavailableError
+from ._replies import Json
+
+T = TypeVar("T")
+# The second round covers a pooled connection that the node had closed.
+ROUNDS = 2
+
+
+@dataclass(frozen=True)
+class Attempt:
+    """One HTTP request to one node."""
+
+    url: str
+    body: bytes = field(repr=False)
+    seconds: float
+
+
+# The status and the body of a response, or the reason why there is none.
+Response = tuple[int, bytes] | str
+Steps = Generator[Attempt, Response, T]
+
+
+class Nodes:
+    """The nodes of a cluster, and the one that gets the next call."""
+
+    def __init__(
+        self, endpoints: str | Sequence[str], api_key: str, timeout: float, failback: float
+    ) -> None:
+        listed = endpoints.split(",") if isinstance(endpoints, str) else endpoints
+        self.endpoints = [_endpoint(one) for one in listed]
+        self._api_key = api_key.strip()
+        if not self.endpoints:
+            raise ValueError("give at least one endpoint")
+        # An HTTP library would quote an invalid header value in its error.
+        if not re.fullmatch(r"[!-~]+", self._api_key):
+            raise ValueError("the API key is empty or has an invalid character")
+        if not timeout > 0:
+            raise ValueError("the timeout must be positive")
+        self.timeout = timeout
+        self.share = timeout / len(self.endpoints)
+        self._failback = failback
+        self._lock = threading.Lock()
+        self._current = 0
+        self._failback_at = 0.0
+
+    def headers(self) -> dict[str, str]:
+        return {"Authorization": f"Bearer {self._api_key}", "Content-Type": "application/json"}
+
+    def post(
+        self,
+        path: str,
+        attempt: Callable[[], tuple[Json, float]],
+        parse: Callable[[Json], T],
+        deadline: float,
+    ) -> Steps[T]:
+        """Asks each node in turn. `attempt` returns a body and the seconds that a node gets."""
+        failures: dict[str, str] = {}
+        first, count = self._first(), len(self.endpoints)
+        for turn in range(ROUNDS * count):
+            left = deadline - time.monotonic()
+            if left <= 0:
+                break
+            index = (first + turn) % count
+            endpoint, (body, seconds) = self.endpoints[index], attempt()
+            response = yield Attempt(endpoint + path, json.dumps(body).encode(), min(seconds, left))
+            try:
+                answer = self._read(response, parse)
+            except UnavailableError as failure:
+                failures.setdefault(endpoint, str(failure))
+            else:
+                self._answered(index)
+                return answer
+        causes = "; ".join(f"{endpoint}: {cause}" for endpoint, cause in failures.items())
+        raise UnavailableError(f"no Writ node answered: {causes or 'the deadline passed'}")
+
+    def _read(self, response: Response, parse: Callable[[Json], T]) -> T:
+        if isinstance(response, str):
+            raise UnavailableError(self._redact(response))
+        status, body = response
+        try:
+            reply = json.loads(body)
+            if status == 200:
+                return parse(reply)
+            code, message = (self._redact(reply["error"][name]) for name in ("code", "message"))
+        except (AttributeError, LookupError, TypeError, ValueError):
+            raise UnavailableError(f"status {status} without a valid reply") from None
+        if status == 400 and message.startswith("`consistency_token`"):
+            raise TokenRefusedError(status, code, message)
+        if 400 <= status < 500:
+            raise RefusedError(status, code, message)
+        raise UnavailableError(f"{status} {code}: {message}")
+
+    def _redact(self, text: str) -> str:
+        return text.replace(self._api_key, "[API key]")
+
+    def _first(self) -> int:
+        """Returns the node that answered last. One call per period starts at the first node."""
+        with self._lock:
+            if time.monotonic() < self._failback_at:
+                return self._current
+            self._failback_at = time.monotonic() + self._failback
+            return 0
+
+    def _answered(self, index: int) -> None:
+        with self._lock:
+            self._current = index
+
+
+def _endpoint(text: str) -> str:
+    try:
+        url = httpx.URL(text.strip())
+    except httpx.InvalidURL:
+        url = httpx.URL()
+    if url.scheme not in ("http", "https") or not url.host or url.userinfo or url.query:
+        raise ValueError("an endpoint must be an http or https URL without a user or a query")
+    return str(url).rstrip("/")

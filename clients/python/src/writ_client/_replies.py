@@ -1,0 +1,138 @@
+"""The answers of a node. A parser raises `LookupError`, `TypeError` or `ValueError` on bad JSON."""
+
+from dataclasses import dataclass
+from typing import Any, Literal, TypeVar
+
+Json = dict[str, Any]
+T = TypeVar("T")
+
+
+@dataclass(frozen=True)
+class ErrorDetail:
+    """The reason why Writ could not identify the subject."""
+
+    code: str
+    message: str
+
+
+@dataclass(frozen=True)
+class Statement:
+    """A policy statement that decided a check."""
+
+    policy: str
+    sid: str
+    index: int
+    allows: bool
+
+
+@dataclass(frozen=True)
+class Decision:
+    """The answer to a check. It is truthy only if it allows."""
+
+    allowed: bool
+    verdict: Literal["allow", "explicit_deny", "implicit_deny"]
+    principal: str | None
+    """The ARN behind a valid signature or bearer token."""
+    error: ErrorDetail | None
+    """Set for an unknown principal or a bad credential."""
+    statements: tuple[Statement, ...]
+    explanation: Json | None
+    consistency_token: str
+    staleness_ms: int
+
+    def __bool__(self) -> bool:
+        return self.allowed
+
+
+@dataclass(frozen=True)
+class Plan:
+    """A filter for the rows that a check would allow."""
+
+    kind: Literal["all", "none", "conditional"]
+    tree: Json
+    sql: str | None
+    """Set if the request had a `dialect`."""
+    parameters: tuple[str, ...]
+    principal: str | None
+    error: ErrorDetail | None
+    consistency_token: str
+    staleness_ms: int
+
+
+@dataclass(frozen=True)
+class WaitOutcome:
+    """The result of a wait. It is truthy only if the writes have propagated."""
+
+    propagated: bool
+    result: Literal["propagated", "timed_out", "unsatisfiable"]
+    reason: str
+    missing: tuple[Json, ...]
+    fenced: tuple[Json, ...]
+    may_still_serve: tuple[Json, ...]
+    not_in_effect: tuple[Json, ...] | None
+
+    def __bool__(self) -> bool:
+        return self.propagated
+
+
+def decision(reply: Json) -> Decision:
+    return _decision(reply, reply)
+
+
+def decisions(reply: Json, count: int) -> list[Decision]:
+    if len(reply["results"]) != count:
+        raise ValueError("a batch needs one result for each check")
+    return [_decision(result, reply) for result in reply["results"]]
+
+
+def plan(reply: Json) -> Plan:
+    return Plan(
+        kind=reply["kind"],
+        tree=reply["tree"],
+        sql=reply.get("sql"),
+        parameters=tuple(reply.get("parameters", ())),
+        principal=reply.get("principal"),
+        error=_error(reply),
+        consistency_token=_field(reply, "consistency_token", str),
+        staleness_ms=reply["staleness_ms"],
+    )
+
+
+def wait_outcome(reply: Json) -> WaitOutcome:
+    return WaitOutcome(
+        propagated=_field(reply, "propagated", bool),
+        result=reply["result"],
+        reason=reply["reason"],
+        missing=tuple(reply["missing"]),
+        fenced=tuple(reply["fenced"]),
+        may_still_serve=tuple(reply.get("may_still_serve", ())),
+        not_in_effect=None if reply["not_in_effect"] is None else tuple(reply["not_in_effect"]),
+    )
+
+
+def _decision(result: Json, reply: Json) -> Decision:
+    return Decision(
+        allowed=_field(result, "allowed", bool),
+        verdict=result["verdict"],
+        principal=result.get("principal"),
+        error=_error(result),
+        statements=tuple(
+            Statement(one["policy"], one["sid"], one["index"], one["allows"])
+            for one in result["statements"]
+        ),
+        explanation=result.get("explanation"),
+        consistency_token=_field(reply, "consistency_token", str),
+        staleness_ms=reply["staleness_ms"],
+    )
+
+
+def _error(reply: Json) -> ErrorDetail | None:
+    error = reply.get("error")
+    return None if error is None else ErrorDetail(error["code"], error["message"])
+
+
+def _field(reply: Json, name: str, kind: type[T]) -> T:
+    value = reply[name]
+    if not isinstance(value, kind):
+        raise TypeError(f"`{name}` must be a {kind.__name__}")
+    return value
