@@ -1,0 +1,120 @@
+/** The calls of the API. Every object is truthy, so no method resolves to an object for a deny. */
+
+import { DeniedError } from "./errors.js";
+import { isObject, type Json, Nodes } from "./nodes.js";
+import { Tokens } from "./tokens.js";
+import type {
+  Allow,
+  Check,
+  ClientOptions,
+  Consistency,
+  Credential,
+  Deny,
+  Freshness,
+  Plan,
+  PlanRequest,
+  WaitOutcome,
+  WaitRequest,
+} from "./types.js";
+
+/** A node that is behind gets this part of its time to catch up, and the rest to report its lag. */
+const WAIT_PART = 0.8;
+
+/** Create one client and share it. A method rejects with a `WritError` if Writ gives no answer. */
+export class Client {
+  readonly #nodes: Nodes;
+  readonly #tokens = new Tokens();
+
+  constructor(options: ClientOptions) {
+    this.#nodes = new Nodes(options);
+  }
+
+  /** Decides one check. A deny is `null`. */
+  async check(check: Check & Consistency): Promise<Allow | null> {
+    return allowOrNull(await this.#decide("/v1/check", check));
+  }
+
+  /** Verifies a client's `request` or `bearer_token`, and decides for it. A deny is `null`. */
+  async authorize(check: Check & Credential & Consistency): Promise<Allow | null> {
+    return allowOrNull(await this.#decide("/v1/authorize", check));
+  }
+
+  /** Decides one check for any subject. A deny rejects with a `DeniedError`, with the details. */
+  async require(check: Check & Consistency): Promise<Allow> {
+    const path = check.principal === undefined ? "/v1/authorize" : "/v1/check";
+    const decision = await this.#decide(path, check);
+    if (!decision.allowed) throw new DeniedError(decision);
+    return decision;
+  }
+
+  /** Decides up to 1,000 checks, in order. A deny is `null`. */
+  async batch(checks: readonly Check[], options: Consistency = {}): Promise<(Allow | null)[]> {
+    // A node ignores the token of an empty batch, so its reply could be older.
+    if (checks.length === 0) return [];
+    const { results, ...freshness } = await this.#read<Freshness & { results: (Allow | Deny)[] }>(
+      "/v1/check/batch",
+      options,
+      (wait) => ({ checks: [{ ...checks[0], ...wait }, ...checks.slice(1)] }),
+      ({ results }) =>
+        Array.isArray(results) && results.length === checks.length && results.every(isDecision),
+    );
+    return results.map((result) => allowOrNull({ ...result, ...freshness }));
+  }
+
+  /** Returns a filter for the rows that a check would allow. */
+  async plan(request: PlanRequest & Consistency): Promise<Plan> {
+    const isPlan = (reply: Json) => typeof reply.kind === "string" && isObject(reply.tree);
+    return this.#read<Plan>("/v1/plan", request, (wait) => ({ ...request, ...wait }), isPlan);
+  }
+
+  /** Waits for the token's writes to propagate. Test `propagated` in the outcome. */
+  async wait({ timeout_ms = 10_000, ...request }: WaitRequest): Promise<WaitOutcome> {
+    if (!request.consistency_token) throw new TypeError("a wait needs a consistency token");
+    const { shareMs, timeoutMs } = this.#nodes;
+    const end = performance.now() + timeout_ms;
+    return this.#nodes.post({
+      path: "/v1/wait",
+      attempt: () => {
+        const left = Math.max(end - performance.now(), Math.min(timeout_ms, shareMs / 2), 0);
+        return { body: { ...request, timeout_ms: milliseconds(left) }, ms: left + shareMs };
+      },
+      parse: (reply) =>
+        typeof reply.propagated === "boolean" ? (reply as Json & WaitOutcome) : undefined,
+      deadline: end + timeoutMs,
+    });
+  }
+
+  #decide(path: string, check: Check & Consistency): Promise<Allow | Deny> {
+    return this.#read<Allow | Deny>(path, check, (wait) => ({ ...check, ...wait }), isDecision);
+  }
+
+  #read<T extends Freshness>(
+    path: string,
+    { consistency_token: token }: Consistency,
+    body: (wait: object) => object,
+    isValid: (reply: Json) => boolean,
+  ): Promise<T> {
+    const { shareMs, timeoutMs } = this.#nodes;
+    const deadline = performance.now() + timeoutMs;
+    const wait_ms = milliseconds(shareMs * WAIT_PART);
+    const parse = (reply: Json) =>
+      typeof reply.consistency_token === "string" && isValid(reply) ? (reply as T) : undefined;
+    return this.#tokens.carry(token, (consistency_token) => {
+      const attempt = () => ({ body: body({ consistency_token, wait_ms }), ms: shareMs });
+      return this.#nodes.post({ path, attempt, parse, deadline });
+    });
+  }
+}
+
+function isDecision(result: unknown): boolean {
+  return isObject(result) && typeof result.allowed === "boolean";
+}
+
+function allowOrNull(decision: Allow | Deny): Allow | null {
+  return decision.allowed ? decision : null;
+}
+
+/** A node reads 0 as its default. */
+function milliseconds(ms: number): number {
+  return Math.max(1, Math.round(ms));
+}

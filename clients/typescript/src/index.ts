@@ -1,0 +1,11 @@
+/** A client for Writ's authorization checks. `writ-client/express` has the middleware. */
+
+export { Client } from "./client.js";
+export {
+  DeniedError,
+  RefusedError,
+  TokenRefusedError,
+  UnavailableError,
+  WritError,
+} from "./errors.js";
+export type * from "./types.js";

@@ -1,0 +1,143 @@
+/** Sends a request to one node after another, until one answers or the deadline passes. */
+
+import { RefusedError, TokenRefusedError, UnavailableError } from "./errors.js";
+import type { ClientOptions } from "./types.js";
+
+export type Json = Record<string, unknown>;
+
+export interface Post<T> {
+  path: string;
+  /** Returns the body for the next node, and the time that the node gets. */
+  attempt: () => { body: object; ms: number };
+  /** Returns `undefined` for an invalid reply. */
+  parse: (reply: Json) => T | undefined;
+  /** On the clock of `performance.now`. */
+  deadline: number;
+}
+
+/** The second round covers a pooled connection that the node had closed. */
+const ROUNDS = 2;
+
+export class Nodes {
+  readonly timeoutMs: number;
+  readonly shareMs: number;
+  readonly #endpoints: string[];
+  readonly #apiKey: string;
+  readonly #failbackMs: number;
+  #current = 0;
+  #failbackAt = 0;
+
+  constructor({ endpoints, apiKey, timeoutMs = 5000, failbackMs = 30_000 }: ClientOptions) {
+    const listed = typeof endpoints === "string" ? endpoints.split(",") : endpoints;
+    if (listed.length === 0) throw new TypeError("give at least one endpoint");
+    // `fetch` would quote an invalid header value in its error.
+    if (typeof apiKey !== "string" || !/^[!-~]+$/.test(apiKey.trim())) {
+      throw new TypeError("the API key is empty or has an invalid character");
+    }
+    if (!(timeoutMs > 0)) throw new TypeError("the timeout must be positive");
+    this.#endpoints = listed.map(endpoint);
+    this.#apiKey = apiKey.trim();
+    this.#failbackMs = failbackMs;
+    this.timeoutMs = timeoutMs;
+    this.shareMs = timeoutMs / listed.length;
+  }
+
+  async post<T>({ path, attempt, parse, deadline }: Post<T>): Promise<T> {
+    const failures = new Map<string, string>();
+    const first = this.#first();
+    const order = [...this.#endpoints.slice(first), ...this.#endpoints.slice(0, first)];
+    for (const node of Array<string[]>(ROUNDS).fill(order).flat()) {
+      const left = deadline - performance.now();
+      if (left <= 0) break;
+      const { body, ms } = attempt();
+      try {
+        const answer = await this.#ask(node + path, body, Math.min(ms, left), parse);
+        this.#current = this.#endpoints.indexOf(node);
+        return answer;
+      } catch (error) {
+        if (!(error instanceof UnavailableError)) throw error;
+        if (!failures.has(node)) failures.set(node, error.message);
+      }
+    }
+    const causes = [...failures].map(([node, cause]) => `${node}: ${cause}`).join("; ");
+    throw new UnavailableError(`no Writ node answered: ${causes || "the deadline passed"}`);
+  }
+
+  async #ask<T>(url: string, body: object, ms: number, parse: Post<T>["parse"]): Promise<T> {
+    const { status, text } = await this.#send(url, JSON.stringify(body), ms);
+    const reply = parseObject(text);
+    const answer = status === 200 ? parse(reply) : undefined;
+    if (answer !== undefined) return answer;
+    const error = isObject(reply.error) ? reply.error : {};
+    if (typeof error.code !== "string" || typeof error.message !== "string") {
+      throw new UnavailableError(`status ${status} without a valid reply`);
+    }
+    const [code, message] = [this.#redact(error.code), this.#redact(error.message)];
+    if (status === 400 && message.startsWith("`consistency_token`")) {
+      throw new TokenRefusedError(status, code, message);
+    }
+    if (status >= 400 && status < 500) throw new RefusedError(status, code, message);
+    throw new UnavailableError(`${status} ${code}: ${message}`);
+  }
+
+  async #send(url: string, body: string, ms: number): Promise<{ status: number; text: string }> {
+    const abort = new AbortController();
+    const timer = setTimeout(() => {
+      abort.abort();
+    }, ms);
+    try {
+      const response = await fetch(url, {
+        method: "POST",
+        headers: { authorization: `Bearer ${this.#apiKey}`, "content-type": "application/json" },
+        body,
+        // The target of a redirect must not see the API key or a client's credential.
+        redirect: "manual",
+        signal: abort.signal,
+      });
+      return { status: response.status, text: await response.text() };
+    } catch (error) {
+      throw new UnavailableError(abort.signal.aborted ? "timed out" : this.#redact(cause(error)));
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
+  #redact(text: string): string {
+    return text.replaceAll(this.#apiKey, "[API key]");
+  }
+
+  /** Returns the node that answered last. One call per period starts at the first node. */
+  #first(): number {
+    if (performance.now() < this.#failbackAt) return this.#current;
+    this.#failbackAt = performance.now() + this.#failbackMs;
+    return 0;
+  }
+}
+
+export function isObject(value: unknown): value is Json {
+  return typeof value === "object" && value !== null;
+}
+
+function parseObject(text: string): Json {
+  try {
+    const value: unknown = JSON.parse(text);
+    return isObject(value) ? value : {};
+  } catch {
+    return {};
+  }
+}
+
+/** Returns the innermost message. The outermost one is always "fetch failed". */
+function cause(error: unknown): string {
+  if (error instanceof AggregateError) return cause(error.errors[0]);
+  if (!(error instanceof Error)) return String(error);
+  return error.cause === undefined ? error.message : cause(error.cause);
+}
+
+function endpoint(text: string): string {
+  const url = URL.canParse(text) ? new URL(text) : undefined;
+  if (!url || !/^https?:$/.test(url.protocol) || url.username || url.password || url.search) {
+    throw new TypeError("an endpoint must be an http or https URL without a user or a query");
+  }
+  return (url.origin + url.pathname).replace(/\/+$/, "");
+}

@@ -1,0 +1,134 @@
+/** Settings, requests and answers. The fields of the last two have the HTTP API's names. */
+
+export interface ClientOptions {
+  /** The URLs of the nodes, nearest first, as a list or separated by commas. */
+  endpoints: string | readonly string[];
+  /** The service's own key. */
+  apiKey: string;
+  /** The time that a call may take. Each node gets an equal share. The default is 5,000. */
+  timeoutMs?: number;
+  /** After a failover, the time between two tries of the first node. The default is 30,000. */
+  failbackMs?: number;
+}
+
+export type Value = string | number | boolean;
+export type Context = Record<string, Value | readonly Value[]>;
+
+/** A client's HTTP request, as the service received it. */
+export interface SignedRequest {
+  method: string;
+  url: string;
+  headers: Record<string, string | readonly string[]>;
+  body_sha256?: string;
+}
+
+/** A client's request, or its JWT or API key. */
+export type Credential =
+  | { request: SignedRequest; bearer_token?: never; principal?: never }
+  | { bearer_token: string; request?: never; principal?: never };
+
+/** A credential, or an ARN or unique id. */
+export type Subject = Credential | { principal: string; request?: never; bearer_token?: never };
+
+/** Asks whether the subject may perform an action on a resource. */
+export type Check = Subject & {
+  action: string;
+  resource: string;
+  context?: Context;
+  resource_policy?: string | object;
+  resource_account?: string;
+  explain?: boolean;
+  verdict_only?: boolean;
+};
+
+/** Asks for the rows on which the subject may perform an action. */
+export type PlanRequest = Subject & {
+  action: string;
+  resource: string;
+  columns?: Record<string, string>;
+  types?: Record<string, "text" | "integer" | "boolean">;
+  absent?: readonly string[];
+  context?: Context;
+  resource_account?: string;
+  dialect?: "postgres" | "sqlite" | "mysql";
+  first_parameter?: number;
+};
+
+export interface Consistency {
+  /** The answer covers these writes too. */
+  consistency_token?: string;
+}
+
+export interface WaitRequest {
+  consistency_token: string;
+  scope?: string;
+  stage?: "received" | "durable" | "visible" | "confirmed" | "stable";
+  /** The default is 10,000. */
+  timeout_ms?: number;
+}
+
+/** The state from which a node answered. */
+export interface Freshness {
+  consistency_token: string;
+  staleness_ms: number;
+}
+
+/** The reason why Writ could not identify the subject. */
+export interface ErrorDetail {
+  code: string;
+  message: string;
+}
+
+/** A policy statement that decided a check. */
+export interface Statement {
+  policy: string;
+  sid: string;
+  index: number;
+  allows: boolean;
+}
+
+interface Decided extends Freshness {
+  /** The ARN behind a valid signature or bearer token. */
+  principal?: string;
+  statements: Statement[];
+  explanation?: Record<string, unknown>;
+}
+
+export interface Allow extends Decided {
+  allowed: true;
+  verdict: "allow";
+}
+
+export interface Deny extends Decided {
+  allowed: false;
+  verdict: "explicit_deny" | "implicit_deny";
+  /** Set for an unknown principal or a bad credential. */
+  error?: ErrorDetail;
+}
+
+/** A filter for the rows that a check would allow. */
+export interface Plan extends Freshness {
+  kind: "all" | "none" | "conditional";
+  tree: { op: string } & Record<string, unknown>;
+  /** Set if the request had a `dialect`. */
+  sql?: string;
+  parameters?: string[];
+  principal?: string;
+  error?: ErrorDetail;
+}
+
+export interface NodeLag {
+  node: number;
+  lag: number;
+  why: string;
+}
+
+export interface WaitOutcome {
+  propagated: boolean;
+  result: "propagated" | "timed_out" | "unsatisfiable";
+  reason: string;
+  missing: NodeLag[];
+  fenced: NodeLag[];
+  may_still_serve?: NodeLag[];
+  not_in_effect: { state: "superseded" | "contested"; field: string; by: string[] }[] | null;
+}
