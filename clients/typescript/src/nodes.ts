@@ -52,7 +52,9 @@ export class Nodes {
       const { body, ms } = attempt();
       try {
         const answer = await this.#ask(node + path, body, Math.min(ms, left), parse);
-        this.#current = this.#endpoints.indexOf(node);
+        const index = this.#endpoints.indexOf(node);
+        // A late answer of a later node must not undo a failback.
+        if (index !== first || index === 0) this.#current = index;
         return answer;
       } catch (error) {
         if (!(error instanceof UnavailableError)) throw error;

@@ -80,7 +80,9 @@ class Nodes:
             except UnavailableError as failure:
                 failures.setdefault(endpoint, str(failure))
             else:
-                self._answered(index)
+                # A late answer of a later node must not undo a failback.
+                if index != first or index == 0:
+                    self._current = index
                 return answer
         causes = "; ".join(f"{endpoint}: {cause}" for endpoint, cause in failures.items())
         raise UnavailableError(f"no Writ node answered: {causes or 'the deadline passed'}")
@@ -112,10 +114,6 @@ class Nodes:
                 return self._current
             self._failback_at = time.monotonic() + self._failback
             return 0
-
-    def _answered(self, index: int) -> None:
-        with self._lock:
-            self._current = index
 
 
 def _endpoint(text: str) -> str:
