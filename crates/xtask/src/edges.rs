@@ -42,6 +42,7 @@ const TABLE: &[(&str, May)] = &[
     ("server", May::UseAnything),
     ("writ", May::Use(&["agent", "cli", "server"])),
     ("bench", May::UseAnything),
+    ("writ-client", May::Use(&[])),
     ("example-notes", May::Use(&[])),
     ("xtask", May::Use(&[])),
     ("jepsen", May::Use(&[])),

@@ -1,0 +1,236 @@
+//! The client's settings and calls.
+
+use std::{collections::BTreeSet, fmt, sync::Arc, time::Duration};
+
+use rustls::{ClientConfig, RootCertStore};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde_json::{Value, json};
+use tokio::time::Instant;
+
+use crate::{
+    Check, Decision, Error, InvalidSetting, Plan, PlanRequest, Wait, WaitOutcome,
+    nodes::{Attempt, Nodes, root_cause},
+    tokens::Tokens,
+};
+
+/// A node that is behind gets this part of its time to catch up, and the rest to report its lag.
+const WAIT_PART: f64 = 0.8;
+/// A node's limit for a wait.
+const TIMEOUT_MAX: Duration = Duration::from_secs(3600);
+
+/// A client for a Tokio service. Its clones share connections and consistency tokens.
+///
+/// Each call returns an [`Error`] if Writ gives no answer.
+#[derive(Clone)]
+pub struct Client {
+    nodes: Arc<Nodes>,
+    tokens: Arc<Tokens>,
+    timeout: Duration,
+}
+
+/// The settings of a [`Client`].
+#[must_use]
+pub struct Builder {
+    endpoints: Vec<String>,
+    api_key: String,
+    timeout: Duration,
+    failback: Duration,
+    tls: Option<ClientConfig>,
+}
+
+/// A request with the fields that make a node wait for tokens.
+#[derive(Serialize)]
+struct Waiting<'a, T> {
+    #[serde(flatten)]
+    request: &'a T,
+    consistency_token: &'a str,
+    wait_ms: u64,
+}
+
+#[derive(Deserialize)]
+struct Batch {
+    results: Vec<Decision>,
+    consistency_token: String,
+    staleness_ms: u64,
+}
+
+impl Client {
+    /// Returns a client with the default settings.
+    ///
+    /// # Errors
+    /// When an endpoint or the key is malformed.
+    pub fn new(
+        endpoints: impl IntoIterator<Item: AsRef<str>>,
+        api_key: &str,
+    ) -> Result<Self, InvalidSetting> {
+        Self::builder(endpoints, api_key).build()
+    }
+
+    /// Takes the URLs of the nodes, nearest first, and the service's own key.
+    pub fn builder(endpoints: impl IntoIterator<Item: AsRef<str>>, api_key: &str) -> Builder {
+        Builder {
+            endpoints: endpoints.into_iter().map(|one| one.as_ref().to_owned()).collect(),
+            api_key: api_key.to_owned(),
+            timeout: Duration::from_secs(5),
+            failback: Duration::from_secs(30),
+            tls: None,
+        }
+    }
+
+    /// Decides one check.
+    pub async fn check(&self, check: &Check) -> Result<Decision, Error> {
+        self.one("/v1/check", check, &check.consistency_token).await
+    }
+
+    /// Verifies a client's request or bearer token, and decides for that client.
+    pub async fn authorize(&self, check: &Check) -> Result<Decision, Error> {
+        self.one("/v1/authorize", check, &check.consistency_token).await
+    }
+
+    /// Decides up to 1,000 checks, in order. Each answer covers the tokens of all checks.
+    pub async fn batch(&self, checks: &[Check]) -> Result<Vec<Decision>, Error> {
+        // A node ignores the token of an empty batch, so its reply could be older.
+        let Some((first, rest)) = checks.split_first() else { return Ok(Vec::new()) };
+        let body = |tokens: &str| {
+            let rest = rest.iter().map(|check| json!(check));
+            let checks: Value = [self.waiting(first, tokens)].into_iter().chain(rest).collect();
+            json!({ "checks": checks })
+        };
+        let parse = |reply| {
+            let Batch { results, consistency_token, staleness_ms } = from_reply(reply)?;
+            let complete = |one| Decision {
+                consistency_token: consistency_token.clone(),
+                staleness_ms,
+                ..one
+            };
+            (results.len() == checks.len()).then(|| results.into_iter().map(complete).collect())
+        };
+        let given = checks.iter().filter_map(|check| check.consistency_token.clone()).collect();
+        self.read("/v1/check/batch", given, body, parse).await
+    }
+
+    /// Returns a filter for the rows that a check would allow.
+    pub async fn plan(&self, request: &PlanRequest) -> Result<Plan, Error> {
+        self.one("/v1/plan", request, &request.consistency_token).await
+    }
+
+    /// Waits for a token's writes to propagate.
+    pub async fn wait(&self, wait: &Wait) -> Result<WaitOutcome, Error> {
+        if wait.consistency_token.is_empty() {
+            let message = "a wait needs a consistency token".to_owned();
+            return Err(Error::TokenRefused { message });
+        }
+        let (timeout, share) = (wait.timeout.min(TIMEOUT_MAX), self.share());
+        let end = Instant::now() + timeout;
+        let attempt = || {
+            let left = end.saturating_duration_since(Instant::now()).max(timeout.min(share / 2));
+            let mut body = json!(wait);
+            body["timeout_ms"] = milliseconds(left).into();
+            Attempt { body, limit: left + share }
+        };
+        self.nodes.post("/v1/wait", attempt, from_reply, end + self.timeout).await
+    }
+
+    async fn one<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        request: &impl Serialize,
+        token: &Option<String>,
+    ) -> Result<T, Error> {
+        let given = token.iter().cloned().collect();
+        self.read(path, given, |tokens| self.waiting(request, tokens), from_reply).await
+    }
+
+    async fn read<T>(
+        &self,
+        path: &str,
+        mut given: BTreeSet<String>,
+        body: impl Fn(&str) -> Value,
+        parse: impl Fn(Value) -> Option<T>,
+    ) -> Result<T, Error> {
+        let (deadline, body) = (Instant::now() + self.timeout, &body);
+        let parse = &|reply: Value| {
+            let token = reply.get("consistency_token")?.as_str()?.to_owned();
+            Some((parse(reply)?, token))
+        };
+        let send = |tokens: String| {
+            let attempt = move || Attempt { body: body(&tokens), limit: self.share() };
+            self.nodes.post(path, attempt, parse, deadline)
+        };
+        given.remove("");
+        self.tokens.carry(given, send).await
+    }
+
+    fn waiting(&self, request: &impl Serialize, consistency_token: &str) -> Value {
+        let wait_ms = milliseconds(self.share().mul_f64(WAIT_PART));
+        json!(Waiting { request, consistency_token, wait_ms })
+    }
+
+    /// Returns the time that one node gets.
+    fn share(&self) -> Duration {
+        self.timeout / u32::try_from(self.nodes.endpoints.len()).unwrap_or(u32::MAX)
+    }
+}
+
+impl fmt::Debug for Client {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Client").field("endpoints", &self.nodes.endpoints).finish_non_exhaustive()
+    }
+}
+
+impl Builder {
+    /// Sets the time that a call may take. Each node gets an equal share. The default is 5 s.
+    pub fn timeout(self, timeout: Duration) -> Self {
+        Self { timeout, ..self }
+    }
+
+    /// Sets the time between two tries of the first node after a failover. The default is 30 s.
+    pub fn failback(self, failback: Duration) -> Self {
+        Self { failback, ..self }
+    }
+
+    /// Sets the TLS settings. The default trusts the system's CAs.
+    pub fn tls(self, tls: ClientConfig) -> Self {
+        Self { tls: Some(tls), ..self }
+    }
+
+    /// Returns the client. It connects on its first call.
+    ///
+    /// # Errors
+    /// When a setting is invalid.
+    pub fn build(self) -> Result<Client, InvalidSetting> {
+        let Self { endpoints, api_key, timeout, failback, tls } = self;
+        if timeout.is_zero() || timeout > TIMEOUT_MAX {
+            return Err(InvalidSetting::Timeout);
+        }
+        // Neither a proxy from the environment nor the target of a redirect may see the API key.
+        let http = reqwest::Client::builder()
+            .tls_backend_preconfigured(tls.unwrap_or_else(system_tls))
+            .no_proxy()
+            .redirect(reqwest::redirect::Policy::none())
+            .build()
+            .map_err(|error| InvalidSetting::Tls { cause: root_cause(&error) })?;
+        let nodes = Arc::new(Nodes::new(http, &endpoints, &api_key, failback)?);
+        Ok(Client { nodes, tokens: Arc::default(), timeout })
+    }
+}
+
+/// Names its provider, so that the application need not install a default one.
+fn system_tls() -> ClientConfig {
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+    ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+        .with_safe_default_protocol_versions()
+        .expect("ring supports the default versions")
+        .with_root_certificates(roots)
+        .with_no_client_auth()
+}
+
+fn from_reply<T: DeserializeOwned>(reply: Value) -> Option<T> {
+    serde_json::from_value(reply).ok()
+}
+
+/// A node reads 0 as its default.
+fn milliseconds(time: Duration) -> u64 {
+    u64::try_from(time.as_millis()).unwrap_or(u64::MAX).max(1)
+}

@@ -1,0 +1,37 @@
+//! A client for Writ's authorization checks. [`middleware`] has a tower layer.
+//!
+//! ```no_run
+//! use writ_client::{Check, Client, Subject};
+//!
+//! # async fn example(api_key: &str) -> Result<(), Box<dyn std::error::Error>> {
+//! let writ = Client::new(["http://127.0.0.1:7430", "http://127.0.0.1:7400"], api_key)?;
+//! let ada = Subject::Principal("arn:aws:iam::123456789012:user/ada".into());
+//! let check = Check::new(ada, "shop:GetOrder", "arn:aws:shop:::order/17");
+//! if writ.check(&check).await?.allowed {
+//!     println!("order 17");
+//! }
+//! # Ok(()) }
+//! ```
+//!
+//! **Invariants.** A deny is a [`Decision`], and an outage is an [`Error`]. The client caches no
+//! verdict. No error or `Debug` output has the API key or a client's credential.
+
+mod client;
+mod error;
+pub mod middleware;
+mod nodes;
+mod replies;
+mod requests;
+mod tokens;
+
+pub use self::{
+    client::{Builder, Client},
+    error::{Error, InvalidSetting},
+    replies::{
+        Decision, ErrorDetail, FieldFate, NodeLag, Plan, PlanKind, Statement, Verdict, WaitOutcome,
+        WaitResult,
+    },
+    requests::{
+        Check, ColumnType, Context, Dialect, PlanRequest, SignedRequest, Stage, Subject, Wait,
+    },
+};

@@ -1,0 +1,237 @@
+//! A tower layer that lets a request through only if a rule matches it and Writ allows it.
+//!
+//! ```
+//! use http::Method;
+//! use writ_client::{Client, middleware::{Route, WritLayer}};
+//!
+//! # fn main() -> Result<(), writ_client::InvalidSetting> {
+//! # let writ = Client::new(["http://127.0.0.1:7430"], "key")?;
+//! let layer = WritLayer::new(writ, "https://shop.example", [
+//!     Route::public([Method::GET], "/healthz"),
+//!     Route::new([Method::GET], "/orders/{id}", "shop:GetOrder", "arn:aws:shop:::order/{id}"),
+//! ])?;
+//! # Ok(()) }
+//! ```
+//!
+//! Put the layer on the outermost router, because a nested one sees only a part of the path.
+
+mod routes;
+mod target;
+
+use std::{
+    net::{IpAddr, SocketAddr},
+    pin::Pin,
+    sync::Arc,
+    task::{self, Poll},
+};
+
+use bytes::Bytes;
+use http::{
+    HeaderValue, Request, Response, StatusCode,
+    header::{AUTHORIZATION, CONTENT_TYPE, WWW_AUTHENTICATE},
+    request::Parts,
+};
+use http_body::Body;
+use http_body_util::{BodyExt as _, Either, Full, LengthLimitError, Limited};
+use tower::{BoxError, Layer, Service};
+
+pub use self::routes::Route;
+use crate::{Check, Client, Context, Error, InvalidSetting, SignedRequest, Subject};
+
+/// The body that the inner service gets: unread, or buffered for the hash of a signed request.
+pub type CheckedBody<B> = Either<B, Full<Bytes>>;
+
+/// An allowed request. Handlers find it in the request's extensions, except on public routes.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Access {
+    /// The client's ARN.
+    pub principal: String,
+    /// The client's credential, for further checks and plans.
+    pub subject: Subject,
+    /// The condition keys of the client's connection.
+    pub context: Context,
+}
+
+/// Wraps a service in a [`WritService`].
+#[derive(Clone, Debug)]
+pub struct WritLayer {
+    client: Client,
+    origin: Arc<str>,
+    routes: Arc<[Route]>,
+    body_bytes_max: usize,
+    source_ip: fn(&Parts) -> Option<IpAddr>,
+}
+
+/// Guards the service `S`.
+#[derive(Clone, Debug)]
+pub struct WritService<S> {
+    layer: WritLayer,
+    inner: S,
+}
+
+/// The layer answers a request itself.
+struct Rejection(StatusCode, &'static str);
+
+impl WritLayer {
+    /// `origin` is the URL at which clients reach the service, such as `https://shop.example`. The
+    /// first matching rule applies, and a request without one gets a 403.
+    ///
+    /// # Errors
+    /// When the origin or a rule is malformed.
+    pub fn new(
+        client: Client,
+        origin: &str,
+        routes: impl IntoIterator<Item = Route>,
+    ) -> Result<Self, InvalidSetting> {
+        let origin = origin.strip_suffix('/').unwrap_or(origin);
+        let host = origin.strip_prefix("https://").or(origin.strip_prefix("http://"));
+        if host.is_none_or(|host| host.is_empty() || host.contains(['/', '?', '#', '@', ' '])) {
+            return Err(InvalidSetting::Origin);
+        }
+        let routes: Arc<[Route]> = routes.into_iter().collect();
+        routes.iter().try_for_each(Route::validate)?;
+        let source_ip = |parts: &Parts| parts.extensions.get().map(SocketAddr::ip);
+        Ok(Self { client, origin: origin.into(), routes, body_bytes_max: 1 << 20, source_ip })
+    }
+
+    /// Sets the largest body of a signed request, which the layer reads to compute its hash. The
+    /// default is 1 MiB.
+    #[must_use]
+    pub fn body_bytes_max(self, body_bytes_max: usize) -> Self {
+        Self { body_bytes_max, ..self }
+    }
+
+    /// Sets the source of `aws:SourceIp`. The default reads a `SocketAddr` from the extensions.
+    #[must_use]
+    pub fn source_ip(self, source_ip: fn(&Parts) -> Option<IpAddr>) -> Self {
+        Self { source_ip, ..self }
+    }
+
+    async fn admit<B>(&self, request: Request<B>) -> Result<Request<CheckedBody<B>>, Rejection>
+    where
+        B: Body<Error: Into<BoxError>>,
+    {
+        let (mut parts, body) = request.into_parts();
+        target::check_headers(&parts.headers)?;
+        let permissions = routes::find(&self.routes, &parts.method, raw_target(&parts))?;
+        if permissions.is_empty() {
+            return Ok(Request::from_parts(parts, Either::Left(body)));
+        }
+        let (subject, body) = self.credential(&parts, body).await?;
+        let secure = ("aws:SecureTransport", self.origin.starts_with("https:").to_string());
+        let source = (self.source_ip)(&parts).map(|ip| ip.to_canonical().to_string());
+        let keys = [secure].into_iter().chain(source.map(|ip| ("aws:SourceIp", ip)));
+        let context = keys.map(|(key, value)| (key.to_owned(), vec![value])).collect();
+        let mut check = Check { context, verdict_only: true, ..Check::new(subject, "", "") };
+        let mut principal = String::new();
+        for permission in permissions {
+            (check.action, check.resource) = permission;
+            principal = self.require(&check).await?;
+        }
+        let Check { subject, context, .. } = check;
+        parts.extensions.insert(Access { principal, subject, context });
+        Ok(Request::from_parts(parts, body))
+    }
+
+    async fn credential<B>(
+        &self,
+        parts: &Parts,
+        body: B,
+    ) -> Result<(Subject, CheckedBody<B>), Rejection>
+    where
+        B: Body<Error: Into<BoxError>>,
+    {
+        let header = parts.headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok());
+        let (scheme, token) = header.and_then(|text| text.split_once(' ')).unwrap_or_default();
+        if scheme.eq_ignore_ascii_case("bearer") && !token.trim().is_empty() {
+            return Ok((Subject::BearerToken(token.trim().to_owned()), Either::Left(body)));
+        }
+        let target = raw_target(parts);
+        if !scheme.starts_with("AWS4-") && !target.contains("X-Amz-Signature=") {
+            return Err(Rejection(StatusCode::UNAUTHORIZED, "the request has no credential"));
+        }
+        let bytes = match Limited::new(body, self.body_bytes_max).collect().await {
+            Ok(collected) => collected.to_bytes(),
+            Err(error) if error.is::<LengthLimitError>() => {
+                return Err(Rejection(StatusCode::PAYLOAD_TOO_LARGE, "the body is too large"));
+            }
+            Err(_) => return Err(Rejection(StatusCode::BAD_REQUEST, "the body is incomplete")),
+        };
+        let url = format!("{}{target}", self.origin);
+        let request = SignedRequest::new(&parts.method, url, &parts.headers, &bytes);
+        Ok((Subject::Request(request), Either::Right(Full::new(bytes))))
+    }
+
+    /// Returns the client's ARN if Writ allows the check.
+    async fn require(&self, check: &Check) -> Result<String, Rejection> {
+        let decision = self.client.authorize(check).await.map_err(|error| {
+            tracing::error!(%error, "Writ gave no decision");
+            if matches!(error, Error::Refused { status: 400 | 413, .. }) {
+                Rejection(StatusCode::BAD_REQUEST, "the request cannot be authorized")
+            } else {
+                Rejection(StatusCode::SERVICE_UNAVAILABLE, "authorization is unavailable")
+            }
+        })?;
+        if decision.error.is_some() {
+            Err(Rejection(StatusCode::UNAUTHORIZED, "the credential is not valid"))
+        } else if decision.allowed {
+            Ok(decision.principal.unwrap_or_default())
+        } else {
+            Err(Rejection(StatusCode::FORBIDDEN, "access denied"))
+        }
+    }
+}
+
+impl<S> Layer<S> for WritLayer {
+    type Service = WritService<S>;
+
+    fn layer(&self, inner: S) -> WritService<S> {
+        WritService { layer: self.clone(), inner }
+    }
+}
+
+impl<S, B, R> Service<Request<B>> for WritService<S>
+where
+    S: Service<Request<CheckedBody<B>>, Response = Response<R>, Future: Send>,
+    S: Clone + Send + 'static,
+    B: Body<Data = Bytes, Error: Into<BoxError>> + Send + 'static,
+    R: From<String>,
+{
+    type Response = Response<R>;
+    type Error = S::Error;
+    type Future = Pin<Box<dyn Future<Output = Result<Response<R>, S::Error>> + Send>>;
+
+    fn poll_ready(&mut self, context: &mut task::Context<'_>) -> Poll<Result<(), S::Error>> {
+        self.inner.poll_ready(context)
+    }
+
+    fn call(&mut self, request: Request<B>) -> Self::Future {
+        // The future takes the instance that `poll_ready` made ready, and leaves its clone here.
+        let clone = self.clone();
+        let Self { layer, mut inner } = std::mem::replace(self, clone);
+        Box::pin(async move {
+            match layer.admit(request).await {
+                Ok(request) => inner.call(request).await,
+                Err(rejection) => Ok(rejection.into_response()),
+            }
+        })
+    }
+}
+
+impl Rejection {
+    fn into_response<R: From<String>>(self) -> Response<R> {
+        let Self(status, message) = self;
+        let mut response = Response::new(R::from(format!("{message}\n")));
+        *response.status_mut() = status;
+        response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("text/plain"));
+        if status == StatusCode::UNAUTHORIZED {
+            response.headers_mut().insert(WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
+        }
+        response
+    }
+}
+
+fn raw_target(parts: &Parts) -> &str {
+    parts.uri.path_and_query().map_or("", |target| target.as_str())
+}

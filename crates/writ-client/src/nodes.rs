@@ -1,0 +1,154 @@
+//! Sends a request to one node after another, until one answers or the deadline passes.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Mutex, PoisonError},
+    time::Duration,
+};
+
+use http::header::CONTENT_TYPE;
+use reqwest::Url;
+use serde::Deserialize;
+use serde_json::Value;
+use tokio::time::Instant;
+
+use crate::{Error, ErrorDetail, InvalidSetting};
+
+/// The second round covers a pooled connection that the node had closed.
+const ROUNDS: usize = 2;
+
+/// The nodes of a cluster, and the one that gets the next call.
+pub(crate) struct Nodes {
+    http: reqwest::Client,
+    pub(crate) endpoints: Vec<String>,
+    api_key: String,
+    failback: Duration,
+    choice: Mutex<Choice>,
+}
+
+#[derive(Default)]
+struct Choice {
+    current: usize,
+    tried_first_at: Option<Instant>,
+}
+
+/// The request for one node.
+pub(crate) struct Attempt {
+    pub(crate) body: Value,
+    pub(crate) limit: Duration,
+}
+
+#[derive(Deserialize)]
+struct ErrorReply {
+    error: ErrorDetail,
+}
+
+impl Nodes {
+    pub(crate) fn new(
+        http: reqwest::Client,
+        endpoints: &[String],
+        api_key: &str,
+        failback: Duration,
+    ) -> Result<Self, InvalidSetting> {
+        let endpoints: Option<Vec<_>> = endpoints.iter().map(|text| endpoint(text)).collect();
+        let endpoints = endpoints.filter(|all| !all.is_empty()).ok_or(InvalidSetting::Endpoints)?;
+        let api_key = api_key.trim().to_owned();
+        if api_key.is_empty() || !api_key.bytes().all(|byte| byte.is_ascii_graphic()) {
+            return Err(InvalidSetting::ApiKey);
+        }
+        Ok(Self { http, endpoints, api_key, failback, choice: Mutex::default() })
+    }
+
+    /// Asks each node in turn. `parse` returns `None` for an invalid reply.
+    pub(crate) async fn post<T>(
+        &self,
+        path: &str,
+        attempt: impl Fn() -> Attempt,
+        parse: impl Fn(Value) -> Option<T>,
+        deadline: Instant,
+    ) -> Result<T, Error> {
+        let mut failures = BTreeMap::new();
+        let (first, count) = (self.first(), self.endpoints.len());
+        for index in (first..first + ROUNDS * count).map(|turn| turn % count) {
+            let left = deadline.saturating_duration_since(Instant::now());
+            if left.is_zero() {
+                break;
+            }
+            let (endpoint, Attempt { body, limit }) = (&self.endpoints[index], attempt());
+            let response = self.send(format!("{endpoint}{path}"), &body, limit.min(left)).await;
+            match response.and_then(|(status, body)| self.read(status, &body, &parse)) {
+                Ok(answer) => {
+                    // A late answer of a later node must not undo a failback.
+                    if index != first || index == 0 {
+                        self.choice.lock().unwrap_or_else(PoisonError::into_inner).current = index;
+                    }
+                    return Ok(answer);
+                }
+                Err(Error::Unavailable { causes }) => {
+                    failures.entry(index).or_insert(format!("{endpoint}: {causes}"));
+                }
+                Err(refusal) => return Err(refusal),
+            }
+        }
+        let causes = failures.into_values().reduce(|all, one| format!("{all}; {one}"));
+        Err(Error::Unavailable { causes: causes.unwrap_or("the deadline passed".to_owned()) })
+    }
+
+    /// Returns the node that answered last. One call per period starts at the first node.
+    fn first(&self) -> usize {
+        let mut choice = self.choice.lock().unwrap_or_else(PoisonError::into_inner);
+        if choice.tried_first_at.is_some_and(|at| at.elapsed() < self.failback) {
+            return choice.current;
+        }
+        choice.tried_first_at = Some(Instant::now());
+        0
+    }
+
+    async fn send(
+        &self,
+        url: String,
+        body: &Value,
+        limit: Duration,
+    ) -> Result<(u16, bytes::Bytes), Error> {
+        let request = self.http.post(url).bearer_auth(&self.api_key).timeout(limit);
+        let request = request.header(CONTENT_TYPE, "application/json").body(body.to_string());
+        let failure = |error: reqwest::Error| Error::Unavailable {
+            causes: if error.is_timeout() { "timed out".to_owned() } else { root_cause(&error) },
+        };
+        let response = request.send().await.map_err(failure)?;
+        Ok((response.status().as_u16(), response.bytes().await.map_err(failure)?))
+    }
+
+    fn read<T>(
+        &self,
+        status: u16,
+        body: &[u8],
+        parse: impl Fn(Value) -> Option<T>,
+    ) -> Result<T, Error> {
+        let invalid =
+            || Error::Unavailable { causes: format!("status {status} without a valid reply") };
+        if status == 200 {
+            return serde_json::from_slice(body).ok().and_then(parse).ok_or_else(invalid);
+        }
+        let ErrorReply { error } = serde_json::from_slice(body).map_err(|_| invalid())?;
+        let [code, message] =
+            [error.code, error.message].map(|text| text.replace(&self.api_key, "[API key]"));
+        Err(match status {
+            400 if message.starts_with("`consistency_token`") => Error::TokenRefused { message },
+            400..500 => Error::Refused { status, code, message },
+            _ => Error::Unavailable { causes: format!("{status} {code}: {message}") },
+        })
+    }
+}
+
+fn endpoint(text: &str) -> Option<String> {
+    let url = Url::parse(text).ok()?;
+    let is_bare = url.username().is_empty() && url.password().is_none() && url.query().is_none();
+    (matches!(url.scheme(), "http" | "https") && is_bare && url.fragment().is_none())
+        .then(|| url.as_str().trim_end_matches('/').to_owned())
+}
+
+/// Returns the innermost message, such as "connection refused". The outer ones name no cause.
+pub(crate) fn root_cause(error: &dyn std::error::Error) -> String {
+    error.source().map_or_else(|| error.to_string(), root_cause)
+}
