@@ -43,7 +43,7 @@ const TABLE: &[(&str, May)] = &[
     ("writ", May::Use(&["agent", "cli", "server"])),
     ("bench", May::UseAnything),
     ("writ-client", May::Use(&[])),
-    ("example-notes", May::Use(&[])),
+    ("example-notes", May::Use(&["writ-client"])),
     ("xtask", May::Use(&[])),
     ("jepsen", May::Use(&[])),
 ];
