@@ -1,20 +1,18 @@
 """A notes service that lets Writ authenticate and authorize its clients' SigV4 requests."""
 
-import json
 import os
-import urllib.request
 from http import HTTPStatus
-from http.client import HTTPException
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
-WRIT_URL = os.environ.get("WRIT_URL", "http://127.0.0.1:7400").rstrip("/")
-API_KEY = os.environ.get("WRIT_API_KEY", "")
+from writ_client import Client, Decision, WritError
+
+if not os.environ.get("WRIT_API_KEY"):
+    raise SystemExit("set WRIT_API_KEY to a key from `writ api-key create`")
+
+WRIT = Client(os.environ.get("WRIT_URL", "http://127.0.0.1:7400"), os.environ["WRIT_API_KEY"])
 ACCOUNT = os.environ.get("ACCOUNT", "123456789012")
 TIMEOUT_SECONDS = 5
 NOTES = {"welcome": "Welcome aboard.", "payroll": "Payday is Friday."}
-
-# A proxy from the environment must not see the API key.
-OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
 class Handler(BaseHTTPRequestHandler):
@@ -36,43 +34,30 @@ class Handler(BaseHTTPRequestHandler):
         if not self.path.startswith("/notes/") or name not in NOTES:
             return HTTPStatus.NOT_FOUND, "no such note"
         try:
-            principal = self.authorize("notes:GetNote", f"arn:aws:notes::{ACCOUNT}:note/{name}")
-        except (OSError, HTTPException, ValueError) as error:
-            self.log_error("Writ gave no decision: %s", error)
+            decision = self.authorize("notes:GetNote", f"arn:aws:notes::{ACCOUNT}:note/{name}")
+        except WritError as error:
+            self.log_error("%s", error)
             return HTTPStatus.SERVICE_UNAVAILABLE, "authorization is unavailable"
-        if principal is None:
+        if not decision:
             return HTTPStatus.FORBIDDEN, "access denied"
-        return HTTPStatus.OK, f"{NOTES[name]} (read by {principal})"
+        return HTTPStatus.OK, f"{NOTES[name]} (read by {decision.principal})"
 
-    def authorize(self, action: str, resource: str) -> str | None:
-        """Returns the client's ARN if Writ allows the request, or None if Writ denies it."""
-        # SigV4 joins the values of a repeated header with commas.
-        headers = {name.lower(): ",".join(self.headers.get_all(name, [])) for name in self.headers}
+    def authorize(self, action: str, resource: str) -> Decision:
+        headers = {name.lower(): self.headers.get_all(name, []) for name in self.headers}
         # With its own origin in the URL, the service rejects requests signed for other hosts.
         origin = os.environ.get("ORIGIN", f"http://127.0.0.1:{self.connection.getsockname()[1]}")
-        question = {
-            "request": {"method": self.command, "url": origin + self.path, "headers": headers},
-            "action": action,
-            "resource": resource,
-            "resource_account": ACCOUNT,
-            "context": {"aws:SourceIp": self.client_address[0], "aws:SecureTransport": "false"},
-        }
-        request = urllib.request.Request(
-            f"{WRIT_URL}/v1/authorize",
-            data=json.dumps(question).encode(),
-            headers={"Authorization": f"Bearer {API_KEY}", "Content-Type": "application/json"},
+        return WRIT.authorize(
+            request={"method": self.command, "url": origin + self.path, "headers": headers},
+            action=action,
+            resource=resource,
+            context={"aws:SourceIp": self.client_address[0], "aws:SecureTransport": False},
         )
-        with OPENER.open(request, timeout=TIMEOUT_SECONDS) as reply:
-            decision = json.load(reply)
-        return str(decision["principal"]) if decision.get("allowed") is True else None
 
     def log_request(self, code: int | str = "-", size: int | str = "-") -> None:
         """Logs nothing, because a presigned URL is a credential."""
 
 
 def main() -> None:
-    if not API_KEY:
-        raise SystemExit("set WRIT_API_KEY to a key from `writ api-key create`")
     with ThreadingHTTPServer(("127.0.0.1", int(os.environ.get("PORT", "8080"))), Handler) as server:
         print(f"listening on http://127.0.0.1:{server.server_port}", flush=True)
         server.serve_forever()

@@ -30,6 +30,7 @@ def start(language):
 
     def start(writ_url, api_key):
         env = {**os.environ, "WRIT_URL": writ_url, "WRIT_API_KEY": api_key, "PORT": "0"}
+        env["PYTHONPATH"] = str(ROOT / "clients/python/src")
         processes.append(
             subprocess.Popen(COMMANDS[language], env=env, stdout=subprocess.PIPE, text=True)
         )
