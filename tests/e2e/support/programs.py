@@ -89,6 +89,23 @@ def from_pypi(package: str) -> str:
     return str(_find(package, "packages", sys.executable, install))
 
 
+def locked_npm_packages(project):
+    """Installs the packages of a project's lock file, unless they are current."""
+    modules = project / "node_modules"
+    installed, lock = modules / ".package-lock.json", project / "package-lock.json"
+    with locks.hold("npm-ci"):
+        if not installed.exists() or installed.stat().st_mtime < lock.stat().st_mtime:
+            npm(project, "ci", "--ignore-scripts")
+    return modules
+
+
+def npm(directory, *arguments):
+    if not shutil.which("npm"):
+        pytest.skip(f"npm is missing: {ADVICE['npm']}")
+    quiet = ["--no-audit", "--no-fund", "--no-update-notifier"]
+    subprocess.run(["npm", *arguments, *quiet], cwd=directory, check=True)
+
+
 def _find(package, path, installer, install, cache=CACHE):
     if found := shutil.which(Path(path).name):
         return found

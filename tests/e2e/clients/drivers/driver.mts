@@ -1,0 +1,67 @@
+/** Drives the TypeScript library. Argument: a port. `support/libraries.py` describes the commands. */
+
+import { once } from "node:events";
+import type { AddressInfo } from "node:net";
+import { inspect } from "node:util";
+
+import express from "express";
+import * as writ from "writ-client";
+import { writMiddleware } from "writ-client/express";
+
+const clients: writ.Client[] = [];
+const show = (value: unknown) => inspect(value, { depth: null }) + JSON.stringify(value);
+
+function create({ endpoints, api_key, timeout_ms, failback_ms }: any) {
+  const times = { timeoutMs: timeout_ms, failbackMs: failback_ms };
+  const client = new writ.Client({ endpoints, apiKey: api_key, ...times });
+  return { client: clients.push(client) - 1, text: show(client) };
+}
+
+async function call({ client: index, name, fields }: any) {
+  const client = clients[index];
+  if (name === "batch") return { truthy: (await client.batch(fields.checks, fields)).map(Boolean) };
+  if (name === "wait") {
+    const answer = await client.wait(fields);
+    return { truthy: answer.propagated, answer };
+  }
+  const answer = await (name === "details"
+    ? client.require(fields)
+    : client[name as "check" | "authorize" | "plan"](fields));
+  return { truthy: Boolean(answer), answer };
+}
+
+async function serve({ client: index, origin, routes, body_bytes_max: bodyBytesMax }: any) {
+  const client = clients[index];
+  const app = express();
+  app.use(writMiddleware({ client, origin, routes, bodyBytesMax }));
+  app.use(express.text({ type: () => true, limit: "2mb" }));
+  app.use(async (request, response) => {
+    const [body, access] = [request.body ?? "", request.writ];
+    if (!access) return void response.json({ body });
+    const { principal, subject, context } = access;
+    const again = await client.authorize({ ...subject, context, action: "shop:Again", resource: "*" });
+    response.json({ body, principal, again: Boolean(again), text: show(access) });
+  });
+  const server = app.listen(0, "127.0.0.1");
+  await once(server, "listening");
+  return { port: (server.address() as AddressInfo).port };
+}
+
+function failure(error: unknown) {
+  const text = show(error);
+  if (error instanceof writ.DeniedError) return { truthy: false, answer: error.deny };
+  if (error instanceof writ.TokenRefusedError) return { error: "token_refused", text };
+  if (error instanceof writ.RefusedError) return { error: "refused", status: error.status, text };
+  if (error instanceof writ.UnavailableError) return { error: "unavailable", text };
+  if (error instanceof TypeError) return { error: "invalid", text };
+  throw error;
+}
+
+const commands: Record<string, (fields: any) => unknown> = { new: create, call, serve };
+express()
+  .use(express.json({ limit: "2mb" }))
+  .post("/:command", async (request, response) => {
+    const run = async () => commands[request.params.command](request.body);
+    response.json(await run().catch(failure));
+  })
+  .listen(Number(process.argv[2]), "127.0.0.1");

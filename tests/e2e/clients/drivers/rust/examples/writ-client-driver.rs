@@ -1,0 +1,197 @@
+//! Drives the Rust library. Argument: a port. `support/libraries.py` describes the commands.
+
+use std::{
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use axum::{Extension, Router, extract::Path, http::Method, routing::post};
+use hyper::server::conn::http1;
+use hyper_util::{rt::TokioIo, service::TowerToHyperService};
+use rustls::pki_types::{CertificateDer, pem::PemObject as _};
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+use tokio::net::TcpListener;
+use writ_client::{
+    Check, Client, ColumnType, Context, Dialect, Error, InvalidSetting, PlanRequest, SignedRequest,
+    Stage, Subject, Wait,
+    middleware::{Access, Route, WritLayer},
+};
+
+static CLIENTS: Mutex<Vec<Client>> = Mutex::new(Vec::new());
+
+#[tokio::main]
+async fn main() {
+    tracing_subscriber::fmt().with_env_filter("trace").init();
+    let address = format!("127.0.0.1:{}", std::env::args().nth(1).unwrap());
+    let commands = Router::new().route("/{command}", post(command));
+    listen(TcpListener::bind(address).await.unwrap(), commands).await;
+}
+
+async fn listen(listener: TcpListener, router: Router) {
+    while let Ok((stream, peer)) = listener.accept().await {
+        let service = TowerToHyperService::new(router.clone().layer(Extension(peer)));
+        tokio::spawn(http1::Builder::new().serve_connection(TokioIo::new(stream), service));
+    }
+}
+
+async fn command(Path(name): Path<String>, body: String) -> String {
+    let fields: Value = serde_json::from_str(&body).unwrap();
+    let invalid = |error| json!({"error": "invalid", "text": format!("{error} {error:?}")});
+    let client = || CLIENTS.lock().unwrap()[get::<usize>(&fields, "client")].clone();
+    let reply = match name.as_str() {
+        "new" => create(&fields).unwrap_or_else(invalid),
+        "serve" => serve(client(), &fields).await.unwrap_or_else(invalid),
+        _ => {
+            let name: String = get(&fields, "name");
+            call(client(), &name, &fields["fields"]).await.unwrap_or_else(failure)
+        }
+    };
+    reply.to_string()
+}
+
+fn create(fields: &Value) -> Result<Value, InvalidSetting> {
+    let (endpoints, key): (Vec<String>, String) =
+        (get(fields, "endpoints"), get(fields, "api_key"));
+    let mut builder = Client::builder(endpoints, &key)
+        .timeout(Duration::from_millis(get(fields, "timeout_ms")))
+        .failback(Duration::from_millis(get(fields, "failback_ms")));
+    if let Some(ca) = fields["ca"].as_str() {
+        let mut roots = rustls::RootCertStore::empty();
+        roots.add(CertificateDer::from_pem_slice(ca.as_bytes()).unwrap()).unwrap();
+        let ring = Arc::new(rustls::crypto::ring::default_provider());
+        let tls = rustls::ClientConfig::builder_with_provider(ring);
+        let tls = tls.with_safe_default_protocol_versions().unwrap();
+        builder = builder.tls(tls.with_root_certificates(roots).with_no_client_auth());
+    }
+    let (client, mut clients) = (builder.build()?, CLIENTS.lock().unwrap());
+    let reply = json!({"client": clients.len(), "text": format!("{client:?}")});
+    clients.push(client);
+    Ok(reply)
+}
+
+async fn call(client: Client, name: &str, fields: &Value) -> Result<Value, Error> {
+    let decision = match name {
+        "batch" => {
+            let mut checks: Vec<_> =
+                get::<Vec<Value>>(fields, "checks").iter().map(check).collect();
+            if let Some(last) = checks.last_mut() {
+                last.consistency_token = get(fields, "consistency_token");
+            }
+            let decisions = client.batch(&checks).await?;
+            return Ok(
+                json!({"truthy": Value::from_iter(decisions.iter().map(|one| one.allowed))}),
+            );
+        }
+        "plan" => return Ok(json!({"answer": client.plan(&plan(fields)).await?})),
+        "wait" => {
+            let outcome = client.wait(&wait(fields)).await?;
+            return Ok(json!({"truthy": outcome.propagated, "answer": outcome}));
+        }
+        "authorize" => client.authorize(&check(fields)).await?,
+        _ => client.check(&check(fields)).await?,
+    };
+    Ok(json!({"truthy": decision.allowed, "answer": decision}))
+}
+
+async fn serve(client: Client, fields: &Value) -> Result<Value, InvalidSetting> {
+    let routes = get::<Vec<Value>>(fields, "routes").into_iter().map(|one| {
+        let text = |name| get::<String>(&one, name);
+        let methods = get::<Vec<String>>(&one, "methods").into_iter();
+        let methods = methods.map(|method| method.parse::<Method>().unwrap());
+        match one["public"].as_bool() {
+            Some(true) => Route::public(methods, &text("path")),
+            _ => Route::new(methods, &text("path"), &text("action"), &text("resource")),
+        }
+    });
+    let layer = WritLayer::new(client.clone(), &get::<String>(fields, "origin"), routes)?
+        .body_bytes_max(get(fields, "body_bytes_max"));
+    let echo = |access: Option<Extension<Access>>, body: String| async move {
+        let Some(Extension(access)) = access else { return json!({"body": body}).to_string() };
+        let text = format!("{access:?}");
+        let Access { principal, subject, context, .. } = access;
+        let check = Check { context, ..Check::new(subject, "shop:Again", "*") };
+        let again = client.authorize(&check).await.unwrap().allowed;
+        json!({"body": body, "principal": principal, "again": again, "text": text}).to_string()
+    };
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let port = listener.local_addr().unwrap().port();
+    tokio::spawn(listen(listener, Router::new().fallback(echo).layer(layer)));
+    Ok(json!({"port": port}))
+}
+
+fn failure(error: Error) -> Value {
+    let text = format!("{error} {error:?}");
+    match error {
+        Error::Refused { status, .. } => {
+            json!({"error": "refused", "status": status, "text": text})
+        }
+        Error::TokenRefused { .. } => json!({"error": "token_refused", "text": text}),
+        _ => json!({"error": "unavailable", "text": text}),
+    }
+}
+
+fn check(fields: &Value) -> Check {
+    Check {
+        context: lists(&fields["context"]),
+        resource_policy: fields.get("resource_policy").map(Value::to_string),
+        resource_account: get(fields, "resource_account"),
+        explain: fields["explain"] == true,
+        consistency_token: get(fields, "consistency_token"),
+        ..Check::new(subject(fields), text(&fields["action"]), text(&fields["resource"]))
+    }
+}
+
+fn plan(fields: &Value) -> PlanRequest {
+    let integer = |(column, _)| (column, ColumnType::Integer);
+    let dialect = |name| if name == "sqlite" { Dialect::Sqlite } else { Dialect::Postgres };
+    PlanRequest {
+        columns: get(fields, "columns"),
+        types: lists(&fields["types"]).into_iter().map(integer).collect(),
+        absent: get::<Option<_>>(fields, "absent").unwrap_or_default(),
+        dialect: fields["dialect"].as_str().map(dialect),
+        first_parameter: get(fields, "first_parameter"),
+        consistency_token: get(fields, "consistency_token"),
+        ..PlanRequest::new(subject(fields), text(&fields["action"]), text(&fields["resource"]))
+    }
+}
+
+fn wait(fields: &Value) -> Wait {
+    let wait = Wait::new(text(&fields["consistency_token"]));
+    Wait {
+        scope: fields.get("scope").map_or(wait.scope.clone(), text),
+        stage: if fields["stage"] == "durable" { Stage::Durable } else { wait.stage },
+        timeout: Duration::from_millis(get(fields, "timeout_ms")),
+        ..wait
+    }
+}
+
+fn subject(fields: &Value) -> Subject {
+    match (fields.get("request"), fields.get("bearer_token")) {
+        (Some(request), _) => Subject::Request(SignedRequest {
+            method: get(request, "method"),
+            url: get(request, "url"),
+            headers: lists(&request["headers"]),
+            body_sha256: get(request, "body_sha256"),
+        }),
+        (None, Some(token)) => Subject::BearerToken(text(token)),
+        (None, None) => Subject::Principal(get(fields, "principal")),
+    }
+}
+
+/// Reads an object whose members are values or lists of values.
+fn lists(object: &Value) -> Context {
+    let values = |one: &Value| match one.as_array() {
+        Some(all) => all.iter().map(text).collect(),
+        None => vec![text(one)],
+    };
+    object.as_object().into_iter().flatten().map(|(key, one)| (key.clone(), values(one))).collect()
+}
+
+fn text(value: &Value) -> String {
+    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
+}
+
+fn get<T: DeserializeOwned>(fields: &Value, name: &str) -> T {
+    serde_json::from_value(fields[name].clone()).unwrap()
+}

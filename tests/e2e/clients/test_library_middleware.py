@@ -1,0 +1,244 @@
+"""The ASGI, Express and tower middleware, in front of an application that echoes."""
+
+import asyncio
+import contextlib
+import http.client
+import importlib
+import json
+from types import SimpleNamespace
+
+import pytest
+from support.check_clients import make_user
+from support.client_requests import REPLICA, create_api_key, sign
+from support.cluster import free_base_port
+from support.libraries import MIDDLEWARES
+from support.scripted_node import allow, refusal
+
+ORIGIN = "https://shop.example"
+BODY_BYTES_MAX = 200_000
+ARN = "arn:aws:shop:::"
+
+
+def rule(path, action="shop:Read", resource="*", methods=("GET",)):
+    return {"methods": methods, "path": path, "action": action, "resource": resource}
+
+
+ROUTES = [
+    {"methods": ["GET"], "path": "/healthz", "public": True},
+    rule("/orders/{id}", resource=ARN + "order/{id}"),
+    rule("/orders/{id}", "shop:Write", ARN + "order/{id}", ["POST"]),
+    rule("/pairs/{one}/{other}", resource=ARN + "pair/{other}/{one}"),
+    rule("/files/admin", "shop:Administer"),
+    rule("/files/{*path}", resource=ARN + "file/{path}"),
+]
+SIGNED = [("Authorization", "AWS4-HMAC-SHA256 unverified")]
+
+
+class App:
+    def __init__(self, client):
+        self.port = client.serve(origin=ORIGIN, routes=ROUTES, body_bytes_max=BODY_BYTES_MAX)[
+            "port"
+        ]
+
+    def send(self, target, headers=(), method="GET", body=None):
+        """Sends the target unchanged. A list as the body goes out in chunks."""
+        connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=60)
+        with contextlib.closing(connection):
+            connection.putrequest(method, target, skip_host="Host" in dict(headers))
+            for name, value in headers:
+                connection.putheader(name, value)
+            if isinstance(body, list):
+                connection.putheader("Transfer-Encoding", "chunked")
+            elif body is not None:
+                connection.putheader("Content-Length", len(body))
+            connection.endheaders(body, encode_chunked=isinstance(body, list))
+            reply = connection.getresponse()
+            text = reply.read().decode()
+        echo = json.loads(text) if reply.status == 200 and text else None
+        return SimpleNamespace(status=reply.status, headers=reply.headers, text=text, echo=echo)
+
+    def signed(self, key, target, method="GET", body=None, origin=ORIGIN, **options):
+        data = b"".join(body) if isinstance(body, list) else body
+        request = sign(key, origin + target, "shop", method=method, data=data, **options)
+        headers = [*request["headers"].items(), ("Content-Type", "text/plain")]
+        return self.send(request["url"].removeprefix(origin), headers, method, body)
+
+
+@pytest.fixture(params=MIDDLEWARES)
+def driver(request, drivers):
+    return drivers(request.param)
+
+
+@pytest.fixture(scope="module")
+def ada(cluster):
+    """Her ARN and her access key."""
+    connection = {"IpAddress": {"aws:SourceIp": "127.0.0.1"}, "Bool": {"aws:SecureTransport": True}}
+    return make_user(
+        cluster.iam(1, prefix="~all"),
+        "ada",
+        {"Action": ["shop:Read", "shop:Write", "shop:Again"], "Condition": connection},
+        {"Effect": "Deny", "Action": "*", "Resource": [ARN + "order/13", ARN + "file/secret"]},
+    )
+
+
+@pytest.fixture
+def app(driver, cluster, api_key):
+    return App(driver.client([cluster.endpoint(REPLICA)], api_key))
+
+
+@pytest.fixture
+def permissive(driver, scripted):
+    """An application whose node allows everything, and the requests to that node."""
+    node = scripted(lambda _: allow())
+    return App(driver.client([node.url], "key")), node.requests
+
+
+def test_an_allowed_request_reaches_the_application(app, ada, driver):
+    arn, key = ada
+    for reply in [
+        app.signed(key, "/orders/1"),
+        app.signed(key, "/orders/a%20%C3%A9?b=%2F&a=1&a=2&c"),
+        app.signed(key, "/orders/1?a=1", expires=600),
+    ]:
+        assert reply.status == 200, reply.text
+        assert (reply.echo["principal"], reply.echo["again"]) == (arn, True)
+        assert key.access_key_id not in reply.echo["text"]
+    assert app.signed(key, "/orders/1", "HEAD").status == 200
+    assert app.send("/healthz").echo == {"body": ""}
+
+
+def test_a_deny_gets_403_and_a_bad_credential_401(app, ada):
+    key = ada[1]
+    for target in "/orders/13", "/files/admin", "/files/secret", "/files/secret/":
+        assert app.signed(key, target).status == 403, target
+    assert app.signed(key, "/files/public/").status == 200
+    other_order = list(sign(key, ORIGIN + "/orders/2", "shop")["headers"].items())
+    for headers in [], [("Authorization", "Bearer ")], SIGNED, other_order:
+        reply = app.send("/orders/1", headers)
+        assert (reply.status, reply.headers["WWW-Authenticate"]) == (401, "Bearer")
+
+
+def test_the_host_comes_from_the_settings(app, ada):
+    other = sign(ada[1], "https://other.example/orders/1", "shop")["headers"]
+    assert app.send("/orders/1", [*other.items(), ("Host", "other.example")]).status == 401
+    assert app.signed(ada[1], "/orders/1", origin=f"http://127.0.0.1:{app.port}").status == 401
+
+
+def test_the_body_is_hashed_within_the_limit_and_passed_on(app, ada):
+    key, largest = ada[1], b"x" * BODY_BYTES_MAX
+    for body in b"", "é".encode(), largest, [], [b"one", b"two"], [largest[:-1], b"y"]:
+        echo = app.signed(key, "/orders/1", "POST", body).echo
+        assert echo["body"].encode() == (b"".join(body) if isinstance(body, list) else body)
+    for body in largest + b"x", [largest, b"x"]:
+        assert app.signed(key, "/orders/1", "POST", body).status == 413
+    headers = sign(key, ORIGIN + "/orders/1", "shop", method="POST", data=b"one")["headers"]
+    assert app.send("/orders/1", list(headers.items()), "POST", b"two").status == 401
+
+
+def test_a_bearer_token_is_a_credential(app, cluster, driver):
+    name = f"bearer-{driver.name}"
+    token, body = create_api_key(cluster, name, ["shop:Write", "shop:Again"]), "x" * 300_000
+    headers = [("Authorization", f"bearer {token}"), ("Content-Type", "text/plain")]
+    echo = app.send("/orders/1", headers, "POST", body.encode()).echo
+    assert echo["principal"].endswith(name) and echo["again"] and echo["body"] == body
+    assert token not in echo["text"] + driver.log()
+    assert app.send("/orders/1", headers).status == 403
+    for bad in token[:-4], "a.b.c":
+        assert app.send("/orders/1", [("Authorization", f"Bearer {bad}")]).status == 401
+
+
+def test_an_outage_gets_503_and_its_cause_is_logged(driver, cluster, api_key, ada, scripted):
+    lost = scripted(lambda _: refusal(400, "`consistency_token`: its writes were lost"))
+    for endpoint, key, cause in [
+        (f"http://127.0.0.1:{free_base_port()}", api_key, "no Writ node answered"),
+        (cluster.endpoint(1), api_key[:-4], "refused the call with 401"),
+        (lost.url, api_key, "its writes were lost"),
+    ]:
+        app = App(driver.client([endpoint], key))
+        reply = app.signed(ada[1], "/orders/1")
+        assert (reply.status, reply.text) == (503, "authorization is unavailable\n")
+        assert app.send("/healthz").status == 200
+        assert cause in driver.log() and key[-30:] not in driver.log()
+
+
+def test_a_resource_over_the_limit_of_a_node_gets_400(app, ada):
+    assert app.signed(ada[1], "/orders/" + "1" * 2048).status == 400
+
+
+def test_a_rule_fills_its_resource_with_decoded_values(permissive):
+    """The last request is the application's own check."""
+    app, requests = permissive
+    for target, resources in {
+        "/orders/a%20%C3%A9+": ["order/a é+"],
+        "/orders/100%25": ["order/100%"],
+        "/pairs/%7Bother%7D/$&": ["pair/$&/{other}"],
+        "/files/a/b.c": ["file/a/b.c"],
+        "/files/a/": ["file/a/", "file/a"],
+        "/files/": ["file/"],
+    }.items():
+        requests.clear()
+        assert app.send(target + "?q=%2f..", SIGNED).status == 200, target
+        assert [one["resource"] for one in requests[:-1]] == [ARN + one for one in resources]
+        assert requests[0]["request"]["url"] == f"{ORIGIN}{target}?q=%2f.."
+
+
+def test_a_request_without_a_rule_gets_403(permissive):
+    app, requests = permissive
+    for target in "/", "/orders", "/orders/", "/orders/1/items", "/healthz/x", "/x/orders/1":
+        assert app.send(target, SIGNED).status == 403, target
+    assert app.send("/orders/1", SIGNED, "DELETE").status == 403
+    assert app.send("/healthz", SIGNED, "POST").status == 403
+    assert requests == []
+
+
+def test_an_ambiguous_request_gets_400(permissive):
+    app, requests = permissive
+    endings = r"""
+        ../orders/13  ./a  a/..  a//b  /a  a\b  a;x  %2e%2e/a  a%2Fb  a%2fb  a%5Cb  %61dmin  %31
+        %2D  %252F  %252e  %00  %0a  %C2%85  %ff  %C0%AF  %  %4  %zz  %+1  ..%20/a  ..%3Bx/a  ADMIN
+        %5F  admin/  adm%C4%B1n  a?_method=DELETE  a?b=1;%5FMETHOD=PUT
+    """.split()  # noqa: SIM905
+    for target in ["/Orders/1", "/orders/1/", "/HEALTHZ", *(f"/files/{one}" for one in endings)]:
+        assert app.send(target, SIGNED).status == 400, target
+    for name in "X-HTTP-Method-Override", "X-Original-URL", "X_Writ_Principal", "Authorization":
+        assert app.send("/orders/1", [*SIGNED, (name, "x")]).status == 400, name
+    assert requests == []
+
+
+def test_a_bad_rule_or_origin_fails_at_the_start(driver):
+    client = driver.client(["http://127.0.0.1:1"], "key")
+    paths = ["a", "/a//b", "/a/../b", "/a%20", "/a*", "/a{b}", "/{}", "/{*a}/b", "/{a}/{a}"]
+    resources = ["{a}", "arn:aws:shop::{a}:x", ARN + "{b}", ARN + "{a", ARN + "{*a}"]
+    rules = [
+        *(rule(path) for path in paths),
+        *(rule("/{a}", resource=resource) for resource in resources),
+        *(rule("/", methods=methods) for methods in ([], ["get"])),
+        *(rule("/", action) for action in ("", "Read", "shop:*")),
+    ]
+    origins = ["shop.example", "https://", ORIGIN + "/shop"]
+    for origin, routes in [*((ORIGIN, [one]) for one in rules), *((one, []) for one in origins)]:
+        reply = client.serve(origin=origin, routes=routes, body_bytes_max=1)
+        assert reply.get("error") == "invalid", (origin, routes)
+
+
+def test_asgi_guards_a_websocket_handshake(installed, monkeypatch, scripted):
+    monkeypatch.syspath_prepend(installed("python"))
+    library, asgi = map(importlib.import_module, ["writ_client", "writ_client.asgi"])
+    node, sent = scripted(lambda _: allow()), []
+
+    async def send(message):
+        sent.append(message["type"])
+
+    async def accept(_scope, _receive, send):
+        await send({"type": "websocket.accept"})
+
+    async def connect():
+        async with library.AsyncClient(node.url, "key") as client:
+            routes = [asgi.Route("GET", "/feed", "shop:Read", "*")]
+            app = asgi.WritMiddleware(accept, client=client, origin=ORIGIN, routes=routes)
+            bearer = [(b"authorization", b"Bearer token")]
+            for path, headers in (b"/feed", bearer), (b"/feed", []), (b"/other", bearer):
+                await app({"type": "websocket", "raw_path": path, "headers": headers}, None, send)
+
+    asyncio.run(connect())
+    assert sent == ["websocket.accept", "websocket.close", "websocket.close"]
