@@ -144,6 +144,21 @@ def test_authorize_takes_a_token_or_an_api_key_in_a_field_or_a_request(site):
     assert "API key is not valid" in cause(site, site.ada.api_key[:-1])
 
 
+def test_a_plan_filters_rows_by_a_tokens_claims(site):
+    own = {"StringEquals": {"aws:ResourceTag/team": f"${{{site.claim}team}}"}}
+    site.user("lister", allow("shop:GetOrder", Condition=own))
+    planner = site.user("planner", allow("writ:Plan"))
+    body = {"action": "shop:GetOrder", "resource": "arn:aws:shop:::order/{id}", "dialect": "sqlite"}
+    body["columns"] = {"id": "id", "aws:ResourceTag/team": "team"}
+
+    def plan(token):
+        return site.post("/v1/plan", body | {"bearer_token": token}, planner).json()
+
+    assert plan(site.token("lister", team="sales"))["parameters"] == ["sales"]
+    refused = plan(site.token("lister", team="sales", aud="other"))
+    assert (refused["kind"], refused["error"]["code"]) == ("none", "InvalidIdentityToken")
+
+
 def test_a_token_is_no_credential_for_writs_own_calls(site):
     site.user("root-like", allow("*"))
     headers = {"Authorization": f"Bearer {site.token('root-like')}"}
