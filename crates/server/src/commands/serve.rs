@@ -142,13 +142,7 @@ async fn serve(
 ) -> Result<(), ServerError> {
     let Ready { home, store, ahead: _, kek, init } = ready;
     let metrics = probes.metrics.clone();
-    node.set_freshness_limits(config.checks.freshness_limits());
-    node.set_last_contact(crate::engine::last_contact::load(&config.data_dir));
-    if home.role == Role::Writer {
-        let seq = node.vector().get(&node.id());
-        starts::record(&config.data_dir, seq, clock::wall()).map_err(BootstrapError::Home)?;
-    }
-    node.set_quotas(config.quotas().unwrap_or_default());
+    prepare_node(&mut node, config)?;
     let (core, task) = handle::new(node, store.handle(), Arc::clone(&metrics));
     let mut panics = panics::watch();
     let mut core_task = tokio::spawn(task.run());
@@ -214,6 +208,18 @@ async fn serve(
     control.shutdown().await;
     let closed = close(store).await;
     outcome([core, ended, tasks, closed], panics.happened())
+}
+
+/// Gives a replayed node its settings, and records a writer's start.
+fn prepare_node(node: &mut Node, config: &Config) -> Result<(), ServerError> {
+    node.set_freshness_limits(config.checks.freshness_limits());
+    node.set_last_contact(crate::engine::last_contact::load(&config.data_dir));
+    if config.node.role == Role::Writer {
+        let seq = node.vector().get(&node.id());
+        starts::record(&config.data_dir, seq, clock::wall()).map_err(BootstrapError::Home)?;
+    }
+    node.set_quotas(config.quotas().unwrap_or_default());
+    Ok(())
 }
 
 /// Completes a first start: a founder initializes its cluster and saves its identity.
