@@ -26,7 +26,12 @@ class Access:
     def filter(self, action: str) -> ColumnElement[bool]:
         """Returns a SQL condition for the documents on which `allows` would be true."""
         plan = self.writ.plan(
-            principal=self.principal, action=action, resource=RESOURCE, **self.columns.fields
+            principal=self.principal,
+            action=action,
+            resource=RESOURCE,
+            # Documents have no other tags. Without this, Writ refuses a policy that tests one.
+            absent=["aws:ResourceTag/*"],
+            **self.columns.fields,
         )
         return self.columns.filter(plan)
 
