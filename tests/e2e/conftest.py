@@ -20,6 +20,7 @@ SLOWEST_FILES = [
     "test_jepsen.py",
     "test_console_routes.py",
     "test_runbooks.py",
+    "test_documents_example.py",
     "test_long_links.py",
     "test_seeds.py",
     "test_lifecycle.py",
