@@ -5,7 +5,6 @@ The data and the logs are in ./documents-demo. Ctrl-C stops everything.
 """
 
 import argparse
-import json
 import os
 import re
 import secrets
@@ -16,7 +15,6 @@ import socket
 import subprocess
 import sys
 import time
-import tomllib
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
@@ -127,25 +125,16 @@ def enter_data_directory(shift: int) -> None:
 
 def start_writ(port: int) -> None:
     """Starts a writer and a read replica. The first run loads the users and creates two keys."""
-    # `writ dev` reads no configuration file, so each list of writ.toml becomes a variable.
-    gateways = tomllib.loads((HERE / "writ.toml").read_text())["gateways"]
-    settings = {
-        f"WRIT_GATEWAYS_{name.upper()}": f"[{', '.join(map(inline_table, tables))}]"
-        for name, tables in gateways.items()
-    }
     dev = ["writ", "dev", "--nodes=1", "--replicas=1", "--data-dir=writ", f"--base-port={port}"]
+    dev += [f"--config={HERE / 'writ.toml'}"]
     # Its standard output has the root key, which must stay out of the log.
-    start("writ", dev, Path("writ/dev.json").exists, settings, stdout=subprocess.DEVNULL)
+    start("writ", dev, Path("writ/dev.json").exists, stdout=subprocess.DEVNULL)
     if not Path("application.key").exists():
         writ("import", str(HERE / "account.json"))
         header = f"X-Writ-Gateway-Key {writ('api-key', 'create', '--user', 'gateway')}"
         Path("gateway-key.conf").write_text(f"proxy_set_header {header};\n")
         Path("application.key").write_text(writ("api-key", "create", "--user", "application"))
     writ("wait")
-
-
-def inline_table(table: dict[str, object]) -> str:
-    return "{" + ", ".join(f"{key} = {json.dumps(value)}" for key, value in table.items()) + "}"
 
 
 def writ(*arguments: str) -> str:

@@ -11,7 +11,7 @@ import pytest
 import requests
 from support import programs
 from support.cluster import START_SECONDS, eventually
-from support.gateways import EXAMPLES, _proxy_command, allow, echo_backend, open_site, send
+from support.gateways import EXAMPLES, allow, echo_backend, open_site, proxy_command, send
 
 HEADER = "X-Auth-Request-User"
 ALICE, BOB = (f"arn:aws:iam::123456789012:user/{name}" for name in ("alice", "bob"))
@@ -87,7 +87,7 @@ def proxy(request, site, provider):
             OAUTH2_PROXY_CLIENT_SECRET=secret,
             OAUTH2_PROXY_COOKIE_SECRET=secrets.token_hex(16),
         )
-        run(_proxy_command(name, directory), port, WRIT_GATEWAY_KEY=site.gateway.api_key)
+        run(proxy_command(name, directory), port, WRIT_GATEWAY_KEY=site.gateway.api_key)
         # Traefik listens before it has loaded its routes.
         eventually(lambda: get(port, "/orders/1").status != 404, START_SECONDS, "routes")
         yield name, port

@@ -159,14 +159,14 @@ class Site:
         self.copy_example("proxies", directory, port, backend)
         shutil.copy(self.replica.data_dir / "ca.pem", directory)
         (directory / "gateway-key.conf").write_text(f"proxy_set_header X-Writ-Gateway-Key {key};")
-        command = _proxy_command(name, directory)
+        command = proxy_command(name, directory)
         with programs.running(command, directory, port, {"WRIT_GATEWAY_KEY": key}):
             # Traefik listens before it has loaded its routes.
             eventually(lambda: send(port, "GET", "/").status != 404, START_SECONDS, "routes")
             yield port
 
 
-def _proxy_command(name, directory):
+def proxy_command(name, directory):
     match name:
         case "nginx":
             return programs.nginx(directory)

@@ -21,7 +21,10 @@ use thiserror::Error;
 use tokio::signal::unix::{SignalKind, signal};
 
 use self::{child::Child, layout::Layout};
-use crate::{config::Role, engine::data_dir::DataDirError};
+use crate::{
+    config::{Config, ConfigError, Flags, Role},
+    engine::data_dir::DataDirError,
+};
 
 /// How long nodes may take to become ready.
 const READY_WITHIN: Duration = Duration::from_secs(90);
@@ -56,6 +59,10 @@ pub struct DevArguments {
     /// flag for several files.
     #[arg(long, value_name = "FILE")]
     import: Vec<PathBuf>,
+    /// A file with settings that all nodes can share, such as `[gateways]`. The nodes reload that
+    /// table when the file changes.
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
 }
 
 fn parse_account(text: &str) -> Result<AccountId, String> {
@@ -100,6 +107,9 @@ pub enum DevError {
     /// A file for `--import` is invalid, or the import stopped.
     #[error(transparent)]
     Import(#[from] cli::Error),
+    /// The file for `--config` is unusable.
+    #[error(transparent)]
+    Config(#[from] ConfigError),
     /// A process could not be started or watched.
     #[error("cannot run a node: {0}")]
     Process(std::io::Error),
@@ -138,6 +148,7 @@ pub async fn run(arguments: DevArguments, mut show: impl FnMut(&str)) -> Result<
     let mut terminate = signal(SignalKind::terminate()).map_err(DevError::Process)?;
     let dumps = arguments.import.iter().map(|path| cli::Dump::read(path));
     let dumps = dumps.collect::<Result<_, _>>()?;
+    Config::load(Flags { config: arguments.config.clone(), ..Flags::default() })?;
     let _lock = layout::lock(&arguments.data_dir)?;
     let layout = Layout::open(&arguments)?;
     layout.check_ports()?;

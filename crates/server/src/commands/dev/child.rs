@@ -84,6 +84,9 @@ pub(super) fn spawn(
         command.arg(name).arg(value);
     };
     command.arg("server").arg("--data-dir").arg(layout.node_dir(place));
+    if let Some(file) = &layout.config {
+        command.arg("--config").arg(file);
+    }
     flag(&mut command, "--role", place.role.as_str().to_owned());
     flag(&mut command, "--region", REGION.to_owned());
     flag(&mut command, "--listen-aws", layout.address(place, 0));

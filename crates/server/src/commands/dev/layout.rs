@@ -42,6 +42,8 @@ pub(super) struct Layout {
     relayed: bool,
     places: Vec<Place>,
     resumed: bool,
+    /// The configuration file of all nodes.
+    pub(super) config: Option<PathBuf>,
 }
 
 impl Layout {
@@ -50,7 +52,8 @@ impl Layout {
         data_dir::create_dir(&arguments.data_dir)?;
         let directory = absolute(&arguments.data_dir)?;
         let DevArguments { base_port, relayed, .. } = *arguments;
-        let mut layout = Self { directory, base_port, relayed, places: Vec::new(), resumed: false };
+        let (places, config) = (Vec::new(), arguments.config.clone());
+        let mut layout = Self { directory, base_port, relayed, places, resumed: false, config };
         let (writers, replicas) = match layout.read_json(SHAPE_FILE)? {
             None => (arguments.nodes.unwrap_or(3), arguments.replicas.unwrap_or(1)),
             Some(shape) => layout.check_shape(&shape, arguments)?,
@@ -323,6 +326,7 @@ mod tests {
 
     fn arguments(directory: &Path, nodes: Option<u32>) -> DevArguments {
         DevArguments {
+            config: None,
             import: Vec::new(),
             nodes,
             replicas: nodes.map(|_| 1),
