@@ -48,7 +48,7 @@ type Middleware = (
   next: (error?: unknown) => void,
 ) => void;
 
-/** Returns the middleware. Mount it before any body parser. Rules match the whole path. */
+/** Returns the middleware. Mount it before any body parser. Rules omit the mount path. */
 export function writMiddleware(options: MiddlewareOptions): Middleware {
   const { client, bodyBytesMax = 1 << 20, onError = console.error } = options;
   if (!/^https?:\/\/[^/?#@\s]+\/?$/.test(options.origin)) {
@@ -60,7 +60,7 @@ export function writMiddleware(options: MiddlewareOptions): Middleware {
   async function admit(request: Request): Promise<void> {
     const headers = rawHeaders(request);
     checkHeaders(headers);
-    const [route, resources] = find(rules, request.method ?? "", request.originalUrl);
+    const [route, resources] = find(rules, request.method ?? "", request.url ?? "");
     if (route.public === true) return;
     const subject = await credential(request, headers, origin, bodyBytesMax);
     const context: Context = { "aws:SecureTransport": origin.startsWith("https:") };

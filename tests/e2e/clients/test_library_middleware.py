@@ -35,10 +35,9 @@ SIGNED = [("Authorization", "AWS4-HMAC-SHA256 unverified")]
 
 
 class App:
-    def __init__(self, client):
-        self.port = client.serve(origin=ORIGIN, routes=ROUTES, body_bytes_max=BODY_BYTES_MAX)[
-            "port"
-        ]
+    def __init__(self, client, routes=ROUTES, **options):
+        settings = {"origin": ORIGIN, "routes": routes, "body_bytes_max": BODY_BYTES_MAX}
+        self.port = client.serve(**settings, **options)["port"]
 
     def send(self, target, headers=(), method="GET", body=None):
         """Sends the target unchanged. A list as the body goes out in chunks."""
@@ -116,6 +115,17 @@ def test_a_deny_gets_403_and_a_bad_credential_401(app, ada):
     for headers in [], [("Authorization", "Bearer ")], SIGNED, other_order:
         reply = app.send("/orders/1", headers)
         assert (reply.status, reply.headers["WWW-Authenticate"]) == (401, "Bearer")
+
+
+@pytest.mark.parametrize("library", ["python-async", "typescript"])
+def test_rules_match_the_path_below_a_mount(library, drivers, cluster, api_key, ada):
+    routes = [rule("/admin"), {"methods": ["GET"], "path": "/{*rest}", "public": True}]
+    client = drivers(library).client([cluster.endpoint(REPLICA)], api_key)
+    app = App(client, routes, mount="/api")
+    assert app.send("/api/news").status == 200
+    assert app.send("/api/admin").status == 401
+    assert app.send("/api%2Fadmin").status in (400, 404)
+    assert app.signed(ada[1], "/api/admin").status == 200
 
 
 def test_the_host_comes_from_the_settings(app, ada):

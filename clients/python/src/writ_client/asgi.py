@@ -6,6 +6,7 @@ import re
 from collections.abc import Awaitable, Callable, Iterable, MutableMapping
 from dataclasses import dataclass, field
 from typing import Any
+from urllib.parse import quote
 
 from ._client import AsyncClient
 from ._errors import RefusedError, TokenRefusedError, WritError
@@ -75,7 +76,7 @@ class WritMiddleware:
         method, target = scope.get("method", "GET"), _target(scope)
         lines = [(name.decode("latin-1").lower(), value) for name, value in scope["headers"]]
         check_headers([name for name, _ in lines])
-        route, resources = find(self._routes, method, target)
+        route, resources = find(self._routes, method, _without_root(scope, target))
         if route.is_public:
             return scope, receive
 
@@ -142,6 +143,17 @@ def _target(scope: Message) -> str:
     # Some servers leave the query in `raw_path`.
     path, query = scope["raw_path"].partition(b"?")[0], scope.get("query_string", b"")
     return bytes(path + b"?" + query if query else path).decode("latin-1")
+
+
+def _without_root(scope: Message, target: str) -> str:
+    """Removes the prefix of a mount or of `--root-path`, as the application's router does."""
+    root = scope.get("root_path", "")
+    if not root or not f"{scope['path']}/".startswith(f"{root}/"):
+        return target
+    rest = target.removeprefix(quote(root))
+    if rest == target or rest[:1] not in ("", "/", "?"):
+        raise RejectionError(400, "the path is ambiguous")
+    return rest if rest.startswith("/") else f"/{rest}"
 
 
 def _replay(body: bytes, receive: Receive) -> Receive:

@@ -30,12 +30,12 @@ async function call({ client: index, name, fields }: any) {
   return { truthy: Boolean(answer), answer };
 }
 
-async function serve({ client: index, origin, routes, body_bytes_max: bodyBytesMax }: any) {
+async function serve({ client: index, origin, routes, body_bytes_max: bodyBytesMax, mount }: any) {
   const client = clients[index];
   const app = express();
-  app.use(writMiddleware({ client, origin, routes, bodyBytesMax }));
+  app.use(mount ?? "/", writMiddleware({ client, origin, routes, bodyBytesMax }));
   app.use(express.text({ type: () => true, limit: "2mb" }));
-  app.use(async (request, response) => {
+  app.use(mount ?? "/", async (request, response) => {
     const [body, access] = [request.body ?? "", request.writ];
     if (!access) return void response.json({ body });
     const { principal, subject, context } = access;

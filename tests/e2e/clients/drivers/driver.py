@@ -19,6 +19,7 @@ import uvicorn
 import writ_client
 from starlette.applications import Starlette
 from starlette.responses import JSONResponse
+from starlette.routing import Mount
 from starlette.routing import Route as Endpoint
 from writ_client.asgi import Route, WritMiddleware
 
@@ -51,7 +52,7 @@ def call(client, name, fields):
     return {"truthy": bool(answer), "answer": dataclasses.asdict(answer)}
 
 
-def serve(client, routes, **settings):
+def serve(client, routes, mount=None, **settings):
     async def echo(request):
         reply = {"body": (await request.body()).decode()}
         if access := request.scope.get("writ"):
@@ -65,6 +66,8 @@ def serve(client, routes, **settings):
     app = Starlette(routes=[Endpoint("/{path:path}", echo, methods=["GET", "POST", "DELETE"])])
     app.add_middleware(WritMiddleware, client=clients[client], routes=rules, **settings)
     app.build_middleware_stack()
+    if mount:
+        app = Starlette(routes=[Mount(mount, app)])
     listener = socket.create_server(("127.0.0.1", 0))
     server = uvicorn.Server(uvicorn.Config(app, lifespan="on", log_level="warning"))
     asyncio.run_coroutine_threadsafe(server.serve([listener]), LOOP)
