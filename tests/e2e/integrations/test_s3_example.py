@@ -58,6 +58,16 @@ def test_no_detour_reaches_a_forbidden_object(example, editor):
     for key, code in ("q1.txt", "AccessDenied"), (f"../{secret}", "InvalidURI"):
         many = {"Objects": [{"Key": "harmless"}, {"Key": key}]}
         assert error_code(s3.delete_objects, Bucket="reports", Delete=many) == code
+    # rclone ignores a version id, and would act on the current object.
+    guarded = deny(["s3:GetObject", "s3:DeleteObject"], f"{S3}reports/q1.txt")
+    other, version = (
+        example.client(example.site.user("other", allow("s3:*"), guarded)),
+        {"VersionId": "1"},
+    )
+    many = {"Objects": [{"Key": "q1.txt", **version}]}
+    assert error_code(other.delete_objects, Bucket="reports", Delete=many) == "AccessDenied"
+    copy = {"Bucket": "reports", "Key": "stolen", "CopySource": kept | version}
+    assert error_code(other.copy_object, **copy) == "AccessDenied"
     hosted = {**bearer(editor), "Host": "payroll.s3.test"}
     assert send(example.port, "GET", "/reports/q1.txt", hosted).status == 403
     assert error_code(s3.delete_object, Bucket="reports", Key="q1.txt/") == "AccessDenied"

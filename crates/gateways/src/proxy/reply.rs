@@ -30,7 +30,7 @@ pub enum Refusal {
     #[error("no route rule matches the request")]
     NoRoute,
     /// S3's `DeleteObjects`, without the body that holds its keys.
-    #[error("multi-object delete needs a proxy that sends the body: delete each object separately")]
+    #[error("multi-object delete names its keys in the body, which the proxy must send to Writ")]
     MultiObjectDelete,
     /// The body of `DeleteObjects`, and its problem.
     #[error("the list of keys {0}")]

@@ -2,7 +2,8 @@
 //!
 //! **Invariants.** A query parameter can turn one S3 call into another, so a call matches only if
 //! its rule lists every parameter. A header that a presigned URL carries in its query counts as
-//! that header.
+//! that header. A store without versions ignores a version id. A proxy can block one in the query,
+//! so only an id in a header or in the body also needs the action on the current object.
 
 mod delete;
 mod target;
@@ -209,10 +210,12 @@ fn with_query_headers(
     query: &mut Query,
 ) -> Result<ProxiedRequest, Refusal> {
     let is_presigned = query.get("X-Amz-Signature").is_some();
-    // A name with an escape stays in the query, where no rule lists it.
+    // A name with an escape stays in the query, where no rule lists it. So does a copy source: a
+    // store that ignores it would take the body, which a policy for copies does not allow.
     let is_header = |name: &str| {
         is_presigned
             && name.to_ascii_lowercase().starts_with("x-amz-")
+            && !name.to_ascii_lowercase().starts_with("x-amz-copy")
             && !NEUTRAL.iter().any(|neutral| neutral.eq_ignore_ascii_case(name))
             && name.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c))
     };
@@ -301,10 +304,11 @@ fn deletions(
     let objects = delete::parse(body.ok_or(Refusal::MultiObjectDelete)?)?;
     let (more, mut all) = (header_actions(OBJECT_HEADERS, request, |_| true), Vec::new());
     for delete::Object { key, version } in objects {
-        let action = if version.is_some() { "DeleteObjectVersion" } else { "DeleteObject" };
+        let mut actions = [&["DeleteObject"], &more[..]].concat();
+        actions.extend(version.is_some().then_some("DeleteObjectVersion"));
         let context = Vec::from_iter(version.map(|id| entry("s3:versionId", id)));
         let target = Target::of_decoded(&format!("{bucket}/{key}"))?;
-        all.extend(permissions(&[&[action], &more[..]].concat(), &target, &context));
+        all.extend(permissions(&actions, &target, &context));
     }
     Ok(all)
 }
@@ -343,5 +347,7 @@ fn copy_source(header: &str) -> Result<Vec<Permission>, Refusal> {
         let problem = "must be an escaped `BUCKET/KEY`, with an optional `versionId`";
         return Err(Refusal::Header("x-amz-copy-source".to_owned(), problem));
     };
-    Ok(permissions(&[find_action(OBJECT_CALLS, "GET", &query)?], &target, &query_keys(&query)?))
+    let mut actions = vec!["GetObject", find_action(OBJECT_CALLS, "GET", &query)?];
+    actions.dedup();
+    Ok(permissions(&actions, &target, &query_keys(&query)?))
 }

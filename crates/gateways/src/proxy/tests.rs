@@ -83,7 +83,7 @@ fn a_presigned_url_carries_headers_in_its_query() {
         "
         PUT /b/k?X-Amz-Signature=0&x-amz-meta-user_id=7 => s3:PutObject b/k
         PUT /b/k?X-Amz-Signature=0&X-Amz-Acl=public-read => s3:PutObject b/k, s3:PutObjectAcl b/k
-        PUT /b/k?X-Amz-Signature=0&x-amz-copy-source=s%2Fk => s3:PutObject b/k, s3:GetObject s/k
+        PUT /b/k?X-Amz-Signature=0&x-amz-copy-source=s%2Fk => UnsupportedOperation
         PUT /b/k?X-Amz-Signature=0&x-amz-%61cl=public-read => UnsupportedOperation
         PUT /b/k?X-Amz-Signature=0&x-amz-grant_read=all => InvalidRequest
         PUT /b/k?X-Amz-Signature=0&x-amz-acl=private&X-AMZ-ACL=public-read => InvalidRequest
@@ -177,7 +177,7 @@ fn a_copy_also_reads_its_source() {
         "s3",
         "
         PUT /b/k x-amz-copy-source=/s/a%20b => s3:PutObject b/k, s3:GetObject s/a b
-        PUT /b/k x-amz-copy-source=s/k?versionId=1 => s3:PutObject b/k, s3:GetObjectVersion s/k
+        PUT /b/k x-amz-copy-source=s/k?versionId=1 => s3:PutObject b/k, s3:GetObject s/k, s3:GetObjectVersion s/k
         PUT /b/k x-amz-copy-source=b/../s/k => InvalidURI
         PUT /b/k x-amz-copy-source=//b/s/k => InvalidURI
         PUT /b/k x-amz-copy-source=s/k?acl => InvalidRequest
