@@ -50,6 +50,11 @@ impl Profile {
         interner: impl Fn() -> I,
     ) -> Option<Self> {
         let Asked { caller, session } = resolve(identity, accounts, name)?;
+        // With two possible ARNs, each one names no principal in some order of the concurrent calls.
+        if name.starts_with("arn:") && caller.entity().is_some_and(|it| identity.arns(it).len() > 1)
+        {
+            return None;
+        }
         let (mut keys, mut bytes) = (Context::new(), size_of::<Self>());
         let policies = layers(identity, &caller).map(|layers| {
             let prepared =

@@ -9,6 +9,7 @@ use wire::v1;
 use super::{Kind, names::candidates};
 use crate::{
     Caller, Identity, NameKey, Principal,
+    merge::name_claims::Contenders,
     state::{
         entity::Entity,
         field::{DIRECTORY_PROFILE, NAME},
@@ -59,10 +60,19 @@ fn holder(identity: &Identity, account: AccountId, key: &UserKey) -> Option<Enti
         .into_iter()
         .map(|id| Entity { account, id })
         .filter(|user| user.id.kind() == Some(UniqueIdKind::User) && identity.may_exist(*user))
+        .filter(|user| !(matches!(key, UserKey::Name(_)) && has_lost_name(identity, *user)))
         .map(|user| (user, readings(identity, user, key)))
         .filter(|(_, readings)| readings.contains(&true));
     let (user, readings) = possible.next().filter(|_| possible.next().is_none())?;
     (identity.can_act(user) && !readings.contains(&false)).then_some(user)
+}
+
+/// Returns true if Raft gave the user's name to another user.
+fn has_lost_name(identity: &Identity, user: Entity) -> bool {
+    identity.read(&NAME, user).must().is_some_and(|name| {
+        let name = NameKey::new(user.account, UniqueIdKind::User, &name.text);
+        matches!(identity.contenders(&name), Contenders::Quarantined { lost, .. } if lost.contains(&user))
+    })
 }
 
 /// Returns, for each combination of the user's concurrent values, whether the user has the key.
