@@ -141,6 +141,9 @@ def test_authorize_takes_a_token_or_an_api_key_in_a_field_or_a_request(site):
         body = {"request": request, "action": "shop:GetOrder", "resource": ORDER}
         for reply in authorize(site, token), site.post("/v1/authorize", body).json():
             assert (reply["allowed"], reply["principal"]) == (True, site.ada.arn)
+    for token in site.token(), site.ada.api_key:
+        misplaced = site.post("/v1/check", {"principal": token, "action": "a:B", "resource": "*"})
+        assert misplaced.status_code == 400 and token not in misplaced.text
     assert "API key is not valid" in cause(site, site.ada.api_key[:-1])
 
 
@@ -155,6 +158,11 @@ def test_a_plan_filters_rows_by_a_tokens_claims(site):
         return site.post("/v1/plan", body | {"bearer_token": token}, planner).json()
 
     assert plan(site.token("lister", team="sales"))["parameters"] == ["sales"]
+    assert plan(site.token("lister"))["kind"] == "none"
+    site.user(
+        "dotted", allow("shop:*"), deny("shop:*", Condition={"StringEquals": {"my.app:state": "x"}})
+    )
+    assert "my.app:state" in plan(site.token("dotted"))["error"]["message"]
     refused = plan(site.token("lister", team="sales", aud="other"))
     assert (refused["kind"], refused["error"]["code"]) == ("none", "InvalidIdentityToken")
 
@@ -205,7 +213,11 @@ def test_claims_are_condition_keys_and_set_no_tag_of_a_user(site):
     )
     assert authorize(site, site.token("grace", groups=["staff", "sales"]))["allowed"]
     claimed = {site.claim + "groups": "sales"}
-    assert not authorize(site, site.token("grace", groups=["staff"]), context=claimed)["allowed"]
+    assert not authorize(site, site.token("grace", groups=["staff"]))["allowed"]
+    for groups in ["staff"], [], None:
+        assert "cannot set a claim" in cause(
+            site, site.token("grace", groups=groups), context=claimed
+        )
     blocked = site.token("grace", groups=["sales"], org={"tier": "blocked"})
     assert authorize(site, blocked)["verdict"] == "explicit_deny"
     tagged = site.token("grace", **{"https://aws.amazon.com/tags/principal_tags/team": "sales"})

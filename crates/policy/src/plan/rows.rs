@@ -159,8 +159,7 @@ impl Rows {
     pub(super) fn may_have(&self, key: &str) -> bool {
         let is_of_resource = match key.split_once(':') {
             Some(("aws", name)) => name.starts_with("resourcetag/"),
-            // The keys of an identity provider begin with its host name.
-            Some((namespace, _)) => !namespace.contains('.') && namespace != "saml",
+            Some((namespace, _)) => namespace != "saml",
             None => false,
         };
         let covers = |absent: &String| match absent.strip_suffix('*') {

@@ -36,6 +36,12 @@ impl Question<'_> {
         let provided: Vec<_> =
             possible_keys(identity, profile.account()).map(|key| fold(&key)).collect();
         self.check_columns(&rows, &provided)?;
+        // Every claim of an identity provider begins with its host name.
+        let hosts = provided.iter().filter_map(|key| key.strip_suffix(":sub"));
+        let hosts = hosts.filter(|host| host.contains(['.', ':', '/'])).map(|it| format!("{it}:*"));
+        rows.add_absent(
+            hosts.chain(built_in::KEY_PREFIXES.map(|it| format!("{it}*"))).collect::<Vec<_>>(),
+        );
         rows.add_absent(provided);
         let empty = self.context.iter().filter(|(_, values)| values.is_empty());
         rows.add_absent(empty.map(|(key, _)| key.clone()).filter(|key| !key.ends_with('*')));

@@ -47,6 +47,10 @@ pub(crate) fn check(message: v1::CheckRequest) -> Result<Check, BadField> {
         (false, true) => Detail::Verdict,
         (false, false) => Detail::Statements,
     };
+    // Errors and the decision log quote the principal. No ARN or unique id begins like these.
+    if ["writ_", "eyJ", "Bearer "].iter().any(|start| principal.starts_with(start)) {
+        return Err(bad("principal", "looks like a credential: send it as `bearer_token`"));
+    }
     let subject = match (present(principal), request, present(bearer_token)) {
         (principal, None, None) => Subject::Named(principal.unwrap_or_default()),
         (None, Some(request), None) => credential(signed(request)),

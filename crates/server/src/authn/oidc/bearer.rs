@@ -164,6 +164,14 @@ impl BearerTokens {
 }
 
 impl RuledToken {
+    /// Returns true for a condition key that only this token's provider may set.
+    pub(crate) fn is_claim(&self, key: &str) -> bool {
+        let issuer = self.rule.issuer.as_str();
+        key.split_at_checked(issuer.len()).is_some_and(|(start, rest)| {
+            start.eq_ignore_ascii_case(issuer) && rest.starts_with(':')
+        })
+    }
+
     /// Returns the token's principal in the node's state. `request` describes the client's
     /// connection.
     pub(crate) fn caller(

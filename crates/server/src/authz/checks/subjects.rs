@@ -37,6 +37,9 @@ impl Resolved<'_> {
         Ok(match self {
             Self::Given(subject) => decide(subject),
             Self::Holder(caller) => decide(Identified::Credential(&caller)),
+            Self::Token(token) if check.context.iter().any(|(key, _)| token.is_claim(key)) => {
+                return Err(ApiError::invalid_input("`context` cannot set a claim of the token"));
+            }
             Self::Token(token) => decide(Identified::Valid(&token.caller(
                 call.node,
                 || connection(check),
