@@ -59,6 +59,7 @@ def test_only_known_files_spawn_processes_without_the_log_check():
     """These files start clients, shells or other programs. A node needs `nodes.start`."""
     assert files_with(r"\bPopen\(") == [
         "cluster.py",
+        "databases.py",
         "nodes.py",
         "programs.py",
         "shell_blocks.py",

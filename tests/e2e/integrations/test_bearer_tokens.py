@@ -157,7 +157,7 @@ def test_a_plan_filters_rows_by_a_tokens_claims(site):
     def plan(token):
         return site.post("/v1/plan", body | {"bearer_token": token}, planner).json()
 
-    assert plan(site.token("lister", team="sales"))["parameters"] == ["sales"]
+    assert set(plan(site.token("lister", team="sales"))["parameters"]) == {"sales"}
     assert plan(site.token("lister"))["kind"] == "none"
     site.user(
         "dotted", allow("shop:*"), deny("shop:*", Condition={"StringEquals": {"my.app:state": "x"}})

@@ -6,7 +6,6 @@ The tests share one run, which the last one stops. Only the test of the guide ch
 import contextlib
 import os
 import re
-import shutil
 import signal
 import stat
 import subprocess
@@ -15,7 +14,7 @@ from pathlib import Path
 
 import pytest
 from playwright.sync_api import expect
-from support import nodes
+from support import nodes, programs
 from support.browser import assert_accessible
 from support.cluster import ROOT, STOP_SECONDS, binary, end, eventually, free_base_port, is_free
 from support.gateways import deny, document, send
@@ -53,9 +52,7 @@ class Demo:
 
 @contextlib.contextmanager
 def running(directory, port):
-    for tool in "micromamba", "npm":
-        if not shutil.which(tool):
-            pytest.skip(f"{tool} is missing: install it")
+    programs.require_user_installers()
     (command,) = blocks(GUIDE, "Run it")
     log = directory / "run.log"
     log.unlink(missing_ok=True)

@@ -47,7 +47,7 @@ def site(tmp_path_factory, nothing_from_this_machine):
 @pytest.fixture(scope="module")
 def provider(tmp_path_factory):
     """The directory of the test provider of examples/documents, with its packages."""
-    directory = tmp_path_factory.mktemp("npm") / "provider"
+    directory = tmp_path_factory.mktemp("sign-in") / "provider"
     shutil.copytree(EXAMPLES / "documents/provider", directory)
     programs.npm(directory, "ci", "--ignore-scripts")
     return directory

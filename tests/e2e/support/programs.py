@@ -106,6 +106,13 @@ def npm(directory, *arguments):
     subprocess.run(["npm", *arguments, *quiet], cwd=directory, check=True)
 
 
+def require_user_installers() -> None:
+    """Skips the test of a script that installs its own programs, if it could not."""
+    for installer in "micromamba", "npm":
+        if not shutil.which(installer):
+            pytest.skip(f"{installer} is missing: install it")
+
+
 def _find(package, path, installer, install, cache=CACHE):
     if found := shutil.which(Path(path).name):
         return found
