@@ -151,7 +151,8 @@ pub fn who_can_with(
     let owner = (ownership == Ownership::Applied).then(|| account_in(resource).unwrap_or(account));
     let question = Question { context, owner, ..Question::new(action, resource, now) };
     let holds = |principal: Principal| {
-        let asked = Asked { caller: caller_of(account, principal), session: None };
+        let asked =
+            Asked { caller: caller_of(account, principal), session: None, is_arn_contested: false };
         let decision = question.interpret(identity, &asked, |decision| decision, evaluate);
         let statements = decision.is_allowed().then_some(decision.statements)?;
         let caller = asked.caller;

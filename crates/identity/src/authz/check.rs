@@ -100,7 +100,10 @@ pub fn verdict(
     request: &CheckRequest,
     prepared: impl FnOnce(&Caller) -> Option<Arc<Prepared>>,
 ) -> Result<Verdict, Error> {
-    let asked @ Asked { caller, session } = &request.target(identity, accounts)?;
+    let asked @ Asked { caller, session, .. } = &request.target(identity, accounts)?;
+    if asked.is_arn_contested {
+        return Ok(Verdict::ImplicitDeny { layer: Layer::Identity });
+    }
     let CheckRequest { action, resource, .. } = request;
     let context = request.question(now).context(identity, asked, Needed::ALL);
     if let Some(decision) = precluded(identity, caller, &context, action) {
@@ -291,18 +294,27 @@ pub fn principal_id(
     accounts: &Accounts,
     principal: &str,
 ) -> Option<(AccountId, UniqueId)> {
-    let Asked { caller, session: _ } = resolve(identity, accounts, principal)?;
+    let Asked { caller, .. } = resolve(identity, accounts, principal)?;
     Some((caller.account, caller.unique_id()))
 }
 
-/// Who is asked about.
+/// The principal of a question.
 pub(crate) struct Asked {
     pub(crate) caller: Caller,
     /// Of a role's session its name; all that is known of it.
     pub(crate) session: Option<SessionName>,
+    /// The question names the principal by one of several ARNs that concurrent calls gave it. In
+    /// some order of those calls, that ARN names no principal.
+    pub(crate) is_arn_contested: bool,
 }
 
-/// Who is meant by an ARN or a unique id.
+impl Asked {
+    pub(crate) fn can_act(&self, identity: &Identity) -> bool {
+        !self.is_arn_contested && self.caller.check_can_act(identity).is_ok()
+    }
+}
+
+/// Finds the principal with this ARN or unique id.
 pub(crate) fn resolve(identity: &Identity, accounts: &Accounts, text: &str) -> Option<Asked> {
     let (account, principal, session) = if let Ok(arn) = text.parse::<Arn>() {
         let account: AccountId = arn.account().parse().ok()?;
@@ -331,7 +343,9 @@ pub(crate) fn resolve(identity: &Identity, accounts: &Accounts, text: &str) -> O
         (Principal::Root | Principal::User(_), None) | (Principal::Role(_), _) => {}
     }
     let caller = Caller { account, principal, credential: Credential::Node(0), session: None };
-    Some(Asked { caller, session })
+    let is_arn_contested = text.starts_with("arn:")
+        && caller.entity().is_some_and(|entity| identity.arns(entity).len() > 1);
+    Some(Asked { caller, session, is_arn_contested })
 }
 
 pub(crate) fn principal_of(id: UniqueId) -> Option<Principal> {

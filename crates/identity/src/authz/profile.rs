@@ -49,12 +49,9 @@ impl Profile {
         name: &str,
         interner: impl Fn() -> I,
     ) -> Option<Self> {
-        let Asked { caller, session } = resolve(identity, accounts, name)?;
-        // With two possible ARNs, each one names no principal in some order of the concurrent calls.
-        if name.starts_with("arn:") && caller.entity().is_some_and(|it| identity.arns(it).len() > 1)
-        {
-            return None;
-        }
+        let asked = resolve(identity, accounts, name)?;
+        let can_act = asked.can_act(identity);
+        let Asked { caller, session, .. } = asked;
         let (mut keys, mut bytes) = (Context::new(), size_of::<Self>());
         let policies = layers(identity, &caller).map(|layers| {
             let prepared =
@@ -75,7 +72,7 @@ impl Profile {
             account: caller.account,
             principal: caller.principal,
             session,
-            can_act: caller.check_can_act(identity).is_ok(),
+            can_act,
             policies,
             keys,
             read_at: identity.changes().now(),
@@ -114,7 +111,7 @@ impl Profile {
     pub(crate) fn asked(&self) -> Asked {
         let Self { account, principal, .. } = *self;
         let caller = Caller { account, principal, credential: Credential::Node(0), session: None };
-        Asked { caller, session: self.session.clone() }
+        Asked { caller, session: self.session.clone(), is_arn_contested: false }
     }
 }
 

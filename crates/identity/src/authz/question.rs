@@ -153,7 +153,7 @@ impl<'a> Question<'a> {
         bare: fn(Decision) -> T,
         decide: fn(&Layers, &Request<'_>) -> T,
     ) -> T {
-        if asked.caller.check_can_act(identity).is_err() {
+        if !asked.can_act(identity) {
             return bare(implicit(Layer::Identity));
         }
         let context = &self.context(identity, asked, Needed::ALL);
@@ -181,7 +181,7 @@ impl<'a> Question<'a> {
         asked: &Asked,
         needed: Needed<'_>,
     ) -> Context {
-        let Asked { caller, session } = asked;
+        let Asked { caller, session, .. } = asked;
         let mut context = match self.caller() {
             None => {
                 partial_context(identity, self.now, caller, session.as_ref(), self.context, needed)
