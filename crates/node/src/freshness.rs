@@ -124,8 +124,8 @@ impl Node {
         })
     }
 
-    /// Returns each replica that may serve without the current control state. With it comes the time
-    /// after which its lease has certainly expired, if there is such a time.
+    /// Returns each replica that may serve without the current control state. With it comes the
+    /// time after which its lease has certainly expired, if there is such a time.
     pub fn replicas_behind(&self) -> impl Iterator<Item = (NodeId, Option<u64>)> {
         let epoch = self.control.epoch();
         let replicas = self.control.present().filter(|entry| entry.role == Role::Replica);

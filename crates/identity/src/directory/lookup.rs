@@ -71,7 +71,8 @@ fn holder(identity: &Identity, account: AccountId, key: &UserKey) -> Option<Enti
 fn has_lost_name(identity: &Identity, user: Entity) -> bool {
     identity.read(&NAME, user).must().is_some_and(|name| {
         let name = NameKey::new(user.account, UniqueIdKind::User, &name.text);
-        matches!(identity.contenders(&name), Contenders::Quarantined { lost, .. } if lost.contains(&user))
+        let contenders = identity.contenders(&name);
+        matches!(contenders, Contenders::Quarantined { lost, .. } if lost.contains(&user))
     })
 }
 

@@ -15,6 +15,7 @@ mod inbox;
 mod show;
 mod survival;
 mod ways;
+mod withheld;
 
 use std::{collections::BTreeMap, fmt, str::FromStr};
 

@@ -1,4 +1,4 @@
-//! Route rules and the credentials of applications' users: the `[gateways]` table of the configuration, and its flags.
+//! The `[gateways]` table and its flags: route rules, and the credentials of applications' users.
 
 use std::path::PathBuf;
 
@@ -56,18 +56,22 @@ impl GatewaySettings {
     }
 
     pub(super) fn overlay(&mut self, flags: GatewayFlags) {
-        let GatewayFlags { gateways_routes, gateways_s3_hosts, gateways_services, gateways_tokens } =
-            flags;
-        if let Some(routes) = gateways_routes {
+        let GatewayFlags {
+            gateways_routes: routes,
+            gateways_s3_hosts: hosts,
+            gateways_services: services,
+            gateways_tokens: tokens,
+        } = flags;
+        if let Some(routes) = routes {
             self.routes = routes.into();
         }
-        if let Some(hosts) = gateways_s3_hosts {
+        if let Some(hosts) = hosts {
             self.s3_hosts = hosts;
         }
-        if let Some(services) = gateways_services {
+        if let Some(services) = services {
             self.services = services.into();
         }
-        if let Some(tokens) = gateways_tokens {
+        if let Some(tokens) = tokens {
             self.tokens = tokens.into();
         }
     }

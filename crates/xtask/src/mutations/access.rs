@@ -92,8 +92,8 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "an identity provider's client id that may be gone counts",
         file: "crates/identity/src/sts/web_identity.rs",
-        from: "identity.read_of(&OIDC_CLIENT_ID, provider, id).must()",
-        to: "identity.read_of(&OIDC_CLIENT_ID, provider, id).shown()",
+        from: "identity.read_of(&OIDC_CLIENT_ID, provider, client_id).must()",
+        to: "identity.read_of(&OIDC_CLIENT_ID, provider, client_id).shown()",
         caught_by: "-p identity --test it web_identity::what_may_be_gone",
     },
     Mutation {

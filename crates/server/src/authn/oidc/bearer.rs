@@ -28,7 +28,7 @@ use crate::{config::TokenRule, engine::handle::Core, runtime::shutdown::Stop};
 
 /// The limit of `AssumeRoleWithWebIdentity`.
 pub(crate) const TOKEN_BYTES_MAX: usize = 20_000;
-/// After this time the node verifies a token again, because the provider may have withdrawn its key.
+/// After this time the node verifies a token again: the provider may have withdrawn its key.
 const VERIFIED_FOR: Duration = Duration::from_secs(60);
 const RENEW_EVERY: Duration = Duration::from_secs(30);
 const CACHE_BYTES_MAX: u64 = 64 << 20;

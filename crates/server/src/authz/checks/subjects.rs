@@ -1,7 +1,7 @@
 //! Finds the principal behind a check's subject.
 //!
-//! **Invariants.** Signatures are verified outside the read lock. A token or a name is mapped to its
-//! principal under the same lock as the decision.
+//! **Invariants.** Signatures are verified outside the read lock. A token or a name is mapped to
+//! its principal under the same lock as the decision.
 
 use aws_api::{ApiError, Fault, error_of, sigv4::ClientRequest};
 use identity::{

@@ -1,8 +1,8 @@
 //! Nodes that are gone for long are removed; and a removal leaves voters that can agree.
 //!
 //! **Invariants.** Only the leader evicts, one node at a time. It counts a member's silence only
-//! while it leads, is connected to a majority and runs without a pause: otherwise the silence may be
-//! its own. The monotonic clock measures it.
+//! while it leads, is connected to a majority and runs without a pause: otherwise the silence may
+//! be its own. The monotonic clock measures it.
 //!
 //! **Must not know:** what becomes of a node that was removed.
 

@@ -45,9 +45,9 @@ pub(crate) struct Unshared {
 #[derive(Debug, Error)]
 pub(crate) enum UnsharedError {
     #[error(
-        "only replica {replica} received the last {count} writes of node {writer}, which may include \
-         revocations: start node {writer}, or run `writ node remove {writer}` with `--resubmit` \
-         or `--discard`"
+        "only replica {replica} received the last {count} writes of node {writer}, which may \
+         include revocations: start node {writer}, or run `writ node remove {writer}` with \
+         `--resubmit` or `--discard`"
     )]
     Held { writer: NodeId, replica: NodeId, count: u64 },
     #[error("cannot read the writes from replica {0}: {1}")]

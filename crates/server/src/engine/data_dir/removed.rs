@@ -54,7 +54,7 @@ pub(crate) enum Comparison {
     Covered,
     /// The cluster lacks some of them, and may still receive them.
     Ahead,
-    /// The cluster went back in time, so the store's dots beyond this vector name other writes there.
+    /// The cluster went back in time. Beyond this vector, the store's dots name other writes there.
     Forked(VersionVector),
 }
 
