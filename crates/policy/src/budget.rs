@@ -44,9 +44,23 @@ impl Budget {
         self.exhausted.get()
     }
 
-    #[cfg(test)]
+    /// Refuses all further steps.
+    pub(crate) fn exhaust(&self) {
+        self.exhausted.set(true);
+    }
+
     pub(crate) fn left(&self) -> u64 {
         self.left.get()
+    }
+
+    /// Runs `work` with `steps` of its own, even after exhaustion, and then spends those it took.
+    pub(crate) fn aside<T>(&self, steps: u64, work: impl FnOnce() -> T) -> T {
+        let (left, exhausted) = (self.left.replace(steps), self.exhausted.replace(false));
+        let result = work();
+        let taken = steps - self.left.replace(left);
+        self.exhausted.set(exhausted || self.exhausted.get());
+        self.spend(usize::try_from(taken).unwrap_or(usize::MAX));
+        result
     }
 }
 

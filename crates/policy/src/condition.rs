@@ -65,7 +65,7 @@ pub(crate) enum Test {
     Null(Vec<bool>),
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Comparison {
     Equal,
     Less,
@@ -75,7 +75,7 @@ pub(crate) enum Comparison {
 }
 
 impl Comparison {
-    fn accepts(self, ordering: Ordering) -> bool {
+    pub(crate) fn accepts(self, ordering: Ordering) -> bool {
         match self {
             Self::Equal => ordering.is_eq(),
             Self::Less => ordering.is_lt(),
@@ -90,6 +90,11 @@ impl Condition {
     /// The key, folded.
     pub(crate) fn key(&self) -> &str {
         &self.key
+    }
+
+    /// Returns the values of a string or ARN operator.
+    pub(crate) fn patterns(&self) -> &[Pattern] {
+        if let Test::Text(patterns) | Test::Arn(patterns) = &self.test { patterns } else { &[] }
     }
 
     /// Returns true if it holds only for the listed values of `key`, which is in lower case.

@@ -5,7 +5,7 @@
 use model::fold;
 
 /// The actions that a role's trust policy must allow.
-const TRUSTED_ACTIONS: [&str; 5] = [
+pub(crate) const TRUSTED_ACTIONS: [&str; 5] = [
     "sts:assumerole",
     "sts:assumerolewithsaml",
     "sts:assumerolewithwebidentity",

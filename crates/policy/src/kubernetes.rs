@@ -17,11 +17,14 @@ use crate::{
 };
 
 pub(crate) const SERVICE: &str = "kubernetes";
-const PREFIX: &str = "arn:aws:kubernetes:::";
-const RBAC: &str = "rbac.authorization.k8s.io";
+pub(crate) const PREFIX: &str = "arn:aws:kubernetes:::";
+pub(crate) const RBAC: &str = "rbac.authorization.k8s.io";
+pub(crate) const SENSITIVE_KINDS: [&str; 2] = ["secrets", "*"];
+pub(crate) const SENSITIVE_SUBRESOURCES: [&str; 5] =
+    ["attach", "exec", "portforward", "proxy", "*"];
 
 /// Each action on a collection, with the action that it performs on every member.
-const ON_COLLECTIONS: [(&str, &str); 3] = [
+pub(crate) const ON_COLLECTIONS: [(&str, &str); 3] = [
     ("kubernetes:list", "kubernetes:get"),
     ("kubernetes:watch", "kubernetes:get"),
     ("kubernetes:deletecollection", "kubernetes:delete"),
@@ -62,8 +65,8 @@ pub(crate) fn is_sensitive(arn: &str) -> bool {
     };
     let (kind, subresource) = resource.split_once(':').unwrap_or((resource, ""));
     matches!(group, RBAC | "*")
-        || matches!(kind, "secrets" | "*")
-        || matches!(subresource, "attach" | "exec" | "portforward" | "proxy" | "*")
+        || SENSITIVE_KINDS.contains(&kind)
+        || SENSITIVE_SUBRESOURCES.contains(&subresource)
 }
 
 /// Returns true if an ARN that begins with `prefix` could be that of a Kubernetes resource.

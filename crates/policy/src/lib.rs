@@ -1,4 +1,5 @@
-//! Parses and evaluates AWS policy documents, and explains the decisions.
+//! Parses and evaluates AWS policy documents, explains the decisions, and [compares](analysis)
+//! policies.
 //!
 //! ```
 //! use std::sync::Arc;
@@ -37,6 +38,7 @@
 #![deny(clippy::indexing_slicing, clippy::string_slice)]
 
 mod access;
+pub mod analysis;
 mod block;
 mod budget;
 mod cause;

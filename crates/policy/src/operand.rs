@@ -120,7 +120,7 @@ fn zone(text: &str) -> Option<(&str, i64)> {
 }
 
 /// An address range in CIDR notation; a lone address is a range of one.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Network {
     address: IpAddr,
     prefix: u32,
@@ -154,18 +154,27 @@ impl Network {
 
     /// Where the range begins, if that is not the address it was given by.
     pub(crate) fn other_base(&self) -> Option<IpAddr> {
-        let Self { address, prefix } = *self;
-        let base: IpAddr = match address {
+        Some(self.bounds().0).filter(|base| *base != self.address)
+    }
+
+    /// Returns the first and the last address of the range.
+    pub(crate) fn bounds(&self) -> (IpAddr, IpAddr) {
+        match self.address {
             IpAddr::V4(own) => {
-                let kept = u32::MAX.checked_shl(32 - prefix).unwrap_or_default();
-                Ipv4Addr::from_bits(own.to_bits() & kept).into()
+                let free = Ipv4Addr::from_bits(u32::MAX.checked_shr(self.prefix).unwrap_or(0));
+                ((own & !free).into(), (own | free).into())
             }
             IpAddr::V6(own) => {
-                let kept = u128::MAX.checked_shl(128 - prefix).unwrap_or_default();
-                Ipv6Addr::from_bits(own.to_bits() & kept).into()
+                let free = Ipv6Addr::from_bits(u128::MAX.checked_shr(self.prefix).unwrap_or(0));
+                ((own & !free).into(), (own | free).into())
             }
-        };
-        (base != address).then_some(base)
+        }
+    }
+
+    /// Returns true if the range is too large to belong to one organization. AWS: broader than `/8`
+    /// for IPv4, and than `/32` for IPv6.
+    pub(crate) fn is_vast(&self) -> bool {
+        self.prefix < if self.address.is_ipv4() { 8 } else { 32 }
     }
 
     /// Whether the address is in the range. An IPv4-mapped IPv6 address is the IPv4 one.

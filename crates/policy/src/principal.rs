@@ -68,6 +68,16 @@ pub(crate) fn parse(kind: &str, text: &str) -> Result<Principal, Problem> {
     principal.ok_or_else(refusal)
 }
 
+/// Returns the principal for all callers of a kind. Only an analysis understands it.
+pub(crate) fn all_of(kind: &str) -> Option<Principal> {
+    match kind {
+        "Service" => Some(Principal::Service("*".to_owned())),
+        "Federated" => Some(Principal::Federated("*".to_owned())),
+        "CanonicalUser" => Some(Principal::Canonical("*".to_owned())),
+        _ => None,
+    }
+}
+
 fn aws(text: &str) -> Option<Principal> {
     if text == "*" {
         return Some(Principal::Anyone);

@@ -103,6 +103,14 @@ impl Privilege {
         ("aws:resourceorgpaths", "aws:principalorgpaths"),
     ];
 
+    /// The services that have privileged actions.
+    pub(crate) const SERVICES: [&str; 4] = [kubernetes::SERVICE, "organizations", "sts", "writ"];
+
+    /// Returns the actions in the table, in lower case.
+    pub(crate) fn actions() -> impl Iterator<Item = &'static str> {
+        ACTIONS.iter().map(|(name, _)| *name)
+    }
+
     /// Returns the privilege of an action on a resource.
     pub fn of(action: &str, resource: &str) -> Self {
         let service = service_of(action);
@@ -146,7 +154,7 @@ impl Privilege {
     }
 
     /// The condition keys, or their prefixes, that differ between one caller's counterpart calls.
-    fn varying_keys(self) -> &'static [&'static str] {
+    pub(crate) fn varying_keys(self) -> &'static [&'static str] {
         match self {
             Self::Ordinary | Self::ReadsCredentials => &[],
             Self::ReadsEntities => &["aws:resourcetag/", "iam:resourcetag/"],
@@ -224,6 +232,10 @@ impl Withheld {
         self.bits == 0 && !self.is_conditional
     }
 
+    pub(crate) fn is_customers(self) -> bool {
+        self.author == Author::Customer
+    }
+
     pub(crate) fn contains(self, privilege: Privilege) -> bool {
         self.bits & privilege.bit() != 0
     }
@@ -297,7 +309,7 @@ pub(crate) fn naming_resources<'a>(
 }
 
 /// Returns the patterns of a customer's statement that have the action's service as field `part`.
-fn spelling<'a>(
+pub(crate) fn spelling<'a>(
     statement: &'a Statement,
     patterns: &'a [Pattern],
     part: usize,

@@ -10,7 +10,7 @@ use crate::{
     Principal, Problem, Request,
     budget::{Budget, Scope},
     condition::Condition,
-    pattern::{Pattern, Token},
+    pattern::{Body, Pattern, Token},
     privilege::Withheld,
     truth::Truth,
 };
@@ -36,6 +36,13 @@ pub(crate) enum Resources {
     All,
     Any(Vec<Pattern>),
     AllBut(Vec<Pattern>),
+}
+
+impl Resources {
+    pub(crate) fn has_variables(&self) -> bool {
+        let (Self::Any(patterns) | Self::AllBut(patterns)) = self else { return false };
+        patterns.iter().any(|pattern| matches!(pattern.body(), Body::Template(_)))
+    }
 }
 
 /// Whom a statement is about.

@@ -61,3 +61,29 @@ impl From<bool> for Truth {
         if value { Self::True } else { Self::False }
     }
 }
+
+/// One of the two yes-or-no questions that together stand for a [`Truth`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Bound {
+    /// It is true. An `Allow` needs this.
+    Certainly,
+    /// It is true or unknown. A `Deny` needs only this.
+    Possibly,
+}
+
+impl Bound {
+    /// A negation is certain exactly where its operand is not possible, and the reverse.
+    pub(crate) fn opposite(self) -> Self {
+        match self {
+            Self::Certainly => Self::Possibly,
+            Self::Possibly => Self::Certainly,
+        }
+    }
+
+    pub(crate) fn admits(self, truth: Truth) -> bool {
+        match self {
+            Self::Certainly => truth == Truth::True,
+            Self::Possibly => truth != Truth::False,
+        }
+    }
+}

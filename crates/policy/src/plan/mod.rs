@@ -41,7 +41,7 @@ pub use self::{
 use crate::{
     Context, DECISION_STEPS_MAX,
     budget::{Budget, Scope},
-    truth::Truth,
+    truth::{Bound, Truth},
 };
 
 /// The most tests and values in one filter. The SQL then has fewer than SQLite's 32,766 parameters.
@@ -101,29 +101,9 @@ pub enum PlanError {
     TooManySteps,
 }
 
-/// One of the two filters that stand for a three-valued [`Truth`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Bound {
-    /// The rows for which it is true. An `Allow` needs this.
-    Certainly,
-    /// The rows for which it is true or unknown. A `Deny` needs only this.
-    Possibly,
-}
-
 impl Bound {
-    /// A negation is certain exactly where its operand is not possible, and the reverse.
-    fn opposite(self) -> Self {
-        match self {
-            Self::Certainly => Self::Possibly,
-            Self::Possibly => Self::Certainly,
-        }
-    }
-
     fn of(self, truth: Truth) -> Filter {
-        Filter::from(match self {
-            Self::Certainly => truth == Truth::True,
-            Self::Possibly => truth != Truth::False,
-        })
+        Filter::from(self.admits(truth))
     }
 }
 

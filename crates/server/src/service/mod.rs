@@ -5,6 +5,7 @@
 
 pub(crate) mod access;
 pub(crate) mod admin;
+pub(crate) mod analysis;
 pub(crate) mod call;
 pub(crate) mod compliance;
 pub(crate) mod conflicts;

@@ -1,0 +1,209 @@
+//! Exact answers about policies: is there a request that one set allows and another does not?
+//!
+//! ```
+//! use policy::{DocumentKind, analysis::{Analyzer, Answer, Policies, Requests}};
+//!
+//! let policy = |network: &str| {
+//!     let text = format!(r#"{{"Version": "2012-10-17", "Statement": {{
+//!         "Effect": "Allow", "Action": "s3:GetObject", "Resource": "*",
+//!         "Condition": {{"IpAddress": {{"aws:SourceIp": "{network}"}}}}}}}}"#);
+//!     Policies::parse(&text, DocumentKind::Identity)
+//! };
+//! let (narrow, wide) = (policy("192.0.2.0/24")?, policy("0.0.0.0/0")?);
+//! let (analyzer, all) = (Analyzer::new(), Requests::default());
+//! assert_eq!(analyzer.allows_more(&narrow, &wide, &all), Answer::No);
+//! let Answer::Yes(found) = analyzer.allows_more(&wide, &narrow, &all) else { panic!() };
+//! assert_eq!(found.example.to_string(), "s3:GetObject on * when aws:SourceIp is 203.0.113.7");
+//! # Ok::<(), policy::ParseError>(())
+//! ```
+//!
+//! `encode` turns the policies into a Boolean formula, `solve` searches for values that satisfy it,
+//! and `example` checks those values with the evaluator.
+//!
+//! **Invariants.** [`Answer::No`] is a proof for all requests in scope whose action has the form
+//! `service:Name`, and that the evaluator decides within its own steps. The evaluator confirmed
+//! every example on both sides. One question takes at most [`ANALYSIS_STEPS_MAX`] steps.
+
+mod answer;
+mod encode;
+mod example;
+mod question;
+mod solve;
+mod wording;
+
+use std::{cell::Cell, sync::Arc};
+
+pub use self::{
+    answer::{Answer, Difference, Differences, Example, Rest, Undecided},
+    question::{Assumption, Callers, Policies, Requests, ResourcePolicy, Texts},
+};
+use self::{
+    encode::Encoder,
+    example::{Found, Interpreter},
+    solve::{Literal, Solution, search},
+    wording::Wording,
+};
+use crate::{Document, DocumentKind, budget::Budget};
+
+/// The most steps that one question takes.
+pub const ANALYSIS_STEPS_MAX: u64 = 1 << 26;
+
+/// Answers questions, and counts the steps of all of them.
+#[derive(Debug, Default)]
+pub struct Analyzer {
+    steps: Cell<u64>,
+}
+
+impl Analyzer {
+    /// Returns an analyzer that has taken no steps.
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Returns the steps that all questions have taken so far.
+    pub fn steps(&self) -> u64 {
+        self.steps.get()
+    }
+
+    /// Is there a request that `policies` allow?
+    pub fn allows_any(&self, policies: &Policies, requests: &Requests) -> Answer {
+        self.allows_more(policies, &Policies::nothing(), requests)
+    }
+
+    /// Is there a request that `new` allows and `old` does not?
+    pub fn allows_more(&self, new: &Policies, old: &Policies, requests: &Requests) -> Answer {
+        self.ask(new, old, requests, |comparison| match comparison.next(&[]) {
+            Ok(Some(found)) => Answer::Yes(Box::new(found.difference)),
+            Ok(None) => Answer::No,
+            Err(cause) => Answer::Undecided(cause),
+        })
+    }
+
+    /// Lists up to `max` kinds of request that `new` allows and `old` does not. Each statement that
+    /// causes a difference gets one entry before any statement gets a second.
+    pub fn differences(
+        &self,
+        new: &Policies,
+        old: &Policies,
+        requests: &Requests,
+        max: usize,
+    ) -> Differences {
+        self.ask(new, old, requests, |comparison| comparison.list(max))
+    }
+
+    /// Lists requests that `old` denies and `new` does not. Another policy of the same principal
+    /// may allow them, even if neither document does.
+    pub fn lifted_denies(
+        &self,
+        new: &Arc<Document>,
+        old: &Arc<Document>,
+        max: usize,
+    ) -> Differences {
+        let mut lifted = Differences { found: Vec::new(), rest: Rest::Nothing };
+        // Nothing but its own statements can allow a caller of a trust policy.
+        if old.kind() == DocumentKind::Trust && new.kind() == DocumentKind::Trust {
+            return lifted;
+        }
+        for others in question::other_policies(new.kind()) {
+            let [new, old] = [new, old].map(|own| Policies::beside(own, &others));
+            let listed = self.ask(&new, &old, &Requests::default(), |comparison| {
+                comparison.only_old_denies();
+                comparison.list(max)
+            });
+            if !listed.found.is_empty() {
+                return listed;
+            }
+            lifted.rest = lifted.rest.max(listed.rest);
+        }
+        lifted
+    }
+
+    fn ask<T>(
+        &self,
+        new: &Policies,
+        old: &Policies,
+        requests: &Requests,
+        answer: impl FnOnce(&mut Comparison<'_>) -> T,
+    ) -> T {
+        let budget = Budget::new(ANALYSIS_STEPS_MAX);
+        let mut encoder = Encoder::new(requests, &budget);
+        let (goal, oddity) = encoder.difference(new, old);
+        let wording = Wording::default();
+        let answer = answer(&mut Comparison { encoder, goal, oddity, new, old, wording });
+        let taken = if budget.is_exhausted() {
+            ANALYSIS_STEPS_MAX
+        } else {
+            ANALYSIS_STEPS_MAX - budget.left()
+        };
+        self.steps.set(self.steps.get().saturating_add(taken));
+        answer
+    }
+}
+
+/// One question, as a formula.
+struct Comparison<'a> {
+    encoder: Encoder<'a>,
+    goal: Literal,
+    /// True for a request with an unknown key, or with a value that its operator cannot read.
+    oddity: Literal,
+    new: &'a Policies,
+    old: &'a Policies,
+    wording: Wording,
+}
+
+impl Comparison<'_> {
+    fn list(&mut self, max: usize) -> Differences {
+        let (mut found, mut rest) = (Vec::<Found>::new(), Rest::Nothing);
+        let passes: [fn(&Found) -> Literal; 2] = [|one| one.same_cause, |one| one.same_patterns];
+        for pass in passes {
+            while rest == Rest::Nothing {
+                match self.next(&Vec::from_iter(found.iter().map(|one| !pass(one)))) {
+                    Ok(None) => break,
+                    Ok(Some(_)) if found.len() == max => rest = Rest::More,
+                    Ok(Some(one)) => found.push(one),
+                    Err(cause) => rest = Rest::Undecided(cause),
+                }
+            }
+            if found.is_empty() {
+                break;
+            }
+        }
+        found.sort_by_key(|one| one.position);
+        Differences { found: found.into_iter().map(|one| one.difference).collect(), rest }
+    }
+
+    fn only_old_denies(&mut self) {
+        let denies = self.encoder.old_denies();
+        self.goal = self.encoder.formula.all(&[self.goal, denies]);
+    }
+
+    /// Finds a difference for which all of `also` hold. It prefers an ordinary request.
+    fn next(&mut self, also: &[Literal]) -> Result<Option<Found>, Undecided> {
+        let budget = self.encoder.budget;
+        let goal = self.encoder.formula.all(&[also, &[self.goal]].concat());
+        let ordinary = self.encoder.formula.all(&[goal, !self.oddity]);
+        let interpreter = Interpreter::new(&self.encoder, self.new, self.old);
+        let initial = self.encoder.initial_values();
+        let find = |goal| {
+            let confirm = |values: &[_]| interpreter.confirm(goal, values);
+            search(&self.encoder.formula, goal, &initial, &confirm)
+        };
+        let (mut goal, mut confirmed) = match find(goal) {
+            Solution::Found(confirmed) => (goal, confirmed),
+            _ if budget.is_exhausted() => return Err(Undecided::TooManySteps),
+            Solution::Impossible => return Ok(None),
+            Solution::Open => return Err(Undecided::Unsupported),
+        };
+        if !self.encoder.formula.holds(self.oddity, &confirmed.values) {
+            goal = ordinary;
+        } else if let Solution::Found(better) = find(ordinary) {
+            (goal, confirmed) = (ordinary, better);
+        }
+        // The example is certain, so its description does not depend on the remaining steps.
+        let confirmed = budget.aside(ANALYSIS_STEPS_MAX / 4, || {
+            interpreter.simplify(goal, confirmed, &mut self.wording)
+        });
+        let describe = || example::describe(&mut self.encoder, confirmed, &mut self.wording);
+        budget.aside(ANALYSIS_STEPS_MAX / 4, describe).map(Some).ok_or(Undecided::TooManySteps)
+    }
+}

@@ -1,0 +1,35 @@
+//! Runs policy analysis on a blocking thread, outside the state's lock.
+//!
+//! **Invariants.** Searches use at most half of the node's cores, so checks and writes go on. A
+//! search keeps its turn until it ends, even if its caller has left.
+
+use std::{sync::LazyLock, thread, time::Duration};
+
+use policy::analysis::Analyzer;
+use tokio::sync::Semaphore;
+
+use super::{Error, error::Kind};
+
+/// The longest wait for a turn.
+const TURN_WITHIN: Duration = Duration::from_secs(5);
+
+static TURNS: LazyLock<Semaphore> = LazyLock::new(|| {
+    let cores = thread::available_parallelism().map_or(1, usize::from);
+    Semaphore::new((cores / 2).max(1))
+});
+
+/// Runs `search` when a turn is free. It should stop asking once it has taken a few times
+/// [`policy::analysis::ANALYSIS_STEPS_MAX`] steps.
+pub(crate) async fn run<T: Send + 'static>(
+    search: impl FnOnce(&Analyzer) -> T + Send + 'static,
+) -> Result<T, Error> {
+    let Ok(Ok(turn)) = tokio::time::timeout(TURN_WITHIN, TURNS.acquire()).await else {
+        let busy = Error::unavailable("the node is busy with other policy analyses; try again");
+        return Err(Error { kind: Kind::Throttled, ..busy });
+    };
+    let task = tokio::task::spawn_blocking(move || {
+        let _turn = turn;
+        search(&Analyzer::new())
+    });
+    task.await.map_err(|_| Error::internal("the policy analysis stopped unexpectedly"))
+}
