@@ -51,6 +51,12 @@ pub(crate) fn read(text: &str) -> Result<Json, ParseError> {
     Ok(json)
 }
 
+/// Returns the byte after the value that starts at byte `at`.
+pub(crate) fn end(text: &str, at: usize) -> Option<usize> {
+    let mut reader = Reader { text, at };
+    reader.value(0).ok().map(|_| reader.at)
+}
+
 struct Reader<'a> {
     text: &'a str,
     at: usize,

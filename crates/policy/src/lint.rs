@@ -3,17 +3,22 @@
 //!
 //! **Invariants.** A text that [`Document::parse`] refuses has one finding, that refusal. Each
 //! finding stands where the text gives rise to it. Comparing patterns with each other takes at most
-//! the steps of one decision; past them nothing is called redundant or unreachable.
+//! the steps of one decision; past them nothing is called redundant or unreachable. The
+//! comparisons with the catalog have as many steps again.
 //!
 //! **Must not know:** who a document is attached to.
 
+mod actions;
+mod keys;
+mod resources;
 mod statement;
 mod upload;
+mod values;
 
 pub(crate) use self::statement::inside;
-pub use self::upload::{Upload, lint_upload};
+pub use self::upload::{Upload, lint_upload, lint_upload_with};
 
-use std::fmt;
+use std::{collections::BTreeSet, fmt};
 
 use model::{
     UniqueIdKind, fold,
@@ -23,9 +28,9 @@ use model::{
 use crate::{
     Document, DocumentKind, Effect, ParseError, Position,
     budget::{Budget, DECISION_STEPS_MAX},
+    catalog::Catalog,
     json::{self, Json, Value},
     key::{self, KeyType, Kind},
-    operand::Network,
 };
 use statement::{Condition, Element, Principal, Statement, covers};
 
@@ -66,7 +71,7 @@ pub struct Finding {
     pub position: Option<Position>,
 }
 
-/// Checks a text, in its order.
+/// Checks a text against the built-in catalog. The findings are in the order of the text.
 ///
 /// ```
 /// use policy::{DocumentKind, Severity, lint};
@@ -81,6 +86,11 @@ pub struct Finding {
 /// assert_eq!(findings[0].position.map(|at| at.line), Some(3));
 /// ```
 pub fn lint(text: &str, kind: DocumentKind) -> Vec<Finding> {
+    lint_with(text, kind, &Catalog::built_in())
+}
+
+/// As [`lint`], with the caller's catalog.
+pub fn lint_with(text: &str, kind: DocumentKind, catalog: &Catalog) -> Vec<Finding> {
     let document = match Document::parse(text, kind) {
         Ok(document) => document,
         Err(error) => return vec![malformed(&error)],
@@ -89,7 +99,13 @@ pub fn lint(text: &str, kind: DocumentKind) -> Vec<Finding> {
     let Ok(Json { at, value: Value::Object(members) }) = json::read(text) else {
         return Vec::new();
     };
-    let mut linter = Linter { found: Vec::new(), variables: false };
+    let mut linter = Linter {
+        found: Vec::new(),
+        variables: false,
+        catalog,
+        budget: Budget::new(DECISION_STEPS_MAX),
+        has_spanning_wildcard: false,
+    };
     linter.size(&document);
     let member = |name: &str| members.iter().find(|member| member.key == name);
     match member("Version").map(|member| &member.value) {
@@ -167,13 +183,18 @@ const LENDING: [Lending; 2] = [
     },
 ];
 
-struct Linter {
+struct Linter<'a> {
     found: Vec<(usize, Severity, &'static str, String)>,
     /// Whether the document's version has policy variables.
     variables: bool,
+    catalog: &'a Catalog,
+    /// The steps for comparisons with the catalog.
+    budget: Budget,
+    /// True once the document has its one finding about a `*` before a resource's name.
+    has_spanning_wildcard: bool,
 }
 
-impl Linter {
+impl Linter<'_> {
     fn add(
         &mut self,
         severity: Severity,
@@ -231,9 +252,12 @@ impl Linter {
         for (text, at) in statement.resources.texts() {
             self.account_in(text, at);
         }
-        for text in statement.actions.texts() {
-            self.action(text);
+        let mut named: Vec<_> =
+            statement.actions.texts().filter_map(|it| self.action(it)).collect();
+        if statement.actions.negated {
+            named.clear();
         }
+        self.resources(statement, &named);
         for text in statement.actions.texts().chain(statement.resources.texts()) {
             self.variables_in(text);
         }
@@ -242,10 +266,11 @@ impl Linter {
                 "an empty condition has no effect".to_owned()
             });
         }
-        for (number, condition) in statement.conditions.iter().enumerate() {
+        let mut seen = BTreeSet::new();
+        for condition in &statement.conditions {
             self.condition(condition, statement.effect);
-            let mut before = statement.conditions.iter().take(number);
-            if before.any(|other| other.is_twin(condition)) {
+            self.key_applies(condition, &named, statement.actions.patterns.len());
+            if !seen.insert((condition.operator_at, &condition.folded)) {
                 let Condition { key, key_at, .. } = condition;
                 let code = "duplicate-keys-with-different-case";
                 self.add(Severity::Error, code, *key_at, || {
@@ -287,7 +312,7 @@ impl Linter {
             (false, false) => 0,
         };
         for Lending { action, key, severity, codes, message } in LENDING {
-            let narrowed = conditions.iter().any(|one| fold(one.key) == key);
+            let narrowed = conditions.iter().any(|one| one.folded == key);
             if let Some(code) = codes.get(not_resource + by_action)
                 && actions.matches(action)
                 && !narrowed
@@ -314,7 +339,9 @@ impl Linter {
         for principal in principals {
             let Some(provider) = principal.oidc_provider() else { continue };
             let prefix = fold(provider) + ":";
-            if !conditions.iter().any(|one| fold(one.key).starts_with(&prefix)) {
+            if conditions.iter().any(|one| one.folded.starts_with(&prefix)) {
+                self.github(principal, conditions);
+            } else {
                 let code = "missing-condition-key-for-oidc-principal";
                 self.add(Severity::SecurityWarning, code, principal.at, || {
                     format!(
@@ -323,16 +350,6 @@ impl Linter {
                     )
                 });
             }
-        }
-    }
-
-    /// A name that no action can have.
-    fn action(&mut self, (text, at): (&str, usize)) {
-        let name = |byte: u8| byte.is_ascii_alphanumeric() || b"*?-_:.".contains(&byte);
-        if !text.bytes().all(name) {
-            self.add(Severity::Error, "invalid-action", at, || {
-                format!("`{text}` is not an action")
-            });
         }
     }
 
@@ -363,9 +380,8 @@ impl Linter {
     }
 
     fn condition(&mut self, condition: &Condition<'_>, effect: Effect) {
-        let Condition { operator, key, key_at, values, .. } = condition;
-        let folded = fold(key);
-        let known = key::find(&folded);
+        let Condition { operator, key, key_at, folded, .. } = condition;
+        let known = key::find(folded).or_else(|| self.service_key(condition));
         if !key.contains(':') {
             self.add(Severity::Error, "invalid-condition-key-format", *key_at, || {
                 format!("`{key}` needs a service prefix, as in `aws:username`")
@@ -396,34 +412,7 @@ impl Linter {
                 });
             }
         }
-        if values.is_empty() {
-            self.add(Severity::Suggestion, "empty-array-condition", *key_at, || {
-                format!("`{key}` is compared with no values")
-            });
-        }
-        for text in values {
-            self.variables_in(*text);
-            let (value, at) = *text;
-            if let Some(network) = Network::parse(value).filter(|_| condition.family() == "Ip")
-                && let Some(base) = network.other_base()
-            {
-                self.add(Severity::Suggestion, "improve-ip-range", at, || {
-                    format!("`{value}` begins at {base}: the bits after the prefix are ignored")
-                });
-            }
-            let digits = !value.is_empty() && value.bytes().all(|byte| byte.is_ascii_digit());
-            if digits && condition.family() == "Date" {
-                self.add(Severity::Warning, "invalid-date-value", at, || {
-                    format!("`{value}` is read as seconds since 1970; write a date as 2026-01-31")
-                });
-            }
-            let plain = value.replace("${*}", "").replace("${?}", "");
-            if condition.compares_whole() && plain.contains(['*', '?']) {
-                self.add(Severity::Warning, "wildcard-without-like-operator", at, || {
-                    format!("`{operator}` matches `*` and `?` literally; StringLike has wildcards")
-                });
-            }
-        }
+        self.values(condition);
     }
 
     fn key_type(&mut self, condition: &Condition<'_>, kind: Kind) {
@@ -519,6 +508,9 @@ impl Linter {
 
     fn redundant(&mut self, code: &'static str, element: &Element<'_>, budget: &Budget) {
         for (number, one) in element.patterns.iter().enumerate() {
+            if budget.is_exhausted() {
+                return;
+            }
             let by = element.patterns.iter().enumerate().find(|(other_number, other)| {
                 *other_number != number
                     && other.covers(one, budget)

@@ -44,6 +44,11 @@ const ACTIONS: &[(&str, Privilege)] = {
         ("writ:getclusterstatus", Ordinary),
         ("writ:getkeystatus", Ordinary),
         ("writ:waitforpropagation", Ordinary),
+        // No decision reads the catalog of actions.
+        ("writ:deleteservice", Ordinary),
+        ("writ:getservice", Ordinary),
+        ("writ:listservices", Ordinary),
+        ("writ:putservice", Ordinary),
         ("writ:compareprincipalaccess", ReadsEntities),
         ("writ:getexplanation", ReadsEntities),
         ("writ:getprincipalaccess", ReadsEntities),
@@ -328,4 +333,17 @@ fn service_of(action: &str) -> &str {
 
 fn may_be_of_iam(resource: &Pattern) -> bool {
     resource.skeleton().split(':').nth(2).is_none_or(|service| service == "iam")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::ACTIONS;
+    use crate::catalog::Catalog;
+
+    #[test]
+    fn every_classified_action_is_in_the_catalog() {
+        let catalog = Catalog::built_in();
+        let missing = ACTIONS.iter().filter(|(name, _)| catalog.action(name).is_none());
+        assert_eq!(missing.collect::<Vec<_>>(), Vec::<&(_, _)>::new());
+    }
 }

@@ -1,6 +1,7 @@
 //! Texts that were kept: what fuzzing began with and found, and real policies.
 
 use std::{
+    collections::BTreeSet,
     env, fs,
     io::{self, Write},
     path::Path,
@@ -9,7 +10,7 @@ use std::{
 
 use policy::{
     Compiled, Context, Document, DocumentKind, Layers, Request, Source, SourceLabel, Verdict,
-    evaluate, examples,
+    evaluate, examples, lint,
 };
 
 #[path = "../fuzz/checks/matcher.rs"]
@@ -76,6 +77,25 @@ fn real_policies_are_read_and_decided_by_both_engines_alike() {
         }
     }
     assert!(allowed * 2 > asked && allowed < asked, "{allowed} of {asked}");
+}
+
+#[test]
+fn the_catalog_accepts_the_real_names_in_real_policies() {
+    let Some(corpus) = managed_policies() else { return };
+    let mut errors = BTreeSet::new();
+    for line in corpus.lines() {
+        let entry: serde_json::Value = serde_json::from_str(line).expect("each line is JSON");
+        let document = &entry["document"];
+        let text = document.as_str().map_or_else(|| document.to_string(), str::to_owned);
+        for finding in lint(&text, DocumentKind::Identity) {
+            if finding.severity == policy::Severity::Error && finding.message.contains("catalog") {
+                errors.extend(finding.message.split('`').nth(1).map(str::to_owned));
+            }
+        }
+    }
+    // S3 has a call with this name, but no such action.
+    errors.remove("s3:ListBuckets");
+    assert_eq!(errors, BTreeSet::new());
 }
 
 /// Reads AWS's managed policies, which the repository does not contain. If the default file is

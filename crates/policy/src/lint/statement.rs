@@ -41,6 +41,7 @@ pub(super) struct Text<'a> {
     pub(super) text: &'a str,
     pub(super) at: usize,
     folded: String,
+    has_variable: bool,
 }
 
 /// Who is meant, and by which member of `Principal`.
@@ -80,14 +81,15 @@ pub(super) struct Condition<'a> {
     pub(super) operator: &'a str,
     pub(super) operator_at: usize,
     pub(super) key: &'a str,
+    pub(super) folded: String,
     pub(super) key_at: usize,
     pub(super) values: Vec<(&'a str, usize)>,
 }
 
 impl Condition<'_> {
-    /// Whether the other one is the same key of the same operator.
-    pub(super) fn is_twin(&self, other: &Self) -> bool {
-        self.operator_at == other.operator_at && fold(self.key) == fold(other.key)
+    /// Returns true if the operator can hold for a request without the key.
+    pub(super) fn holds_without_key(&self) -> bool {
+        ["IfExists", "ForAllValues:", "Not", "Null"].iter().any(|it| self.operator.contains(it))
     }
 
     /// The operator without prefix and suffix.
@@ -121,7 +123,7 @@ impl<'a> Element<'a> {
     fn read(member: &'a Member, ignore_case: bool) -> Self {
         let text = |(text, at): (&'a str, usize)| {
             let folded = if ignore_case { fold(text) } else { text.to_owned() };
-            Text { text, at, folded }
+            Text { text, at, folded, has_variable: text.contains("${") }
         };
         Self {
             at: member.at,
@@ -141,7 +143,7 @@ impl<'a> Element<'a> {
 
     /// Whether one action, given folded, is meant.
     pub(super) fn matches(&self, action: &'a str) -> bool {
-        let action = Text { text: action, at: 0, folded: action.to_owned() };
+        let action = Text { text: action, at: 0, folded: action.to_owned(), has_variable: false };
         let budget = Budget::new(u64::MAX);
         self.patterns.iter().any(|pattern| pattern.covers(&action, &budget)) != self.negated
     }
@@ -150,9 +152,8 @@ impl<'a> Element<'a> {
 impl Text<'_> {
     /// Whether this pattern matches all that the other one does; no if that is hard to say.
     pub(super) fn covers(&self, other: &Self, budget: &Budget) -> bool {
-        let variable = |text: &Self| text.text.contains("${");
-        if variable(self) || variable(other) {
-            return self.text == other.text || self.text == "*";
+        if self.has_variable || other.has_variable {
+            return budget.spend(1) && (self.text == other.text || self.text == "*");
         }
         inside(&self.folded, &other.folded, budget)
     }
@@ -281,6 +282,7 @@ fn conditions(operator: &Member) -> impl Iterator<Item = Condition<'_>> {
         operator: &operator.key,
         operator_at: operator.at,
         key: &key.key,
+        folded: fold(&key.key),
         key_at: key.at,
         values: scalars(&key.value),
     })

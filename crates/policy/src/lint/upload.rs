@@ -5,8 +5,8 @@
 
 use model::limits;
 
-use super::{Finding, Severity, lint, malformed};
-use crate::{Document, DocumentKind, Position, Problem, cause};
+use super::{Finding, Severity, lint_with, malformed};
+use crate::{Document, DocumentKind, Position, Problem, catalog::Catalog, cause};
 
 /// The purpose for which the API receives a document.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,9 +29,15 @@ pub enum Upload {
     Resource,
 }
 
-/// Runs [`lint`], and also reports as errors the faults for which the API refuses this upload.
+/// Runs [`lint`](super::lint), and also reports as errors the faults for which the API refuses this
+/// upload.
 pub fn lint_upload(text: &str, upload: Upload) -> Vec<Finding> {
-    let mut findings = lint(text, upload.kind());
+    lint_upload_with(text, upload, &Catalog::built_in())
+}
+
+/// As [`lint_upload`], with the caller's catalog.
+pub fn lint_upload_with(text: &str, upload: Upload, catalog: &Catalog) -> Vec<Finding> {
+    let mut findings = lint_with(text, upload.kind(), catalog);
     if let Some(size) = size(text, upload) {
         findings.retain(|finding| finding.code != size.code);
         findings.push(size);
