@@ -25,6 +25,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "offboarding",
         "membership",
         "plan",
+        "catalog",
     ]
     .map(|name| format!("{root}/writ/v1/{name}.proto"));
     let descriptors = protox::compile(files, [root])?;

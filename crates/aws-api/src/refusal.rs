@@ -11,7 +11,8 @@ mod federation;
 use identity::{
     DelegationFault, Denial, EntityType, Error, KeyRefusal, MfaRefusal, Obstacle, Quota,
     SimulationFault, credentials::password_policy::PasswordRule,
-    iam::service_linked_role::LinkedRoleFault, sts::outbound_federation::OutboundRefusal,
+    iam::service_catalog::CatalogFault, iam::service_linked_role::LinkedRoleFault,
+    sts::outbound_federation::OutboundRefusal,
 };
 
 use self::federation::{assertion_refusal, not_trusted, provider_fault, token_refusal};
@@ -85,6 +86,10 @@ pub fn error_of(error: &Error) -> ApiError {
         Error::Outbound(refusal) => outbound_refusal(*refusal),
         Error::RoleTemplate(refusal) => role_template::refusal(refusal),
         Error::AccountProperty(fault) => account_property::refusal(fault),
+        Error::Catalog(fault @ CatalogFault::NoSuchService(_)) => {
+            ApiError::no_such_entity(fault.to_string())
+        }
+        Error::Catalog(fault) => ApiError::limit_exceeded(fault.to_string()),
         Error::InvalidArn { arn } => ApiError::validation(format!("ARN {arn} is not valid.")),
         Error::DurationExceedsRoleMax { max_secs: _ } => ApiError::validation(
             "The requested DurationSeconds exceeds the MaxSessionDuration set for this role.",

@@ -191,6 +191,10 @@ pub struct Lint {
     /// Treat the document as a role's trust policy, like `--kind trust`.
     #[arg(long, conflicts_with = "kind")]
     pub trust: bool,
+    /// Also check against the services in this file, or in this directory's `.json` files. They
+    /// have the shape of AWS's service reference. Repeat it for several.
+    #[arg(long, value_name = "FILE_OR_DIR")]
+    pub catalog: Vec<PathBuf>,
 }
 
 /// The purpose of a policy document.

@@ -34,6 +34,9 @@ pub enum Command {
     /// Check policy documents in local files.
     #[command(subcommand)]
     Policy(Policy),
+    /// Store the actions of your own services, for the linter and for searches.
+    #[command(subcommand)]
+    Service(crate::service::Command),
     /// Analyze principals' access and preview the effect of policy changes.
     #[command(subcommand)]
     Access(Access),

@@ -12,6 +12,7 @@ mod admin;
 mod api_key;
 mod arguments;
 mod backup;
+mod catalog;
 mod certificates;
 mod check;
 mod command;
@@ -37,6 +38,7 @@ mod plan;
 mod policy;
 mod profile;
 mod removal;
+mod service;
 mod session;
 mod status;
 mod table;
@@ -120,6 +122,7 @@ pub async fn run(
         Command::Role(command) => offboarding::role(command, environment, output).await,
         Command::Instance(command) => instance::run(command, environment, output).await,
         Command::ApiKey(command) => api_key::run(command, environment, output).await,
+        Command::Service(command) => service::run(command, environment, output).await,
         Command::Keys(command) => keys::run(command, environment, output).await,
         Command::Profile(command) => profile::run(command, environment, output).await,
         Command::Token(command) => admin::token(command, environment, output).await,

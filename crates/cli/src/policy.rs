@@ -6,7 +6,7 @@
 
 use std::{fmt::Write as _, path::Path};
 
-use ::policy::{Finding, Position, Severity, Upload, lint_upload};
+use ::policy::{Finding, Position, Severity, Upload, lint_upload_with};
 
 use crate::{
     Exit, Output,
@@ -19,10 +19,11 @@ use crate::{
 const FILE_BYTES_MAX: u64 = 4 * model::limits::POLICY_DOCUMENT_CHARS_MAX as u64;
 
 pub(crate) fn run(command: Policy, output: &mut Output<'_>) -> Result<Exit, Error> {
-    let Policy::Lint(Lint { file, kind, trust }) = command;
+    let Policy::Lint(Lint { file, kind, trust, catalog }) = command;
     let (text, encoding) = decode(&file)?;
     let mut findings = Vec::from_iter(encoding_error(encoding));
-    findings.extend(lint_upload(&text, if trust { Upload::Trust } else { upload(kind) }));
+    let upload = if trust { Upload::Trust } else { upload(kind) };
+    findings.extend(lint_upload_with(&text, upload, &crate::catalog::load(&catalog)?));
     let (text, exit) = render(&file, &findings);
     output.result(&text)?;
     Ok(exit)
@@ -86,7 +87,7 @@ mod tests {
     use super::*;
 
     fn linted(text: &str) -> (String, Exit) {
-        render(Path::new("p.json"), &lint_upload(text, Upload::Managed))
+        render(Path::new("p.json"), &::policy::lint_upload(text, Upload::Managed))
     }
 
     #[test]

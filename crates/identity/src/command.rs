@@ -27,7 +27,7 @@ use crate::{
         policy::PolicyArn,
         provider, role, role_template,
         saml_provider::{self, SamlProviderArn},
-        service_linked_role as linked, tag, user, user_status,
+        service_catalog, service_linked_role as linked, tag, user, user_status,
     },
     merge::{conflict, reliance},
     organizations::{
@@ -413,6 +413,8 @@ commands! {
         => outbound::disable;
     AcquireRole(role_template::AcquireRole) => role_template::acquire;
     PutAccountProperties(account_property::PutProperties) => account_property::put;
+    PutService(service_catalog::PutService) => service_catalog::put;
+    DeleteService(service_catalog::DeleteService) => service_catalog::delete;
 }
 
 queries! {

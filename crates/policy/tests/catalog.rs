@@ -55,7 +55,8 @@ fn a_file_is_read_and_written_without_loss() {
 fn two_descriptions_of_a_service_read_as_their_union() {
     let later = r#"{"Name":"Shop","Actions":[{"Name":"Cancel"},
         {"Name":"Refund","Resources":[{"Name":"doc"}]}]}"#;
-    let union = |texts: [&str; 2]| Catalog::with_stored(texts).service("shop").unwrap().clone();
+    let union =
+        |texts: [&str; 2]| Catalog::built_in().with_stored(texts).service("shop").unwrap().clone();
     let shop = union([SHOP, later]);
     assert_eq!(shop, union([later, SHOP]));
     assert_eq!(shop.actions().len(), 5);
@@ -117,27 +118,30 @@ fn a_misspelt_action_is_an_error_that_names_the_nearest() {
         "ima:DeleteUser iamm:* s4:GetObject organisations:* shpo:Refund",
     ];
     let actions = actions.iter().flat_map(|line| line.split(' '));
-    let deny = |action| findings(&format!(r#""Action":"{action}","Resource":"*""#), "Deny");
+    let deny = |action| {
+        let found = findings(&format!(r#""Action":"{action}","Resource":"*""#), "Deny");
+        found.trim_start().to_owned()
+    };
     expect![[r#"
-          error invalid-action: `iam:DeleteUsr` is not in the catalog of `iam`; did you mean `iam:DeleteUser`?
-          error invalid-action: `iam:ListUser` is not in the catalog of `iam`; did you mean `iam:ListUsers`?
-          error invalid-action: `s3:GetObjcet` is not in the catalog of `s3`; did you mean `s3:GetObject`?
-          error invalid-action: `s3:DeleteObjekts` is not in the catalog of `s3`; did you mean `s3:DeleteObject`?
-          error invalid-action: `sts:AssumRole` is not in the catalog of `sts`; did you mean `sts:AssumeRole`?
-          error invalid-action: `shop:Refnud` is not in the catalog of `shop`; did you mean `shop:Refund`?
-          error invalid-action: `writ:CreateJoinTokens` is not in the catalog of `writ`; did you mean `writ:CreateJoinToken`?
-          error invalid-action: `kubernetes:delte` is not in the catalog of `kubernetes`; did you mean `kubernetes:delete`?
-          error invalid-action: `organizations:DetachPolcy` is not in the catalog of `organizations`; did you mean `organizations:DetachPolicy`?
-          error invalid-action: `iam:Frobnicate` is not in the catalog of `iam`
-          error invalid-action: `iam:Destroy*` matches no action in the catalog of `iam`
-          error invalid-action: `iam:DeleteUsr*` matches no action in the catalog of `iam`; did you mean `iam:DeleteUser*`?
-          error invalid-action: `s3:GetObjcet*` matches no action in the catalog of `s3`; did you mean `s3:GetObject*`?
-          suggestion wildcard-in-service-name: `*:Get*` covers every service, including future ones
-          error invalid-service-in-action: the catalog has no service `ima`; did you mean `iam:DeleteUser`?
-          error invalid-service-in-action: the catalog has no service `iamm`; did you mean `iam:*`?
-          error invalid-service-in-action: the catalog has no service `s4`; did you mean `s3:GetObject`?
-          error invalid-service-in-action: the catalog has no service `organisations`; did you mean `organizations:*`?
-          error invalid-service-in-action: the catalog has no service `shpo`; did you mean `shop:Refund`?
+        error invalid-action: `iam:DeleteUsr` is not in the catalog of `iam`; did you mean `iam:DeleteUser`?
+        error invalid-action: `iam:ListUser` is not in the catalog of `iam`; did you mean `iam:ListUsers`?
+        error invalid-action: `s3:GetObjcet` is not in the catalog of `s3`; did you mean `s3:GetObject`?
+        error invalid-action: `s3:DeleteObjekts` is not in the catalog of `s3`; did you mean `s3:DeleteObject`?
+        error invalid-action: `sts:AssumRole` is not in the catalog of `sts`; did you mean `sts:AssumeRole`?
+        error invalid-action: `shop:Refnud` is not in the catalog of `shop`; did you mean `shop:Refund`?
+        error invalid-action: `writ:CreateJoinTokens` is not in the catalog of `writ`; did you mean `writ:CreateJoinToken`?
+        error invalid-action: `kubernetes:delte` is not in the catalog of `kubernetes`; did you mean `kubernetes:delete`?
+        error invalid-action: `organizations:DetachPolcy` is not in the catalog of `organizations`; did you mean `organizations:DetachPolicy`?
+        error invalid-action: `iam:Frobnicate` is not in the catalog of `iam`
+        error invalid-action: `iam:Destroy*` matches no action in the catalog of `iam`
+        error invalid-action: `iam:DeleteUsr*` matches no action in the catalog of `iam`; did you mean `iam:DeleteUser*`?
+        error invalid-action: `s3:GetObjcet*` matches no action in the catalog of `s3`; did you mean `s3:GetObject*`?
+        suggestion wildcard-in-service-name: `*:Get*` covers every service, including future ones
+        error invalid-service-in-action: the catalog has no service `ima`; did you mean `iam:DeleteUser`?
+        error invalid-service-in-action: the catalog has no service `iamm`; did you mean `iam:*`?
+        error invalid-service-in-action: the catalog has no service `s4`; did you mean `s3:GetObject`?
+        error invalid-service-in-action: the catalog has no service `organisations`; did you mean `organizations:*`?
+        error invalid-service-in-action: the catalog has no service `shpo`; did you mean `shop:Refund`?
     "#]].assert_eq(&actions.map(deny).collect::<String>());
 }
 
@@ -334,7 +338,7 @@ fn check(elements: &[String], expect: Expect) {
 fn findings(elements: &str, effect: &str) -> String {
     let text =
         format!(r#"{{"Version":"2012-10-17","Statement":{{"Effect":"{effect}",{elements}}}}}"#);
-    let found = lint_with(&text, DocumentKind::Identity, &Catalog::with_stored([SHOP]));
+    let found = lint_with(&text, DocumentKind::Identity, &Catalog::built_in().with_stored([SHOP]));
     found.iter().map(|it| format!("  {} {}: {}\n", it.severity, it.code, it.message)).collect()
 }
 

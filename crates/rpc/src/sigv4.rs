@@ -43,7 +43,7 @@ use crate::{
         access_server, api_keys_server, authorization_server, backup_server, certificates_server,
         cluster_server, compliance_server, conflicts_server, console_server, instances_server,
         keys_server, membership_server, offboarding_server, plans_server, propagation_server,
-        reads_server, transfer_server,
+        reads_server, service_catalog_server, transfer_server,
     },
 };
 
@@ -85,6 +85,7 @@ const SIGNED_SERVICES: &[&str] = &[
     offboarding_server::SERVICE_NAME,
     propagation_server::SERVICE_NAME,
     reads_server::SERVICE_NAME,
+    service_catalog_server::SERVICE_NAME,
     transfer_server::SERVICE_NAME,
 ];
 

@@ -46,6 +46,9 @@ def test_a_backup_under_load_survives_the_loss_of_every_node(own_cluster, tmp_pa
             client.create_user(UserName=name)
             waited.append(name)
 
+    shop = {"Name": "shop", "Actions": [{"Name": "Refund"}]}
+    (tmp_path / "shop.json").write_text(json.dumps(shop))
+    succeeds(old.writ("service", "put", tmp_path / "shop.json"))
     # The quorum excludes the node that makes the backup.
     old.kill(3)
     iam = old.iam(1)
@@ -79,6 +82,7 @@ def test_a_backup_under_load_survives_the_loss_of_every_node(own_cluster, tmp_pa
         iam.change_password(OldPassword=PASSWORD, NewPassword="After-the-restore-2")
         assert iam.list_account_aliases()["AccountAliases"] == ["before-the-backup"]
         assert new.organizations(1).describe_organization()["Organization"]["Id"] == organization
+        assert json.loads(succeeds(new.writ("service", "get", "shop"))) == shop
         fails(new.writ("token", "compare", token, token), "token")
         iam.create_user(UserName="after")
         new.kill(1)

@@ -28,6 +28,7 @@ REFUSED = {
     "Propagation": "WaitForPropagation CompareTokens",
     "Raft": "AppendEntries Vote InstallSnapshot",
     "Reads": "Query",
+    "ServiceCatalog": "PutService DeleteService GetService ListServices",
     "Transfer": "ImportEntities ExportEntities",
     "Renewal": "DescribeCertificate",
 }
@@ -48,6 +49,9 @@ REQUESTS = {
     "Offboarding/RevokeJoinToken": {"id": "0" * 16},
     "Plans/Plan": {"check": {"principal": "any", "action": "a:B", "resource": "*"}},
     "Reads/Query": {"form": b"Action=ListUsers&Version=2010-05-08"},
+    "ServiceCatalog/PutService": {"document": '{"Name": "any", "Actions": [{"Name": "Any"}]}'},
+    "ServiceCatalog/DeleteService": {"name": "any"},
+    "ServiceCatalog/GetService": {"name": "any"},
 }
 DENIED = ("PERMISSION_DENIED", "UNAUTHENTICATED")
 

@@ -1,7 +1,7 @@
 //! The three searches and their pages.
 //!
-//! Writ stores no resources and no list of actions. The searches for those test the names that the
-//! subject's policies spell out.
+//! Writ stores no resources. The searches for resources and actions test the names that the
+//! subject's policies spell out, and the actions in the account's catalog that they may match.
 //!
 //! **Invariants.** A page token works only for the search that returned it. A reply says that it
 //! is complete only if no pattern of those policies can match a further result.
@@ -192,6 +192,25 @@ impl PermissionSearch {
         Self::parse(body, account, |entities| {
             Ok(Sought::Actions { resource: entities.resource_arn()? })
         })
+    }
+
+    /// Returns true for a search for actions.
+    pub fn seeks_actions(&self) -> bool {
+        matches!(self.sought, Sought::Actions { .. })
+    }
+
+    /// Adds the `known` actions that one of the `allowed` lists may match, but none spells out.
+    pub fn consider_known(&mut self, allowed: &[Names], mut known: Vec<String>) {
+        let listed = allowed.iter().flat_map(|names| &names.listed);
+        let listed: BTreeSet<String> = listed.map(|name| name.to_lowercase()).collect();
+        let starts: BTreeSet<&str> = listed.iter().filter_map(|it| pattern_start(it)).collect();
+        let allows_any = allowed.iter().any(|names| names.all_but);
+        known.retain(|name| {
+            let name = name.to_lowercase();
+            let mut own_starts = (0..=name.len()).filter_map(|end| name.get(..end));
+            !listed.contains(&name) && (allows_any || own_starts.any(|it| starts.contains(it)))
+        });
+        self.consider(known, Vec::new());
     }
 
     /// Takes the candidates from an `Allow`, and notes whether it may allow further results.

@@ -351,3 +351,22 @@ fn copy_source(header: &str) -> Result<Vec<Permission>, Refusal> {
     actions.dedup();
     Ok(permissions(&actions, &target, &query_keys(&query)?))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_built_in_catalog_has_every_action_and_header_key() {
+        let catalog = policy::catalog::Catalog::built_in();
+        let further = BUCKET_HEADERS.iter().chain(OBJECT_HEADERS).map(|(_, action)| *action);
+        let further = further.chain(["GetObjectAttributes", "GetObjectVersionAttributes"]);
+        for action in actions().chain(further.map(|action| format!("s3:{action}"))) {
+            assert!(catalog.action(&action).is_some(), "{action}");
+        }
+        let keys: Vec<_> = catalog.service("s3").unwrap().condition_keys().collect();
+        for header in CONDITION_HEADERS {
+            assert!(keys.iter().any(|key| key.name == format!("s3:{header}")), "{header}");
+        }
+    }
+}

@@ -16,6 +16,7 @@ pub mod role_template;
 pub(crate) mod saml_metadata;
 pub mod saml_provider;
 pub mod search;
+pub mod service_catalog;
 pub mod service_linked_role;
 pub mod tag;
 pub mod user;

@@ -71,6 +71,7 @@
 //! | 163 | members were replaced | group | | never has a value |
 //! | 210 | record of an issue | root user | time and dot | the node decides the grant again |
 //! | 211 | end of a role's sessions | root user | role's id, subject | each side ends some |
+//! | 230 | description of a service | root user | its prefix | the union of all sides |
 //!
 //! Entities are users, groups, roles, instance profiles, server certificates, virtual MFA devices,
 //! identity providers, delegation requests
@@ -121,6 +122,7 @@ const SINCE: &[(u16, u32)] = &[
     (ISSUED.tag(), 3),
     (SESSIONS_REVOKED.tag(), 3),
     (CREATORS.tag(), 3),
+    (SERVICE_DESCRIPTION.tag(), 3),
 ];
 
 /// Below this level, a node cannot parse a policy with a short ARN, and reads it as a full deny.
@@ -282,6 +284,8 @@ pub(crate) const MEMBERS_REPLACED: Field<v1::Edge> = Field::new(163);
 pub(crate) const ISSUED: Field<v1::Edge> = Field::new(210);
 /// In milliseconds since 1970.
 pub(crate) const SESSIONS_REVOKED: Field<v1::Number> = Field::new(211);
+/// Compact JSON in the shape of AWS's service reference.
+pub(crate) const SERVICE_DESCRIPTION: Field<v1::Text> = Field::new(230);
 
 /// The fields that a deletion leaves to garbage collection. A busy entity can have more sign-outs
 /// and used proofs than one transaction can remove.
@@ -383,5 +387,12 @@ mod tests {
     #[test]
     fn tags_of_derived_authority_never_change() {
         assert_eq!([ISSUED.tag(), SESSIONS_REVOKED.tag()], [210, 211]);
+    }
+
+    #[test]
+    fn a_service_description_keeps_its_tag_and_needs_level_3() {
+        let account = "123456789012".parse().unwrap();
+        let key = SERVICE_DESCRIPTION.key_of(account, UniqueId::root(account), "shop");
+        assert_eq!((SERVICE_DESCRIPTION.tag(), Features::default().level_of(&key)), (230, 3));
     }
 }

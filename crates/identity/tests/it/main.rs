@@ -58,6 +58,7 @@ mod root_access;
 mod saml_assertions;
 mod saml_providers;
 mod server_certificates;
+mod service_catalog;
 mod service_credentials;
 mod service_linked_roles;
 mod sessions;

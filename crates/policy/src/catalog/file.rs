@@ -21,7 +21,8 @@ pub const FILE_BYTES_MAX: usize = 8 << 20;
 pub const ITEMS_MAX: usize = 5_000;
 /// The size limit of a name or an ARN format.
 pub const NAME_BYTES_MAX: usize = 512;
-const PREFIX_BYTES_MAX: usize = 64;
+/// The size limit of a service prefix.
+pub const PREFIX_BYTES_MAX: usize = 64;
 /// The most entries with one name. Services that share a prefix can repeat a name.
 const COPIES_MAX: usize = 8;
 

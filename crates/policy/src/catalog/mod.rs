@@ -28,16 +28,16 @@ use std::{
 
 use model::fold;
 
-pub use self::file::{CatalogError, FILE_BYTES_MAX, ITEMS_MAX, NAME_BYTES_MAX};
+pub use self::file::{CatalogError, FILE_BYTES_MAX, ITEMS_MAX, NAME_BYTES_MAX, PREFIX_BYTES_MAX};
 
 static BUILT_IN: LazyLock<Catalog> = LazyLock::new(|| {
-    let mut catalog = Catalog { services: BTreeMap::new() };
+    let mut catalog = Catalog::default();
     built_in::services().for_each(|service| catalog.add(service));
     catalog
 });
 
-/// A set of services. A clone shares their descriptions.
-#[derive(Clone, Debug)]
+/// A set of services. The default is empty, and a clone shares the descriptions.
+#[derive(Clone, Debug, Default)]
 pub struct Catalog {
     services: BTreeMap<String, Arc<Service>>,
 }
@@ -110,13 +110,13 @@ impl Catalog {
         BUILT_IN.clone()
     }
 
-    /// Returns the built-in catalog with the services in `texts`. It skips a text that this version
-    /// cannot read, so use it only for texts that were validated when they were stored.
-    pub fn with_stored<'a>(texts: impl IntoIterator<Item = &'a str>) -> Self {
-        let mut catalog = Self::built_in();
+    /// Adds the services in `texts`. It skips a text that this version cannot read, so use it only
+    /// for texts that were validated when they were stored.
+    #[must_use]
+    pub fn with_stored<'a>(mut self, texts: impl IntoIterator<Item = &'a str>) -> Self {
         let services = texts.into_iter().filter_map(|text| Service::parse(text).ok());
-        services.for_each(|service| catalog.add(service));
-        catalog
+        services.for_each(|service| self.add(service));
+        self
     }
 
     /// Adds a service. If the catalog has its prefix already, the result is the union.
@@ -181,7 +181,7 @@ impl Service {
     }
 
     /// Adds the content of another description of this service.
-    pub fn merge(&mut self, other: Self) {
+    fn merge(&mut self, other: Self) {
         let Self { name: _, is_complete, actions, resource_types, condition_keys } = other;
         self.is_complete |= is_complete;
         actions.into_values().for_each(|action| self.add_action(action));

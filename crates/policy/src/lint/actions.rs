@@ -27,7 +27,7 @@ pub(super) struct Named<'a> {
 }
 
 impl<'a> Linter<'a> {
-    /// Checks one value of `Action` or `NotAction`. Returns its actions if the catalog has them all.
+    /// Checks one value of `Action` or `NotAction`. Returns its actions if the catalog has all.
     pub(super) fn action<'t>(&mut self, (text, at): (&'t str, usize)) -> Option<Named<'t>>
     where
         'a: 't,

@@ -1,7 +1,7 @@
 //! Compares a statement's resources with the catalog's ARN formats.
 //!
-//! **Invariants.** The comparison goes field by field, as the author reads an ARN. If it is in doubt
-//! or out of steps, it assumes that a resource fits.
+//! **Invariants.** The comparison goes field by field, as the author reads an ARN. If it is in
+//! doubt or out of steps, it assumes that a resource fits.
 
 use std::collections::BTreeSet;
 

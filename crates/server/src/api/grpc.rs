@@ -11,6 +11,7 @@ mod api_keys;
 mod audit_trail;
 mod authorization;
 mod backup;
+mod catalog;
 mod certificates;
 mod cluster;
 mod compliance;

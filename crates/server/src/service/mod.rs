@@ -7,6 +7,7 @@ pub(crate) mod access;
 pub(crate) mod admin;
 pub(crate) mod analysis;
 pub(crate) mod call;
+pub(crate) mod catalog;
 pub(crate) mod compliance;
 pub(crate) mod conflicts;
 pub(crate) mod directory;

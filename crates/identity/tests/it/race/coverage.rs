@@ -29,6 +29,10 @@ const EXEMPT_COMMANDS: &[(&str, &str)] = &[
         "UpdateRoleDescription SetSecurityTokenServicePreferences PutAccountProperties",
     ),
     ("Raft orders these changes, so they have no races.", "CreateAccountAlias DeleteAccountAlias"),
+    (
+        "No decision reads the catalog of actions. `service_catalog.rs` races these calls.",
+        "PutService DeleteService",
+    ),
     ("No decision reads a record of use.", "NoteKeyUse NoteServiceUses"),
     ("`reencryption.rs` shows that it changes no answer in any history.", "ReencryptSecrets"),
     (

@@ -13,9 +13,11 @@ use hyper::body::Incoming;
 use identity::{
     Holder, Identity, PRINCIPALS_PER_PAGE_MAX, Page, WhoCan,
     directory::{UserKey, arn_by_name, user_arn},
+    iam::service_catalog,
 };
 use model::{AccountId, UniqueId, UniqueIdKind};
 use node::Node;
+use policy::Grant;
 use serde_json::Value;
 
 use super::{GatewaysHttp, Protocol, invalid, named_check, not_found, verdict};
@@ -23,7 +25,10 @@ use crate::{
     api::listener::Client,
     authz::checks::{Answer, CHECK, Check, Decided, Detail, Refusal, Requester, Served},
     runtime::clock,
-    service::access::{GET_ACCESS, LIST_PRINCIPALS},
+    service::{
+        access::{GET_ACCESS, LIST_PRINCIPALS},
+        catalog,
+    },
 };
 
 pub(super) const PREFIX: &str = "/access/v1/";
@@ -131,11 +136,20 @@ impl GatewaysHttp {
             if identity::principal_account(identity, accounts, name) != requester.account() {
                 return None;
             }
-            identity::what_can(identity, accounts, clock::wall(), name, &[]).ok()
+            let access = identity::what_can(identity, accounts, clock::wall(), name, &[]).ok()?;
+            let texts = search.seeks_actions().then(|| service_catalog::texts(identity, account));
+            Some((access.services, texts.unwrap_or_default()))
         };
-        let access = self.checks.read(requester, GET_ACCESS, read).await?.value;
-        for grant in access.into_iter().flat_map(|access| access.services).flat_map(|(_, all)| all)
-        {
+        let read = self.checks.read(requester, GET_ACCESS, read).await?.value;
+        let (services, texts) = read.unwrap_or_default();
+        let grants: Vec<_> = services.into_iter().flat_map(|(_, grants)| grants).collect();
+        let known = catalog::action_names(texts).await?;
+        if !known.is_empty() {
+            let names =
+                |it: &Grant| Names { listed: it.actions.clone(), all_but: it.all_actions_but };
+            search.consider_known(&grants.iter().map(names).collect::<Vec<_>>(), known);
+        }
+        for grant in grants {
             search.consider_statement(
                 Names { listed: grant.actions, all_but: grant.all_actions_but },
                 Names { listed: grant.resources, all_but: grant.all_resources_but },

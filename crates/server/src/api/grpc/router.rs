@@ -106,6 +106,7 @@ pub(crate) async fn serve(
         .add_service(known(InstancesServer::new(iam.clone())))
         .add_service(known(super::keys::server(own(), kek.clone())))
         .add_service(known(super::offboarding::server(own())))
+        .add_service(known(super::catalog::server(own())))
         .add_service(health.max_decoding_message_size(PUBLIC_BYTES_MAX))
         .add_service(current.max_decoding_message_size(PUBLIC_BYTES_MAX))
         .add_service(older.max_decoding_message_size(PUBLIC_BYTES_MAX))
