@@ -1,10 +1,15 @@
 //! Policy documents for display: layout, lint findings, diffs and highlighted statements.
 
-use policy::{Finding, Upload, lint_upload};
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+
+use policy::{Finding, Severity, Upload, catalog::Catalog, lint_upload, lint_upload_with};
 use serde_json::{Value, json};
 use similar::TextDiff;
 
-use crate::request::text;
+use crate::{
+    Call, Request,
+    request::{items, text},
+};
 
 /// The most lines of two documents that are compared, because a diff takes quadratic time.
 const DIFF_LINES_MAX: usize = 5_000;
@@ -50,15 +55,35 @@ pub(crate) fn indent(json: &str) -> String {
     out
 }
 
-pub(crate) fn lint(document: &str, upload: Upload) -> Value {
-    let describe = |Finding { severity, code, message, position }| {
+/// Lints with the account's catalog. If the node cannot read that, the built-in one still applies.
+pub(crate) fn lint(request: &Request<'_>, document: &str, upload: Upload) -> Vec<Finding> {
+    let stored = request.backend.call(Call::ServiceCatalog).unwrap_or_default();
+    let catalog = Catalog::built_in().with_stored(items(&stored).iter().map(text));
+    lint_upload_with(document, upload, &catalog)
+}
+
+/// Returns a fingerprint of the findings that the user must see before saving, if there are any.
+/// A document that the API refuses needs no warning.
+pub(crate) fn warnings(findings: &[Finding]) -> Option<String> {
+    let refusals = ["malformed-policy-document", "invalid-character"];
+    let mut grave = findings.iter().filter(|it| it.severity < Severity::Suggestion).peekable();
+    if grave.peek().is_none() || findings.iter().any(|it| refusals.contains(&it.code)) {
+        return None;
+    }
+    let mut hasher = DefaultHasher::new();
+    grave.for_each(|finding| finding.message.hash(&mut hasher));
+    Some(format!("{:x}", hasher.finish()))
+}
+
+pub(crate) fn describe(findings: &[Finding]) -> Value {
+    let describe = |Finding { severity, code, message, position }: &Finding| {
         let (line, column) = position.map(|at| (at.line, at.column)).unzip();
         json!({
             "severity": severity.to_string(), "code": code, "message": message,
             "line": line, "column": column,
         })
     };
-    lint_upload(document, upload).into_iter().map(describe).collect()
+    findings.iter().map(describe).collect()
 }
 
 pub(crate) fn syntax_error(document: &str, upload: Upload) -> Option<String> {

@@ -1,8 +1,9 @@
 //! Forms that are declared as data. A form's field names are its IAM action's parameter names.
 //!
-//! **Invariants.** A refused form comes back with its input, except passwords.
+//! **Invariants.** A refused form comes back with its input, except passwords. The user sees a
+//! policy's warnings before it is saved: in the review step, or else in place of the first save.
 
-use policy::Upload;
+use policy::{Finding, Upload};
 use serde_json::{Value, json};
 
 use crate::{
@@ -142,6 +143,10 @@ impl Form {
                 .check_syntax(request)
                 .and_then(|()| review(request))
                 .map(|effect| self.show(request, effect).with("reviewing", true)),
+            (true, _, None) if self.has_unseen_warnings(request) => {
+                let loaded = self.loaded(request).unwrap_or_default();
+                return Ok(self.show(request, loaded).with("held", true));
+            }
             (true, ..) => (self.submit)(self, request),
         };
         Ok(outcome.unwrap_or_else(|failure| {
@@ -199,8 +204,25 @@ impl Form {
         Ok(())
     }
 
+    /// Returns the findings of each input. Only a policy editor has any.
+    fn findings(&self, request: &Request<'_>) -> Vec<Vec<Finding>> {
+        let of = |Input { name, control, .. }: &Input| {
+            let Control::Policy(upload) = control else { return Vec::new() };
+            document::lint(request, request.fields.get(name), *upload)
+        };
+        self.inputs.iter().map(of).collect()
+    }
+
+    /// The button that saves in spite of warnings sends their fingerprint as `accepted`.
+    fn has_unseen_warnings(&self, request: &Request<'_>) -> bool {
+        let warnings = document::warnings(&self.findings(request).concat());
+        warnings.is_some_and(|fingerprint| fingerprint != request.fields.get("accepted"))
+    }
+
     fn show(&self, request: &Request<'_>, loaded: Value) -> Response {
-        let inputs: Value = self.inputs.iter().map(|input| input.describe(request)).collect();
+        let findings = self.findings(request);
+        let inputs = self.inputs.iter().zip(&findings);
+        let inputs: Value = inputs.map(|(input, found)| input.describe(request, found)).collect();
         let is_new = self.subject.is_empty();
         let cancel =
             if is_new { format!("/console/{}", request.section()) } else { self.back(request) };
@@ -210,6 +232,7 @@ impl Form {
             "subject": self.subject,
             "inputs": inputs,
             "destructive": self.destructive,
+            "warnings": document::warnings(&findings.concat()),
             "has_review": self.review.is_some(),
             "cancel": cancel,
             "loaded": loaded,
@@ -256,16 +279,14 @@ impl Form {
 }
 
 impl Input {
-    fn describe(&self, request: &Request<'_>) -> Value {
+    fn describe(&self, request: &Request<'_>, findings: &[Finding]) -> Value {
         let Self { name, label, hint, control } = self;
         let (control, data) = match control {
             Control::Text | Control::Clearable => ("text", Value::Null),
             Control::Password => ("password", Value::Null),
             Control::Checkbox => ("checkbox", Value::Null),
             Control::Multiline => ("multiline", Value::Null),
-            Control::Policy(upload) => {
-                ("policy", document::lint(request.fields.get(name), *upload))
-            }
+            Control::Policy(_) => ("policy", document::describe(findings)),
             Control::Pick(kind) => ("pick", card(listing(request, kind, request.fields.get("q")))),
         };
         json!({ "name": name, "label": label, "hint": hint, "control": control, "data": data })

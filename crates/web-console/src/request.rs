@@ -37,6 +37,8 @@ pub enum Call<'a> {
     CheckPassword { user: &'a str, password: &'a str },
     /// CloudTrail's `LookupEvents`, with its JSON request.
     LookupEvents(&'a Value),
+    /// The descriptions of the account's services, as an array of JSON texts.
+    ServiceCatalog,
     /// `Cluster.GetStatus`.
     GetStatus,
     /// Each node's progress towards the browser's last write.

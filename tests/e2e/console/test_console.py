@@ -211,6 +211,51 @@ def test_the_editor_lints_and_shows_the_change_of_access_before_saving(cluster, 
     assert admin.post("policies/delete", PolicyArn=arn, confirm="reports").is_redirect
 
 
+def test_warnings_come_before_saving_without_a_script(cluster, admin, new_page, tmp_path):
+    iam, page = cluster.iam(1), new_page(java_script_enabled=False, viewport=DESKTOP)
+    origin = console(cluster, 1).removesuffix("console/")
+    cookies = [{"name": it.name, "value": it.value, "url": origin} for it in admin.http.cookies]
+    page.context.add_cookies(cookies)
+    (tmp_path / "shop.json").write_text('{"Name": "shop", "Actions": [{"Name": "Refund"}]}')
+    assert cluster.writ("service", "put", tmp_path / "shop.json").returncode == 0
+    typos = {"s3:GetObjcet": "s3:GetObject", "iam:ListUser": "iam:ListUsers"}
+
+    page.goto(console(cluster, 1, "policies/new"))
+    fill(page, PolicyName="typos", PolicyDocument=policy(allow(*typos)))
+    press(page, "Create policy")
+    for meant in typos.values():
+        expect(page.locator("main")).to_contain_text(f"did you mean {meant}?")
+    # The user has not seen this document's warning, so the button does not save it.
+    fill(page, PolicyDocument=policy(allow("shop:Refnud")))
+    press(page, "Save anyway")
+    expect(page.get_by_role("alert")).to_contain_text("Nothing was saved")
+    expect(page.locator("main")).to_contain_text("did you mean shop:Refund?")
+    arn = f"arn:aws:iam::{cluster.account_id}:policy/typos"
+    assert refusal(iam.get_policy, PolicyArn=arn)[0] == "NoSuchEntity"
+    press(page, "Save anyway")
+    assert iam.get_policy(PolicyArn=arn)["Policy"]["DefaultVersionId"] == "v1"
+
+    anyone = policy({"Effect": "Allow", "Principal": {"AWS": "*"}, "Action": "sts:AssumeRole"})
+    page.goto(console(cluster, 1, "roles/new"))
+    fill(page, RoleName="open", AssumeRolePolicyDocument=anyone)
+    press(page, "Create role")
+    expect(page.locator("main")).to_contain_text("any principal whose own policies allow it")
+    assert refusal(iam.get_role, RoleName="open")[0] == "NoSuchEntity"
+    press(page, "Save anyway")
+    page.goto(console(cluster, 1, "roles/trust?RoleName=open"))
+    press(page, "Review changes")
+    expect(page.locator("main")).to_contain_text("Read the findings below before you save")
+    expect(page.locator("main")).to_contain_text("any principal whose own policies allow it")
+    iam.delete_role(RoleName="open")
+
+    page = page_of(admin, new_page)
+    page.goto(console(cluster, 1, "policies/new"))
+    fill(page, PolicyName="markup", PolicyDocument=policy(allow("s3:Get<xss>")))
+    press(page, "Create policy")
+    expect(page.locator("main")).to_contain_text("s3:Get<xss> is not an action")
+    inspect(page, "warnings")
+
+
 def test_removing_an_mfa_device_frees_its_name(cluster, admin):
     iam = cluster.iam(1)
     iam.create_user(UserName="tom")

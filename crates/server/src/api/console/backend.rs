@@ -18,7 +18,9 @@ use super::{WRITTEN_COOKIE, views, visit::Visit};
 use crate::{
     api::edge::check_messages,
     authz::check::{Check, Decided, Detail, Requester, Subject},
-    service::{Error, access, conflicts, directory::DirectoryCalls, iam, status, trail, waits},
+    service::{
+        Error, access, catalog, conflicts, directory::DirectoryCalls, iam, status, trail, waits,
+    },
 };
 
 /// The calls of one request. Use it only on a blocking thread.
@@ -63,6 +65,7 @@ impl<'a> Calls<'a> {
                 iam::check_password(call, user, password).await.map(|()| Value::Null)?
             }
             Call::LookupEvents(lookup) => trail::lookup(call, lookup).await?,
+            Call::ServiceCatalog => catalog::for_lint(&call).await?.0.into(),
             Call::GetStatus => views::status(status::cluster(call).await?),
             Call::Propagation => {
                 let token = self.visit.cookie(WRITTEN_COOKIE).unwrap_or_default();
