@@ -8,6 +8,7 @@
 //! **Must not know:** tokio, sockets, HTTP libraries, replication, storage.
 #![deny(clippy::indexing_slicing, clippy::string_slice)]
 
+pub mod analyzer;
 pub mod audit;
 mod authz;
 mod call;

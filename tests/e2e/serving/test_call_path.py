@@ -76,6 +76,11 @@ def cloudtrail(user):
     return user.post("/", {}, user.sign, "cloudtrail", headers).ok
 
 
+def access_analyzer(user):
+    body = {"policyDocument": "{}", "policyType": "IDENTITY_POLICY"}
+    return user.post("/policy/validation", body, user.sign, "access-analyzer").ok
+
+
 def scim(user):
     return user.post("/scim/v2/Users", {"userName": "provisioned"}, user.bearer).ok
 
@@ -177,6 +182,12 @@ PROTOCOLS = [
         "aws",
         ("DescribeTrails", "ok", "DescribeTrails", None),
         ("DescribeTrails", SIGNATURE, "DescribeTrails", SIGNATURE),
+    ),
+    Protocol(
+        access_analyzer,
+        "aws",
+        ("ValidatePolicy", "ok", "ValidatePolicy", None),
+        ("ValidatePolicy", "InvalidSignatureException", "ValidatePolicy", SIGNATURE),
     ),
     Protocol(
         scim, "scim", ("Create", "ok", "CreateUser", None), ("Create", "refused", "CreateUser", KEY)

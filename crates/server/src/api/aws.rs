@@ -6,6 +6,7 @@
 //!
 //! **Must not know:** what an action does.
 
+pub(super) mod analyzer;
 pub(crate) mod forward_lookup;
 pub(super) mod throttled;
 mod trail;
@@ -265,6 +266,9 @@ impl Handler for AwsHttp {
         if trail::is_for_trail(&request) {
             // As with a call's task: what few requests need takes no room in all.
             return Box::pin(trail::serve(&self.callers, &client, request)).await;
+        }
+        if analyzer::is_for_analyzer(request.uri().path(), request.headers()) {
+            return Box::pin(self.analyzer(&client, request)).await;
         }
         let request_id = random::uuid();
         let observation = Observation::aws(&request_id, request.headers());

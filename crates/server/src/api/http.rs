@@ -15,7 +15,10 @@ use super::{
     listener::{Client, Handler},
     scim::ScimHttp,
 };
-use crate::authn::rate_limits::{RateLimits, Throttled};
+use crate::{
+    authn::rate_limits::{RateLimits, Throttled},
+    runtime::random,
+};
 
 /// The time for which the node discards a throttled request's body.
 const DISCARD_WITHIN: Duration = Duration::from_secs(1);
@@ -60,7 +63,9 @@ async fn refuse(request: Request<Incoming>, throttled: Throttled) -> Response<Fu
     let discard = async { while let Some(Ok(_)) = body.frame().await {} };
     let _ = Box::pin(tokio::time::timeout(DISCARD_WITHIN, discard)).await;
     let path = parts.uri.path();
-    if path == "/" || path.starts_with("/~") {
+    if aws::analyzer::is_for_analyzer(path, &parts.headers) {
+        aws::analyzer::refuse(&throttled.into(), &random::uuid())
+    } else if path == "/" || path.starts_with("/~") {
         aws::throttled::refuse(&parts, throttled)
     } else {
         checks::refuse(&throttled.into())

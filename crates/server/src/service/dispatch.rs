@@ -30,6 +30,7 @@ use node::{Refusal, Scope, WaitOutcome};
 use tracing::Instrument as _;
 
 use self::passwords::{guess, hash_passwords, too_many};
+pub(super) use self::until::read_everywhere;
 use super::{
     Error,
     call::{Guard, Written, with_ctx},

@@ -6,6 +6,7 @@
 pub(crate) mod access;
 pub(crate) mod admin;
 pub(crate) mod analysis;
+pub(crate) mod analyzer;
 pub(crate) mod call;
 pub(crate) mod catalog;
 pub(crate) mod compliance;

@@ -12,7 +12,9 @@ use crate::protocol::form::camel;
 /// Whether an action changes nothing that others see. AWS's records have sessions so as well.
 pub(super) fn is_read(action: &str) -> bool {
     let reads = ["Get", "List", "Simulate", "Generate", "Decode", "Describe", "Lookup"];
-    reads.iter().any(|verb| action.starts_with(verb)) || action.starts_with("AssumeRole")
+    let analyses = ["ValidatePolicy", "CheckAccess", "CheckNo"];
+    reads.iter().chain(&analyses).any(|verb| action.starts_with(verb))
+        || action.starts_with("AssumeRole")
 }
 
 /// Whether an action's answer is recorded: of a change, and whose session was made.

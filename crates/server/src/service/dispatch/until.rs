@@ -26,6 +26,7 @@ const READ_PROPAGATES_WITHIN: Duration = Duration::from_secs(5);
 const PROPAGATE_WITHIN: Duration = Duration::from_secs(10);
 /// Both waits outlast the profile's lease by this much, so that they can fence a replica.
 const AFTER_LEASE: Duration = Duration::from_secs(3);
+const NOT_EVERYWHERE: &str = "not every serving node has the state of this answer";
 
 /// Lets an answer leave, refusals included, once every serving node has the state that it was read
 /// from: what is there is there everywhere then, and what is gone is gone everywhere.
@@ -49,13 +50,24 @@ pub(super) async fn everywhere(
     let is_new = cluster.core.peek(|node| {
         entity.is_some_and(|id| nodes.iter().any(|at| node.is_new_at(*at, caller.account, id)))
     })?;
-    let message = format!("not every serving node has the state of this answer: {why}");
+    let message = format!("{NOT_EVERYWHERE}: {why}");
     let error = if is_new {
         ApiError::no_such_entity(format!("It exists at this node, but {message}"))
     } else {
         ApiError::service_unavailable(message)
     };
     Err(Refused { error, token: Some(token.clone()) })
+}
+
+/// As [`everywhere`], for an answer that shows no entity.
+pub(in crate::service) async fn read_everywhere(
+    cluster: &Cluster,
+    token: &str,
+) -> Result<(), ApiError> {
+    let waited = wait(cluster, Scope::Serving, token, READ_PROPAGATES_WITHIN).await;
+    waited.map_err(|refused| refused.error)?.map(drop).map_err(|Missing { why, .. }| {
+        ApiError::service_unavailable(format!("{NOT_EVERYWHERE}: {why}"))
+    })
 }
 
 /// Refuses a write, before it is made, that could never be where it should be.
