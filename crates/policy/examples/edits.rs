@@ -67,7 +67,7 @@ impl Tally {
         self.comparisons.push(started.elapsed().as_secs_f64() * 1e6);
         let differs = |action: &str, resource: &str, context: &Context| {
             let request = Request { action, resource, context };
-            let allows = |side: &Policies| matches!(side, Policies::Principal(layers) if evaluate(layers, &request).is_allowed());
+            let allows = |side: &Policies| matches!(side, Policies::Principal(own) if evaluate(own, &request).is_allowed());
             allows(&sides[0]) && !allows(&sides[1])
         };
         match &answer {
@@ -96,8 +96,8 @@ impl Tally {
         let all = self.comparisons.len();
         let share = 100.0 * undecided as f64 / all as f64;
         println!(
-            "{all} comparisons of {policies} policies: {proved} proved no wider, {confirmed} examples \
-             confirmed, {undecided} undecided ({share:.2} %)"
+            "{all} comparisons of {policies} policies: {proved} proved no wider, {confirmed} \
+             examples confirmed, {undecided} undecided ({share:.2} %)"
         );
         let [median, p99, max] = [50, 99, 100].map(|percent| rank(&mut self.comparisons, percent));
         let ratio = median / rank(&mut self.parses, 50);

@@ -119,8 +119,8 @@ impl Document {
         Ok(document)
     }
 
-    /// Reads a document for [`crate::analysis`] alone, such as a ceiling that is never saved. It may
-    /// be as long as an AWS managed policy.
+    /// Reads a document for [`crate::analysis`] alone, such as a ceiling that is never saved. It
+    /// may be as long as an AWS managed policy.
     ///
     /// The kinds `Trust` and `Resource` mean the same here. A valid trust policy is read as one.
     /// Any other text is read as a resource policy in which a statement may omit `Resource`, and

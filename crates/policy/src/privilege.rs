@@ -52,6 +52,7 @@ const ACTIONS: &[(&str, Privilege)] = {
         ("writ:compareprincipalaccess", ReadsEntities),
         ("writ:getexplanation", ReadsEntities),
         ("writ:getprincipalaccess", ReadsEntities),
+        ("writ:listaccessfindings", ReadsEntities),
         ("writ:listconflicts", ReadsEntities),
         ("writ:listprincipalswithaccess", ReadsEntities),
         // A plan quotes the values in a principal's policies.

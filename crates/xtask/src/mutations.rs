@@ -3,6 +3,7 @@
 //! **Must not know:** how they are carried out.
 
 mod access;
+mod analysis;
 mod authority;
 mod heart;
 mod races;
@@ -16,6 +17,7 @@ pub(crate) fn all() -> impl Iterator<Item = &'static Mutation> {
     heart::MUTATIONS
         .iter()
         .chain(access::MUTATIONS)
+        .chain(analysis::MUTATIONS)
         .chain(authority::MUTATIONS)
         .chain(races::MUTATIONS)
 }

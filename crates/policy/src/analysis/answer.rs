@@ -62,6 +62,9 @@ pub struct Difference {
     pub example: Example,
     /// The statement that allows the example. It is one that the other side lacks, if possible.
     pub statement: MatchedStatement,
+    /// True if a `Deny` or a boundary was lifted, and the example also needs another policy to
+    /// allow it. `statement` and `grant` then describe an imagined policy.
+    pub needs_another_policy: bool,
     /// The allowing side's decision on the example.
     pub grant: Decision,
     /// The other side's decision.
@@ -90,6 +93,25 @@ impl Differences {
     /// Returns true if there is no difference at all.
     pub fn is_proved_empty(&self) -> bool {
         self.found.is_empty() && self.rest == Rest::Nothing
+    }
+
+    /// Adds the entries of a comparison beside an imagined policy, except for listed patterns.
+    pub(super) fn append_lifted(&mut self, mut lifted: Self, max: usize) {
+        let is_listed = |one: &Difference| {
+            self.found
+                .iter()
+                .any(|own| (&own.actions, &own.resources) == (&one.actions, &one.resources))
+        };
+        lifted.found.retain(|one| !is_listed(one));
+        lifted.found.iter_mut().for_each(|one| one.needs_another_policy = true);
+        self.append(lifted, max);
+    }
+
+    /// Adds the entries of another list, up to `max` in all.
+    pub fn append(&mut self, other: Self, max: usize) {
+        self.found.extend(other.found);
+        self.rest = if self.found.len() > max { Rest::More } else { self.rest.max(other.rest) };
+        self.found.truncate(max);
     }
 }
 

@@ -31,7 +31,10 @@ mod question;
 mod solve;
 mod wording;
 
-use std::{cell::Cell, sync::Arc};
+use std::{
+    cell::{Cell, RefCell},
+    sync::Arc,
+};
 
 pub use self::{
     answer::{Answer, Difference, Differences, Example, Rest, Undecided},
@@ -43,15 +46,19 @@ use self::{
     solve::{Literal, Solution, search},
     wording::Wording,
 };
-use crate::{Document, DocumentKind, budget::Budget};
+use crate::{Document, DocumentKind, Effect, Layers, Source, budget::Budget};
 
 /// The most steps that one question takes.
 pub const ANALYSIS_STEPS_MAX: u64 = 1 << 26;
+
+/// The cost of the work that every question needs.
+const STEPS_PER_QUESTION: usize = 1_000;
 
 /// Answers questions, and counts the steps of all of them.
 #[derive(Debug, Default)]
 pub struct Analyzer {
     steps: Cell<u64>,
+    wording: RefCell<Wording>,
 }
 
 impl Analyzer {
@@ -91,31 +98,61 @@ impl Analyzer {
         self.ask(new, old, requests, |comparison| comparison.list(max))
     }
 
-    /// Lists requests that `old` denies and `new` does not. Another policy of the same principal
-    /// may allow them, even if neither document does.
-    pub fn lifted_denies(
+    /// Lists the ways in which a principal can gain access when one of its policies changes: the
+    /// requests that `new` allows and `old` does not, and those that only `old` denies. Another
+    /// policy may allow the latter, even if neither document does.
+    pub fn widenings(
         &self,
         new: &Arc<Document>,
         old: &Arc<Document>,
+        requests: &Requests,
         max: usize,
     ) -> Differences {
-        let mut lifted = Differences { found: Vec::new(), rest: Rest::Nothing };
-        // Nothing but its own statements can allow a caller of a trust policy.
-        if old.kind() == DocumentKind::Trust && new.kind() == DocumentKind::Trust {
-            return lifted;
+        let [alone_new, alone_old] = [new, old].map(|own| Policies::of(Arc::clone(own)));
+        let mut all = self.differences(&alone_new, &alone_old, requests, max);
+        // Only its own statements can allow a caller of a trust policy.
+        let is_trust = old.kind() == DocumentKind::Trust && new.kind() == DocumentKind::Trust;
+        let denies = old.statements().iter().any(|statement| statement.effect() == Effect::Deny);
+        if is_trust || !denies {
+            return all;
         }
         for others in question::other_policies(new.kind()) {
             let [new, old] = [new, old].map(|own| Policies::beside(own, &others));
-            let listed = self.ask(&new, &old, &Requests::default(), |comparison| {
+            let lifted = self.ask(&new, &old, requests, |comparison| {
                 comparison.only_old_denies();
                 comparison.list(max)
             });
-            if !listed.found.is_empty() {
-                return listed;
-            }
-            lifted.rest = lifted.rest.max(listed.rest);
+            all.append_lifted(lifted, max);
         }
-        lifted
+        all
+    }
+
+    /// Lists the ways in which a principal can gain access when its layers change: the requests
+    /// that `new` allows and `old` does not, and those that only `old` refuses when a trust or
+    /// resource policy names the principal.
+    pub fn principal_widenings(
+        &self,
+        new: &Layers,
+        old: &Layers,
+        requests: &Requests,
+        max: usize,
+    ) -> Differences {
+        let list = |others: &[Source]| {
+            let [new, old] = [new, old].map(|own| {
+                let identity = [&own.identity[..], others].concat();
+                Policies::Principal(Layers { identity, ..own.clone() })
+            });
+            self.differences(&new, &old, requests, max)
+        };
+        let mut all = list(&[]);
+        let documents = old.identity.iter().flat_map(|source| &source.alternatives);
+        let mut statements = documents.flat_map(|document| document.statements());
+        let has_same_limits = (&new.boundary, &new.session, &new.guard_rails)
+            == (&old.boundary, &old.session, &old.guard_rails);
+        if !has_same_limits || statements.any(|statement| statement.effect() == Effect::Deny) {
+            all.append_lifted(list(&[question::any_grant()]), max);
+        }
+        all
     }
 
     fn ask<T>(
@@ -126,9 +163,10 @@ impl Analyzer {
         answer: impl FnOnce(&mut Comparison<'_>) -> T,
     ) -> T {
         let budget = Budget::new(ANALYSIS_STEPS_MAX);
+        budget.spend(STEPS_PER_QUESTION);
         let mut encoder = Encoder::new(requests, &budget);
         let (goal, oddity) = encoder.difference(new, old);
-        let wording = Wording::default();
+        let wording = &mut self.wording.borrow_mut();
         let answer = answer(&mut Comparison { encoder, goal, oddity, new, old, wording });
         let taken = if budget.is_exhausted() {
             ANALYSIS_STEPS_MAX
@@ -148,7 +186,7 @@ struct Comparison<'a> {
     oddity: Literal,
     new: &'a Policies,
     old: &'a Policies,
-    wording: Wording,
+    wording: &'a mut Wording,
 }
 
 impl Comparison<'_> {
@@ -200,10 +238,9 @@ impl Comparison<'_> {
             (goal, confirmed) = (ordinary, better);
         }
         // The example is certain, so its description does not depend on the remaining steps.
-        let confirmed = budget.aside(ANALYSIS_STEPS_MAX / 4, || {
-            interpreter.simplify(goal, confirmed, &mut self.wording)
-        });
-        let describe = || example::describe(&mut self.encoder, confirmed, &mut self.wording);
+        let confirmed = budget
+            .aside(ANALYSIS_STEPS_MAX / 4, || interpreter.simplify(goal, confirmed, self.wording));
+        let describe = || example::describe(&mut self.encoder, confirmed, self.wording);
         budget.aside(ANALYSIS_STEPS_MAX / 4, describe).map(Some).ok_or(Undecided::TooManySteps)
     }
 }

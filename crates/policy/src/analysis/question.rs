@@ -1,12 +1,12 @@
 //! The parts of a question: the policies on each side, and the requests in scope.
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use model::{AccountId, Timestamp, UniqueId};
 
 use crate::{
-    Context, Document, DocumentKind, Layers, ParseError, Source, SourceLabel, TrustCaller,
-    TrustGrant,
+    Context, Document, DocumentKind, Layers, ParseError, Privilege, Source, SourceLabel,
+    TrustCaller, TrustGrant,
 };
 
 /// One side of a comparison.
@@ -59,6 +59,8 @@ pub struct Requests {
     pub fixed: Context,
     /// The prefixes, in lower case, of keys that are absent unless `fixed` has them.
     pub closed_prefixes: Vec<String>,
+    /// The keys that have one value, each with a pattern that the value matches.
+    pub matching: Vec<(String, String)>,
     /// The values that an example keeps unless it needs others.
     pub usual: Context,
     /// The earliest time of a request.
@@ -152,17 +154,26 @@ impl Texts {
 /// Returns the policies that can stand for all others beside a document. An `Allow` that names a
 /// privileged service reaches further than `*`, and a `Deny` on IAM limits only `*`.
 pub(super) fn other_policies(kind: DocumentKind) -> Vec<Arc<Document>> {
-    let named = r#""Action":["*","kubernetes:*","organizations:*","sts:*","writ:*"]"#;
-    let (kind, elements) = if kind.allows_its_owner() {
-        (DocumentKind::Identity, vec![named, r#""Action":"*""#])
+    if kind.allows_its_owner() {
+        vec![Arc::clone(&EVERY_ACTION), allowing(r#""Action":"*""#, DocumentKind::Identity)]
     } else {
-        (DocumentKind::Resource, vec![r#""Principal":"*","Action":"*""#])
-    };
-    let parse = |elements: &str| {
-        let text = format!(r#"{{"Statement":{{"Effect":"Allow",{elements},"Resource":"*"}}}}"#);
-        Arc::new(Document::parse(&text, kind).expect("the text is a valid policy"))
-    };
-    elements.into_iter().map(parse).collect()
+        vec![allowing(r#""Principal":"*","Action":"*""#, DocumentKind::Resource)]
+    }
+}
+
+/// Returns an identity policy with the effect of a resource policy that names the principal.
+pub(super) fn any_grant() -> Source {
+    source(SourceLabel::Resource, Arc::clone(&EVERY_ACTION))
+}
+
+static EVERY_ACTION: LazyLock<Arc<Document>> = LazyLock::new(|| {
+    let services = Privilege::SERVICES.map(|service| format!(r#","{service}:*""#)).concat();
+    allowing(&format!(r#""Action":["*"{services}]"#), DocumentKind::Identity)
+});
+
+fn allowing(elements: &str, kind: DocumentKind) -> Arc<Document> {
+    let text = format!(r#"{{"Statement":{{"Effect":"Allow",{elements},"Resource":"*"}}}}"#);
+    Arc::new(Document::parse(&text, kind).expect("the text is a valid policy"))
 }
 
 fn source(label: SourceLabel, document: Arc<Document>) -> Source {

@@ -1,6 +1,6 @@
 //! The spelling of actions, resources and keys in a document. The parsed form is in lower case.
 
-use std::{collections::BTreeMap, rc::Rc, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc};
 
 use model::fold;
 
@@ -8,7 +8,7 @@ use super::encode::Place;
 use crate::{Document, survey};
 
 /// The elements of one statement, as they are written.
-#[derive(Default)]
+#[derive(Debug, Default)]
 pub(super) struct Written {
     pub(super) actions: Vec<String>,
     pub(super) resources: Vec<String>,
@@ -16,32 +16,30 @@ pub(super) struct Written {
     pub(super) keys: BTreeMap<String, String>,
 }
 
-/// A cache of the documents that examples have needed.
-#[derive(Default)]
+/// A cache of the documents that examples have needed, by address.
+#[derive(Debug, Default)]
 pub(super) struct Wording {
-    documents: Vec<(Arc<Document>, Vec<Rc<Written>>)>,
+    /// Each entry holds its document, so that no other document gets the address.
+    documents: BTreeMap<usize, (Arc<Document>, Vec<Arc<Written>>)>,
 }
 
 impl Wording {
     /// The lists omit the values of `NotAction` and `NotResource`.
-    pub(super) fn of(&mut self, Place { document, index, .. }: Place<'_>) -> Rc<Written> {
-        let is_own = |(known, _): &&(Arc<Document>, _)| Arc::ptr_eq(known, document);
-        if !self.documents.iter().any(|entry| is_own(&entry)) {
-            self.documents.push((Arc::clone(document), read(document)));
-        }
-        let statements = self.documents.iter().find(is_own).map(|(_, statements)| statements);
-        statements.and_then(|all| all.get(index)).cloned().unwrap_or_default()
+    pub(super) fn of(&mut self, Place { document, index, .. }: Place<'_>) -> Arc<Written> {
+        let entry = self.documents.entry(Arc::as_ptr(document).addr());
+        let (_, statements) = entry.or_insert_with(|| (Arc::clone(document), read(document)));
+        statements.get(index).cloned().unwrap_or_default()
     }
 }
 
-fn read(document: &Document) -> Vec<Rc<Written>> {
+fn read(document: &Document) -> Vec<Arc<Written>> {
     let each = |(json, keys): (_, Vec<String>)| {
         let element = |wanted: &str| {
             let values = survey::members(&json).filter(|(name, _)| *name == wanted);
             values.flat_map(|(_, value)| survey::texts(value)).collect()
         };
         let keys = keys.into_iter().map(|key| (fold(&key), key)).collect();
-        Rc::new(Written { actions: element("Action"), resources: element("Resource"), keys })
+        Arc::new(Written { actions: element("Action"), resources: element("Resource"), keys })
     };
     survey::statements_with_keys(document.text()).into_iter().map(each).collect()
 }

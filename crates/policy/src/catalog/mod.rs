@@ -245,7 +245,6 @@ impl Service {
 
 /// Returns the built-in actions as `(prefix, name)`, in their written case. Within a service, the
 /// actions that Writ serves come first.
-#[cfg_attr(not(test), expect(dead_code, reason = "examples of requests use these names"))]
 pub(crate) fn built_in_actions() -> impl Iterator<Item = (&'static str, &'static str)> {
     built_in::actions()
 }

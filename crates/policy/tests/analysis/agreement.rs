@@ -1,4 +1,4 @@
-//! On generated pairs of policies, every answer agrees with trying all requests of a small alphabet.
+//! On generated pairs of policies, each answer agrees with trying all requests of a small alphabet.
 //!
 //! `ANALYSIS_CASES` sets the number of pairs for each theme, and `ANALYSIS_SEED` the first seed.
 

@@ -122,14 +122,14 @@ fn each_statement_gets_an_entry_before_one_gets_a_second() {
 #[test]
 fn a_deny_that_is_removed_counts_without_an_allow_in_the_same_document() {
     let lifted = |old: Value, new: Value| {
-        lines(&Analyzer::new().lifted_denies(&identity(&new), &identity(&old), 9))
+        lines(&Analyzer::new().widenings(&identity(&new), &identity(&old), &Requests::default(), 9))
     };
     expect![[r#"
         0: s3:Delete* on *: s3:DeleteExample on *
     "#]]
     .assert_eq(&lifted(deny("s3:Delete*", "*"), deny("s3:DeleteBucket", "*")));
     assert_eq!(lifted(deny("s3:DeleteBucket", "*"), deny("s3:Delete*", "*")), "");
-    assert_eq!(lifted(allow("s3:GetObject", "*"), allow("*", "*")), "");
+    assert_eq!(lifted(allow("*", "*"), allow("s3:GetObject", "*")), "");
     let both = json!([deny("iam:*", "*"), deny("writ:CreateBackup", "*")]);
     expect![[r#"
         0: writ:CreateBackup on *: writ:CreateBackup on *
@@ -275,7 +275,12 @@ fn check(old: Value, new: Value, expected: Expect) {
 fn lines(listed: &Differences) -> String {
     let mut text = String::new();
     for one in &listed.found {
-        let (actions, resources, index) = (&one.actions, &one.resources, one.statement.index);
+        let (actions, resources) = (&one.actions, &one.resources);
+        let index = if one.needs_another_policy {
+            "lifted".into()
+        } else {
+            one.statement.index.to_string()
+        };
         writeln!(text, "{index}: {actions} on {resources}: {}", one.example).unwrap();
     }
     if listed.rest != Rest::Nothing {

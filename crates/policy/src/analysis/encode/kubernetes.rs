@@ -152,7 +152,7 @@ fn without_namespace(steps: &[Step]) -> impl Iterator<Item = Vec<Step>> {
     })
 }
 
-/// Returns patterns that match an ARN with an empty name exactly if `steps` match it with some name.
+/// Returns patterns that match an ARN with an empty name exactly if `steps` match it with a name.
 fn without_name(steps: &[Step]) -> impl Iterator<Item = Vec<Step>> {
     let last_slash = steps.iter().rposition(|step| *step == SLASH).unwrap_or_default();
     let ends = steps.iter().enumerate().skip(last_slash).filter(|(_, step)| can_match_slash(step));

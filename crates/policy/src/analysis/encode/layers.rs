@@ -82,8 +82,8 @@ impl<'a> Encoder<'a> {
     fn layers(&mut self, layers: &'a Layers, spared: Spared) -> Literal {
         let Layers { identity, boundary, session, guard_rails, resource: _ } = layers;
         // Each entry is a layer, its parts that must all allow, and the grant that spares it.
-        let present: [(Layer, Option<Vec<&[Source]>>, Literal); 4] = [
-            (Layer::Identity, Some(vec![identity]), spared.identity),
+        let present = [
+            (Layer::Identity, Some(vec![identity.as_slice()]), spared.identity),
             (
                 Layer::Boundary,
                 boundary.as_ref().map(|all| all.iter().map(slice::from_ref).collect()),

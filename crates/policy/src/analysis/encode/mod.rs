@@ -156,6 +156,7 @@ impl<'a> Encoder<'a> {
         self.side = Side::Old;
         let refused = if allowed == Literal::FALSE { allowed } else { !self.allows(old) };
         self.add_earliest_time();
+        self.add_matching_keys();
         let goal = [&[allowed, refused], self.axioms.as_slice()].concat();
         (self.formula.all(&goal), self.formula.any(&self.oddities))
     }
@@ -269,6 +270,15 @@ impl<'a> Encoder<'a> {
                 let is_later = self.inside(dimension, Set::default().with_typed([test]));
                 self.axioms.extend([!several, is_later]);
             }
+        }
+    }
+
+    fn add_matching_keys(&mut self) {
+        for (key, pattern) in &self.requests.matching {
+            let Some(dimension) = self.find(&Name::Key(fold(key))) else { continue };
+            let several = self.formula.atom(dimension, Test::Several);
+            self.axioms.push(!several);
+            self.require(dimension, [Glob::wildcards(pattern)]);
         }
     }
 

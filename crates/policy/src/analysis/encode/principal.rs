@@ -272,10 +272,8 @@ fn arn_forms(documents: &[&Document]) -> Vec<Glob> {
         forms.push(Glob::new(Step::chars(&head).chain(ACCOUNT).chain(tail)));
     }
     let named = documents.iter().flat_map(|document| document.principals());
-    forms.extend(named.filter_map(|principal| match principal {
-        Principal::Arn(arn) => Some(Glob::literal(arn)),
-        _ => None,
-    }));
+    let arns = named.filter_map(|one| if let Principal::Arn(arn) = one { Some(arn) } else { None });
+    forms.extend(arns.map(|arn| Glob::literal(arn)));
     forms
 }
 
@@ -283,10 +281,8 @@ fn arn_forms(documents: &[&Document]) -> Vec<Glob> {
 fn named_accounts(documents: &[&Document]) -> BTreeSet<String> {
     let mut accounts = BTreeSet::new();
     for document in documents {
-        let principals = document.principals().filter_map(|principal| match principal {
-            Principal::Account(account) => Some(account.to_string()),
-            other => other.bindable_arn().map(str::to_owned),
-        });
+        // The text may hide a principal's digits in JSON escapes.
+        let principals = document.principals().map(|principal| format!("{principal:?}"));
         for text in principals.chain([document.text().to_owned()]) {
             let runs = text.split(|c: char| !c.is_ascii_digit());
             accounts.extend(runs.filter(|run| run.len() == ACCOUNT.len()).map(str::to_owned));

@@ -17,6 +17,7 @@ use crate::{
         wording::Wording,
     },
     budget::Scope,
+    catalog::built_in_actions,
     pattern::Pattern,
     statement::{Actions, Resources},
     truth::{Bound, Truth},
@@ -76,7 +77,9 @@ pub(crate) fn describe(
     let same_patterns = encoder.formula.all(&parts);
     let caller = caller.map(|caller| caller.to_string());
     let example = Example { caller, action, resource, conditions, has_hidden_conditions, context };
-    let difference = Difference { actions, resources, example, statement, grant, refusal };
+    let needs_another_policy = false;
+    let difference =
+        Difference { actions, resources, example, statement, needs_another_policy, grant, refusal };
     let found = Found { difference, same_cause, same_patterns, position };
     (!encoder.budget.is_exhausted()).then_some(found)
 }
@@ -109,7 +112,10 @@ pub(super) fn spellings(
     let mut spellings = Vec::new();
     if let Some((glob, text)) = globs.first() {
         if text.contains(['*', '?']) {
+            let service = found.split(':').next().unwrap_or_default();
+            let listed = built_in_actions().filter(|(own, _)| *own == service);
             let real = TELLING_ACTIONS.into_iter().map(str::to_owned);
+            let real = real.chain(listed.map(|(service, name)| format!("{service}:{name}")));
             spellings.extend(real.filter(|one| glob.matches(&fold(one), encoder.budget)).take(8));
         }
         let text =

@@ -11,8 +11,8 @@ use self::caller::Caller;
 pub(super) use self::describe::{Found, describe};
 use super::{
     Assumption, Policies,
-    encode::{ACTION, Encoder, Name, RESOURCE},
-    solve::{Literal, Value},
+    encode::{ACCOUNT_KEY, ACTION, Encoder, Name, RESOURCE},
+    solve::{EXAMPLE_ACCOUNT, Literal, Value},
     wording::Wording,
 };
 use crate::{
@@ -72,6 +72,9 @@ impl<'e, 'a> Interpreter<'e, 'a> {
                 values = with(&values, dimension, &slot.initial).unwrap_or(values);
             }
         }
+        if let Some(own) = self.in_own_account(&values) {
+            values = with(&values, RESOURCE, &own).unwrap_or(values);
+        }
         let mut actions =
             describe::spellings(self.encoder, &values, wording).take(REAL_ACTIONS_MAX);
         let renamed = actions.find_map(|action| {
@@ -79,6 +82,15 @@ impl<'e, 'a> Interpreter<'e, 'a> {
             Some(Confirmed { action, ..self.confirm(goal, &values)? })
         });
         renamed.or_else(|| self.confirm(goal, &values)).unwrap_or(found)
+    }
+
+    /// Returns the resource with the principal's account in place of an invented one.
+    fn in_own_account(&self, values: &[Value]) -> Option<Value> {
+        let ContextValue::Known(own) = self.encoder.requests.fixed.get(ACCOUNT_KEY)? else {
+            return None;
+        };
+        let [invented, own] = [EXAMPLE_ACCOUNT, own.first()?].map(|account| format!(":{account}:"));
+        Some(Value::text(values.get(RESOURCE)?.single()?.replacen(&invented, &own, 1)))
     }
 
     fn decide(&self, values: Vec<Value>) -> Option<Confirmed> {

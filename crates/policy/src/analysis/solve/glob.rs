@@ -7,6 +7,9 @@ use model::fold;
 use super::{Dimension, dimension::Bindings};
 use crate::{budget::Budget, pattern::ARN_COLONS};
 
+/// The account of an example's ARN where a pattern has a wildcard.
+pub(crate) const EXAMPLE_ACCOUNT: &str = "123456789012";
+
 /// A set of characters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Class {
@@ -222,7 +225,7 @@ impl Glob {
                 Step::One(Class::Digit) => text.extend(digits.next()),
                 Step::One(_) => text.push('x'),
                 Step::Many(_) | Step::Variable(_) => {
-                    let likely = ["arn", "aws", word, "us-east-1", "123456789012"];
+                    let likely = ["arn", "aws", word, "us-east-1", EXAMPLE_ACCOUNT];
                     text += likely.get(colons).filter(|_| is_field).unwrap_or(&word);
                 }
             }

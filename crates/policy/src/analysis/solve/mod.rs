@@ -19,7 +19,7 @@ mod variables;
 pub(super) use self::{
     dimension::{Test, Value},
     formula::{Formula, Literal},
-    glob::{Class, Glob, Mode, Step},
+    glob::{Class, EXAMPLE_ACCOUNT, Glob, Mode, Step},
     search::search,
     set::Set,
     typed::{Family, Typed},

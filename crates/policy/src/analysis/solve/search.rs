@@ -5,7 +5,7 @@
 //! policy never cause a branch.
 //!
 //! **Invariants.** The search fails a branch only on a proof. If a dimension is open, the search
-//! goes on with its old value, and gives up its claim to a proof only if it cannot close the branch.
+//! goes on with its old value. The result is then open unless a later conflict closes the branch.
 
 use super::{
     Dimension, Formula, Literal, Solution, Test, Value, dimension::Constraint, formula::Node,

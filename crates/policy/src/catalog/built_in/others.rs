@@ -71,8 +71,8 @@ pub(super) const WRIT: Table = Table {
             keys: "",
             actions: "ApplyCompliancePreset Check ComparePrincipalAccess CreateAccount
                 CreateBackup CreateJoinToken CreateRootLink GetClusterStatus GetComplianceReport
-                GetExplanation GetKeyStatus GetPrincipalAccess ImportAccount ListConflicts
-                ListJoinTokens ListPrincipalsWithAccess Plan RemoveNode
+                GetExplanation GetKeyStatus GetPrincipalAccess ImportAccount ListAccessFindings
+                ListConflicts ListJoinTokens ListPrincipalsWithAccess Plan RemoveNode
                 ResolveConflict RevokeJoinToken RotateKey SetClusterProfile WaitForPropagation",
         },
         Group { resources: "policy", keys: "", actions: "LoadManagedPolicies" },
