@@ -13,6 +13,7 @@
 //! Start reading at [`execute`], then `iam/user.rs`.
 #![deny(clippy::indexing_slicing, clippy::string_slice)]
 
+pub mod analysis;
 mod authority;
 pub mod authz;
 mod command;

@@ -79,6 +79,11 @@ impl Quotas {
         texts.into_iter().map(quota).collect::<Result<_, _>>().map(Self)
     }
 
+    /// Returns quotas that no real account reaches.
+    pub(crate) fn generous() -> Self {
+        Self(SETTABLE.into_iter().map(|(_, quota)| (quota, u32::MAX as usize)).collect())
+    }
+
     /// Returns true if the setting is above the default.
     pub(crate) fn is_raised(&self, quota: Quota) -> bool {
         self.max(quota) > quota.max()

@@ -6,35 +6,32 @@
 //!
 //! **Must not know:** who asks.
 
-use std::{collections::BTreeSet, sync::Arc};
-
 use ::policy::{
-    Compiled, Document, MatchedStatement, Request, Verdict, evaluate, examples, grants,
+    Layer, MatchedStatement, Verdict,
+    analysis::{Analyzer, Difference, Rest},
+    evaluate, grants,
 };
 use model::{AccountId, Arn, Credential, Timestamp, UniqueId, UniqueIdKind};
 
 use crate::{
     Accounts, Caller, EntityType, Error, Identity, Listing, Page, Principal,
+    analysis::{Effects, Preview, PrincipalEffect},
     authz::{
-        check::{Asked, context_of, precluded, principal_of, resolve},
-        effective::{Overlay, PolicyRef, layers, layers_with},
+        check::{Asked, context_of, principal_of, resolve},
+        effective::layers,
         node_keys::{NodeKeys, account_in},
         profile::KeyGroups,
         question::{Ownership, Question},
     },
     iam::policy::PolicyArn,
-    state::{entity::Entity, field::POLICY_VERSION},
 };
 
 /// The most principals that one page looks at.
 pub const PRINCIPALS_PER_PAGE_MAX: usize = 1_000;
-/// The most examples that versions are compared by, for each principal.
+/// The most gains, and the most losses, that a comparison lists for one principal.
 pub const EXAMPLES_MAX: usize = 1_000;
 /// A page of changes ends with the principal that brings it over this.
 pub const CHANGES_PER_PAGE_MAX: usize = 1_000;
-/// A page of changes ends with the principal that brings the examples that were decided over this:
-/// nobody else writes meanwhile.
-const DECIDED_PER_PAGE_MAX: usize = 10_000;
 
 /// Who may do this?
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -196,160 +193,44 @@ pub fn what_can(
     Ok(PrincipalAccess { arn, root: false, services })
 }
 
-/// Lists the verdicts that a change of policies would change from allow to deny or back, on
-/// examples of what the documents in question speak of, by the principals' unique ids.
+/// Lists the verdicts that a change of policies would change, by the principals' unique ids. It
+/// runs the search of [`Preview`] at once. An undecided principal appears as one that gains `*`.
 ///
 /// # Errors
-/// [`Error::NoSuchEntity`] for a policy, version or group that is not there, and the refusal of a
-/// document that cannot be read.
+/// [`Error::NoSuchEntity`] for a missing policy, version or group, and the fault of a document.
 pub fn compare_access(
     identity: &Identity,
     now: Timestamp,
     account: AccountId,
-    question: &CompareAccess,
+    CompareAccess { change, context, page }: &CompareAccess,
 ) -> Result<Listing<AccessChange>, Error> {
-    let CompareAccess { change, context: given, page } = question;
-    let Plan { before, after, documents, concerned } = plan(identity, account, change)?;
-    let after_marker = |id: &UniqueId| page.marker.as_ref().is_none_or(|m| id.to_string() > *m);
-    let (principals, next) = some_of(concerned.into_iter().filter(after_marker), page.max_items);
-    let last = principals.last().copied();
-    let (mut items, mut decided) = (Vec::new(), 0);
-    for id in principals {
-        let Some(principal) = principal_of(id) else { continue };
-        let caller = caller_of(account, principal);
-        let context = context_of(identity, now, &caller, None, given);
-        let of = |overlay: &Overlay| layers_with(identity, &caller, overlay);
-        let (Some(old), Some(new)) = (of(&before), of(&after)) else { continue };
-        let (old, new) = (Compiled::new(&old), Compiled::new(&new));
-        let documents = documents.iter().map(|document| &**document);
-        for (action, resource) in examples(documents, &context, EXAMPLES_MAX) {
-            if precluded(identity, &caller, &context, &action).is_some() {
-                continue;
-            }
-            let mut context = context.clone();
-            let node = NodeKeys { now, resource: &resource, owner: account };
-            node.insert(&mut context, identity, KeyGroups::ALL);
-            let request = Request { action: &action, resource: &resource, context: &context };
-            let (before, after) = (old.decide(&request), new.decide(&request));
-            decided += 1;
-            if (before == Verdict::Allow) != (after == Verdict::Allow) {
-                let principal = caller.arn(identity);
-                items.push(AccessChange { principal, action, resource, before, after });
-            }
+    let preview = Preview::read(identity, (account, now), &change.clone().into(), context, page)?;
+    let Effects { principals, next, .. } = preview.answer(&Analyzer::new(), EXAMPLES_MAX);
+    let mut items = Vec::new();
+    for PrincipalEffect { principal, effect } in principals {
+        let mut add = |action: &str, resource: &str, before, after| {
+            let (principal, action, resource) = (principal.clone(), action.into(), resource.into());
+            items.push(AccessChange { principal, action, resource, before, after });
+        };
+        for Difference { example, refusal, .. } in &effect.gained.found {
+            add(&example.action, &example.resource, refusal.verdict, Verdict::Allow);
         }
-        let full = items.len() >= CHANGES_PER_PAGE_MAX || decided >= DECIDED_PER_PAGE_MAX;
-        if full && Some(id) != last {
-            return Ok(Listing { items, next: Some(id.to_string()) });
+        for Difference { example, refusal, .. } in &effect.lost.found {
+            add(&example.action, &example.resource, Verdict::Allow, refusal.verdict);
+        }
+        if matches!(effect.gained.rest, Rest::Undecided(_)) {
+            add("*", "*", Verdict::ImplicitDeny { layer: Layer::Identity }, Verdict::Allow);
         }
     }
     Ok(Listing { items, next })
 }
 
-/// What a change comes to.
-struct Plan {
-    before: Overlay,
-    after: Overlay,
-    /// Whatever speaks of what may change.
-    documents: Vec<Arc<Document>>,
-    /// Whose policies change.
-    concerned: BTreeSet<UniqueId>,
-}
-
-fn plan(identity: &Identity, account: AccountId, change: &PolicyChange) -> Result<Plan, Error> {
-    match change {
-        PolicyChange::Version { policy, from, to } => {
-            let found = find_policy(identity, account, policy)?;
-            let PolicyRef::Customer(entity) = found else {
-                return Err(missing(EntityType::Policy, policy));
-            };
-            let stored = |version: &String| {
-                let sides = identity.document(&POLICY_VERSION, entity, version);
-                match sides {
-                    [Some(stored)] => Ok(Arc::clone(&stored.document)),
-                    _ => Err(missing(EntityType::PolicyVersion, version)),
-                }
-            };
-            let new = match to {
-                NewVersion::Stored(version) => stored(version)?,
-                NewVersion::Text(text) => Arc::new(Document::parse_managed(text)?),
-            };
-            let before = match from {
-                None => Overlay::None,
-                Some(version) => {
-                    Overlay::Document { policy: entity.id, document: stored(version)? }
-                }
-            };
-            let mut documents = vec![Arc::clone(&new)];
-            match &before {
-                Overlay::Document { policy: _, document } => documents.push(Arc::clone(document)),
-                Overlay::None | Overlay::Group { .. } => {
-                    documents.extend(found.documents(identity))
-                }
-            }
-            let after = Overlay::Document { policy: entity.id, document: new };
-            let mut concerned = BTreeSet::new();
-            for id in identity.index().sources(account, entity.id) {
-                add_members(identity, account, id, &mut concerned);
-            }
-            concerned.extend(identity.index().bounded(account, entity.id));
-            Ok(Plan { before, after, documents, concerned })
-        }
-        PolicyChange::Group { group, attach, detach } => {
-            let entity = find_group(identity, group)
-                .filter(|entity| entity.account == account)
-                .ok_or_else(|| missing(EntityType::Group, group))?;
-            let find = |arns: &Vec<PolicyArn>| -> Result<Vec<PolicyRef>, Error> {
-                arns.iter().map(|arn| find_policy(identity, account, arn)).collect()
-            };
-            let (attach, detach) = (find(attach)?, find(detach)?);
-            let changed = attach.iter().chain(&detach);
-            let documents = changed.flat_map(|policy| policy.documents(identity)).collect();
-            let mut concerned = BTreeSet::new();
-            add_members(identity, account, entity.id, &mut concerned);
-            let detach = detach.iter().map(PolicyRef::id).collect();
-            let after = Overlay::Group { group: entity.id, attach, detach };
-            Ok(Plan { before: Overlay::None, after, documents, concerned })
-        }
-    }
-}
-
-fn missing(noun: EntityType, name: &impl ToString) -> Error {
-    Error::NoSuchEntity { noun, name: name.to_string() }
-}
-
-/// The users of a group, or the user or role itself.
-fn add_members(
-    identity: &Identity,
-    account: AccountId,
-    id: UniqueId,
-    members: &mut BTreeSet<UniqueId>,
-) {
-    match id.kind() {
-        Some(UniqueIdKind::Group) => members.extend(identity.index().sources(account, id)),
-        _ => drop(members.insert(id)),
-    }
-}
-
-fn find_policy(
-    identity: &Identity,
-    account: AccountId,
-    arn: &PolicyArn,
-) -> Result<PolicyRef, Error> {
-    arn.may_find(identity, account).ok_or_else(|| missing(EntityType::Policy, arn))
-}
-
-fn find_group(identity: &Identity, arn: &Arn) -> Option<Entity> {
-    let rest = arn.resource().strip_prefix("group/")?;
-    let account = arn.account().parse().ok()?;
-    identity.find_by_arn(account, UniqueIdKind::Group, rest.rsplit('/').next()?, arn)
-}
-
-fn caller_of(account: AccountId, principal: Principal) -> Caller {
+pub(crate) fn caller_of(account: AccountId, principal: Principal) -> Caller {
     Caller { account, principal, credential: Credential::Node(0), session: None }
 }
 
 /// An account's users and roles behind a page's marker.
-fn all_principals(
+pub(crate) fn all_principals(
     identity: &Identity,
     account: AccountId,
     page: &Page,
@@ -361,7 +242,7 @@ fn all_principals(
 }
 
 /// As many as a page looks at, and the marker of the next.
-fn some_of(
+pub(crate) fn some_of(
     ids: impl Iterator<Item = UniqueId>,
     max_items: usize,
 ) -> (Vec<UniqueId>, Option<String>) {

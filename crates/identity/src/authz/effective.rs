@@ -13,7 +13,10 @@ use policy::{Document, DocumentKind, Layers, Source, SourceLabel};
 
 use crate::{
     Identity, Read,
-    authz::principal::{Caller, Session},
+    authz::{
+        overlay::Overlay,
+        principal::{Caller, Session},
+    },
     iam::{boundary, policy::aws::AwsPolicy},
     organizations::scp,
     state::{
@@ -87,17 +90,13 @@ impl PolicyRef {
     /// The policy as it applies through an edge, were a change made.
     fn source_with(&self, identity: &Identity, edge: Certainty, overlay: &Overlay) -> Source {
         let source = self.source(identity, edge);
-        match overlay {
-            Overlay::Document { policy, document } if *policy == self.id() => {
-                let exists = match self {
-                    Self::Managed(_) => true,
-                    Self::Customer(entity) => identity.can_act(*entity),
-                };
-                let certain = edge == Certainty::Must && exists;
-                Source { certain, alternatives: vec![Arc::clone(document)], ..source }
-            }
-            Overlay::None | Overlay::Document { .. } | Overlay::Group { .. } => source,
-        }
+        let Some(document) = overlay.document_of(self.id()) else { return source };
+        let exists = match self {
+            Self::Managed(_) => true,
+            Self::Customer(entity) => identity.can_act(*entity),
+        };
+        let certain = edge == Certainty::Must && exists;
+        Source { certain, alternatives: vec![Arc::clone(document)], ..source }
     }
 
     /// The policy as it limits a session. One that is gone, or may be, denies everything: what it
@@ -136,45 +135,6 @@ impl PolicyRef {
                 source.certain = certain == Certainty::Must && decided;
                 source
             }
-        }
-    }
-}
-
-/// A change of policies that is not made.
-#[derive(Clone, Debug)]
-pub(crate) enum Overlay {
-    /// None.
-    None,
-    /// A policy says this.
-    Document {
-        /// The policy.
-        policy: UniqueId,
-        /// What it says.
-        document: Arc<Document>,
-    },
-    /// A group has other policies.
-    Group {
-        /// The group.
-        group: UniqueId,
-        /// Policies that it gets.
-        attach: Vec<PolicyRef>,
-        /// Policies that it loses.
-        detach: Vec<UniqueId>,
-    },
-}
-
-impl Overlay {
-    fn detaches(&self, owner: UniqueId, policy: UniqueId) -> bool {
-        match self {
-            Self::Group { group, attach: _, detach } => *group == owner && detach.contains(&policy),
-            Self::None | Self::Document { .. } => false,
-        }
-    }
-
-    fn attaches(&self, owner: UniqueId) -> &[PolicyRef] {
-        match self {
-            Self::Group { group, attach, detach: _ } if *group == owner => attach,
-            Self::None | Self::Document { .. } | Self::Group { .. } => &[],
         }
     }
 }
@@ -234,13 +194,14 @@ pub(crate) fn layers_with(
     };
     let mut sources = Vec::new();
     own_sources(identity, entity, Certainty::Must, overlay, &mut sources);
-    for (group, edge) in identity.read_all(&MEMBERSHIP, entity) {
-        let Ok(id) = group.parse::<UniqueId>() else { continue };
+    let stored = identity.read_all(&MEMBERSHIP, entity).into_iter();
+    let stored = stored.filter_map(|(id, edge)| Some((id.parse().ok()?, edge.must().is_some())));
+    for (id, is_member) in overlay.memberships(entity.id, stored) {
         let group = Entity { account: entity.account, id };
         if !identity.may_exist(group) {
             continue;
         }
-        let certain = Certainty::of(edge.must().is_some() && identity.can_act(group));
+        let certain = Certainty::of(is_member && identity.can_act(group));
         own_sources(identity, group, certain, overlay, &mut sources);
     }
     let boundary = boundary_layer(identity, entity, overlay);
@@ -262,15 +223,21 @@ pub(crate) fn everything() -> Source {
 
 /// The policies of a group, for a question about the group itself.
 pub(crate) fn group_layers(identity: &Identity, group: Entity) -> Layers {
+    group_layers_with(identity, group, &Overlay::None)
+}
+
+/// Returns [`group_layers`] as they would be after a change.
+pub(crate) fn group_layers_with(identity: &Identity, group: Entity, overlay: &Overlay) -> Layers {
     let mut layers = Layers::default();
-    own_sources(identity, group, Certainty::Must, &Overlay::None, &mut layers.identity);
+    own_sources(identity, group, Certainty::Must, overlay, &mut layers.identity);
     layers
 }
 
 /// Every permissions boundary that a user or role may have; `None` if there is none. One whose
 /// policy is gone, or may be, allows nothing.
 fn boundary_layer(identity: &Identity, owner: Entity, overlay: &Overlay) -> Option<Vec<Source>> {
-    let limits = boundary::may_limit(identity, owner);
+    let limits =
+        overlay.boundaries(owner.id).unwrap_or_else(|| boundary::may_limit(identity, owner));
     let source = |policy: &Option<PolicyRef>| match policy {
         Some(policy) => policy.source_with(identity, Certainty::Must, overlay),
         None => {
@@ -300,12 +267,20 @@ fn own_sources(
             sources.push(policy.source_with(identity, edge, overlay));
         }
     }
-    let inline = identity.documents(&INLINE_POLICY, owner);
-    if inline.is_empty() {
+    let (inline, changed) = (identity.documents(&INLINE_POLICY, owner), overlay.inline(owner.id));
+    if inline.is_empty() && changed.is_none() {
         return;
     }
     let owner_arn = identity.face(owner).arn.to_string();
+    if let Some((name, Some(document))) = changed {
+        let label = SourceLabel::Inline { owner_arn: owner_arn.clone(), name: name.to_owned() };
+        let alternatives = vec![Arc::clone(document)];
+        sources.push(Source { label, certain: certain == Certainty::Must, alternatives });
+    }
     for (fold, sides) in inline {
+        if changed.is_some_and(|(name, _)| model::fold(name) == *fold) {
+            continue;
+        }
         let stored = sides.iter().flatten().next();
         let name = stored.map_or_else(|| fold.to_string(), |stored| stored.message.name.clone());
         let label = SourceLabel::Inline { owner_arn: owner_arn.clone(), name };

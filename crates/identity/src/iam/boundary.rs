@@ -73,7 +73,7 @@ pub(crate) fn of_owner<N: EntityName>(identity: &Identity, account: AccountId, o
     entity.map(|entity| of_entity(identity, entity)).unwrap_or_default()
 }
 
-fn of_entity(identity: &Identity, entity: Entity) -> Extra {
+pub(crate) fn of_entity(identity: &Identity, entity: Entity) -> Extra {
     let value = match (may_limit(identity, entity).as_slice(), is_contested(identity, entity)) {
         ([], _) => return Extra::new(),
         ([Some(policy)], false) => ContextValue::Known(vec![policy.arn(identity)]),

@@ -378,6 +378,19 @@ pub(crate) fn resolve(
     Ok(Outcome::Write { writes, reply: Reply::Done })
 }
 
+/// Returns a conflict's slot, and the bytes that a choice would leave in it. Returns `None` for a
+/// conflict that is not about one slot.
+pub(crate) fn outcome(
+    identity: &Identity,
+    account: AccountId,
+    Resolve { id, choice }: &Resolve,
+) -> Result<Option<(Key, Option<Value>)>, Error> {
+    match identity.inbox().find(account, *id).ok_or(Error::NoSuchConflict { id: *id })? {
+        Subject::Slot(key) => Ok(Some((key.clone(), chosen(identity, key, *choice)?))),
+        Subject::Rivals(_) | Subject::Limit(_) => Ok(None),
+    }
+}
+
 /// The bytes that a choice leaves in a slot.
 fn chosen(identity: &Identity, key: &Key, choice: Choice) -> Result<Option<Value>, Error> {
     let siblings = identity.slot(&key.to_bytes());

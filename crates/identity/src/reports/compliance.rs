@@ -98,6 +98,21 @@ impl Inventory {
         Self { now, policy: rules.own, has_default_rules: rules.default, root, users }
     }
 
+    /// Describes each credential of a user or the root user that has been idle for `days_min` days.
+    /// Each comes with its id, which is empty for a password.
+    pub(crate) fn idle_credentials(
+        identity: &Identity,
+        owner: Entity,
+        arn: &Arn,
+        (now, days_min): (Timestamp, u32),
+    ) -> Vec<(String, String)> {
+        let is_root = owner.id.kind() == Some(UniqueIdKind::Root);
+        let all = Owner::read(identity, owner, String::new(), arn, now).credentials.into_iter();
+        // The root password should stay unused.
+        let all = all.filter(|held| !is_root || held.kind != Kind::Password);
+        all.filter_map(|held| Some((held.id.clone(), held.unused_for(days_min)?))).collect()
+    }
+
     /// Runs every check of the account.
     pub fn checks(&self) -> Vec<ComplianceCheck> {
         let root = &self.root;
@@ -220,9 +235,13 @@ impl Held {
 
     /// Describes the credential if it has been unused for too long.
     fn unused(&self) -> Option<String> {
+        self.unused_for(DAYS_MAX)
+    }
+
+    fn unused_for(&self, days_min: u32) -> Option<String> {
         let days = self.idle_days;
         let state = if self.is_in_doubt { "no recorded use" } else { "been unused" };
-        (days >= u64::from(DAYS_MAX)).then(|| format!("{self} has {state} for {days} days"))
+        (days >= u64::from(days_min)).then(|| format!("{self} has {state} for {days} days"))
     }
 }
 
@@ -236,7 +255,7 @@ impl std::fmt::Display for Held {
     }
 }
 
-fn days(from: Timestamp, to: Timestamp) -> u64 {
+pub(crate) fn days(from: Timestamp, to: Timestamp) -> u64 {
     to.since_ms(from) / MS_PER_DAY
 }
 

@@ -13,7 +13,7 @@ use crate::{
         authorize::{Extra, context},
         check::implicit,
     },
-    state::{entity::Entity, field::TRUST_POLICY},
+    state::{entity::Entity, field::TRUST_POLICY, index::StoredDocument},
 };
 
 /// All concurrent versions of a trust policy.
@@ -27,17 +27,17 @@ impl TrustPolicy {
     /// Returns `None` if the policy may have been removed.
     pub(crate) fn of(identity: &Identity, role: Entity) -> Option<Self> {
         let sides = identity.document(&TRUST_POLICY, role, "");
-        if sides.is_empty() || sides.iter().any(Option::is_none) {
-            return None;
-        }
-        let stored = || sides.iter().flatten();
-        Some(Self {
-            alternatives: stored().map(|stored| Arc::clone(&stored.document)).collect(),
-            bindings: stored()
-                .flat_map(|stored| &stored.message.bindings)
+        let sides: Vec<_> = sides.iter().map(Option::as_ref).collect::<Option<_>>()?;
+        (!sides.is_empty()).then(|| Self::of_sides(&sides))
+    }
+
+    pub(crate) fn of_sides(sides: &[&Arc<StoredDocument>]) -> Self {
+        Self {
+            alternatives: sides.iter().map(|stored| Arc::clone(&stored.document)).collect(),
+            bindings: (sides.iter().flat_map(|stored| &stored.message.bindings))
                 .filter_map(|binding| Some((binding.arn.clone(), binding.unique_id.parse().ok()?)))
                 .collect(),
-        })
+        }
     }
 
     pub(crate) fn decide(&self, caller: &TrustCaller, request: &Request<'_>) -> Decision {

@@ -32,7 +32,7 @@ fn arn(resource: &str) -> String {
 }
 
 /// What a node notes that somebody did.
-fn note(history: &mut History, node: usize, who: &str, actions: &[&str]) {
+pub(crate) fn note(history: &mut History, node: usize, who: &str, actions: &[&str]) {
     let principal = history.caller(node, who).unique_id();
     let at = history.now();
     let used = |action: &&str| ServiceUse {

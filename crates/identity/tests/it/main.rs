@@ -7,6 +7,7 @@
 
 mod access;
 mod account_properties;
+mod analysis;
 mod api_keys;
 mod authorization;
 mod boundaries;

@@ -333,9 +333,9 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "a change of a group's policies is compared for those attached themselves",
-        file: "crates/identity/src/authz/access.rs",
-        from: "Some(UniqueIdKind::Group) => members.extend(identity.index().sources(account, id)),",
-        to: "Some(UniqueIdKind::Group) => {}",
+        file: "crates/identity/src/analysis/edit.rs",
+        from: "Some(UniqueIdKind::Group) => sources.collect(),",
+        to: "Some(UniqueIdKind::Group) => BTreeSet::new(),",
         caught_by: "-p identity --test it access::a_change_of_policies",
     },
     Mutation {

@@ -1,0 +1,95 @@
+//! A copy of an account's principals, read a page at a time.
+//!
+//! **Invariants.** Each page sees the state of its own moment, so the copy is not one snapshot.
+
+use std::collections::BTreeMap;
+
+use model::{AccountId, Arn, Timestamp, UniqueId, UniqueIdKind};
+use policy::{Source, analysis::Requests};
+
+use super::{
+    findings::Usage,
+    subject::{Subject, fix_resource_keys, scope},
+};
+use crate::{
+    Identity, PRINCIPALS_PER_PAGE_MAX, authz::effective::group_layers, state::entity::Entity,
+};
+
+/// The most users, roles and groups that one copy holds.
+pub const PRINCIPALS_MAX: usize = 200_000;
+
+/// The copy.
+#[derive(Debug)]
+pub struct Account {
+    pub(super) id: AccountId,
+    pub(super) now: Timestamp,
+    /// The IAM and STS calls within the account.
+    pub(super) calls: Requests,
+    /// True if its principals can be given the actions that control the cluster.
+    pub(super) is_first: bool,
+    pub(super) principals: Vec<Subject>,
+    pub(super) groups: BTreeMap<UniqueId, Group>,
+    pub(super) usage: Option<Usage>,
+    /// The entities that remain, the next one last.
+    unread: Vec<UniqueId>,
+}
+
+#[derive(Debug)]
+pub(super) struct Group {
+    pub(super) arn: Arn,
+    pub(super) sources: Vec<Source>,
+}
+
+impl Account {
+    /// Starts a copy of all users, roles and groups. With `unused_days`, it includes their usage.
+    /// Returns `None` if there are more than [`PRINCIPALS_MAX`].
+    pub fn start(
+        identity: &Identity,
+        (account, now): (AccountId, Timestamp),
+        unused_days: Option<u32>,
+    ) -> Option<Self> {
+        let kinds = [UniqueIdKind::User, UniqueIdKind::Role, UniqueIdKind::Group];
+        let ids = kinds.into_iter().flat_map(|kind| identity.index().heads(account, kind));
+        let usage = unused_days.map(|days| Usage::new(identity, (account, now), days));
+        Some(Self { usage, ..Self::of(identity, (account, now), ids)? })
+    }
+
+    pub(super) fn of(
+        identity: &Identity,
+        (id, now): (AccountId, Timestamp),
+        ids: impl Iterator<Item = UniqueId>,
+    ) -> Option<Self> {
+        let mut unread: Vec<UniqueId> = ids.take(PRINCIPALS_MAX + 1).collect();
+        unread.reverse();
+        let mut calls = scope(identity, (id, now), &[], None);
+        fix_resource_keys(&mut calls);
+        let is_first = identity.organization().is_some_and(|all| all.management() == id);
+        let (principals, groups) = (Vec::new(), BTreeMap::new());
+        let copy = Self { id, now, calls, is_first, principals, groups, usage: None, unread };
+        (copy.unread.len() <= PRINCIPALS_MAX).then_some(copy)
+    }
+
+    /// Returns true until [`Self::read_page`] has read every entity.
+    pub fn has_more(&self) -> bool {
+        !self.unread.is_empty()
+    }
+
+    /// Copies the next entities.
+    pub fn read_page(&mut self, identity: &Identity) {
+        let start = self.unread.len().saturating_sub(PRINCIPALS_PER_PAGE_MAX);
+        for id in self.unread.split_off(start).into_iter().rev() {
+            let entity = Entity { account: self.id, id };
+            if id.kind() == Some(UniqueIdKind::Group) {
+                if identity.can_act(entity) {
+                    let sources = group_layers(identity, entity).identity;
+                    self.groups.insert(id, Group { arn: identity.face(entity).arn, sources });
+                }
+            } else if let Some(subject) = Subject::read(identity, entity, self.now) {
+                if let Some(usage) = &mut self.usage {
+                    usage.read(identity, &subject);
+                }
+                self.principals.push(subject);
+            }
+        }
+    }
+}

@@ -1,0 +1,162 @@
+//! The access in an account that an administrator should look at.
+//!
+//! **Invariants.** Findings are computed on request and never stored. Equal states give equal
+//! findings with equal ids at every node.
+
+mod escalation;
+mod outsiders;
+mod takeover;
+mod unused;
+
+use model::Arn;
+use policy::analysis::Analyzer;
+use sha2::{Digest as _, Sha256};
+
+pub use self::unused::UNUSED_DAYS_MAX;
+pub(super) use self::unused::Usage;
+use super::{Account, Gaps, Step, probe::Probe};
+
+/// The kind of a finding.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum FindingKind {
+    /// A stranger can assume a role.
+    PublicRole,
+    /// A principal that is no administrator can become one.
+    Escalation,
+    /// A principal of another account, or a user of an identity provider, can assume a role.
+    ExternalAccess,
+    /// A password, access key or API key has not been used.
+    UnusedCredential,
+    /// A role has not been used.
+    UnusedRole,
+    /// A principal has not used some of the services that its policies allow.
+    UnusedPermission,
+}
+
+/// The urgency of a finding. The most urgent sorts first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[expect(missing_docs, reason = "the names say it")]
+pub enum Severity {
+    High,
+    Medium,
+    Low,
+}
+
+/// One finding.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Finding {
+    /// Its urgency.
+    pub severity: Severity,
+    /// Its kind.
+    pub kind: FindingKind,
+    /// The ARN of the user, role or root user.
+    pub principal: String,
+    /// 16 hexadecimal digits. The id changes when the finding's cause does.
+    pub id: String,
+    /// The finding in one sentence.
+    pub summary: String,
+    /// The calls that show it.
+    pub steps: Vec<Step>,
+    /// The change that ends it.
+    pub remedy: &'static str,
+}
+
+/// An account's findings.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Findings {
+    /// The most urgent first.
+    pub found: Vec<Finding>,
+    /// The number of users and roles that can act.
+    pub principals: usize,
+    /// The parts that are missing.
+    pub gaps: Gaps,
+}
+
+impl FindingKind {
+    /// All kinds.
+    pub const ALL: [Self; 6] = [
+        Self::PublicRole,
+        Self::Escalation,
+        Self::ExternalAccess,
+        Self::UnusedCredential,
+        Self::UnusedRole,
+        Self::UnusedPermission,
+    ];
+
+    /// Returns its name in the API and the CLI.
+    pub fn word(self) -> &'static str {
+        match self {
+            Self::PublicRole => "public-role",
+            Self::Escalation => "escalation",
+            Self::ExternalAccess => "external-access",
+            Self::UnusedCredential => "unused-credential",
+            Self::UnusedRole => "unused-role",
+            Self::UnusedPermission => "unused-permission",
+        }
+    }
+
+    /// Returns true if it needs the account's usage data.
+    pub fn is_about_usage(self) -> bool {
+        self >= Self::UnusedCredential
+    }
+
+    fn remedy(self) -> &'static str {
+        match self {
+            Self::PublicRole => {
+                "Name the accounts in the trust policy, or add a condition on the organization or \
+                 on the provider's subject."
+            }
+            Self::Escalation => {
+                "Remove the first step's permission, or limit its resources. To delegate IAM, \
+                 require a permissions boundary."
+            }
+            Self::ExternalAccess => {
+                "Remove the principal from the trust policy unless you expect it."
+            }
+            Self::UnusedCredential => "Deactivate the credential, and delete it if nothing fails.",
+            Self::UnusedRole => "Delete the role if no job needs it.",
+            Self::UnusedPermission => "Remove these services from the principal's policies.",
+        }
+    }
+}
+
+impl Severity {
+    /// Returns its name in the API and the CLI.
+    pub fn word(self) -> &'static str {
+        match self {
+            Self::High => "high",
+            Self::Medium => "medium",
+            Self::Low => "low",
+        }
+    }
+}
+
+impl Finding {
+    /// `cause` tells it from the principal's other findings of this kind.
+    fn new(kind: FindingKind, severity: Severity, principal: &Arn, cause: &str) -> Self {
+        let hash = Sha256::digest(format!("{}\n{principal}\n{cause}", kind.word()));
+        let id = hash.iter().take(8).map(|byte| format!("{byte:02x}")).collect();
+        let (principal, summary, remedy) = (principal.to_string(), String::new(), kind.remedy());
+        Self { severity, kind, principal, id, summary, steps: Vec::new(), remedy }
+    }
+}
+
+impl Account {
+    /// Returns the findings of these kinds. Those about usage need a copy that has the usage.
+    pub fn findings(&self, analyzer: &Analyzer, kinds: &[FindingKind]) -> Findings {
+        let (probe, mut found) = (Probe::new(analyzer, &self.calls), Vec::new());
+        if kinds.contains(&FindingKind::PublicRole) || kinds.contains(&FindingKind::ExternalAccess)
+        {
+            found.extend(outsiders::find(self, &probe));
+        }
+        if kinds.contains(&FindingKind::Escalation) {
+            found.extend(escalation::find(self, &probe));
+        }
+        found.extend(self.usage.iter().flat_map(|usage| usage.findings(&self.principals)));
+        found.retain(|finding| kinds.contains(&finding.kind));
+        found.sort_by(|a, b| {
+            (a.severity, a.kind, &a.principal).cmp(&(b.severity, b.kind, &b.principal))
+        });
+        Findings { found, principals: self.principals.len(), gaps: probe.into_gaps() }
+    }
+}

@@ -1,0 +1,266 @@
+//! The access that principals gain and lose by a change that is not saved.
+//!
+//! **Invariants.** An effect without entries and without a rest is a proof that nothing changes.
+//! Principals with the same policies and keys share one search.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use model::{AccountId, Arn, Timestamp};
+use policy::{
+    Document, Layers, Privilege, SourceLabel, TrustGrant,
+    analysis::{
+        ANALYSIS_STEPS_MAX, Analyzer, Callers, Differences, Policies, Requests, ResourcePolicy,
+    },
+};
+
+use super::{
+    edit::{Edit, Plan, concerned},
+    subject::{Subject, Trust, caller, scope},
+};
+use crate::{
+    CHANGES_PER_PAGE_MAX, Error, Identity, Page,
+    authz::{
+        access::some_of,
+        effective::{PolicyRef, group_layers_with, layers_with},
+        overlay::Overlay,
+    },
+    state::entity::Entity,
+    sts::trust_policy::TrustPolicy,
+};
+
+/// A page ends with the principal that brings its steps over this.
+const STEPS_PER_PAGE_MAX: u64 = 2 * ANALYSIS_STEPS_MAX;
+
+/// A copy of the policies that one page of a preview compares.
+#[derive(Debug)]
+pub struct Preview {
+    scope: Requests,
+    own: Option<(Arn, Own)>,
+    /// Each principal with its layers before and after.
+    principals: Vec<(Subject, [Layers; 2])>,
+    next: Option<String>,
+}
+
+/// The changed entity on its own, before and after.
+#[derive(Debug)]
+enum Own {
+    Document([Arc<Document>; 2]),
+    Group(Box<[Layers; 2]>),
+    Trust(AccountId, Box<[Option<Trust>; 2]>),
+}
+
+/// One page of a preview.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Effects {
+    /// On the first page: the effect on a managed policy or a group, apart from any principal.
+    pub own: Option<PrincipalEffect>,
+    /// The principals whose access changes, or may change. A changed trust policy lists its role.
+    pub principals: Vec<PrincipalEffect>,
+    /// The number of principals that the page compared.
+    pub compared: usize,
+    /// The marker of the next page.
+    pub next: Option<String>,
+}
+
+/// The effect on one entity.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PrincipalEffect {
+    /// The entity's ARN.
+    pub principal: Arn,
+    /// The effect, which principals with the same policies share.
+    pub effect: Arc<Effect>,
+}
+
+/// The requests whose verdict changes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Effect {
+    /// The requests that become allowed.
+    pub gained: Differences,
+    /// The requests that stop being allowed.
+    pub lost: Differences,
+}
+
+impl Effect {
+    /// Returns true if no request changes.
+    pub fn is_proved_empty(&self) -> bool {
+        self.gained.is_proved_empty() && self.lost.is_proved_empty()
+    }
+
+    /// `list` gets the side that allows and the side that does not.
+    fn of<T>([before, after]: [&T; 2], list: impl Fn(&T, &T) -> Differences) -> Self {
+        Self { gained: list(after, before), lost: list(before, after) }
+    }
+
+    fn of_layers(
+        analyzer: &Analyzer,
+        layers: &[Layers; 2],
+        requests: &Requests,
+        max: usize,
+    ) -> Self {
+        let [before, after] = layers;
+        let gained = analyzer.principal_widenings(after, before, requests, max);
+        let mut lost = analyzer.principal_widenings(before, after, requests, max);
+        // Beside a real loss, one that needs another policy is only noise.
+        if lost.found.iter().any(|one| !one.needs_another_policy) {
+            lost.found.retain(|one| !one.needs_another_policy);
+        }
+        Self { gained, lost }
+    }
+}
+
+impl Preview {
+    /// Copies one page of the principals that an edit concerns. `given` fixes condition keys.
+    ///
+    /// # Errors
+    /// When the edit names a missing entity, version or conflict, or has a malformed document.
+    pub fn read(
+        identity: &Identity,
+        (account, now): (AccountId, Timestamp),
+        edit: &Edit,
+        given: &[(String, Vec<String>)],
+        page: &Page,
+    ) -> Result<Self, Error> {
+        let (before, after, changed) = match Plan::of(identity, account, edit)? {
+            Plan::Policies { before, after, changed } => (before, after, changed),
+            Plan::Trust { role, after } => {
+                let before = TrustPolicy::of(identity, role).map(|own| Trust::new(identity, own));
+                let arn = identity.face(role).arn;
+                let scope = scope(identity, (account, now), given, Some(arn.as_str()));
+                let own = Some((arn, Own::Trust(account, Box::new([before, after]))));
+                return Ok(Self { scope, own, principals: Vec::new(), next: None });
+            }
+        };
+        let overlays = [&before, &after];
+        let is_later = |id: &model::UniqueId| page.marker.as_deref() < Some(id.as_str());
+        let later = concerned(identity, changed).into_iter().filter(is_later);
+        let (ids, next) = some_of(later, page.max_items);
+        let read = |id| {
+            let entity = Entity { account, id };
+            let caller = caller(entity)?;
+            let [before, after] = overlays.map(|overlay| layers_with(identity, &caller, overlay));
+            Some((Subject::read(identity, entity, now)?, [before?, after?]))
+        };
+        Ok(Self {
+            scope: scope(identity, (account, now), given, None),
+            own: page.marker.is_none().then(|| Own::read(identity, changed, overlays)).flatten(),
+            principals: ids.into_iter().filter_map(read).collect(),
+            next,
+        })
+    }
+
+    /// Lists up to `max` gains and `max` losses for each principal.
+    pub fn answer(self, analyzer: &Analyzer, max: usize) -> Effects {
+        let Self { scope, own, principals, next } = self;
+        let mut effects = Effects { own: None, principals: Vec::new(), compared: 0, next };
+        if let Some((principal, own)) = own {
+            let effect = Arc::new(own.effect(analyzer, &scope, max));
+            if !matches!(own, Own::Trust(..)) {
+                effects.own = Some(PrincipalEffect { principal, effect });
+            } else {
+                effects.compared = 1;
+                let changes = !effect.is_proved_empty();
+                effects.principals.extend(changes.then_some(PrincipalEffect { principal, effect }));
+            }
+        }
+        let (mut known, mut keys, mut entries) = (BTreeMap::new(), KeyCache::default(), 0);
+        for (index, (subject, layers)) in principals.iter().enumerate() {
+            let documents = keys.of(layers);
+            let is_read = |key: &str| {
+                Privilege::ACCOUNT_KEYS.iter().any(|(_, own)| *own == key)
+                    || documents.iter().any(|keys| keys.contains(key))
+            };
+            let requests = subject.requests(analyzer, &scope, &is_read);
+            let class = (layers.each_ref().map(shape), format!("{requests:?}"));
+            let search = || Arc::new(Effect::of_layers(analyzer, layers, &requests, max));
+            let effect = Arc::clone(known.entry(class).or_insert_with(search));
+            effects.compared += 1;
+            if !effect.is_proved_empty() {
+                entries += 1.max(effect.gained.found.len() + effect.lost.found.len());
+                effects.principals.push(PrincipalEffect { principal: subject.arn.clone(), effect });
+            }
+            let is_full = entries >= CHANGES_PER_PAGE_MAX || analyzer.steps() >= STEPS_PER_PAGE_MAX;
+            if is_full && index + 1 < principals.len() {
+                effects.next = Some(subject.entity.id.to_string());
+                break;
+            }
+        }
+        effects
+    }
+}
+
+impl Own {
+    fn read(identity: &Identity, changed: Entity, overlays: [&Overlay; 2]) -> Option<(Arn, Self)> {
+        if changed.id.kind() == Some(model::UniqueIdKind::Group) {
+            let layers = overlays.map(|overlay| group_layers_with(identity, changed, overlay));
+            return Some((identity.face(changed).arn, Self::Group(Box::new(layers))));
+        }
+        let [before, after] = overlays.map(|overlay| overlay.document_of(changed.id).cloned());
+        let (after, policy) = (after?, PolicyRef::of(changed));
+        let [before] =
+            before.map_or_else(|| policy.documents(identity), |own| vec![own]).try_into().ok()?;
+        Some((policy.arn(identity).parse().ok()?, Self::Document([before, after])))
+    }
+
+    fn effect(&self, analyzer: &Analyzer, scope: &Requests, max: usize) -> Effect {
+        match self {
+            Self::Document(sides) => {
+                Effect::of(sides.each_ref(), |new, old| analyzer.widenings(new, old, scope, max))
+            }
+            Self::Group(layers) => Effect::of_layers(analyzer, layers, scope, max),
+            Self::Trust(account, sides) => {
+                let within = Requests { callers: Callers::Within(*account), ..scope.clone() };
+                Effect::of(sides.each_ref(), |new, old| {
+                    let list = |least_grant, requests| {
+                        let [new, old] = [new, old].map(|own| trusting(own.as_ref(), least_grant));
+                        analyzer.differences(&new, &old, requests, max)
+                    };
+                    let mut direct = list(TrustGrant::Direct, &within);
+                    let note = ", without a permission of its own";
+                    let mut all = list(TrustGrant::Account, scope);
+                    let listed = all.found.iter().map(|one| one.example.caller.clone());
+                    let listed: BTreeSet<_> = listed.collect();
+                    direct.found.retain(|one| !listed.contains(&one.example.caller));
+                    let callers =
+                        direct.found.iter_mut().filter_map(|one| one.example.caller.as_mut());
+                    callers.for_each(|caller| *caller += note);
+                    all.append(direct, max);
+                    all
+                })
+            }
+        }
+    }
+}
+
+fn trusting(trust: Option<&Trust>, least_grant: TrustGrant) -> Policies {
+    let policies =
+        |own: &Trust| Policies::Resource(ResourcePolicy { least_grant, ..own.policy.clone() });
+    trust.map_or_else(Policies::nothing, policies)
+}
+
+/// The condition keys of each document, by its address.
+#[derive(Default)]
+struct KeyCache(BTreeMap<*const Document, Arc<BTreeSet<String>>>);
+
+impl KeyCache {
+    fn of(&mut self, layers: &[Layers; 2]) -> Vec<Arc<BTreeSet<String>>> {
+        let documents = layers.iter().flat_map(Layers::sources).flat_map(|one| &one.alternatives);
+        let keys = |document: &Arc<Document>| {
+            let read = || Arc::new(document.context_keys().into_keys().collect());
+            Arc::clone(self.0.entry(Arc::as_ptr(document)).or_insert_with(read))
+        };
+        documents.map(keys).collect()
+    }
+}
+
+type Shape<'a> = (usize, Option<usize>, Vec<(&'a SourceLabel, bool, Vec<*const Document>)>);
+
+/// Returns a value that is equal only for equal layers of one account's principals.
+fn shape(layers: &Layers) -> Shape<'_> {
+    let sources = layers.sources().map(|source| {
+        (&source.label, source.certain, source.alternatives.iter().map(Arc::as_ptr).collect())
+    });
+    (layers.identity.len(), layers.boundary.as_ref().map(Vec::len), sources.collect())
+}

@@ -1,0 +1,169 @@
+//! One account in memory, for tests of policies that run without a node.
+//!
+//! **Invariants.** Entities arrive by the import command and checks take the served path, so the
+//! verdicts are those of a node that imported the same file. Nothing leaves the process.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use crdt::{Dot, Hlc, NodeId};
+use model::{AccountId, Arn, Entropy, Timestamp, UniqueIdKind};
+use policy::{
+    Explanation, Layers, Request, TrustCaller, TrustGrant, Verdict,
+    analysis::{Analyzer, Assumption, Requests},
+    evaluate_granted, evaluate_trust,
+};
+use sha2::{Digest as _, Sha256};
+use wire::{
+    transaction::{Meta, Transaction},
+    v1::{ImportMode, ImportOutcome, ImportedEntity},
+};
+
+use super::{
+    probe::ASSUME,
+    subject::{Subject, Trust, scope},
+};
+use crate::{
+    AccountInfo, Accounts, Ctx, Identity, KeyRing, Organization, Outcome, Principal, Reply,
+    RequestContext,
+    authz::{
+        access::caller_of,
+        check::{explain_own, resolve},
+        profile::Needed,
+        question::Question,
+    },
+    import::{ImportEntity, import},
+    quotas::Quotas,
+    state::entity::Entity,
+};
+
+/// The account.
+#[derive(Debug)]
+pub struct Sandbox {
+    identity: Identity,
+    accounts: Accounts,
+    account: AccountId,
+    now: Timestamp,
+    hlc: Hlc,
+    roles: Vec<Subject>,
+}
+
+impl Sandbox {
+    /// Imports the entities of a dump, which come in the order of their dependencies.
+    ///
+    /// # Errors
+    /// The first entity that a node would refuse, and the cause.
+    pub fn load(
+        account: AccountId,
+        now: Timestamp,
+        entities: &[ImportedEntity],
+    ) -> Result<Self, String> {
+        let mut identity = Identity::default();
+        identity.set_quotas(Quotas::generous());
+        identity.set_organization(Some(Organization::new("", account, BTreeSet::from([account]))));
+        let info = AccountInfo { created: now, alias: None };
+        let accounts = Accounts(BTreeMap::from([(account, info)]));
+        let mut sandbox =
+            Self { identity, accounts, account, now, hlc: Hlc::default(), roles: Vec::new() };
+        // Roles can trust each other, so each role comes again once all exist.
+        let roles = entities.iter().filter(|entity| !entity.trust_policy.is_empty());
+        for entity in entities.iter().chain(roles) {
+            sandbox.import(entity).map_err(|cause| format!("{}: {cause}", entity.arn))?;
+        }
+        let read = |id| Subject::read(&sandbox.identity, Entity { account, id }, now);
+        let roles =
+            sandbox.identity.index().heads(account, UniqueIdKind::Role).filter_map(read).collect();
+        Ok(Self { roles, ..sandbox })
+    }
+
+    /// Returns the ARN of each user and role.
+    pub fn principals(&self) -> Vec<Arn> {
+        let kinds = [UniqueIdKind::User, UniqueIdKind::Role].into_iter();
+        let all = kinds.flat_map(|kind| self.identity.all(self.account, kind));
+        all.map(|(_, entity)| self.identity.face(entity).arn).collect()
+    }
+
+    /// Decides a check as a node does. A request to assume one of the account's roles also needs
+    /// its trust policy, as in STS. Returns `None` if the ARN names no principal.
+    pub fn explain(&self, principal: &Arn, question: &Question<'_>) -> Option<Explanation> {
+        let (identity, asked) =
+            (&self.identity, resolve(&self.identity, &self.accounts, principal.as_str())?);
+        let own = question.interpret(identity, &asked, Explanation::bare, explain_own);
+        let Question { action, resource, .. } = *question;
+        let is_assumed =
+            |role: &&Subject| action.eq_ignore_ascii_case(ASSUME) && role.arn.as_str() == resource;
+        let Some(Trust { policy, bindings }) =
+            self.roles.iter().find(is_assumed).and_then(|role| role.trust.as_ref())
+        else {
+            return Some(own);
+        };
+        let (arns, unique_id) = (vec![principal.to_string()], asked.caller.unique_id());
+        let caller = TrustCaller { account: self.account, arns, unique_id };
+        let request =
+            Request { action, resource, context: &question.context(identity, &asked, Needed::ALL) };
+        let trusted = evaluate_trust(&policy.source.alternatives, bindings, &caller, &request);
+        Some(match trusted.grant {
+            None => Explanation::bare(trusted),
+            Some(TrustGrant::Direct) if !own.decision.is_allowed() => {
+                let mut granted = question.interpret(identity, &asked, |own| own, evaluate_granted);
+                granted.statements.extend(
+                    trusted.statements.into_iter().filter(|_| granted.verdict == Verdict::Allow),
+                );
+                Explanation::bare(granted)
+            }
+            Some(TrustGrant::Direct | TrustGrant::Account) => own,
+        })
+    }
+
+    /// Returns each role whose trust policy names the principal, so that the principal needs no
+    /// permission of its own to assume it.
+    pub fn trusting_roles(&self, principal: &Arn) -> Vec<(&Arn, Assumption)> {
+        let Some(subject) = self.subject(principal) else { return Vec::new() };
+        let trusts = self.roles.iter().filter_map(|role| Some((&role.arn, role.trust.as_ref()?)));
+        let naming = trusts
+            .filter(|(_, trust)| trust.bindings.iter().any(|(_, id)| *id == subject.entity.id));
+        naming.map(|(role, trust)| (role, subject.assumption(trust))).collect()
+    }
+
+    /// Returns a principal's policies, and all its requests that have the `given` keys. Returns
+    /// `None` for a principal that cannot act.
+    pub fn requests(
+        &self,
+        analyzer: &Analyzer,
+        principal: &Arn,
+        given: &[(String, Vec<String>)],
+    ) -> Option<(Layers, Requests)> {
+        let subject = self.subject(principal)?;
+        let scope = scope(&self.identity, (self.account, self.now), given, None);
+        let requests = subject.requests(analyzer, &scope, &|_| true);
+        Some((subject.layers, requests))
+    }
+
+    fn subject(&self, principal: &Arn) -> Option<Subject> {
+        let asked = resolve(&self.identity, &self.accounts, principal.as_str())?;
+        Subject::read(&self.identity, asked.caller.entity()?, self.now)
+    }
+
+    fn import(&mut self, entity: &ImportedEntity) -> Result<(), String> {
+        let caller = &caller_of(self.account, Principal::Root);
+        let entropy = &Entropy::new(Sha256::digest(&entity.arn).into());
+        let (request, keys) = (&RequestContext::default(), &KeyRing::default());
+        let ctx = Ctx { now: self.now, entropy, caller, request, keys, accounts: &self.accounts };
+        let command = ImportEntity { entity: entity.clone(), mode: ImportMode::Create };
+        let outcome = import(&self.identity, &ctx, &command).map_err(|error| error.to_string())?;
+        let Outcome::Write { writes, reply: Reply::ImportEntity(result) } = outcome else {
+            return Err("the import has an unexpected reply".to_owned());
+        };
+        if result.outcome() == ImportOutcome::Failed {
+            return Err(result.reason);
+        }
+        let (deps, node) = (self.identity.state().vector().clone(), NodeId(1));
+        self.hlc = self.hlc.tick(self.now.ms());
+        let meta = Arc::new(Meta::new(self.hlc, caller.author(), "ImportEntity"));
+        let transaction =
+            Transaction { dot: Dot::new(node, deps.get(&node) + 1), deps, meta, writes };
+        self.identity.apply(&transaction).map(drop).map_err(|error| error.to_string())
+    }
+}
