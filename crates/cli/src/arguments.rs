@@ -95,89 +95,17 @@ pub struct Check {
     pub common: Common,
 }
 
-/// `writ access`.
-#[derive(Clone, Debug, Subcommand)]
-pub enum Access {
-    /// List the account's principals that may perform an action on a resource, with the statements
-    /// that allow it. Requires writ:ListPrincipalsWithAccess.
-    WhoCan(WhoCan),
-    /// List the access that a principal's policies grant, by service. Requires
-    /// writ:GetPrincipalAccess.
-    WhatCan(WhatCan),
-    /// Preview how another policy version, or other policies on a group, would change access.
-    /// Writes nothing. Requires writ:ComparePrincipalAccess.
-    #[command(group(clap::ArgGroup::new("change").required(true).args(["policy", "group"])))]
-    Compare(Compare),
-}
-
-/// `writ access who-can`.
-#[derive(Clone, Debug, Args)]
-pub struct WhoCan {
-    /// The action, such as s3:GetObject.
-    #[arg(long)]
-    pub action: String,
-    /// The resource's ARN.
-    #[arg(long)]
-    pub resource: String,
-    /// A condition key and its value (repeatable).
-    #[arg(long = "context", value_name = "KEY=VALUE", value_parser = parse_pair)]
-    pub context: Vec<(String, String)>,
-    /// Connection options.
-    #[command(flatten)]
-    pub common: Common,
-}
-
-/// `writ access what-can`.
-#[derive(Clone, Debug, Args)]
-pub struct WhatCan {
-    /// The ARN or unique id of a user, a role or the root user, or a user's name.
-    #[arg(long)]
-    pub principal: String,
-    /// A condition key and its value (repeatable).
-    #[arg(long = "context", value_name = "KEY=VALUE", value_parser = parse_pair)]
-    pub context: Vec<(String, String)>,
-    /// Connection options.
-    #[command(flatten)]
-    pub common: Common,
-}
-
-/// `writ access compare`.
-#[derive(Clone, Debug, Args)]
-pub struct Compare {
-    /// The ARN of the managed policy whose versions to compare.
-    #[arg(long, requires = "after")]
-    pub policy: Option<String>,
-    /// The version to compare from. If omitted, the policy's default version.
-    #[arg(long, requires = "policy")]
-    pub from: Option<String>,
-    /// The version to compare to, such as v2.
-    #[arg(long, group = "after", requires = "policy")]
-    pub to: Option<String>,
-    /// A file with the proposed policy document.
-    #[arg(long, group = "after", requires = "policy")]
-    pub document: Option<PathBuf>,
-    /// The ARN of the group whose policies would change.
-    #[arg(long)]
-    pub group: Option<String>,
-    /// The ARN of a policy that would be attached to the group (repeatable).
-    #[arg(long, requires = "group")]
-    pub attach: Vec<String>,
-    /// The ARN of a policy that would be detached from the group (repeatable).
-    #[arg(long, requires = "group")]
-    pub detach: Vec<String>,
-    /// A condition key and its value (repeatable).
-    #[arg(long = "context", value_name = "KEY=VALUE", value_parser = parse_pair)]
-    pub context: Vec<(String, String)>,
-    /// Connection options.
-    #[command(flatten)]
-    pub common: Common,
-}
-
 /// `writ policy`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Policy {
     /// Find errors and likely mistakes in a policy. Exits with 1 on an error or security warning.
     Lint(Lint),
+    /// Prove that a new policy allows no more than an old one. Exits with 0 if it is no wider, 4 if
+    /// it is, and 5 if that is undecided.
+    Diff(PolicyDiff),
+    /// Run the examples and proofs in TOML files against policy files or an exported account. Exits
+    /// with 1 if one fails.
+    Test(PolicyTest),
 }
 
 /// `writ policy lint`.
@@ -195,6 +123,61 @@ pub struct Lint {
     /// have the shape of AWS's service reference. Repeat it for several.
     #[arg(long, value_name = "FILE_OR_DIR")]
     pub catalog: Vec<PathBuf>,
+}
+
+/// `writ policy diff`.
+#[derive(Clone, Debug, Args)]
+pub struct PolicyDiff {
+    /// The file with the existing policy, or with a ceiling that the new one must stay under.
+    pub old: PathBuf,
+    /// The file with the new policy.
+    pub new: PathBuf,
+    /// The kind of both policies. By default, a policy with a `Principal` is a trust or resource
+    /// policy.
+    #[arg(long)]
+    pub kind: Option<PolicyKind>,
+    /// Compare each policy as its principal's only one. Otherwise a `Deny` that the new policy
+    /// lifts counts as wider, because another policy may allow the request.
+    #[arg(long)]
+    pub alone: bool,
+    /// The account of the role or resource. A principal of this account that the new policy names
+    /// by itself then counts as wider, because it needs no permission of its own.
+    #[arg(long, value_name = "ID", value_parser = parse_account)]
+    pub account: Option<AccountId>,
+    /// The output format.
+    #[arg(short, long, default_value = "table")]
+    pub output: Format,
+}
+
+/// `writ policy test`.
+#[derive(Clone, Debug, Args)]
+pub struct PolicyTest {
+    /// Test files, or directories to search for `.toml` files.
+    #[arg(required = true, value_name = "DIR")]
+    pub paths: Vec<PathBuf>,
+    /// Fail if the tests decide by a smaller share of the statements.
+    #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u8).range(..=100))]
+    pub min_coverage: Option<u8>,
+    /// Also write a JUnit report to this file.
+    #[arg(long, value_name = "FILE")]
+    pub junit: Option<PathBuf>,
+    /// Also check the tests' actions against the services in this file or directory (repeatable).
+    #[arg(long, value_name = "FILE_OR_DIR")]
+    pub catalog: Vec<PathBuf>,
+    /// The output format.
+    #[arg(short, long, default_value = "table")]
+    pub output: TestFormat,
+}
+
+/// The output format of `writ policy test`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum TestFormat {
+    /// Human-readable text.
+    Table,
+    /// Machine-readable JSON.
+    Json,
+    /// JUnit XML.
+    Junit,
 }
 
 /// The purpose of a policy document.

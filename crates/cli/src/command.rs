@@ -4,7 +4,8 @@ use clap::Subcommand;
 
 use crate::{
     Common,
-    arguments::{Access, Account, Check, Conflicts, Node, Policy, Status, Token, Wait},
+    access::Access,
+    arguments::{Account, Check, Conflicts, Node, Policy, Status, Token, Wait},
 };
 
 /// A command of an operator.

@@ -7,19 +7,27 @@
 use std::fmt::Write as _;
 
 use model::Timestamp;
-use rpc::v1::conflicts_client::ConflictsClient;
+use rpc::v1::{access_client::AccessClient, conflicts_client::ConflictsClient};
 use wire::v1::{
     self, Conflict, ConflictEvent, ConflictSide, WayOut,
+    compare_access_request::Change as Edit,
     conflict_event::{Changed, Event, changed::Change},
 };
 
 use crate::{
     Common, Environment, Exit, Output,
+    access::compare,
     arguments::Conflicts,
     exit::{Error, is_unavailable},
     options::Format,
     session::{Connection, Prefer, Session, request},
+    table::plain,
 };
+
+/// The most gains, and the most losses, of one principal that `show` asks for.
+const PREVIEW_DIFFERENCES_MAX: u32 = 25;
+/// The most entries that `show` prints for one choice.
+const PREVIEW_ENTRIES_MAX: usize = 20;
 
 pub(crate) async fn run(
     command: Conflicts,
@@ -35,14 +43,9 @@ pub(crate) async fn run(
             })?;
         }
         Conflicts::Show { id, output: format, common } => {
-            let mut client = client(&common, Prefer::Writers, environment).await?;
-            let message = v1::ShowConflictRequest { id, consistency_token: String::new() };
-            let reply = client.show_conflict(request(message)).await.map_err(Error::Refused)?;
-            let conflict = reply.into_inner().conflict.unwrap_or_default();
-            output.result(&match format {
-                Format::Json => format!("{:#}\n", value(&conflict)),
-                Format::Table => plain(&details(&conflict)),
-            })?;
+            let connection =
+                Session::new(environment)?.connect_any(&common, Prefer::Writers).await?;
+            show(connection, id, format, output).await?;
         }
         Conflicts::Resolve { id, keep, remove: _, common } => {
             let choice = keep.map_or_else(|| "remove".to_owned(), |side| side.to_string());
@@ -68,6 +71,56 @@ async fn client(
 ) -> Result<ConflictsClient<Connection>, Error> {
     let session = Session::new(environment)?;
     Ok(ConflictsClient::new(session.connect_any(common, prefer).await?))
+}
+
+async fn show(
+    connection: Connection,
+    id: String,
+    format: Format,
+    output: &mut Output<'_>,
+) -> Result<(), Error> {
+    let message = v1::ShowConflictRequest { id, consistency_token: String::new() };
+    let reply = ConflictsClient::new(connection.clone()).show_conflict(request(message)).await;
+    let conflict = reply.map_err(Error::Refused)?.into_inner().conflict.unwrap_or_default();
+    let (mut text, mut report) = (details(&conflict), value(&conflict));
+    let choices = conflict.ways_out.iter().map(|way| &way.choice);
+    for choice in choices.filter(|choice| conflict.has_preview && !choice.is_empty()) {
+        let resolution = v1::ConflictResolution { id: conflict.id.clone(), choice: choice.clone() };
+        let change = Some(Edit::Resolution(resolution));
+        let question = v1::CompareAccessRequest {
+            change,
+            max_differences: PREVIEW_DIFFERENCES_MAX,
+            ..Default::default()
+        };
+        let differences = match compare::ask(AccessClient::new(connection.clone()), question).await
+        {
+            Ok(compared) => compared.differences,
+            Err(error) => {
+                output.progress(&plain(&format!("cannot list the withheld access: {error}\n")))?;
+                break;
+            }
+        };
+        report["access"][choice] = differences.iter().map(compare::to_json).collect();
+        let flag =
+            if choice == "remove" { "--remove".to_owned() } else { format!("--keep {choice}") };
+        let entries: String =
+            differences.iter().take(PREVIEW_ENTRIES_MAX).map(compare::describe).collect();
+        text += &format!(
+            "access that changes with {flag}:{}\n",
+            if entries.is_empty() { " none" } else { "" }
+        );
+        text.extend(entries.lines().map(|entry| format!("  {entry}\n")));
+        if differences.len() > PREVIEW_ENTRIES_MAX {
+            text += &format!(
+                "  and more: writ access compare --conflict {} --keep {choice}\n",
+                conflict.id
+            );
+        }
+    }
+    output.result(&match format {
+        Format::Json => format!("{report:#}\n"),
+        Format::Table => plain(&text),
+    })
 }
 
 /// All pages.
@@ -138,7 +191,7 @@ fn table(conflicts: &[Conflict]) -> String {
 }
 
 fn details(conflict: &Conflict) -> String {
-    let Conflict { id, kind, noun, name, arn, unique_id, field, sides, withheld, ways_out } =
+    let Conflict { id, kind, noun, name, arn, unique_id, field, sides, withheld, ways_out, .. } =
         conflict;
     let mut text = format!(
         "{id}  {kind}\n{noun} {name} ({unique_id}) {arn}\n{field}\nwithheld: {withheld}\nsides:\n"
@@ -171,18 +224,13 @@ fn details(conflict: &Conflict) -> String {
     text
 }
 
-/// What people wrote must not steer the terminal of who reads it.
-fn plain(text: &str) -> String {
-    text.chars().map(|c| if c.is_control() && c != '\n' { '\u{fffd}' } else { c }).collect()
-}
-
 fn json(conflicts: &[Conflict]) -> String {
     let conflicts: Vec<serde_json::Value> = conflicts.iter().map(value).collect();
     format!("{:#}\n", serde_json::Value::from(conflicts))
 }
 
 fn value(conflict: &Conflict) -> serde_json::Value {
-    let Conflict { id, kind, noun, name, arn, unique_id, field, sides, withheld, ways_out } =
+    let Conflict { id, kind, noun, name, arn, unique_id, field, sides, withheld, ways_out, .. } =
         conflict;
     let sides: Vec<_> = sides
         .iter()
@@ -235,6 +283,7 @@ mod tests {
         };
         let way = |choice: &str| WayOut { choice: choice.into(), actions: vec!["iam:X".into()] };
         Conflict {
+            has_preview: false,
             id: "00ff".into(),
             kind: "inline_policy".into(),
             noun: "user".into(),

@@ -18,10 +18,12 @@ pub enum Exit {
     Usage,
     /// `wait`: the change is not everywhere (in time).
     NotPropagated,
-    /// `check`: denied.
+    /// `check`: denied; `policy diff`: the new policy is wider.
     Denied,
     /// No node could be reached, or none can answer for now.
     Unavailable,
+    /// An analysis has neither a proof nor an example.
+    Undecided,
 }
 
 impl Exit {
@@ -33,6 +35,7 @@ impl Exit {
             Self::Usage => 2,
             Self::NotPropagated => 3,
             Self::Denied => 4,
+            Self::Undecided => 5,
             Self::Unavailable => 7,
         }
     }

@@ -12,3 +12,8 @@ pub(crate) fn render<const COLUMNS: usize>(rows: &[[String; COLUMNS]]) -> String
     }
     text
 }
+
+/// Replaces control characters, so that users' text cannot steer the reader's terminal.
+pub(crate) fn plain(text: &str) -> String {
+    text.chars().map(|c| if c.is_control() && c != '\n' { '\u{fffd}' } else { c }).collect()
+}

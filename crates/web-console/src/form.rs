@@ -29,6 +29,8 @@ pub(crate) struct Form {
     tab: &'static str,
     load: Option<Load>,
     review: Option<Load>,
+    /// The user can save without the review step.
+    is_review_optional: bool,
     submit: Submit,
 }
 
@@ -69,6 +71,7 @@ impl Form {
             tab: "",
             load: None,
             review: None,
+            is_review_optional: false,
             submit: |form, request| form.call(request).map(|_| form.done(request)),
         }
     }
@@ -124,6 +127,11 @@ impl Form {
         Self { review: Some(review), ..self }
     }
 
+    /// Adds a button for a [`Self::review`] step that the user may skip.
+    pub(crate) fn preview(self, review: Load) -> Self {
+        Self { is_review_optional: true, ..self.review(review) }
+    }
+
     /// Replaces the default of one call and a redirect.
     pub(crate) fn submit(self, submit: Submit) -> Self {
         Self { submit, ..self }
@@ -140,7 +148,7 @@ impl Form {
                 return Ok(self.show(request, loaded));
             }
             (true, "review", Some(review)) => self
-                .check_syntax(request)
+                .check_inputs(request)
                 .and_then(|()| review(request))
                 .map(|effect| self.show(request, effect).with("reviewing", true)),
             (true, _, None) if self.has_unseen_warnings(request) => {
@@ -193,12 +201,15 @@ impl Form {
         self.load.map_or(Ok(Value::Null), |load| load(request))
     }
 
-    fn check_syntax(&self, request: &Request<'_>) -> Result<()> {
+    fn check_inputs(&self, request: &Request<'_>) -> Result<()> {
         for Input { name, control, .. } in &self.inputs {
             if let Control::Policy(upload) = control
                 && let Some(message) = document::syntax_error(request.fields.get(name), *upload)
             {
                 return Err(Failure::in_field(name, message));
+            }
+            if matches!(control, Control::Pick(_)) && !request.fields.has(name) {
+                return Err(Failure::in_field(name, "Choose one first."));
             }
         }
         Ok(())
@@ -233,7 +244,8 @@ impl Form {
             "inputs": inputs,
             "destructive": self.destructive,
             "warnings": document::warnings(&findings.concat()),
-            "has_review": self.review.is_some(),
+            "has_review": self.review.is_some() && !self.is_review_optional,
+            "has_preview": self.is_review_optional,
             "cancel": cancel,
             "loaded": loaded,
         });

@@ -26,7 +26,7 @@ mod templates;
 
 pub use fields::{FIELDS_MAX, Fields, url};
 pub use page::{Page, pages};
-pub use request::{Backend, Call, Parameters, Request};
+pub use request::{Backend, Call, Change, Parameters, Request};
 pub use response::{Body, Cookie, Failure, Response};
 pub use templates::{Templates, asset};
 

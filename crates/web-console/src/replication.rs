@@ -1,6 +1,11 @@
 //! The cluster, the propagation of the last change, and the conflict inbox.
 
-use crate::{Call, Page, Request, Response, Result};
+use serde_json::{Value, json};
+
+use crate::{
+    Call, Change, Page, Request, Response, Result,
+    request::{items, text},
+};
 
 pub(crate) fn pages() -> Vec<Page> {
     vec![
@@ -16,14 +21,29 @@ pub(crate) fn pages() -> Vec<Page> {
 
 fn conflict(request: &mut Request<'_>) -> Result {
     let (id, choice) = (request.fields.get("id"), request.fields.get("choice"));
-    let page = || show(request, "conflict.html", Call::ShowConflict { id });
+    let page = || {
+        let mut conflict = request.backend.call(Call::ShowConflict { id })?;
+        conflict["previews"] = previews(request, id, &conflict);
+        Ok(Response::page("conflict.html", conflict))
+    };
     if !request.posted {
         return page();
     }
     match request.backend.call(Call::ResolveConflict { id, choice }) {
         Ok(_) => Ok(Response::redirect("/console/conflicts").with_notice("Conflict resolved.")),
-        Err(failure) => page().map(|page| page.with_failure(&failure)).or(Err(failure)),
+        Err(failure) => page().map(|page: Response| page.with_failure(&failure)).or(Err(failure)),
     }
+}
+
+/// Returns the access that each choice would give and take.
+fn previews(request: &Request<'_>, id: &str, conflict: &Value) -> Value {
+    let choices = items(&conflict["options"]).iter().map(|option| text(&option["choice"]));
+    let choices = choices.filter(|choice| conflict["has_preview"] == true && !choice.is_empty());
+    let preview = |choice| {
+        let access = request.preview(Change::Resolution { id, choice });
+        json!({ "choice": choice, "access": access })
+    };
+    choices.map(preview).collect()
 }
 
 fn show(request: &Request<'_>, template: &'static str, call: Call<'_>) -> Result {

@@ -53,6 +53,30 @@ pub enum Call<'a> {
     Explain { principal: &'a str, action: &'a str, resource: &'a str, context: Parameters<'a> },
     /// `Access.CompareAccess` between a policy's default version and a document.
     CompareAccess { policy: &'a str, document: &'a str },
+    /// `Access.CompareAccess` for any change.
+    Preview(Change<'a>),
+}
+
+/// A change that is not saved. An owner is an IAM parameter with its value, such as `UserName`.
+#[derive(Clone, Copy)]
+#[expect(missing_docs, reason = "the variants describe their fields")]
+pub enum Change<'a> {
+    /// A managed policy gets a new default version.
+    Document { policy: &'a str, document: &'a str },
+    /// An owner gets a managed policy.
+    Attach { owner: (&'a str, &'a str), policy: &'a str },
+    /// An owner loses a managed policy.
+    Detach { owner: (&'a str, &'a str), policy: &'a str },
+    /// An owner's inline policy gets a document, or is deleted.
+    Inline { owner: (&'a str, &'a str), name: &'a str, document: Option<&'a str> },
+    /// A user joins or leaves a group.
+    Membership { user: &'a str, group: &'a str, is_member: bool },
+    /// An owner gets a permissions boundary, or loses it.
+    Boundary { owner: (&'a str, &'a str), policy: Option<&'a str> },
+    /// A role gets a trust policy.
+    Trust { role: &'a str, document: &'a str },
+    /// A conflict is resolved.
+    Resolution { id: &'a str, choice: &'a str },
 }
 
 /// A request from a signed-in principal.
@@ -81,6 +105,11 @@ impl Request<'_> {
     /// Calls an action with the named fields as its parameters. Empty fields are left out.
     pub(crate) fn forward(&self, action: &str, names: &[&str]) -> Result<Value> {
         self.iam(action, &self.parameters(names))
+    }
+
+    /// Returns the card of the access that a change would give and take.
+    pub(crate) fn preview(&self, change: Change<'_>) -> Value {
+        card(self.backend.call(Call::Preview(change)))
     }
 
     pub(crate) fn parameters<'a>(&'a self, names: &[&'a str]) -> Vec<(&'a str, &'a str)> {

@@ -13,6 +13,7 @@ macro_rules! embed {
 }
 
 const TEMPLATES: &[(&str, &str)] = embed! { "templates":
+    "access.html",
     "audit.html",
     "base.html",
     "cluster.html",

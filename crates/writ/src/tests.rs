@@ -30,7 +30,8 @@ const CLI: &str = "\
 | 1 | Error |
 | 2 | Wrong usage |
 | 3 | The change has not propagated |
-| 4 | Denied |
+| 4 | Denied, or a change widens access |
+| 5 | A comparison or a search is undecided |
 | 7 | No node could be reached or could answer |
 ";
 

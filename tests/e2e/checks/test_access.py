@@ -44,14 +44,18 @@ def test_who_can_what_can_and_what_would_change(cluster, tmp_path):
     document.write_text(allow("sqs:Send*"))
     compare = ("compare", "--policy", policy, "--document", document)
     changes = ask(cluster, *compare)
-    assert f"{user}: sqs:Getx on *: allow -> deny (implicit)\n" in changes, changes
-    assert f"{user}: sqs:Sendx on *: deny (implicit) -> allow\n" in changes, changes
+    assert f"{user}: sqs:GetExample on *: allow -> deny (implicit)\n" in changes, changes
+    assert f"{user}: sqs:SendExample on *: deny (implicit) -> allow\n" in changes, changes
     assert other not in changes, changes
     # It was only asked.
     assert f"{user} (AIDA" in ask(cluster, *who)
 
     changes = ask(cluster, "compare", "--group", group, "--detach", policy)
-    assert changes == f"{user}: sqs:Getx on *: allow -> deny (implicit)\n", changes
+    assert changes.splitlines() == [
+        f"{user}: sqs:GetExample on *: allow -> deny (implicit)",
+        "  an example of sqs:Get* on *",
+        f"  allowed by statement 0 of {policy}",
+    ]
 
     missing = cluster.writ("access", "what-can", "--principal", f"{user}x")
     assert missing.returncode == 1, missing.stdout

@@ -23,6 +23,7 @@ from support.sign_in import (
     console,
     find,
 )
+from support.statements import trusts, widening_edits
 from support.totp import Device
 
 ROOT = {"email": "root@example.com", "password": PASSWORD}
@@ -195,10 +196,8 @@ def test_the_editor_lints_and_shows_the_change_of_access_before_saving(cluster, 
     inspect(page, "lint")
     fill(page, PolicyDocument=old.replace("GetObject", "PutObject"))
     press(page, "Review changes")
-    assert page.locator("tr", has_text="s3:GetObject").locator("td").all_inner_texts()[0::4] == [
-        "user/grace",
-        "Not allowed",
-    ]
+    expect(page.get_by_role("heading", name="user/grace")).to_be_visible()
+    expect(page.locator("tr", has_text="s3:GetObject")).to_contain_text("Lost")
     expect(page.locator("ins")).to_contain_text("s3:PutObject")
     inspect(page, "preview")
     assert iam.get_policy(PolicyArn=arn)["Policy"]["DefaultVersionId"] == "v1"
@@ -209,6 +208,49 @@ def test_the_editor_lints_and_shows_the_change_of_access_before_saving(cluster, 
     assert "boundary" in alert(admin.post("policies/delete", PolicyArn=arn, confirm="reports"))
     iam.delete_user_permissions_boundary(UserName="grace")
     assert admin.post("policies/delete", PolicyArn=arn, confirm="reports").is_redirect
+
+
+def test_every_change_of_policies_has_an_exact_preview(cluster, admin, new_page):
+    iam, (old, new) = cluster.iam(1), widening_edits()["a wildcard with MFA"]
+    arn = iam.create_policy(PolicyName="exact", PolicyDocument=old)["Policy"]["Arn"]
+    iam.create_group(GroupName="exact")
+    iam.attach_group_policy(GroupName="exact", PolicyArn=arn)
+    iam.create_user(UserName="ivy")
+    page = page_of(admin, new_page)
+    changes = page.locator("section", has_text="Access that changes")
+
+    def preview(path, choice):
+        page.goto(console(cluster, 1, path))
+        page.get_by_role("radio", name=choice, exact=True).check()
+        press(page, "Preview access")
+
+    def review(path, document, **more):
+        page.goto(console(cluster, 1, path))
+        fill(page, PolicyDocument=document, **more)
+        press(page, "Review changes")
+
+    preview("users/groups/add?UserName=ivy", "exact")
+    expect(changes.locator("tr", has_text="s3:GetObject")).to_contain_text("Gained")
+    inspect(page, "preview-membership")
+    press(page, "Save changes")
+    assert [it["UserName"] for it in iam.get_group(GroupName="exact")["Users"]] == ["ivy"]
+    preview("users/attach?UserName=ivy", "exact")
+    expect(changes).to_contain_text("Writ proved that no request changes its result")
+
+    review(f"policies/edit?PolicyArn={arn}", new)
+    expect(changes.locator("tr", has_text="Gained")).to_contain_text("* on *")
+    expect(changes).to_contain_text("when aws:MultiFactorAuthPresent is true")
+    inspect(page, "preview-condition")
+    review("groups/inline?GroupName=exact", policy(allow(f"s3:{MARKUP}")), PolicyName="more")
+    expect(changes.get_by_role("heading", name="user/ivy")).to_be_visible()
+    inspect(page, "preview-inline")
+
+    own = policy(trusts({"AWS": cluster.account_id}))
+    iam.create_role(RoleName="exact", AssumeRolePolicyDocument=own)
+    review("roles/trust?RoleName=exact", policy(trusts({"Service": "ec2.amazonaws.com"})))
+    expect(changes.locator("tr", has_text="Gained")).to_contain_text("service ec2.amazonaws.com")
+    inspect(page, "preview-trust")
+    iam.delete_role(RoleName="exact")
 
 
 def test_warnings_come_before_saving_without_a_script(cluster, admin, new_page, tmp_path):

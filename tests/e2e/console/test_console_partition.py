@@ -62,6 +62,9 @@ def test_a_conflict_from_a_partition_is_resolved_in_the_inbox(cluster, relays, n
     press(page, "Review", "link")
     expect(page.locator("mark")).to_have_count(2)
     inspect(page, "partition-conflict")
+    expect(
+        page.locator("section", has_text="If you keep side").get_by_text("Gained")
+    ).to_have_count(2)
     page.locator("section", has_text="s3:Put*").get_by_role("button").click()
     expect(page.get_by_text("No open conflicts")).to_be_visible()
     expect(page.locator(".notice")).to_contain_text("On 4 of 4 nodes")

@@ -12,6 +12,7 @@ from support import clients, trail
 from support.calls import refusal
 from support.check_clients import Http, make_api_key, make_user, policy
 from support.restored import fails, succeeds
+from support.statements import pigeonholes
 
 WRITER, REPLICA = 1, 4
 NODES = pytest.mark.parametrize("node", [WRITER, REPLICA], ids=["writer", "replica"])
@@ -186,19 +187,6 @@ def test_access_is_public_unless_the_policy_names_its_callers(cluster, node):
         reply = check(policyDocument=policy(statement), resourceType="AWS::S3::Bucket")
         assert reply["result"] == result, statement
     assert check(policyDocument=trust({"AWS": "*"}), resourceType=TRUST)["result"] == "FAIL"
-
-
-def pigeonholes(holes=12):
-    """No request is allowed, because the keys cannot all differ. A search must try every order."""
-    keys, values = [f"a:k{n}" for n in range(holes + 1)], [str(n) for n in range(holes)]
-    allow = {"Action": "*", "Condition": {"StringEquals": dict.fromkeys(keys, values)}}
-    denies = [
-        {"Effect": "Deny", "Action": "*", "Condition": {"StringEquals": {one: it, other: it}}}
-        for index, one in enumerate(keys)
-        for other in keys[:index]
-        for it in values
-    ]
-    return policy(allow, *denies)
 
 
 def test_an_exhausted_search_is_undecided_while_checks_go_on(cluster):

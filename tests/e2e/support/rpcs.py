@@ -7,7 +7,7 @@ from support.clients import Json
 from support.cluster import Credentials
 
 REFUSED = {
-    "Access": "WhoCan WhatCan CompareAccess",
+    "Access": "WhoCan WhatCan CompareAccess ListFindings",
     "ApiKeys": "CreateApiKey ListApiKeys RevokeApiKey",
     "Instances": "RegisterInstance ListInstances RevokeInstance",
     "AuditTrail": "SearchTrail",

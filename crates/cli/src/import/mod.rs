@@ -17,7 +17,8 @@ use std::{
 };
 
 use clap::{Args, ValueEnum};
-use model::AccountId;
+use identity::analysis::Sandbox;
+use model::{AccountId, Timestamp};
 use serde_json::json;
 use wire::v1::{ImportMode, ImportOutcome, ImportResult};
 
@@ -100,6 +101,19 @@ impl Dump {
         }
         translate::check_unique_ids(&mut items);
         Ok(Self(items))
+    }
+
+    /// Loads a file into an account in memory, which keeps the file's account id.
+    pub(crate) fn sandbox(path: &Path, now: Timestamp) -> Result<Sandbox, Error> {
+        let failed = |cause| Error::Usage(format!("cannot load `{}`: {cause}", path.display()));
+        let Self(items) = Self::read(path)?;
+        let account = translate::source_account(&items).and_then(|account| account.parse().ok());
+        let account = account.ok_or_else(|| failed("it has no entity of an account".to_owned()))?;
+        if let Some((item, fault)) = items.iter().find_map(|one| Some((one, one.fault.as_ref()?))) {
+            return Err(failed(format!("{}: {fault}", item.entity.arn)));
+        }
+        let entities: Vec<_> = items.into_iter().map(|item| item.entity).collect();
+        Sandbox::load(account, now, &entities).map_err(failed)
     }
 
     /// Imports the file as `writ import` does without flags.

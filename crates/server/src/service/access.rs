@@ -1,35 +1,67 @@
-//! Lists the principals that have an access, one principal's access, and the effect of a change.
+//! Lists the principals that have an access, one principal's access, the effect of a change, and an
+//! account's findings.
 //!
 //! **Invariants.** A caller asks about its own account. Answers quote policies, so each question
 //! needs an action of its own. Each answer comes with its consistency token.
 
 use identity::{
-    AccessChange, CompareAccess, Holder, Listing, PrincipalAccess, WhoCan,
+    Holder, Listing, Page, PrincipalAccess, WhoCan,
+    analysis::{
+        Account, Edit, Effects, FindingKind, Findings, PRINCIPALS_MAX, Paths, Preview, Reach,
+    },
     authz::question::Ownership,
 };
 
-use super::{Call, Error, call::Permission};
+use super::{Call, Error, analysis, call::Permission};
+use crate::authz::checker;
 
 pub(crate) const LIST_PRINCIPALS: &str = "writ:ListPrincipalsWithAccess";
 pub(crate) const GET_ACCESS: &str = "writ:GetPrincipalAccess";
 
+/// A change to preview.
+pub(crate) struct Comparison {
+    pub(crate) edit: Edit,
+    pub(crate) context: Vec<(String, Vec<String>)>,
+    pub(crate) page: Page,
+    /// The most gains, and the most losses, to list for one principal.
+    pub(crate) differences_max: usize,
+}
+
 pub(crate) async fn who_can(
-    call: Call,
+    call: &Call,
     question: &WhoCan,
     ownership: Ownership,
     token: &str,
 ) -> Result<(Listing<Holder>, String), Error> {
     call.authorize(&Permission::Account(LIST_PRINCIPALS), token).await?;
     call.query(|node, ctx| {
-        Ok(identity::who_can_with(
-            node.identity(),
-            ctx.now,
-            ctx.caller.account,
-            question,
-            crate::authz::checker::ownership(node, ownership),
-        ))
+        let (account, ownership) = (ctx.caller.account, checker::ownership(node, ownership));
+        Ok(identity::who_can_with(node.identity(), ctx.now, account, question, ownership))
     })
     .await
+}
+
+/// [`who_can`], with the ways of the page's other principals.
+pub(crate) async fn who_can_with_paths(
+    call: &Call,
+    question: &WhoCan,
+    ownership: Ownership,
+    token: &str,
+) -> Result<(Listing<Holder>, Paths, String), Error> {
+    call.authorize(&Permission::Account(LIST_PRINCIPALS), token).await?;
+    // One read, so that both parts cover the same principals.
+    let started = call.query(|node, ctx| {
+        let (identity, account) = (node.identity(), ctx.caller.account);
+        let ownership = checker::ownership(node, ownership);
+        let holders = identity::who_can_with(identity, ctx.now, account, question, ownership);
+        let reach =
+            Reach::start(identity, (account, ctx.now), question, (ownership, &holders.items));
+        Ok((holders, reach))
+    });
+    let ((holders, reach), token) = started.await?;
+    let mut reach = reach.ok_or_else(too_many_principals)?;
+    let token = read_all(call, &mut reach.account, token).await?;
+    Ok((holders, analysis::run(|analyzer| reach.answer(analyzer)).await?, token))
 }
 
 pub(crate) async fn what_can(
@@ -53,12 +85,63 @@ pub(crate) async fn what_can(
 
 pub(crate) async fn compare(
     call: Call,
-    question: &CompareAccess,
+    Comparison { edit, context, page, differences_max }: Comparison,
     token: &str,
-) -> Result<(Listing<AccessChange>, String), Error> {
+) -> Result<(Effects, String), Error> {
     call.authorize(&Permission::Account("writ:ComparePrincipalAccess"), token).await?;
-    call.query(|node, ctx| {
-        identity::compare_access(node.identity(), ctx.now, ctx.caller.account, question)
-    })
-    .await
+    let read = call.query(|node, ctx| {
+        let (identity, account) = (node.identity(), ctx.caller.account);
+        if let Edit::Resolution(resolve) = &edit
+            && !identity.conflict(account, resolve.id)?.kind.has_preview()
+        {
+            return Ok(None);
+        }
+        Preview::read(identity, (account, ctx.now), &edit, &context, &page).map(Some)
+    });
+    let (preview, token) = read.await?;
+    let preview = preview.ok_or_else(|| {
+        Error::precondition("only a conflict about policies or memberships has a preview")
+    })?;
+    Ok((analysis::run(move |analyzer| preview.answer(analyzer, differences_max)).await?, token))
+}
+
+pub(crate) async fn findings(
+    call: Call,
+    kinds: Vec<FindingKind>,
+    unused_days: u32,
+    token: &str,
+) -> Result<(Findings, String), Error> {
+    call.authorize(&Permission::Account("writ:ListAccessFindings"), token).await?;
+    let unused_days = kinds.iter().any(|kind| kind.is_about_usage()).then_some(unused_days);
+    if unused_days.is_some() {
+        // These findings show the state of credentials, as that report does.
+        call.authorize(&Permission::Account("writ:GetComplianceReport"), "").await?;
+    }
+    let started = call.query(|node, ctx| {
+        Ok(Account::start(node.identity(), (ctx.caller.account, ctx.now), unused_days))
+    });
+    let (account, token) = started.await?;
+    let mut account = account.ok_or_else(too_many_principals)?;
+    let token = read_all(&call, &mut account, token).await?;
+    Ok((analysis::run(move |analyzer| account.findings(analyzer, &kinds)).await?, token))
+}
+
+/// Copies the rest of an account, and releases the state's lock after each page. Returns the
+/// consistency token of the last read.
+async fn read_all(call: &Call, account: &mut Account, mut token: String) -> Result<String, Error> {
+    while account.has_more() {
+        tokio::task::yield_now().await;
+        let read = call.query(|node, _| {
+            account.read_page(node.identity());
+            Ok(())
+        });
+        token = read.await?.1;
+    }
+    Ok(token)
+}
+
+fn too_many_principals() -> Error {
+    Error::precondition(format!(
+        "the account is over the limit of {PRINCIPALS_MAX} principals for this search"
+    ))
 }

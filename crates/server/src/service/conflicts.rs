@@ -49,11 +49,15 @@ pub(crate) async fn resolve(
     choice: &str,
     token: String,
 ) -> Result<String, Error> {
-    let resolve = Resolve { id: conflict_id(id)?, choice: parse_choice(choice)? };
+    let resolve = resolution(id, choice)?;
     let parameters = json!({ "conflictId": id, "choice": resolve.choice.to_string() });
     let operation =
         Operation { token, ..Operation::new(WRIT, "ResolveConflict", RESOLVE, parameters) };
     Ok(call.command(operation, Command::ResolveConflict(resolve)).await?.1)
+}
+
+pub(crate) fn resolution(id: &str, choice: &str) -> Result<Resolve, Error> {
+    Ok(Resolve { id: conflict_id(id)?, choice: parse_choice(choice)? })
 }
 
 /// A subscription to the conflicts of the caller's account.

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::{NAME_HINT, PATH_HINT, POLICY, detail};
 use crate::{
-    Call, Page, Request, Result, document,
+    Change, Page, Request, Result, document,
     form::{Control, Form},
     request::{card, text},
 };
@@ -98,6 +98,6 @@ fn effect(request: &Request<'_>, document: &str) -> Result<Value> {
     let policy = request.fields.get("PolicyArn");
     Ok(json!({
         "diff": document::diff(&default_document(request, policy)?, document),
-        "access": card(request.backend.call(Call::CompareAccess { policy, document })),
+        "access": request.preview(Change::Document { policy, document }),
     }))
 }

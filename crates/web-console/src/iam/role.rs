@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::{NAME_HINT, PATH_HINT, ROLE, detail, permissions};
 use crate::{
-    Page, Request, Result, document,
+    Change, Page, Request, Result, document,
     form::{Control, Form},
     request::text,
 };
@@ -42,8 +42,11 @@ pub(super) fn pages() -> Vec<Page> {
                 Ok(Value::Null)
             })
             .review(|request| {
+                let role = request.fields.get("RoleName");
                 let new = request.fields.get("PolicyDocument");
-                Ok(json!({ "diff": document::diff(&trust_policy(request)?, new) }))
+                let access = request.preview(Change::Trust { role, document: new });
+                let diff = document::diff(&trust_policy(request)?, new);
+                Ok(json!({ "diff": diff, "access": access }))
             })
             .tab("trust")
             .at("roles/trust"),

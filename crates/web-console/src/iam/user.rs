@@ -36,6 +36,7 @@ pub(super) fn pages() -> Vec<Page> {
             .at("users/enable"),
         USER.form("Add to group", "AddUserToGroup", "User added to the group.")
             .input("GroupName", "Group", Control::Pick(GROUP))
+            .preview(group::preview_joining)
             .tab("groups")
             .at("users/groups/add"),
         group::remove_member().tab("groups").at("users/groups/remove"),

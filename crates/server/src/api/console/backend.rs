@@ -7,20 +7,16 @@ use std::{
 };
 
 use aws_api::Service;
-use identity::{
-    Caller, Command, CompareAccess, NewVersion, PRINCIPALS_PER_PAGE_MAX, Page, PolicyChange,
-};
+use identity::{Caller, Command};
 use serde_json::Value;
 use tokio::runtime::Handle;
-use web_console::{Backend, Call, Failure, Parameters, Response};
+use web_console::{Backend, Call, Change, Failure, Parameters, Response};
 
-use super::{WRITTEN_COOKIE, views, visit::Visit};
+use super::{WRITTEN_COOKIE, preview, views, visit::Visit};
 use crate::{
     api::edge::check_messages,
     authz::check::{Check, Decided, Detail, Requester, Subject},
-    service::{
-        Error, access, catalog, conflicts, directory::DirectoryCalls, iam, status, trail, waits,
-    },
+    service::{Error, catalog, conflicts, directory::DirectoryCalls, iam, status, trail, waits},
 };
 
 /// The calls of one request. Use it only on a blocking thread.
@@ -91,18 +87,9 @@ impl<'a> Calls<'a> {
                 .await?
             }
             Call::CompareAccess { policy, document } => {
-                let policy = policy
-                    .parse()
-                    .map_err(|_| Failure::new(400, "The policy's ARN is not valid."))?;
-                let change = PolicyChange::Version {
-                    policy,
-                    from: None,
-                    to: NewVersion::Text(document.into()),
-                };
-                let page = Page { marker: None, max_items: PRINCIPALS_PER_PAGE_MAX };
-                let question = CompareAccess { change, context: Vec::new(), page };
-                views::differences(access::compare(call, &question, "").await?.0)
+                preview::effects(call, Change::Document { policy, document }).await?
             }
+            Call::Preview(change) => preview::effects(call, change).await?,
         })
     }
 

@@ -9,6 +9,7 @@ mod backend;
 mod csrf;
 mod forward;
 pub(crate) mod pages;
+mod preview;
 mod render;
 pub mod routes;
 mod signin;

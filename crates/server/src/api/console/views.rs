@@ -1,13 +1,14 @@
 //! Converts the results of operations into template variables. Enums keep their protobuf names.
 
 use identity::{
-    AccessChange, Listing,
+    Listing,
+    analysis::{Effect, Effects, PrincipalEffect},
     merge::conflict::{Conflict, ConflictEntity},
 };
 use serde_json::{Value, json};
 use wire::v1;
 
-use crate::api::edge::check_messages::verdict;
+use crate::api::edge::differences;
 
 /// The silence after which the console shows a node as unreachable.
 const SILENT_AFTER_MS: u64 = 5_000;
@@ -54,6 +55,7 @@ pub(super) fn conflicts(listing: Listing<Conflict>) -> Value {
 pub(super) fn conflict(conflict: Conflict) -> Value {
     let Conflict { id, kind, entity, field, sides, withheld, ways_out } = conflict;
     let ConflictEntity { noun, name, arn, id: unique_id } = entity;
+    let has_preview = kind.has_preview();
     let (id, kind, unique_id) = (id.to_string(), kind.word(), unique_id.to_string());
     let sides = list(&sides, |side| {
         json!({
@@ -72,16 +74,13 @@ pub(super) fn conflict(conflict: Conflict) -> Value {
     json!({
         "id": id, "kind": kind, "noun": noun, "name": name, "arn": arn, "field": field,
         "unique_id": unique_id, "sides": sides, "withheld": withheld, "options": options,
+        "has_preview": has_preview,
     })
 }
 
 pub(super) fn decision(reply: v1::CheckReply) -> Value {
     let verdict = reply.verdict().as_str_name();
     let explanation = reply.explanation.unwrap_or_default();
-    let statement = |statement: &v1::Statement| {
-        let v1::Statement { policy, sid, index, allows } = statement;
-        json!({ "policy": policy, "sid": sid, "index": index, "allows": allows })
-    };
     let change = |change: &v1::Change| {
         let v1::Change { key, wanted, wanted_absent, .. } = change;
         json!({ "key": key, "wanted": wanted, "absent": wanted_absent })
@@ -101,14 +100,40 @@ pub(super) fn decision(reply: v1::CheckReply) -> Value {
     })
 }
 
-pub(super) fn differences(listing: Listing<AccessChange>) -> Value {
-    let rows = list(&listing.items, |row| {
-        json!({
-            "principal": row.principal.as_str(), "action": row.action, "resource": row.resource,
-            "before": verdict(row.before).as_str_name(), "after": verdict(row.after).as_str_name(),
+pub(super) fn effects(Effects { own, principals, compared, next }: Effects) -> Value {
+    let rows = |effect: &Effect| {
+        list(&differences::of(effect), |row| {
+            json!({
+                "gains": row.after() == v1::Verdict::Allow,
+                "actions": row.action_pattern, "resources": row.resource_pattern,
+                "action": row.action, "resource": row.resource,
+                "caller": row.caller, "conditions": row.conditions,
+                "statement": row.statement.as_ref().map(statement),
+                "denials": list(&row.denials, statement),
+                "undecided": row.undecided, "has_more": row.has_more,
+            })
         })
-    });
-    json!({ "rows": rows, "partial": listing.next.is_some() })
+    };
+    let entity = |PrincipalEffect { principal, effect }| json!({ "name": principal.resource(), "rows": rows(&effect) });
+    // Principals whose rows read the same share one table.
+    let mut groups: Vec<(Value, Vec<&str>)> = Vec::new();
+    for PrincipalEffect { principal, effect } in &principals {
+        let rows = rows(effect);
+        match groups.iter_mut().find(|(known, _)| *known == rows) {
+            Some((_, members)) => members.push(principal.resource()),
+            None => groups.push((rows, vec![principal.resource()])),
+        }
+    }
+    json!({
+        "groups": list(&groups, |(rows, members)| json!({ "rows": rows, "principals": members })),
+        "own": own.map(entity),
+        "compared": compared,
+        "partial": next.is_some(),
+    })
+}
+
+fn statement(v1::Statement { policy, sid, index, allows }: &v1::Statement) -> Value {
+    json!({ "policy": policy, "sid": sid, "index": index, "allows": allows })
 }
 
 fn list<T>(items: &[T], view: impl Fn(&T) -> Value) -> Value {

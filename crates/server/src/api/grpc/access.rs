@@ -1,23 +1,25 @@
 //! The `Access` service: decodes questions about access, and encodes their answers.
 
+mod compare;
+mod findings;
+
 use std::sync::Arc;
 
 use identity::{
-    CompareAccess, Holder, NewVersion, PRINCIPALS_PER_PAGE_MAX, Page, PolicyChange,
-    PrincipalAccess, WhoCan, authz::question::Ownership,
+    Holder, PRINCIPALS_PER_PAGE_MAX, Page, PrincipalAccess, WhoCan,
+    analysis::{Gaps, Path, Step},
+    authz::question::Ownership,
 };
 use rpc::v1::access_server::Access;
 use tonic::Request;
-use wire::v1::{self, compare_access_request::Change, version_change::To};
+use wire::v1;
 
-use super::{Guard, Reply, authorization::question_limits, serve, too_long};
+use super::{Guard, Reply, authorization::question_limits, events::Events, serve, too_long};
 use crate::{
     api::edge::check_messages,
     service::{Call, Error, access},
 };
 
-/// Policies that a group may get or lose in one question.
-const POLICIES_MAX: usize = 100;
 /// The longest marker, in bytes.
 const MARKER_BYTES_MAX: usize = 128;
 
@@ -40,6 +42,8 @@ impl AccessQuestions {
 
 #[tonic::async_trait]
 impl Access for AccessQuestions {
+    type ListFindingsStream = Events<v1::ListFindingsReply>;
+
     async fn who_can(&self, request: Request<v1::WhoCanRequest>) -> Reply<v1::WhoCanReply> {
         serve(&self.guard, "WhoCan", request, |call, message| {
             holders(call, message, self.ownership)
@@ -55,7 +59,14 @@ impl Access for AccessQuestions {
         &self,
         request: Request<v1::CompareAccessRequest>,
     ) -> Reply<v1::CompareAccessReply> {
-        serve(&self.guard, "CompareAccess", request, differences).await
+        serve(&self.guard, "CompareAccess", request, compare::differences).await
+    }
+
+    async fn list_findings(
+        &self,
+        request: Request<v1::ListFindingsRequest>,
+    ) -> Reply<Self::ListFindingsStream> {
+        serve(&self.guard, "ListFindings", request, findings::list).await
     }
 }
 
@@ -64,13 +75,31 @@ async fn holders(
     message: v1::WhoCanRequest,
     ownership: Ownership,
 ) -> Result<v1::WhoCanReply, Error> {
-    let v1::WhoCanRequest { action, resource, context, max_items, marker, consistency_token } =
-        message;
+    let v1::WhoCanRequest {
+        action,
+        resource,
+        context,
+        max_items,
+        marker,
+        consistency_token: token,
+        with_paths,
+    } = message;
     question_limits("", &action, &resource, &context)?;
     let (context, page) = (pairs(context), page(max_items, marker)?);
     let question = WhoCan { action, resource, context, page };
-    let (listing, consistency_token) =
-        access::who_can(call, &question, ownership, &consistency_token).await?;
+    let (listing, paths, gaps, consistency_token) = if with_paths {
+        let (listing, paths, token) =
+            access::who_can_with_paths(&call, &question, ownership, &token).await?;
+        (listing, paths.found, Some(gaps(paths.gaps)), token)
+    } else {
+        let (listing, token) = access::who_can(&call, &question, ownership, &token).await?;
+        (listing, Vec::new(), None, token)
+    };
+    let path = |Path { principal, unique_id, steps }| v1::AccessPath {
+        principal: principal.to_string(),
+        unique_id: unique_id.to_string(),
+        steps: steps.into_iter().map(step).collect(),
+    };
     let holder = |Holder { arn, unique_id, statements }| v1::AccessHolder {
         principal: arn.to_string(),
         unique_id: unique_id.to_string(),
@@ -78,6 +107,8 @@ async fn holders(
     };
     Ok(v1::WhoCanReply {
         holders: listing.items.into_iter().map(holder).collect(),
+        paths: paths.into_iter().map(path).collect(),
+        gaps,
         marker: listing.next.unwrap_or_default(),
         consistency_token,
     })
@@ -100,29 +131,15 @@ async fn grants(call: Call, message: v1::WhatCanRequest) -> Result<v1::WhatCanRe
     })
 }
 
-async fn differences(
-    call: Call,
-    message: v1::CompareAccessRequest,
-) -> Result<v1::CompareAccessReply, Error> {
-    let v1::CompareAccessRequest { change, context, max_items, marker, consistency_token } =
-        message;
-    question_limits("", "", "", &context)?;
-    let change = policy_change(change)?;
-    let (context, page) = (pairs(context), page(max_items, marker)?);
-    let question = CompareAccess { change, context, page };
-    let (listing, consistency_token) = access::compare(call, &question, &consistency_token).await?;
-    let difference = |one: identity::AccessChange| v1::AccessDifference {
-        principal: one.principal.to_string(),
-        action: one.action,
-        resource: one.resource,
-        before: check_messages::verdict(one.before).into(),
-        after: check_messages::verdict(one.after).into(),
-    };
-    Ok(v1::CompareAccessReply {
-        differences: listing.items.into_iter().map(difference).collect(),
-        marker: listing.next.unwrap_or_default(),
-        consistency_token,
-    })
+fn step(Step { principal, action, resource, conditions, statements }: Step) -> v1::AccessStep {
+    let statements = statements.into_iter().map(check_messages::statement).collect();
+    v1::AccessStep { principal, action, resource, conditions, statements }
+}
+
+fn gaps(Gaps { undecided, is_cut_short, has_longer_paths }: Gaps) -> v1::SearchGaps {
+    let each = |(principal, cause)| v1::UndecidedPrincipal { principal, cause };
+    let undecided = undecided.into_iter().map(each).collect();
+    v1::SearchGaps { undecided, cut_short: is_cut_short, longer_paths: has_longer_paths }
 }
 
 fn pairs(context: Vec<v1::ContextEntry>) -> Vec<(String, Vec<String>)> {
@@ -138,39 +155,6 @@ fn page(max_items: u32, marker: String) -> Result<Page, Error> {
         max => usize::try_from(max).unwrap_or(usize::MAX),
     };
     Ok(Page { marker: Some(marker).filter(|marker| !marker.is_empty()), max_items })
-}
-
-fn policy_change(change: Option<Change>) -> Result<PolicyChange, Error> {
-    fn read<T: std::str::FromStr>(field: &str, text: &str) -> Result<T, Error> {
-        text.parse()
-            .map_err(|_| Error::invalid(format!("`{field}` is not a valid ARN of that type")))
-    }
-    match change {
-        Some(Change::Version(v1::VersionChange { policy, from, to })) => {
-            let to = match to {
-                Some(To::Version(version)) => NewVersion::Stored(version),
-                Some(To::Document(text)) => NewVersion::Text(text),
-                None => return Err(Error::invalid("`version.to` is missing")),
-            };
-            let (policy, from) = (read("version.policy", &policy)?, Some(from));
-            Ok(PolicyChange::Version { policy, from: from.filter(|from| !from.is_empty()), to })
-        }
-        Some(Change::Group(v1::GroupChange { group, attach, detach })) => {
-            if attach.len() + detach.len() > POLICIES_MAX {
-                let message = format!("`group` is over its limit of {POLICIES_MAX} policies");
-                return Err(Error::invalid(message));
-            }
-            let all = |field: &str, arns: Vec<String>| {
-                arns.iter().map(|arn| read(field, arn)).collect::<Result<Vec<_>, Error>>()
-            };
-            Ok(PolicyChange::Group {
-                group: read("group.group", &group)?,
-                attach: all("group.attach", attach)?,
-                detach: all("group.detach", detach)?,
-            })
-        }
-        None => Err(Error::invalid("`change` is missing")),
-    }
 }
 
 fn grant(grant: policy::Grant) -> v1::AccessGrant {

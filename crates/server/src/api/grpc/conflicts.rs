@@ -111,6 +111,7 @@ fn wire_conflict(conflict: Conflict) -> v1::Conflict {
     v1::Conflict {
         id: id.to_string(),
         kind: kind.word().to_owned(),
+        has_preview: kind.has_preview(),
         noun: noun.to_owned(),
         name,
         arn,

@@ -1,23 +1,28 @@
-//! `writ access`: who may do what, and whose access a change of policies would change.
+//! `writ access`: the principals that have an access, the effect of a change, and findings.
 //!
-//! **Invariants.** All pages are shown. Nothing is written.
+//! **Invariants.** All pages are shown. Nothing is written. An answer that may be incomplete says
+//! so, and does not end with 0.
 //!
 //! **Must not know:** how decisions are made.
 
+mod arguments;
+pub(crate) mod compare;
+mod findings;
+
 use rpc::v1::access_client::AccessClient;
 use wire::v1::{
-    AccessDifference, AccessGrant, AccessHolder, CompareAccessRequest, GroupChange, ServiceAccess,
-    Verdict, VersionChange, WhatCanReply, WhatCanRequest, WhoCanRequest,
-    compare_access_request::Change, version_change::To,
+    AccessGrant, AccessHolder, AccessPath, AccessStep, SearchGaps, ServiceAccess, Verdict,
+    WhatCanReply, WhatCanRequest, WhoCanRequest,
 };
 
+pub(crate) use self::arguments::Access;
+use self::arguments::{WhatCan, WhoCan};
 use crate::{
     Common, Environment, Exit, Output,
-    arguments::{Access, Compare, WhatCan, WhoCan},
     check::{group, line, place},
     exit::Error,
-    policy,
     session::{Connection, Prefer, Session, request},
+    table::plain,
 };
 
 pub(crate) async fn run(
@@ -26,11 +31,13 @@ pub(crate) async fn run(
     output: &mut Output<'_>,
 ) -> Result<Exit, Error> {
     match command {
-        Access::WhoCan(question) => who_can(question, environment, output).await?,
-        Access::WhatCan(question) => what_can(question, environment, output).await?,
-        Access::Compare(question) => compare(question, environment, output).await?,
+        Access::WhoCan(question) => who_can(question, environment, output).await,
+        Access::WhatCan(question) => {
+            what_can(question, environment, output).await.map(|()| Exit::Ok)
+        }
+        Access::Compare(question) => compare::run(*question, environment, output).await,
+        Access::Findings(question) => findings::run(question, environment, output).await,
     }
-    Ok(Exit::Ok)
 }
 
 async fn client(
@@ -42,29 +49,78 @@ async fn client(
 }
 
 async fn who_can(
-    WhoCan { action, resource, context, common }: WhoCan,
+    WhoCan { action, resource, context, direct, common }: WhoCan,
     environment: &Environment,
     output: &mut Output<'_>,
-) -> Result<(), Error> {
+) -> Result<Exit, Error> {
     let mut client = client(&common, environment).await?;
-    let mut question = WhoCanRequest {
-        action,
-        resource,
-        context: group(context),
-        max_items: 0,
-        marker: String::new(),
-        consistency_token: String::new(),
-    };
+    let (context, with_paths) = (group(context), !direct);
+    let mut question =
+        WhoCanRequest { action, resource, context, with_paths, ..Default::default() };
+    let mut missing = Vec::new();
     loop {
         let reply = client.who_can(request(question.clone())).await.map_err(Error::Refused)?;
         let reply = reply.into_inner();
-        output.result(&reply.holders.iter().map(holder).collect::<String>())?;
+        let entries = reply.holders.iter().map(holder).chain(reply.paths.iter().map(path));
+        output.result(&plain(&entries.collect::<String>()))?;
+        missing.extend(reply.gaps.iter().flat_map(gaps));
         if reply.marker.is_empty() {
-            return Ok(());
+            if with_paths && reply.gaps.is_none() {
+                output
+                    .progress("this node's release does not search for conditions or chains\n")?;
+            }
+            return warn_of_gaps(missing, output);
         }
         // Later pages come from no older state.
         (question.marker, question.consistency_token) = (reply.marker, reply.consistency_token);
     }
+}
+
+fn path(AccessPath { principal, unique_id, steps }: &AccessPath) -> String {
+    let how = match steps.as_slice() {
+        [only] if only.conditions.is_empty() => "",
+        [_] => ", under conditions",
+        _ => ", through roles",
+    };
+    let mut text = format!("{principal} ({unique_id}){how}\n");
+    write_steps(&mut text, principal, steps);
+    text
+}
+
+/// Numbers the steps if there are several. It names each caller other than `principal`.
+fn write_steps(text: &mut String, principal: &str, steps: &[AccessStep]) {
+    for (step, number) in steps.iter().zip(1..) {
+        let AccessStep { principal: caller, action, resource, conditions, statements } = step;
+        let number = if steps.len() > 1 { format!("{number}. ") } else { String::new() };
+        let caller = if caller == principal { String::new() } else { format!("as {caller}: ") };
+        line(text, format_args!("  {number}{caller}{action} on {resource}"));
+        let indent = " ".repeat(2 + number.len().max(2));
+        if !conditions.is_empty() {
+            line(text, format_args!("{indent}when {}", conditions.join(" and ")));
+        }
+        for statement in statements {
+            line(text, format_args!("{indent}by {}", place(statement, None)));
+        }
+    }
+}
+
+/// Returns a sentence for each part that an answer lacks.
+fn gaps(SearchGaps { undecided, cut_short, longer_paths }: &SearchGaps) -> Vec<String> {
+    let each = undecided.iter().map(|one| format!("{} is undecided: {}", one.principal, one.cause));
+    let others = [
+        cut_short.then_some("the search stopped at its limit of steps"),
+        longer_paths.then_some("some paths are longer than the search follows"),
+    ];
+    each.chain(others.into_iter().flatten().map(str::to_owned)).collect()
+}
+
+fn warn_of_gaps(mut missing: Vec<String>, output: &mut Output<'_>) -> Result<Exit, Error> {
+    missing.sort();
+    missing.dedup();
+    for gap in &missing {
+        output.progress(&plain(&format!("incomplete: {gap}\n")))?;
+    }
+    Ok(if missing.is_empty() { Exit::Ok } else { Exit::Undecided })
 }
 
 fn holder(AccessHolder { principal, unique_id, statements }: &AccessHolder) -> String {
@@ -126,56 +182,4 @@ fn grant(text: &mut String, grant: &AccessGrant) {
     for denial in &grant.denials {
         line(text, format_args!("    limited by {}", place(denial, None)));
     }
-}
-
-async fn compare(
-    question: Compare,
-    environment: &Environment,
-    output: &mut Output<'_>,
-) -> Result<(), Error> {
-    let Compare { policy: arn, from, to, document, group: of_group, attach, detach, .. } = question;
-    let Compare { context, common, .. } = question;
-    let change = match (arn, of_group) {
-        (Some(arn), _) => {
-            let to = match (to, document) {
-                (Some(version), _) => Some(To::Version(version)),
-                (None, Some(file)) => Some(To::Document(policy::read(&file)?)),
-                (None, None) => None,
-            };
-            let from = from.unwrap_or_default();
-            Change::Version(VersionChange { policy: arn, from, to })
-        }
-        (None, of_group) => {
-            Change::Group(GroupChange { group: of_group.unwrap_or_default(), attach, detach })
-        }
-    };
-    let mut client = client(&common, environment).await?;
-    let mut question = CompareAccessRequest {
-        change: Some(change),
-        context: group(context),
-        max_items: 0,
-        marker: String::new(),
-        consistency_token: String::new(),
-    };
-    loop {
-        let reply =
-            client.compare_access(request(question.clone())).await.map_err(Error::Refused)?;
-        let reply = reply.into_inner();
-        output.result(&reply.differences.iter().map(difference).collect::<String>())?;
-        if reply.marker.is_empty() {
-            return Ok(());
-        }
-        (question.marker, question.consistency_token) = (reply.marker, reply.consistency_token);
-    }
-}
-
-fn difference(one: &AccessDifference) -> String {
-    let word = |verdict: Verdict| match verdict {
-        Verdict::Allow => "allow",
-        Verdict::ExplicitDeny => "deny (explicit)",
-        Verdict::ImplicitDeny | Verdict::Unspecified => "deny (implicit)",
-    };
-    let (before, after) = (word(one.before()), word(one.after()));
-    let AccessDifference { principal, action, resource, before: _, after: _ } = one;
-    format!("{principal}: {action} on {resource}: {before} -> {after}\n")
 }

@@ -8,18 +8,16 @@ use std::{fmt::Write as _, path::Path};
 
 use ::policy::{Finding, Position, Severity, Upload, lint_upload_with};
 
+use super::decode;
 use crate::{
     Exit, Output,
-    arguments::{Lint, Policy, PolicyKind},
+    arguments::{Lint, PolicyKind},
     exit::Error,
-    text_file::{self, Encoding},
+    text_file::Encoding,
 };
 
-/// More bytes than any document has that is read.
-const FILE_BYTES_MAX: u64 = 4 * model::limits::POLICY_DOCUMENT_CHARS_MAX as u64;
-
-pub(crate) fn run(command: Policy, output: &mut Output<'_>) -> Result<Exit, Error> {
-    let Policy::Lint(Lint { file, kind, trust, catalog }) = command;
+pub(super) fn run(arguments: Lint, output: &mut Output<'_>) -> Result<Exit, Error> {
+    let Lint { file, kind, trust, catalog } = arguments;
     let (text, encoding) = decode(&file)?;
     let mut findings = Vec::from_iter(encoding_error(encoding));
     let upload = if trust { Upload::Trust } else { upload(kind) };
@@ -27,16 +25,6 @@ pub(crate) fn run(command: Policy, output: &mut Output<'_>) -> Result<Exit, Erro
     let (text, exit) = render(&file, &findings);
     output.result(&text)?;
     Ok(exit)
-}
-
-/// Reads a policy file in any supported encoding.
-pub(crate) fn read(file: &Path) -> Result<String, Error> {
-    decode(file).map(|(text, _)| text)
-}
-
-fn decode(file: &Path) -> Result<(String, Encoding), Error> {
-    text_file::read_up_to(file, FILE_BYTES_MAX)
-        .map_err(|error| Error::Usage(format!("cannot read `{}`: {error}", file.display())))
 }
 
 /// AWS clients do not convert a file's encoding, so an upload of such a file fails.
@@ -106,17 +94,5 @@ mod tests {
         );
         assert_eq!(exit, Exit::Ok);
         assert_eq!(linted("{").1, Exit::Error);
-    }
-
-    #[test]
-    fn a_file_is_read_up_to_its_limit() {
-        let directory = tempfile::tempdir().unwrap();
-        let file = directory.path().join("p.json");
-        let max = usize::try_from(FILE_BYTES_MAX).unwrap();
-        std::fs::write(&file, " ".repeat(max)).unwrap();
-        assert_eq!(read(&file).unwrap().len(), max);
-        std::fs::write(&file, " ".repeat(max + 1)).unwrap();
-        assert!(read(&file).unwrap_err().to_string().contains("is over the limit of 524288 bytes"));
-        assert!(read(directory.path()).is_err());
     }
 }

@@ -1,0 +1,177 @@
+//! `writ policy diff`: proves that one policy file allows no more than another.
+//!
+//! **Invariants.** Only a proof ends with 0.
+
+use std::{path::Path, sync::Arc};
+
+use ::policy::{
+    Document, DocumentKind, MatchedStatement, Problem, TrustGrant,
+    analysis::{
+        Analyzer, Callers, Difference, Differences, Policies, Requests, ResourcePolicy, Rest,
+    },
+};
+use serde_json::{Value, json};
+
+use super::{malformed, read};
+use crate::{
+    Error, Exit, Output,
+    arguments::{PolicyDiff, PolicyKind},
+    check::line,
+    options::Format,
+    table::plain,
+};
+
+/// The most gains, and the most losses, that the command lists.
+const DIFFERENCES_MAX: usize = 100;
+
+/// One of the two files.
+struct Side<'a> {
+    file: &'a Path,
+    document: Arc<Document>,
+}
+
+pub(super) fn run(arguments: &PolicyDiff, output: &mut Output<'_>) -> Result<Exit, Error> {
+    let PolicyDiff { old, new, kind, alone, account, output: format } = arguments;
+    let (old, new) = (Side::read(old, *kind)?, Side::read(new, *kind)?);
+    if old.has_principals() != new.has_principals() {
+        return Err(Error::Usage(
+            "only one of the policies has a `Principal`, so they are of different kinds".to_owned(),
+        ));
+    }
+    let (analyzer, all) = (Analyzer::new(), Requests::default());
+    let compare = |new: &Side<'_>, old: &Side<'_>| match alone {
+        true => analyzer.differences(&new.policies(), &old.policies(), &all, DIFFERENCES_MAX),
+        false => analyzer.widenings(&new.document, &old.document, &all, DIFFERENCES_MAX),
+    };
+    let (mut gained, lost) = (compare(&new, &old), compare(&old, &new));
+    let mut notes = Vec::new();
+    if new.has_principals() && gained.is_proved_empty() {
+        let within =
+            Requests { callers: account.map_or(Callers::All, Callers::Within), ..all.clone() };
+        let mut direct =
+            analyzer.differences(&new.naming(), &old.naming(), &within, DIFFERENCES_MAX);
+        for caller in direct.found.iter_mut().filter_map(|one| one.example.caller.as_mut()) {
+            notes.extend(account.is_none().then(|| {
+                format!(
+                    "within its own account, {caller} needs no permission of its own; \
+                     --account counts that as wider"
+                )
+            }));
+            *caller += ", without a permission of its own";
+        }
+        notes.dedup();
+        if account.is_some() {
+            gained = direct;
+        }
+    }
+    let (exit, verdict) = match gained.rest {
+        _ if !gained.found.is_empty() => (Exit::Denied, "wider"),
+        Rest::Nothing if lost.is_proved_empty() => (Exit::Ok, "equivalent"),
+        Rest::Nothing => (Exit::Ok, "no wider"),
+        Rest::More | Rest::Undecided(_) => (Exit::Undecided, "undecided"),
+    };
+    output.result(&match format {
+        Format::Json => {
+            let (gained, lost) = (to_json(&gained, [&new, &old]), to_json(&lost, [&old, &new]));
+            format!(
+                "{:#}\n",
+                json!({ "result": verdict, "gained": gained, "lost": lost, "notes": notes })
+            )
+        }
+        Format::Table => {
+            let mut text =
+                describe('+', &gained, [&new, &old]) + &describe('-', &lost, [&old, &new]);
+            notes.iter().for_each(|note| line(&mut text, format_args!("note: {note}")));
+            let proof = if exit == Exit::Ok { " (proved)" } else { "" };
+            plain(&format!("{text}{}: {verdict}{proof}\n", new.file.display()))
+        }
+    })?;
+    Ok(exit)
+}
+
+impl<'a> Side<'a> {
+    fn read(file: &'a Path, kind: Option<PolicyKind>) -> Result<Self, Error> {
+        let text = read(file)?;
+        let parse = |kind| Document::parse_for_analysis(&text, kind);
+        let parsed = match kind {
+            Some(PolicyKind::Trust | PolicyKind::Resource) => parse(DocumentKind::Resource),
+            Some(PolicyKind::Session) => parse(DocumentKind::Session),
+            Some(_) => parse(DocumentKind::Identity),
+            None if text.contains("Principal\"") => {
+                parse(DocumentKind::Identity).or_else(|error| match parse(DocumentKind::Resource) {
+                    Err(other) if other.problem == Problem::NoPrincipal => Err(error),
+                    parsed => parsed,
+                })
+            }
+            None => parse(DocumentKind::Identity),
+        };
+        Ok(Self { file, document: Arc::new(parsed.map_err(|error| malformed(file, &error))?) })
+    }
+
+    fn has_principals(&self) -> bool {
+        self.document.principals().next().is_some()
+    }
+
+    fn policies(&self) -> Policies {
+        Policies::of(Arc::clone(&self.document))
+    }
+
+    /// Returns the policy for the callers that it names by themselves.
+    fn naming(&self) -> Policies {
+        let Policies::Resource(policy) = self.policies() else { return self.policies() };
+        Policies::Resource(ResourcePolicy { least_grant: TrustGrant::Direct, ..policy })
+    }
+
+    /// Returns the file and line of each statement.
+    fn places(&self) -> impl Fn(&MatchedStatement) -> String {
+        let positions = self.document.statement_positions();
+        move |MatchedStatement { index, sid, .. }| {
+            let at = positions.get(*index).map_or(0, |(start, _)| start.line);
+            let sid = sid.as_ref().map(|sid| format!(" `{sid}`")).unwrap_or_default();
+            format!("statement {index}{sid} at {}:{at}", self.file.display())
+        }
+    }
+}
+
+/// The first side allows the differences, and the second does not.
+fn describe(sign: char, listed: &Differences, sides: [&Side<'_>; 2]) -> String {
+    let ([allowing, refusing], mut text) = (sides.map(Side::places), String::new());
+    for Difference {
+        actions, resources, example, statement, needs_another_policy, refusal, ..
+    } in &listed.found
+    {
+        line(&mut text, format_args!("{sign} {actions} on {resources}\n    example: {example}"));
+        if *needs_another_policy {
+            line(&mut text, format_args!("    if another policy allows it"));
+        } else {
+            line(&mut text, format_args!("    allowed by {}", allowing(statement)));
+        }
+        for denial in &refusal.statements {
+            line(&mut text, format_args!("    denied by {}", refusing(denial)));
+        }
+    }
+    match listed.rest {
+        Rest::Nothing => {}
+        Rest::More => line(&mut text, format_args!("{sign} and more")),
+        Rest::Undecided(cause) => line(&mut text, format_args!("{sign} undecided: {cause}")),
+    }
+    text
+}
+
+fn to_json(listed: &Differences, sides: [&Side<'_>; 2]) -> Value {
+    let [allowing, refusing] = sides.map(Side::places);
+    let entry = |one: &Difference| {
+        let example = &one.example;
+        json!({
+            "action_pattern": one.actions, "resource_pattern": one.resources,
+            "action": example.action, "resource": example.resource, "caller": example.caller,
+            "conditions": example.condition_phrases(),
+            "allowed_by": (!one.needs_another_policy).then(|| allowing(&one.statement)),
+            "denied_by": Value::from_iter(one.refusal.statements.iter().map(&refusing)),
+        })
+    };
+    let undecided =
+        if let Rest::Undecided(cause) = listed.rest { Some(cause.to_string()) } else { None };
+    let entries = Value::from_iter(listed.found.iter().map(entry));
+    json!({ "entries": entries, "has_more": listed.rest == Rest::More, "undecided": undecided })
+}

@@ -1,0 +1,331 @@
+//! Runs the examples and proofs of test files, and records the statements that decide them.
+
+use std::{
+    sync::Arc,
+    time::{SystemTime, UNIX_EPOCH},
+};
+
+use ::policy::{
+    ContextValue, Document, DocumentKind, Explanation, Layers, MatchedStatement, Severity, Source,
+    SourceLabel, Verdict,
+    analysis::{Analyzer, Answer, Policies, Texts},
+    catalog::Catalog,
+    lint_with,
+};
+use identity::authz::question::Question;
+use model::{Arn, Timestamp};
+use serde_json::json;
+use toml::Spanned;
+
+use super::{
+    file::{self, Expect, Never, Test, TestFile},
+    report::{Case, Report, Statement},
+    subject::{self, Subject},
+};
+use crate::Error;
+
+/// The most counterexamples that one failed proof lists.
+const FAILURES_MAX: usize = 10;
+
+pub(super) struct Runner {
+    catalog: Catalog,
+    now: Timestamp,
+    report: Report,
+}
+
+impl Runner {
+    pub(super) fn new(catalog: Catalog) -> Self {
+        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        Self { catalog, now: Timestamp::from_secs(now.as_secs()), report: Report::default() }
+    }
+
+    pub(super) fn into_report(self) -> Report {
+        self.report
+    }
+
+    pub(super) fn run(&mut self, file: &TestFile) -> Result<(), Error> {
+        let subject = Subject::load(file, self.now)?;
+        if let Subject::Files(layers) = &subject {
+            self.register(layers);
+        }
+        for test in &file.content.test {
+            let policy = test.get_ref().resource_policy.as_ref();
+            let policy = policy
+                .map(|path| subject::document(file, path, DocumentKind::Resource))
+                .transpose()?;
+            self.test(file, &subject, test, policy.as_ref())
+                .map_err(|cause| file.fault(&test.span(), cause))?;
+        }
+        for never in &file.content.never {
+            self.prove(file, &subject, never).map_err(|cause| file.fault(&never.span(), cause))?;
+        }
+        Ok(())
+    }
+
+    fn test(
+        &mut self,
+        file: &TestFile,
+        subject: &Subject,
+        spanned: &Spanned<Test>,
+        resource_policy: Option<&Arc<Document>>,
+    ) -> Result<(), String> {
+        let Test { name, principal, action, resource, context, expect, .. } = spanned.get_ref();
+        let principal = principal.as_ref().or(file.content.principal.as_ref());
+        let principal = principal.map(|name| subject.principals(Some(name))).transpose()?;
+        let principal = principal.into_iter().flatten().flatten().next();
+        let (actions, resources) =
+            (file::names("action", Some(action))?, file::names("resource", resource.as_ref())?);
+        let context = &file::context(&[&file.content.context, context])?;
+        let name = name
+            .clone()
+            .unwrap_or_else(|| format!("{} on {}", actions.join(", "), resources.join(", ")));
+        let mut case = Case::new(file, &spanned.span(), name);
+        if actions.iter().any(|action| action.contains(['*', '?'])) {
+            return Err(
+                "a test's `action` cannot have a wildcard; `[[never]]` takes patterns".to_owned()
+            );
+        }
+        for fault in self.action_faults(&actions)? {
+            self.report
+                .warnings
+                .push(format!("{}: line {}: warning: {fault}", case.file, case.line));
+        }
+        if let Some((layers, _)) = subject.requests(&Analyzer::new(), principal.as_ref(), &[]) {
+            self.register(&layers);
+        }
+        for (action, resource) in
+            actions.iter().flat_map(|one| resources.iter().map(move |other| (one, other)))
+        {
+            let question =
+                Question { context, resource_policy, ..Question::new(action, resource, self.now) };
+            let explanation = subject.explain(principal.as_ref(), question)?;
+            for MatchedStatement { label, index, .. } in &explanation.decision.statements {
+                self.report
+                    .statements
+                    .entry((policy_name(label), *index))
+                    .and_modify(|one| one.is_covered = true);
+            }
+            if !expect.admits(explanation.decision.verdict) {
+                case.failures.push(format!(
+                    "{action} on {resource}: expected {}, got {}",
+                    expect.word(),
+                    self.why(&explanation)
+                ));
+            }
+        }
+        self.report.cases.push(case);
+        Ok(())
+    }
+
+    fn prove(
+        &mut self,
+        file: &TestFile,
+        subject: &Subject,
+        spanned: &Spanned<Never>,
+    ) -> Result<(), String> {
+        let Never { name, principal, except, action, resource, context, condition } =
+            spanned.get_ref();
+        let mut principals = subject.principals(
+            principal.as_ref().or(file.content.principal.as_ref()).map(String::as_str),
+        )?;
+        for name in except {
+            let exempt = subject.principals(Some(name))?;
+            principals.retain(|one| !exempt.contains(one));
+        }
+        let (actions, resources) =
+            (file::names("action", Some(action))?, file::names("resource", resource.as_ref())?);
+        if let Some(other) = resources
+            .iter()
+            .find(|one| one.contains("${") || !(one.starts_with('*') || one.starts_with("arn:")))
+        {
+            return Err(format!(
+                "the resource `{other}` must be `*` or an ARN pattern without variables"
+            ));
+        }
+        let (context, condition) =
+            (file::context(&[context])?, condition.clone().unwrap_or_default());
+        // A wildcard alone would not cover the actions that amount to IAM.
+        let every_action = ["*", "kubernetes:*", "organizations:*", "sts:*", "writ:*"];
+        let session = Some(limit(&every_action, "*", &condition)?);
+        let name = name
+            .clone()
+            .unwrap_or_else(|| format!("never {} on {}", actions.join(", "), resources.join(", ")));
+        let mut case = Case::new(file, &spanned.span(), name);
+        // A misspelt action would pass, and prove nothing.
+        case.failures = self.action_faults(&actions)?;
+        let analyzer = Analyzer::new();
+        for principal in principals {
+            let Some((layers, mut requests)) =
+                subject.requests(&analyzer, principal.as_ref(), &context)
+            else {
+                continue;
+            };
+            (requests.actions, requests.resources) =
+                (Texts::Matching(actions.clone()), Texts::Matching(resources.clone()));
+            let mut ways = vec![Policies::Principal(Layers { session: session.clone(), ..layers })];
+            for (role, mut assumption) in subject.trusting_roles(principal.as_ref()) {
+                assumption.layers.session =
+                    Some(limit(&["sts:AssumeRole"], role.as_str(), &condition)?);
+                ways.push(Policies::Assumption(assumption));
+            }
+            let answer = ways
+                .iter()
+                .map(|way| analyzer.allows_any(way, &requests))
+                .find(|one| *one != Answer::No);
+            let prefix = principal
+                .as_ref()
+                .map(Arn::resource)
+                .map(|name| format!("{name}: "))
+                .unwrap_or_default();
+            case.failures.extend(match answer.unwrap_or(Answer::No) {
+                Answer::No => None,
+                Answer::Yes(found) => Some(format!(
+                    "{prefix}{} is allowed\n  by {}",
+                    found.example,
+                    self.place(&found.statement)
+                )),
+                Answer::Undecided(cause) => Some(format!("{prefix}undecided: {cause}")),
+            });
+            if case.failures.len() >= FAILURES_MAX {
+                case.failures.push("the search stopped here; there may be more".to_owned());
+                break;
+            }
+        }
+        self.report.cases.push(case);
+        Ok(())
+    }
+
+    /// Returns the catalog's errors about actions. A text that is no action is a fault of the file.
+    fn action_faults(&self, actions: &[String]) -> Result<Vec<String>, String> {
+        let statement = json!({ "Effect": "Deny", "Action": actions, "Resource": "*" });
+        let text = json!({ "Version": "2012-10-17", "Statement": statement }).to_string();
+        let is_valid = Document::parse(&text, DocumentKind::Identity).is_ok();
+        let findings = lint_with(&text, DocumentKind::Identity, &self.catalog).into_iter();
+        let faults: Vec<String> = findings
+            .filter(|one| one.severity <= Severity::SecurityWarning)
+            .map(|one| one.message)
+            .collect();
+        if is_valid { Ok(faults) } else { Err(faults.concat()) }
+    }
+
+    /// Adds the statements of the user's own policies to those that tests should cover.
+    fn register(&mut self, layers: &Layers) {
+        for Source { label, alternatives, .. } in layers.sources() {
+            let policy = policy_name(label);
+            if policy.starts_with("arn:aws:iam::aws:")
+                || self.report.statements.contains_key(&(policy.clone(), 0))
+            {
+                continue;
+            }
+            for document in alternatives {
+                let positions = document.statement_positions();
+                for (index, (statement, (start, _))) in
+                    document.statements().iter().zip(positions).enumerate()
+                {
+                    let line = matches!(label, SourceLabel::Input { .. }).then_some(start.line);
+                    let sid = statement.sid().map(str::to_owned);
+                    self.report.statements.insert(
+                        (policy.clone(), index),
+                        Statement { sid, line, is_covered: false },
+                    );
+                }
+            }
+        }
+    }
+
+    fn place(&self, MatchedStatement { label, index, sid, .. }: &MatchedStatement) -> String {
+        let key = (policy_name(label), *index);
+        let line = self.report.statements.get(&key).and_then(|known| known.line);
+        Statement { sid: sid.clone(), line, is_covered: false }.place(&key)
+    }
+
+    /// Returns the verdict with its statements, or with the changes that would allow the request.
+    fn why(&self, Explanation { decision, near_misses, .. }: &Explanation) -> String {
+        let mut text = match decision.verdict {
+            Verdict::Allow => "allow".to_owned(),
+            Verdict::ExplicitDeny { .. } => "explicit-deny".to_owned(),
+            Verdict::ImplicitDeny { layer } => {
+                format!("implicit-deny\n  no {} allows it", layer_name(layer))
+            }
+        };
+        text.extend(decision.statements.iter().map(|one| format!("\n  by {}", self.place(one))));
+        for miss in near_misses {
+            let changes = miss.changes.iter().map(|change| {
+                let found = match &change.found {
+                    None => "absent".to_owned(),
+                    Some(ContextValue::Unknown) => "unknown".to_owned(),
+                    Some(ContextValue::Known(values)) => values.join(", "),
+                };
+                format!(
+                    "{} were {} (it is {found})",
+                    change.key,
+                    change.wanted.as_deref().unwrap_or("absent")
+                )
+            });
+            text +=
+                &format!("\n  it would be allowed if {}", Vec::from_iter(changes).join(" and "));
+            text.extend(miss.statements.iter().map(|one| format!(", see {}", self.place(one))));
+        }
+        text
+    }
+}
+
+impl Expect {
+    fn admits(self, verdict: Verdict) -> bool {
+        match verdict {
+            Verdict::Allow => self == Self::Allow,
+            Verdict::ExplicitDeny { .. } => matches!(self, Self::Deny | Self::ExplicitDeny),
+            Verdict::ImplicitDeny { .. } => matches!(self, Self::Deny | Self::ImplicitDeny),
+        }
+    }
+
+    fn word(self) -> &'static str {
+        match self {
+            Self::Allow => "allow",
+            Self::Deny => "deny",
+            Self::ExplicitDeny => "explicit-deny",
+            Self::ImplicitDeny => "implicit-deny",
+        }
+    }
+}
+
+/// Returns a session policy that keeps a search to these requests.
+fn limit(actions: &[&str], resource: &str, condition: &toml::Table) -> Result<Vec<Source>, String> {
+    let statement = json!({
+        "Effect": "Allow", "Action": actions, "Resource": resource, "Condition": condition,
+    });
+    let text = json!({ "Version": "2012-10-17", "Statement": statement }).to_string();
+    // The linter's message has no position, which would refer to this text and not to the file.
+    let cause = |_| {
+        let findings = ::policy::lint(&text, DocumentKind::Session);
+        format!("`condition`: {}", findings.first().map_or("", |one| &one.message))
+    };
+    let document = Document::parse(&text, DocumentKind::Session).map_err(cause)?;
+    Ok(vec![Source {
+        label: SourceLabel::Session,
+        certain: true,
+        alternatives: vec![Arc::new(document)],
+    }])
+}
+
+fn policy_name(label: &SourceLabel) -> String {
+    match label {
+        SourceLabel::Managed { arn: name } | SourceLabel::Input { name } => name.clone(),
+        SourceLabel::Inline { owner_arn, name } => format!("{owner_arn}/inline/{name}"),
+        SourceLabel::Session => "the condition".to_owned(),
+        SourceLabel::Trust => "the trust policy".to_owned(),
+        SourceLabel::Resource => "the resource policy".to_owned(),
+    }
+}
+
+fn layer_name(layer: ::policy::Layer) -> &'static str {
+    use ::policy::Layer;
+    match layer {
+        Layer::GuardRail => "service control policy",
+        Layer::Identity => "identity policy",
+        Layer::Boundary => "permissions boundary",
+        Layer::Session => "session policy",
+        Layer::Resource => "resource policy",
+        Layer::Trust => "trust policy",
+    }
+}

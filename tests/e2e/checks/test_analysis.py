@@ -1,0 +1,332 @@
+"""The exact comparison, the paths of `who-can`, and findings, each confirmed by real calls."""
+
+import json
+
+import pytest
+from support.calls import new_user_key, of
+from support.cluster import REPLICAS, WRITERS, Credentials
+from support.cuts import cut, heal
+from support.statements import MFA, allow, deny, pigeonholes, policy, trusts, widening_edits
+
+REPLICA = WRITERS + REPLICAS
+ADMINISTRATOR = "arn:aws:iam::aws:policy/AdministratorAccess"
+WIDER, UNDECIDED = 4, 5
+
+
+class Account:
+    """Makes entities that every node has when the call returns."""
+
+    def __init__(self, cluster, directory):
+        self.cluster, self.iam, self.directory = cluster, cluster.iam(1, prefix="~all"), directory
+
+    def arn(self, resource):
+        return f"arn:aws:iam::{self.cluster.account_id}:{resource}"
+
+    def file(self, text):
+        (self.directory / "policy.json").write_text(text)
+        return self.directory / "policy.json"
+
+    def managed(self, name, text):
+        return self.iam.create_policy(PolicyName=name, PolicyDocument=text)["Policy"]["Arn"]
+
+    def user(self, name, *statements, **more):
+        arn = self.iam.create_user(UserName=name, **more)["User"]["Arn"]
+        if statements:
+            text = policy(*statements)
+            self.iam.put_user_policy(UserName=name, PolicyName="own", PolicyDocument=text)
+        return arn
+
+    def role(self, name, trust, *statements):
+        made = self.iam.create_role(RoleName=name, AssumeRolePolicyDocument=policy(trust))
+        if statements:
+            text = policy(*statements)
+            self.iam.put_role_policy(RoleName=name, PolicyName="own", PolicyDocument=text)
+        return made["Role"]["Arn"]
+
+    def access(self, *question, env=None):
+        return self.cluster.writ(
+            "access", *question, "--endpoint", self.cluster.grpc(REPLICA), env=env
+        )
+
+    def report(self, *question):
+        answer = self.access(*question, "-o", "json")
+        assert answer.returncode == 0, answer.stderr
+        return json.loads(answer.stdout)
+
+    def changes(self, *change):
+        """Each difference as its sign, principal, action pattern and conditions."""
+        return [
+            (
+                "+" if one["gains"] else "-",
+                one["caller"] or one["principal"].split(":")[5],
+                one["action_pattern"],
+                *one["conditions"],
+            )
+            for one in self.report("compare", *change)["differences"]
+        ]
+
+    def allows(self, one):
+        context = [f"--context={key}={it}" for key, all in one["context"].items() for it in all]
+        request = [f"--{name}={one[name]}" for name in ("principal", "action", "resource")]
+        return self.cluster.writ("check", *request, *context).returncode == 0
+
+
+@pytest.fixture
+def account(cluster, tmp_path):
+    return Account(cluster, tmp_path)
+
+
+@pytest.mark.parametrize("edit", widening_edits())
+def test_the_example_of_a_widening_edit_is_denied_before_it_and_allowed_after(account, edit):
+    (old, new), name = widening_edits()[edit], edit.replace(" ", "-")
+    arn, _ = account.managed(name, old), account.user(name)
+    account.iam.attach_user_policy(UserName=name, PolicyArn=arn)
+    change = ("compare", "--policy", arn, "--document", account.file(new))
+    assert account.access(*change, "--exit-code").returncode == WIDER
+    (gain,) = account.report(*change)["differences"]
+    assert not account.allows(gain)
+    account.iam.create_policy_version(PolicyArn=arn, PolicyDocument=new, SetAsDefault=True)
+    assert account.allows(gain)
+    same = account.access(*change, "--exit-code")
+    assert (same.returncode, same.stdout) == (0, "")
+    assert "proved: no request changes" in same.stderr
+
+
+def test_each_kind_of_change_has_a_preview(account):
+    read, limit = (account.managed(it, policy(allow(f"{it}:*"))) for it in ("read", "limit"))
+    account.user("kim", allow("own:Get"), deny("read:Secret"))
+    account.iam.create_group(GroupName="readers")
+    account.iam.attach_group_policy(GroupName="readers", PolicyArn=read)
+    kim, reads = ("--user", "kim"), [("+", "user/kim", "read:*")]
+    assert account.changes(*kim, "--attach", read) == reads
+    assert account.changes(*kim, "--join", "readers") == reads
+    assert account.changes(*kim, "--boundary", limit) == [("-", "user/kim", "own:Get")]
+    unattached = account.report("compare", "--group", "readers", "--attach", limit)
+    assert [one["action_pattern"] for one in unattached["own_differences"]] == ["limit:*"]
+
+    account.iam.add_user_to_group(GroupName="readers", UserName="kim")
+    assert account.changes(*kim, "--attach", read) == []
+    assert account.changes(*kim, "--leave", "readers") == [("-", "user/kim", "read:*")]
+    assert account.changes(*kim, "--delete-inline", "OWN") == [
+        ("+", "user/kim", "read:Secret"),
+        ("-", "user/kim", "own:Get"),
+    ]
+    account.iam.put_user_permissions_boundary(UserName="kim", PermissionsBoundary=limit)
+    wider = ("--inline", "more", "--document", account.file(policy(allow("*", Condition=MFA))))
+    assert account.changes(*kim, *wider) == [
+        ("+", "user/kim", "limit:*", "aws:MultiFactorAuthPresent is true")
+    ]
+    assert [one[2] for one in account.changes(*kim, "--remove-boundary")] == [
+        "own:Get",
+        "read:*",
+        "*",
+    ]
+    for wrong, cause in [
+        (("--user", "nobody", "--attach", read), "nobody cannot be found"),
+        (("--role", "kim", "--join", "readers"), "needs --user"),
+        (("--group", "readers", "--remove-boundary"), "a group has no permissions boundary"),
+        ((*kim, "--inline", "x", "--document", account.file("{\n?")), "line 2, column 1"),
+        (kim, "name a change"),
+    ]:
+        assert cause in account.access("compare", *wrong).stderr
+
+
+def test_a_trust_preview_shows_new_callers_and_a_name_that_was_taken_again(account):
+    lee = account.user("lee")
+    account.role("deploy", trusts({"AWS": account.cluster.account_id}))
+
+    def changes(trust):
+        return account.changes("--role", "deploy", "--trust", account.file(policy(trust)))
+
+    wider = changes(trusts({"AWS": [account.cluster.account_id, "210987654321"]}))
+    assert [(sign, caller.split(":")[4]) for sign, caller, _ in wider] == [("+", "210987654321")]
+    named = trusts({"AWS": lee})
+    assert changes(named)[0] == ("+", f"{lee}, without a permission of its own", "sts:AssumeRole")
+    account.iam.update_assume_role_policy(RoleName="deploy", PolicyDocument=policy(named))
+    assert changes(named) == []
+    account.iam.delete_user(UserName="lee")
+    account.user("lee")
+    assert changes(named) == [("+", lee, "sts:AssumeRole")]
+
+
+def test_a_lifted_deny_is_a_gain_because_a_trust_policy_can_allow_the_request(account):
+    role = account.role("named", trusts({"AWS": account.user("mia", deny("sts:AssumeRole"))}))
+    (gain,) = account.report("compare", "--user", "mia", "--delete-inline", "own")["differences"]
+    assert (gain["action"], gain["gains"], gain["statement"]) == ("sts:AssumeRole", True, None)
+    account.iam.delete_user_policy(UserName="mia", PolicyName="own")
+    key = Credentials.of(account.iam.create_access_key(UserName="mia")["AccessKey"])
+    of(account.cluster, "sts", 1, key).assume_role(RoleArn=role, RoleSessionName="mia")
+
+
+def test_an_undecided_preview_is_not_shown_as_safe(account):
+    account.user("max")
+    change = ("--user", "max", "--inline", "hard", "--document", account.file(pigeonholes()))
+    answer = account.access("compare", *change)
+    assert answer.returncode == UNDECIDED
+    assert "undecided, and may gain access: the search is over its limit" in answer.stdout
+
+
+def test_who_can_shows_conditions_and_chains_of_roles(account):
+    order = "arn:aws:shop:::order/17"
+    nora, _ = account.user("nora"), account.user("omar", allow("shop:Refund", Condition=MFA))
+    past = {"DateLessThan": {"aws:CurrentTime": "2020-01-01T00:00:00Z"}}
+    account.user("expired", allow("shop:Refund", Condition=past))
+    first = account.role("first", trusts({"AWS": nora}), allow("sts:AssumeRole"))
+    root = trusts({"AWS": account.cluster.account_id})
+    second = account.role("second", root, allow("shop:Refund", order))
+    account.user("refused", allow("sts:AssumeRole", second), deny("sts:*"))
+    question = ("who-can", "--action", "shop:Refund", "--resource", order)
+    text = account.access(*question).stdout
+    assert (
+        f"through roles\n  1. sts:AssumeRole on {first}\n     by statement 0 of trust\n"
+        f"  2. as {first}: sts:AssumeRole on {second}\n"
+    ) in text
+    assert f"  3. as {second}: shop:Refund on {order}\n" in text
+    assert (
+        f"under conditions\n  shop:Refund on {order}\n    when aws:MultiFactorAuthPresent is true"
+    ) in text
+    assert "user/expired" not in text
+    assert "user/refused" not in text
+    direct = account.access(*question, "--direct").stdout
+    assert (second in direct, "user/omar" in direct, nora in direct) == (True, False, False)
+    assuming = account.access("who-can", "--action", "sts:AssumeRole", "--resource", first)
+    assert nora in assuming.stdout
+
+
+def test_a_conflict_shows_the_access_that_it_withholds(account):
+    cluster, user = account.cluster, account.user("paula")
+    cut(cluster, 2)
+    for node, action in [(1, "s3:Get*"), (2, ["s3:GetObject", "sqs:SendMessage"])]:
+        text = policy(allow(action))
+        cluster.iam(node).put_user_policy(UserName="paula", PolicyName="p", PolicyDocument=text)
+    heal(cluster)
+    (conflict,) = json.loads(cluster.writ("conflicts", "list", "-o", "json").stdout)
+    shown = cluster.writ("conflicts", "show", conflict["id"]).stdout
+    assert f"--keep 2:\n  {user}: sqs:SendMessage on *: deny (implicit) -> allow\n" in shown
+    assert f"--remove:\n  {user}: s3:GetObject on *: allow -> deny (implicit)\n" in shown
+    (gain,) = account.report("compare", "--conflict", conflict["id"], "--keep", "1")["differences"]
+    assert (gain["action_pattern"], account.allows(gain)) == ("s3:Get*", False)
+    assert cluster.writ("conflicts", "resolve", conflict["id"], "--keep", "1").returncode == 0
+    cluster.wait()
+    assert account.allows(gain)
+
+
+def test_roles_that_outsiders_can_assume_are_findings(account):
+    host = "token.actions.githubusercontent.com"
+    github = {"Federated": account.arn(f"oidc-provider/{host}")}
+
+    def workflows(pattern):
+        condition = {"StringLike": {f"{host}:sub": pattern}}
+        return trusts(github, "sts:AssumeRoleWithWebIdentity", Condition=condition)
+
+    own = {"StringEquals": {"aws:PrincipalAccount": account.cluster.account_id}}
+    roles = {
+        "anyone": (trusts({"AWS": "*"}), "public-role"),
+        "any-repository": (workflows("repo:*"), "public-role"),
+        "one-owner": (workflows("repo:octo/*"), "external-access"),
+        "partner": (trusts({"AWS": "210987654321"}), "external-access"),
+        "own-account": (trusts({"AWS": "*"}, Condition=own), None),
+        "instances": (trusts({"Service": "ec2.amazonaws.com"}), None),
+    }
+    expected = {account.role(name, trust): kind for name, (trust, kind) in roles.items()}
+    kinds = ("--kind", "public-role", "--kind", "external-access")
+    found = {
+        one["principal"]: one["kind"] for one in account.report("findings", *kinds)["findings"]
+    }
+    assert {arn: found.get(arn) for arn in expected} == expected
+    assert account.access("findings", *kinds, "--fail-on", "high").returncode == 1
+
+
+def test_each_path_to_administrator_works_and_safe_delegation_is_no_finding(account):
+    iam, arn = account.iam, account.arn
+    limit = account.managed("fence", policy(allow("s3:*"), allow("iam:*UserPolicy")))
+    editable = account.managed("editable", policy(allow("iam:CreatePolicyVersion")))
+    iam.create_group(GroupName="admins")
+    iam.attach_group_policy(GroupName="admins", PolicyArn=ADMINISTRATOR)
+    account.user("boss", allow("*"))
+    account.role("breakglass", trusts({"AWS": account.cluster.account_id}), allow("*"))
+    account.role("spare", trusts({"AWS": account.cluster.account_id}))
+    myself = arn("user/${aws:username}")
+    users = {
+        "attacher": [allow("iam:AttachUserPolicy", myself)],
+        "joiner": [allow("iam:AddUserToGroup")],
+        "editor": [],
+        "keymaker": [allow("iam:CreateAccessKey", arn("user/attacher"))],
+        "assumer": [allow("sts:AssumeRole", arn("role/breakglass"))],
+        "retruster": [allow("iam:UpdateAssumeRolePolicy", arn("role/breakglass"))],
+        "builder": [allow(["iam:CreateRole", "iam:PutRolePolicy"], arn("role/new-*"))],
+        "helper": [allow(["sts:AssumeRole", "iam:PutRolePolicy"], arn("role/spare"))],
+        "unlocker": [deny(["iam:Attach*", "iam:Put*", "iam:Create*", "iam:Add*", "writ:*"])],
+    }
+    fenced = {"StringEquals": {"iam:PermissionsBoundary": limit}}
+    read_only = {"ArnEquals": {"iam:PolicyARN": "arn:aws:iam::aws:policy/ReadOnlyAccess"}}
+    safe = {
+        "self-service": [allow("iam:CreateAccessKey", myself)],
+        "delegate": [allow(["iam:CreateRole", "iam:PutRolePolicy"], Condition=fenced)],
+        "librarian": [allow("iam:AttachUserPolicy", Condition=read_only)],
+    }
+    for name, statements in (users | safe).items():
+        account.user(name, *statements)
+    account.user("fenced", allow("iam:PutUserPolicy", myself), PermissionsBoundary=limit)
+    iam.attach_user_policy(UserName="editor", PolicyArn=editable)
+    iam.attach_user_policy(UserName="unlocker", PolicyArn=ADMINISTRATOR)
+
+    report = account.report("findings", "--kind", "escalation")
+    steps = {one["principal"].split("/")[-1]: one["steps"] for one in report["findings"]}
+    assert not steps.keys() & {*safe, "fenced", "boss", "breakglass"}
+    assert steps.keys() >= users.keys()
+    for name in users:
+        key = follow(account, name, steps[name])
+        of(account.cluster, "iam", 1, key).put_user_policy(
+            UserName="boss", PolicyName="proof", PolicyDocument=policy(allow("s3:*"))
+        )
+    assert report["incomplete"] == []
+
+
+def follow(account, name, steps):
+    """Makes each call of a path, and returns the credentials of the resulting administrator."""
+    key = Credentials.of(account.iam.create_access_key(UserName=name)["AccessKey"])
+    keys = {account.arn(f"user/{name}"): key}
+    everything = {"PolicyName": "all", "PolicyDocument": policy(allow("*"))}
+    me = policy(trusts({"AWS": account.arn(f"user/{name}")}))
+    for step in steps:
+        iam, sts = (of(account.cluster, it, 1, keys[step["principal"]]) for it in ("iam", "sts"))
+        resource, target = step["resource"], step["resource"].split("/")[-1]
+        match step["action"]:
+            case "iam:AttachUserPolicy":
+                iam.attach_user_policy(UserName=target, PolicyArn=ADMINISTRATOR)
+            case "iam:PutRolePolicy":
+                iam.put_role_policy(RoleName=target, **everything)
+            case "iam:DeleteUserPolicy":
+                iam.delete_user_policy(UserName=target, PolicyName="own")
+            case "iam:AddUserToGroup":
+                iam.add_user_to_group(UserName=name, GroupName=target)
+            case "iam:CreatePolicyVersion":
+                text = everything["PolicyDocument"]
+                iam.create_policy_version(
+                    PolicyArn=resource, PolicyDocument=text, SetAsDefault=True
+                )
+            case "iam:CreateRole":
+                iam.create_role(RoleName=target, AssumeRolePolicyDocument=me)
+            case "iam:UpdateAssumeRolePolicy":
+                iam.update_assume_role_policy(RoleName=target, PolicyDocument=me)
+            case "iam:CreateAccessKey":
+                created = iam.create_access_key(UserName=target)["AccessKey"]
+                key = keys[resource] = Credentials.of(created)
+            case "sts:AssumeRole":
+                session = sts.assume_role(RoleArn=resource, RoleSessionName="step")["Credentials"]
+                key = keys[resource] = Credentials.of(session)
+            case other:
+                pytest.fail(f"{name}: {other}")
+    return key
+
+
+def test_findings_need_their_permissions_and_valid_input(account):
+    key = new_user_key(account.cluster, "auditor")
+    env = key.environment()
+    assert "writ:ListAccessFindings" in account.access("findings", env=env).stderr
+    text = policy(allow("writ:ListAccessFindings"))
+    account.iam.put_user_policy(UserName="auditor", PolicyName="p", PolicyDocument=text)
+    assert account.access("findings", "--kind", "escalation", env=env).returncode == 0
+    assert "writ:GetComplianceReport" in account.access("findings", env=env).stderr
+    assert "1..=365" in account.access("findings", "--unused-days", "366").stderr
