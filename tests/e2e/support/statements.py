@@ -53,3 +53,41 @@ def pigeonholes(holes: int = 12) -> str:
         for value in values
     ]
     return policy(allow("*", Condition={"StringEquals": dict.fromkeys(keys, values)}), *denies)
+
+
+def exhausting_pairs() -> dict[str, tuple[str, str]]:
+    """Old and new documents, each built to exhaust another part of the search."""
+    bucket, nothing = "arn:aws:s3:::", policy(allow("none:None"))
+    letters = [f"{bucket}*{letter}{'?' * 24}" for letter in "ab"]
+    chain = {f"a:k{n}": f"${{a:k{n + 1}}}x" for n in range(60)} | {"a:k60": "${a:k0}x"}
+    ranges = [f"10.{n // 250}.{n % 250}.0/24" for n in range(6000)]
+    halves = [f"{one[:-4]}{start}/25" for one in ranges[:3000] for start in (0, 128)]
+    accounts = [str(10**11 + n) for n in range(7000)]
+    defaults = "".join(f"${{a:d{n},'x'}}" for n in range(8))
+    long = [f"{bucket}{'*a' * 2000}{n}" for n in range(25)]
+
+    def limited(operator: str, key: str, values: list[str]) -> str:
+        return policy(allow("*", Condition={operator: {key: values}}))
+
+    return {
+        "branches": (nothing, pigeonholes()),
+        "automata": (
+            policy(allow("s3:*", [f"{one}*" for one in letters[:1]] + [f"{bucket}*b{'?' * 25}"])),
+            policy(allow("s3:*", f"{bucket}*ab{'?' * 24}"), deny("s3:*", f"{bucket}*x*")),
+        ),
+        "variables": (nothing, policy(allow("*", Condition={"StringEquals": chain}))),
+        "defaults": (
+            policy(allow("s3:*", [f"{bucket}{defaults}{n}*" for n in range(900)])),
+            policy(allow("s3:*", [f"{bucket}{defaults}{n}?" for n in range(900)])),
+        ),
+        "ranges": (limited("IpAddress", "a:ip", ranges), limited("IpAddress", "a:ip", halves)),
+        "accounts": (policy(trusts({"AWS": accounts})), policy(trusts({"AWS": accounts[1:]}))),
+        "long patterns": (
+            policy(allow("s3:*", [one.replace("*a", "*?", 1999) for one in long])),
+            policy(allow("s3:*", long)),
+        ),
+        "collections": (
+            policy(allow("*"), deny("*", f"arn:aws:kubernetes:::{'?*' * 2000}")),
+            policy(allow("*"), deny("*", f"arn:aws:kubernetes:::{'*?' * 1999}")),
+        ),
+    }

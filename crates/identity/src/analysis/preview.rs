@@ -156,7 +156,7 @@ impl Preview {
         let Self { scope, own, principals, next } = self;
         let mut effects = Effects { own: None, principals: Vec::new(), compared: 0, next };
         if let Some((principal, own)) = own {
-            let effect = Arc::new(own.effect(analyzer, &scope, max));
+            let effect = Arc::new(own.effect(&principal, analyzer, &scope, max));
             if !matches!(own, Own::Trust(..)) {
                 effects.own = Some(PrincipalEffect { principal, effect });
             } else {
@@ -204,11 +204,17 @@ impl Own {
         Some((policy.arn(identity).parse().ok()?, Self::Document([before, after])))
     }
 
-    fn effect(&self, analyzer: &Analyzer, scope: &Requests, max: usize) -> Effect {
+    fn effect(&self, arn: &Arn, analyzer: &Analyzer, scope: &Requests, max: usize) -> Effect {
         match self {
-            Self::Document(sides) => {
-                Effect::of(sides.each_ref(), |new, old| analyzer.widenings(new, old, scope, max))
-            }
+            Self::Document(sides) => Effect::of(sides.each_ref(), |new, old| {
+                let mut listed = analyzer.widenings(new, old, scope, max);
+                for one in &mut listed.found {
+                    for statement in one.refusal.statements.iter_mut().chain([&mut one.statement]) {
+                        statement.label = SourceLabel::Managed { arn: arn.to_string() };
+                    }
+                }
+                listed
+            }),
             Self::Group(layers) => Effect::of_layers(analyzer, layers, scope, max),
             Self::Trust(account, sides) => {
                 let within = Requests { callers: Callers::Within(*account), ..scope.clone() };

@@ -1,9 +1,10 @@
-"""Times `writ access findings` and `who-can` beside `writ export`, which only reads the account.
+"""Times findings, `who-can`, and comparisons that are built to exhaust the search.
 
-PYTHONPATH=tests/e2e python tests/bench/bench_findings.py [PRINCIPALS]
+PYTHONPATH=tests/e2e python tests/bench/bench_analysis.py [PRINCIPALS]
 
-Every principal has an inline policy, tags and two managed policies. Every user can manage its own
-credentials, the roles trust each other in a ring, and some principals are administrators.
+In the account, every principal has an inline policy, tags and two managed policies. Every user can
+manage its own credentials, the roles trust each other in a ring, and 1 in 200 is an administrator.
+The baselines are `writ export`, which only reads the account, and a comparison of equal files.
 """
 
 import json
@@ -14,6 +15,7 @@ from pathlib import Path
 
 from support import dumps
 from support.cluster import Cluster, dev_cluster
+from support.statements import exhausting_pairs
 
 # `dumps.generate` makes this many users and roles for each hundred entities.
 PRINCIPALS_PER_HUNDRED = 75
@@ -42,11 +44,27 @@ def seconds(cluster: Cluster, *command: str) -> tuple[float, str]:
     return time.perf_counter() - started, done.stderr.partition("\n")[0]
 
 
+def exhaust(cluster: Cluster, directory: Path) -> None:
+    old, new = directory / "old.json", directory / "new.json"
+    for name, (before, after) in exhausting_pairs().items():
+        old.write_text(before)
+        new.write_text(after)
+        times = []
+        for other in (old, new):
+            started = time.perf_counter()
+            done = cluster.writ("policy", "diff", "--alone", old, other)
+            times.append(time.perf_counter() - started)
+            assert done.returncode in (0, 4, 5), done.stderr
+        result = done.stdout.splitlines()[-1].partition(": ")[2]
+        print(f"{name:<14}{times[1]:>6.2f} s  {times[1] / times[0]:>5.1f} of equal files  {result}")
+
+
 def main(principals: int = 10_000) -> None:
     with tempfile.TemporaryDirectory() as name:
         file = Path(name) / "dump.json"
         file.write_text(account(principals))
         with dev_cluster(Path(name)) as cluster:
+            exhaust(cluster, Path(name))
             seconds(cluster, "import", str(file))
             cluster.wait("--timeout", "60s")
             export, _ = seconds(cluster, "export")
