@@ -519,6 +519,9 @@ impl Linter<'_> {
             if let Some((_, by)) = by {
                 let (one, by) = (one, by.text);
                 self.add(Severity::Suggestion, code, one.at, || {
+                    if one.text == by {
+                        return format!("`{by}` is listed twice");
+                    }
                     format!("`{}` is part of `{by}`", one.text)
                 });
             }

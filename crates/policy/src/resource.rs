@@ -66,6 +66,13 @@ pub(crate) fn is_spared(layer: Layer, granted: Option<Grant>) -> bool {
     }
 }
 
+impl Statement {
+    /// Returns true if a condition limits the statement to listed values of `aws:PrincipalArn`.
+    pub(crate) fn selects_by_arn(&self) -> bool {
+        self.conditions.iter().any(|one| one.selects_by("aws:principalarn"))
+    }
+}
+
 impl ResourceLayer {
     /// Whether the resource is of another account, so that both sides must allow.
     pub(crate) fn is_foreign(&self) -> bool {
@@ -176,7 +183,7 @@ impl ResourceLayer {
         let selects_role = *principal == Principal::Anyone
             && self.session == CallerSession::Temporary
             && self.caller.unique_id.kind() == Some(UniqueIdKind::Role)
-            && statement.conditions.iter().any(|one| one.selects_by("aws:principalarn"));
+            && statement.selects_by_arn();
         if selects_role {
             return Grant::Whole;
         }

@@ -80,11 +80,13 @@ pub struct Example {
     pub action: String,
     /// The resource's ARN, or `*`.
     pub resource: String,
+    /// The resource, or a pattern for it if a service control policy gave it its name.
+    pub shown_resource: String,
     /// The keys that matter, as the policies spell them. `None` is an absent key. The list omits
-    /// the keys that the question fixed, and those that only a service control policy reads.
+    /// the keys that the question fixed, and values that a service control policy gave.
     pub conditions: Vec<(String, Option<ContextValue>)>,
-    /// True if a service control policy needs a key that `conditions` omits.
-    pub has_hidden_conditions: bool,
+    /// Its other circumstances, as phrases.
+    pub assumptions: Vec<&'static str>,
     /// All of its keys.
     pub context: Context,
 }
@@ -95,16 +97,17 @@ impl Differences {
         self.found.is_empty() && self.rest == Rest::Nothing
     }
 
-    /// Adds the entries of a comparison beside an imagined policy, except for listed patterns.
-    pub(super) fn append_lifted(&mut self, mut lifted: Self, max: usize) {
+    /// Adds the entries of a comparison under other circumstances, except for listed patterns.
+    /// `mark` records the circumstances in each one.
+    pub fn append_unlisted(&mut self, mut other: Self, max: usize, mark: fn(&mut Difference)) {
         let is_listed = |one: &Difference| {
             self.found
                 .iter()
                 .any(|own| (&own.actions, &own.resources) == (&one.actions, &one.resources))
         };
-        lifted.found.retain(|one| !is_listed(one));
-        lifted.found.iter_mut().for_each(|one| one.needs_another_policy = true);
-        self.append(lifted, max);
+        other.found.retain(|one| !is_listed(one));
+        other.found.iter_mut().for_each(mark);
+        self.append(other, max);
     }
 
     /// Adds the entries of another list, up to `max` in all.
@@ -129,21 +132,18 @@ impl Example {
                 several => format!("{key} is {several:?}"),
             },
         };
-        let hidden = "the conditions of a service control policy hold";
-        let hidden = self.has_hidden_conditions.then(|| hidden.to_owned());
-        self.conditions.iter().map(phrase).chain(hidden).collect()
+        let assumptions = self.assumptions.iter().map(|&phrase| phrase.to_owned());
+        self.conditions.iter().map(phrase).chain(assumptions).collect()
     }
 }
 
 impl fmt::Display for Example {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} on {}", self.action, self.resource)?;
-        if let Some(caller) = &self.caller {
-            write!(f, " by {caller}")?;
-        }
-        match self.condition_phrases().join(" and ") {
-            phrases if phrases.is_empty() => Ok(()),
-            phrases => write!(f, " when {phrases}"),
-        }
+        let mut text = format!("{} on {}", self.action, self.shown_resource);
+        text.extend(self.caller.iter().map(|caller| format!(" by {caller}")));
+        let phrases = self.condition_phrases().join(" and ");
+        text.extend((!phrases.is_empty()).then(|| format!(" when {phrases}")));
+        // A policy's text cannot add a line to a report.
+        f.write_str(&text.replace(char::is_control, "\u{fffd}"))
     }
 }

@@ -33,26 +33,41 @@ mod wording;
 
 use std::{
     cell::{Cell, RefCell},
+    collections::BTreeMap,
     sync::Arc,
 };
 
+use model::fold;
+
 pub use self::{
     answer::{Answer, Difference, Differences, Example, Rest, Undecided},
-    question::{Assumption, Callers, Policies, Requests, ResourcePolicy, Texts},
+    question::{Assumption, Callers, Naming, Policies, Requests, ResourcePolicy, Texts},
 };
 use self::{
-    encode::Encoder,
+    encode::{ACTION, Encoder},
     example::{Found, Interpreter},
-    solve::{Literal, Solution, search},
+    solve::{Glob, Literal, Set, Solution, search},
     wording::Wording,
 };
-use crate::{Document, DocumentKind, Effect, Layers, Source, budget::Budget};
+use crate::{
+    Context, Document, DocumentKind, Effect, Layers, Source,
+    budget::{Budget, Scope},
+    truth::Truth,
+};
 
 /// The most steps that one question takes.
 pub const ANALYSIS_STEPS_MAX: u64 = 1 << 26;
 
 /// The cost of the work that every question needs.
 const STEPS_PER_QUESTION: usize = 1_000;
+
+/// Returns false if no `Allow` of a document is about an action. This needs no search.
+pub fn may_allow(document: &Document, action: &str) -> bool {
+    let (action, budget) = (fold(action), &Budget::new(ANALYSIS_STEPS_MAX));
+    let scope = Scope { context: &Context::new(), budget };
+    let mut allows = document.statements().iter().filter(|one| one.effect == Effect::Allow);
+    allows.any(|statement| statement.names_action(&action, scope) != Truth::False)
+}
 
 /// Answers questions, and counts the steps of all of them.
 #[derive(Debug, Default)]
@@ -79,7 +94,7 @@ impl Analyzer {
 
     /// Is there a request that `new` allows and `old` does not?
     pub fn allows_more(&self, new: &Policies, old: &Policies, requests: &Requests) -> Answer {
-        self.ask(new, old, requests, |comparison| match comparison.next(&[]) {
+        self.ask(new, old, requests, |comparison| match comparison.next(Literal::TRUE) {
             Ok(Some(found)) => Answer::Yes(Box::new(found.difference)),
             Ok(None) => Answer::No,
             Err(cause) => Answer::Undecided(cause),
@@ -100,7 +115,8 @@ impl Analyzer {
 
     /// Lists the ways in which a principal can gain access when one of its policies changes: the
     /// requests that `new` allows and `old` does not, and those that only `old` denies. Another
-    /// policy may allow the latter, even if neither document does.
+    /// policy may allow the latter, even if neither document does. It also lists the privileged
+    /// actions that `new` names and `old` covers by a wildcard, which a `Deny` on IAM withholds.
     pub fn widenings(
         &self,
         new: &Arc<Document>,
@@ -110,6 +126,16 @@ impl Analyzer {
     ) -> Differences {
         let [alone_new, alone_old] = [new, old].map(|own| Policies::of(Arc::clone(own)));
         let mut all = self.differences(&alone_new, &alone_old, requests, max);
+        if new.kind().allows_its_owner() {
+            let [new, old] = [new, old].map(|own| Policies::beside(own, &question::NO_IAM));
+            let named = self.ask(&new, &old, requests, |comparison| {
+                comparison.only(Encoder::is_privileged);
+                comparison.list(max)
+            });
+            all.append_unlisted(named, max, |one| {
+                one.example.assumptions.push("another policy denies IAM actions");
+            });
+        }
         // Only its own statements can allow a caller of a trust policy.
         let is_trust = old.kind() == DocumentKind::Trust && new.kind() == DocumentKind::Trust;
         let denies = old.statements().iter().any(|statement| statement.effect() == Effect::Deny);
@@ -119,10 +145,10 @@ impl Analyzer {
         for others in question::other_policies(new.kind()) {
             let [new, old] = [new, old].map(|own| Policies::beside(own, &others));
             let lifted = self.ask(&new, &old, requests, |comparison| {
-                comparison.only_old_denies();
+                comparison.only(Encoder::old_denies);
                 comparison.list(max)
             });
-            all.append_lifted(lifted, max);
+            all.append_unlisted(lifted, max, |one| one.needs_another_policy = true);
         }
         all
     }
@@ -150,7 +176,8 @@ impl Analyzer {
         let has_same_limits = (&new.boundary, &new.session, &new.guard_rails)
             == (&old.boundary, &old.session, &old.guard_rails);
         if !has_same_limits || statements.any(|statement| statement.effect() == Effect::Deny) {
-            all.append_lifted(list(&[question::any_grant()]), max);
+            let lifted = list(&[question::any_grant()]);
+            all.append_unlisted(lifted, max, |one| one.needs_another_policy = true);
         }
         all
     }
@@ -189,13 +216,13 @@ struct Comparison<'a> {
     wording: &'a mut Wording,
 }
 
-impl Comparison<'_> {
+impl<'a> Comparison<'a> {
     fn list(&mut self, max: usize) -> Differences {
         let (mut found, mut rest) = (Vec::<Found>::new(), Rest::Nothing);
-        let passes: [fn(&Found) -> Literal; 2] = [|one| one.same_cause, |one| one.same_patterns];
-        for pass in passes {
+        for listed in [Self::same_causes, Self::same_patterns] {
             while rest == Rest::Nothing {
-                match self.next(&Vec::from_iter(found.iter().map(|one| !pass(one)))) {
+                let listed = listed(self, &found);
+                match self.next(!listed) {
                     Ok(None) => break,
                     Ok(Some(_)) if found.len() == max => rest = Rest::More,
                     Ok(Some(one)) => found.push(one),
@@ -210,15 +237,34 @@ impl Comparison<'_> {
         Differences { found: found.into_iter().map(|one| one.difference).collect(), rest }
     }
 
-    fn only_old_denies(&mut self) {
-        let denies = self.encoder.old_denies();
-        self.goal = self.encoder.formula.all(&[self.goal, denies]);
+    fn same_causes(&mut self, found: &[Found]) -> Literal {
+        self.encoder.formula.any(&Vec::from_iter(found.iter().map(|one| one.same_cause)))
     }
 
-    /// Finds a difference for which all of `also` hold. It prefers an ordinary request.
-    fn next(&mut self, also: &[Literal]) -> Result<Option<Found>, Undecided> {
+    /// Entries that differ only in their actions share one test, so that the search avoids them all
+    /// in one step.
+    fn same_patterns(&mut self, found: &[Found]) -> Literal {
+        let mut actions = BTreeMap::<Literal, Vec<Glob>>::new();
+        for one in found {
+            actions.entry(one.same_target).or_default().push(one.actions.clone());
+        }
+        let mut cases = Vec::new();
+        for (same_target, globs) in actions {
+            let is_action = self.encoder.inside(ACTION, Set::of(globs));
+            cases.push(self.encoder.formula.all(&[same_target, is_action]));
+        }
+        self.encoder.formula.any(&cases)
+    }
+
+    fn only(&mut self, formula: fn(&mut Encoder<'a>) -> Literal) {
+        let wanted = formula(&mut self.encoder);
+        self.goal = self.encoder.formula.all(&[self.goal, wanted]);
+    }
+
+    /// Finds a difference for which `also` holds. It prefers an ordinary request.
+    fn next(&mut self, also: Literal) -> Result<Option<Found>, Undecided> {
         let budget = self.encoder.budget;
-        let goal = self.encoder.formula.all(&[also, &[self.goal]].concat());
+        let goal = self.encoder.formula.all(&[also, self.goal]);
         let ordinary = self.encoder.formula.all(&[goal, !self.oddity]);
         let interpreter = Interpreter::new(&self.encoder, self.new, self.old);
         let initial = self.encoder.initial_values();

@@ -5,8 +5,8 @@ use std::sync::{Arc, LazyLock};
 use model::{AccountId, Timestamp, UniqueId};
 
 use crate::{
-    Context, Document, DocumentKind, Layers, ParseError, Privilege, Source, SourceLabel,
-    TrustCaller, TrustGrant,
+    Context, Document, DocumentKind, Layers, ParseError, Principal, Privilege, Source, SourceLabel,
+    Statement, TrustCaller,
 };
 
 /// One side of a comparison.
@@ -27,8 +27,22 @@ pub struct ResourcePolicy {
     pub source: Source,
     /// The ARNs in it that stand for a deleted principal, and so allow no caller.
     pub stale_arns: Vec<String>,
-    /// With [`TrustGrant::Direct`], an `Allow` counts only for a caller that it names by itself.
-    pub least_grant: TrustGrant,
+    /// The way in which an `Allow` must name a caller to count.
+    pub naming: Naming,
+}
+
+/// A way to name a caller. Within the owner's account, it decides which of the caller's own
+/// policies must allow too. The last two apply to resource policies only.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Naming {
+    /// Any way.
+    Any,
+    /// By ARN or unique id, which stands in for the identity policies of every caller.
+    Direct,
+    /// Also as `*`, which stands in for them unless the session has scope-down policies.
+    DirectOrAnyone,
+    /// By a session's ARN, or a role by `*` with `aws:PrincipalArn`. No boundary limits these.
+    Unlimited,
 }
 
 /// The policies that decide whether a principal can assume a role.
@@ -122,7 +136,7 @@ impl Policies {
         Document::parse_for_analysis(text, kind).map(Arc::new).map(Self::of)
     }
 
-    /// Returns a document together with statements that allow.
+    /// Returns a document together with the statements of another policy.
     pub(super) fn beside(own: &Arc<Document>, others: &Arc<Document>) -> Self {
         match Self::of(Arc::clone(own)) {
             Self::Principal(mut layers) => {
@@ -140,7 +154,20 @@ impl Policies {
 impl ResourcePolicy {
     /// Returns a policy in which every ARN stands for the principal that has it.
     pub fn new(source: Source) -> Self {
-        Self { source, stale_arns: Vec::new(), least_grant: TrustGrant::Account }
+        Self { source, stale_arns: Vec::new(), naming: Naming::Any }
+    }
+}
+
+impl Naming {
+    /// Returns true if a principal of an `Allow` counts for a caller that it names.
+    pub(super) fn admits(self, principal: &Principal, own: &Statement, is_role: bool) -> bool {
+        match (self, principal) {
+            (Self::Any, _) | (_, Principal::Session(_)) => true,
+            (_, Principal::Account(_)) | (Self::Direct, Principal::Anyone) => false,
+            (Self::Unlimited, Principal::Anyone) => is_role && own.selects_by_arn(),
+            (Self::Unlimited, _) => false,
+            (Self::Direct | Self::DirectOrAnyone, _) => true,
+        }
     }
 }
 
@@ -169,6 +196,12 @@ pub(super) fn any_grant() -> Source {
 static EVERY_ACTION: LazyLock<Arc<Document>> = LazyLock::new(|| {
     let services = Privilege::SERVICES.map(|service| format!(r#","{service}:*""#)).concat();
     allowing(&format!(r#""Action":["*"{services}]"#), DocumentKind::Identity)
+});
+
+/// A policy beside which a wildcard covers no privileged action.
+pub(super) static NO_IAM: LazyLock<Arc<Document>> = LazyLock::new(|| {
+    let text = r#"{"Statement":{"Effect":"Deny","Action":"iam:*","Resource":"*"}}"#;
+    Arc::new(Document::parse(text, DocumentKind::Identity).expect("the text is a valid policy"))
 });
 
 fn allowing(elements: &str, kind: DocumentKind) -> Arc<Document> {

@@ -7,7 +7,7 @@ use model::fold;
 use super::encode::Place;
 use crate::{Document, survey};
 
-/// The elements of one statement, as they are written.
+/// The elements of one statement as they are written, with or without `Not`.
 #[derive(Debug, Default)]
 pub(super) struct Written {
     pub(super) actions: Vec<String>,
@@ -24,7 +24,6 @@ pub(super) struct Wording {
 }
 
 impl Wording {
-    /// The lists omit the values of `NotAction` and `NotResource`.
     pub(super) fn of(&mut self, Place { document, index, .. }: Place<'_>) -> Arc<Written> {
         let entry = self.documents.entry(Arc::as_ptr(document).addr());
         let (_, statements) = entry.or_insert_with(|| (Arc::clone(document), read(document)));
@@ -35,7 +34,7 @@ impl Wording {
 fn read(document: &Document) -> Vec<Arc<Written>> {
     let each = |(json, keys): (_, Vec<String>)| {
         let element = |wanted: &str| {
-            let values = survey::members(&json).filter(|(name, _)| *name == wanted);
+            let values = survey::members(&json).filter(|(name, _)| name.ends_with(wanted));
             values.flat_map(|(_, value)| survey::texts(value)).collect()
         };
         let keys = keys.into_iter().map(|key| (fold(&key), key)).collect();

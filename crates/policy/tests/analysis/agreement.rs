@@ -5,8 +5,9 @@
 use fastrand::Rng;
 use policy::{
     CallerSession, Context, ContextValue, DocumentKind, Layers, Request, ResourceLayer, Source,
-    TrustGrant,
-    analysis::{Analyzer, Answer, Assumption, Example, Policies, Requests, ResourcePolicy, Texts},
+    analysis::{
+        Analyzer, Answer, Assumption, Example, Naming, Policies, Requests, ResourcePolicy, Texts,
+    },
 };
 use serde_json::{Map, Value, json};
 
@@ -259,7 +260,7 @@ impl<'a> Writer<'a> {
                 policy.stale_arns.push(PRINCIPALS[4].1.to_owned());
             }
             if shape == Shape::Trust && self.rng.u8(..6) == 0 {
-                policy.least_grant = TrustGrant::Direct;
+                policy.naming = Naming::Direct;
             }
             return Policies::Resource(policy);
         }

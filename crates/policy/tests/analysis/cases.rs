@@ -125,14 +125,14 @@ fn a_deny_that_is_removed_counts_without_an_allow_in_the_same_document() {
         lines(&Analyzer::new().widenings(&identity(&new), &identity(&old), &Requests::default(), 9))
     };
     expect![[r#"
-        0: s3:Delete* on *: s3:DeleteExample on *
+        lifted: s3:Delete* on *: s3:DeleteObject on *
     "#]]
     .assert_eq(&lifted(deny("s3:Delete*", "*"), deny("s3:DeleteBucket", "*")));
     assert_eq!(lifted(deny("s3:DeleteBucket", "*"), deny("s3:Delete*", "*")), "");
     assert_eq!(lifted(allow("*", "*"), allow("s3:GetObject", "*")), "");
     let both = json!([deny("iam:*", "*"), deny("writ:CreateBackup", "*")]);
     expect![[r#"
-        0: writ:CreateBackup on *: writ:CreateBackup on *
+        lifted: writ:CreateBackup on *: writ:CreateBackup on *
     "#]]
     .assert_eq(&lifted(both, deny("iam:*", "*")));
 }
@@ -244,6 +244,37 @@ fn only_keys_that_a_stranger_cannot_choose_keep_a_policy_private() {
         no
         s3:GetObject on * by a user of arn:aws:iam::123456789012:oidc-provider/token.actions.githubusercontent.com when token.actions.githubusercontent.com:sub is repo:example
     "#]].assert_eq(&all);
+}
+
+#[test]
+fn naming_a_privileged_action_widens_a_wildcard() {
+    let [old, new] = ["*", "writ:CreateJoinToken"].map(|action| identity(&allow(action, "*")));
+    expect![[r#"
+        0: writ:CreateJoinToken on *: writ:CreateJoinToken on * when another policy denies IAM actions
+    "#]].assert_eq(&lines(&Analyzer::new().widenings(&new, &old, &Requests::default(), 9)));
+}
+
+#[test]
+fn each_exception_of_the_other_side_gets_an_entry() {
+    let most = json!({"Effect": "Allow", "NotAction": ["kms:*", "sqs:Send*"], "Resource": "*"});
+    let [old, new] = [most, allow("*", "*")].map(|own| Policies::of(identity(&own)));
+    let listed = Analyzer::new().differences(&new, &old, &Requests::default(), 9);
+    let mut patterns = Vec::from_iter(listed.found.iter().map(|one| one.actions.as_str()));
+    patterns.sort_unstable();
+    assert_eq!(patterns, ["kms:*", "sqs:Send*"]);
+}
+
+#[test]
+fn an_example_shows_no_name_or_value_of_a_service_control_policy() {
+    let from = |network: &str| json!({"IpAddress": {"aws:SourceIp": network}});
+    let own = when(allow("s3:GetObject", "arn:aws:s3:::*"), &from("10.0.0.0/8"));
+    let hidden = when(allow("s3:*", "arn:aws:s3:::merger/*"), &from("10.9.8.0/24"));
+    let [own, hidden] = [own, hidden].map(|statement| vec![source(vec![identity(&statement)])]);
+    let layers = Layers { identity: own, guard_rails: Some(vec![hidden]), ..Layers::default() };
+    assert_eq!(
+        shown(&Analyzer::new().allows_any(&Policies::Principal(layers), &Requests::default())),
+        "s3:GetObject on arn:aws:s3:::* when the conditions of a service control policy hold"
+    );
 }
 
 /// 13 pigeons do not fit into 12 holes, and a search needs exponentially many steps to see it.

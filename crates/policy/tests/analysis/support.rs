@@ -6,7 +6,7 @@ use model::{AccountId, UniqueId};
 use policy::{
     CallerSession, Document, DocumentKind, Layers, Request, ResourceLayer, Source, SourceLabel,
     TrustCaller, TrustGrant,
-    analysis::{Assumption, Policies, ResourcePolicy},
+    analysis::{Assumption, Naming, Policies, ResourcePolicy},
     evaluate, evaluate_federated, evaluate_granted, evaluate_service, evaluate_trust,
 };
 use serde_json::{Value, json};
@@ -72,7 +72,9 @@ fn resource_allows(policy: &ResourcePolicy, caller: &Caller, request: &Request<'
             bindings.retain(|(arn, _)| !policy.stale_arns.contains(arn));
             if is_trust {
                 let grant = evaluate_trust(documents, &bindings, caller, request).grant;
-                return grant >= Some(policy.least_grant);
+                let is_direct = policy.naming == Naming::Direct;
+                return grant
+                    >= Some(if is_direct { TrustGrant::Direct } else { TrustGrant::Account });
             }
             // In another account, the resource's policy must allow whatever the caller's do.
             let everything = json!({"Effect": "Allow", "Action": "*", "Resource": "*"});

@@ -108,7 +108,7 @@ impl Encoder<'_> {
             return self.flag(format!("{open:?} inside {pattern:?}"));
         };
         let steps: Vec<Step> = tokens.iter().copied().map(step).collect();
-        let is_affordable = |variant: &Vec<Step>| self.budget.spend(16 + 4 * variant.len());
+        let is_affordable = |variant: &Vec<Step>| self.budget.spend(16 + 32 * variant.len());
         let mut variants = vec![steps.clone()];
         if open.namespace {
             variants = without_namespace(&steps).take_while(is_affordable).collect();

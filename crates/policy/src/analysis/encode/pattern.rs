@@ -206,12 +206,12 @@ impl Encoder<'_> {
                 (None, Some(Key::Fixed(value))) => Value::single(value).unwrap_or_default(),
                 (None, None) => "",
             };
-            if self.budget.spend(variables.len() + 4 * text.len()) {
+            if self.budget.spend(variables.len() + 16 * text.len()) {
                 let text = if mode == Mode::Folded { fold(text) } else { text.to_owned() };
                 steps.extend(Step::chars(&text));
             }
         }
-        self.budget.spend(16 + pieces.len());
+        self.budget.spend(64 + 8 * pieces.len());
         steps
     }
 

@@ -12,7 +12,7 @@ use model::{Arn, UniqueIdKind};
 
 use super::{Encoder, Name, Place, key::Key};
 use crate::{
-    Document, DocumentKind, Layer, Principal, SourceLabel, TrustGrant,
+    Document, DocumentKind, Layer, Principal, SourceLabel,
     analysis::{
         Callers, ResourcePolicy,
         solve::{Class, Dimension, Glob, Literal, Step, Test, Value},
@@ -154,12 +154,13 @@ impl<'a> Encoder<'a> {
         };
         let mut cases = Vec::new();
         for principal in principals {
-            let is_indirect = matches!(principal, Principal::Anyone | Principal::Account(_));
-            let needs_direct = policy.least_grant == TrustGrant::Direct;
+            let [as_role, as_other] = [true, false]
+                .map(|is_role| policy.naming.admits(principal, place.statement, is_role));
             let is_stale = policy.is_stale(principal);
             let is_trust = place.document.kind() == DocumentKind::Trust;
             let case = match (bound, principal) {
-                (Bound::Certainly, _) if is_stale || (is_indirect && needs_direct) => continue,
+                (Bound::Certainly, _) if is_stale || !as_role => continue,
+                (Bound::Certainly, _) if !as_other => self.is_of_kind("role/"),
                 // In a trust policy, `*` can deny a service or a provider but cannot allow it.
                 (Bound::Certainly, Principal::Anyone) if is_trust => self.is_principal(),
                 (Bound::Certainly | Bound::Possibly, _) => self.is_caller(principal),

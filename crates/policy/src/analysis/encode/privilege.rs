@@ -53,7 +53,7 @@ impl Encoder<'_> {
         self.formula.any(&[!is_withheld, names])
     }
 
-    pub(super) fn is_privileged(&mut self) -> Literal {
+    pub(crate) fn is_privileged(&mut self) -> Literal {
         let cases = PRIVILEGES.map(|privilege| self.has_privilege(privilege));
         self.formula.any(&cases)
     }

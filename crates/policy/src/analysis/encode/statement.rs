@@ -34,7 +34,7 @@ impl Encoder<'_> {
     }
 
     /// Returns the formula for "one of the patterns matches the action".
-    pub(crate) fn is_action<'p>(
+    pub(super) fn is_action<'p>(
         &mut self,
         patterns: impl IntoIterator<Item = &'p Pattern>,
     ) -> Literal {

@@ -2,13 +2,13 @@
 
 use std::fmt;
 
-use model::{AccountId, Arn, UniqueId};
+use model::{AccountId, Arn, UniqueId, UniqueIdKind};
 
 use crate::{
     CallerSession, Decision, DocumentKind, Effect, Layer, Principal, Request, ResourceLayer,
     Statement, TrustCaller, TrustGrant, Verdict,
     analysis::{
-        ResourcePolicy,
+        Naming, ResourcePolicy,
         encode::{ACCOUNT_KEY, ARN_KEY, Encoder, Name, Party},
         solve::Value,
     },
@@ -87,7 +87,7 @@ impl Caller {
         request: &Request<'_>,
         budget: &Budget,
     ) -> Decision {
-        let ResourcePolicy { source, stale_arns, least_grant } = policy;
+        let ResourcePolicy { source, stale_arns, naming } = policy;
         let documents = source.alternatives.as_slice();
         let is_trust = documents.iter().all(|document| document.kind() == DocumentKind::Trust);
         let refusal = |layer| Decision::new(Verdict::ImplicitDeny { layer }, Vec::new());
@@ -99,6 +99,7 @@ impl Caller {
                 evaluate_federated(documents, name, request)
             }
             Self::Party(..) if is_trust => refusal(Layer::Trust),
+            Self::Party(..) if *naming == Naming::Unlimited => refusal(Layer::Resource),
             Self::Party(party, name) => {
                 decide_by(policy, request, budget, &|one| names_party(one, *party, name).into())
             }
@@ -107,7 +108,8 @@ impl Caller {
                 let bindings: Vec<_> = current.map(|arn| (arn.clone(), caller.unique_id)).collect();
                 if is_trust {
                     let decision = evaluate_trust(documents, &bindings, caller, request);
-                    let is_weak = decision.grant.is_some_and(|grant| grant < *least_grant);
+                    let is_weak =
+                        *naming != Naming::Any && decision.grant == Some(TrustGrant::Account);
                     return if is_weak { refusal(Layer::Trust) } else { decision };
                 }
                 let (caller, owner, session) =
@@ -115,9 +117,7 @@ impl Caller {
                 let (sources, has_boundary) = (Vec::new(), *has_boundary);
                 let layer =
                     ResourceLayer { sources, bindings, caller, session, owner, has_boundary };
-                decide_by(policy, request, budget, &|one| {
-                    names_principal(one, &layer, *least_grant)
-                })
+                decide_by(policy, request, budget, &|one| names_principal(one, &layer, *naming))
             }
         }
     }
@@ -158,13 +158,13 @@ fn decide_by(
     }
 }
 
-fn names_principal(statement: &Statement, layer: &ResourceLayer, least: TrustGrant) -> Truth {
+fn names_principal(statement: &Statement, layer: &ResourceLayer, naming: Naming) -> Truth {
     if statement.effect == Effect::Deny {
         return layer.names(statement).0;
     }
-    let named = statement.principals().iter();
-    let named = named.map(|principal| trust::names(principal, &layer.bindings, &layer.caller));
-    Truth::any(named.filter(|(_, grant)| *grant >= least).map(|(truth, _)| truth))
+    let is_role = layer.caller.unique_id.kind() == Some(UniqueIdKind::Role);
+    let named = statement.principals().iter().filter(|one| naming.admits(one, statement, is_role));
+    Truth::any(named.map(|principal| trust::names(principal, &layer.bindings, &layer.caller).0))
 }
 
 fn names_party(statement: &Statement, party: Party, name: &str) -> bool {

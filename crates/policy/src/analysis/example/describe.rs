@@ -1,9 +1,9 @@
 //! Describes a confirmed request by the statements and patterns that cause the difference.
 //!
-//! **Invariants.** A description quotes no pattern and no key that only a service control policy
-//! has, because the account's principals may not read those policies.
+//! **Invariants.** A description quotes no pattern, resource, key or value that only a service
+//! control policy has, because the account's principals may not read those policies.
 
-use std::{cmp::Reverse, collections::BTreeMap};
+use std::{cmp::Reverse, collections::BTreeMap, sync::Arc};
 
 use model::fold;
 
@@ -27,13 +27,17 @@ use crate::{
 const TELLING_ACTIONS: [&str; 4] =
     ["iam:CreateUser", "s3:GetObject", "sts:AssumeRole", "kms:Decrypt"];
 
+const GUARD_RAIL_HOLDS: &str = "the conditions of a service control policy hold";
+
 /// A difference, with the formulas that keep a list from repeating it.
 pub(crate) struct Found {
     pub(crate) difference: Difference,
     /// True for the requests that the same statements decide.
     pub(crate) same_cause: Literal,
-    /// True for those of them that also match the same patterns and principal.
-    pub(crate) same_patterns: Literal,
+    /// True for those of them that also match the same resource pattern and principal.
+    pub(crate) same_target: Literal,
+    /// The entry's action pattern.
+    pub(crate) actions: Glob,
     /// The place of the cause among all statements.
     pub(crate) position: usize,
 }
@@ -56,7 +60,7 @@ pub(crate) fn describe(
     let statement = MatchedStatement { label, sid, index, effect: Effect::Allow };
     let places: Vec<Place<'_>> =
         allowing.iter().chain(&denying).map(|(_, one)| one.place).collect();
-    let (conditions, has_hidden_conditions) = conditions(encoder, &values, cause, wording);
+    let (conditions, has_hidden) = conditions(encoder, &values, cause, wording);
 
     let same_cause = encoder.formula.all(&parts);
     let scope = Scope { context: &context, budget: encoder.budget };
@@ -64,23 +68,33 @@ pub(crate) fn describe(
     let is_action = |one: &Pattern| one.matches_folded(&folded, scope) == Truth::True;
     let is_resource = |one: &Pattern| one.matches(&resource, scope) == Truth::True;
     let (mut actions, mut resources) = ("*".to_owned(), "*".to_owned());
-    if let Some((place, at, pattern)) = narrowest(&places, action_patterns, &is_action) {
-        parts.push(encoder.is_action([pattern]));
+    let naming = [places.clone(), excepting(encoder, has_action_exceptions)].concat();
+    if let Some((place, at, _)) = narrowest(&naming, action_patterns, &is_action) {
         actions = wording.of(place).actions.get(at).cloned().unwrap_or(actions);
     }
-    if let Some((place, at, pattern)) = narrowest(&places, resource_patterns, &is_resource) {
+    let has_exceptions = |own: &Statement| matches!(own.resources, Resources::AllBut(_));
+    let naming = [places, excepting(encoder, has_exceptions)].concat();
+    if let Some((place, at, pattern)) = narrowest(&naming, resource_patterns, &is_resource) {
         parts.push(encoder.is_resource([pattern], Bound::Certainly));
         resources = wording.of(place).resources.get(at).cloned().unwrap_or(resources);
     }
     let named = encoder.principals.iter().copied();
     parts.extend(named.filter(|named| encoder.formula.holds(*named, &values)).take(1));
-    let same_patterns = encoder.formula.all(&parts);
+    let (same_target, glob) = (encoder.formula.all(&parts), Glob::wildcards(&fold(&actions)));
     let caller = caller.map(|caller| caller.to_string());
-    let example = Example { caller, action, resource, conditions, has_hidden_conditions, context };
+    let is_named = |own: &Statement| {
+        resource_patterns(own).iter().any(|one| is_resource(one) && one.skeleton() != "*")
+    };
+    let is_hidden = !matches!(encoder.requests.resources, Texts::Exactly(_))
+        && is_from_guard_rail(encoder, &resource, &is_named);
+    let shown_resource = if is_hidden { resources.clone() } else { resource.clone() };
+    let assumptions = Vec::from_iter((has_hidden || is_hidden).then_some(GUARD_RAIL_HOLDS));
+    let example =
+        Example { caller, action, resource, shown_resource, conditions, assumptions, context };
     let needs_another_policy = false;
     let difference =
         Difference { actions, resources, example, statement, needs_another_policy, grant, refusal };
-    let found = Found { difference, same_cause, same_patterns, position };
+    let found = Found { difference, same_cause, same_target, actions: glob, position };
     (!encoder.budget.is_exhausted()).then_some(found)
 }
 
@@ -96,11 +110,10 @@ pub(super) fn spellings(
         Texts::Exactly(texts) | Texts::Matching(texts) => texts.clone(),
     };
     let sides = [(Side::New, Effect::Allow), (Side::Old, Effect::Deny)];
-    for (_, mention) in
-        sides.into_iter().flat_map(|(side, own)| counting(encoder, values, side, own))
-    {
-        let all = wording.of(mention.place);
-        let patterns = action_patterns(mention.place.statement).iter().zip(&all.actions);
+    let causes = sides.into_iter().flat_map(|(side, own)| counting(encoder, values, side, own));
+    for place in causes.map(|(_, one)| one.place).chain(excepting(encoder, has_action_exceptions)) {
+        let all = wording.of(place);
+        let patterns = action_patterns(place.statement).iter().zip(&all.actions);
         let scope = Scope { context: &encoder.requests.fixed, budget: encoder.budget };
         let matching = patterns.filter(|(one, _)| one.matches_folded(found, scope) == Truth::True);
         written.extend(matching.map(|(_, text)| text.clone()));
@@ -139,6 +152,35 @@ fn counting<'e, 'a>(
         own.filter(|(_, one)| encoder.formula.holds(one.counts, values)).collect();
     own.sort_by_cached_key(|(_, one)| is_shared(encoder, one));
     own
+}
+
+/// Returns the changed statements whose `NotAction` or `NotResource` can cause a difference: an
+/// `Allow` of the old side, and a `Deny` of the new one.
+fn excepting<'a>(encoder: &Encoder<'a>, has_exceptions: fn(&Statement) -> bool) -> Vec<Place<'a>> {
+    let all = encoder.mentions.iter().filter(|one| {
+        has_exceptions(one.place.statement)
+            && (one.side == Side::Old) == (one.place.statement.effect == Effect::Allow)
+            && !is_shared(encoder, one)
+    });
+    all.map(|one| one.place).collect()
+}
+
+fn has_action_exceptions(statement: &Statement) -> bool {
+    matches!(statement.actions, Actions::AllBut(_))
+}
+
+/// Returns true if a service control policy `shapes` a text that no other policy spells out.
+fn is_from_guard_rail(
+    encoder: &Encoder<'_>,
+    text: &str,
+    shapes: &dyn Fn(&Statement) -> bool,
+) -> bool {
+    let (hidden, mut visible): (Vec<_>, Vec<_>) =
+        encoder.mentions.iter().map(|one| one.place).partition(|one| one.layer == Layer::GuardRail);
+    visible.dedup_by_key(|place| Arc::as_ptr(place.document));
+    let quoted = format!("\"{text}\"");
+    hidden.iter().any(|place| shapes(place.statement))
+        && !visible.iter().any(|place| place.document.text().contains(&quoted))
 }
 
 fn is_shared(encoder: &Encoder<'_>, own: &Mention<'_>) -> bool {
@@ -180,8 +222,13 @@ fn conditions(
             Value::Unknown => Some(ContextValue::Unknown),
             Value::Known(texts) => Some(ContextValue::Known(texts.clone())),
         };
+        let reads = |own: &Statement| own.conditions.iter().any(|one| one.key() == key);
+        let is_hidden = |text: &String| is_from_guard_rail(encoder, text, &reads);
         match visible.remove(key) {
             _ if has_caller && [ARN_KEY, ACCOUNT_KEY].contains(&key.as_str()) => {}
+            Some(_) if *value != slot.initial && value.texts().iter().any(is_hidden) => {
+                has_hidden = true;
+            }
             Some((written, matters)) if matters || *value != slot.initial => {
                 conditions.push((written, shown));
             }
@@ -212,14 +259,13 @@ fn narrowest<'a>(
 
 fn action_patterns(statement: &Statement) -> &[Pattern] {
     match &statement.actions {
-        Actions::Any(patterns) => patterns,
-        Actions::AllBut(_) => &[],
+        Actions::Any(patterns) | Actions::AllBut(patterns) => patterns,
     }
 }
 
 fn resource_patterns(statement: &Statement) -> &[Pattern] {
     match &statement.resources {
-        Resources::Any(patterns) => patterns,
-        Resources::All | Resources::AllBut(_) => &[],
+        Resources::Any(patterns) | Resources::AllBut(patterns) => patterns,
+        Resources::All => &[],
     }
 }

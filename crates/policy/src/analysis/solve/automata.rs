@@ -20,8 +20,10 @@ const OTHER_CAPITALS: &str = "\u{130}\u{1c5}\u{1c8}\u{1cb}\u{1f2}\u{3f4}\u{1e9e}
     \u{1fa8}\u{1fa9}\u{1faa}\u{1fab}\u{1fac}\u{1fad}\u{1fae}\u{1faf}\
     \u{1fbc}\u{1fcc}\u{1ffc}\u{2126}\u{212a}\u{212b}";
 
-/// The steps that one stored state costs for each of its automata, which also bounds the memory.
-const STEPS_PER_AUTOMATON: usize = 24;
+/// The cost of one transition of one automaton.
+const STEPS_PER_AUTOMATON: usize = 48;
+/// The cost of finding a state among those that the walk has seen. It also bounds the memory.
+const STEPS_PER_LOOKUP: usize = 500;
 
 struct Automaton {
     steps: Vec<Step>,
@@ -71,10 +73,12 @@ impl Walk<'_> {
             if self.alive(&state).all(accepts) {
                 return Some(spelled(&inputs, last));
             }
-            let size: usize = state.iter().map(|(_, own)| STEPS_PER_AUTOMATON + own.len()).sum();
+            let size: usize =
+                state.iter().map(|(_, own)| STEPS_PER_AUTOMATON + 4 * own.len()).sum();
             for input in self.inputs(&state) {
                 self.budget.spend(size).then_some(())?;
                 if let Some(next) = self.after(&state, input)
+                    && self.budget.spend(STEPS_PER_LOOKUP)
                     && !seen.contains(&next)
                 {
                     seen.insert(next.clone());

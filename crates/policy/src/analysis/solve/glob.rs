@@ -250,13 +250,14 @@ fn by_fields(steps: impl Iterator<Item = Step>) -> Option<Glob> {
 }
 
 fn accepts(steps: &[Step], inputs: impl Iterator<Item = Step>, budget: &Budget) -> bool {
+    budget.spend(16);
     let (mut states, mut next) = (Vec::new(), Vec::new());
     enter(steps, 0, &mut states);
     for input in inputs {
         if is_final_for_good(steps, &states) {
             return true;
         }
-        if states.is_empty() || !budget.spend(states.len()) {
+        if states.is_empty() || !budget.spend(1 + states.len()) {
             return false;
         }
         advance(steps, &states, input, &mut next);

@@ -234,7 +234,7 @@ impl Search<'_> {
 
     /// Evaluates a formula on the candidate. An assumption counts as its value.
     fn holds(&mut self, literal: Literal) -> bool {
-        if !self.budget.spend(2) {
+        if !self.budget.spend(3) {
             return true;
         }
         if let Some(truth) = self.assumption(literal) {
