@@ -66,8 +66,8 @@ const BUGS: &[Bug] = &[
         checker: "races",
         edits: &[(
             "crates/identity/src/authz/effective.rs",
-            "edge.must().is_some() && identity.can_act(group)",
-            "edge.is_possible() && identity.can_act(group)",
+            "id.parse().ok()?, edge.must().is_some()",
+            "id.parse().ok()?, edge.is_possible()",
         )],
     },
     Bug {

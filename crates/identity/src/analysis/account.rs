@@ -12,10 +12,13 @@ use super::{
     subject::{Subject, fix_resource_keys, scope},
 };
 use crate::{
-    Identity, PRINCIPALS_PER_PAGE_MAX, authz::effective::group_layers, state::entity::Entity,
+    Identity, PRINCIPALS_PER_PAGE_MAX,
+    authz::effective::{PolicyRef, group_layers},
+    iam::policy::aws::AwsPolicy,
+    state::entity::Entity,
 };
 
-/// The most users, roles and groups that one copy holds.
+/// The most users, roles, groups and policies that one copy holds.
 pub const PRINCIPALS_MAX: usize = 200_000;
 
 /// The copy.
@@ -29,6 +32,8 @@ pub struct Account {
     pub(super) is_first: bool,
     pub(super) principals: Vec<Subject>,
     pub(super) groups: BTreeMap<UniqueId, Group>,
+    /// The managed policies that can be attached.
+    pub(super) policies: Vec<Source>,
     pub(super) usage: Option<Usage>,
     /// The entities that remain, the next one last.
     unread: Vec<UniqueId>,
@@ -41,15 +46,18 @@ pub(super) struct Group {
 }
 
 impl Account {
-    /// Starts a copy of all users, roles and groups. With `unused_days`, it includes their usage.
+    /// Starts a copy of all principals, groups and policies. `unused_days` adds the usage.
     /// Returns `None` if there are more than [`PRINCIPALS_MAX`].
     pub fn start(
         identity: &Identity,
         (account, now): (AccountId, Timestamp),
         unused_days: Option<u32>,
     ) -> Option<Self> {
-        let kinds = [UniqueIdKind::User, UniqueIdKind::Role, UniqueIdKind::Group];
+        let kinds =
+            [UniqueIdKind::User, UniqueIdKind::Role, UniqueIdKind::Group, UniqueIdKind::Policy];
         let ids = kinds.into_iter().flat_map(|kind| identity.index().heads(account, kind));
+        let shared = AwsPolicy::all(identity).into_iter().filter(|one| one.exists(identity));
+        let ids = ids.chain(shared.map(AwsPolicy::id));
         let usage = unused_days.map(|days| Usage::new(identity, (account, now), days));
         Some(Self { usage, ..Self::of(identity, (account, now), ids)? })
     }
@@ -64,8 +72,8 @@ impl Account {
         let mut calls = scope(identity, (id, now), &[], None);
         fix_resource_keys(&mut calls);
         let is_first = identity.organization().is_some_and(|all| all.management() == id);
-        let (principals, groups) = (Vec::new(), BTreeMap::new());
-        let copy = Self { id, now, calls, is_first, principals, groups, usage: None, unread };
+        let (principals, groups, policies, usage) = Default::default();
+        let copy = Self { id, now, calls, is_first, principals, groups, policies, usage, unread };
         (copy.unread.len() <= PRINCIPALS_MAX).then_some(copy)
     }
 
@@ -84,6 +92,8 @@ impl Account {
                     let sources = group_layers(identity, entity).identity;
                     self.groups.insert(id, Group { arn: identity.face(entity).arn, sources });
                 }
+            } else if id.kind() == Some(UniqueIdKind::Policy) {
+                self.policies.push(PolicyRef::of(entity).as_attached(identity));
             } else if let Some(subject) = Subject::read(identity, entity, self.now) {
                 if let Some(usage) = &mut self.usage {
                     usage.read(identity, &subject);

@@ -8,7 +8,7 @@ use wire::{Message as _, v1};
 
 use super::subject::Trust;
 use crate::{
-    ConflictKind, EntityType, Error, Identity, NewVersion, PolicyChange,
+    ConflictKind, EntityType, Error, Identity, NewVersion, Obstacle, PolicyChange,
     authz::{effective::PolicyRef, overlay::Overlay},
     iam::policy::PolicyArn,
     merge::conflict::{self, Choice, Resolve},
@@ -117,8 +117,7 @@ impl Plan {
         let parse = |text: &str, kind| Document::parse(text, kind).map(Arc::new);
         let (changed, after) = match edit {
             Edit::Version { policy, from, to } => {
-                let found = find(policy)?.customer();
-                let policy = found.ok_or_else(|| missing(EntityType::Policy, policy))?;
+                let policy = Entity { account, id: find(policy)?.id() };
                 return Self::of_versions(identity, policy, from.as_deref(), to);
             }
             Edit::Attachments { owner, attach, detach } => {
@@ -207,7 +206,8 @@ impl Plan {
         } else if kind == ConflictKind::Boundary {
             Some(Overlay::Boundary { owner: owner.id, policy: text.and_then(|id| policy(&id)) })
         } else if kind == ConflictKind::DefaultVersion {
-            let to = NewVersion::Stored(text.unwrap_or_default());
+            let obstacle = Obstacle::DefaultVersion;
+            let to = NewVersion::Stored(text.ok_or(Error::DeleteConflict { obstacle })?);
             return Self::of_versions(identity, owner, None, &to);
         } else if kind == ConflictKind::AwsPolicy || is_default() {
             document.map(with_document)

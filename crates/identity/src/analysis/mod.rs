@@ -6,6 +6,7 @@
 
 mod account;
 mod edit;
+mod federated;
 mod findings;
 mod preview;
 mod probe;
@@ -16,6 +17,7 @@ mod subject;
 pub use self::{
     account::{Account, PRINCIPALS_MAX},
     edit::{Edit, Owner},
+    federated::FEDERATED,
     findings::{Finding, FindingKind, Findings, Severity, UNUSED_DAYS_MAX},
     preview::{Effect, Effects, Preview, PrincipalEffect},
     probe::{Gaps, Step},

@@ -10,14 +10,16 @@ use std::{
 
 use model::{AccountId, Arn, Timestamp};
 use policy::{
-    Document, Layers, Privilege, SourceLabel, TrustGrant,
+    Document, Layers, Privilege, SourceLabel,
     analysis::{
-        ANALYSIS_STEPS_MAX, Analyzer, Callers, Differences, Policies, Requests, ResourcePolicy,
+        ANALYSIS_STEPS_MAX, Analyzer, Callers, Difference, Differences, Naming, Policies, Requests,
+        ResourcePolicy,
     },
 };
 
 use super::{
     edit::{Edit, Plan, concerned},
+    federated::{self, FEDERATED},
     subject::{Subject, Trust, caller, scope},
 };
 use crate::{
@@ -109,6 +111,20 @@ impl Effect {
         }
         Self { gained, lost }
     }
+
+    fn add_federated(
+        &mut self,
+        analyzer: &Analyzer,
+        layers: &[Layers; 2],
+        requests: &Requests,
+        max: usize,
+    ) {
+        let layers = layers.each_ref().map(federated::limited);
+        let Self { gained, lost } = Self::of_layers(analyzer, &layers, requests, max);
+        let mark = |one: &mut Difference| one.example.assumptions.push(FEDERATED);
+        self.gained.append_unlisted(gained, max, mark);
+        self.lost.append_unlisted(lost, max, mark);
+    }
 }
 
 impl Preview {
@@ -174,7 +190,16 @@ impl Preview {
             };
             let requests = subject.requests(analyzer, &scope, &is_read);
             let class = (layers.each_ref().map(shape), format!("{requests:?}"));
-            let search = || Arc::new(Effect::of_layers(analyzer, layers, &requests, max));
+            let search = || {
+                let mut effect = Effect::of_layers(analyzer, layers, &requests, max);
+                let mut read = documents.iter().flat_map(|keys| keys.iter());
+                if read.any(|key| federated::differs_in(key))
+                    && let Some(requests) = subject.federated_requests(analyzer, &scope, layers)
+                {
+                    effect.add_federated(analyzer, layers, &requests, max);
+                }
+                Arc::new(effect)
+            };
             let effect = Arc::clone(known.entry(class).or_insert_with(search));
             effects.compared += 1;
             if !effect.is_proved_empty() {
@@ -219,16 +244,17 @@ impl Own {
             Self::Trust(account, sides) => {
                 let within = Requests { callers: Callers::Within(*account), ..scope.clone() };
                 Effect::of(sides.each_ref(), |new, old| {
-                    let list = |least_grant, requests| {
-                        let [new, old] = [new, old].map(|own| trusting(own.as_ref(), least_grant));
+                    let list = |naming, requests| {
+                        let [new, old] = [new, old].map(|own| trusting(own.as_ref(), naming));
                         analyzer.differences(&new, &old, requests, max)
                     };
-                    let mut direct = list(TrustGrant::Direct, &within);
+                    let mut direct = list(Naming::Direct, &within);
                     let note = ", without a permission of its own";
-                    let mut all = list(TrustGrant::Account, scope);
-                    let listed = all.found.iter().map(|one| one.example.caller.clone());
-                    let listed: BTreeSet<_> = listed.collect();
-                    direct.found.retain(|one| !listed.contains(&one.example.caller));
+                    let mut all = list(Naming::Any, scope);
+                    let entry =
+                        |one: &Difference| (one.example.caller.clone(), one.actions.clone());
+                    let listed: BTreeSet<_> = all.found.iter().map(entry).collect();
+                    direct.found.retain(|one| !listed.contains(&entry(one)));
                     let callers =
                         direct.found.iter_mut().filter_map(|one| one.example.caller.as_mut());
                     callers.for_each(|caller| *caller += note);
@@ -240,9 +266,9 @@ impl Own {
     }
 }
 
-fn trusting(trust: Option<&Trust>, least_grant: TrustGrant) -> Policies {
+fn trusting(trust: Option<&Trust>, naming: Naming) -> Policies {
     let policies =
-        |own: &Trust| Policies::Resource(ResourcePolicy { least_grant, ..own.policy.clone() });
+        |own: &Trust| Policies::Resource(ResourcePolicy { naming, ..own.policy.clone() });
     trust.map_or_else(Policies::nothing, policies)
 }
 

@@ -12,7 +12,7 @@ use std::{
 use model::{Arn, UniqueId};
 use policy::{
     Document, Layers, MatchedStatement, Principal, Privilege,
-    analysis::{ANALYSIS_STEPS_MAX, Analyzer, Answer, Policies, Requests, Texts},
+    analysis::{ANALYSIS_STEPS_MAX, Analyzer, Answer, Policies, Requests, Texts, may_allow},
 };
 
 use super::subject::{Subject, Trust};
@@ -78,11 +78,13 @@ pub(super) struct Roles<'a> {
     open: Vec<&'a Subject>,
 }
 
+type ByAction = Vec<(&'static str, bool)>;
+
 pub(super) struct Probe<'a> {
     pub(super) analyzer: &'a Analyzer,
     calls: &'a Requests,
-    /// Whether a document on its own allows an action on any resource.
-    allowing: RefCell<BTreeMap<(*const Document, &'static str), bool>>,
+    /// A cache of [`may_allow`].
+    allowing: RefCell<BTreeMap<*const Document, ByAction>>,
     gaps: RefCell<Gaps>,
 }
 
@@ -139,16 +141,16 @@ impl<'a> Probe<'a> {
         is_spent
     }
 
-    /// Returns false if no identity policy allows the action on any resource.
+    /// Returns false if no identity policy has an `Allow` about the action.
     pub(super) fn may(&self, layers: &Layers, action: &'static str) -> bool {
         let allows = |document: &Arc<Document>| {
-            *self.allowing.borrow_mut().entry((Arc::as_ptr(document), action)).or_insert_with(
-                || {
-                    let requests = Requests { actions: Texts::only(action), ..Requests::default() };
-                    let policies = Policies::of(Arc::clone(document));
-                    self.is_spent() || self.analyzer.allows_any(&policies, &requests) != Answer::No
-                },
-            )
+            let mut allowing = self.allowing.borrow_mut();
+            let known = allowing.entry(Arc::as_ptr(document)).or_default();
+            known.iter().find(|(own, _)| *own == action).map(|(_, may)| *may).unwrap_or_else(|| {
+                let may = may_allow(document, action);
+                known.push((action, may));
+                may
+            })
         };
         layers
             .identity
@@ -257,7 +259,7 @@ impl<'a> Probe<'a> {
                 principal: subject.arn.to_string(),
                 conditions: found.example.condition_phrases(),
                 action: found.example.action,
-                resource: found.example.resource,
+                resource: found.example.shown_resource,
                 statements: found.grant.statements,
             }),
             Answer::Undecided(cause) => {

@@ -7,12 +7,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use model::{AccountId, Arn, Timestamp, UniqueId, UniqueIdKind, fold};
 use policy::{
+    SourceLabel,
     analysis::{Analyzer, Policies, Requests, Texts},
     needs_resource_policy,
 };
 
 use super::{
     Account, Gaps, Step,
+    federated::{self, FEDERATE, FEDERATED},
     probe::{ASSUME, Probe, Roles},
     subject::{Subject, scope},
 };
@@ -20,6 +22,7 @@ use crate::{
     Holder, Identity, WhoCan,
     authz::{
         access::{all_principals, some_of},
+        authorize::find_arn,
         node_keys::account_in,
         question::Ownership,
     },
@@ -39,6 +42,8 @@ pub struct Reach {
     page: BTreeSet<UniqueId>,
     /// True if only a resource policy, which the question lacks, could allow the request.
     needs_resource_policy: bool,
+    /// The resource, if the request is to assume a role of the account.
+    role: Option<UniqueId>,
 }
 
 /// One way in which a principal can make the request.
@@ -64,34 +69,41 @@ pub struct Paths {
 impl Reach {
     /// Starts a copy for the principals of the question's page, except its `holders`. Returns
     /// `None` if the account has more than [`super::PRINCIPALS_MAX`] roles.
+    ///
+    /// A check ignores trust policies. For a request to assume a role of the account, paths
+    /// therefore replace the holders. A wildcard in the action or resource makes it a pattern.
     pub fn start(
         identity: &Identity,
         (account, now): (AccountId, Timestamp),
         WhoCan { action, resource, context, page }: &WhoCan,
-        (ownership, holders): (Ownership, &[Holder]),
+        (ownership, holders): (Ownership, &mut Vec<Holder>),
     ) -> Option<Self> {
         let (ids, _) = some_of(all_principals(identity, account, page), page.max_items);
         let mut page = BTreeSet::from_iter(ids);
+        let named = resource.parse().ok().and_then(|arn| find_arn(identity, &arn));
+        let role = named.filter(|(own, _)| own.account == account && fold(action) == fold(ASSUME));
+        let role = role.map(|(own, _)| own.id).filter(|id| id.kind() == Some(UniqueIdKind::Role));
+        holders.retain(|_| role.is_none());
         page.retain(|id| holders.iter().all(|holder| holder.unique_id != *id));
         let users = page.iter().copied().filter(|id| id.kind() == Some(UniqueIdKind::User));
         let ids = users.chain(identity.index().heads(account, UniqueIdKind::Role));
         let mut request = scope(identity, (account, now), context, Some(resource));
-        request.actions = Texts::only(action);
+        [request.actions, request.resources] = [action, resource].map(|text| {
+            let is_pattern = text.contains(['*', '?']);
+            if is_pattern { Texts::Matching(vec![text.clone()]) } else { Texts::only(text) }
+        });
         let is_foreign = account_in(resource).is_some_and(|owner| owner != account);
         let needs_resource_policy = ownership == Ownership::Applied
             && (is_foreign || needs_resource_policy(action, resource));
         let account = Account::of(identity, (account, now), ids)?;
-        Some(Self { account, request, page, needs_resource_policy })
+        Some(Self { account, request, page, needs_resource_policy, role })
     }
 
     /// Searches backwards from the roles that can make the request.
     pub fn answer(self, analyzer: &Analyzer) -> Paths {
         let (principals, probe) =
             (&self.account.principals, Probe::new(analyzer, &self.account.calls));
-        let Requests { actions, resources, .. } = &self.request;
-        let assumes = matches!(actions, Texts::Exactly(own) if fold(&own.concat()) == fold(ASSUME));
-        let is_resource = |one: &&Subject| assumes && *resources == Texts::only(one.arn.as_str());
-        let role = principals.iter().find(is_resource);
+        let role = principals.iter().find(|one| Some(one.entity.id) == self.role);
         let direct: BTreeMap<UniqueId, Vec<Step>> = principals
             .iter()
             .filter_map(|one| Some((one.entity.id, vec![self.directly(&probe, one, role)?])))
@@ -149,7 +161,16 @@ impl Reach {
             return probe.assume_within(subject, role.trust.as_ref()?, &requests);
         }
         (!self.needs_resource_policy).then_some(())?;
-        probe.ask(subject, &Policies::Principal(subject.layers.clone()), &requests)
+        probe.ask(subject, &Policies::Principal(subject.layers.clone()), &requests).or_else(|| {
+            probe.may(&subject.layers, FEDERATE).then_some(())?;
+            let sides = std::slice::from_ref(&subject.layers);
+            let requests = subject.federated_requests(probe.analyzer, &self.request, sides)?;
+            let layers = federated::limited(&subject.layers);
+            let mut step = probe.ask(subject, &Policies::Principal(layers), &requests)?;
+            step.conditions.push(FEDERATED.to_owned());
+            step.statements.retain(|statement| statement.label != SourceLabel::Session);
+            Some(step)
+        })
     }
 }
 

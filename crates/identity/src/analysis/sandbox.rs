@@ -22,6 +22,7 @@ use wire::{
 };
 
 use super::{
+    federated,
     probe::ASSUME,
     subject::{Subject, Trust, scope},
 };
@@ -139,6 +140,20 @@ impl Sandbox {
         let scope = scope(&self.identity, (self.account, self.now), given, None);
         let requests = subject.requests(analyzer, &scope, &|_| true);
         Some((subject.layers, requests))
+    }
+
+    /// [`Self::requests`] for the sessions that a user can start with `GetFederationToken`.
+    pub fn federated_requests(
+        &self,
+        analyzer: &Analyzer,
+        principal: &Arn,
+        given: &[(String, Vec<String>)],
+    ) -> Option<(Layers, Requests)> {
+        let subject = self.subject(principal)?;
+        let scope = scope(&self.identity, (self.account, self.now), given, None);
+        let sides = std::slice::from_ref(&subject.layers);
+        let requests = subject.federated_requests(analyzer, &scope, sides)?;
+        Some((federated::limited(&subject.layers), requests))
     }
 
     fn subject(&self, principal: &Arn) -> Option<Subject> {

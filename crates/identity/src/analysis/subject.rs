@@ -28,13 +28,13 @@ use crate::{
     sts::trust_policy::TrustPolicy,
 };
 
-const TAGS: &str = "aws:principaltag/";
-const USER_ID: &str = "aws:userid";
+pub(super) const TAGS: &str = "aws:principaltag/";
+pub(super) const USER_ID: &str = "aws:userid";
 /// The keys of a principal that are absent unless it has them, apart from its tags.
 const OWN_KEYS: [&str; 3] = ["aws:principalorg", "aws:principalservice", "aws:username"];
 
 /// A user or role that can act.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Subject {
     pub(super) entity: Entity,
     pub(super) arn: Arn,

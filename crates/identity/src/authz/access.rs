@@ -213,10 +213,10 @@ pub fn compare_access(
             items.push(AccessChange { principal, action, resource, before, after });
         };
         for Difference { example, refusal, .. } in &effect.gained.found {
-            add(&example.action, &example.resource, refusal.verdict, Verdict::Allow);
+            add(&example.action, &example.shown_resource, refusal.verdict, Verdict::Allow);
         }
         for Difference { example, refusal, .. } in &effect.lost.found {
-            add(&example.action, &example.resource, Verdict::Allow, refusal.verdict);
+            add(&example.action, &example.shown_resource, Verdict::Allow, refusal.verdict);
         }
         if matches!(effect.gained.rest, Rest::Undecided(_)) {
             add("*", "*", Verdict::ImplicitDeny { layer: Layer::Identity }, Verdict::Allow);

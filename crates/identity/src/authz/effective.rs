@@ -87,6 +87,11 @@ impl PolicyRef {
         self.source(identity, Certainty::May).alternatives
     }
 
+    /// Returns the policy as it applies to a principal that has it attached.
+    pub(crate) fn as_attached(&self, identity: &Identity) -> Source {
+        self.source(identity, Certainty::Must)
+    }
+
     /// The policy as it applies through an edge, were a change made.
     fn source_with(&self, identity: &Identity, edge: Certainty, overlay: &Overlay) -> Source {
         let source = self.source(identity, edge);

@@ -183,37 +183,39 @@ fn a_change_of_policies_is_told_by_whose_verdicts_it_changes_and_changes_nothing
     }
     expect![[r#"
         v1 to v2
-        arn:aws:iam::123456789012:user/eve s3:Getx *: Allow -> ImplicitDeny { layer: Identity }
-        arn:aws:iam::123456789012:user/eve s3:Putx *: ImplicitDeny { layer: Identity } -> Allow
-        arn:aws:iam::123456789012:user/bob s3:Getx *: Allow -> ImplicitDeny { layer: Identity }
-        arn:aws:iam::123456789012:user/bob s3:Putx *: ImplicitDeny { layer: Identity } -> Allow
-        arn:aws:iam::123456789012:user/ann s3:Getx *: Allow -> ImplicitDeny { layer: Identity }
-        arn:aws:iam::123456789012:user/ann s3:Putx *: ImplicitDeny { layer: Identity } -> Allow
+        arn:aws:iam::123456789012:user/eve s3:PutObject *: ImplicitDeny { layer: Identity } -> Allow
+        arn:aws:iam::123456789012:user/eve s3:GetObject *: Allow -> ImplicitDeny { layer: Identity }
+        arn:aws:iam::123456789012:user/bob s3:PutObject *: ImplicitDeny { layer: Identity } -> Allow
+        arn:aws:iam::123456789012:user/bob s3:GetObjectAcl *: Allow -> ImplicitDeny { layer: Identity }
+        arn:aws:iam::123456789012:user/ann s3:PutObject *: ImplicitDeny { layer: Identity } -> Allow
+        arn:aws:iam::123456789012:user/ann s3:GetObject *: Allow -> ImplicitDeny { layer: Identity }
         v2 to v1
-        arn:aws:iam::123456789012:user/eve s3:Getx *: ImplicitDeny { layer: Identity } -> Allow
-        arn:aws:iam::123456789012:user/eve s3:Putx *: Allow -> ImplicitDeny { layer: Identity }
-        arn:aws:iam::123456789012:user/bob s3:Getx *: ImplicitDeny { layer: Identity } -> Allow
-        arn:aws:iam::123456789012:user/bob s3:Putx *: Allow -> ImplicitDeny { layer: Identity }
-        arn:aws:iam::123456789012:user/ann s3:Getx *: ImplicitDeny { layer: Identity } -> Allow
-        arn:aws:iam::123456789012:user/ann s3:Putx *: Allow -> ImplicitDeny { layer: Identity }
+        arn:aws:iam::123456789012:user/eve s3:GetObject *: ImplicitDeny { layer: Identity } -> Allow
+        arn:aws:iam::123456789012:user/eve s3:PutObject *: Allow -> ImplicitDeny { layer: Identity }
+        arn:aws:iam::123456789012:user/bob s3:GetObjectAcl *: ImplicitDeny { layer: Identity } -> Allow
+        arn:aws:iam::123456789012:user/bob s3:PutObject *: Allow -> ImplicitDeny { layer: Identity }
+        arn:aws:iam::123456789012:user/ann s3:GetObject *: ImplicitDeny { layer: Identity } -> Allow
+        arn:aws:iam::123456789012:user/ann s3:PutObject *: Allow -> ImplicitDeny { layer: Identity }
         a denial
-        arn:aws:iam::123456789012:user/eve s3:Getx *: Allow -> ExplicitDeny { layer: Identity }
-        arn:aws:iam::123456789012:user/bob s3:Getx *: Allow -> ExplicitDeny { layer: Identity }
-        arn:aws:iam::123456789012:user/ann s3:Getx *: Allow -> ExplicitDeny { layer: Identity }
+        arn:aws:iam::123456789012:user/eve s3:GetObject *: Allow -> ExplicitDeny { layer: Identity }
+        arn:aws:iam::123456789012:user/bob s3:GetObjectAcl *: Allow -> ExplicitDeny { layer: Identity }
+        arn:aws:iam::123456789012:user/ann s3:GetObject *: Allow -> ExplicitDeny { layer: Identity }
         the same
         no policy
         MalformedPolicyDocument { problem: Json, position: Some(Position { line: 1, column: 2 }), detail: "line 1, column 2: invalid JSON: expected a key in double quotes, found the end of the document" }
         no version
         NoSuchEntity { noun: PolicyVersion, name: "v9" }
         attach
-        arn:aws:iam::123456789012:user/bob x:x *: ImplicitDeny { layer: Identity } -> Allow
-        arn:aws:iam::123456789012:user/ann x:x *: ImplicitDeny { layer: Identity } -> Allow
+        arn:aws:iam::123456789012:user/dan sqs:Example *: ImplicitDeny { layer: Identity } -> Allow
+        arn:aws:iam::123456789012:user/bob iam:CreateUser *: ImplicitDeny { layer: Identity } -> Allow
+        arn:aws:iam::123456789012:user/ann iam:CreateUser *: ImplicitDeny { layer: Identity } -> Allow
         detach
-        arn:aws:iam::123456789012:user/bob s3:Getx *: Allow -> ImplicitDeny { layer: Identity }
-        arn:aws:iam::123456789012:user/ann s3:Getx *: Allow -> ImplicitDeny { layer: Identity }
+        arn:aws:iam::123456789012:user/bob s3:GetObjectAcl *: Allow -> ImplicitDeny { layer: Identity }
+        arn:aws:iam::123456789012:user/ann s3:GetObject *: Allow -> ImplicitDeny { layer: Identity }
         one for the other
-        arn:aws:iam::123456789012:user/bob x:x *: ImplicitDeny { layer: Identity } -> Allow
-        arn:aws:iam::123456789012:user/ann x:x *: ImplicitDeny { layer: Identity } -> Allow
+        arn:aws:iam::123456789012:user/dan sqs:Example *: ImplicitDeny { layer: Identity } -> Allow
+        arn:aws:iam::123456789012:user/bob iam:CreateUser *: ImplicitDeny { layer: Identity } -> Allow
+        arn:aws:iam::123456789012:user/ann iam:CreateUser *: ImplicitDeny { layer: Identity } -> Allow
     "#]]
     .assert_eq(&text);
     assert_eq!(history.replicas[0].identity.state().digest(), digest);

@@ -22,15 +22,29 @@ const DAY_MS: u64 = 86_400_000;
 fn each_resolution_of_an_edge_shows_its_access() {
     check_resolutions(
         "a: root DetachGroupPolicy staff P\nb: root AttachGroupPolicy staff P",
-        expect![""],
+        expect![[r#"
+            attachment 2
+              + user/bob s3:Get*
+            attachment remove
+        "#]],
     );
     check_resolutions(
         "a: root RemoveUserFromGroup staff bob\nb: root AddUserToGroup staff bob",
-        expect![""],
+        expect![[r#"
+            membership 2
+              + user/bob s3:Get*
+            membership remove
+        "#]],
     );
     check_resolutions(
         "a: root PutUserPermissionsBoundary bob P\nb: root PutUserPermissionsBoundary bob Q",
-        expect![""],
+        expect![[r#"
+            permissions_boundary 1
+              + user/bob s3:Get*
+            permissions_boundary 2
+            permissions_boundary remove
+              + user/bob s3:Get*
+        "#]],
     );
 }
 
@@ -38,12 +52,22 @@ fn each_resolution_of_an_edge_shows_its_access() {
 fn each_resolution_of_a_document_shows_its_access() {
     check_resolutions(
         "a: root SetDefaultPolicyVersion P v2\nb: root SetDefaultPolicyVersion P v3",
-        expect![""],
+        expect![[r#"
+            default_version 1
+              + user/bob s3:GetObject
+            default_version 2
+              + user/bob sqs:*
+        "#]],
     );
     check_resolutions(
         "a: root UpdateAssumeRolePolicy app trust:111111111111\n\
          b: root UpdateAssumeRolePolicy app trust:222222222222",
-        expect![""],
+        expect![[r#"
+            trust_policy 1
+              + arn:aws:iam::111111111111:role/x sts:AssumeRole
+            trust_policy 2
+              + arn:aws:iam::222222222222:role/x sts:AssumeRole
+        "#]],
     );
 }
 
@@ -61,7 +85,8 @@ fn a_chain_that_is_too_long_is_a_gap() {
             (&history.replicas[0].identity, (ACCOUNT.parse().unwrap(), history.now()));
         let (action, resource) = (format!("s3:Get{last}"), "*".to_owned());
         let question = WhoCan { action, resource, context: Vec::new(), page: Page::default() };
-        let mut reach = Reach::start(identity, at, &question, (Ownership::Ignored, &[])).unwrap();
+        let mut reach =
+            Reach::start(identity, at, &question, (Ownership::Ignored, &mut Vec::new())).unwrap();
         reach.account.read_page(identity);
         let paths = reach.answer(&Analyzer::new());
         let bob = paths.found.iter().find(|path| path.principal.resource() == "user/bob");
@@ -103,7 +128,12 @@ fn access_is_unused_only_after_the_whole_period() {
         found.iter().map(line).collect::<String>()
     };
     assert_eq!(findings(29), "");
-    expect![""].assert_eq(&findings(31));
+    expect![[r#"
+        unused-credential user/bob: access key AKIAYJPL7564O3RQQGJ3 has no recorded use for 31 days
+        unused-role role/idle: the role has been unused for 31 days
+        unused-permission user/bob: in 30 days it has not used shop
+    "#]]
+    .assert_eq(&findings(31));
 }
 
 /// Shows the gains and losses of each choice in the conflict that a race leaves.

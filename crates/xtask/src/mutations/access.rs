@@ -215,8 +215,8 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "a group that may be deleted still allows",
         file: "crates/identity/src/authz/effective.rs",
-        from: "Certainty::of(edge.must().is_some() && identity.can_act(group));",
-        to: "Certainty::of(edge.must().is_some());",
+        from: "Certainty::of(is_member && identity.can_act(group));",
+        to: "Certainty::of(is_member);",
         caught_by: "-p identity --test it a_group_deleted_while_a_user_joins_gives_only",
     },
     Mutation {

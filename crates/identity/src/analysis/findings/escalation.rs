@@ -7,16 +7,15 @@
 //! **Invariants.** A path ends in policies that the search confirmed to be an administrator's, with
 //! the boundary, each `Deny` and the service control policies in force.
 
-use std::collections::BTreeMap;
+use std::{cell::OnceCell, collections::BTreeMap};
 
 use model::{Arn, UniqueId};
 use policy::{Effect, Layers, Source, SourceLabel};
 
-use super::{Finding, FindingKind, Severity, takeover::Victims};
+use super::{Finding, FindingKind, Severity, takeover::Victims, upgrade::Upgrade};
 use crate::{
     analysis::{
         Account, Step,
-        account::Group,
         probe::{Actor, BOUNDARY_KEY, Probe, Target},
         subject::Subject,
     },
@@ -25,17 +24,19 @@ use crate::{
 
 /// The most principals that one path takes over.
 const TAKEOVERS_MAX: usize = 6;
-const ANY_ACTION: &str = "unnamed-service:AnyAction";
+pub(super) const ANY_ACTION: &str = "unnamed-service:AnyAction";
 const ADMINISTRATOR_POLICY: &str = "arn:aws:iam::aws:policy/AdministratorAccess";
-const POLICY_KEY: &str = "iam:PolicyARN";
+pub(super) const POLICY_KEY: &str = "iam:PolicyARN";
+pub(super) const JOIN: &str = "iam:AddUserToGroup";
+pub(super) const GROUP: [&str; 2] = ["iam:AttachGroupPolicy", "iam:PutGroupPolicy"];
 const NEW_VERSION: &str = "iam:CreatePolicyVersion";
 /// Each of these leads to the root user or to the keys of every account.
-const CLUSTER_ACTIONS: [&str; 3] =
+pub(super) const CLUSTER_ACTIONS: [&str; 3] =
     ["writ:CreateRootLink", "writ:CreateJoinToken", "writ:CreateBackup"];
 
 /// The IAM actions on one entity type.
 pub(super) struct Actions {
-    attach: &'static str,
+    pub(super) attach: &'static str,
     put: &'static str,
     detach: &'static str,
     delete: &'static str,
@@ -61,36 +62,39 @@ pub(super) const ROLE: Actions = Actions {
 pub(super) struct Escalation<'a> {
     pub(super) account: &'a Account,
     pub(super) probe: &'a Probe<'a>,
-    /// The groups whose policies alone may make an administrator.
-    strong_groups: Vec<&'a Group>,
+    pub(super) upgrades: OnceCell<Vec<Upgrade<'a>>>,
 }
 
 pub(super) fn find(account: &Account, probe: &Probe<'_>) -> Vec<Finding> {
-    let is_strong = |group: &&Group| {
-        probe.may(&Layers { identity: group.sources.clone(), ..Layers::default() }, ANY_ACTION)
-    };
-    let search = Escalation {
-        account,
-        probe,
-        strong_groups: account.groups.values().filter(is_strong).collect(),
-    };
+    let search = Escalation { account, probe, upgrades: OnceCell::new() };
     let (mut frontier, mut others): (Vec<&Subject>, Vec<&Subject>) =
         account.principals.iter().partition(|one| is_administrator(probe, one.actor()));
-    let (mut paths, everyone) = (BTreeMap::<UniqueId, Vec<Step>>::new(), Victims::of(&others));
+    let granting = Vec::from_iter(others.iter().copied().filter(|one| search.may_grant(one)));
+    let accomplices = [Victims::of(&others), Victims::of(&granting)];
+    let (mut paths, mut upgraded) = (BTreeMap::<UniqueId, Vec<Step>>::new(), BTreeMap::new());
     for round in 0..=TAKEOVERS_MAX {
         let victims = Victims::of(&std::mem::take(&mut frontier));
         for subject in std::mem::take(&mut others) {
-            let through_victim = || {
-                search.take_over(subject, &victims, &|victim| {
-                    Some(paths.get(&victim.entity.id).cloned().unwrap_or_default())
+            let path_of = |own: &Subject| {
+                let through_victim = || {
+                    search.take_over(own, &victims, &|victim| {
+                        Some(paths.get(&victim.entity.id).cloned().unwrap_or_default())
+                    })
+                };
+                if round > 0 {
+                    return through_victim();
+                }
+                let found = search.alone(own).or_else(through_victim);
+                found.or_else(|| search.with_accomplice(own, &accomplices))
+            };
+            let steps = path_of(subject).or_else(|| {
+                let all = upgraded.entry(subject.entity.id);
+                all.or_insert_with(|| search.upgraded(subject)).iter().find_map(|(step, after)| {
+                    let is_done = round == 0 && is_administrator(probe, after.actor());
+                    let rest = if is_done { Vec::new() } else { path_of(after)? };
+                    Some([vec![step.clone()], rest].concat())
                 })
-            };
-            let steps = if round > 0 {
-                through_victim()
-            } else {
-                let own = search.alone(subject).or_else(through_victim);
-                own.or_else(|| search.with_accomplice(subject, &everyone))
-            };
+            });
             match steps {
                 Some(_) if round == TAKEOVERS_MAX => probe.note_longer_paths(),
                 Some(steps) => {
@@ -111,7 +115,7 @@ pub(super) fn find(account: &Account, probe: &Probe<'_>) -> Vec<Finding> {
 
 pub(super) fn is_administrator(probe: &Probe<'_>, actor: Actor<'_>) -> bool {
     let nothing = Vec::new();
-    let can = |action| {
+    let can = |actor, action| {
         probe.call_with(
             actor,
             action,
@@ -119,8 +123,14 @@ pub(super) fn is_administrator(probe: &Probe<'_>, actor: Actor<'_>) -> bool {
             &[(POLICY_KEY, ADMINISTRATOR_POLICY)],
         )
     };
-    can(ANY_ACTION).is_some()
-        && [USER.attach, USER.put, ROLE.attach, ROLE.put].into_iter().any(|one| can(one).is_some())
+    if !probe.may(actor.layers, ANY_ACTION) {
+        return false;
+    }
+    // A service control policy that lists services limits every administrator alike.
+    let layers = &Layers { guard_rails: None, ..actor.layers.clone() };
+    let granting = [USER.attach, USER.put, ROLE.attach, ROLE.put];
+    can(Actor { layers, ..actor }, ANY_ACTION).is_some()
+        && granting.into_iter().any(|one| can(actor, one).is_some())
 }
 
 fn finding(principal: &Arn, steps: Vec<Step>) -> Finding {
@@ -149,12 +159,21 @@ impl Escalation<'_> {
             })
     }
 
-    /// Returns the steps that take over a principal which the subject can also empower.
-    fn with_accomplice(&self, subject: &Subject, everyone: &Victims<'_>) -> Option<Vec<Step>> {
-        let granting =
-            [USER.attach, USER.put, ROLE.attach, ROLE.put, NEW_VERSION, "iam:AddUserToGroup"];
-        granting.into_iter().any(|action| self.probe.may(&subject.layers, action)).then_some(())?;
-        self.take_over(subject, everyone, &|victim| self.empower(subject, victim))
+    fn may_grant(&self, subject: &Subject) -> bool {
+        let granting = [USER.attach, USER.put, ROLE.attach, ROLE.put, NEW_VERSION, JOIN];
+        granting.iter().chain(&GROUP).any(|action| self.probe.may(&subject.layers, action))
+    }
+
+    /// Returns the steps that take over a principal, after which one of the two empowers the other.
+    fn with_accomplice(
+        &self,
+        subject: &Subject,
+        [everyone, granting]: &[Victims<'_>; 2],
+    ) -> Option<Vec<Step>> {
+        self.take_over(subject, granting, &|victim| self.empower(victim, subject)).or_else(|| {
+            self.may_grant(subject).then_some(())?;
+            self.take_over(subject, everyone, &|victim| self.empower(subject, victim))
+        })
     }
 
     /// Returns the steps with which `subject` makes `target` an administrator.
@@ -175,14 +194,16 @@ impl Escalation<'_> {
             let identity = [&target.layers.identity[..], sources].concat();
             Layers { identity, ..target.layers.clone() }
         };
-        let by_group = |group: &&Group| {
-            let target = (!target.is_role()).then_some(Target::Arn(group.arn.as_str()))?;
-            let step = self.probe.call(subject.actor(), "iam:AddUserToGroup", target)?;
-            finish(&with(&group.sources), vec![step])
+        let by_upgrade = || {
+            self.may_upgrade(subject.actor()).then_some(())?;
+            self.upgrades().iter().filter(|one| one.is_strong).find_map(|upgrade| {
+                let step = self.obtain(subject.actor(), target, upgrade)?;
+                finish(&with(upgrade.sources), vec![step])
+            })
         };
         finish(&target.layers, Vec::new())
             .or_else(|| finish(&with(&[everything()]), self.grant(subject.actor(), target)?))
-            .or_else(|| self.strong_groups.iter().find_map(by_group))
+            .or_else(by_upgrade)
     }
 
     /// Returns the steps that give the target's identity policies every action.
@@ -190,7 +211,7 @@ impl Escalation<'_> {
         let actions = if target.is_role() { &ROLE } else { &USER };
         let by_group = |id: &UniqueId| {
             let group = Target::Arn(self.account.groups.get(id)?.arn.as_str());
-            self.attach_or_put(actor, ["iam:AttachGroupPolicy", "iam:PutGroupPolicy"], group)
+            self.attach_or_put(actor, GROUP, group)
         };
         self.grant_to(actor, actions, target.target())
             .or_else(|| target.groups.iter().find_map(by_group))

@@ -7,6 +7,7 @@ mod escalation;
 mod outsiders;
 mod takeover;
 mod unused;
+mod upgrade;
 
 use model::Arn;
 use policy::analysis::Analyzer;
