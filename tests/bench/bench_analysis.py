@@ -19,6 +19,7 @@ from support.statements import exhausting_pairs
 
 # `dumps.generate` makes this many users and roles for each hundred entities.
 PRINCIPALS_PER_HUNDRED = 75
+QUOTAS = {"WRIT_QUOTAS": "UsersPerAccount=200000"}
 
 
 def account(principals: int) -> str:
@@ -63,7 +64,7 @@ def main(principals: int = 10_000) -> None:
     with tempfile.TemporaryDirectory() as name:
         file = Path(name) / "dump.json"
         file.write_text(account(principals))
-        with dev_cluster(Path(name)) as cluster:
+        with dev_cluster(Path(name), QUOTAS) as cluster:
             exhaust(cluster, Path(name))
             seconds(cluster, "import", str(file))
             cluster.wait("--timeout", "60s")

@@ -5,7 +5,12 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use ::policy::catalog::{Catalog, FILE_BYTES_MAX, Service};
+use ::policy::{
+    Document, DocumentKind, Severity,
+    catalog::{Catalog, FILE_BYTES_MAX, Service},
+    lint_with,
+};
+use serde_json::json;
 
 use crate::{Error, text_file};
 
@@ -28,6 +33,17 @@ pub(crate) fn read(file: &Path) -> Result<Service, Error> {
     let (text, _) = text_file::read_up_to(file, FILE_BYTES_MAX as u64)
         .map_err(|error| unreadable(file, &error))?;
     Service::parse(&text).map_err(|error| Error::Usage(format!("`{}`, {error}", file.display())))
+}
+
+/// Returns the catalog's errors about actions. A text that is no action is an `Err`.
+pub(crate) fn action_faults(catalog: &Catalog, actions: &[String]) -> Result<Vec<String>, String> {
+    let statement = json!({ "Effect": "Deny", "Action": actions, "Resource": "*" });
+    let text = json!({ "Version": "2012-10-17", "Statement": statement }).to_string();
+    let is_valid = Document::parse(&text, DocumentKind::Identity).is_ok();
+    let findings = lint_with(&text, DocumentKind::Identity, catalog).into_iter();
+    let grave = findings.filter(|one| one.severity <= Severity::SecurityWarning);
+    let faults: Vec<String> = grave.map(|one| one.message).collect();
+    if is_valid { Ok(faults) } else { Err(faults.concat()) }
 }
 
 fn json_files(directory: &Path) -> Result<Vec<PathBuf>, Error> {

@@ -4,8 +4,6 @@
 //!
 //! **Must not know:** how decisions are made.
 
-use std::fmt::Write as _;
-
 use rpc::v1::authorization_client::AuthorizationClient;
 use wire::v1::{
     Change, CheckReply, CheckRequest, ContextEntry, Explanation, LayerOutcome, LayerStep, NearMiss,
@@ -17,6 +15,7 @@ use crate::{
     exit::Error,
     lookup,
     session::{Prefer, Session, request},
+    table::line,
     text_file,
 };
 
@@ -87,10 +86,6 @@ fn render(reply: &CheckReply) -> (String, Exit) {
         explain(&mut text, explanation);
     }
     (text, exit)
-}
-
-pub(crate) fn line(text: &mut String, line: std::fmt::Arguments<'_>) {
-    writeln!(text, "{line}").expect("a String takes any text");
 }
 
 /// Which statement, and where it stands.

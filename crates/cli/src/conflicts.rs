@@ -97,7 +97,7 @@ async fn show(
             Ok(compared) => compared.differences,
             Err(error) => {
                 output.progress(&plain(&format!("cannot list the withheld access: {error}\n")))?;
-                break;
+                continue;
             }
         };
         report["access"][choice] = differences.iter().map(compare::to_json).collect();

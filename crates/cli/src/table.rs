@@ -13,6 +13,12 @@ pub(crate) fn render<const COLUMNS: usize>(rows: &[[String; COLUMNS]]) -> String
     text
 }
 
+/// Adds one line, to which users' text cannot add another.
+pub(crate) fn line(text: &mut String, content: std::fmt::Arguments<'_>) {
+    *text += &content.to_string().replace(char::is_control, "\u{fffd}");
+    text.push('\n');
+}
+
 /// Replaces control characters, so that users' text cannot steer the reader's terminal.
 pub(crate) fn plain(text: &str) -> String {
     text.chars().map(|c| if c.is_control() && c != '\n' { '\u{fffd}' } else { c }).collect()

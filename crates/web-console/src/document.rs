@@ -66,7 +66,11 @@ pub(crate) fn lint(request: &Request<'_>, document: &str, upload: Upload) -> Vec
 /// A document that the API refuses needs no warning.
 pub(crate) fn warnings(findings: &[Finding]) -> Option<String> {
     let refusals = ["malformed-policy-document", "invalid-character"];
-    let mut grave = findings.iter().filter(|it| it.severity < Severity::Suggestion).peekable();
+    // Many sound policies have `*` for the region, so that warning does not hold up a save.
+    let holds_up = |it: &&Finding| {
+        it.severity < Severity::Suggestion && it.code != "wildcard-spans-arn-fields"
+    };
+    let mut grave = findings.iter().filter(holds_up).peekable();
     if grave.peek().is_none() || findings.iter().any(|it| refusals.contains(&it.code)) {
         return None;
     }

@@ -158,6 +158,19 @@ def test_a_lifted_deny_is_a_gain_because_a_trust_policy_can_allow_the_request(ac
     of(account.cluster, "sts", 1, key).assume_role(RoleArn=role, RoleSessionName="mia")
 
 
+def test_a_federated_session_of_a_user_is_compared_and_found(account):
+    account.user("fay", allow("sts:GetFederationToken"))
+    federated = {"StringEquals": {"aws:PrincipalType": "FederatedUser"}}
+    text, phrase = policy(allow("till:Open", Condition=federated)), "sts:GetFederationToken"
+    change = ("--inline", "till", "--document", account.file(text))
+    ((sign, _, action, *conditions),) = account.changes("--user", "fay", *change)
+    assert (sign, action, phrase in conditions[-1]) == ("+", "till:Open", True)
+    account.user("gus")
+    assert account.changes("--user", "gus", *change) == []
+    account.iam.put_user_policy(UserName="fay", PolicyName="till", PolicyDocument=text)
+    assert phrase in account.access("who-can", "--action", "till:Open", "--resource", "*").stdout
+
+
 def test_an_undecided_preview_is_not_shown_as_safe(account):
     account.user("max")
     change = ("--user", "max", "--inline", "hard", "--document", account.file(pigeonholes()))
@@ -175,6 +188,7 @@ def test_who_can_shows_conditions_and_chains_of_roles(account):
     root = trusts({"AWS": account.cluster.account_id})
     second = account.role("second", root, allow("shop:Refund", order))
     account.user("refused", allow("sts:AssumeRole", second), deny("sts:*"))
+    account.user("untrusted", allow("sts:AssumeRole", first))
     question = ("who-can", "--action", "shop:Refund", "--resource", order)
     text = account.access(*question).stdout
     assert (
@@ -191,6 +205,11 @@ def test_who_can_shows_conditions_and_chains_of_roles(account):
     assert (second in direct, "user/omar" in direct, nora in direct) == (True, False, False)
     assuming = account.access("who-can", "--action", "sts:AssumeRole", "--resource", first)
     assert nora in assuming.stdout
+    assert "user/untrusted" not in assuming.stdout
+    any_order = account.access("who-can", "--action", "shop:*", "--resource", "arn:aws:shop:::*")
+    assert f"{second} (" in any_order.stdout
+    misspelt = account.access("who-can", "--action", "iam:DeleteUsr", "--resource", "*")
+    assert "iam:DeleteUser" in misspelt.stderr
 
 
 def test_a_conflict_shows_the_access_that_it_withholds(account):
@@ -281,6 +300,41 @@ def test_each_path_to_administrator_works_and_safe_delegation_is_no_finding(acco
             UserName="boss", PolicyName="proof", PolicyDocument=policy(allow("s3:*"))
         )
     assert report["incomplete"] == []
+
+
+def test_an_existing_policy_group_or_accomplice_can_be_a_step_to_administrator(account):
+    iam, arn = account.iam, account.arn
+    power = account.managed("power", policy(allow("*")))
+    putter = account.managed("putter", policy(allow("iam:PutUserPolicy")))
+    top = account.role("top", trusts({"AWS": account.cluster.account_id}), allow("*"))
+    for group in ("oncall", "empty"):
+        iam.create_group(GroupName=group)
+    text = policy(allow("sts:AssumeRole", top))
+    iam.put_group_policy(GroupName="oncall", PolicyName="p", PolicyDocument=text)
+
+    def attaches(one):
+        only = {"ArnEquals": {"iam:PolicyARN": one}}
+        return allow("iam:AttachUserPolicy", arn("user/${aws:username}"), Condition=only)
+
+    joins_empty = allow(["iam:AddUserToGroup", "iam:PutGroupPolicy"], arn("group/empty"))
+    users = {
+        "ann": (attaches(power), ["AttachUserPolicy"]),
+        "ben": (attaches(putter), ["AttachUserPolicy", "PutUserPolicy"]),
+        "cy": (allow("iam:AddUserToGroup", arn("group/oncall")), ["AddUserToGroup", "AssumeRole"]),
+        "di": (joins_empty, ["AddUserToGroup", "PutGroupPolicy"]),
+        "ed": (allow("s3:GetObject"), ["AssumeRole", "PutUserPolicy"]),
+    }
+    for name, (statement, _) in users.items():
+        account.user(name, statement)
+    ed = arn("user/ed")
+    account.role("patron", trusts({"AWS": ed}), allow("iam:PutUserPolicy", ed))
+    found = {
+        one["principal"].split("/")[-1]: [step["action"].split(":")[1] for step in one["steps"]]
+        for one in account.report("findings", "--kind", "escalation")["findings"]
+    }
+    assert {name: found.get(name) for name in users} == {
+        name: steps for name, (_, steps) in users.items()
+    }
 
 
 def follow(account, name, steps):

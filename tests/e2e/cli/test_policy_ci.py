@@ -79,6 +79,38 @@ def test_diff_reads_trust_policies(diff):
     assert "different kinds" in diff(wide, SUPPORT).stderr
 
 
+def test_diff_counts_the_ways_to_name_a_caller_in_a_resource_policy(diff):
+    account, role = "123456789012", "arn:aws:iam::123456789012:role/app"
+
+    def bucket(principal, **keys):
+        more = {"Condition": {"StringEquals": keys}} if keys else {}
+        return policy(allow("s3:GetObject", Principal={"AWS": principal}, **more))
+
+    members = bucket("*", **{"aws:PrincipalAccount": account})
+    unbounded = bucket("*", **{"aws:PrincipalArn": role})
+    for old, new, effect in [
+        (bucket(account), members, "needs no permission"),
+        (bucket(role), unbounded, "is not limited by its boundary"),
+    ]:
+        done = diff(old, new, "--account", account)
+        assert (done.returncode, effect in done.stdout) == (WIDER, True)
+
+
+def test_a_policy_cannot_add_a_line_to_the_report(diff):
+    forged = allow("s3:GetObject", "arn:aws:s3:::a\nnew.json: no wider (proved)")
+    lines = diff(policy(allow("sqs:*")), policy(forged)).stdout.splitlines()
+    assert [line for line in lines if line.startswith("new.json")] == ["new.json: wider"]
+
+
+def test_a_proof_about_no_request_does_not_pass(run_tests):
+    never = '[[never]]\naction = "shop:*"\n'
+    short = run_tests(f'{never}resource = "arn:aws:shop::order/*"')
+    assert (short.returncode, "line 2: the resource" in short.stderr) == (2, True)
+    both = '{ Null = { "a:b" = true }, StringEquals = { "a:b" = "c" } }'
+    empty = run_tests(f"{never}condition = {both}")
+    assert (empty.returncode, "no request meets" in empty.stdout) == (1, True)
+
+
 def test_diff_never_passes_without_a_proof(diff):
     assert diff(policy(allow("s3:GetObject")), pigeonholes(), "--alone").returncode == UNDECIDED
     malformed = diff(SUPPORT, SUPPORT.replace('"Deny"', '"Refuse"'))
@@ -111,7 +143,7 @@ def test_failures_are_explained_in_text_and_in_junit(run_tests, tmp_path):
     assert done.returncode == 1
     assert "it would be allowed if shop:Sum were 49 (it is 80)" in done.stdout
     assert "iam:ListUsers on * when aws:MultiFactorAuthPresent is true is allowed" in done.stdout
-    assert "did you mean iam:DeleteUser?" in done.stdout
+    assert "did you mean `iam:DeleteUser`?" in done.stdout
     report = lxml.etree.parse(tmp_path / "report.xml").getroot()
     assert (report.get("tests"), report.get("failures")) == ("3", "3")
     assert report.xpath("//testcase/@name")[0] == "<large>"

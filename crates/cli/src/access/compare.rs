@@ -10,11 +10,11 @@ use wire::v1::{
 use super::{arguments::Compare, client};
 use crate::{
     Environment, Error, Exit, Output,
-    check::{group, line, place},
+    check::{group, place},
     options::Format,
     policy,
     session::{Connection, request},
-    table::plain,
+    table::{line, plain},
 };
 
 /// All pages of a comparison.
@@ -97,7 +97,8 @@ pub(crate) fn describe(one: &AccessDifference) -> String {
         return format!("{principal}: undecided, and may {direction} access: {}\n", one.undecided);
     }
     let (before, after) = (word(one.before()), word(one.after()));
-    let mut text = format!("{principal}: {action} on {resource}: {before} -> {after}\n");
+    let mut text = String::new();
+    line(&mut text, format_args!("{principal}: {action} on {resource}: {before} -> {after}"));
     if !one.caller.is_empty() {
         line(&mut text, format_args!("  for {}", one.caller));
     }

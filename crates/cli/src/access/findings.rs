@@ -8,7 +8,11 @@ use wire::v1::{AccessFinding, AccessStep, ListFindingsRequest};
 use super::{
     arguments::Findings, client, compare::statement_json, gaps, warn_of_gaps, write_steps,
 };
-use crate::{Environment, Error, Exit, Output, check::line, options::Format, table::plain};
+use crate::{
+    Environment, Error, Exit, Output,
+    options::Format,
+    table::{line, plain},
+};
 
 /// The highest first.
 pub(super) const SEVERITIES: [&str; 3] = ["high", "medium", "low"];
@@ -24,6 +28,10 @@ pub(super) async fn run(
     let mut request = tonic::Request::new(question);
     request.set_timeout(FINDINGS_WITHIN);
     let replies = client(&common, environment).await?.list_findings(request).await;
+    if replies.as_ref().is_err_and(|status| status.message().contains("GetComplianceReport")) {
+        output
+            .progress("only the `unused-` kinds need that permission; --kind selects others\n")?;
+    }
     let (mut replies, mut found) = (replies.map_err(Error::Refused)?.into_inner(), Vec::new());
     let (missing, principals) = loop {
         let reply = replies.message().await.map_err(Error::Refused)?;

@@ -18,11 +18,11 @@ use wire::v1::{
 pub(crate) use self::arguments::Access;
 use self::arguments::{WhatCan, WhoCan};
 use crate::{
-    Common, Environment, Exit, Output,
-    check::{group, line, place},
+    Common, Environment, Exit, Output, catalog,
+    check::{group, place},
     exit::Error,
     session::{Connection, Prefer, Session, request},
-    table::plain,
+    table::{line, plain},
 };
 
 pub(crate) async fn run(
@@ -53,6 +53,10 @@ async fn who_can(
     environment: &Environment,
     output: &mut Output<'_>,
 ) -> Result<Exit, Error> {
+    let faults = catalog::action_faults(&catalog::load(&[])?, std::slice::from_ref(&action));
+    for fault in faults.unwrap_or_default() {
+        output.progress(&plain(&format!("warning: {fault}\n")))?;
+    }
     let mut client = client(&common, environment).await?;
     let (context, with_paths) = (group(context), !direct);
     let mut question =

@@ -5,9 +5,10 @@
 use std::{path::Path, sync::Arc};
 
 use ::policy::{
-    Document, DocumentKind, MatchedStatement, Problem, TrustGrant,
+    Document, DocumentKind, MatchedStatement, Problem,
     analysis::{
-        Analyzer, Callers, Difference, Differences, Policies, Requests, ResourcePolicy, Rest,
+        Analyzer, Callers, Difference, Differences, Naming, Policies, Requests, ResourcePolicy,
+        Rest,
     },
 };
 use serde_json::{Value, json};
@@ -16,13 +17,19 @@ use super::{malformed, read};
 use crate::{
     Error, Exit, Output,
     arguments::{PolicyDiff, PolicyKind},
-    check::line,
     options::Format,
-    table::plain,
+    table::{line, plain},
 };
 
 /// The most gains, and the most losses, that the command lists.
 const DIFFERENCES_MAX: usize = 100;
+
+/// The ways to name a caller that spare it some of its own policies. A trust policy has the first.
+const NAMINGS: [(Naming, &str); 3] = [
+    (Naming::Direct, "needs no permission of its own"),
+    (Naming::DirectOrAnyone, "needs no permission of its own"),
+    (Naming::Unlimited, "is not limited by its boundary or session policy"),
+];
 
 /// One of the two files.
 struct Side<'a> {
@@ -48,21 +55,24 @@ pub(super) fn run(arguments: &PolicyDiff, output: &mut Output<'_>) -> Result<Exi
     if new.has_principals() && gained.is_proved_empty() {
         let within =
             Requests { callers: account.map_or(Callers::All, Callers::Within), ..all.clone() };
-        let mut direct =
-            analyzer.differences(&new.naming(), &old.naming(), &within, DIFFERENCES_MAX);
-        for caller in direct.found.iter_mut().filter_map(|one| one.example.caller.as_mut()) {
-            notes.extend(account.is_none().then(|| {
-                format!(
-                    "within its own account, {caller} needs no permission of its own; \
-                     --account counts that as wider"
-                )
-            }));
-            *caller += ", without a permission of its own";
+        let is_trust = [&new, &old].iter().all(|side| side.document.kind() == DocumentKind::Trust);
+        for (naming, effect) in NAMINGS.into_iter().take(if is_trust { 1 } else { NAMINGS.len() }) {
+            let [new, old] = [&new, &old].map(|side| side.naming(naming));
+            let mut direct = analyzer.differences(&new, &old, &within, DIFFERENCES_MAX);
+            for caller in direct.found.iter_mut().filter_map(|one| one.example.caller.as_mut()) {
+                notes.extend(account.is_none().then(|| {
+                    format!(
+                        "within its own account, {caller} {effect}; --account counts that as wider"
+                    )
+                }));
+                *caller += &format!(", which {effect}");
+            }
+            if account.is_some() {
+                gained.append_unlisted(direct, DIFFERENCES_MAX, |_| {});
+            }
         }
+        notes.sort();
         notes.dedup();
-        if account.is_some() {
-            gained = direct;
-        }
     }
     let (exit, verdict) = match gained.rest {
         _ if !gained.found.is_empty() => (Exit::Denied, "wider"),
@@ -116,10 +126,10 @@ impl<'a> Side<'a> {
         Policies::of(Arc::clone(&self.document))
     }
 
-    /// Returns the policy for the callers that it names by themselves.
-    fn naming(&self) -> Policies {
+    /// Returns the policy for the callers that it names in one way.
+    fn naming(&self, naming: Naming) -> Policies {
         let Policies::Resource(policy) = self.policies() else { return self.policies() };
-        Policies::Resource(ResourcePolicy { least_grant: TrustGrant::Direct, ..policy })
+        Policies::Resource(ResourcePolicy { naming, ..policy })
     }
 
     /// Returns the file and line of each statement.
@@ -140,7 +150,8 @@ fn describe(sign: char, listed: &Differences, sides: [&Side<'_>; 2]) -> String {
         actions, resources, example, statement, needs_another_policy, refusal, ..
     } in &listed.found
     {
-        line(&mut text, format_args!("{sign} {actions} on {resources}\n    example: {example}"));
+        line(&mut text, format_args!("{sign} {actions} on {resources}"));
+        line(&mut text, format_args!("    example: {example}"));
         if *needs_another_policy {
             line(&mut text, format_args!("    if another policy allows it"));
         } else {

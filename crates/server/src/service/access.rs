@@ -53,9 +53,9 @@ pub(crate) async fn who_can_with_paths(
     let started = call.query(|node, ctx| {
         let (identity, account) = (node.identity(), ctx.caller.account);
         let ownership = checker::ownership(node, ownership);
-        let holders = identity::who_can_with(identity, ctx.now, account, question, ownership);
+        let mut holders = identity::who_can_with(identity, ctx.now, account, question, ownership);
         let reach =
-            Reach::start(identity, (account, ctx.now), question, (ownership, &holders.items));
+            Reach::start(identity, (account, ctx.now), question, (ownership, &mut holders.items));
         Ok((holders, reach))
     });
     let ((holders, reach), token) = started.await?;

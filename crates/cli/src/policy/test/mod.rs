@@ -3,6 +3,7 @@
 //! **Invariants.** A run without tests fails, and so does an undecided proof. A malformed file
 //! stops the run before any result is printed.
 
+mod claim;
 mod file;
 mod report;
 mod run;

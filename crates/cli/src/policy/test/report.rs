@@ -6,7 +6,7 @@ use quick_xml::escape::escape;
 use serde_json::{Value, json};
 
 use super::file::TestFile;
-use crate::{check::line, table::plain};
+use crate::table::{line, plain};
 
 #[derive(Default)]
 pub(super) struct Report {

@@ -6,23 +6,22 @@ use std::{
 };
 
 use ::policy::{
-    ContextValue, Document, DocumentKind, Explanation, Layers, MatchedStatement, Severity, Source,
+    ContextValue, Document, DocumentKind, Explanation, Layers, MatchedStatement, Source,
     SourceLabel, Verdict,
-    analysis::{Analyzer, Answer, Policies, Texts},
+    analysis::{Analyzer, Answer},
     catalog::Catalog,
-    lint_with,
 };
 use identity::authz::question::Question;
 use model::{Arn, Timestamp};
-use serde_json::json;
 use toml::Spanned;
 
 use super::{
+    claim::Claim,
     file::{self, Expect, Never, Test, TestFile},
     report::{Case, Report, Statement},
     subject::{self, Subject},
 };
-use crate::Error;
+use crate::{Error, catalog::action_faults};
 
 /// The most counterexamples that one failed proof lists.
 const FAILURES_MAX: usize = 10;
@@ -85,7 +84,7 @@ impl Runner {
                 "a test's `action` cannot have a wildcard; `[[never]]` takes patterns".to_owned()
             );
         }
-        for fault in self.action_faults(&actions)? {
+        for fault in action_faults(&self.catalog, &actions)? {
             self.report
                 .warnings
                 .push(format!("{}: line {}: warning: {fault}", case.file, case.line));
@@ -128,56 +127,35 @@ impl Runner {
         let mut principals = subject.principals(
             principal.as_ref().or(file.content.principal.as_ref()).map(String::as_str),
         )?;
+        if !except.is_empty() && matches!(subject, Subject::Files(_)) {
+            return Err("`except` needs `account`".to_owned());
+        }
         for name in except {
             let exempt = subject.principals(Some(name))?;
             principals.retain(|one| !exempt.contains(one));
         }
         let (actions, resources) =
             (file::names("action", Some(action))?, file::names("resource", resource.as_ref())?);
-        if let Some(other) = resources
-            .iter()
-            .find(|one| one.contains("${") || !(one.starts_with('*') || one.starts_with("arn:")))
-        {
-            return Err(format!(
-                "the resource `{other}` must be `*` or an ARN pattern without variables"
-            ));
-        }
         let (context, condition) =
             (file::context(&[context])?, condition.clone().unwrap_or_default());
-        // A wildcard alone would not cover the actions that amount to IAM.
-        let every_action = ["*", "kubernetes:*", "organizations:*", "sts:*", "writ:*"];
-        let session = Some(limit(&every_action, "*", &condition)?);
+        let claim = Claim::new([&actions, &resources], context, condition)?;
         let name = name
             .clone()
             .unwrap_or_else(|| format!("never {} on {}", actions.join(", "), resources.join(", ")));
         let mut case = Case::new(file, &spanned.span(), name);
         // A misspelt action would pass, and prove nothing.
-        case.failures = self.action_faults(&actions)?;
-        let analyzer = Analyzer::new();
+        case.failures = action_faults(&self.catalog, &actions)?;
+        if claim.is_empty() {
+            case.failures.push("no request meets `condition`, so this proves nothing".to_owned());
+        }
         for principal in principals {
-            let Some((layers, mut requests)) =
-                subject.requests(&analyzer, principal.as_ref(), &context)
-            else {
-                continue;
-            };
-            (requests.actions, requests.resources) =
-                (Texts::Matching(actions.clone()), Texts::Matching(resources.clone()));
-            let mut ways = vec![Policies::Principal(Layers { session: session.clone(), ..layers })];
-            for (role, mut assumption) in subject.trusting_roles(principal.as_ref()) {
-                assumption.layers.session =
-                    Some(limit(&["sts:AssumeRole"], role.as_str(), &condition)?);
-                ways.push(Policies::Assumption(assumption));
-            }
-            let answer = ways
-                .iter()
-                .map(|way| analyzer.allows_any(way, &requests))
-                .find(|one| *one != Answer::No);
+            let answer = claim.counterexample(subject, principal.as_ref())?;
             let prefix = principal
                 .as_ref()
                 .map(Arn::resource)
                 .map(|name| format!("{name}: "))
                 .unwrap_or_default();
-            case.failures.extend(match answer.unwrap_or(Answer::No) {
+            case.failures.extend(match answer {
                 Answer::No => None,
                 Answer::Yes(found) => Some(format!(
                     "{prefix}{} is allowed\n  by {}",
@@ -193,19 +171,6 @@ impl Runner {
         }
         self.report.cases.push(case);
         Ok(())
-    }
-
-    /// Returns the catalog's errors about actions. A text that is no action is a fault of the file.
-    fn action_faults(&self, actions: &[String]) -> Result<Vec<String>, String> {
-        let statement = json!({ "Effect": "Deny", "Action": actions, "Resource": "*" });
-        let text = json!({ "Version": "2012-10-17", "Statement": statement }).to_string();
-        let is_valid = Document::parse(&text, DocumentKind::Identity).is_ok();
-        let findings = lint_with(&text, DocumentKind::Identity, &self.catalog).into_iter();
-        let faults: Vec<String> = findings
-            .filter(|one| one.severity <= Severity::SecurityWarning)
-            .map(|one| one.message)
-            .collect();
-        if is_valid { Ok(faults) } else { Err(faults.concat()) }
     }
 
     /// Adds the statements of the user's own policies to those that tests should cover.
@@ -287,25 +252,6 @@ impl Expect {
             Self::ImplicitDeny => "implicit-deny",
         }
     }
-}
-
-/// Returns a session policy that keeps a search to these requests.
-fn limit(actions: &[&str], resource: &str, condition: &toml::Table) -> Result<Vec<Source>, String> {
-    let statement = json!({
-        "Effect": "Allow", "Action": actions, "Resource": resource, "Condition": condition,
-    });
-    let text = json!({ "Version": "2012-10-17", "Statement": statement }).to_string();
-    // The linter's message has no position, which would refer to this text and not to the file.
-    let cause = |_| {
-        let findings = ::policy::lint(&text, DocumentKind::Session);
-        format!("`condition`: {}", findings.first().map_or("", |one| &one.message))
-    };
-    let document = Document::parse(&text, DocumentKind::Session).map_err(cause)?;
-    Ok(vec![Source {
-        label: SourceLabel::Session,
-        certain: true,
-        alternatives: vec![Arc::new(document)],
-    }])
 }
 
 fn policy_name(label: &SourceLabel) -> String {

@@ -114,7 +114,10 @@ pub(super) fn effects(Effects { own, principals, compared, next }: Effects) -> V
             })
         })
     };
-    let entity = |PrincipalEffect { principal, effect }| json!({ "name": principal.resource(), "rows": rows(&effect) });
+    let entity = |own: PrincipalEffect| {
+        let (name, rows) = (own.principal.resource(), rows(&own.effect));
+        json!({ "name": name, "rows": rows })
+    };
     // Principals whose rows read the same share one table.
     let mut groups: Vec<(Value, Vec<&str>)> = Vec::new();
     for PrincipalEffect { principal, effect } in &principals {

@@ -57,7 +57,7 @@ fn gain(difference: &Difference) -> v1::AccessDifference {
     });
     v1::AccessDifference {
         action: example.action.clone(),
-        resource: example.resource.clone(),
+        resource: example.shown_resource.clone(),
         before: verdict(refusal.verdict).into(),
         after: v1::Verdict::Allow.into(),
         action_pattern: actions.clone(),

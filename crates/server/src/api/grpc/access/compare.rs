@@ -144,5 +144,9 @@ fn name(field: &str, text: String) -> Result<String, Error> {
 }
 
 fn policy_arn(field: &str, text: &str) -> Result<PolicyArn, Error> {
-    text.parse().map_err(|_| Error::invalid(format!("`{field}` is not a valid ARN of that type")))
+    text.parse().map_err(|_| {
+        Error::invalid(format!(
+            "`{field}` must be a policy's ARN, arn:aws:iam::ACCOUNT:policy/NAME"
+        ))
+    })
 }
