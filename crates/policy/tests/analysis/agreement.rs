@@ -72,7 +72,10 @@ fn agree(theme: &Theme, usual_cases: u64) {
                     theme.shape != Shape::Resource || matches!(caller, Caller::Principal { .. });
                 assert!(!is_known || differs(&caller, &request), "{example} {}", case());
             }
-            Answer::Undecided(_) => undecided += 1,
+            Answer::Undecided(cause) => {
+                assert!(theme.undecided_percent_max > 0, "{cause}: {}", case());
+                undecided += 1;
+            }
             Answer::No => {
                 no += 1;
                 let in_scope = |(_, context): &&(Caller, Context)| is_in(&scope, context);

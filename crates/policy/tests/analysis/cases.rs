@@ -277,6 +277,13 @@ fn an_example_shows_no_name_or_value_of_a_service_control_policy() {
     );
 }
 
+#[test]
+fn a_deny_that_exempts_every_resource_protects_no_collection() {
+    let idle = json!({"Effect": "Deny", "Action": "kubernetes:*", "NotResource": "*"});
+    let all = allow("kubernetes:list", "*");
+    check(json!([all, idle]), all, expect![""]);
+}
+
 /// 13 pigeons do not fit into 12 holes, and a search needs exponentially many steps to see it.
 #[test]
 fn a_document_built_to_exhaust_the_search_is_undecided() {

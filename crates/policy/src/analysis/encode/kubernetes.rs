@@ -9,7 +9,7 @@ use crate::{
     analysis::solve::{Class, Glob, Literal, Step},
     budget::Scope,
     kubernetes::{self, ON_COLLECTIONS, PREFIX, RBAC, SENSITIVE_KINDS, SENSITIVE_SUBRESOURCES},
-    pattern::{Body, Pattern},
+    pattern::{Body, Pattern, Token},
     statement::Resources,
     truth::Bound,
 };
@@ -91,6 +91,7 @@ impl Encoder<'_> {
                 let cases: Vec<_> = near.map(|one| self.may_match_member(one, open)).collect();
                 self.formula.any(&cases)
             }
+            Resources::AllBut(patterns) if patterns.iter().any(matches_all) => Literal::FALSE,
             Resources::AllBut(patterns) => match Vec::from_iter(patterns.iter().filter(is_near)) {
                 near if near.is_empty() => Literal::TRUE,
                 near => self.flag(format!("{open:?} outside {near:?}")),
@@ -125,6 +126,10 @@ impl Encoder<'_> {
 fn object(parts: [&[Step]; 4]) -> Glob {
     let parts = parts.into_iter().flat_map(|part| [SLASH].into_iter().chain(part.iter().copied()));
     Glob::new(Step::chars(PREFIX).chain([WORD]).chain(parts))
+}
+
+fn matches_all(pattern: &Pattern) -> bool {
+    matches!(pattern.body(), Body::Plain(tokens) if matches!(tokens[..], [Token::Many]))
 }
 
 fn any_object() -> Glob {
