@@ -35,6 +35,10 @@ themes! {
     answers_agree_on_variables_in_conditions: VARIABLES_IN_CONDITIONS, 150;
     answers_agree_on_layers_and_privileged_actions: PRIVILEGES, 60;
     answers_agree_on_kubernetes_objects: KUBERNETES, 150;
+    answers_agree_on_one_variable: ONE_VARIABLE, 1500;
+    answers_agree_on_a_variable_in_a_field_of_an_arn: VARIABLE_IN_A_FIELD, 600;
+    answers_agree_on_the_actions_that_a_deny_withholds: WITHHOLDING, 600;
+    answers_agree_on_collections: COLLECTIONS, 3000;
     answers_agree_on_trust_policies: TRUST, 150;
     answers_agree_on_resource_policies: RESOURCE, 100;
     answers_agree_on_layers_with_a_resource_policy: WITH_RESOURCE, 150;

@@ -390,6 +390,51 @@ pub(crate) const KUBERNETES: Theme = Theme {
     ..BASE
 };
 
+// The next four have so few parts that most of their cases meet one rule.
+
+pub(crate) const ONE_VARIABLE: Theme = Theme {
+    pieces: &["${s:v}", "${s:v}", "a", "*"],
+    length: 1,
+    resources: Resources::Listed(&["a", "b"]),
+    keys: &[Key {
+        name: "s:v",
+        operators: &["Null"],
+        operands: &[],
+        values: &["-", "?", "a", "b"],
+    }],
+    undecided_percent_max: 2,
+    ..BASE
+};
+
+pub(crate) const VARIABLE_IN_A_FIELD: Theme = Theme {
+    keys: &[
+        Key {
+            name: "s:k",
+            operators: &["ArnLike", "StringLike"],
+            operands: &["a:b:c:${s:v}:e:f", "a:b:c:*:e:f"],
+            values: &["-", "a:b:c:d:e:f", "a:b:c:d:x:e:f"],
+        },
+        Key { name: "s:v", operators: &[], operands: &[], values: &["-", "d", "d:x"] },
+    ],
+    undecided_percent_max: 8,
+    ..BASE
+};
+
+pub(crate) const WITHHOLDING: Theme = Theme {
+    action_patterns: &["*", "*", "iam:*", "writ:*"],
+    actions: &["writ:CreateBackup", "iam:ListUsers", "s:a"],
+    ..BASE
+};
+
+pub(crate) const COLLECTIONS: Theme = Theme {
+    action_patterns: &["kubernetes:*"],
+    actions: &["kubernetes:list"],
+    pieces: &["/n/core/secrets/s", "/n/core/secrets/*"],
+    resources: Resources::Listed(&["/n/core/secrets/", "//core/secrets/"]),
+    keys: &[],
+    ..KUBERNETES
+};
+
 pub(crate) const TRUST: Theme = Theme {
     shape: Shape::Trust,
     action_patterns: &["sts:AssumeRole", "sts:*"],
