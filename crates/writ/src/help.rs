@@ -6,7 +6,7 @@ use clap::Command;
 const GROUPS: [(&str, &[&str]); 5] = [
     ("Run", &["dev", "server", "agent"]),
     ("Connect", &["context", "login", "logout", "credential-process"]),
-    ("Access", &["check", "plan", "access", "policy", "route", "compliance"]),
+    ("Access", &["check", "plan", "access", "policy", "service", "route", "compliance"]),
     (
         "Identities",
         &["account", "user", "role", "api-key", "instance", "import", "export", "conflicts"],
