@@ -26,6 +26,8 @@ fn main() -> Result<(), Box<dyn Error>> {
         "membership",
         "plan",
         "catalog",
+        "changes",
+        "grants",
     ]
     .map(|name| format!("{root}/writ/v1/{name}.proto"));
     let descriptors = protox::compile(files, [root])?;
