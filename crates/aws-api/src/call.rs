@@ -202,7 +202,7 @@ fn write(xml: &mut Xml, reply: &Reply) {
         Reply::Done
         | Reply::ImportEntity(_)
         | Reply::ConsoleLogin(_)
-        | Reply::Issued(_)
+        | Reply::Issued(_) | Reply::Grant(_)
         // Organizations answers in JSON.
         | Reply::DescribeOrganization(_)
         | Reply::ListRoots(_)

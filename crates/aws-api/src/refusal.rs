@@ -12,7 +12,7 @@ use identity::{
     DelegationFault, Denial, EntityType, Error, KeyRefusal, MfaRefusal, Obstacle, Quota,
     SimulationFault, credentials::password_policy::PasswordRule,
     iam::service_catalog::CatalogFault, iam::service_linked_role::LinkedRoleFault,
-    sts::outbound_federation::OutboundRefusal,
+    iam::timed::GrantFault, sts::outbound_federation::OutboundRefusal,
 };
 
 use self::federation::{assertion_refusal, not_trusted, provider_fault, token_refusal};
@@ -90,6 +90,10 @@ pub fn error_of(error: &Error) -> ApiError {
             ApiError::no_such_entity(fault.to_string())
         }
         Error::Catalog(fault) => ApiError::limit_exceeded(fault.to_string()),
+        Error::Grant(fault @ GrantFault::NoSuchGrant) => {
+            ApiError::no_such_entity(fault.to_string())
+        }
+        Error::Grant(fault) => ApiError::validation(fault.to_string()),
         Error::InvalidArn { arn } => ApiError::validation(format!("ARN {arn} is not valid.")),
         Error::DurationExceedsRoleMax { max_secs: _ } => ApiError::validation(
             "The requested DurationSeconds exceeds the MaxSessionDuration set for this role.",

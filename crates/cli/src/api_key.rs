@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use wire::v1;
 
 use crate::{
-    Common, Environment, Error, Exit, Output, arguments,
+    Common, Environment, Error, Exit, Output, arguments, duration,
     options::Format,
     session::{Connection, Prefer, Session, request},
     table, wait,
@@ -32,6 +32,10 @@ pub enum Command {
         /// Let the key expire after this many days. By default it does not expire.
         #[arg(long, value_name = "DAYS", value_parser = clap::value_parser!(u32).range(1..=36_600))]
         valid_days: Option<u32>,
+        /// Let the key expire after this time, such as 30m, 12h or 7d.
+        #[arg(long = "for", value_name = "DURATION", conflicts_with = "valid_days")]
+        #[arg(value_parser = duration::parse_secs, allow_hyphen_values = true)]
+        valid_seconds: Option<u64>,
         /// Connection options.
         #[command(flatten)]
         common: Common,
@@ -72,11 +76,24 @@ pub(crate) async fn run(
         session.connect_any(common, Prefer::Writers).await.map(ApiKeysClient::new)
     };
     match command {
-        Command::Create { user, valid_days, common } => {
-            let message = request(v1::CreateApiKeyRequest { user, valid_days });
+        Command::Create { user, valid_days, valid_seconds, common } => {
+            // A node of an earlier release reads only the days.
+            let days =
+                valid_seconds.map(|secs| secs.div_ceil(86_400).try_into().unwrap_or(u32::MAX));
+            let valid_days = valid_days.or(days);
+            let message = request(v1::CreateApiKeyRequest { user, valid_days, valid_seconds });
             let reply = connect(&common).await?.create_api_key(message).await;
             let reply = reply.map_err(Error::Refused)?.into_inner();
             output.result(&format!("{}\n", reply.secret))?;
+            if let (Some(secs), Some(v1::ApiKey { created_ms, expires_ms: Some(ms), .. })) =
+                (valid_seconds, reply.key)
+                && ms.saturating_sub(created_ms) / 1000 > secs
+            {
+                let ends = time(ms);
+                output.progress(&format!(
+                    "this node counts whole days: the key lasts until {ends}\n"
+                ))?;
+            }
             propagate(reply.consistency_token, common, environment, output).await?;
             Ok(Exit::Ok)
         }

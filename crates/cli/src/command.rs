@@ -59,6 +59,11 @@ pub enum Command {
     /// Print the account in the format that `writ import` reads. Requires
     /// iam:GetAccountAuthorizationDetails.
     Export(Common),
+    /// Give a user a group, or a user, role or group a policy, for a limited time.
+    ///
+    /// Requires iam:AddUserToGroup or iam:Attach…Policy. The condition key
+    /// writ:GrantDurationSeconds lets a policy permit short grants only.
+    Grant(crate::grant::Arguments),
     /// Create, list and revoke the bearer keys that services use to call Writ.
     #[command(subcommand)]
     ApiKey(crate::api_key::Command),

@@ -27,7 +27,7 @@ pub(crate) async fn run(
     let connection = Session::new(environment)?.connect_any(&common, Prefer::Writers).await?;
     let client = TransferClient::new(connection).max_decoding_message_size(PAGE_BYTES_MAX);
     let mut lists = BTreeMap::from(LISTS.map(|name| (name, Vec::new())));
-    let (mut marker, mut has_conflicts) = (None::<String>, false);
+    let (mut marker, mut has_conflicts, mut has_grants) = (None::<String>, false, false);
     loop {
         let reply = unthrottled(|| {
             let message = request(v1::ExportEntitiesRequest { marker: marker.clone() });
@@ -36,6 +36,7 @@ pub(crate) async fn run(
         })
         .await?;
         has_conflicts |= reply.has_conflicts;
+        has_grants |= reply.has_grants;
         let mut page: Value = serde_json::from_str(&reply.json)
             .map_err(|_| Error::Refused(tonic::Status::internal("the reply is not JSON")))?;
         decode("", &mut page);
@@ -50,6 +51,12 @@ pub(crate) async fn run(
         }
     }
     output.result(&format!("{:#}\n", json!(lists)))?;
+    if has_grants {
+        output.progress(
+            "the export omits grants, because its format has no place for their ends; see `writ \
+             grant list`\n",
+        )?;
+    }
     if has_conflicts {
         output.progress(
             "the account has open conflicts, and the export shows only one side of each, which may \

@@ -25,6 +25,7 @@ mod duration;
 mod environment;
 mod exit;
 mod export;
+mod grant;
 mod import;
 mod instance;
 mod join_token;
@@ -121,6 +122,7 @@ pub async fn run(
         Command::User(command) => offboarding::user(command, environment, output).await,
         Command::Role(command) => offboarding::role(command, environment, output).await,
         Command::Instance(command) => instance::run(command, environment, output).await,
+        Command::Grant(arguments) => grant::run(arguments, environment, output).await,
         Command::ApiKey(command) => api_key::run(command, environment, output).await,
         Command::Service(command) => service::run(command, environment, output).await,
         Command::Keys(command) => keys::run(command, environment, output).await,

@@ -27,7 +27,7 @@ use crate::{
         policy::PolicyArn,
         provider, role, role_template,
         saml_provider::{self, SamlProviderArn},
-        service_catalog, service_linked_role as linked, tag, user, user_status,
+        service_catalog, service_linked_role as linked, tag, timed, user, user_status,
     },
     merge::{conflict, reliance},
     organizations::{
@@ -223,6 +223,8 @@ macro_rules! queries {
             /// The encoded [`crate::Authority`] to store with a credential. It is empty below
             /// feature level 3.
             Issued(Vec<u8>),
+            /// The grant that a call created, extended or ended.
+            Grant(Box<wire::v1::TimedGrant>),
             $(
                 #[doc = concat!("AWS: `", stringify!($name), "`.")]
                 $name($reply),
@@ -415,6 +417,10 @@ commands! {
     PutAccountProperties(account_property::PutProperties) => account_property::put;
     PutService(service_catalog::PutService) => service_catalog::put;
     DeleteService(service_catalog::DeleteService) => service_catalog::delete;
+    CreateGrant(Box<timed::Grant>) => timed::create;
+    ExtendGrant(Box<timed::Grant>) => timed::extend;
+    EndGrant(timed::Subject) => timed::end;
+    ExpireGrant(timed::EndedGrant) => timed::expire;
 }
 
 queries! {

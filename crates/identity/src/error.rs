@@ -14,7 +14,7 @@ use crate::{
     credentials::{instance::InstanceRefusal, password_policy::PasswordRule},
     iam::{
         account_property::PropertyFault, role_template::TemplateRefusal,
-        service_catalog::CatalogFault, service_linked_role::LinkedRoleFault,
+        service_catalog::CatalogFault, service_linked_role::LinkedRoleFault, timed::GrantFault,
     },
     merge::conflict::ConflictId,
     organizations::organization::OrganizationRefusal,
@@ -430,6 +430,9 @@ pub enum Error {
     /// A call on the account's catalog of services is refused.
     #[error(transparent)]
     Catalog(CatalogFault),
+    /// A call on a grant is refused.
+    #[error(transparent)]
+    Grant(GrantFault),
     /// AWS: `ConcurrentModification`: concurrent changes disagree on whether the entity exists, or
     /// on what the call relies on. Deleting it anew, or writing the value anew, settles it.
     #[error("{noun} `{name}` is contested by concurrent changes")]

@@ -54,6 +54,7 @@ const ACTIONS: &[(&str, Privilege)] = {
         ("writ:getprincipalaccess", ReadsEntities),
         ("writ:listaccessfindings", ReadsEntities),
         ("writ:listconflicts", ReadsEntities),
+        ("writ:listgrants", ReadsEntities),
         ("writ:listprincipalswithaccess", ReadsEntities),
         // A plan quotes the values in a principal's policies.
         ("writ:plan", ReadsEntities),

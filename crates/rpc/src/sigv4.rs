@@ -41,9 +41,9 @@ use crate::{
     tls::CONNECTION_CALLS_MAX,
     v1::{
         access_server, api_keys_server, authorization_server, backup_server, certificates_server,
-        cluster_server, compliance_server, conflicts_server, console_server, instances_server,
-        keys_server, membership_server, offboarding_server, plans_server, propagation_server,
-        reads_server, service_catalog_server, transfer_server,
+        cluster_server, compliance_server, conflicts_server, console_server, grants_server,
+        instances_server, keys_server, membership_server, offboarding_server, plans_server,
+        propagation_server, reads_server, service_catalog_server, transfer_server,
     },
 };
 
@@ -72,6 +72,7 @@ const SIGNED_SERVICES: &[&str] = &[
     access_server::SERVICE_NAME,
     api_keys_server::SERVICE_NAME,
     instances_server::SERVICE_NAME,
+    grants_server::SERVICE_NAME,
     authorization_server::SERVICE_NAME,
     plans_server::SERVICE_NAME,
     backup_server::SERVICE_NAME,

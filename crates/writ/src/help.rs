@@ -9,7 +9,17 @@ const GROUPS: [(&str, &[&str]); 5] = [
     ("Access", &["check", "plan", "access", "policy", "service", "route", "compliance"]),
     (
         "Identities",
-        &["account", "user", "role", "api-key", "instance", "import", "export", "conflicts"],
+        &[
+            "account",
+            "user",
+            "role",
+            "grant",
+            "api-key",
+            "instance",
+            "import",
+            "export",
+            "conflicts",
+        ],
     ),
     (
         "Cluster",

@@ -66,8 +66,8 @@ const BUGS: &[Bug] = &[
         checker: "races",
         edits: &[(
             "crates/identity/src/authz/effective.rs",
-            "id.parse().ok()?, edge.must().is_some()",
-            "id.parse().ok()?, edge.is_possible()",
+            "link.target, applies == Applies::Whole",
+            "link.target, applies == Applies::Whole || edge.must().is_none()",
         )],
     },
     Bug {

@@ -1,8 +1,8 @@
 """Every protocol gives the interpreter's verdict, on generated policies and requests.
 
 The cases use Kubernetes' actions and ARNs, because the other protocols can express any. They cover
-users, sessions, another account's user and resources, and clients behind a load balancer. The
-reference is the signed request, so a check by name must agree with it wherever a name is enough.
+users, sessions, grants, another account's user and resources, and clients behind a load balancer.
+The reference is the signed request, so a check by name must agree wherever a name is enough.
 `WRIT_TEST_SEED` selects other policies and cases.
 """
 
@@ -161,7 +161,12 @@ def site(tmp_path_factory):
         site.iam.create_group(GroupName="group")
         for name in USERS[::2]:
             site.iam.add_user_to_group(GroupName="group", UserName=name)
+        grant(site, "--user", USERS[1], "--group", "group")
         yield site
+
+
+def grant(site, *subject):
+    site.writer.writ("grant", *subject, "--for", "1h")
 
 
 def client(site, service, key):
@@ -215,6 +220,9 @@ def cases(request, site, subjects, visitor_iam):
     iam.put_role_policy(RoleName="worker", **policy(6))
     visitor_iam.put_user_policy(UserName="visitor", **policy(4))
     boundary = iam.create_policy(**policy(5, request.param))["Policy"]["Arn"]
+    granted = iam.create_policy(**policy(3, f"granted-{request.param}"))["Policy"]["Arn"]
+    grant(site, "--user", USERS[3], "--policy", granted)
+    grant(site, "--role", "worker", "--policy", granted)
     for name in USERS:
         iam.put_user_policy(UserName=name, **policy(4))
         iam.tag_user(UserName=name, Tags=[{"Key": "team", "Value": rng.choice(["dev", "prod"])}])

@@ -15,7 +15,7 @@ from pathlib import Path
 
 import pytest
 from botocore.exceptions import BotoCoreError, ClientError
-from support.calls import allow, of
+from support.calls import allow, new_user_key, of
 from support.cluster import (
     START_SECONDS,
     STOP_SECONDS,
@@ -113,6 +113,47 @@ def test_a_short_arn_waits_for_the_last_upgraded_node(cluster):
         (cluster.directory / f"command-{number}.json").write_text(json.dumps(command))
         cluster.restart(number)
     eventually(is_stored, START_SECONDS)
+
+
+def test_no_node_of_the_release_ever_reads_a_grant(cluster):
+    iam = cluster.iam(1, prefix="~all")
+    iam.create_group(GroupName="oncall")
+    iam.put_group_policy(GroupName="oncall", PolicyName="p", PolicyDocument=allow("iam:*"))
+    key = new_user_key(cluster, "ada")
+
+    def grant():
+        subject = ("--user", "ada", "--group", "oncall", "--for", "1h")
+        return cluster.writ("grant", *subject, "--endpoint", cluster.grpc(1))
+
+    def run(number, program):
+        command = [str(program), *cluster.node_command(number)[1:]]
+        cluster.kill(number)
+        (cluster.directory / f"command-{number}.json").write_text(json.dumps(command))
+
+    for number in cluster.numbers():
+        refused = grant()
+        assert refused.returncode == 1 and (number == 1 or "upgrade" in refused.stderr), refused
+        run(number, binary())
+        cluster.restart(number)
+    eventually(lambda: grant().returncode == 0, START_SECONDS)
+    for number in cluster.numbers():
+        of(cluster, "iam", number, key).list_users()
+
+    # A node that goes back to the release has the grant on its disk.
+    for number in 3, 4:
+        run(number, Path(RELEASED).resolve())
+        process = cluster.start_again(number)
+        try:
+            eventually(lambda n=number, p=process: refuses(cluster, n, key, p), START_SECONDS)
+        finally:
+            process.kill()
+
+
+def refuses(cluster, number, key, process) -> bool:
+    """Fails if the node serves. Returns true once it has refused a call, or has exited."""
+    with pytest.raises((BotoCoreError, ClientError)) as refused:
+        of(cluster, "iam", number, key).list_users()
+    return refused.errisinstance(ClientError) or process.poll() is not None
 
 
 def upgrade(cluster, number: int, load: "Load"):

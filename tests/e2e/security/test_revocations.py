@@ -42,7 +42,8 @@ ASSUMED = {"role", "chained role", "scoped role", "switched role", "join token o
 TOKENS = {"join token", "enrolment token"}
 OF_USER = OF_KEY | OF_PASSWORD | ASSUMED | TOKENS | {"api key", "jwt of user", "user header"}
 UNRELATED = {"other subject", "instance", "root link"}
-EVERY_KIND = OF_USER | OF_SUBJECT | UNRELATED | {"jwt of role"}
+OF_GRANT = {"granted role", "chain of a granted role"}
+EVERY_KIND = OF_USER | OF_SUBJECT | OF_GRANT | UNRELATED | {"jwt of role"}
 LONG_TERM = {"access key", "api key", "user header"}
 # No session key protects a provider's own tokens.
 JWTS = {"jwt of user", "jwt of role"}
@@ -61,6 +62,8 @@ ENDS = {
     "revoke_role_sessions": ASSUMED | OF_SUBJECT | {"other subject", "jwt of role"},
     "revoke_subject": OF_SUBJECT | {"jwt of role"},
     "revoke_subject_of_later_role": CHAINED_SUBJECT,
+    "end_grant": OF_GRANT,
+    "remove_granted_membership": OF_GRANT,
     "revoke_tokens": TOKENS,
     "revoke_instance": {"instance"},
     "set_root_password": {"root link"},
@@ -98,6 +101,8 @@ def site(tmp_path_factory, nothing_from_this_machine):
         chained = add_role(cluster, "chained", {"AWS": cluster.account_id}, "sts:AssumeRole")
         iam.attach_role_policy(RoleName="chained", PolicyArn=ADMINISTRATOR)
         create_profile(iam, "web")
+        iam.create_group(GroupName="oncall")
+        iam.put_group_policy(GroupName="oncall", PolicyName="p", PolicyDocument=allow("sts:*"))
         add_user(cluster, "admin")
         oidc = provider(cluster, ISSUER)
         for audience in "users", *ENDS:
@@ -158,6 +163,7 @@ class Row:
         self.start_sessions(self.create_role())
         self.delegate("delegate", self.key)
         self.delegate("delegate of a chain", self.secrets["chained web identity"])
+        self.start_granted_sessions()
         self.sign_in()
         self.create_tokens()
 
@@ -195,6 +201,18 @@ class Row:
         named = {"RoleArn": role, "PrincipalArn": self.site.providers[1]}
         assertion = self.site.idp.response(attributes(named), "alice")
         keep("saml", unsigned.assume_role_with_saml(**named, SAMLAssertion=assertion))
+
+    def start_granted_sessions(self):
+        """Another user gets these, because this row's user needs no grant."""
+        self.helper = {"UserName": f"{self.name}-helper"}
+        self.iam.create_user(**self.helper)
+        key = Credentials.of(self.iam.create_access_key(**self.helper)["AccessKey"])
+        self.grant = ("--user", self.helper["UserName"], "--group", "oncall")
+        self.writ("grant", *self.grant, "--for", "2h")
+        for kind in "granted role", "chain of a granted role":
+            sts = of(self.cluster, "sts", 1, key)
+            reply = sts.assume_role(RoleArn=self.site.chained, RoleSessionName="help")
+            key = self.secrets[kind] = Credentials.of(reply["Credentials"])
 
     def delegate(self, kind, key):
         request = of(self.cluster, "iam", 1, self.site.member).create_delegation_request(
@@ -298,6 +316,12 @@ class Row:
 
     def revoke_subject_of_later_role(self):
         self.writ("role", "revoke-sessions", "chained", "--subject", "alice")
+
+    def end_grant(self):
+        self.writ("grant", "end", *self.grant)
+
+    def remove_granted_membership(self):
+        self.iam.remove_user_from_group(GroupName="oncall", **self.helper)
 
     def revoke_tokens(self):
         self.writ("token", "revoke", self.join_token)

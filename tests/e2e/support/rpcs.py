@@ -12,6 +12,7 @@ REFUSED = {
     "Instances": "RegisterInstance ListInstances RevokeInstance",
     "AuditTrail": "SearchTrail",
     "Authorization": "Check BatchCheck StreamCheck",
+    "Grants": "CreateGrant ExtendGrant EndGrant ListGrants",
     "Keys": "GetKeyStatus RotateKey",
     "Backup": "CreateBackup",
     "Certificates": "GetCertificateStatus RotateCa RetireCa",
@@ -32,11 +33,15 @@ REFUSED = {
     "Transfer": "ImportEntities ExportEntities",
     "Renewal": "DescribeCertificate",
 }
+_GRANT = {"subject": {"user": "any", "member_of": "any"}}
 # Well-formed requests, for the RPCs that validate before they authorize.
 REQUESTS = {
     "Access/CompareAccess": {"group": {"group": "arn:aws:iam::123456789012:group/any"}},
     "ApiKeys/CreateApiKey": {"user": "any"},
     "ApiKeys/RevokeApiKey": {"user": "any", "id": "APIK" + "A" * 17},
+    "Grants/CreateGrant": _GRANT | {"duration_seconds": 60},
+    "Grants/ExtendGrant": _GRANT | {"duration_seconds": 60},
+    "Grants/EndGrant": _GRANT,
     "Instances/RegisterInstance": {"name": "any", "instance_profile": "any"},
     "Instances/RevokeInstance": {"name": "any"},
     "Conflicts/ShowConflict": {"id": "0" * 20},

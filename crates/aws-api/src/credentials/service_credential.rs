@@ -55,8 +55,11 @@ fn create(mut params: Params<'_>) -> Result<Call, ApiError> {
     let user = params.required_up_to("UserName", USER_NAME_CHARS_MAX);
     let service = params.required_text("ServiceName", 0, SERVICE_CHARS_MAX);
     let age = params.optional_integer("CredentialAgeDays", AgeDays::MIN, AgeDays::MAX);
+    // Writ's own parameter, for a lifetime that is not whole days.
+    let secs = params.optional_integer("CredentialAgeSeconds", 1, AgeDays::MAX * 86_400);
     params.finish()?;
-    let age = age?.and_then(|days| AgeDays::new(days).ok());
+    let days = age?.and_then(|days| AgeDays::new(days).ok());
+    let age = secs?.and_then(|secs| AgeDays::of_secs(secs.unsigned_abs())).or(days);
     let command = CreateServiceCredential { user: user?, service: service?, age };
     Ok(Call::Command(Command::CreateServiceSpecificCredential(command)))
 }

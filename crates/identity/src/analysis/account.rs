@@ -89,7 +89,7 @@ impl Account {
             let entity = Entity { account: self.id, id };
             if id.kind() == Some(UniqueIdKind::Group) {
                 if identity.can_act(entity) {
-                    let sources = group_layers(identity, entity).identity;
+                    let sources = group_layers(identity, entity, self.now).identity;
                     self.groups.insert(id, Group { arn: identity.face(entity).arn, sources });
                 }
             } else if id.kind() == Some(UniqueIdKind::Policy) {

@@ -8,6 +8,7 @@ mod account;
 mod edit;
 mod federated;
 mod findings;
+mod phases;
 mod preview;
 mod probe;
 mod reach;

@@ -1,7 +1,8 @@
 //! The access that principals gain and lose by a change that is not saved.
 //!
 //! **Invariants.** An effect without entries and without a rest is a proof that nothing changes.
-//! Principals with the same policies and keys share one search.
+//! That includes the time after each grant's end. Principals with the same policies and keys share
+//! one search.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -20,6 +21,7 @@ use policy::{
 use super::{
     edit::{Edit, Plan, concerned},
     federated::{self, FEDERATED},
+    phases::Phases,
     subject::{Subject, Trust, caller, scope},
 };
 use crate::{
@@ -42,7 +44,7 @@ pub struct Preview {
     scope: Requests,
     own: Option<(Arn, Own)>,
     /// Each principal with its layers before and after.
-    principals: Vec<(Subject, [Layers; 2])>,
+    principals: Vec<(Subject, Phases)>,
     next: Option<String>,
 }
 
@@ -50,7 +52,7 @@ pub struct Preview {
 #[derive(Debug)]
 enum Own {
     Document([Arc<Document>; 2]),
-    Group(Box<[Layers; 2]>),
+    Group(Box<Phases>),
     Trust(AccountId, Box<[Option<Trust>; 2]>),
 }
 
@@ -156,12 +158,15 @@ impl Preview {
         let read = |id| {
             let entity = Entity { account, id };
             let caller = caller(entity)?;
-            let [before, after] = overlays.map(|overlay| layers_with(identity, &caller, overlay));
-            Some((Subject::read(identity, entity, now)?, [before?, after?]))
+            let phases = Phases::read(now, overlays, &|overlay, grants| {
+                layers_with(identity, &caller, overlay, grants)
+            });
+            Some((Subject::read(identity, entity, now)?, phases?))
         };
+        let own = || Own::read(identity, (changed, now), overlays);
         Ok(Self {
             scope: scope(identity, (account, now), given, None),
-            own: page.marker.is_none().then(|| Own::read(identity, changed, overlays)).flatten(),
+            own: page.marker.is_none().then(own).flatten(),
             principals: ids.into_iter().filter_map(read).collect(),
             next,
         })
@@ -182,23 +187,31 @@ impl Preview {
             }
         }
         let (mut known, mut keys, mut entries) = (BTreeMap::new(), KeyCache::default(), 0);
-        for (index, (subject, layers)) in principals.iter().enumerate() {
-            let documents = keys.of(layers);
+        for (index, (subject, phases)) in principals.iter().enumerate() {
+            // A later phase has no further policy.
+            let documents = keys.of(&phases.now);
             let is_read = |key: &str| {
                 Privilege::ACCOUNT_KEYS.iter().any(|(_, own)| *own == key)
                     || documents.iter().any(|keys| keys.contains(key))
             };
             let requests = subject.requests(analyzer, &scope, &is_read);
-            let class = (layers.each_ref().map(shape), format!("{requests:?}"));
+            let shapes = phases.all().map(|(from, layers)| (from, layers.each_ref().map(shape)));
+            let class = (shapes.collect::<Vec<_>>(), format!("{requests:?}"));
             let search = || {
-                let mut effect = Effect::of_layers(analyzer, layers, &requests, max);
-                let mut read = documents.iter().flat_map(|keys| keys.iter());
-                if read.any(|key| federated::differs_in(key))
-                    && let Some(requests) = subject.federated_requests(analyzer, &scope, layers)
-                {
-                    effect.add_federated(analyzer, layers, &requests, max);
-                }
-                Arc::new(effect)
+                Arc::new(phases.effect(max, |from, layers| {
+                    let later = |requests: &Requests| Requests {
+                        not_before: Some(from),
+                        ..requests.clone()
+                    };
+                    let mut effect = Effect::of_layers(analyzer, layers, &later(&requests), max);
+                    let mut read = documents.iter().flat_map(|keys| keys.iter());
+                    if read.any(|key| federated::differs_in(key))
+                        && let Some(requests) = subject.federated_requests(analyzer, &scope, layers)
+                    {
+                        effect.add_federated(analyzer, layers, &later(&requests), max);
+                    }
+                    effect
+                }))
             };
             let effect = Arc::clone(known.entry(class).or_insert_with(search));
             effects.compared += 1;
@@ -217,10 +230,16 @@ impl Preview {
 }
 
 impl Own {
-    fn read(identity: &Identity, changed: Entity, overlays: [&Overlay; 2]) -> Option<(Arn, Self)> {
+    fn read(
+        identity: &Identity,
+        (changed, now): (Entity, Timestamp),
+        overlays: [&Overlay; 2],
+    ) -> Option<(Arn, Self)> {
         if changed.id.kind() == Some(model::UniqueIdKind::Group) {
-            let layers = overlays.map(|overlay| group_layers_with(identity, changed, overlay));
-            return Some((identity.face(changed).arn, Self::Group(Box::new(layers))));
+            let phases = Phases::read(now, overlays, &|overlay, grants| {
+                Some(group_layers_with(identity, changed, overlay, grants))
+            });
+            return Some((identity.face(changed).arn, Self::Group(Box::new(phases?))));
         }
         let [before, after] = overlays.map(|overlay| overlay.document_of(changed.id).cloned());
         let (after, policy) = (after?, PolicyRef::of(changed));
@@ -240,7 +259,10 @@ impl Own {
                 }
                 listed
             }),
-            Self::Group(layers) => Effect::of_layers(analyzer, layers, scope, max),
+            Self::Group(phases) => phases.effect(max, |from, layers| {
+                let scope = Requests { not_before: Some(from), ..scope.clone() };
+                Effect::of_layers(analyzer, layers, &scope, max)
+            }),
             Self::Trust(account, sides) => {
                 let within = Requests { callers: Callers::Within(*account), ..scope.clone() };
                 Effect::of(sides.each_ref(), |new, old| {

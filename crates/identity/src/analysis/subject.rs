@@ -69,7 +69,7 @@ impl Subject {
         Some(Self {
             entity,
             arn: caller.arn(identity),
-            layers: layers(identity, &caller)?,
+            layers: layers(identity, &caller, now)?,
             trust: TrustPolicy::of(identity, entity).map(|stored| Trust::new(identity, stored)),
             resource_keys,
             groups: group::groups(identity, entity).into_iter().map(|group| group.id).collect(),

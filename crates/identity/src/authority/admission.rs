@@ -51,7 +51,8 @@ pub(super) fn join(
     token: &[u8],
     writes: &mut Writes,
 ) -> Result<Vec<u8>, Error> {
-    let authority = Authority::decode(token).filter(|own| own.stands(identity));
+    let is_valid = Authority::admits_at(identity, token, ctx.now);
+    let authority = Authority::decode(token).filter(|_| is_valid);
     authority.ok_or(Error::InvalidClientTokenId)?.vouch_for(identity, writes);
     let join = Authority::recorded(identity, (ctx.caller.account, ctx.now), v1::Grant::default);
     if let Some(record) = &join.record {

@@ -16,7 +16,7 @@ use wire::{
     v1::{self, grant::Kind},
 };
 
-use super::{Authority, drop_grant, revocation};
+use super::{Authority, Needs, drop_grant, revocation};
 use crate::{
     AccountInfo, Accounts, Caller, Ctx, Identity, KeyRing, Principal, RequestContext,
     authz::{
@@ -42,7 +42,9 @@ impl Authority {
         resource: &str,
         extra: &Extra,
     ) -> Self {
+        let needs = Needs::of_all(identity, ctx, (actions, resource), extra);
         Self::signed(identity, ctx, None, permission(actions, resource, extra))
+            .needing(&needs, ctx.caller)
     }
 
     /// For a session that the caller requested. `role` is the role whose trust policy decided.
@@ -76,7 +78,7 @@ impl Authority {
         let signer = grant.issuer.as_ref().and_then(|issuer| valid_issuer(identity, issuer));
         signer.is_some_and(|signer| signer.session.is_none_or(|session| now < session.expires))
             && self.stands(identity)
-            && decide(identity, v1::Grant { at_ms: now.ms(), ..grant }, None) == Some(true)
+            && decide(identity, v1::Grant { at_ms: now.ms(), ..grant }, None).is_some()
     }
 
     fn grant(&self) -> Option<v1::Grant> {
@@ -90,9 +92,15 @@ impl Authority {
     }
 }
 
-/// Returns true if this node would grant the request again. `session` is the issued session.
+/// Returns true if this node would grant the request again, for no shorter a time. `session` is the
+/// issued session.
 pub(super) fn holds(identity: &Identity, authority: &Authority, session: Option<&Caller>) -> bool {
-    authority.grant().and_then(|grant| decide(identity, grant, session)).unwrap_or(false)
+    let Some(needs) = authority.grant().and_then(|grant| decide(identity, grant, session)) else {
+        return false;
+    };
+    let expires = session.and_then(|caller| Some(caller.session.as_ref()?.expires));
+    let expires = expires.or_else(|| authority.needs.ends());
+    needs.ends().is_none_or(|ends| expires.is_some_and(|expires| expires <= ends))
 }
 
 /// Returns the condition keys that a role's trust policy mentions, in lower case.
@@ -100,7 +108,8 @@ pub(crate) fn trust_keys(identity: &Identity, role: Entity) -> BTreeSet<String> 
     trust_policy(identity, role).flat_map(|version| version.context_keys().into_keys()).collect()
 }
 
-fn decide(identity: &Identity, grant: v1::Grant, session: Option<&Caller>) -> Option<bool> {
+/// Returns `None` for a refusal, and otherwise the timed grants that the request needs.
+fn decide(identity: &Identity, grant: v1::Grant, session: Option<&Caller>) -> Option<Needs> {
     let v1::Grant { issuer, at_ms, source_ip, secure_transport, region, user_agent, kind } = grant;
     let source_ip = source_ip.parse().ok();
     let request = &RequestContext { source_ip, secure_transport, region, user_agent };
@@ -111,15 +120,18 @@ fn decide(identity: &Identity, grant: v1::Grant, session: Option<&Caller>) -> Op
     let accounts = &Accounts(session.map(account).into_iter().collect());
     let unsigned = &Unsigned { now, entropy, request, keys, accounts };
     let signer = || valid_issuer(identity, issuer.as_ref()?);
-    Some(match kind? {
+    let is_allowed = match kind? {
         Kind::Permission(v1::grant::Permission { actions, resource, keys: given }) => {
             let ctx = &Ctx { now, entropy, caller: &signer()?, request, keys, accounts };
             let extra = &given.into_iter().map(read_key).collect();
-            actions.iter().all(|action| demand(identity, ctx, action, &resource, extra).is_ok())
+            let actions: Vec<&str> = actions.iter().map(String::as_str).collect();
+            let may = |action: &&str| demand(identity, ctx, action, &resource, extra).is_ok();
+            let needs = || Needs::of_all(identity, ctx, (&actions, &resource), extra);
+            return actions.iter().all(may).then(needs);
         }
         Kind::Role(role) => {
             let ctx = &Ctx { now, entropy, caller: &signer()?, request, keys, accounts };
-            sts::assumes_again(identity, ctx, session?, &role)?
+            return sts::assumes_again(identity, ctx, session?, &role);
         }
         Kind::Federated(federated) => {
             sts::federation::assumes_again(identity, unsigned, session?, &federated)?
@@ -132,7 +144,8 @@ fn decide(identity: &Identity, grant: v1::Grant, session: Option<&Caller>) -> Op
         Kind::Instance(v1::grant::Instance {}) => {
             sts::instance::assumes_again(identity, unsigned, session?)?
         }
-    })
+    };
+    is_allowed.then(Needs::default)
 }
 
 /// Returns the signer of the request if it can act. Its session may have expired since.
@@ -158,7 +171,7 @@ fn valid_issuer(identity: &Identity, issuer: &v1::grant::Issuer) -> Option<Calle
 }
 
 fn signed(identity: &Identity, ctx: &Ctx<'_>, role: Option<Entity>, kind: Kind) -> v1::Grant {
-    let layers = layers(identity, ctx.caller);
+    let layers = layers(identity, ctx.caller, ctx.now);
     let sources = layers.iter().flat_map(|layers| layers.sources());
     let own = sources.flat_map(|source| &source.alternatives);
     let trust = role.into_iter().flat_map(|role| trust_policy(identity, role));

@@ -13,6 +13,7 @@
 mod admission;
 pub(crate) mod grant;
 mod issue;
+mod needs;
 pub(crate) mod revocation;
 
 use crdt::{Dot, NodeId, VersionVector, covers};
@@ -23,8 +24,11 @@ use wire::{
     v1,
 };
 
-pub(crate) use self::issue::{issue, record_session, record_sign_in};
 pub use self::{admission::Admission, issue::Issue};
+pub(crate) use self::{
+    issue::{issue, record_session, record_sign_in},
+    needs::Needs,
+};
 use crate::{
     Caller, Ctx, Identity,
     merge::reliance::{ISSUED_AS, RIGHTS_IN, THE_WHOLE},
@@ -54,6 +58,7 @@ pub struct Authority {
     /// The issuer and the principals that led to its session. A session has its own list.
     origin: Vec<Entity>,
     issuer: String,
+    pub(crate) needs: Needs,
 }
 
 /// The transaction that records an issue.
@@ -69,7 +74,7 @@ struct Record {
 impl Authority {
     /// Reads a stored authority. Returns `None` if it is empty or malformed.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
-        let v1::Authority { seen, record, grant, subject, origin, issuer } =
+        let v1::Authority { seen, record, grant, subject, origin, issuer, needs } =
             v1::Authority::decode(bytes).ok()?;
         let seen = decode_vector(&seen?);
         let record = match record {
@@ -83,13 +88,24 @@ impl Authority {
             Some(Entity { account: AccountId::from_number(account)?, id: id.parse().ok()? })
         };
         let origin = origin.into_iter().map(entity).collect::<Option<_>>()?;
-        Some(Self { seen, record, grant: Secret::new(grant), subject, origin, issuer })
+        let needs = Needs::decode(needs)?;
+        Some(Self { seen, record, grant: Secret::new(grant), subject, origin, issuer, needs })
     }
 
     /// Returns true if the credential that stores these bytes is valid. It stores none if a node's
     /// certificate or an earlier release issued it.
     pub fn admits(identity: &Identity, stored: &[u8]) -> bool {
         stored.is_empty() || Self::decode(stored).is_some_and(|own| own.stands(identity))
+    }
+
+    /// [`Self::admits`], and no grant that the issuer needed has ended.
+    pub fn admits_at(identity: &Identity, stored: &[u8], now: Timestamp) -> bool {
+        Self::admits(identity, stored) && Self::ends(stored).is_none_or(|ends| now < ends)
+    }
+
+    /// Returns the time at which a grant ends the credential that stores these bytes.
+    pub fn ends(stored: &[u8]) -> Option<Timestamp> {
+        Self::decode(stored)?.needs.ends()
     }
 
     /// Returns true if a credential that is not a session is valid.
@@ -100,6 +116,7 @@ impl Authority {
                 || identity.can_authenticate(*entity)
         };
         self.origin.iter().all(can_act)
+            && self.needs.are_stored(identity)
             && !revocation::ends_token(identity, self)
             && (self.is_sound(identity) || grant::holds(identity, self, None))
     }
@@ -124,6 +141,7 @@ impl Authority {
             subject: String::new(),
             origin: Vec::new(),
             issuer: String::new(),
+            needs: Needs::default(),
         }
     }
 
@@ -147,21 +165,29 @@ impl Authority {
             subject: revocation::subject_of(ctx.caller),
             origin: ctx.caller.chain().collect(),
             issuer: ctx.caller.arn(identity).to_string(),
-            ..self
+            ..self.needing(&Needs::default(), ctx.caller)
         }
     }
 
-    /// Adds the federated subject behind a delegate's approver.
-    pub(crate) fn approved_by(self, approval: &v1::DelegationApproval) -> Self {
+    /// Makes the credential end with these grants, and with those behind the issuer's own session.
+    pub(crate) fn needing(mut self, needs: &Needs, issuer: &Caller) -> Self {
+        self.needs.add(needs);
+        issuer.authority().into_iter().for_each(|own| self.needs.add(&own.needs));
+        self
+    }
+
+    /// Adds the federated subject and the grants behind a delegate's approver.
+    pub(crate) fn approved_by(mut self, approval: &v1::DelegationApproval) -> Self {
         let is_chained = approval.provider.is_empty() && !approval.session_name.is_empty();
         let unrecorded = if is_chained { revocation::ANY_SUBJECT } else { "" };
         let approver = Self::decode(&approval.authority);
+        approver.iter().for_each(|approver| self.needs.add(&approver.needs));
         let subject = approver.as_ref().map_or(unrecorded, |approver| &approver.subject);
         Self { subject: format!("{} {subject}", self.subject).trim().to_owned(), ..self }
     }
 
     pub(crate) fn encode(&self) -> Vec<u8> {
-        let Self { seen, record, grant, subject, origin, issuer } = self;
+        let Self { seen, record, grant, subject, origin, issuer, needs } = self;
         let record = record.as_ref().map(|record| v1::IssueRecord {
             node: record.dot.actor.0,
             account: record.account.number(),
@@ -176,6 +202,7 @@ impl Authority {
             subject: subject.clone(),
             origin: origin.iter().map(assumer).collect(),
             issuer: issuer.clone(),
+            needs: needs.encode(),
         };
         message.encode_to_vec()
     }
@@ -241,10 +268,13 @@ impl Caller {
         self.session.as_ref()?.authority.as_deref()
     }
 
-    /// Returns false if a revocation ended the caller's session, or raced its issue.
+    /// Returns false if a revocation ended the caller's session or a grant that it needs, or raced
+    /// its issue.
     pub(crate) fn has_authority(&self, identity: &Identity) -> bool {
-        let holds =
-            |own: &Authority| own.is_sound(identity) || grant::holds(identity, own, Some(self));
+        let holds = |own: &Authority| {
+            own.needs.are_stored(identity)
+                && (own.is_sound(identity) || grant::holds(identity, own, Some(self)))
+        };
         !revocation::ends_role_session(identity, self) && self.authority().is_none_or(holds)
     }
 }

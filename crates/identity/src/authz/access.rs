@@ -179,7 +179,7 @@ pub fn what_can(
     let asked = resolve(identity, accounts, principal).filter(|asked| asked.session.is_none());
     let caller = asked.ok_or_else(missing)?.caller;
     let arn = caller.arn(identity);
-    let Some(layers) = layers(identity, &caller) else {
+    let Some(layers) = layers(identity, &caller, now) else {
         return Ok(PrincipalAccess { arn, root: true, services: Vec::new() });
     };
     let mut context = context_of(identity, now, &caller, None, given);

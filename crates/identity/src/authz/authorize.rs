@@ -91,7 +91,7 @@ pub(crate) fn decide_granted(
     resource: &str,
     extra: &Extra,
 ) -> Decision {
-    let Some(layers) = layers(identity, ctx.caller) else { return allowed() };
+    let Some(layers) = layers(identity, ctx.caller, ctx.now) else { return allowed() };
     let context = context(identity, ctx, (action, resource), extra);
     evaluate_granted(&layers, &Request { action, resource, context: &context })
 }
@@ -120,7 +120,7 @@ pub(crate) fn decide(
     resource: &str,
     extra: &Extra,
 ) -> Decision {
-    match layers(identity, ctx.caller) {
+    match layers(identity, ctx.caller, ctx.now) {
         None => allowed(),
         Some(layers) => {
             let context = context(identity, ctx, (action, resource), extra);

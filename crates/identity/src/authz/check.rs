@@ -109,8 +109,12 @@ pub fn verdict(
     if let Some(decision) = precluded(identity, caller, &context, action) {
         return Ok(decision.verdict);
     }
+    let prepared = prepared(caller);
+    if prepared.as_ref().and_then(|prepared| prepared.ends).is_some_and(|ends| ends <= now) {
+        return Ok(check(identity, accounts, now, request)?.verdict);
+    }
     let request = Request { action, resource, context: &context };
-    Ok(match (prepared(caller).map(|prepared| prepared.decide(&request)), session) {
+    Ok(match (prepared.map(|prepared| prepared.decide(&request)), session) {
         (Some(Verdict::Allow), Some(_)) => Verdict::ImplicitDeny { layer: Layer::Session },
         (Some(decided), _) => decided,
         (None, _) if caller.entity().is_none() => Verdict::Allow,

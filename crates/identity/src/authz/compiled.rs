@@ -11,13 +11,13 @@ use std::{
     sync::{Arc, Weak},
 };
 
-use model::{AccountId, UniqueId};
+use model::{AccountId, Timestamp, UniqueId};
 use policy::{Compiled, Layers, Request, Verdict};
 
 use crate::{
     Caller, Identity,
     authz::{
-        effective::{PolicyRef, layers},
+        effective::{PolicyRef, layers_until},
         profile::Sources,
     },
     iam::boundary,
@@ -36,6 +36,8 @@ pub struct Prepared {
     /// What nobody else had when these were made.
     bytes: usize,
     at: u64,
+    /// The end of the principal's first grant. From then on, these policies must not decide.
+    pub(crate) ends: Option<Timestamp>,
     /// `None` if they rest on more than can be told: these then stand for nobody.
     rests_on: Option<Box<[Bucket]>>,
 }
@@ -58,14 +60,15 @@ impl Prepared {
         same: impl FnOnce(Compiled) -> Arc<Compiled>,
     ) -> Option<Self> {
         let alone = Caller { session: None, ..caller.clone() };
-        Some(Self::of_layers(identity, caller, &layers(identity, &alone)?, same))
+        let (layers, ends) = layers_until(identity, &alone)?;
+        Some(Self::of_layers(identity, caller, (&layers, ends), same))
     }
 
     /// Compiles `layers`, which are the caller's policies without those of its session.
     pub(crate) fn of_layers(
         identity: &Identity,
         caller: &Caller,
-        layers: &Layers,
+        (layers, ends): (&Layers, Option<Timestamp>),
         same: impl FnOnce(Compiled) -> Arc<Compiled>,
     ) -> Self {
         let documents = layers.sources().flat_map(|source| &source.alternatives);
@@ -74,7 +77,7 @@ impl Prepared {
         let own = if Arc::strong_count(&compiled) > 1 { 0 } else { compiled.own_bytes() };
         let edges = rests_on.as_deref().map_or(0, size_of_val);
         let bytes = size_of::<Self>() + own + documents_bytes + edges;
-        Self { compiled, bytes, at: identity.changes().now(), rests_on }
+        Self { compiled, bytes, at: identity.changes().now(), ends, rests_on }
     }
 
     /// Whether they may stand for more than one question.
@@ -149,7 +152,7 @@ impl<T> Pool<T> {
 /// All that the policies of a principal are read from; `None` if a group or policy has a name that
 /// others contend for.
 ///
-/// INVARIANT: whatever [`layers`] reads is of an entity that is here. Whether a group or policy has
+/// INVARIANT: whatever [`layers_until`] reads is of an entity that is here. Whether a group or policy has
 /// a rival rests on its names as well.
 fn rests_on(identity: &Identity, caller: &Caller) -> Option<Box<[Bucket]>> {
     let guard_rails = scp::rest_on(identity, caller.account).into_iter().map(of_entity);

@@ -2,14 +2,15 @@
 //!
 //! **Invariants.** Every policy that may apply is here, with every side of its documents. It is
 //! certain only if each edge on the way to it, and the existence of what the edge leads to, is
-//! uncontested, and nothing else has the name of that.
+//! uncontested, and nothing else has the name of that. An edge that has ended is not certain.
 //!
 //! **Must not know:** what is asked.
 
 use std::sync::{Arc, LazyLock};
 
-use model::UniqueId;
+use model::{Timestamp, UniqueId};
 use policy::{Document, DocumentKind, Layers, Source, SourceLabel};
+use wire::v1;
 
 use crate::{
     Identity, Read,
@@ -17,7 +18,11 @@ use crate::{
         overlay::Overlay,
         principal::{Caller, Session},
     },
-    iam::{boundary, policy::aws::AwsPolicy},
+    iam::{
+        boundary,
+        policy::aws::AwsPolicy,
+        timed::{Link, Term, term},
+    },
     organizations::scp,
     state::{
         entity::Entity,
@@ -175,16 +180,57 @@ fn add_sides(
     Certainty::of(!sides.is_empty() && sides.iter().all(Option::is_some))
 }
 
-/// The layers that decide on a principal; `None` for a root user that no policy limits.
-pub(crate) fn layers(identity: &Identity, caller: &Caller) -> Option<Layers> {
-    layers_with(identity, caller, &Overlay::None)
+/// The part of a membership or an attachment that applies.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Applies {
+    Whole,
+    Denies,
+    /// As after its removal.
+    Nothing,
 }
 
-/// [`layers`], were a change made.
+/// Decides how each grant applies.
+pub(crate) type Grants<'a> = dyn FnMut(Link, &v1::Tenure) -> Applies + 'a;
+
+impl Applies {
+    /// The rule of every decision.
+    pub(crate) fn at(now: Timestamp, tenure: &v1::Tenure) -> Self {
+        if now.ms() < tenure.ends_ms { Self::Whole } else { Self::Denies }
+    }
+
+    fn of(link: Link, edge: &Read<v1::Tenure>, grants: &mut Grants<'_>) -> Self {
+        match term(edge) {
+            Term::Permanent => Self::Whole,
+            Term::Until(tenure) => grants(link, tenure),
+            Term::Never => Self::Denies,
+        }
+    }
+}
+
+/// Returns the layers that decide on a principal; `None` for a root user that no policy limits.
+pub(crate) fn layers(identity: &Identity, caller: &Caller, now: Timestamp) -> Option<Layers> {
+    layers_with(identity, caller, &Overlay::None, &mut |_, tenure| Applies::at(now, tenure))
+}
+
+/// Returns the [`layers`] that hold until the first of the principal's grants ends, and that end.
+pub(crate) fn layers_until(
+    identity: &Identity,
+    caller: &Caller,
+) -> Option<(Layers, Option<Timestamp>)> {
+    let mut ends = Vec::new();
+    let layers = layers_with(identity, caller, &Overlay::None, &mut |_, tenure| {
+        ends.push(Timestamp::from_ms(tenure.ends_ms));
+        Applies::Whole
+    });
+    Some((layers?, ends.into_iter().min()))
+}
+
+/// Returns the [`layers`] as they would be after a change.
 pub(crate) fn layers_with(
     identity: &Identity,
     caller: &Caller,
     overlay: &Overlay,
+    grants: &mut Grants<'_>,
 ) -> Option<Layers> {
     let session =
         caller.session.as_ref().and_then(|session| session_layer(identity, caller, session));
@@ -198,16 +244,21 @@ pub(crate) fn layers_with(
         return Some(Layers { identity, session, guard_rails, ..Layers::default() });
     };
     let mut sources = Vec::new();
-    own_sources(identity, entity, Certainty::Must, overlay, &mut sources);
-    let stored = identity.read_all(&MEMBERSHIP, entity).into_iter();
-    let stored = stored.filter_map(|(id, edge)| Some((id.parse().ok()?, edge.must().is_some())));
-    for (id, is_member) in overlay.memberships(entity.id, stored) {
+    own_sources(identity, (entity, Certainty::Must), overlay, grants, &mut sources);
+    let membership = |(id, edge): (Box<str>, Read<v1::Tenure>)| {
+        let link = Link { holder: entity, target: id.parse().ok()? };
+        let applies = Applies::of(link, &edge, grants);
+        (applies != Applies::Nothing).then_some((link.target, applies == Applies::Whole))
+    };
+    let stored: Vec<_> =
+        identity.read_all(&MEMBERSHIP, entity).into_iter().filter_map(membership).collect();
+    for (id, is_member) in overlay.memberships(entity.id, stored.into_iter()) {
         let group = Entity { account: entity.account, id };
         if !identity.may_exist(group) {
             continue;
         }
         let certain = Certainty::of(is_member && identity.can_act(group));
-        own_sources(identity, group, certain, overlay, &mut sources);
+        own_sources(identity, (group, certain), overlay, grants, &mut sources);
     }
     let boundary = boundary_layer(identity, entity, overlay);
     Some(Layers { identity: sources, boundary, session, guard_rails, resource: None })
@@ -227,14 +278,19 @@ pub(crate) fn everything() -> Source {
 }
 
 /// The policies of a group, for a question about the group itself.
-pub(crate) fn group_layers(identity: &Identity, group: Entity) -> Layers {
-    group_layers_with(identity, group, &Overlay::None)
+pub(crate) fn group_layers(identity: &Identity, group: Entity, now: Timestamp) -> Layers {
+    group_layers_with(identity, group, &Overlay::None, &mut |_, tenure| Applies::at(now, tenure))
 }
 
 /// Returns [`group_layers`] as they would be after a change.
-pub(crate) fn group_layers_with(identity: &Identity, group: Entity, overlay: &Overlay) -> Layers {
+pub(crate) fn group_layers_with(
+    identity: &Identity,
+    group: Entity,
+    overlay: &Overlay,
+    grants: &mut Grants<'_>,
+) -> Layers {
     let mut layers = Layers::default();
-    own_sources(identity, group, Certainty::Must, overlay, &mut layers.identity);
+    own_sources(identity, (group, Certainty::Must), overlay, grants, &mut layers.identity);
     layers
 }
 
@@ -256,9 +312,9 @@ fn boundary_layer(identity: &Identity, owner: Entity, overlay: &Overlay) -> Opti
 /// The policies of a user, group or role itself.
 fn own_sources(
     identity: &Identity,
-    owner: Entity,
-    certain: Certainty,
+    (owner, certain): (Entity, Certainty),
     overlay: &Overlay,
+    grants: &mut Grants<'_>,
     sources: &mut Vec<Source>,
 ) {
     for policy in overlay.attaches(owner.id) {
@@ -266,9 +322,10 @@ fn own_sources(
     }
     for (policy, edge) in identity.read_all(&ATTACHMENT, owner) {
         let Ok(id) = policy.parse::<UniqueId>() else { continue };
-        let edge = certain.and(Certainty::of(edge.must().is_some()));
+        let applies = Applies::of(Link { holder: owner, target: id }, &edge, grants);
+        let edge = certain.and(Certainty::of(applies == Applies::Whole));
         let policy = PolicyRef::of(Entity { account: owner.account, id });
-        if !overlay.detaches(owner.id, id) {
+        if applies != Applies::Nothing && !overlay.detaches(owner.id, id) {
             sources.push(policy.source_with(identity, edge, overlay));
         }
     }

@@ -12,7 +12,7 @@ use crate::{
     Accounts, Caller, Identity, PolicySetInterner, Prepared, Principal,
     authz::{
         check::{Asked, resolve},
-        effective::layers,
+        effective::layers_until,
         node_keys::VIA_SERVICE,
         principal::{FEDERATED_PROVIDER, insert_principal},
     },
@@ -23,6 +23,8 @@ use crate::{
 /// An estimate of the heap memory of one condition key, and of one policy's label.
 const ENTRY_BYTES: usize = 192;
 
+type Policies = (Prepared, Arc<Sources>);
+
 /// A resolved principal with its compiled policies and its own condition keys.
 #[derive(Debug)]
 pub struct Profile {
@@ -30,8 +32,11 @@ pub struct Profile {
     principal: Principal,
     session: Option<SessionName>,
     pub(crate) can_act: bool,
-    /// `None` for a root user that no policy limits.
-    pub(crate) policies: Option<(Prepared, Arc<Sources>)>,
+    /// `None` for a root user that no policy limits, and for a principal with a grant.
+    policies: Option<Policies>,
+    /// The policies of a principal with a grant. They are apart, so that no other principal's check
+    /// compares a time.
+    timed_policies: Option<Box<Policies>>,
     /// The principal's own condition keys that its policies mention.
     pub(crate) keys: Context,
     read_at: u64,
@@ -53,9 +58,9 @@ impl Profile {
         let can_act = asked.can_act(identity);
         let Asked { caller, session, .. } = asked;
         let (mut keys, mut bytes) = (Context::new(), size_of::<Self>());
-        let policies = layers(identity, &caller).map(|layers| {
-            let prepared =
-                Prepared::of_layers(identity, &caller, &layers, |made| interner().same(made));
+        let policies = layers_until(identity, &caller).map(|(layers, ends)| {
+            let same = |made| interner().same(made);
+            let prepared = Prepared::of_layers(identity, &caller, (&layers, ends), same);
             let hash = prepared.compiled.number();
             let known = interner().sources.get(hash).filter(|known| known.is_of(&layers));
             let sources = known.unwrap_or_else(|| {
@@ -67,6 +72,10 @@ impl Profile {
             bytes += prepared.bytes() + keys.iter().count() * ENTRY_BYTES;
             (prepared, sources)
         });
+        let (policies, timed_policies) = match policies {
+            Some(timed) if timed.0.ends.is_some() => (None, Some(Box::new(timed))),
+            other => (other, None),
+        };
         let names = caller.entity().map_or(Some(Vec::new()), |entity| identity.own_names(entity));
         Some(Self {
             account: caller.account,
@@ -74,6 +83,7 @@ impl Profile {
             session,
             can_act,
             policies,
+            timed_policies,
             keys,
             read_at: identity.changes().now(),
             names: names.map(|names| names.iter().map(of_name).collect()),
@@ -85,7 +95,7 @@ impl Profile {
     /// never true during a conflict about a name that the profile depends on.
     pub fn is_current(&self, identity: &Identity) -> bool {
         let changes = identity.changes();
-        let policies = match &self.policies {
+        let policies = match self.policies.as_ref().or_else(|| self.timed_policies.as_deref()) {
             Some((prepared, _)) => prepared.stands(identity),
             // Any change could attach a service control policy.
             None => changes.now() == self.read_at,
@@ -106,6 +116,12 @@ impl Profile {
     /// Estimates its memory. Shared parts count for the first profile that uses them.
     pub fn bytes(&self) -> usize {
         self.bytes
+    }
+
+    /// Returns the compiled policies. Without them, the interpreter must read the state.
+    pub(crate) fn policies(&self, now: Timestamp) -> Option<&Policies> {
+        let is_active = |(prepared, _): &&Policies| prepared.ends.is_some_and(|ends| now < ends);
+        self.policies.as_ref().or_else(|| self.timed_policies.as_deref().filter(is_active))
     }
 
     pub(crate) fn asked(&self) -> Asked {

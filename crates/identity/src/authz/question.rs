@@ -124,7 +124,7 @@ impl<'a> Question<'a> {
         decide: impl FnOnce(&Extended<'_>, &Layers, &Request<'_>) -> Decision,
     ) -> Decision {
         let asked = profile.asked();
-        let Some((prepared, sources)) = &profile.policies else {
+        let Some((prepared, sources)) = profile.policies(self.now) else {
             return self.interpret(identity, &asked, |decision| decision, evaluate);
         };
         if !profile.can_act {
@@ -162,7 +162,7 @@ impl<'a> Question<'a> {
         }
         let session = self.session_layer(identity, asked);
         let resource = self.resource_layer(identity, asked, context);
-        let base = match layers(identity, &asked.caller) {
+        let base = match layers(identity, &asked.caller, self.now) {
             Some(base) => base,
             None if session.is_none() && resource.is_none() => return bare(allowed()),
             None => Layers { identity: vec![everything()], ..Layers::default() },

@@ -219,7 +219,7 @@ fn scene(
         inputs(&format!("{list}.ServiceControlPolicyInputList"), texts)
     };
     let rails = guard_rails.iter().enumerate().map(rail).collect::<Result<Vec<_>, Error>>()?;
-    let mut layers = subject_layers(identity, &subject);
+    let mut layers = subject_layers(identity, &subject, ctx.now);
     excluded.iter().for_each(|excluded| excluded.leave(&mut layers));
     // What guard rails say is not the account's to read.
     let own_rails = layers.guard_rails.take();
@@ -286,11 +286,11 @@ fn account_of(resource: &str) -> Option<AccountId> {
     resource.parse::<Arn>().ok()?.account().parse().ok()
 }
 
-fn subject_layers(identity: &Identity, subject: &Subject) -> Layers {
+fn subject_layers(identity: &Identity, subject: &Subject, now: Timestamp) -> Layers {
     match subject {
         Subject::Nobody => Layers::default(),
-        Subject::Group(group) => group_layers(identity, *group),
-        Subject::Principal(caller) => layers(identity, caller).unwrap_or_default(),
+        Subject::Group(group) => group_layers(identity, *group, now),
+        Subject::Principal(caller) => layers(identity, caller, now).unwrap_or_default(),
     }
 }
 
@@ -433,7 +433,7 @@ pub(crate) fn keys_of_principal(
 ) -> Result<Vec<String>, Error> {
     const ACTION: &str = "iam:GetContextKeysForPrincipalPolicy";
     let subject = find_subject(identity, ctx, ACTION, source)?;
-    let mut layers = subject_layers(identity, &subject);
+    let mut layers = subject_layers(identity, &subject, ctx.now);
     layers.guard_rails = None;
     layers.identity.extend(inputs("PolicyInputList", policies)?);
     Ok(keys(&layers).into_values().collect())

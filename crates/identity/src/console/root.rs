@@ -94,7 +94,7 @@ pub fn open_link(
     let account = AccountId::from_number(link.account)?;
     let is_valid = now.ms() < link.expires_ms
         && link.history == history(identity, account)
-        && Authority::admits(identity, &link.authority);
+        && Authority::admits_at(identity, &link.authority, now);
     is_valid.then_some((account, link))
 }
 

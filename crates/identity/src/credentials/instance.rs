@@ -226,7 +226,7 @@ pub(crate) fn show(identity: &Identity, instance: Entity, now: Timestamp) -> Ins
         (None, _) | (_, Read::Contested(_)) => Status::Conflict,
         (Some(_), Read::Known(_)) => Status::Enrolled,
         (Some(record), Read::Absent) if now.ms() >= record.token_expires_ms => Status::Expired,
-        (Some(record), Read::Absent) if Authority::admits(identity, &record.authority) => {
+        (Some(record), Read::Absent) if Authority::admits_at(identity, &record.authority, now) => {
             Status::Pending
         }
         (Some(_), Read::Absent) => Status::Revoked,

@@ -31,7 +31,7 @@ use crate::{
     },
 };
 
-const MS_PER_DAY: u64 = 86_400_000;
+const SECS_PER_DAY: u64 = 86_400;
 const SERVICE_KEY: &str = "iam:ServiceSpecificCredentialServiceName";
 
 /// A service that has credentials of its own.
@@ -74,9 +74,11 @@ impl Service {
     }
 }
 
-/// For how long a credential can be used: 1 to 36600 days.
+/// The lifetime of a credential: up to 36,600 days.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct AgeDays(u32);
+pub struct AgeDays {
+    secs: u64,
+}
 
 impl AgeDays {
     /// The least number of days.
@@ -92,10 +94,15 @@ impl AgeDays {
         if days < Self::MIN {
             return Err(Constraint::MinValue(Self::MIN));
         }
-        match u32::try_from(days) {
-            Ok(days) if i64::from(days) <= Self::MAX => Ok(Self(days)),
-            Ok(_) | Err(_) => Err(Constraint::MaxValue(Self::MAX)),
+        if days > Self::MAX {
+            return Err(Constraint::MaxValue(Self::MAX));
         }
+        Ok(Self { secs: days.unsigned_abs() * SECS_PER_DAY })
+    }
+
+    /// Returns `None` for 0 seconds, and for more than [`Self::MAX`] days.
+    pub fn of_secs(secs: u64) -> Option<Self> {
+        (1..=Self::MAX.unsigned_abs() * SECS_PER_DAY).contains(&secs).then_some(Self { secs })
     }
 }
 
@@ -310,7 +317,8 @@ pub(crate) fn create(
     let action = "iam:CreateServiceSpecificCredential";
     let known = |value: String| ContextValue::Known(vec![value]);
     let mut extra = vec![(SERVICE_KEY.to_owned(), known(service.clone()))];
-    if let Some(AgeDays(days)) = age {
+    if let Some(AgeDays { secs }) = age {
+        let days = secs.div_ceil(SECS_PER_DAY);
         extra.push(("iam:ServiceSpecificCredentialAgeDays".to_owned(), known(days.to_string())));
     }
     demand_named(identity, ctx, action, user, extra)?;
@@ -329,8 +337,7 @@ pub(crate) fn create(
     let prefix = if service == Service::Writ { api_key::ID_PREFIX } else { "ACCA" };
     let id = user_credential::fresh_id(prefix, 17, ctx.entropy, "service-credential-id");
     let name = fresh_name(&identity.face(owner).name, owner, &same);
-    let expires_ms =
-        age.map_or(0, |AgeDays(days)| ctx.now.plus_ms(u64::from(days) * MS_PER_DAY).ms());
+    let expires_ms = age.map_or(0, |AgeDays { secs }| ctx.now.plus_ms(secs * 1000).ms());
     let mut record = v1::ServiceCredential {
         created_ms: ctx.now.ms(),
         service: service.name().to_owned(),

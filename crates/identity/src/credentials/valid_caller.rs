@@ -78,6 +78,8 @@ fn dependencies(identity: &Identity, caller: &Caller) -> Option<Vec<Bucket>> {
     buckets.extend(caller.session.as_ref().map(|_| ENDED_SESSIONS));
     // The record that ends sessions changes only together with a field of their user.
     buckets.extend(caller.users().filter(|user| Some(*user) != caller.entity()).map(of_entity));
+    let grants = caller.authority().into_iter().flat_map(|own| own.needs.holders());
+    buckets.extend(grants.map(of_entity));
     let instance = caller.session.as_ref().and_then(|session| session.instance());
     for entity in caller.entity().into_iter().chain(instance) {
         buckets.push(of_entity(entity));

@@ -168,7 +168,8 @@ impl Batch<'_> {
         Ok(Reply::Done)
     }
 
-    /// Adds the changes that leave the group with exactly these members.
+    /// Adds the changes that leave the group with exactly these members. A directory does not see
+    /// grants, so they stay.
     fn replace_members(
         &mut self,
         subject: Subject,
@@ -177,13 +178,15 @@ impl Batch<'_> {
         remove: &mut BTreeSet<UniqueId>,
     ) -> Result<(), Error> {
         let (identity, group) = (self.identity, subject.find(self.identity, self.ctx)?);
-        let present = group::members(identity, group).map(|user| user.id);
+        let present = group::members(identity, group);
+        let present = present.filter(|user| group::link(*user, group).may_be_permanent(identity));
+        let present = present.map(|user| user.id);
         remove.extend(present.filter(|id| !members.contains(id)));
         add.extend(members.iter().filter(|&&id| {
             let user = Entity { id, ..group };
             match identity.read_of(&MEMBERSHIP, user, group.id.as_str()) {
                 Read::Absent => true,
-                Read::Known(_) => false,
+                Read::Known(tenure) => (1..=self.ctx.now.ms()).contains(&tenure.ends_ms),
                 // Adding the user again resolves the conflict, unless the call would be refused.
                 Read::Contested(_) => identity.can_act(user) && identity.can_act(group),
             }
@@ -231,7 +234,8 @@ impl Batch<'_> {
             let user = Subject { kind: Kind::User, id }.find(identity, self.ctx)?;
             identity.must_be_meant(user, EntityType::User, id.as_str())?;
             check_quota(identity, user, Some(group))?;
-            self.writes.put_of(&MEMBERSHIP, id, group.as_str(), &v1::Edge {});
+            let link = group::link(user, Entity { id: group, ..user });
+            link.put(&mut self.writes, &link.repeated(identity, self.ctx.now));
             self.writes.reassert_head(identity, id);
         }
         Ok(())

@@ -135,8 +135,8 @@ pub fn changed(
     let entity = subject.find(identity, ctx)?;
     let mut others = match (memberships, subject.kind) {
         (Memberships::Skip, _) => Vec::new(),
-        (Memberships::Read, Kind::Group) => group::members(identity, entity).collect(),
-        (Memberships::Read, Kind::User) => group::groups(identity, entity),
+        (Memberships::Read, Kind::Group) => group::permanent_members(identity, entity).collect(),
+        (Memberships::Read, Kind::User) => group::permanent_groups(identity, entity).collect(),
     };
     let has_groups = subject.kind == Kind::User && !others.is_empty();
     if has_groups && subject.demand(identity, ctx, "iam:ListGroupsForUser").is_err() {

@@ -23,6 +23,7 @@ use crate::{
         policy as managed,
         policy::{Policy, PolicyVersion, Scope},
         role::{self, Role},
+        timed,
         user::{self, User},
     },
     state::{
@@ -300,8 +301,8 @@ pub(crate) fn summary(
 
 fn policies(identity: &Identity, owner: Entity) -> Policies {
     let inline = inline::all(identity, owner).into_iter().map(|(_, policy)| policy).collect();
-    let attached =
-        attachment::all(identity, owner).into_iter().map(|(_, (_, policy))| policy).collect();
+    let attached = attachment::all(identity, owner, |edge| !timed::is_grant(edge));
+    let attached = attached.into_iter().map(|(_, (_, policy))| policy).collect();
     Policies { inline, attached }
 }
 
@@ -311,6 +312,7 @@ enum Detailed {
     Policy(PolicyRef),
 }
 
+/// Omits grants: the reply is the input of `writ import`, and has no place for an end.
 pub(crate) fn details(
     identity: &Identity,
     ctx: &Ctx<'_>,
@@ -364,7 +366,7 @@ fn add_entity(identity: &Identity, ctx: &Ctx<'_>, details: &mut Details, entity:
     let policies = policies(identity, entity);
     match entity.id.kind() {
         Some(UniqueIdKind::User) => {
-            let groups = group::groups(identity, entity).into_iter();
+            let groups = group::permanent_groups(identity, entity);
             let groups = groups.map(|group| identity.face(group).typed_name()).collect();
             let user = user::show(identity, entity);
             details.users.push(UserDetail { user, groups, policies });

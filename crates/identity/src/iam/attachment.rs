@@ -9,12 +9,12 @@
 
 use std::collections::BTreeSet;
 
-use model::{AccountId, GroupName, RoleName, UniqueId, UniqueIdKind, UserName, fold};
+use model::{AccountId, GroupName, RoleName, Timestamp, UniqueId, UniqueIdKind, UserName, fold};
 use policy::ContextValue;
 use wire::v1;
 
 use crate::{
-    Ctx, EntityType, Error, Identity, Listing, Outcome, Page, PathPrefix, PolicyOwner, Reply,
+    Ctx, EntityType, Error, Identity, Listing, Outcome, Page, PathPrefix, PolicyOwner, Read, Reply,
     authz::{
         authorize::{Extra, demand_named},
         effective::PolicyRef,
@@ -23,6 +23,7 @@ use crate::{
         boundary,
         policy::{PolicyArn, demand_policy},
         service_linked_role::check_modifiable,
+        timed::{Link, has_ended},
     },
     state::{
         Writes,
@@ -134,11 +135,36 @@ fn conditions<N: PolicyOwner>(
 pub(crate) fn attach<N: PolicyOwner>(
     identity: &Identity,
     ctx: &Ctx<'_>,
-    Edge { owner, policy }: &Edge<N>,
+    edge: &Edge<N>,
 ) -> Result<Outcome, Error> {
+    let (link, mut writes) = permit_attaching(identity, ctx, edge, Extra::new())?;
+    link.put(&mut writes, &link.repeated(identity, ctx.now));
+    Ok(Outcome::written(writes, Reply::Done))
+}
+
+pub(crate) fn detach<N: PolicyOwner>(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    edge: &Edge<N>,
+) -> Result<Outcome, Error> {
+    let (link, mut writes) = permit_detaching(identity, ctx, edge, Extra::new())?;
+    if !link.read(identity).is_possible() {
+        return Err(not_attached(&edge.policy));
+    }
+    link.remove(&mut writes);
+    Ok(Outcome::written(writes, Reply::Done))
+}
+
+/// Authorizes the attachment, and returns all its writes except its own slot.
+pub(super) fn permit_attaching<N: PolicyOwner>(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    Edge { owner, policy }: &Edge<N>,
+    mut keys: Extra,
+) -> Result<(Link, Writes), Error> {
     let account = ctx.caller.account;
-    let action = format!("iam:Attach{}Policy", N::WORD);
-    demand_named(identity, ctx, &action, owner, conditions(identity, account, owner, policy))?;
+    keys.extend(conditions(identity, account, owner, policy));
+    demand_named(identity, ctx, &format!("iam:Attach{}Policy", N::WORD), owner, keys)?;
     let entity = identity.must_find(account, owner)?;
     check_modifiable(identity, entity)?;
     let mut writes = Writes::new(account);
@@ -148,35 +174,50 @@ pub(crate) fn attach<N: PolicyOwner>(
     let attached = identity.read_all(&ATTACHMENT, entity);
     let others = attached.iter().filter(|(other, _)| **other != *id.as_str()).count();
     identity.allow(N::ATTACHED_QUOTA, others + 1)?;
-    writes.put_of(&ATTACHMENT, entity.id, id.as_str(), &v1::Edge {});
     writes.reassert_head(identity, entity.id);
-    Ok(Outcome::written(writes, Reply::Done))
+    Ok((Link { holder: entity, target: id }, writes))
 }
 
-pub(crate) fn detach<N: PolicyOwner>(
+/// Authorizes the detachment, whether or not the policy is attached.
+pub(super) fn permit_detaching<N: PolicyOwner>(
     identity: &Identity,
     ctx: &Ctx<'_>,
     Edge { owner, policy }: &Edge<N>,
-) -> Result<Outcome, Error> {
+    mut keys: Extra,
+) -> Result<(Link, Writes), Error> {
     let account = ctx.caller.account;
-    let action = format!("iam:Detach{}Policy", N::WORD);
-    demand_named(identity, ctx, &action, owner, conditions(identity, account, owner, policy))?;
-    let entity = identity.may_find(account, owner)?;
-    check_modifiable(identity, entity)?;
-    let id = policy.may_find(identity, account).map(|policy| policy.id());
-    let attached = id.filter(|id| identity.read_of(&ATTACHMENT, entity, id.as_str()).is_possible());
-    let missing = || Error::NoSuchEntity { noun: EntityType::Attachment, name: policy.to_string() };
-    let id = attached.ok_or_else(missing)?;
-    let mut writes = Writes::new(account);
-    writes.remove_of(&ATTACHMENT, entity.id, id.as_str());
-    Ok(Outcome::written(writes, Reply::Done))
+    keys.extend(conditions(identity, account, owner, policy));
+    demand_named(identity, ctx, &format!("iam:Detach{}Policy", N::WORD), owner, keys)?;
+    let holder = identity.may_find(account, owner)?;
+    check_modifiable(identity, holder)?;
+    let target = policy.may_find(identity, account).ok_or_else(|| not_attached(policy))?.id();
+    Ok((Link { holder, target }, Writes::new(account)))
 }
 
-/// All policies that may be attached to an entity, with their paths.
-pub(crate) fn all(identity: &Identity, owner: Entity) -> Vec<(String, (String, AttachedPolicy))> {
+fn not_attached(policy: &PolicyArn) -> Error {
+    Error::NoSuchEntity { noun: EntityType::Attachment, name: policy.to_string() }
+}
+
+/// Returns the entities that may have the policy attached, except by a grant that has ended.
+pub(super) fn holders(
+    identity: &Identity,
+    Entity { account, id: target }: Entity,
+    now: Timestamp,
+) -> impl Iterator<Item = UniqueId> {
+    let link = move |id| Link { holder: Entity { account, id }, target };
+    identity.index().sources(account, target).filter(move |id| !link(*id).has_ended(identity, now))
+}
+
+/// Returns the policies that may be attached to an entity, with their page keys and paths.
+pub(crate) fn all(
+    identity: &Identity,
+    owner: Entity,
+    is_wanted: impl Fn(&Read<v1::Tenure>) -> bool,
+) -> Vec<(String, (String, AttachedPolicy))> {
     identity
         .read_all(&ATTACHMENT, owner)
         .into_iter()
+        .filter(|(_, edge)| is_wanted(edge))
         .filter_map(|(id, _)| id.parse::<UniqueId>().ok())
         .map(|id| {
             let policy = PolicyRef::of(Entity { account: owner.account, id });
@@ -197,7 +238,7 @@ pub(crate) fn list<N: PolicyOwner>(
     demand_named(identity, ctx, &action, owner, Vec::new())?;
     let entity = identity.may_find(ctx.caller.account, owner)?;
     Ok(page.cut(
-        all(identity, entity)
+        all(identity, entity, |edge| !has_ended(edge, ctx.now))
             .into_iter()
             .filter(|(_, (path, _))| path_prefix.covers(path))
             .map(|(key, (_, attached))| (key, attached)),
@@ -220,7 +261,7 @@ pub(crate) fn list_entities(
         EntityFilter::Groups => kind == UniqueIdKind::Group,
         EntityFilter::Roles => kind == UniqueIdKind::Role,
     };
-    let attached = || identity.index().sources(account, id);
+    let attached = || holders(identity, Entity { account, id }, ctx.now);
     let bounded = || identity.index().bounded(account, id);
     let users: BTreeSet<UniqueId> = match usage {
         PolicyUsage::Any => attached().chain(bounded()).collect(),

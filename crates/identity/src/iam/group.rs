@@ -7,13 +7,15 @@
 //! **Must not know:** policies' contents.
 
 use model::{Arn, GroupName, Path, Timestamp, UniqueId, UniqueIdKind, UserName, fold};
-use wire::v1;
 
 use crate::{
     Ctx, EntityType, Error, Identity, ListByPath, Listing, Obstacle, Outcome, Page, Quota, Rename,
     Reply,
-    authz::authorize::{demand, demand_named},
-    iam::user::{self, User},
+    authz::authorize::{Extra, demand, demand_named},
+    iam::{
+        timed::{self, Link},
+        user::{self, User},
+    },
     merge::reliance::{NOT_REPLACED, WHAT_WAS_CLEARED},
     state::{
         Writes,
@@ -142,6 +144,19 @@ pub(crate) fn groups(identity: &Identity, user: Entity) -> Vec<Entity> {
         .collect()
 }
 
+/// Returns the [`members`] that are not there by a grant.
+pub(crate) fn permanent_members(
+    identity: &Identity,
+    group: Entity,
+) -> impl Iterator<Item = Entity> {
+    members(identity, group).filter(move |user| !link(*user, group).is_grant(identity))
+}
+
+/// Returns the [`groups`] that the user does not have by a grant.
+pub(crate) fn permanent_groups(identity: &Identity, user: Entity) -> impl Iterator<Item = Entity> {
+    groups(identity, user).into_iter().filter(move |group| !link(user, *group).is_grant(identity))
+}
+
 pub(crate) fn get(
     identity: &Identity,
     ctx: &Ctx<'_>,
@@ -150,13 +165,15 @@ pub(crate) fn get(
     demand_named(identity, ctx, "iam:GetGroup", name, Vec::new())?;
     let group = identity.may_find(ctx.caller.account, name)?;
     let keyed = |user| (page_key(&fold(&identity.face(user).name), user.id), user);
-    let is_in =
-        |user: &Entity| identity.read_of(&MEMBERSHIP, *user, &group.id.to_string()).is_possible();
+    let is_in = |user: &Entity| {
+        let membership = link(*user, group).read(identity);
+        membership.is_possible() && !timed::has_ended(&membership, ctx.now)
+    };
     // Few members are soon sorted; of many, the next ones are soon found among all users.
     let users = identity.count(group.account, UniqueIdKind::User);
     let count = identity.index().sources(group.account, group.id).count();
     let Listing { items, next } = if count * count <= users * page.max_items {
-        page.cut(members(identity, group).map(keyed))
+        page.cut(members(identity, group).filter(is_in).map(keyed))
     } else {
         let all = identity.all_from(group.account, UniqueIdKind::User, page.first_word());
         page.walk(all, |user| Some(user).filter(is_in))
@@ -183,7 +200,8 @@ pub(crate) fn list_for_user(
 ) -> Result<Listing<Group>, Error> {
     demand_named(identity, ctx, "iam:ListGroupsForUser", user, Vec::new())?;
     let user = identity.may_find(ctx.caller.account, user)?;
-    Ok(page.cut(groups(identity, user).into_iter().map(|entity| {
+    let is_in = |group: &Entity| !link(user, *group).has_ended(identity, ctx.now);
+    Ok(page.cut(groups(identity, user).into_iter().filter(is_in).map(|entity| {
         let group = show(identity, entity);
         (page_key(&group.name.fold(), group.id), group)
     })))
@@ -205,8 +223,8 @@ pub(crate) fn delete(
     let account = ctx.caller.account;
     demand_named(identity, ctx, "iam:DeleteGroup", name, Vec::new())?;
     let group = identity.may_find(account, name)?;
-    user::check_policies(identity, group)?;
-    if members(identity, group).next().is_some() {
+    user::check_policies(identity, group, ctx.now)?;
+    if members(identity, group).any(|user| !link(user, group).has_ended(identity, ctx.now)) {
         return Err(Error::DeleteConflict { obstacle: Obstacle::Memberships });
     }
     let mut writes = Writes::new(account);
@@ -218,19 +236,10 @@ pub(crate) fn delete(
 pub(crate) fn add_user(
     identity: &Identity,
     ctx: &Ctx<'_>,
-    Membership { group, user }: &Membership,
+    membership: &Membership,
 ) -> Result<Outcome, Error> {
-    let account = ctx.caller.account;
-    demand_named(identity, ctx, "iam:AddUserToGroup", group, Vec::new())?;
-    let group = identity.must_find(account, group)?;
-    let user = identity.must_find(account, user)?;
-    let others = groups(identity, user).into_iter().filter(|other| *other != group).count();
-    identity.allow(Quota::GroupsPerUser, others + 1)?;
-    let mut writes = Writes::new(account);
-    mark_member_change(&mut writes, identity, group.id);
-    writes.put_of(&MEMBERSHIP, user.id, group.id.as_str(), &v1::Edge {});
-    writes.reassert_head(identity, user.id);
-    writes.reassert_head(identity, group.id);
+    let (link, mut writes) = permit_addition(identity, ctx, membership, Extra::new())?;
+    link.put(&mut writes, &link.repeated(identity, ctx.now));
     Ok(Outcome::written(writes, Reply::Done))
 }
 
@@ -239,16 +248,52 @@ pub(crate) fn add_user(
 pub(crate) fn remove_user(
     identity: &Identity,
     ctx: &Ctx<'_>,
-    Membership { group, user }: &Membership,
+    membership: &Membership,
 ) -> Result<Outcome, Error> {
+    let (link, mut writes) = permit_removal(identity, ctx, membership, Extra::new())?;
+    link.remove(&mut writes);
+    Ok(Outcome::written(writes, Reply::Done))
+}
+
+/// Authorizes `AddUserToGroup`, and returns all its writes except the membership.
+pub(super) fn permit_addition(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    Membership { group, user }: &Membership,
+    keys: Extra,
+) -> Result<(Link, Writes), Error> {
     let account = ctx.caller.account;
-    demand_named(identity, ctx, "iam:RemoveUserFromGroup", group, Vec::new())?;
+    demand_named(identity, ctx, "iam:AddUserToGroup", group, keys)?;
+    let group = identity.must_find(account, group)?;
+    let user = identity.must_find(account, user)?;
+    let others = groups(identity, user).into_iter().filter(|other| *other != group).count();
+    identity.allow(Quota::GroupsPerUser, others + 1)?;
+    let mut writes = Writes::new(account);
+    mark_member_change(&mut writes, identity, group.id);
+    writes.reassert_head(identity, user.id);
+    writes.reassert_head(identity, group.id);
+    Ok((link(user, group), writes))
+}
+
+/// Authorizes `RemoveUserFromGroup`, and returns all its writes except the tombstone.
+pub(super) fn permit_removal(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    Membership { group, user }: &Membership,
+    keys: Extra,
+) -> Result<(Link, Writes), Error> {
+    let account = ctx.caller.account;
+    demand_named(identity, ctx, "iam:RemoveUserFromGroup", group, keys)?;
     let group = identity.may_find(account, group)?;
     let user = identity.may_find(account, user)?;
     let mut writes = Writes::new(account);
-    writes.remove_of(&MEMBERSHIP, user.id, group.id.as_str());
     mark_member_change(&mut writes, identity, group.id);
-    Ok(Outcome::written(writes, Reply::Done))
+    Ok((link(user, group), writes))
+}
+
+/// Returns the slot of a membership.
+pub(crate) fn link(user: Entity, group: Entity) -> Link {
+    Link { holder: user, target: group.id }
 }
 
 /// Records that a transaction adds or removes members of the group.

@@ -19,5 +19,6 @@ pub mod search;
 pub mod service_catalog;
 pub mod service_linked_role;
 pub mod tag;
+pub mod timed;
 pub mod user;
 pub mod user_status;

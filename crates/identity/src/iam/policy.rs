@@ -29,7 +29,7 @@ use crate::{
         effective::PolicyRef,
     },
     iam::{
-        attachment::PolicyUsage,
+        attachment::{self, PolicyUsage},
         role::Description,
         tag::{self, Tag},
     },
@@ -449,7 +449,8 @@ pub(crate) fn delete(
     let account = ctx.caller.account;
     let entity = changeable(identity, ctx, ACTION, arn)?;
     let index = identity.index();
-    if index.sources(account, entity.id).chain(index.bounded(account, entity.id)).next().is_some() {
+    let attached = attachment::holders(identity, entity, ctx.now);
+    if attached.chain(index.bounded(account, entity.id)).next().is_some() {
         return Err(Error::DeleteConflict { obstacle: Obstacle::Attachments });
     }
     if identity.read_all(&POLICY_VERSION, entity).len() > 1 {

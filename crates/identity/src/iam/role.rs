@@ -421,7 +421,7 @@ pub(crate) fn delete(
     demand_named(identity, ctx, "iam:DeleteRole", name, Vec::new())?;
     let role = identity.may_find(ctx.caller.account, name)?;
     check_modifiable(identity, role)?;
-    user::check_policies(identity, role)?;
+    user::check_policies(identity, role, ctx.now)?;
     if instance_profile::of_role(identity, role).next().is_some() {
         return Err(Error::DeleteConflict { obstacle: Obstacle::InstanceProfiles });
     }

@@ -222,7 +222,7 @@ fn make(
         extra.push(("iam:PolicyARN".to_owned(), known));
         demand(identity, ctx, "iam:AttachRolePolicy", arn, &extra)?;
         let id = policy.must_find(identity, ctx.caller.account, EntityType::AttachablePolicy)?.id();
-        writes.put_of(&ATTACHMENT, made.id, id.as_str(), &v1::Edge {});
+        writes.put_of(&ATTACHMENT, made.id, id.as_str(), &v1::Tenure::default());
     }
     let source = v1::RoleSource {
         template: template.arn(),

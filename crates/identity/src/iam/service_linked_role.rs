@@ -216,7 +216,7 @@ pub(crate) fn create(
     let trust = v1::Document { text: stored, created_ms: ctx.now.ms(), ..Default::default() };
     writes.put(&TRUST_POLICY, id, &trust);
     if let Some(policy) = linked.policy.map(AwsPolicy::named).filter(|one| one.exists(identity)) {
-        writes.put_of(&ATTACHMENT, id, policy.id().as_str(), &v1::Edge {});
+        writes.put_of(&ATTACHMENT, id, policy.id().as_str(), &v1::Tenure::default());
     }
     if let Some(description) = description {
         writes.put(&DESCRIPTION, id, &v1::Text { text: description.to_string() });

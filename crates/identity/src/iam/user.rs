@@ -18,6 +18,7 @@ use crate::{
         boundary,
         policy::PolicyArn,
         tag::{self, Tag},
+        timed::has_ended,
     },
     merge::reliance::{IS_FREE, WHAT_WAS_CLEARED},
     state::{
@@ -302,7 +303,7 @@ pub(crate) fn delete(
     let account = ctx.caller.account;
     demand_named(identity, ctx, "iam:DeleteUser", name, Vec::new())?;
     let entity = identity.may_find(account, name)?;
-    check_policies(identity, entity)?;
+    check_policies(identity, entity, ctx.now)?;
     if identity.index().sources(account, entity.id).next().is_some() {
         return Err(Error::DeleteConflict { obstacle: Obstacle::AccessKeys });
     }
@@ -320,7 +321,7 @@ pub(crate) fn delete(
     {
         return Err(Error::DeleteConflict { obstacle: Obstacle::ReferencedObjects });
     }
-    if !identity.read_all(&MEMBERSHIP, entity).is_empty() {
+    if identity.read_all(&MEMBERSHIP, entity).iter().any(|(_, edge)| !has_ended(edge, ctx.now)) {
         return Err(Error::DeleteConflict { obstacle: Obstacle::Memberships });
     }
     let mut writes = Writes::new(account);
@@ -330,8 +331,12 @@ pub(crate) fn delete(
 }
 
 /// Refuses to delete a user, group or role that may have policies, attached ones first as AWS does.
-pub(crate) fn check_policies(identity: &Identity, entity: Entity) -> Result<(), Error> {
-    if !identity.read_all(&ATTACHMENT, entity).is_empty() {
+pub(crate) fn check_policies(
+    identity: &Identity,
+    entity: Entity,
+    now: Timestamp,
+) -> Result<(), Error> {
+    if identity.read_all(&ATTACHMENT, entity).iter().any(|(_, edge)| !has_ended(edge, now)) {
         return Err(Error::DeleteConflict { obstacle: Obstacle::AttachedPolicies });
     }
     if !identity.read_all(&INLINE_POLICY, entity).is_empty() {

@@ -13,9 +13,12 @@ use wire::{
 
 use super::{Fault, Imported, Job, parse, result};
 use crate::{
-    EntityName, EntityType, Error, Quota,
+    EntityName, EntityType, Error, Quota, Read,
     authz::authorize::{Extra, demand, demand_entity, request_tags, tags_of_new},
-    iam::tag::{self, Tag},
+    iam::{
+        tag::{self, Tag},
+        timed::Link,
+    },
     merge::{
         preconditions::{REPLACES, declare},
         reliance,
@@ -26,6 +29,9 @@ use crate::{
         field::Field,
     },
 };
+
+/// The fields with one tag, by qualifier.
+type Stored<M> = BTreeMap<Box<str>, Read<M>>;
 
 /// The pending change of one entity.
 pub(super) struct Edit<'a> {
@@ -182,9 +188,38 @@ impl<'a> Edit<'a> {
         wanted: &BTreeMap<String, M>,
         same: fn(&M, &M) -> bool,
     ) -> Diff {
+        let stored = self.job.identity.read_all(field, self.entity).into_iter().collect();
+        self.overwrite(part, field, (stored, wanted), same)
+    }
+
+    /// [`Self::replace`] for memberships or attachments. A dump has no grants, so a stored grant
+    /// stays, and keeps its end even if the dump lists its group or policy.
+    pub(super) fn replace_links(
+        &mut self,
+        part: &'static str,
+        field: &Field<v1::Tenure>,
+        targets: Vec<UniqueId>,
+    ) -> Diff {
+        let (Job { identity, ctx, .. }, holder) = (self.job, self.entity);
+        let value = |target| Link { holder, target }.repeated(identity, ctx.now);
+        let wanted: BTreeMap<_, _> =
+            targets.into_iter().map(|target| (target.to_string(), value(target))).collect();
+        let is_replaced = |(id, _): &(Box<str>, _)| {
+            let may_be_permanent = |target| Link { holder, target }.may_be_permanent(identity);
+            wanted.contains_key(&**id) || id.parse().ok().is_none_or(may_be_permanent)
+        };
+        let stored = identity.read_all(field, holder).into_iter().filter(is_replaced).collect();
+        self.overwrite(part, field, (stored, &wanted), v1::Tenure::eq)
+    }
+
+    fn overwrite<M: Message + Default>(
+        &mut self,
+        part: &'static str,
+        field: &Field<M>,
+        (mut stored, wanted): (Stored<M>, &BTreeMap<String, M>),
+        same: fn(&M, &M) -> bool,
+    ) -> Diff {
         let (identity, id) = (self.job.identity, self.entity.id);
-        let mut stored: BTreeMap<_, _> =
-            identity.read_all(field, self.entity).into_iter().collect();
         let mut put = Vec::new();
         for (qualifier, value) in wanted {
             let old = stored.remove(qualifier.as_str());

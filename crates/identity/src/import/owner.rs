@@ -214,12 +214,11 @@ impl Edit<'_> {
     fn policies<N: PolicyOwner>(&mut self, keys: &Extra) -> Result<(), Fault> {
         let Job { identity, wanted, .. } = self.job;
         self.limit(N::ATTACHED_QUOTA, wanted.attached_policy_arns.len())?;
-        let mut attached = BTreeMap::new();
+        let mut attached = Vec::new();
         for arn in &wanted.attached_policy_arns {
-            attached
-                .extend(self.find_policy(ATTACHED, arn)?.map(|id| (id.to_string(), v1::Edge {})));
+            attached.extend(self.find_policy(ATTACHED, arn)?);
         }
-        let diff = self.replace(ATTACHED, &ATTACHMENT, &attached, v1::Edge::eq);
+        let diff = self.replace_links(ATTACHED, &ATTACHMENT, attached);
         for (verb, ids) in [("Attach", diff.put), ("Detach", diff.removed)] {
             for policy in self.targets(&ids) {
                 let mut keys = keys.clone();
@@ -253,17 +252,17 @@ impl Edit<'_> {
     fn memberships(&mut self) -> Result<(), Fault> {
         let Job { identity, wanted, .. } = self.job;
         self.limit(Quota::GroupsPerUser, wanted.group_names.len())?;
-        let mut groups = BTreeMap::new();
+        let mut groups = Vec::new();
         for name in &wanted.group_names {
             match identity.must_find(self.entity.account, &parse::<GroupName>("group", name)?) {
                 Ok(group) => {
                     self.require(group.id);
-                    groups.insert(group.id.to_string(), v1::Edge {});
+                    groups.push(group.id);
                 }
                 Err(error) => self.missing("groups", name, error)?,
             }
         }
-        let diff = self.replace("groups", &MEMBERSHIP, &groups, v1::Edge::eq);
+        let diff = self.replace_links("groups", &MEMBERSHIP, groups);
         let changes = [("iam:AddUserToGroup", diff.put), ("iam:RemoveUserFromGroup", diff.removed)];
         for (action, ids) in changes {
             for group in self.targets(&ids) {

@@ -138,7 +138,7 @@ pub(crate) fn tell(
     let instance = ctx.caller.session.as_ref().and_then(|session| session.instance());
     let profile = instance.and_then(|instance| instance::profile(identity, instance));
     relied.extend(profile.map(|profile| said(author, &format!("{ROLE_IN}{}", profile.id))));
-    let layers = layers(identity, ctx.caller);
+    let layers = layers(identity, ctx.caller, ctx.now);
     let changed = layers.iter().flat_map(|layers| {
         changed(identity, writes).into_iter().map(move |entity| (layers, entity))
     });

@@ -216,10 +216,10 @@ impl Subject {
     }
 
     /// The identity policies that say what may be used.
-    fn sources(&self, identity: &Identity) -> Vec<Source> {
+    fn sources(&self, identity: &Identity, now: Timestamp) -> Vec<Source> {
         match self {
-            Self::Principal(entity) => sources_of(identity, *entity),
-            Self::Group(group) => group_layers(identity, *group).identity,
+            Self::Principal(entity) => sources_of(identity, *entity, now),
+            Self::Group(group) => group_layers(identity, *group, now).identity,
             Self::Policy(policy) => vec![Source {
                 label: SourceLabel::Managed { arn: policy.arn(identity) },
                 certain: true,
@@ -248,13 +248,13 @@ impl Subject {
     }
 }
 
-fn sources_of(identity: &Identity, Entity { account, id }: Entity) -> Vec<Source> {
+fn sources_of(identity: &Identity, Entity { account, id }: Entity, now: Timestamp) -> Vec<Source> {
     let principal = match id.kind() {
         Some(UniqueIdKind::Role) => Principal::Role(id),
         Some(_) | None => Principal::User(id),
     };
     let caller = Caller { account, principal, credential: Credential::Node(0), session: None };
-    layers(identity, &caller).map(|layers| layers.identity).unwrap_or_default()
+    layers(identity, &caller, now).map(|layers| layers.identity).unwrap_or_default()
 }
 
 /// The services that policies give access to: of those that there are, that the policies name or
@@ -411,7 +411,7 @@ pub(crate) fn details(
             uses.entry(namespace).or_default().add(principal, actions, ctx.now);
         }
     }
-    let all = services(&subject.sources(identity), uses.keys().cloned());
+    let all = services(&subject.sources(identity, ctx.now), uses.keys().cloned());
     let access =
         |(last, whose): (LastUse, Entity)| LastAccess { last, entity: identity.face(whose).arn };
     let service = |namespace: String| {
@@ -443,7 +443,8 @@ pub(crate) fn entities(
     let action = "iam:GetServiceLastAccessedDetailsWithEntities";
     let (subject, job) = open(identity, ctx, action, job)?;
     let namespace = model::fold(namespace);
-    let allowed = services(&subject.sources(identity), [namespace.clone()]).contains(&namespace);
+    let allowed =
+        services(&subject.sources(identity, ctx.now), [namespace.clone()]).contains(&namespace);
     let principals = subject.principals(identity, ctx).into_iter().filter(|_| allowed);
     let one = |entity: Entity| {
         let uses = service_access::of(identity, entity);
@@ -467,7 +468,7 @@ pub(crate) fn granting(
     if let Subject::Policy(_) = subject {
         return Err(Error::InvalidArn { arn: arn.clone() });
     }
-    let sources = subject.sources(identity);
+    let sources = subject.sources(identity, ctx.now);
     let asked: BTreeSet<String> = namespaces.iter().map(|text| model::fold(text)).collect();
     Ok(page.cut(asked.into_iter().map(|namespace| {
         let grants = |source: &&Source| {

@@ -10,8 +10,8 @@
 //! | 6 | trust policy | role | | as a document; maybe removed: trusts nobody |
 //! | 7 | tag | all but groups | folded key | a condition on it is unknown |
 //! | 8 | inline policy | user, group, role | folded name | as a document |
-//! | 9 | membership | user | group's id | only the group's denies |
-//! | 10 | attachment | user, group, role | policy's id | only the policy's denies |
+//! | 9 | membership | user | group's id | only the group's denies; no removal: the first end |
+//! | 10 | attachment | user, group, role | policy's id | as a membership |
 //! | 11 | policy version | policy | `v1`… | as a document |
 //! | 12 | default version | policy | | all versions it may be, as one document |
 //! | 190 | loaded document | AWS managed policy | | as a document; maybe unloaded: as built in |
@@ -95,7 +95,7 @@ use wire::{Message as _, v1};
 
 use crate::{
     credentials::api_key,
-    iam::{group, user_status},
+    iam::{group, timed, user_status},
 };
 
 /// The data format that this version supports. It grows by one with each release that adds fields
@@ -153,7 +153,14 @@ impl Features {
         let is_policy = Key::tag_of(key).is_some_and(|tag| IDENTITY_POLICIES.contains(&tag));
         let policy = value.as_deref().filter(|_| is_policy).map(v1::Document::decode);
         let has_short_arn = matches!(policy, Some(Ok(it)) if Document::has_short_arn(&it.text));
-        self.level_of(key).max(if has_short_arn { SHORT_ARN_LEVEL } else { 1 })
+        let of_value = if has_short_arn {
+            SHORT_ARN_LEVEL
+        } else if timed::is_grant_write(key, value.as_deref()) {
+            timed::FEATURE_LEVEL
+        } else {
+            1
+        };
+        self.level_of(key).max(of_value)
     }
 
     /// The feature level that a cluster must have for a key to be written.
@@ -205,8 +212,8 @@ pub(crate) const MAX_SESSION_DURATION: Field<v1::Number> = Field::new(5);
 pub(crate) const TRUST_POLICY: Field<v1::Document> = Field::new(6);
 pub(crate) const TAG: Field<v1::Tag> = Field::new(7);
 pub(crate) const INLINE_POLICY: Field<v1::Document> = Field::new(8);
-pub(crate) const MEMBERSHIP: Field<v1::Edge> = Field::new(9);
-pub(crate) const ATTACHMENT: Field<v1::Edge> = Field::new(10);
+pub(crate) const MEMBERSHIP: Field<v1::Tenure> = Field::new(9);
+pub(crate) const ATTACHMENT: Field<v1::Tenure> = Field::new(10);
 pub(crate) const POLICY_VERSION: Field<v1::Document> = Field::new(11);
 pub(crate) const DEFAULT_VERSION: Field<v1::Text> = Field::new(12);
 pub(crate) const AWS_POLICY: Field<v1::Document> = Field::new(190);

@@ -6,6 +6,7 @@
 //!
 //! **Must not know:** calls, callers.
 
+mod ends;
 mod whole;
 
 use std::{
@@ -67,6 +68,7 @@ pub(crate) struct Index {
     external_ids: BTreeMap<(AccountId, Box<str>), SmallSet<UniqueId>>,
     /// Each entity and access key with its account: there are more of them than of anything else.
     accounts: BTreeSet<(UniqueId, AccountId)>,
+    ends: ends::Ends,
     documents: BTreeMap<Box<[u8]>, Sides>,
     /// The slots whose sides differ.
     contested: BTreeSet<Box<[u8]>>,
@@ -101,6 +103,7 @@ enum Entry {
     Device { account: AccountId, owner: UniqueId, device: UniqueId },
     Approved { account: AccountId, approver: UniqueId, request: UniqueId },
     Account(UniqueId, AccountId),
+    End(ends::End),
 }
 
 impl Index {
@@ -174,6 +177,7 @@ impl Index {
                 self.external_ids.entry(key).or_default().insert(id);
             }
             Entry::Account(id, account) => _ = self.accounts.insert((id, account)),
+            Entry::End(end) => self.ends.insert(end),
         }
     }
 
@@ -225,6 +229,7 @@ impl Index {
                 take(&mut self.external_ids, &key, &id);
             }
             Entry::Account(id, account) => _ = self.accounts.remove(&(id, account)),
+            Entry::End(end) => self.ends.remove(end),
         });
         if document_kind(parsed).is_some() {
             self.documents.remove(key);
@@ -468,6 +473,7 @@ fn entries(key: &KeyRef<'_>, siblings: &[Sibling<Meta>], mut each: impl FnMut(En
     let possible = siblings.iter().any(|sibling| sibling.value.is_some());
     let Some(kind) = id.kind().filter(|_| possible) else { return };
     let texts = || read::<v1::Text, _>(siblings);
+    ends::of_slot(key, siblings, |end| each(Entry::End(end)));
     if tag == HEAD.tag() {
         if kind != UniqueIdKind::AccessKey {
             each(Entry::Account(id, account));

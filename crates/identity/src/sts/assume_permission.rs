@@ -8,6 +8,7 @@ use policy::{Decision, TrustGrant, Verdict};
 
 use crate::{
     Ctx, Error, Identity,
+    authority::Needs,
     authz::authorize::{Extra, decide, demand_granted, denied, resource_tags},
     state::entity::Entity,
     sts::trust_policy::{trust, untrusted},
@@ -15,14 +16,14 @@ use crate::{
 
 /// The caller's own policies and the role's trust policy together. AWS: within one account, a trust
 /// policy that names the caller itself is enough; one that names the account leaves it to the
-/// account's policies; across accounts both must allow.
+/// account's policies; across accounts both must allow. Returns the grants that the call needs.
 pub(super) fn permit_action(
     identity: &Identity,
     ctx: &Ctx<'_>,
     (action, resource): (&str, &str),
     role: Option<Entity>,
     told: &Extra,
-) -> Result<(), Error> {
+) -> Result<Needs, Error> {
     // A refusal does not tell the role's tags: it may be another account's.
     let mut extra = told.clone();
     extra.extend(role.into_iter().flat_map(|role| resource_tags(identity, role)));
@@ -41,12 +42,15 @@ pub(super) fn permit_action(
         return refuse(&Decision { statements: Vec::new(), ..trust });
     }
     let same_account = role.is_some_and(|role| role.account == ctx.caller.account);
-    if own.is_allowed() {
-        return Ok(());
-    }
     if same_account && trust.grant == Some(TrustGrant::Direct) {
         // The trust policy stands in for the caller's identity policies.
-        return demand_granted(identity, ctx, action, resource, &extra);
+        if !own.is_allowed() {
+            demand_granted(identity, ctx, action, resource, &extra)?;
+        }
+        return Ok(Needs::default());
+    }
+    if own.is_allowed() {
+        return Ok(Needs::of(identity, ctx, asked, &extra));
     }
     refuse(&own)
 }

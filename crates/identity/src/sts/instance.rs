@@ -69,7 +69,8 @@ pub fn authenticate(
         (Read::Absent, Some(_)) if now.ms() >= registration.token_expires_ms => {
             return Err(InstanceRefusal::ExpiredToken);
         }
-        (Read::Absent, Some(_)) if Authority::admits(identity, &registration.authority) => {}
+        (Read::Absent, Some(_)) if Authority::admits_at(identity, &registration.authority, now) => {
+        }
         (Read::Absent, Some(_)) => return Err(InstanceRefusal::RevokedToken),
         (Read::Absent, None) => return Err(InstanceRefusal::NotEnrolled),
         (Read::Known(_), Some(_)) => return Err(InstanceRefusal::UsedToken),

@@ -24,6 +24,7 @@ use wire::{Message as _, v1};
 
 use crate::{
     Command, Ctx, EntityType, Error, Identity, Outcome, Read, Reply,
+    authority::Needs,
     authz::authorize::{demand, request_tags},
     iam::tag::{self, Tag},
     state::{
@@ -383,6 +384,8 @@ pub(crate) fn token(
     if ctx.caller.session.as_ref().is_some_and(|session| session.expires < expires) {
         return Err(OutboundRefusal::OutlivesSession.into());
     }
+    let needs = Needs::of(identity, ctx, ("sts:GetWebIdentityToken", resource.as_str()), &extra);
+    let expires = needs.ends().map_or(expires, |ends| ends.min(expires));
     let mut payload = claims(identity, ctx, query, (issuer, expires))?;
     if let SubjectMode::OriginIdentity { scope } = &query.subject {
         name_origin(&mut payload, ctx, scope)?;

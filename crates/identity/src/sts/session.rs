@@ -21,7 +21,7 @@ use wire::v1;
 use crate::{
     Authority, Caller, Ctx, EntityType, Error, Identity, KeyRing, Outcome, Principal, Quota, Reply,
     Session,
-    authority::{drop_grant, record_session},
+    authority::{Needs, drop_grant, record_session},
     authz::authorize::{Extra, demand, denied, find_arn},
     credentials::credential::{find_key, fresh_secret, seal_claims},
     iam::{policy::PolicyArn, role::max_session_duration, tag::Tag},
@@ -277,7 +277,7 @@ pub(crate) fn mint(
     mint_until((now, entropy, keys), account, expires, claims, token_bytes_min)
 }
 
-/// [`mint`] with an exact expiry.
+/// [`mint`] with an exact expiry, unless the sign-in or a needed grant ends earlier.
 pub(crate) fn mint_until(
     (now, entropy, keys): (Timestamp, &Entropy, &KeyRing),
     account: AccountId,
@@ -289,6 +289,7 @@ pub(crate) fn mint_until(
     let secret = fresh_secret(entropy, "session-key-secret");
     let latest = claims.sign_in.as_ref().map_or(u64::MAX, |sign_in| sign_in.expires_ms);
     let expires = expires.min(Timestamp::from_ms(latest));
+    let expires = Authority::ends(&claims.authority).map_or(expires, |ends| ends.min(expires));
     let mut claims = v1::SessionClaims {
         account: account.number(),
         access_key_id: id.to_string(),
@@ -361,7 +362,7 @@ fn assume(
     factor: Option<&SecondFactor>,
 ) -> Result<AssumedRole, Error> {
     let keys = factor.map(|_| second_factor::just_given()).unwrap_or_default();
-    let role = permit(identity, ctx, query, &keys)?;
+    let (role, needs) = permit(identity, ctx, query, &keys)?;
     let session = RoleSession {
         role,
         name: &query.session_name,
@@ -377,18 +378,20 @@ fn assume(
         external_id: query.external_id.as_ref().map(|id| id.0.clone()).unwrap_or_default(),
         mfa: factor.map(SecondFactor::to_claim),
     });
-    let authority = Authority::signed(identity, ctx, Some(role), grant).encode();
+    let authority = Authority::signed(identity, ctx, Some(role), grant);
+    let authority = authority.needing(&needs, ctx.caller).encode();
     let more = v1::SessionClaims { authority, ..ctx.caller.inherited_claims() };
     session.give(identity, (ctx.now, ctx.entropy, ctx.keys), more)
 }
 
-/// Decides again the request that gave the caller the session `issued`. `None` means no.
+/// Decides again the request that gave the caller the session `issued`. Returns `None` for
+/// a refusal, and otherwise the grants that the request needs.
 pub(crate) fn assumes_again(
     identity: &Identity,
     ctx: &Ctx<'_>,
     issued: &Caller,
     v1::grant::Role { external_id, mfa }: &v1::grant::Role,
-) -> Option<bool> {
+) -> Option<Needs> {
     let (role, session) = (issued.entity()?, issued.session.as_ref()?);
     let mut keys = Extra::new();
     if let Some(claim) = mfa {
@@ -408,7 +411,8 @@ pub(crate) fn assumes_again(
         token_bytes_min: 0,
     };
     check_may_assume(identity, ctx).ok()?;
-    Some(permit(identity, ctx, &query, &keys).ok()? == role && session.fits(identity, role))
+    let (permitted, needs) = permit(identity, ctx, &query, &keys).ok()?;
+    (permitted == role && session.fits(identity, role)).then_some(needs)
 }
 
 impl Session {
@@ -538,13 +542,13 @@ fn source_identity(ctx: &Ctx<'_>, query: &AssumeRole) -> Option<String> {
 }
 
 /// Lets the caller assume the role, tag the session and set its source identity, or refuses in a
-/// way that does not tell whether the role exists.
+/// way that does not tell whether the role exists. Returns the role and the grants that it needed.
 fn permit(
     identity: &Identity,
     ctx: &Ctx<'_>,
     query: &AssumeRole,
     factor: &Extra,
-) -> Result<Entity, Error> {
+) -> Result<(Entity, Needs), Error> {
     let resource = query.role_arn.as_str();
     let role = find_arn(identity, &query.role_arn)
         .filter(|(entity, session)| {
@@ -572,14 +576,15 @@ fn permit(
     }
     let mut told = told(query, source);
     told.extend(factor.iter().cloned());
+    let mut needs = Needs::default();
     for action in actions {
-        permit_action(identity, ctx, (action, resource), role, &told)?;
+        needs.add(&permit_action(identity, ctx, (action, resource), role, &told)?);
     }
     if let (Some(role), Some(_)) = (role, ctx.caller.origin()) {
         origin::permit_chaining(identity, ctx, (role, resource), &told)?;
     }
     let asked = ("sts:AssumeRole", resource);
-    role.ok_or_else(|| denied(identity, ctx, &untrusted(), asked, &told))
+    Ok((role.ok_or_else(|| denied(identity, ctx, &untrusted(), asked, &told))?, needs))
 }
 
 /// The call's own condition keys.

@@ -394,18 +394,18 @@ fn with_eve() -> History {
 }
 
 /// Runs steps that must all succeed.
-fn must(history: &mut History, steps: &str) {
+pub(crate) fn must(history: &mut History, steps: &str) {
     for step in steps.lines() {
         let said = history.run(step);
         let outcome = said.lines().nth(1).unwrap_or("done").trim();
-        let begins = ["done", "opened", "Create", "Update", "List"];
+        let begins = ["done", "opened", "Create", "Update", "List", "Grant"];
         let is_done = begins.iter().any(|word| outcome.starts_with(word));
         assert!(is_done || outcome.ends_with(" slots"), "{said}");
     }
 }
 
 /// Returns the sessions that a node accepts.
-fn working<'a>(history: &History, node: usize, sessions: &[&'a str]) -> Vec<&'a str> {
+pub(crate) fn working<'a>(history: &History, node: usize, sessions: &[&'a str]) -> Vec<&'a str> {
     let identity = &history.replicas[node].identity;
     let works = |name: &&str| ValidCaller::new(identity, history.caller(node, name), history.now());
     sessions.iter().copied().filter(|name| works(name).is_some()).collect()

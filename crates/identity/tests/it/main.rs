@@ -24,6 +24,7 @@ mod directory;
 mod escalation;
 mod federated_users;
 mod federation;
+mod grants;
 mod guard_rails;
 mod history;
 mod import;

@@ -108,7 +108,7 @@ fn one<N: std::str::FromStr<Err: std::fmt::Debug>>(arguments: &[&str]) -> i::One
     i::OneOf { owner: name(arguments[0]), name: name(arguments[1]) }
 }
 
-fn edge<N: std::str::FromStr<Err: std::fmt::Debug>>(arguments: &[&str]) -> at::Edge<N> {
+pub(crate) fn edge<N: std::str::FromStr<Err: std::fmt::Debug>>(arguments: &[&str]) -> at::Edge<N> {
     at::Edge { owner: name(arguments[0]), policy: arn(arguments[1]) }
 }
 
@@ -124,7 +124,7 @@ fn rename<N: std::str::FromStr<Err: std::fmt::Debug>>(arguments: &[&str]) -> Ren
     }
 }
 
-fn membership(arguments: &[&str]) -> g::Membership {
+pub(crate) fn membership(arguments: &[&str]) -> g::Membership {
     g::Membership { group: name(arguments[0]), user: name(arguments[1]) }
 }
 
@@ -151,6 +151,7 @@ pub(crate) fn parse(action: &str, a: &[&str], made: &[String]) -> Call {
         .or_else(|| crate::console::command(action, a))
         .or_else(|| crate::derived::command(action, a))
         .or_else(|| crate::directory::command(action, a))
+        .or_else(|| crate::grants::command(action, a))
         .or_else(|| profile_command(action, a))
         .or_else(|| parse_credentials::command(action, a, made))
         .or_else(|| parse_providers::command(action, a, made))

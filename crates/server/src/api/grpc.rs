@@ -22,6 +22,7 @@ pub(crate) mod discovery;
 mod events;
 mod ext_authz;
 mod forwarded;
+mod grants;
 mod health;
 mod iam_calls;
 mod in_time;

@@ -14,6 +14,7 @@ pub(crate) mod conflicts;
 pub(crate) mod directory;
 pub mod dispatch;
 pub(crate) mod error;
+pub(crate) mod grants;
 pub(crate) mod iam;
 pub(crate) mod offboarding;
 pub mod sign_in;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use aws_api::Service;
 use futures_util::future::join_all;
-use identity::{Command, Identity, Organization, Page, Reply, import::ImportEntity};
+use identity::{Command, Identity, Organization, Page, Reply, iam::timed, import::ImportEntity};
 use model::AccountId;
 use node::Refusal;
 use rpc::IMPORT_ENTITIES_MAX;
@@ -66,10 +66,14 @@ pub(crate) async fn export(
         iam::run(dispatcher, call.clone(), Service::Iam, action, &parameters).await?.result;
     let read = call.query(|node, ctx| {
         mark_disabled_users(node.identity(), ctx.caller.account, &mut page);
-        Ok(!node.identity().conflicts(ctx.caller.account, &Page::default()).items.is_empty())
+        let conflicts = node.identity().conflicts(ctx.caller.account, &Page::default());
+        Ok((
+            !conflicts.items.is_empty(),
+            timed::has_any(node.identity(), ctx.caller.account, ctx.now),
+        ))
     });
-    let (has_conflicts, _token) = read.await?;
-    Ok(v1::ExportEntitiesReply { json: page.to_string(), has_conflicts })
+    let ((has_conflicts, has_grants), _token) = read.await?;
+    Ok(v1::ExportEntitiesReply { json: page.to_string(), has_conflicts, has_grants })
 }
 
 async fn plan(

@@ -183,11 +183,10 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "attaching what is attached writes nothing",
         file: "crates/identity/src/iam/attachment.rs",
-        from: "    writes.put_of(&ATTACHMENT, entity.id, id.as_str(), &v1::Edge {});",
-        to: "    if attached.iter().any(|(other, _)| **other == *id.as_str()) {
-        return Ok(Outcome::written(Writes::new(account), Reply::Done));
-    }
-    writes.put_of(&ATTACHMENT, entity.id, id.as_str(), &v1::Edge {});",
+        from: "    link.put(&mut writes, &link.repeated(identity, ctx.now));",
+        to: "    if !link.read(identity).is_possible() {
+        link.put(&mut writes, &link.repeated(identity, ctx.now));
+    }",
         caught_by: "-p identity --test it races::attach_and_detach_of_a_deny",
     },
     Mutation {
@@ -208,8 +207,8 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "a contested attachment still allows",
         file: "crates/identity/src/authz/effective.rs",
-        from: "let edge = certain.and(Certainty::of(edge.must().is_some()));",
-        to: "let edge = certain.and(Certainty::of(edge.is_possible()));",
+        from: "let edge = certain.and(Certainty::of(applies == Applies::Whole));",
+        to: "let edge = certain;",
         caught_by: "-p identity --test it attach_and_detach_of_an_allow_grants_nothing",
     },
     Mutation {

@@ -243,6 +243,7 @@ const TEXTS: &[&str] = &[
 const NUMBERS: &[&str] = &[
     "AttachmentCount",
     "CredentialAgeDays",
+    "CredentialAgeSeconds",
     "DurationSeconds",
     "MaxItems",
     "MaxPasswordAge",

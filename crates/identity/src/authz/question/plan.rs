@@ -14,7 +14,7 @@ use crate::{
     Identity, Profile,
     authz::{
         check::is_derived,
-        effective::everything,
+        effective::{everything, layers},
         node_keys::{RESOURCE_KEYS, is_node_key},
         profile::Needed,
     },
@@ -54,16 +54,14 @@ impl Question<'_> {
             return Ok(decision.is_allowed().into());
         }
         let session = self.session_layer(identity, &asked);
-        let sources = profile.policies.as_ref().map(|(_, sources)| sources);
+        let cached = profile.policies(self.now).map(|(_, sources)| sources.layers.clone());
+        let own = cached.or_else(|| layers(identity, &asked.caller, self.now));
         // Whether a resource needs a policy of its own can depend on the row.
         let has_owner = self.owner.is_some() || self.resource_policy.is_some();
         let layers = Layers {
             session,
             resource: has_owner.then(|| self.resource_side(identity, &asked, context)),
-            ..sources.map_or_else(
-                || Layers { identity: vec![everything()], ..Layers::default() },
-                |sources| sources.layers.clone(),
-            )
+            ..own.unwrap_or_else(|| Layers { identity: vec![everything()], ..Layers::default() })
         };
         if !rows.has_fixed_account() && (self.owner.is_some() || reads_account(&layers)) {
             return Err(PlanError::VariableAccount);

@@ -18,7 +18,7 @@ use super::{
     ReviewedWrite, Side,
     inbox::Subject,
     ways::{self, Slot},
-    withheld::withheld,
+    withheld::{of_slot, withheld},
 };
 use crate::{
     Identity, NameKey,
@@ -54,7 +54,7 @@ pub(super) fn conflict(identity: &Identity, id: ConflictId, subject: &Subject) -
                 entity: entity(identity, slot.entity),
                 field: field(identity, &slot),
                 sides: siblings.iter().map(show).collect(),
-                withheld: withheld(slot.kind, slot.entity.id.kind()),
+                withheld: of_slot(slot.kind, slot.entity.id.kind(), siblings),
                 ways_out,
             }
         }
@@ -432,6 +432,10 @@ fn words(identity: &Identity, slot: &Slot<'_>, bytes: &[u8]) -> Option<String> {
     let text = || v1::Text::decode(bytes).ok().map(|text| text.text);
     let made = |ms| format!("made at {}", Timestamp::from_ms(ms));
     let valid_until = |ms| format!("valid until {}", Timestamp::from_ms(ms));
+    let tenure = |verb: &str| match v1::Tenure::decode(bytes).ok()?.ends_ms {
+        0 => Some(verb.to_owned()),
+        ms => Some(format!("{verb} until {}", Timestamp::from_ms(ms))),
+    };
     Some(match slot.kind {
         ConflictKind::Existence => made(v1::Head::decode(bytes).ok()?.created_ms),
         ConflictKind::Name
@@ -454,9 +458,9 @@ fn words(identity: &Identity, slot: &Slot<'_>, bytes: &[u8]) -> Option<String> {
             let v1::Tag { key, value } = v1::Tag::decode(bytes).ok()?;
             format!("{key}={value}")
         }
-        ConflictKind::Membership
-        | ConflictKind::InstanceProfileRole
-        | ConflictKind::OidcClientId => "added".to_owned(),
+        ConflictKind::Membership => tenure("added")?,
+        ConflictKind::Attachment => tenure("attached")?,
+        ConflictKind::InstanceProfileRole | ConflictKind::OidcClientId => "added".to_owned(),
         ConflictKind::ContextProvider => {
             ContextProvider::from(v1::ContextProvider::decode(bytes).ok()?).to_string()
         }
@@ -464,7 +468,7 @@ fn words(identity: &Identity, slot: &Slot<'_>, bytes: &[u8]) -> Option<String> {
             none if none.is_empty() => "none".to_owned(),
             some => some.join(", "),
         },
-        ConflictKind::Attachment | ConflictKind::GuardRailEdge => "attached".to_owned(),
+        ConflictKind::GuardRailEdge => "attached".to_owned(),
         ConflictKind::FullAccess => "detached".to_owned(),
         ConflictKind::UserDisabled => "disabled".to_owned(),
         ConflictKind::DirectoryProfile => {

@@ -1,8 +1,27 @@
 //! Describes the access that a node withholds while a conflict is open.
 
+use crdt::Sibling;
 use model::UniqueIdKind;
+use wire::transaction::Meta;
 
 use super::ConflictKind;
+use crate::{
+    iam::timed::{Term, term},
+    state::read::read,
+};
+
+/// [`withheld`] for a slot with these concurrent values.
+pub(super) fn of_slot(
+    kind: ConflictKind,
+    of: Option<UniqueIdKind>,
+    siblings: &[Sibling<Meta>],
+) -> &'static str {
+    let is_link = matches!(kind, ConflictKind::Membership | ConflictKind::Attachment);
+    if is_link && matches!(term(&read(siblings)), Term::Until(_)) {
+        return "its allows after the first end";
+    }
+    withheld(kind, of)
+}
 
 /// Describes the merge rule of a field. `of` is the kind of the entity that has the field.
 pub(super) fn withheld(kind: ConflictKind, of: Option<UniqueIdKind>) -> &'static str {

@@ -52,6 +52,7 @@ impl Indexing {
             Entry::Bounded { .. }
             | Entry::Device { .. }
             | Entry::Approved { .. }
+            | Entry::End(_)
             | Entry::ExternalId(..) => {
                 self.others.push(entry);
             }

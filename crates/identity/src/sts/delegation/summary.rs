@@ -229,7 +229,7 @@ fn lasting(policy: &str) -> Vec<&'static str> {
 
 /// Whether the caller has what is asked for, as far as examples tell.
 pub(super) fn check(identity: &Identity, ctx: &Ctx<'_>, found: &Found<'_>) -> PermissionCheck {
-    let Some(own) = layers(identity, ctx.caller) else { return PermissionCheck::Allowed };
+    let Some(own) = layers(identity, ctx.caller, ctx.now) else { return PermissionCheck::Allowed };
     let Ok(document) = Document::parse(&found.policy(), DocumentKind::Session) else {
         return PermissionCheck::Allowed;
     };

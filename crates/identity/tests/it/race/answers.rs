@@ -16,6 +16,7 @@ use identity::{
         signing_certificate::ListSigningCertificates,
         ssh_public_key::ListSshPublicKeys,
     },
+    iam::timed,
     sts::{self, session_tags::SessionTags, web_identity::bearer::Mapping},
 };
 use model::{Arn, Credential, Timestamp, UniqueId, UniqueIdKind, UserName};
@@ -39,6 +40,9 @@ const ADMINISTERS: &str = "iam:PutUserPolicy";
 /// They; no role trusts them.
 const ADMINISTRATORS: [&str; 4] = ["adm", "sub", "fac", "lim"];
 
+/// Seconds at which only the shortest grants have ended, and at which only the longest remain.
+const DURING_GRANTS: [u64; 2] = [200, 1_000];
+
 /// What roles are called.
 pub(crate) const ROLES: [&str; 4] = ["ops", "dev", "web", "AWSServiceRoleForBackup"];
 
@@ -53,12 +57,16 @@ pub(crate) type Bits = u128;
 enum Question {
     /// `identity::check`.
     May(UniqueId, &'static str),
+    /// The same at this many seconds, while some grants are active.
+    MayAt(UniqueId, &'static str, u64),
     /// `identity::authenticate_key`.
     Authenticates(UniqueId),
     /// Whether an API key authenticates; `None` for the one that precedes the history.
     Verifies(Option<Held>),
     /// Whether the session of an operation is valid, and may do the action if there is one.
     SessionMay(usize, Option<&'static str>),
+    /// Whether it is still valid at the last of [`DURING_GRANTS`].
+    SessionLasts(usize),
     /// Whether `ann` can use this passkey.
     HasPasskey(UniqueId),
     /// Whether the root user has a password.
@@ -122,6 +130,11 @@ impl Subjects {
         all.extend(others.into_iter().cloned().map(Question::IsActive));
         all.push(Question::Verifies(None));
         all.extend(race.operations.iter().enumerate().flat_map(about_credential));
+        if race.has_grants() {
+            let issued = race.operations.iter().enumerate();
+            let issued = issued.filter(|(_, it)| it.held.as_ref().is_some_and(Held::is_derived));
+            all.extend(issued.map(|(at, _)| Question::SessionLasts(at)));
+        }
         assert!(all.len() <= Bits::BITS as usize, "{} questions", all.len());
         let held = race.operations.iter().map(|operation| operation.held.clone()).collect();
         Self { questions: all, held }
@@ -185,6 +198,13 @@ fn of_kind(ids: &[UniqueId], kind: UniqueIdKind) -> impl Iterator<Item = UniqueI
     ids.iter().copied().filter(move |id| id.kind() == Some(kind))
 }
 
+impl Race {
+    fn has_grants(&self) -> bool {
+        timed::next_ending(&self.before, Timestamp::from_ms(0)).is_some()
+            || self.operations.iter().any(|it| matches!(it.reply, Reply::Grant(_)))
+    }
+}
+
 /// Who there may be.
 struct Who {
     /// Without administrators.
@@ -233,6 +253,11 @@ impl Who {
             race.operations.iter().any(|operation| is(&operation.text))
         };
         let mut all = Vec::new();
+        for secs in DURING_GRANTS.into_iter().filter(|_| race.has_grants()) {
+            for id in users.iter().chain(roles) {
+                all.extend(ACTIONS[..2].iter().map(|action| Question::MayAt(*id, action, secs)));
+            }
+        }
         if races(&["MFADevice", "GetSessionTokenWith"]) {
             let seeds = race.keys.iter().filter(|id| id.starts_with(SEED));
             for (device, seed) in ["fob", "phone"].into_iter().zip(seeds) {
@@ -297,7 +322,12 @@ impl Known<'_> {
 fn ask(known: &Known<'_>, question: &Question) -> bool {
     let Known { world, identity, .. } = known;
     match question {
-        Question::May(principal, action) => may(known, *principal, action),
+        Question::May(principal, action) => may(known, *principal, action, 100_000_000),
+        Question::MayAt(principal, action, secs) => may(known, *principal, action, *secs),
+        Question::SessionLasts(at) => {
+            let then = Timestamp::from_secs(BEGIN_SECS + DURING_GRANTS[1]);
+            (known.session)(*at).is_some_and(|held| held.lasts(world, identity, then))
+        }
         Question::Authenticates(key) => {
             authenticate_key(identity, &world.keys, key.as_str()).is_some()
         }
@@ -357,7 +387,12 @@ fn ask(known: &Known<'_>, question: &Question) -> bool {
     }
 }
 
-fn may(Known { world, identity, .. }: &Known<'_>, principal: UniqueId, action: &str) -> bool {
+fn may(
+    Known { world, identity, .. }: &Known<'_>,
+    principal: UniqueId,
+    action: &str,
+    secs: u64,
+) -> bool {
     let request = CheckRequest {
         principal: principal.to_string(),
         action: action.to_owned(),
@@ -367,7 +402,7 @@ fn may(Known { world, identity, .. }: &Known<'_>, principal: UniqueId, action: &
         },
         context: Vec::new(),
     };
-    let now = Timestamp::from_secs(1_800_000_000);
+    let now = Timestamp::from_secs(BEGIN_SECS + secs);
     check(identity, &world.accounts, now, &request).is_ok_and(|decision| decision.is_allowed())
 }
 

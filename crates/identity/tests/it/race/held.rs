@@ -81,6 +81,15 @@ impl Held {
         }
     }
 
+    /// Returns true if a state accepts the session or token until `then`.
+    pub(crate) fn lasts(&self, world: &World, identity: &Identity, then: Timestamp) -> bool {
+        match self {
+            Self::Token(authority) => Authority::admits_at(identity, authority, then),
+            Self::Session(made) => then < made.expires && self.works(world, identity, None),
+            _ => false,
+        }
+    }
+
     /// Returns true if a state accepts the credential, and allows it `action` if there is one.
     pub(crate) fn works(&self, world: &World, identity: &Identity, action: Option<&str>) -> bool {
         if let Self::Token(authority) = self {

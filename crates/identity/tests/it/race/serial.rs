@@ -8,8 +8,9 @@ use std::{
 use crdt::Write;
 use identity::{
     Caller, ConflictKind, Error, Identity, Reply, credentials::instance::InstanceRefusal,
+    iam::timed,
 };
-use model::{Key, KeyRef, UniqueId, UniqueIdKind};
+use model::{Key, KeyRef, Timestamp, UniqueId, UniqueIdKind};
 
 use super::{
     answers::{Bits, Subjects},
@@ -309,10 +310,12 @@ fn session_facts(
     let is_mark = |Write { key, value }: &Write| {
         value.is_some() && KeyRef::from_bytes(key).unwrap().id.kind() == Some(UniqueIdKind::Root)
     };
+    let has_grants = timed::next_ending(&state.identity, Timestamp::from_ms(0)).is_some();
     match &attempt.held {
         // These copy facts from the state, such as a stamp of the password.
         Some(Held::Cookie(_)) => hash((at, content)),
         Some(Held::Session(_)) if operation.issuer.is_some() => hash((at, content)),
+        Some(Held::Session(_) | Held::Token(_)) if has_grants => hash((at, content)),
         Some(Held::Session(_) | Held::Token(_)) => hash(at),
         _ if !state.sessions.is_empty() && attempt.writes.iter().any(is_mark) => {
             hash((at, state.sessions.keys().collect::<Vec<_>>()))

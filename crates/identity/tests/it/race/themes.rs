@@ -18,8 +18,18 @@ pub(super) struct Theme {
     calls: &'static [&'static str],
 }
 
-pub(super) const THEMES: [Theme; 8] =
-    [DIRECTORY, IMPORT, CREDENTIALS, NAMES, PROVIDERS, SESSIONS, FEDERATION, CONSOLE];
+pub(super) const THEMES: [Theme; 10] = [
+    DIRECTORY,
+    IMPORT,
+    CREDENTIALS,
+    NAMES,
+    PROVIDERS,
+    SESSIONS,
+    FEDERATION,
+    CONSOLE,
+    GRANTS,
+    GRANTED_SESSIONS,
+];
 
 /// The authors of calls, each with the calls that can take its permission.
 const AUTHORS: &[(&str, &[&str])] = &[
@@ -371,6 +381,69 @@ const CONSOLE: Theme = Theme {
     ],
 };
 
+/// A grant of 2 seconds ends during the history.
+const GRANTS: Theme = Theme {
+    name: "grants",
+    base: &["PutGroupPolicy g i allow:s3:*", "PutGroupPolicy h i deny:s3:Put*"],
+    openings: &[],
+    setup: &[
+        "GrantMembership {group} {user} {lasts}",
+        "Grant{Owner}Attachment {owner} {policy} {lasts}",
+        "AddUserToGroup {group2} {user}",
+        "AttachUserPolicy {user} P",
+    ],
+    calls: &[
+        "GrantMembership {group} {user} {lasts}",
+        "GrantMembership {group} {user} {lasts}",
+        "ExtendMembership {group} {user} {lasts}",
+        "EndMembership {group} {user}",
+        "node!ExpireMembership {group} {user}",
+        "Grant{Owner}Attachment {owner} {policy} {lasts}",
+        "Extend{Owner}Attachment {owner} {policy} {lasts}",
+        "End{Owner}Attachment {owner} {policy}",
+        "node!Expire{Owner}Attachment {owner} {policy}",
+        "AddUserToGroup {group} {user}",
+        "RemoveUserFromGroup {group} {user}",
+        "Attach{Owner}Policy {owner} {policy}",
+        "Detach{Owner}Policy {owner} {policy}",
+        "ScimUpdateGroup {group} - add:{user}",
+        "ScimUpdateGroup {group} - only:{user}",
+        "ScimUpdateGroup {group} - only:{user2}",
+        "ImportUser {user} group:{group} {part}",
+        "ImportUser {user} team={value}",
+        "DeleteGroupPolicy {group} i; DeleteGroup {group}",
+        "DeletePolicy {own}",
+        "DeleteUser {user}",
+    ],
+};
+
+/// `ann` gets sessions and tokens through the group `g`, or through a policy of her own.
+const GRANTED_SESSIONS: Theme = Theme {
+    name: "granted-sessions",
+    base: &[
+        "UpdateAssumeRolePolicy ops trust:123456789012",
+        "PutRolePolicy ops all allow:*",
+        "PutGroupPolicy g i allow:*",
+    ],
+    openings: &["GrantMembership g ann {lasts}; ann!AssumeRole ops", "ann!AssumeRole ops"],
+    setup: &["PutUserPolicy ann i allow:*", "GrantMembership g ann {lasts}"],
+    calls: &[
+        "ann!AssumeRole ops",
+        "ann!GetFederationToken guest allow:*",
+        "ann!IssueToken iam:CreateUser",
+        "new!AssumeRole ops",
+        "new!PutUserPolicy bob j allow:s3:*",
+        "ann!AttachUserPolicy bob P",
+        "GrantMembership g ann {lasts}",
+        "DeleteUserPolicy ann i; GrantMembership g ann {lasts}",
+        "ExtendMembership g ann 5000",
+        "EndMembership g ann",
+        "node!ExpireMembership g ann",
+        "AddUserToGroup g ann",
+        "TagUser ann team={value}",
+    ],
+};
+
 /// The calls that disable or enable a user.
 const SWITCHES: &[&str] = &[
     "DisableUser {user}",
@@ -425,6 +498,10 @@ impl Theme {
 fn fill(focus: &Focus, rng: &mut Rng, call: &str) -> String {
     let call = call
         .replace("{switch}", rng.of(SWITCHES))
+        .replace(
+            "{lasts}",
+            if call.contains("{lasts}") { rng.of(&["2", "500", "5000"]) } else { "" },
+        )
         .replace("{active}", rng.of(&["active", "active", "inactive"]))
         .replace("{part}", rng.of(&["policy:{policy}", "doc:{doc}"]));
     focus.fill(rng, &call)

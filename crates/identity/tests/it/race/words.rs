@@ -205,6 +205,7 @@ fn kind_at(action: &str, at: usize) -> Option<&'static str> {
         _ if action.contains("OpenIDConnectProvider") => of(&["OpenIDConnectProvider"]),
         _ if action.contains("SAMLProvider") => of(&["SAMLProvider"]),
         "AddUserToGroup" | "RemoveUserFromGroup" => of(&["Group", "User"]),
+        _ if action.ends_with("Membership") => of(&["Group", "User"]),
         "TagPolicy"
         | "ImportPolicy"
         | "UntagPolicy"
@@ -223,6 +224,7 @@ fn kind_at(action: &str, at: usize) -> Option<&'static str> {
             let owner = ["User", "Group", "Role"].into_iter().find(|kind| action.contains(kind))?;
             let policy = action.starts_with("Attach")
                 || action.starts_with("Detach")
+                || action.ends_with("Attachment")
                 || (action.starts_with("Put") && action.ends_with("Boundary"));
             if policy { of(&[owner, "Policy"]) } else { of(&[owner]) }
         }

@@ -390,6 +390,10 @@ impl World {
         if let Some(command) = self.session_command(identity, (action, arguments), moment) {
             return command.map(Call::Command);
         }
+        if action.starts_with("Expire") {
+            let now = Timestamp::from_secs(BEGIN_SECS + moment);
+            return crate::grants::expiry(identity, now, (action, arguments)).map(Call::Command);
+        }
         let words: Vec<String> = arguments.iter().map(|it| self.expand(identity, it)).collect();
         let texts: Vec<&str> = words.iter().map(String::as_str).collect();
         Ok(match parse(action, &texts, &self.made_keys) {

@@ -27,6 +27,7 @@ pub(super) const IAM: Table = Table {
     key_types: &[
         ("ARN", "iam:AssociatedResourceArn iam:PermissionsBoundary iam:PolicyARN"),
         ("Numeric", "iam:DelegationDuration iam:ServiceSpecificCredentialAgeDays"),
+        ("Numeric", "writ:GrantDurationSeconds"),
         (
             "String",
             "iam:AWSServiceName iam:PassedToService iam:ServiceSpecificCredentialServiceName",
@@ -73,7 +74,7 @@ pub(super) const IAM: Table = Table {
         },
         Group {
             resources: "user",
-            keys: "iam:PermissionsBoundary iam:PolicyARN",
+            keys: "iam:PermissionsBoundary iam:PolicyARN writ:GrantDurationSeconds",
             actions: "AttachUserPolicy DetachUserPolicy",
         },
         Group {
@@ -115,12 +116,13 @@ pub(super) const IAM: Table = Table {
         },
         Group {
             resources: "role",
-            keys: "iam:PermissionsBoundary iam:PolicyARN",
+            keys: "iam:PermissionsBoundary iam:PolicyARN writ:GrantDurationSeconds",
             actions: "DetachRolePolicy",
         },
         Group {
             resources: "role",
-            keys: "iam:PermissionsBoundary iam:PolicyARN iam:RoleTemplateARN",
+            keys: "iam:PermissionsBoundary iam:PolicyARN iam:RoleTemplateARN
+                writ:GrantDurationSeconds",
             actions: "AttachRolePolicy",
         },
         Group {
@@ -131,13 +133,17 @@ pub(super) const IAM: Table = Table {
         Group {
             resources: "group",
             keys: "",
-            actions: "AddUserToGroup CreateGroup DeleteGroup DeleteGroupPolicy GetGroup
-                GetGroupPolicy ListAttachedGroupPolicies ListGroupPolicies ListGroups
-                PutGroupPolicy RemoveUserFromGroup UpdateGroup",
+            actions: "CreateGroup DeleteGroup DeleteGroupPolicy GetGroup GetGroupPolicy
+                ListAttachedGroupPolicies ListGroupPolicies ListGroups PutGroupPolicy UpdateGroup",
         },
         Group {
             resources: "group",
-            keys: "iam:PolicyARN",
+            keys: "writ:GrantDurationSeconds",
+            actions: "AddUserToGroup RemoveUserFromGroup",
+        },
+        Group {
+            resources: "group",
+            keys: "iam:PolicyARN writ:GrantDurationSeconds",
             actions: "AttachGroupPolicy DetachGroupPolicy",
         },
         Group {

@@ -23,10 +23,12 @@ impl ApiKeys for IamCalls {
         request: Request<v1::CreateApiKeyRequest>,
     ) -> Reply<v1::CreateApiKeyReply> {
         serve(&self.guard, "CreateApiKey", request, |call, message| async move {
-            let v1::CreateApiKeyRequest { user, valid_days } = &message;
+            let v1::CreateApiKeyRequest { user, valid_days, valid_seconds } = &message;
+            let seconds = valid_seconds.map(|seconds| seconds.to_string());
             let days = valid_days.map(|days| days.to_string());
             let mut parameters = vec![("ServiceName", SERVICE), ("UserName", user)];
             parameters.extend(days.as_deref().map(|days| ("CredentialAgeDays", days)));
+            parameters.extend(seconds.as_deref().map(|secs| ("CredentialAgeSeconds", secs)));
             let (result, consistency_token) =
                 self.run(call, "CreateServiceSpecificCredential", parameters).await?;
             let credential = &result["ServiceSpecificCredential"];

@@ -105,6 +105,7 @@ pub(crate) async fn serve(
         .add_service(known(ApiKeysServer::new(iam.clone())))
         .add_service(known(InstancesServer::new(iam.clone())))
         .add_service(known(super::keys::server(own(), kek.clone())))
+        .add_service(known(super::grants::server(own())))
         .add_service(known(super::offboarding::server(own())))
         .add_service(known(super::catalog::server(own())))
         .add_service(health.max_decoding_message_size(PUBLIC_BYTES_MAX))

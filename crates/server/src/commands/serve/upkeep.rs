@@ -1,4 +1,5 @@
-//! Starts the tasks that watch for faults, tidy the audit trail and apply the compliance preset.
+//! Starts the tasks that watch for faults, tidy the audit trail, remove ended grants and apply the
+//! compliance preset.
 
 use std::sync::Arc;
 
@@ -10,7 +11,7 @@ use crate::{
     cluster::Cluster,
     config::Config,
     runtime::{shutdown::Stop, supervisor::Supervisor},
-    service::{call::Guard, compliance::schedule, status::signals},
+    service::{call::Guard, compliance::schedule, grants, status::signals},
 };
 
 pub(super) fn spawn(
@@ -34,6 +35,7 @@ pub(super) fn spawn(
     spawn("KEK source", signals::watch_kek(cluster.clone()).boxed());
     spawn("replica probes", signals::probe_replicas(cluster.clone()).boxed());
     let guard = Arc::new(Guard::new(cluster.clone(), audit.clone(), Arc::default()));
+    spawn("ended grants", grants::removal::run(guard.clone()).boxed());
     spawn("compliance preset", schedule::run(guard, config.compliance.clone()).boxed());
     let Some(audit) = audit else { return };
     spawn("earlier audit trails", RetiredTrails::new(config, &cluster.local).tidy().boxed());

@@ -51,9 +51,11 @@ fn summaries(node: &Node) -> Vec<v1::JoinTokenSummary> {
             v1::JoinTokenSummary {
                 id: HEXLOWER.encode(&hash[..JOIN_TOKEN_ID_BYTES]),
                 role: token.role.to_message().into(),
-                expires_ms: token.expires.ms(),
+                expires_ms: Authority::ends(authority)
+                    .map_or(token.expires, |at| at.min(token.expires))
+                    .ms(),
                 issuer: Authority::decode(authority).map(|it| it.issuer().to_owned()),
-                withheld: !Authority::admits(node.identity(), authority),
+                withheld: !Authority::admits_at(node.identity(), authority, now),
             }
         })
         .collect();

@@ -103,8 +103,9 @@ async fn apply(call: &Call, settings: &ComplianceSettings) -> Result<(), Error> 
     Ok(())
 }
 
-/// A clock that is months ahead would make every credential look unused.
-async fn check_clocks(guard: &Guard) -> Result<(), Error> {
+/// Fails unless every writer agrees on the time. A clock that is months ahead would make every
+/// credential look unused.
+pub(in crate::service) async fn check_clocks(guard: &Guard) -> Result<(), Error> {
     let writers = guard.cluster.core.peek(|node| node.control().writers().cloned().collect())?;
     for writer in node_controls::ask_all(guard, &v1::NodeControls::default(), writers).await {
         if writer.controls.is_none() || writer.clock_offset_ms > CLOCK_OFFSET_MS_MAX {

@@ -1,0 +1,205 @@
+//! `writ grant`: creates, lists, extends and ends memberships and attachments that have an end.
+
+use clap::{Args, Subcommand};
+use model::Timestamp;
+use rpc::v1::grants_client::GrantsClient;
+use serde_json::{Value, json};
+use wire::v1::{
+    self,
+    grant_subject::{Access, Holder},
+};
+
+use crate::{
+    Common, Environment, Error, Exit, Output,
+    api_key::propagate,
+    duration,
+    options::Format,
+    session::{Connection, Prefer, Session, request},
+    table,
+};
+
+/// `writ grant`.
+#[derive(Clone, Debug, Args)]
+#[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
+#[command(arg_required_else_help = true)]
+pub struct Arguments {
+    #[command(subcommand)]
+    command: Option<Command>,
+    #[command(flatten)]
+    change: Change,
+    #[command(flatten)]
+    term: Option<Term>,
+}
+
+#[derive(Clone, Debug, Subcommand)]
+enum Command {
+    /// List the account's grants by their ends. Requires writ:ListGrants.
+    List {
+        /// The output format.
+        #[arg(short, long, default_value = "table")]
+        output: Format,
+        #[command(flatten)]
+        common: Common,
+    },
+    /// Let an active grant end later. Requires the same permission as creating it.
+    Extend {
+        #[command(flatten)]
+        change: Change,
+        #[command(flatten)]
+        term: Term,
+    },
+    /// End a grant, and the sessions that it gave, now. Requires iam:RemoveUserFromGroup or
+    /// iam:Detach…Policy.
+    End(Change),
+}
+
+/// The options of every change.
+#[derive(Clone, Debug, Args)]
+struct Change {
+    /// The user that gets the group or the policy.
+    #[arg(long, value_name = "NAME")]
+    user: Option<String>,
+    /// The role that gets the policy.
+    #[arg(long, value_name = "NAME")]
+    role: Option<String>,
+    /// With --user: the group to join. With --policy: the group that gets the policy.
+    #[arg(long, value_name = "NAME")]
+    group: Option<String>,
+    /// The managed policy to attach.
+    #[arg(long, value_name = "ARN")]
+    policy: Option<String>,
+    /// The output format.
+    #[arg(short, long, default_value = "table")]
+    output: Format,
+    #[command(flatten)]
+    common: Common,
+}
+
+#[derive(Clone, Debug, Args)]
+struct Term {
+    /// The time from now to the end, such as 30m, 2h or 7d. At most 366d.
+    #[arg(long = "for", value_name = "DURATION", allow_hyphen_values = true)]
+    #[arg(value_parser = duration::parse_secs)]
+    seconds: u64,
+    /// The reason, for the list and the audit trail.
+    #[arg(long, value_name = "TEXT")]
+    reason: Option<String>,
+}
+
+pub(crate) async fn run(
+    Arguments { command, change, term }: Arguments,
+    environment: &Environment,
+    output: &mut Output<'_>,
+) -> Result<Exit, Error> {
+    let connect = async |common: &Common| {
+        Session::new(environment)?.connect_any(common, Prefer::Writers).await.map(GrantsClient::new)
+    };
+    let (reply, change) = match command {
+        Some(Command::List { output: format, common }) => {
+            let grants = list(&mut connect(&common).await?).await?;
+            return output.result(&render(grants, format)).map(|()| Exit::Ok);
+        }
+        None => {
+            let term = term.ok_or_else(|| Error::Usage("a grant needs --for".to_owned()))?;
+            let message = request(change.request(term)?);
+            (connect(&change.common).await?.create_grant(message).await, change)
+        }
+        Some(Command::Extend { change, term }) => {
+            let message = request(change.request(term)?);
+            (connect(&change.common).await?.extend_grant(message).await, change)
+        }
+        Some(Command::End(change)) => {
+            let message = request(v1::EndGrantRequest { subject: Some(change.subject()?) });
+            (connect(&change.common).await?.end_grant(message).await, change)
+        }
+    };
+    let v1::GrantReply { grant, consistency_token } = reply.map_err(Error::Refused)?.into_inner();
+    let grant = grant.unwrap_or_default();
+    output.result(&match change.output {
+        Format::Table => sentence(&grant),
+        Format::Json => {
+            let mut object = to_json(&grant);
+            object["token"] = consistency_token.as_str().into();
+            format!("{object:#}\n")
+        }
+    })?;
+    propagate(consistency_token, change.common, environment, output).await
+}
+
+impl Change {
+    fn subject(&self) -> Result<v1::GrantSubject, Error> {
+        let Self { user, role, group, policy, .. } = self.clone();
+        let (holder, access) = match (user, role, group, policy) {
+            (Some(user), None, Some(group), None) => (Holder::User(user), Access::MemberOf(group)),
+            (Some(user), None, None, Some(arn)) => (Holder::User(user), Access::PolicyArn(arn)),
+            (None, Some(role), None, Some(arn)) => (Holder::Role(role), Access::PolicyArn(arn)),
+            (None, None, Some(group), Some(arn)) => (Holder::Group(group), Access::PolicyArn(arn)),
+            _ => {
+                let usage =
+                    "give --user and --group, or --policy and one of --user, --role and --group";
+                return Err(Error::Usage(usage.to_owned()));
+            }
+        };
+        Ok(v1::GrantSubject { holder: Some(holder), access: Some(access) })
+    }
+
+    fn request(&self, Term { seconds, reason }: Term) -> Result<v1::GrantRequest, Error> {
+        let (subject, reason) = (Some(self.subject()?), reason.unwrap_or_default());
+        Ok(v1::GrantRequest { subject, duration_seconds: seconds, reason })
+    }
+}
+
+async fn list(client: &mut GrantsClient<Connection>) -> Result<Vec<v1::TimedGrant>, Error> {
+    let (mut grants, mut marker) = (Vec::new(), None);
+    loop {
+        let page = client.list_grants(request(v1::ListGrantsRequest { marker })).await;
+        let page = page.map_err(Error::Refused)?.into_inner();
+        grants.extend(page.grants);
+        marker = page.marker;
+        if marker.is_none() {
+            return Ok(grants);
+        }
+    }
+}
+
+fn sentence(v1::TimedGrant { holder, access, ends_ms, status, .. }: &v1::TimedGrant) -> String {
+    if status == "ended" {
+        return format!("ended the grant of {access} to {holder}\n");
+    }
+    format!("granted {access} to {holder} until {}\n", Timestamp::from_ms(*ends_ms))
+}
+
+fn render(grants: Vec<v1::TimedGrant>, format: Format) -> String {
+    if format == Format::Json {
+        return format!("{:#}\n", grants.iter().map(to_json).collect::<Value>());
+    }
+    let mut rows = vec![["HOLDER", "ACCESS", "ENDS", "STATUS", "BY", "REASON"].map(str::to_owned)];
+    for v1::TimedGrant { holder, access, ends_ms, reason, granted_by, status } in grants {
+        let ends = Timestamp::from_ms(ends_ms).to_string();
+        // The account is the caller's own, but the ARN of a policy can be AWS's.
+        let short = |arn: &str| arn.splitn(6, ':').nth(5).unwrap_or(arn).to_owned();
+        let access = if access.contains(":policy/") { access } else { short(&access) };
+        rows.push([
+            short(&holder),
+            access,
+            ends,
+            status,
+            short(&granted_by),
+            table::plain(&reason),
+        ]);
+    }
+    table::render(&rows)
+}
+
+fn to_json(grant: &v1::TimedGrant) -> Value {
+    let v1::TimedGrant { holder, access, ends_ms, reason, granted_by, status } = grant;
+    json!({
+        "holder": holder,
+        "access": access,
+        "ends": Timestamp::from_ms(*ends_ms).to_string(),
+        "ends_ms": ends_ms,
+        "reason": reason,
+        "granted_by": granted_by,
+        "status": status,
+    })
+}

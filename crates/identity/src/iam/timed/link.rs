@@ -1,0 +1,109 @@
+//! Reads one membership or attachment, with its end.
+//!
+//! **Invariants.** Of concurrent values, the first end counts. Beside a removal, none allows.
+
+use model::{Key, Timestamp, UniqueId, UniqueIdKind};
+use wire::v1;
+
+use crate::{
+    Identity, Read,
+    state::{
+        Writes,
+        entity::Entity,
+        field::{ATTACHMENT, Field, MEMBERSHIP},
+    },
+};
+
+/// The slot of a membership or an attachment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Link {
+    /// The user, group or role.
+    pub(crate) holder: Entity,
+    /// The group or policy.
+    pub(crate) target: UniqueId,
+}
+
+/// The time for which a membership or an attachment allows.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Term<'a> {
+    Permanent,
+    Until(&'a v1::Tenure),
+    /// It is absent, or it may have been removed.
+    Never,
+}
+
+impl Link {
+    pub(crate) fn is_membership(self) -> bool {
+        self.target.kind() == Some(UniqueIdKind::Group)
+    }
+
+    pub(crate) fn read(self, identity: &Identity) -> Read<v1::Tenure> {
+        identity.read_of(self.field(), self.holder, self.target.as_str())
+    }
+
+    /// Returns true for a grant that has ended, and that no transaction has removed yet.
+    pub(crate) fn has_ended(self, identity: &Identity, now: Timestamp) -> bool {
+        identity.index().has_grants() && has_ended(&self.read(identity), now)
+    }
+
+    pub(crate) fn is_grant(self, identity: &Identity) -> bool {
+        identity.index().has_grants() && is_grant(&self.read(identity))
+    }
+
+    /// Returns true if a value has no end, or cannot be read.
+    pub(crate) fn may_be_permanent(self, identity: &Identity) -> bool {
+        let stored = self.read(identity);
+        stored.is_possible() && (!is_grant(&stored) || stored.may().any(|side| side.ends_ms == 0))
+    }
+
+    /// Returns the value that a call without a duration writes. It keeps the end of an active
+    /// grant, so a repeated call makes nothing permanent.
+    pub(crate) fn repeated(self, identity: &Identity, now: Timestamp) -> v1::Tenure {
+        let stored = self.read(identity);
+        let active = stored.may().filter(|side| now.ms() < side.ends_ms);
+        active.min_by_key(|side| side.ends_ms).cloned().unwrap_or_default()
+    }
+
+    pub(crate) fn put(self, writes: &mut Writes, tenure: &v1::Tenure) {
+        writes.put_of(self.field(), self.holder.id, self.target.as_str(), tenure);
+    }
+
+    pub(crate) fn remove(self, writes: &mut Writes) {
+        writes.remove_of(self.field(), self.holder.id, self.target.as_str());
+    }
+
+    fn field(self) -> &'static Field<v1::Tenure> {
+        if self.is_membership() { &MEMBERSHIP } else { &ATTACHMENT }
+    }
+}
+
+pub(crate) fn term(edge: &Read<v1::Tenure>) -> Term<'_> {
+    if edge.may_be_absent() {
+        return Term::Never;
+    }
+    match first_to_end(edge) {
+        Some(tenure) => Term::Until(tenure),
+        None if edge.must().is_some() => Term::Permanent,
+        None => Term::Never,
+    }
+}
+
+/// Returns true if the slot has values, and all of them have ended.
+pub(crate) fn has_ended(edge: &Read<v1::Tenure>, now: Timestamp) -> bool {
+    is_grant(edge) && edge.may().all(|side| (1..=now.ms()).contains(&side.ends_ms))
+}
+
+/// Returns true if any of the concurrent values has an end.
+pub(crate) fn is_grant(edge: &Read<v1::Tenure>) -> bool {
+    first_to_end(edge).is_some()
+}
+
+/// Returns true if a write gives a membership or an attachment an end.
+pub(crate) fn is_grant_write(key: &[u8], value: Option<&[u8]>) -> bool {
+    let is_edge = |tag| [MEMBERSHIP.tag(), ATTACHMENT.tag()].contains(&tag);
+    Key::tag_of(key).is_some_and(is_edge) && value.is_some_and(|bytes| !bytes.is_empty())
+}
+
+pub(super) fn first_to_end(edge: &Read<v1::Tenure>) -> Option<&v1::Tenure> {
+    edge.may().filter(|side| side.ends_ms > 0).min_by_key(|side| side.ends_ms)
+}
