@@ -27,6 +27,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "plan",
         "catalog",
         "changes",
+        "change_journal",
         "grants",
     ]
     .map(|name| format!("{root}/writ/v1/{name}.proto"));

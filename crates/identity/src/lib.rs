@@ -22,6 +22,7 @@ pub mod console;
 pub mod credentials;
 pub mod directory;
 mod error;
+pub mod feed;
 pub mod iam;
 pub mod import;
 pub mod merge;

@@ -33,9 +33,11 @@ pub(crate) struct Checkpoints {
 
 impl Node {
     /// Applies a transaction, and takes a checkpoint if it is a marker.
-    pub(crate) fn apply(&mut self, transaction: Transaction) -> Result<(), ApplyError> {
+    pub(crate) fn apply(&mut self, lsn: u64, transaction: Transaction) -> Result<(), ApplyError> {
         let undo = Undo::of(self.identity.state(), &transaction);
+        let touched = self.touched(lsn, &transaction);
         self.conflicts.extend(self.identity.apply(&transaction)?);
+        self.record(lsn, &transaction, touched);
         let Checkpoints { rewind, periods, pending } = &mut self.checkpoints;
         let (dot, period) = (transaction.dot, transaction.meta.hlc.ms() / PERIOD_MS);
         let is_marker = periods.insert(dot.actor, period) != Some(period)

@@ -114,6 +114,7 @@ impl Node {
                 let lsn = self.replication.note(Arc::clone(&bytes));
                 Effect::Persist { lsn, bytes }
             }));
+            self.record_repair(self.applied_lsn());
         }
         let effects = self.replication.kept_taken(now.ms(), taken);
         out.extend(self.perform(now, effects));

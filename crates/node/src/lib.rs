@@ -12,6 +12,7 @@
 
 mod checkpoint;
 pub mod control;
+pub mod feed;
 mod frame;
 mod freshness;
 mod input;

@@ -26,6 +26,7 @@ use crate::{
     Answer, Effect, Execute, Fence, FreshnessLimits, Input, Received, Refusal,
     checkpoint::Checkpoints,
     control::{ControlState, Role},
+    feed::Recorder,
     frame,
     joining::Newcomer,
     kept::KeptCopy,
@@ -76,6 +77,8 @@ pub struct Node {
     pub(crate) leaving: Option<u64>,
     /// What has not been told yet.
     pub(crate) conflicts: Vec<ConflictEvent>,
+    /// `None` unless the node serves the change feed.
+    pub(crate) recorder: Option<Recorder>,
     pub(crate) first_input: Option<Timestamp>,
     pub(crate) last_contact: Option<Timestamp>,
 }
@@ -120,6 +123,7 @@ impl Node {
             told_level: 0,
             leaving: None,
             conflicts: Vec::new(),
+            recorder: None,
             first_input: None,
             last_contact: None,
         }
@@ -338,7 +342,7 @@ impl Node {
         self.hlc = hlc;
         let Transaction { dot, deps, .. } = &transaction;
         let lsn = self.replication.append(*dot, deps, Arc::clone(&bytes));
-        self.apply(transaction).expect("a transaction made from a state applies to that state");
+        self.apply(lsn, transaction).expect("a transaction applies to the state that made it");
         Ok(Some(Effect::Persist { lsn, bytes }))
     }
 
@@ -429,7 +433,7 @@ impl Node {
                 R::Apply { lsn, item: Item { bytes, payload, .. } } => {
                     self.hlc = self.hlc.observe(payload.meta.hlc, now.ms());
                     // This fails only if the two version vectors differ, which no input can cause.
-                    if let Err(error) = self.apply(payload) {
+                    if let Err(error) = self.apply(lsn, payload) {
                         out.push(Effect::Alarm { what: error.to_string() });
                     }
                     Effect::Persist { lsn, bytes }

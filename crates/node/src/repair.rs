@@ -139,6 +139,9 @@ impl Node {
         let (lsn, effects) = self.replication.mended(now.ms(), mended);
         let persist =
             lsn.zip(taken).map(|(lsn, taken)| Effect::Persist { lsn, bytes: taken.record });
+        if let Some(Effect::Persist { lsn, .. }) = persist {
+            self.record_repair(lsn);
+        }
         out.extend(persist);
         out.extend(self.perform(now, effects));
         out

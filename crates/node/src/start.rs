@@ -63,6 +63,7 @@ impl Node {
         // What is in a snapshot was believed before.
         self.hlc = self.hlc.observe(newest, newest.ms());
         self.identity = identity.in_place_of(&self.identity);
+        self.record_merge(lsn);
         Ok(())
     }
 
@@ -82,6 +83,7 @@ impl Node {
             let Restored { state, doubts, newest: _ } = load()?;
             self.replication.replay_join(state.vector());
             self.identity.join(state, doubts).map_err(ReplayError::Kept)?;
+            self.record_merge(self.applied_lsn());
         }
         self.joins.push((self.applied_lsn(), hash));
         Ok(())
@@ -147,8 +149,10 @@ impl Node {
             let transaction = transaction::decode(&bytes).map_err(malformed)?;
             let dot = transaction.dot;
             self.replication.replay(dot, &transaction.deps, bytes)?;
+            let touched = self.touched(position, &transaction);
             let applied = self.identity.apply(&transaction);
             applied.map_err(|_| replication::ReplayError::Order(dot))?;
+            self.record(position, &transaction, touched);
             transaction.meta.hlc
         };
         // What is in the log was believed before.
@@ -163,6 +167,7 @@ impl Node {
         if !is_restored {
             let _not_news_any_more = self.identity.mend(&part.at, part.slots);
             self.replication.distrust_kept();
+            self.record_repair(self.applied_lsn());
         }
     }
 
@@ -183,6 +188,7 @@ impl Node {
             let kept = std::mem::take(&mut self.replayed_kept);
             let _not_news_any_more = self.identity.take_kept(&kept)?;
             self.replication.trust_kept();
+            self.record_repair(self.applied_lsn());
         }
         Ok(())
     }

@@ -81,8 +81,7 @@ impl Tokens {
     }
 
     fn seal_answer(&self, write: Option<Dot>, vector: &VersionVector) -> Option<String> {
-        let mut bytes = vec![if write.is_some() { WRITE } else { READ }];
-        bytes.extend(self.tag);
+        let mut bytes = Vec::new();
         if let Some(Dot { actor: NodeId(node), counter }) = write {
             put_varint(&mut bytes, node.into());
             put_varint(&mut bytes, counter);
@@ -91,6 +90,15 @@ impl Tokens {
             put_varint(&mut bytes, u64::from(dot.actor.0));
             put_varint(&mut bytes, dot.counter);
         }
+        self.seal_bytes(if write.is_some() { WRITE } else { READ }, &bytes)
+    }
+
+    /// Signs `content`. The version byte keeps the kinds of signed text apart.
+    pub(crate) fn seal_bytes(&self, version: u8, content: &[u8]) -> Option<String> {
+        let mut bytes = Vec::with_capacity(1 + TAG_BYTES + content.len() + MAC_BYTES);
+        bytes.push(version);
+        bytes.extend(self.tag);
+        bytes.extend(content);
         let mac = self.key.clone()?.chain_update(&bytes).finalize().into_bytes();
         bytes.extend(mac.into_iter().take(MAC_BYTES));
         Some(URL_SAFE_NO_PAD.encode(bytes))
@@ -129,28 +137,40 @@ impl Tokens {
         texts.split(',').map(|text| self.open_answer(text)).collect()
     }
 
-    fn open_answer(&self, text: &str) -> Result<(Option<Dot>, VersionVector), TokenError> {
+    /// Verifies a text of [`Self::seal_bytes`], and lets `read` parse its version and content.
+    pub(crate) fn open_bytes<T>(
+        &self,
+        versions: &[u8],
+        text: &str,
+        read: impl FnOnce(u8, &[u8]) -> Result<T, TokenError>,
+    ) -> Result<T, TokenError> {
         let key = self.key.clone().ok_or(TokenError::NoKey)?;
         let bytes = URL_SAFE_NO_PAD.decode(text).map_err(|_| TokenError::Invalid)?;
         let (signed, mac) = bytes.split_last_chunk::<MAC_BYTES>().ok_or(TokenError::Invalid)?;
         let (version, rest) = signed.split_first().ok_or(TokenError::Invalid)?;
-        if ![READ, WRITE].contains(version) {
+        if !versions.contains(version) {
             return Err(TokenError::Version(*version));
         }
-        let (tag, mut rest) = rest.split_first_chunk().ok_or(TokenError::Invalid)?;
+        let (tag, rest) = rest.split_first_chunk().ok_or(TokenError::Invalid)?;
         if *tag != self.tag {
             return Err(TokenError::Cluster);
         }
         key.chain_update(signed).verify_truncated_left(mac).map_err(|_| TokenError::Invalid)?;
-        let write = match *version {
-            WRITE => Some(take_dot(&mut rest)?),
-            _ => None,
-        };
-        let mut vector = VersionVector::new();
-        while !rest.is_empty() {
-            advance(&mut vector, take_dot(&mut rest)?);
-        }
-        Ok((write, vector))
+        read(*version, rest)
+    }
+
+    fn open_answer(&self, text: &str) -> Result<(Option<Dot>, VersionVector), TokenError> {
+        self.open_bytes(&[READ, WRITE], text, |version, mut rest| {
+            let write = match version {
+                WRITE => Some(take_dot(&mut rest)?),
+                _ => None,
+            };
+            let mut vector = VersionVector::new();
+            while !rest.is_empty() {
+                advance(&mut vector, take_dot(&mut rest)?);
+            }
+            Ok((write, vector))
+        })
     }
 
     /// How two tokens, or lists of them, relate: `Less` if the second covers all of the first and

@@ -56,6 +56,7 @@ const ACTIONS: &[(&str, Privilege)] = {
         ("writ:listconflicts", ReadsEntities),
         ("writ:listgrants", ReadsEntities),
         ("writ:listprincipalswithaccess", ReadsEntities),
+        ("writ:watchchanges", ReadsEntities),
         // A plan quotes the values in a principal's policies.
         ("writ:plan", ReadsEntities),
         ("writ:getcompliancereport", ReadsCredentials),

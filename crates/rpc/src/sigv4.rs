@@ -41,9 +41,9 @@ use crate::{
     tls::CONNECTION_CALLS_MAX,
     v1::{
         access_server, api_keys_server, authorization_server, backup_server, certificates_server,
-        cluster_server, compliance_server, conflicts_server, console_server, grants_server,
-        instances_server, keys_server, membership_server, offboarding_server, plans_server,
-        propagation_server, reads_server, service_catalog_server, transfer_server,
+        change_feed_server, cluster_server, compliance_server, conflicts_server, console_server,
+        grants_server, instances_server, keys_server, membership_server, offboarding_server,
+        plans_server, propagation_server, reads_server, service_catalog_server, transfer_server,
     },
 };
 
@@ -77,6 +77,7 @@ const SIGNED_SERVICES: &[&str] = &[
     plans_server::SERVICE_NAME,
     backup_server::SERVICE_NAME,
     certificates_server::SERVICE_NAME,
+    change_feed_server::SERVICE_NAME,
     cluster_server::SERVICE_NAME,
     compliance_server::SERVICE_NAME,
     conflicts_server::SERVICE_NAME,
@@ -91,8 +92,9 @@ const SIGNED_SERVICES: &[&str] = &[
 ];
 
 /// The services that accept an API key.
-const BEARER_SERVICES: [&str; 4] = [
+const BEARER_SERVICES: [&str; 5] = [
     authorization_server::SERVICE_NAME,
+    change_feed_server::SERVICE_NAME,
     plans_server::SERVICE_NAME,
     propagation_server::SERVICE_NAME,
     ENVOY_SERVICE,

@@ -104,6 +104,11 @@ def wait(user):
     return user.post("/v1/wait", {}, user.sign).ok
 
 
+def changes(user):
+    url = f"{user.cluster.endpoint(1)}/v1/changes"
+    return requests.get(url, headers=user.traced(user.bearer()), timeout=60).ok
+
+
 def authzen(user):
     body = {
         "subject": {"type": "user", "id": user.name},
@@ -166,7 +171,7 @@ SIGN_IN = "/console/signin"
 
 
 def unrecorded(send, op, code=KEY):
-    """Checks and waits that succeed leave no audit record."""
+    """Checks, waits and polls that succeed leave no audit record."""
     return Protocol(send, "http", (op, "ok"), (op, code, op, code))
 
 
@@ -209,6 +214,7 @@ PROTOCOLS = [
     unrecorded(plan, "Plan"),
     Protocol(grpc_plan, "grpc", ("Plan", "ok"), ("Unknown", GRPC, "Plan", GRPC)),
     unrecorded(wait, "Wait", SIGNATURE),
+    unrecorded(changes, "WatchChanges"),
     unrecorded(authzen, "AuthZen"),
     unrecorded(kubernetes, "KubernetesReview"),
     unrecorded(forward_auth, "ForwardAuth"),

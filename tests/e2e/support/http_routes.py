@@ -14,6 +14,7 @@ ROUTES = [
     "GET /scim/v2/ResourceTypes",
     "GET /scim/v2/Schemas",
     "GET /scim/v2/ServiceProviderConfig",
+    "GET /v1/changes",
     "GET /v1/forward-auth/{service}",
     "GET /v1/openapi.json",
     "POST /access/v1/evaluation",

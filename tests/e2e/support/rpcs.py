@@ -16,6 +16,7 @@ REFUSED = {
     "Keys": "GetKeyStatus RotateKey",
     "Backup": "CreateBackup",
     "Certificates": "GetCertificateStatus RotateCa RetireCa",
+    "ChangeFeed": "WatchChanges",
     "Cluster": "GetStatus GetNodeReport CreateJoinToken CreateAccount RemoveNode",
     "Compliance": "GetComplianceReport ApplyCompliancePreset ListNodeControls GetNodeControls",
     "Conflicts": "ListConflicts ShowConflict ResolveConflict WatchConflicts",

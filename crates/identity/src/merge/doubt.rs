@@ -19,6 +19,7 @@ mod dots;
 mod gives;
 mod keep;
 mod lately;
+mod newly;
 mod owner;
 mod replace;
 mod rival;
@@ -44,6 +45,7 @@ pub use self::keep::{UnstableSnapshot, UnstableSnapshotError};
 use self::{
     by_id::ById,
     change::Change,
+    newly::NewlyDoubted,
     owner::{Owners, note_owners, owner},
     views::Views,
 };
@@ -83,6 +85,7 @@ pub(crate) struct Doubts {
     had: Owners,
     /// What was stable when transactions were last settled.
     settled: VersionVector,
+    newly: NewlyDoubted,
 }
 
 #[derive(Clone, Debug)]
@@ -205,6 +208,7 @@ impl Doubts {
     ) -> BTreeSet<Box<[u8]>> {
         let Transaction { dot, deps, meta: _, writes } = transaction;
         let mut stale = BTreeSet::new();
+        self.newly.0.clear();
         let (mut changes, mut made, mut crowded) = (Vec::new(), None, Vec::new());
         let (mut renamed, mut taken) = (Vec::new(), Vec::new());
         let keys = || writes.iter().map(|write| &*write.key);
@@ -478,8 +482,9 @@ impl Doubts {
     fn doubt(&mut self, dot: Name, doubter: &Doubter<Meta>, stale: &mut BTreeSet<Box<[u8]>>) {
         let mut names = vec![dot];
         while let Some(dot) = names.pop() {
-            let Self { past, unsettled, .. } = self;
+            let Self { past, unsettled, newly, .. } = self;
             let Some(transaction) = unsettled.get_mut(&dot).map(Arc::make_mut) else { continue };
+            newly.0.extend(transaction.doubters.is_empty().then_some(dot));
             if !doubter.join(&mut transaction.doubters) {
                 continue;
             }
@@ -533,7 +538,7 @@ impl Doubts {
         stable: &VersionVector,
         slots: &BTreeSet<Box<[u8]>>,
     ) -> Vec<Box<[u8]>> {
-        let Self { past, views, unsettled, resting, changing, had, settled } = self;
+        let Self { past, views, unsettled, resting, changing, had, settled, newly: _ } = self;
         settled.clone_from(stable);
         // While a member is away or behind, a great many are not stable: they are not looked at.
         let written = lately::keys_upto(unsettled, stable);

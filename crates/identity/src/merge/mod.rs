@@ -11,5 +11,5 @@ pub(crate) mod name_claims;
 pub(crate) mod names;
 pub(crate) mod over_limit;
 pub(crate) mod preconditions;
-mod reencrypted;
+pub(crate) mod reencrypted;
 pub(crate) mod reliance;

@@ -10,7 +10,7 @@ use wire::transaction::Meta;
 use crate::credentials::reencrypt::{holds_secret, without_ciphertext};
 
 /// Returns true if the transaction only re-encrypts secrets.
-pub(super) fn is_reencryption(meta: &Meta) -> bool {
+pub(crate) fn is_reencryption(meta: &Meta) -> bool {
     matches!(meta.call.author.credential, Credential::Node(_))
         && &*meta.call.action == "ReencryptSecrets"
 }

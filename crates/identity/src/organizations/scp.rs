@@ -40,7 +40,7 @@ pub(crate) use self::{
 };
 
 /// The id of the guard rail that allows everything, which nobody has to make.
-const FULL_ACCESS: &str = "p-FullAWSAccess";
+pub(crate) const FULL_ACCESS: &str = "p-FullAWSAccess";
 
 /// A guard rail as it is shown.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -182,7 +182,7 @@ fn arn(organization: &Organization, resource: std::fmt::Arguments<'_>) -> String
 }
 
 /// The ARN of a guard rail.
-fn arn_of(organization: &Organization, id: &str) -> String {
+pub(crate) fn arn_of(organization: &Organization, id: &str) -> String {
     if id == FULL_ACCESS {
         return format!("arn:aws:organizations::aws:policy/service_control_policy/{id}");
     }

@@ -13,6 +13,7 @@ mod authorization;
 mod backup;
 mod catalog;
 mod certificates;
+mod changes;
 mod cluster;
 mod compliance;
 mod conflicts;
@@ -146,6 +147,7 @@ impl From<Error> for Status {
             Kind::NotFound => Code::NotFound,
             Kind::AlreadyExists => Code::AlreadyExists,
             Kind::Precondition => Code::FailedPrecondition,
+            Kind::OutOfRange => Code::OutOfRange,
             Kind::Throttled => Code::ResourceExhausted,
             Kind::Unavailable => Code::Unavailable,
             Kind::Internal => Code::Internal,

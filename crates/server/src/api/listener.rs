@@ -9,6 +9,7 @@
 
 mod connection;
 mod proxies;
+mod streamed;
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
@@ -29,6 +30,7 @@ use tokio::{
 
 pub(crate) use self::proxies::FORWARDED_FOR;
 pub use self::proxies::Proxies;
+pub(crate) use self::streamed::StreamedBody;
 use crate::{
     crypto::server_certificate::ServerCertificate, observability::metrics::Count,
     runtime::shutdown::Stop,

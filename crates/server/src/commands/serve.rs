@@ -43,11 +43,15 @@ use crate::{
     config::{Config, Role},
     engine::{
         data_dir::{self, LocalNode, reset},
+        feed::Saved,
         handle,
         snapshots::{self, Preloaded},
         starts,
     },
-    runtime::{clock, panics, shutdown},
+    runtime::{
+        clock::{self, Clock},
+        panics, shutdown,
+    },
 };
 
 /// The time that tasks get to end at shutdown, after the AWS listener has drained.
@@ -102,7 +106,7 @@ async fn open(
     config: &Config,
     discovery: Option<&Arc<Discovery>>,
     listeners: &Listeners,
-) -> Result<(Ready, Node), ServerError> {
+) -> Result<(Ready, Node, Saved), ServerError> {
     if let Some(discovery) = discovery
         && (last_copy::inspect(config).await?
             || reset::discard_unusable(&config.data_dir).map_err(BootstrapError::Home)?)
@@ -115,15 +119,14 @@ async fn open(
             ready = seeded::prepare(config, discovery) => ready?,
             Err(error) = answering => return Err(ServerError::Grpc(error)),
         };
-        let node = replay(&ready.home, &ready.store, None)?;
-        return Ok((ready, node));
+        return replay_with_changes(config, ready, None);
     }
     let exists = data_dir::store_dir(&config.data_dir).exists();
     let config = config.clone();
     let opened = async move {
         let mut ready = bootstrap::prepare(&config).await?;
-        let node = replay(&ready.home, &ready.store, ready.ahead.take())?;
-        Ok((ready, node))
+        let ahead = ready.ahead.take();
+        replay_with_changes(&config, ready, ahead)
     };
     if !exists {
         return opened.await;
@@ -135,7 +138,7 @@ async fn open(
 
 async fn serve(
     config: &Config,
-    (ready, mut node): (Ready, Node),
+    (ready, mut node, changes): (Ready, Node, Saved),
     (listeners, federation, discovery): (Listeners, Federation, Option<Arc<Discovery>>),
     probes: &Probes,
     signal: impl Future<Output = ()>,
@@ -143,7 +146,8 @@ async fn serve(
     let Ready { home, store, ahead: _, kek, init } = ready;
     let metrics = probes.metrics.clone();
     prepare_node(&mut node, config)?;
-    let (core, task) = handle::new(node, store.handle(), Arc::clone(&metrics));
+    let (core, task) =
+        handle::with_feed(node, store.handle(), metrics.clone(), Clock::start(), changes);
     let mut panics = panics::watch();
     let mut core_task = tokio::spawn(task.run());
     let control = Arc::new(start_raft(config, &home, store.handle()).await?);
@@ -260,6 +264,23 @@ pub(crate) fn replay(
     store: &Store,
     ahead: Preloaded,
 ) -> Result<Node, ServerError> {
+    replay_into(empty_node(home), store, ahead)
+}
+
+/// Also records the changes that the saved journal of changes lacks.
+fn replay_with_changes(
+    config: &Config,
+    ready: Ready,
+    ahead: Preloaded,
+) -> Result<(Ready, Node, Saved), ServerError> {
+    let changes = Saved::load(&config.data_dir, &ready.home, config.changes);
+    let mut node = empty_node(&ready.home);
+    node.record_changes_after(changes.lsn());
+    let node = replay_into(node, &ready.store, ahead)?;
+    Ok((ready, node, changes))
+}
+
+fn empty_node(home: &LocalNode) -> Node {
     let role = match home.role {
         Role::Writer => node::Role::Writer,
         Role::Replica => node::Role::Replica,
@@ -272,6 +293,10 @@ pub(crate) fn replay(
     if let Some(epoch) = home.leaving {
         node.set_leaving(epoch);
     }
+    node
+}
+
+fn replay_into(mut node: Node, store: &Store, ahead: Preloaded) -> Result<Node, ServerError> {
     let restored = snapshots::restore(&mut node, store, ahead);
     let replayed = restored.and_then(|()| snapshots::replay(&mut node, store));
     replayed.map_err(|error| ServerError::Replay(error.to_string()))?;

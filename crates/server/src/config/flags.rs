@@ -180,6 +180,9 @@ pub struct Flags {
     /// The decision log.
     #[command(flatten)]
     pub decision_log: DecisionLogFlags,
+    /// The change feed.
+    #[command(flatten)]
+    pub changes: super::ChangeFlags,
     /// Scheduled backups.
     #[command(flatten)]
     pub backup: BackupFlags,
@@ -269,6 +272,7 @@ impl Config {
         self.rate_limits.overlay(&flags.rate_limits);
         self.gateways.overlay(flags.gateways);
         self.decision_log.overlay(flags.decision_log);
+        self.changes.overlay(&flags.changes);
         self.backup.overlay(flags.backup);
         self.compliance.overlay(flags.compliance);
         self.console.overlay(flags.console);

@@ -9,6 +9,7 @@
 mod audit;
 mod audit_delivery;
 mod backup;
+mod changes;
 mod cluster;
 mod compliance;
 mod console;
@@ -33,6 +34,7 @@ use thiserror::Error;
 pub use self::audit::{AuditFlags, AuditSettings};
 pub use self::audit_delivery::{AuditDeliveryFlags, AuditDeliverySettings};
 pub use self::backup::{BackupFlags, BackupSettings};
+pub use self::changes::{ChangeFlags, ChangeSettings};
 pub(crate) use self::cluster::CERTIFICATE_LIFETIME_S_MAX;
 pub use self::compliance::{ComplianceFlags, ComplianceSettings};
 pub use self::console::{ConsoleFlags, ConsoleSettings};
@@ -306,6 +308,8 @@ pub struct Config {
     pub rate_limits: RateLimitSettings,
     /// The decision log.
     pub decision_log: DecisionLogSettings,
+    /// The change feed.
+    pub changes: ChangeSettings,
     /// Scheduled backups.
     pub backup: BackupSettings,
     /// The schedule of the compliance preset.
@@ -345,6 +349,7 @@ impl Default for Config {
             gateways: GatewaySettings::default(),
             rate_limits: RateLimitSettings::default(),
             decision_log: DecisionLogSettings::default(),
+            changes: ChangeSettings::default(),
             backup: BackupSettings::default(),
             compliance: ComplianceSettings::default(),
             console: ConsoleSettings::default(),
@@ -440,7 +445,7 @@ impl Config {
             "`snapshots.check_every_s` is at least 1"
         } else if !self.audit.are_possible() {
             "`audit.file_every_s`, `audit.digest_every_s` and `audit.keep_days` are at least 1"
-        } else if let Some(fault) = self.profile.fault() {
+        } else if let Some(fault) = self.profile.fault().or(self.changes.fault()) {
             fault
         } else if let Some(fault) = self.signing_keys.fault().or(self.decision_log.fault()) {
             fault

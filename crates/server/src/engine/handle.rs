@@ -36,6 +36,7 @@ use wire::v1;
 
 pub use self::{journal::Journal, task::Task};
 pub use super::error::{NoAnswer, NotReached, Stopping};
+use super::feed::{Feed, Saved};
 use crate::{
     observability::{
         metrics::{ConflictKind, Metrics},
@@ -197,6 +198,7 @@ struct Shared {
     metrics: Arc<Metrics>,
     fence: watch::Sender<Option<Fence>>,
     conflicts: broadcast::Sender<ConflictEvent>,
+    feed: Arc<Feed>,
 }
 
 /// Reads the node and sends it inputs.
@@ -211,18 +213,21 @@ pub struct Core {
 
 /// The handle and the task of a node whose log was replayed.
 pub fn new(node: Node, journal: impl Journal, metrics: Arc<Metrics>) -> (Core, Task) {
-    with_clock(node, journal, metrics, Clock::start())
+    with_feed(node, journal, metrics, Clock::start(), Saved::default())
 }
 
-fn with_clock(
-    node: Node,
+/// Like [`new`], for a node that continues a saved journal of changes.
+pub(crate) fn with_feed(
+    mut node: Node,
     journal: impl Journal,
     metrics: Arc<Metrics>,
     clock: Clock,
+    changes: Saved,
 ) -> (Core, Task) {
     let (sender, receiver) = mpsc::channel(INPUTS_MAX);
     let progress = Progress { changes: 0, durable_lsn: node.durable_lsn(), ended: false };
     let shared = Arc::new(Shared {
+        feed: Arc::new(Feed::new(changes, &mut node, metrics.changes.clone())),
         node: RwLock::new(node),
         progress: watch::channel(progress).0,
         read_lsn: watch::channel(0).0,
@@ -505,6 +510,11 @@ impl Core {
     /// Tells of conflicts that appear or are gone, once that is durable.
     pub fn conflicts(&self) -> broadcast::Receiver<ConflictEvent> {
         self.shared.conflicts.subscribe()
+    }
+
+    /// Returns the change feed.
+    pub(crate) fn feed(&self) -> &Arc<Feed> {
+        &self.shared.feed
     }
 
     /// What is counted.

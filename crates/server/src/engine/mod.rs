@@ -5,6 +5,7 @@
 
 pub mod data_dir;
 mod error;
+pub(crate) mod feed;
 pub mod handle;
 pub(crate) mod huge_pages;
 pub(crate) mod last_contact;

@@ -262,6 +262,8 @@ async fn take_one(
         let note = |upto| runtime.block_on(core.input(Input::Copied { upto }));
         let writer = store.begin_snapshot(frozen.lsn)?;
         let writer = copy(&core, writer, &frozen, note)?;
+        // A replay cannot describe the changes that the snapshot holds.
+        core.feed().sync();
         Ok((frozen.control, store.commit_snapshot(writer)?))
     });
     copied.await?

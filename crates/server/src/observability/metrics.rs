@@ -5,6 +5,7 @@
 //!
 //! **Must not know:** how the numbers come about.
 
+pub(crate) mod changes;
 mod signals;
 
 use std::sync::atomic::AtomicU64;
@@ -91,6 +92,7 @@ pub type Seconds = Gauge<f64, AtomicU64>;
 pub struct Metrics {
     registry: Registry,
     pub(crate) signals: signals::Signals,
+    pub(crate) changes: changes::ChangeMetrics,
     /// Requests answered.
     pub requests: Family<Request, Counter>,
     /// How long they took.
@@ -223,6 +225,7 @@ impl Default for Metrics {
         let mut metrics = Self {
             registry: Registry::with_prefix("writ"),
             signals: signals::Signals::default(),
+            changes: changes::ChangeMetrics::default(),
             requests: Family::default(),
             durations: Family::new_with_constructor(seconds),
             decisions: Family::default(),
@@ -286,6 +289,7 @@ impl Default for Metrics {
         };
         metrics.register();
         metrics.signals.register(&mut metrics.registry);
+        metrics.changes.register(&mut metrics.registry);
         metrics.register_audit_delivery();
         metrics
     }

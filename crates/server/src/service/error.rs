@@ -31,6 +31,8 @@ pub(crate) enum Kind {
     AlreadyExists,
     /// The state, or the node's role, rules the call out.
     Precondition,
+    /// The node no longer has the position that the caller asks for.
+    OutOfRange,
     Throttled,
     /// A later attempt or another node may succeed.
     Unavailable,
@@ -47,6 +49,7 @@ impl Kind {
             Self::NotFound => "not_found",
             Self::AlreadyExists => "already_exists",
             Self::Precondition => "failed_precondition",
+            Self::OutOfRange => "out_of_range",
             Self::Throttled => "resource_exhausted",
             Self::Unavailable => "unavailable",
             Self::Internal => "internal",

@@ -9,6 +9,7 @@ pub(crate) mod analysis;
 pub(crate) mod analyzer;
 pub(crate) mod call;
 pub(crate) mod catalog;
+pub(crate) mod changes;
 pub(crate) mod compliance;
 pub(crate) mod conflicts;
 pub(crate) mod directory;

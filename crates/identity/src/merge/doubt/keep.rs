@@ -168,7 +168,8 @@ impl Known {
 impl Doubts {
     /// As they are now.
     pub(crate) fn keep(&self) -> UnstableSnapshot {
-        let Self { past, views: _, unsettled, resting: _, changing: _, had: _, settled } = self;
+        let Self { past, views: _, unsettled, resting: _, changing: _, had: _, settled, newly: _ } =
+            self;
         UnstableSnapshot {
             slots: past.slots().map(|(key, slot)| (key, slot.clone())).collect(),
             unsettled: unsettled.iter().map(|(dot, one)| (*dot, Arc::clone(one))).collect(),

@@ -73,7 +73,8 @@ pub(super) const WRIT: Table = Table {
                 CreateBackup CreateJoinToken CreateRootLink GetClusterStatus GetComplianceReport
                 GetExplanation GetKeyStatus GetPrincipalAccess ImportAccount ListAccessFindings
                 ListConflicts ListJoinTokens ListPrincipalsWithAccess Plan RemoveNode
-                ResolveConflict RevokeJoinToken RotateKey SetClusterProfile WaitForPropagation",
+                ResolveConflict RevokeJoinToken RotateKey SetClusterProfile WaitForPropagation
+                WatchChanges",
         },
         Group { resources: "policy", keys: "", actions: "LoadManagedPolicies" },
         Group { resources: "service", keys: "", actions: "DeleteService GetService PutService" },

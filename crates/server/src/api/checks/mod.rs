@@ -1,5 +1,6 @@
-//! The JSON API for checks, plans and waits, under `/v1/`. `proto/openapi.json` describes it.
+//! The JSON API for checks, plans, waits and changes, under `/v1/`. `proto/openapi.json` describes it.
 
+mod changes;
 mod plan;
 mod reply;
 mod request;
@@ -54,6 +55,9 @@ impl ChecksHttp {
             "/v1/authorize" => ("Authorize", request::authorize),
             "/v1/plan" => ("Plan", plan::request),
             "/v1/wait" => ("Wait", request::wait),
+            changes::PATH => {
+                return Box::pin(changes::handle(&self.callers, &client, &parts)).await;
+            }
             "/v1/openapi.json" => return json_response(200, OPENAPI),
             _ => return refuse(&not_found("No such path: see /v1/openapi.json")),
         };

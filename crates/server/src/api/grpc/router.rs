@@ -108,6 +108,7 @@ pub(crate) async fn serve(
         .add_service(known(super::grants::server(own())))
         .add_service(known(super::offboarding::server(own())))
         .add_service(known(super::catalog::server(own())))
+        .add_service(known(super::changes::server(own())))
         .add_service(health.max_decoding_message_size(PUBLIC_BYTES_MAX))
         .add_service(current.max_decoding_message_size(PUBLIC_BYTES_MAX))
         .add_service(older.max_decoding_message_size(PUBLIC_BYTES_MAX))

@@ -12,7 +12,7 @@ use std::{
 use aws_api::{ApiError, Service, protocol::xml::error_response};
 use bytes::Bytes;
 use http::{Request, Response, StatusCode, header::CONTENT_TYPE};
-use http_body_util::Full;
+use http_body_util::{Either, Full};
 use hyper::{body::Incoming, server::conn::http1, service::service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio::{
@@ -21,7 +21,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use super::{Client, Handler, Shared};
+use super::{Client, Handler, Shared, StreamedBody};
 use crate::runtime::{random, shutdown::Stop};
 
 /// After a refusal, the node discards input for this long. Closing a socket with unread input
@@ -35,6 +35,7 @@ const HEADERS_MAX: usize = 100;
 enum Activity {
     New,
     Busy,
+    Streaming,
     Idle { since: Instant, refused: bool },
 }
 
@@ -69,9 +70,12 @@ async fn serve_http(
     let activity = || activity.lock().unwrap_or_else(PoisonError::into_inner);
     let service = service_fn(|request| async {
         *activity() = Activity::Busy;
-        let response = respond(shared, client.clone(), request).await;
+        let response = StreamedBody::resolve(respond(shared, client.clone(), request).await);
         let refused = !response.status().is_success();
-        *activity() = Activity::Idle { since: Instant::now(), refused };
+        *activity() = match response.body() {
+            Either::Left(_) => Activity::Idle { since: Instant::now(), refused },
+            Either::Right(_) => Activity::Streaming,
+        };
         Ok::<_, Infallible>(response)
     });
     let unwanted = async {
@@ -102,6 +106,11 @@ async fn serve_http(
         match ended {
             Some(result) => (result, true),
             None if matches!(*activity(), Activity::New) => return,
+            None if matches!(*activity(), Activity::Streaming) => {
+                // A client that has stopped reading must not delay the shutdown.
+                let Ok(result) = timeout(LINGER, connection).await else { return };
+                (result, false)
+            }
             None => {
                 connection.as_mut().graceful_shutdown();
                 (connection.await, false)

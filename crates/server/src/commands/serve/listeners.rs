@@ -100,6 +100,8 @@ impl Clients {
     /// Closes the port and returns when every call in progress has its reply.
     pub(super) async fn drain(mut self, core: &Core) -> Result<(), JoinError> {
         self.stopper.stop();
+        // Consumers of changes never finish by themselves, so they get no grace period.
+        core.feed().consumers.close();
         let drained = tokio::time::timeout(GRACE, &mut self.task).await;
         core.close();
         match drained {

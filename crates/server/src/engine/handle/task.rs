@@ -121,7 +121,9 @@ impl Held {
             Self::Execute(replier, answer) => drop(replier.send(answer)),
             Self::RootKey(replier, answer) => drop(replier.send(answer)),
             Self::Conflicts(events) => events.into_iter().for_each(|event| {
-                let ConflictEvent { account: _, id, kind, change } = event;
+                let ConflictEvent { account, id, kind, change } = event;
+                // A name decision has no log record.
+                shared.feed.consumers.wake(Some(account));
                 let what = match change {
                     Change::Appeared => "a conflict appeared",
                     Change::Gone => "a conflict is gone",
@@ -351,7 +353,7 @@ impl Task {
         let now = self.shared.clock.now();
         let mut effects = Vec::new();
         let started = traces::start_time();
-        let (id, durable_lsn, is_awaited) = {
+        let (id, durable_lsn, is_awaited, changes) = {
             let shared = Arc::clone(&self.shared);
             let mut node = shared.node.write().unwrap_or_else(PoisonError::into_inner);
             node.set_monotonic_ms(shared.clock.monotonic_ms());
@@ -363,8 +365,14 @@ impl Task {
             if node.next_wakeup().is_some_and(|at| at <= now) {
                 effects.extend(node.handle(now, Input::Tick));
             }
-            (node.id(), node.durable_lsn(), node.is_disk_awaited())
+            let is_newer = node.durable_lsn() > shared.progress.borrow().durable_lsn;
+            let changes = is_newer.then(|| (node.take_changes(), node.durable_mark()));
+            let is_watched = node.has_pending_changes() && !shared.feed.consumers.is_empty();
+            (node.id(), node.durable_lsn(), node.is_disk_awaited() || is_watched, changes)
         };
+        if let Some((entries, head)) = changes {
+            self.shared.feed.publish(entries, head);
+        }
         if let Some(started) = started {
             self.apply_spans.start(id, started, &effects);
             self.apply_spans.end(durable_lsn);

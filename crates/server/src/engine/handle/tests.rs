@@ -155,7 +155,7 @@ fn slow(clock: Clock) -> (Core, Task, mpsc::UnboundedReceiver<Append>, FailReads
     let (sender, appends) = mpsc::unbounded_channel();
     let (fail_reads, reads) = std::sync::mpsc::channel();
     let held = Held { appends: sender, reads: Mutex::new(reads) };
-    let (core, task) = with_clock(node, held, Arc::default(), clock);
+    let (core, task) = with_feed(node, held, Arc::default(), clock, Saved::default());
     (core, task, appends, fail_reads)
 }
 
