@@ -24,6 +24,7 @@ MEMBER = "222222222222"
 WATCH = "writ:WatchChanges"
 REPLICA = 4
 TRANSPORTS = ["long_poll", "sse", "grpc"]
+REMOVED = ("call", "ExpireGrant", "user/temp")
 CONSUMERS = "writ_change_consumers"
 
 
@@ -219,6 +220,37 @@ def test_stream_ends_with_its_permission(cluster, iam, how):
             for batch in stream:
                 assert how == "time" or not batch["events"]
     assert time.monotonic() - started < 10
+
+
+def test_expiry_reaches_a_live_and_a_late_consumer_once(cluster, iam, feed):
+    iam.create_group(GroupName="oncall")
+    make_user(iam, "temp", {"Action": WATCH})
+    start, at_writer = feed.cursor(), ("--endpoint", cluster.grpc(1))
+    live = feed.sse(REPLICA, start)
+    next(live)
+    granted = cluster.writ(
+        "grant", "--user", "temp", "--group", "oncall", "--for", "2s", *at_writer
+    )
+    assert granted.returncode == 0, granted.stderr
+    key = cluster.writ("api-key", "create", "--user", "temp", "--for", "3s", *at_writer).stdout
+    own = Consumer(cluster, key.strip()).sse(1)
+    next(own)
+
+    def expiries(events):
+        return sorted((one["time_ms"], one["id"]) for one in events if one["cause"] == "expiry")
+
+    events = until(live, cause="expiry")
+    assert 0 <= time.time() - events[-1]["time_ms"] / 1000 < 5
+    while len(expiries(events)) < 3 or REMOVED not in brief(events):
+        events += next(live)["events"]
+    assert sorted(arn for cause, _, arn in brief(events) if cause == "expiry") == [
+        "group/oncall",
+        "user/temp",
+        "user/temp",
+    ]
+    assert expiries(feed.drain(start, 2, 1, limit=1)[0]) == expiries(events)
+    with pytest.raises(Refused, match="InvalidClientTokenId"):
+        list(own)
 
 
 def test_consumer_that_reads_nothing_delays_nobody(cluster, iam, feed):

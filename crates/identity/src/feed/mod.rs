@@ -5,6 +5,7 @@
 //!
 //! **Must not know:** journals, cursors, consumers.
 
+mod expiries;
 mod names;
 mod subjects;
 
@@ -18,8 +19,8 @@ use wire::{
     v1,
 };
 
-pub use self::names::NameDecisions;
 use self::subjects::Subject;
+pub use self::{expiries::expiries, names::NameDecisions};
 use crate::{Identity, merge::reencrypted::is_reencryption, state::entity::Entity};
 
 /// The cause of an event that a transaction's own writes produce.
@@ -33,9 +34,13 @@ pub const EXPIRY: &str = "expiry";
 /// The cause of an event after which anything in the account may have changed.
 pub const RESET: &str = "reset";
 
-/// The subjects of a transaction, each with the ARNs that it had before.
+/// The facts about a transaction that only the state before it shows.
 #[derive(Debug)]
-pub struct Touched(BTreeMap<Subject, Vec<String>>);
+pub struct Touched {
+    /// Each subject, with the ARNs that it had.
+    subjects: BTreeMap<Subject, Vec<String>>,
+    expiries: Vec<v1::AddressedChange>,
+}
 
 /// The transaction that some events report.
 struct Source {
@@ -59,21 +64,22 @@ impl Touched {
             let arns = subject.former_arns(identity, deps);
             (subject, arns)
         };
-        Self(subjects.into_iter().map(with_arns).collect())
+        let subjects = subjects.into_iter().map(with_arns).collect();
+        Self { subjects, expiries: expiries::removed_by(identity, transaction) }
     }
 
     /// Returns the events, causes first. Call it right after `transaction` is applied.
     pub fn after(self, identity: &Identity, transaction: &Transaction) -> Vec<v1::AddressedChange> {
         let Transaction { dot, meta, writes, .. } = transaction;
-        let mut changes = Vec::new();
+        let Self { subjects, expiries: mut changes } = self;
         let account = writes.first().and_then(|write| Key::account_of(&write.key));
-        if let Some(account) = account.filter(|_| !self.0.is_empty()) {
+        if let Some(account) = account.filter(|_| !subjects.is_empty()) {
             let source = Source::new(identity, CALL, (*dot, meta), account);
-            for (subject, arns) in &self.0 {
+            for (subject, arns) in &subjects {
                 subject.report(identity, &source, arns, &mut changes);
             }
             let keys = writes.iter().map(|write| &*write.key);
-            names::report_namesakes(identity, &source, &self.0, keys, &mut changes);
+            names::report_namesakes(identity, &source, &subjects, keys, &mut changes);
         }
         for (dot, meta) in identity.doubts().newly_doubted() {
             report_doubt(identity, (dot, meta), &mut changes);

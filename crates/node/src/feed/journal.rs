@@ -6,7 +6,7 @@
 use std::{collections::VecDeque, sync::Arc};
 
 use crdt::{Dot, NodeId, advance, covers, dominates};
-use identity::feed::{CALL, root_arn};
+use identity::feed::{CALL, EXPIRY, root_arn};
 use model::{AccountId, Timestamp};
 use thiserror::Error;
 use wire::{Message as _, v1};
@@ -216,9 +216,14 @@ fn unseen(
     mark.vector.clone().into_iter().for_each(|dot| advance(&mut vector, dot));
     let token = dot.map_or_else(|| tokens.seal(&vector), |dot| tokens.seal_write(dot, &vector));
     let account = Some(cursor.account().number());
+    let is_known = |event: &v1::ChangeEvent| match &*event.cause {
+        CALL => has_call,
+        EXPIRY => has_call || event.time_ms <= cursor.expired.ms(),
+        _ => false,
+    };
     let deliver = |v1::AddressedChange { event, account: only, except, entity }| {
         let is_addressed = (only.is_none() || only == account) && except != account;
-        let mut event = event.filter(|it| is_addressed && !(has_call && it.cause == CALL))?;
+        let mut event = event.filter(|it| is_addressed && !is_known(it))?;
         event.token = token.clone().unwrap_or_default();
         if event.arn.is_empty() {
             event.arn = root_arn(cursor.account());

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use aws_api::ApiError;
-use identity::{ValidCaller, feed};
+use identity::{ValidCaller, feed, iam::timed::next_ending};
 use model::Timestamp;
 use node::{
     Node, Tokens,
@@ -57,6 +57,10 @@ struct State {
     names: u64,
     /// The name decisions, if they differ from the cursor's.
     name_events: Vec<ChangeEvent>,
+    /// The first end of a grant or an API key, in any account, after the cursor's time.
+    next_ending: Option<Timestamp>,
+    /// The account's expiries after the cursor's time.
+    expiries: Vec<ChangeEvent>,
 }
 
 /// Returns a consistency token for the writes that a cursor covers, if the cursor is valid.
@@ -107,7 +111,9 @@ impl Watch {
             }
             self.cursor = Some(cursor);
             if page.is_complete {
-                let until = deadline.min(Instant::now() + AUTHORIZE_EVERY);
+                let due_in = |at: Timestamp| Duration::from_millis(at.since_ms(clock::wall()));
+                let pause = state.next_ending.map_or(AUTHORIZE_EVERY, due_in).min(AUTHORIZE_EVERY);
+                let until = deadline.min(Instant::now() + pause);
                 let _timed_out = timeout_at(until, self.subscription.changed()).await;
             } else {
                 tokio::task::yield_now().await;
@@ -141,8 +147,11 @@ impl Watch {
         let names = decisions.hash();
         let is_news = self.cursor.as_ref().is_some_and(|cursor| cursor.names != names);
         let name_events = if is_news { decisions.events(now).collect() } else { Vec::new() };
+        let expired = self.cursor.as_ref().map_or(now, |cursor| cursor.expired);
+        let next_ending = next_ending(node.identity(), expired);
+        let expiries = feed::expiries(node.identity(), caller.account, expired, now);
         let (mark, tokens) = (node.applied_mark(), node.tokens().clone());
-        Ok(State { mark, now, tokens, names, name_events })
+        Ok(State { mark, now, tokens, names, name_events, next_ending, expiries })
     }
 
     /// Reads the journal up to `state`. At its end, adds the events that only the state shows.
@@ -164,12 +173,8 @@ impl Watch {
             };
             self.core().read(repeat).await?.0?;
         }
-        let has_room = page.events.len() + state.name_events.len() <= limit;
-        if page.is_complete && (has_room || page.events.is_empty()) {
-            let token = || tokens.seal(&mark.vector).unwrap_or_default();
-            let with_token = |event: &ChangeEvent| ChangeEvent { token: token(), ..event.clone() };
-            page.events.extend(state.name_events.iter().map(with_token));
-            cursor.names = state.names;
+        if page.is_complete {
+            state.add_events(&mut page.events, cursor, limit);
         }
         Ok(page)
     }
@@ -187,6 +192,32 @@ impl Watch {
 
     fn core(&self) -> &Core {
         &self.call.guard.cluster.core
+    }
+}
+
+impl State {
+    /// Adds the name decisions and expiries that fit, and moves the cursor past them.
+    fn add_events(&self, events: &mut Vec<ChangeEvent>, cursor: &mut Cursor, limit: usize) {
+        let mut add = |more: &[ChangeEvent]| {
+            let fits = more.is_empty() || events.is_empty() || events.len() + more.len() <= limit;
+            let with_token = |event: &ChangeEvent| {
+                let token = self.tokens.seal(&self.mark.vector).unwrap_or_default();
+                ChangeEvent { token, ..event.clone() }
+            };
+            events.extend(more.iter().filter(|_| fits).map(with_token));
+            fits
+        };
+        if add(&self.name_events) {
+            cursor.names = self.names;
+        }
+        for same_time in self.expiries.chunk_by(|one, next| one.time_ms == next.time_ms) {
+            let Some(last) = same_time.last().filter(|_| add(same_time)) else { return };
+            cursor.expired = Timestamp::from_ms(last.time_ms);
+        }
+        // A time from a node whose clock runs ahead would hide this node's expiries.
+        if cursor.expired > self.now || self.next_ending.is_some_and(|at| at <= self.now) {
+            cursor.expired = self.now;
+        }
     }
 }
 
