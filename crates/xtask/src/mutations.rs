@@ -5,6 +5,7 @@
 mod access;
 mod analysis;
 mod authority;
+mod grants;
 mod heart;
 mod races;
 
@@ -19,5 +20,6 @@ pub(crate) fn all() -> impl Iterator<Item = &'static Mutation> {
         .chain(access::MUTATIONS)
         .chain(analysis::MUTATIONS)
         .chain(authority::MUTATIONS)
+        .chain(grants::MUTATIONS)
         .chain(races::MUTATIONS)
 }

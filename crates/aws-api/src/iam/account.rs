@@ -35,7 +35,8 @@ pub(crate) const ACTIONS: &[Action] = &[
         params.finish()?;
         Ok(Call::Query(Query::GetAccountSummary(GetSummary)))
     }),
-    Action::new("GetAccountAuthorizationDetails", details),
+    Action::new("GetAccountAuthorizationDetails", details)
+        .but("It omits [grants](../administer/grants.md#other-calls-keep-the-end)"),
     Action::new("SetSecurityTokenServicePreferences", |mut params| {
         let version = params.required("GlobalEndpointTokenVersion");
         params.finish()?;

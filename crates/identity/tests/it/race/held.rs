@@ -5,10 +5,11 @@ use identity::{
     Authority, Caller, Command, Ctx, Identity, KeyRing, Reply, authorize,
     console::{login, session},
     credentials::api_key::PresentedKey,
-    find_key, open_session,
+    find_key, open_claims, open_session,
     sts::Credentials,
 };
 use model::{Secret, Timestamp, UniqueId};
+use wire::{Message as _, v1};
 
 use super::world::{World, entropy};
 use crate::{
@@ -79,6 +80,19 @@ impl Held {
             }
             Self::Token(_) => None,
         }
+    }
+
+    /// Returns the grants with which a session or token ends.
+    pub(crate) fn needed_grants(&self, world: &World) -> Vec<v1::NeededGrant> {
+        let authority = match self {
+            Self::Token(authority) => authority.clone(),
+            Self::Session(made) => {
+                let (token, key) = (made.session_token.expose(), made.access_key_id.as_str());
+                open_claims(&world.keys, token, key, Timestamp::from_ms(0)).unwrap().authority
+            }
+            _ => Vec::new(),
+        };
+        v1::Authority::decode(&*authority).unwrap().needs
     }
 
     /// Returns true if a state accepts the session or token until `then`.

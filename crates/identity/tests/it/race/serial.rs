@@ -8,9 +8,8 @@ use std::{
 use crdt::Write;
 use identity::{
     Caller, ConflictKind, Error, Identity, Reply, credentials::instance::InstanceRefusal,
-    iam::timed,
 };
-use model::{Key, KeyRef, Timestamp, UniqueId, UniqueIdKind};
+use model::{Key, KeyRef, UniqueId, UniqueIdKind};
 
 use super::{
     answers::{Bits, Subjects},
@@ -193,8 +192,9 @@ impl<'a> Orders<'a> {
             // The machine gets another role, which is not the session that the history uses.
             Ok(attempt) if is_other_session(&attempt, operation) => Next::Refused,
             Ok(attempt) => {
-                let then = content_after(content, identity, &attempt.writes)
-                    .wrapping_add(session_facts((content, state), (at, operation), &attempt));
+                let then = content_after(content, identity, &attempt.writes).wrapping_add(
+                    session_facts(self.world, (content, state), (at, operation), &attempt),
+                );
                 if !self.states.contains_key(&then) {
                     let (mut identity, mut names) = (identity.clone(), names.clone());
                     let mut sessions = sessions.clone();
@@ -302,6 +302,7 @@ fn is_other_session(attempt: &Attempt, operation: &Operation) -> bool {
 
 /// Hashes the facts that decide a session's future and that the values of a state do not show.
 fn session_facts(
+    world: &World,
     (content, state): (Content, &State),
     (at, operation): (usize, &Operation),
     attempt: &Attempt,
@@ -310,13 +311,11 @@ fn session_facts(
     let is_mark = |Write { key, value }: &Write| {
         value.is_some() && KeyRef::from_bytes(key).unwrap().id.kind() == Some(UniqueIdKind::Root)
     };
-    let has_grants = timed::next_ending(&state.identity, Timestamp::from_ms(0)).is_some();
     match &attempt.held {
         // These copy facts from the state, such as a stamp of the password.
         Some(Held::Cookie(_)) => hash((at, content)),
         Some(Held::Session(_)) if operation.issuer.is_some() => hash((at, content)),
-        Some(Held::Session(_) | Held::Token(_)) if has_grants => hash((at, content)),
-        Some(Held::Session(_) | Held::Token(_)) => hash(at),
+        Some(held @ (Held::Session(_) | Held::Token(_))) => hash((at, held.needed_grants(world))),
         _ if !state.sessions.is_empty() && attempt.writes.iter().any(is_mark) => {
             hash((at, state.sessions.keys().collect::<Vec<_>>()))
         }
