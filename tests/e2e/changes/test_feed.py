@@ -153,8 +153,7 @@ def test_accounts_are_apart_and_an_scp_resets_its_member(cluster, iam, feed, mem
     organizations.update_policy(PolicyId=made["Id"], Content=policy({"Action": "s3:*"}))
 
     assert [(one["action"], one["arn"]) for one in feed.drain(ours_start, 2)[0]][1:] == [
-        (action, made["Arn"])
-        for action in ("CreateGuardRail", "AttachGuardRail", "UpdateGuardRail")
+        (action, made["Arn"]) for action in ("CreatePolicy", "AttachPolicy", "UpdatePolicy")
     ]
     events, _ = theirs.drain(theirs_start, 1)
     assert brief(events) == [("call", "CreateUser", "user/theirs")] + [("reset", "", "root")] * 2

@@ -67,7 +67,7 @@ class Consumer:
             assert reply.headers["Content-Type"] == "text/event-stream"
             assert reply.headers["X-Accel-Buffering"] == "no"
             fields: dict[str, str] = {}
-            for line in reply.iter_lines(None):
+            for line in reply.iter_lines(65536):
                 name, _, value = line.decode().partition(": ")
                 fields[name] = value
                 if line:

@@ -155,7 +155,7 @@ impl Source {
         account: AccountId,
     ) -> Self {
         let author = author_arn(identity, account, &meta.call.author).unwrap_or_default();
-        let (action, time_ms) = (meta.call.action.to_string(), meta.hlc.ms());
+        let (action, time_ms) = (api_action(&meta.call.action), meta.hlc.ms());
         Self { cause, dot, account, action, author, time_ms }
     }
 
@@ -189,6 +189,15 @@ impl Source {
     fn address(&self, to: Option<AccountId>, change: v1::AddressedChange) -> v1::AddressedChange {
         let except = to.is_none().then(|| self.account.number());
         v1::AddressedChange { account: to.map(AccountId::number), except, ..change }
+    }
+}
+
+/// Transactions store the calls of AWS Organizations under names that differ from IAM's.
+fn api_action(stored: &str) -> String {
+    match stored.strip_suffix("GuardRail") {
+        Some(verb @ ("Tag" | "Untag")) => format!("{verb}Resource"),
+        Some(verb) => format!("{verb}Policy"),
+        None => stored.to_owned(),
     }
 }
 

@@ -209,11 +209,6 @@ fn parse_secret(text: &str) -> Result<Secret<String>, std::convert::Infallible> 
 
 impl Config {
     pub(super) fn overlay(&mut self, flags: Flags) {
-        fn set<T>(to: &mut T, from: Option<T>) {
-            if let Some(value) = from {
-                *to = value;
-            }
-        }
         let Flags { config: _, data_dir, kek_file, init, role, region, .. } = flags;
         set(&mut self.data_dir, data_dir);
         self.kek_file = kek_file.or(self.kek_file.take());
@@ -280,5 +275,11 @@ impl Config {
         set(&mut self.log.format, flags.log_format);
         set(&mut self.log.filter, flags.log);
         self.otlp.endpoint = flags.otlp_endpoint.or(self.otlp.endpoint.take());
+    }
+}
+
+fn set<T>(to: &mut T, from: Option<T>) {
+    if let Some(value) = from {
+        *to = value;
     }
 }
