@@ -15,7 +15,7 @@ import requests
 from botocore.auth import SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials as Signer
-from support import cuts
+from support import cuts, dumps
 from support.change_feed import Consumer, Refused, until
 from support.check_clients import make_api_key, make_user, policy
 from support.cluster import eventually, kill_writers, token_of
@@ -165,6 +165,20 @@ def test_accounts_are_apart_and_an_scp_resets_its_member(cluster, iam, feed, mem
     )
 
 
+def test_loaded_aws_policy_reaches_every_account_without_its_author(
+    cluster, feed, member, tmp_path
+):
+    loaded = dumps.policy("Loaded", "aws", v1=dumps.document("s3:GetObject"))
+    (tmp_path / "dump.json").write_text(json.dumps({"Policies": [loaded]}))
+    starts = [(one, one.cursor()) for one in (feed, member[1])]
+    options = ("--aws-managed", "only", "--endpoint", cluster.grpc(1))
+    done = cluster.writ("import", tmp_path / "dump.json", *options)
+    assert done.returncode == 0, done.stderr
+    [ours], [theirs] = (one.drain(start, 1)[0] for one, start in starts)
+    assert ours["arn"] == theirs["arn"] == loaded["Arn"]
+    assert ours["author"] and not theirs["author"]
+
+
 def test_bad_cursors_and_callers_are_refused(cluster, iam, feed):
     good = feed.cursor()
 
@@ -272,6 +286,7 @@ def test_consumer_that_reads_nothing_delays_nobody(cluster, iam, feed):
 
 def test_doubt_and_name_decision_reach_a_consumer_that_saw_both_sides(cluster, iam, feed):
     arn, key = make_user(iam, "racer", {"Action": "iam:*"})
+    iam.create_user(UserName="old")
     cluster.wait()
     start = feed.cursor()
     cuts.cut(cluster, 3)
@@ -280,8 +295,15 @@ def test_doubt_and_name_decision_reach_a_consumer_that_saw_both_sides(cluster, i
     cluster.iam(3).create_user(UserName="twin", Path="/three/")
     iam.delete_user_policy(UserName="racer", PolicyName="own")
     iam.create_user(UserName="twin", Path="/one/")
+    cluster.iam(3).tag_user(UserName="old", Tags=[{"Key": "a", "Value": "b"}])
+    iam.update_user(UserName="old", NewUserName="new")
     sides = [feed.drain(start, node)[1] for node in (1, 3)]
     cuts.heal(cluster)
+
+    # The consumer of node 1 has the rename. Node 3 applied the tag before it, under the old name.
+    for node in 3, 1:
+        tagged = [one for one in brief(feed.drain(sides[0], node)[0]) if one[1] == "TagUser"]
+        assert sorted(arn for _, _, arn in tagged) == ["user/new", "user/old"]
 
     doubts = set()
     for side in sides:
