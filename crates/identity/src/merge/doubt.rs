@@ -45,7 +45,6 @@ pub use self::keep::{UnstableSnapshot, UnstableSnapshotError};
 use self::{
     by_id::ById,
     change::Change,
-    newly::NewlyDoubted,
     owner::{Owners, note_owners, owner},
     views::Views,
 };
@@ -85,7 +84,7 @@ pub(crate) struct Doubts {
     had: Owners,
     /// What was stable when transactions were last settled.
     settled: VersionVector,
-    newly: NewlyDoubted,
+    newly: newly::NewlyDoubted,
 }
 
 #[derive(Clone, Debug)]

@@ -1,7 +1,7 @@
 //! The recent changes at one node, and the rule that selects those after a cursor.
 //!
-//! **Invariants.** The journal holds every entry after its floor, up to its head. A read returns all
-//! of an entry's events or none of them.
+//! **Invariants.** The journal holds every entry after its floor, up to its head. A read returns
+//! all of an entry's events or none of them.
 
 use std::{collections::VecDeque, sync::Arc};
 

@@ -1,8 +1,8 @@
 //! The rules of the change feed: a node's [`Journal`], and the [`Cursor`] that resumes at any node.
 //! `docs/design/change-feed.md` explains why a consumer misses no event.
 //!
-//! **Invariants.** Only durable entries leave the [`Node`](crate::Node). Entries are in the order of
-//! the log, so their version vectors only grow.
+//! **Invariants.** Only durable entries leave the [`Node`](crate::Node). Entries are in the order
+//! of the log, so their version vectors only grow.
 //!
 //! **Must not know:** files, consumers' permissions, transports.
 

@@ -31,7 +31,7 @@ pub(crate) enum Kind {
     AlreadyExists,
     /// The state, or the node's role, rules the call out.
     Precondition,
-    /// The node no longer has the position that the caller asks for.
+    /// The node has dropped the position that the caller asks for.
     OutOfRange,
     Throttled,
     /// A later attempt or another node may succeed.

@@ -1,4 +1,5 @@
-//! The JSON API for checks, plans, waits and changes, under `/v1/`. `proto/openapi.json` describes it.
+//! The JSON API for checks, plans, waits and changes, under `/v1/`.
+//! `proto/openapi.json` describes it.
 
 mod changes;
 mod plan;

@@ -370,9 +370,7 @@ impl Task {
             let is_watched = node.has_pending_changes() && !shared.feed.consumers.is_empty();
             (node.id(), node.durable_lsn(), node.is_disk_awaited() || is_watched, changes)
         };
-        if let Some((entries, head)) = changes {
-            self.shared.feed.publish(entries, head);
-        }
+        changes.into_iter().for_each(|(entries, head)| self.shared.feed.publish(entries, head));
         if let Some(started) = started {
             self.apply_spans.start(id, started, &effects);
             self.apply_spans.end(durable_lsn);
