@@ -95,7 +95,7 @@ impl Profile {
     /// never true during a conflict about a name that the profile depends on.
     pub fn is_current(&self, identity: &Identity) -> bool {
         let changes = identity.changes();
-        let policies = match self.policies.as_ref().or_else(|| self.timed_policies.as_deref()) {
+        let policies = match self.policies.as_ref().or(self.timed_policies.as_deref()) {
             Some((prepared, _)) => prepared.stands(identity),
             // Any change could attach a service control policy.
             None => changes.now() == self.read_at,

@@ -8,6 +8,7 @@ pub mod delegation;
 pub mod federated_user;
 pub mod federation;
 pub mod instance;
+mod key_info;
 pub mod origin;
 pub mod outbound_federation;
 pub mod root_session;
@@ -19,5 +20,5 @@ pub mod session_tags;
 pub(crate) mod trust_policy;
 pub mod web_identity;
 
-pub use self::session::*;
+pub use self::{key_info::*, session::*};
 pub use crate::authority::revocation::RevokeRoleSessions;

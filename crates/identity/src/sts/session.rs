@@ -1,5 +1,4 @@
-//! Sessions. AWS STS: `GetCallerIdentity`, `AssumeRole`, `GetSessionToken`; and whose keys are,
-//! `GetAccessKeyInfo`.
+//! Sessions. AWS STS: `GetCallerIdentity`, `AssumeRole`, `GetSessionToken`.
 //!
 //! **Invariants.** Any node that has the session key opens a token. The state holds only the record
 //! of its issue, and the MFA code that it used. What a role session may do
@@ -22,8 +21,8 @@ use crate::{
     Authority, Caller, Ctx, EntityType, Error, Identity, KeyRing, Outcome, Principal, Quota, Reply,
     Session,
     authority::{Needs, drop_grant, record_session},
-    authz::authorize::{Extra, demand, denied, find_arn},
-    credentials::credential::{find_key, fresh_secret, seal_claims},
+    authz::authorize::{Extra, denied, find_arn},
+    credentials::credential::{fresh_secret, seal_claims},
     iam::{policy::PolicyArn, role::max_session_duration, tag::Tag},
     state::entity::Entity,
     sts::{
@@ -98,13 +97,6 @@ pub struct CallerIdentity {
     pub account: AccountId,
     /// Its ARN.
     pub arn: Arn,
-}
-
-/// AWS: `GetAccessKeyInfo`.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct GetAccessKeyInfo {
-    /// The id of an access key, long-term or temporary, whatever it looks like.
-    pub key_id: String,
 }
 
 /// AWS: `AssumeRole`.
@@ -233,25 +225,6 @@ pub(crate) fn long_duration(ctx: &Ctx<'_>, duration: Option<Duration<129_600>>) 
         Principal::Root => secs.min(ROOT_SECS_MAX),
         Principal::User(_) | Principal::Role(_) => secs,
     }
-}
-
-/// AWS: `GetAccessKeyInfo`. Of a long-term key this cluster's state tells, of a temporary one its
-/// id, since sessions are nowhere but in their tokens.
-pub(crate) fn access_key_info(
-    identity: &Identity,
-    ctx: &Ctx<'_>,
-    GetAccessKeyInfo { key_id }: &GetAccessKeyInfo,
-) -> Result<AccountId, Error> {
-    demand(identity, ctx, "sts:GetAccessKeyInfo", "*", &Extra::new())?;
-    let known = || {
-        let id: UniqueId = key_id.parse().ok()?;
-        if let Some(account) = id.session_account() {
-            return ctx.accounts.0.contains_key(&account).then_some(account);
-        }
-        find_key(identity, key_id).map(|key| key.account)
-    };
-    let missing = || Error::NoSuchEntity { noun: EntityType::AccessKey, name: key_id.clone() };
-    known().ok_or_else(missing)
 }
 
 /// Fills in account, key, secret and times, and seals. The token has so many bytes at least.
