@@ -30,6 +30,9 @@ pub enum Command {
     CredentialProcess(crate::login::CredentialProcess),
     /// Wait for writes to propagate. Exits with 0 if they did, 3 if they did not.
     Wait(Wait),
+    /// Follow the account's changes, and print them or post them as webhooks. Requires
+    /// writ:WatchChanges.
+    Watch(crate::watch::Arguments),
     /// Check whether a principal may perform an action. Exits with 0 if allowed, 4 if denied.
     Check(Check),
     /// Check policy documents in local files.

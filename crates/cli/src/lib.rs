@@ -26,6 +26,7 @@ mod environment;
 mod exit;
 mod export;
 mod grant;
+mod http_client;
 mod import;
 mod instance;
 mod join_token;
@@ -46,6 +47,7 @@ mod table;
 pub mod text_file;
 pub mod toml_file;
 mod wait;
+mod watch;
 
 use std::{io::Write, pin::Pin};
 
@@ -113,6 +115,7 @@ pub async fn run(
             login::credential_process(arguments, environment, output).await
         }
         Command::Wait(arguments) => wait::run(arguments, environment, output).await,
+        Command::Watch(arguments) => watch::run(arguments, environment, output).await,
         Command::Check(arguments) => check::run(arguments, environment, output).await,
         Command::Policy(command) => policy::run(command, output),
         Command::Access(command) => access::run(command, environment, output).await,

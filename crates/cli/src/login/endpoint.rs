@@ -10,11 +10,10 @@ use aws_api::{
 };
 use model::{Arn, Secret};
 use reqwest::{RequestBuilder, Url};
-use rustls::RootCertStore;
 use serde_json::Value;
 
 use super::{cache::Grant, now, refused};
-use crate::{CALL_WITHIN, Error, context::store::failed, text_file};
+use crate::{Error, http_client};
 
 const REDEEM: &str = "/console/cli/token";
 const REPLY_BYTES_MAX: usize = 1 << 20;
@@ -32,16 +31,7 @@ pub(super) fn parse_url(text: &str) -> Result<String, &'static str> {
 
 impl Endpoint {
     pub(super) fn new(url: &str, ca_file: Option<&Path>) -> Result<Self, Error> {
-        let builder = if url.starts_with("https:") {
-            https::client(roots(ca_file)?)
-        } else {
-            // A proxy would see the credentials.
-            https::client(RootCertStore::empty()).no_proxy()
-        };
-        let builder = builder.user_agent(concat!("writ/", env!("CARGO_PKG_VERSION")));
-        let client = builder.timeout(CALL_WITHIN).build();
-        let client = client.map_err(|error| Error::Usage(format!("cannot set up TLS: {error}")))?;
-        Ok(Self { url: url.to_owned(), client })
+        Ok(Self { url: url.to_owned(), client: http_client::for_url(url, ca_file)? })
     }
 
     /// Fails before the user signs in if the URL is wrong or its certificate is not trusted.
@@ -155,10 +145,4 @@ impl Endpoint {
     fn not_writ(&self) -> Error {
         refused(format!("{} is not a Writ console that supports `writ login`", self.url))
     }
-}
-
-fn roots(ca_file: Option<&Path>) -> Result<RootCertStore, Error> {
-    let Some(path) = ca_file else { return Ok(https::system_roots()) };
-    https::usable_roots(&text_file::read(path).map_err(failed("read", path))?)
-        .ok_or_else(|| Error::Usage(format!("`{}` holds no PEM certificate", path.display())))
 }
