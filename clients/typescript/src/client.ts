@@ -1,10 +1,14 @@
 /** The calls of the API. Every object is truthy, so no method resolves to an object for a deny. */
 
-import { DeniedError } from "./errors.js";
+import { setTimeout as sleep } from "node:timers/promises";
+
+import { DeniedError, RefusedError, UnavailableError } from "./errors.js";
 import { isObject, type Json, Nodes } from "./nodes.js";
 import { Tokens } from "./tokens.js";
 import type {
   Allow,
+  ChangeBatch,
+  ChangesRequest,
   Check,
   ClientOptions,
   Consistency,
@@ -15,10 +19,13 @@ import type {
   PlanRequest,
   WaitOutcome,
   WaitRequest,
+  WatchOptions,
 } from "./types.js";
 
 /** A node that is behind gets this part of its time to catch up, and the rest to report its lag. */
 const WAIT_PART = 0.8;
+const PAUSE_MS_MIN = 250;
+const PAUSE_MS_MAX = 5000;
 
 /** Create one client and share it. A method rejects with a `WritError` if Writ gives no answer. */
 export class Client {
@@ -72,7 +79,7 @@ export class Client {
     if (!request.consistency_token) throw new TypeError("a wait needs a consistency token");
     const { shareMs, timeoutMs } = this.#nodes;
     const end = performance.now() + timeout_ms;
-    return this.#nodes.post({
+    return this.#nodes.ask({
       path: "/v1/wait",
       attempt: () => {
         const left = Math.max(end - performance.now(), Math.min(timeout_ms, shareMs / 2), 0);
@@ -82,6 +89,58 @@ export class Client {
         typeof reply.propagated === "boolean" ? (reply as Json & WaitOutcome) : undefined,
       deadline: end + timeoutMs,
     });
+  }
+
+  /** Returns the change feed's cursor for the current state. */
+  async cursor(): Promise<string> {
+    return (await this.#changes({})).cursor;
+  }
+
+  /** Returns one batch of changes. Later checks and plans of this client see them. */
+  async changes(request: ChangesRequest): Promise<ChangeBatch> {
+    // Otherwise a lost cursor would skip changes without an error.
+    if (typeof request.after !== "string") throw new TypeError("`after` must be a cursor");
+    return this.#changes(request);
+  }
+
+  /** Yields each batch that has events or a new cursor, and tries again after an outage. */
+  async *watch(options: WatchOptions = {}): AsyncGenerator<ChangeBatch, void> {
+    const { signal, onError = console.warn } = options;
+    let [after, pauseMs] = [options.after, PAUSE_MS_MIN];
+    for (;;) {
+      let batch: ChangeBatch;
+      try {
+        batch = await this.#changes({ after, signal });
+      } catch (error) {
+        if (signal?.aborted) return;
+        const isThrottled = error instanceof RefusedError && error.status === 429;
+        if (!isThrottled && !(error instanceof UnavailableError)) throw error;
+        onError(error);
+        await sleep(pauseMs, undefined, { signal }).catch(() => undefined);
+        pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX);
+        continue;
+      }
+      const isNews = batch.events.length > 0 || batch.cursor !== after;
+      [after, pauseMs] = [batch.cursor, PAUSE_MS_MIN];
+      if (isNews) yield batch;
+    }
+  }
+
+  async #changes(request: Partial<ChangesRequest>): Promise<ChangeBatch> {
+    const { after, wait_ms = 20_000, limit, signal } = request;
+    const { shareMs, timeoutMs } = this.#nodes;
+    const end = performance.now() + (after === undefined ? 0 : Math.max(wait_ms, 0));
+    const attempt = () => {
+      const left = Math.floor(Math.max(end - performance.now(), 0));
+      const query: Record<string, string> = {};
+      if (after !== undefined) Object.assign(query, { after, wait_ms: String(left) });
+      if (limit !== undefined) query.limit = String(limit);
+      return { query, ms: left + shareMs };
+    };
+    const call = { attempt, parse: changeBatch, deadline: end + timeoutMs, signal };
+    const batch = await this.#nodes.ask({ path: "/v1/changes", ...call });
+    if (after !== undefined) this.#tokens.follow(after, batch);
+    return batch;
   }
 
   #decide(path: string, check: Check & Consistency): Promise<Allow | Deny> {
@@ -101,13 +160,24 @@ export class Client {
       typeof reply.consistency_token === "string" && isValid(reply) ? (reply as T) : undefined;
     return this.#tokens.carry(token, (consistency_token) => {
       const attempt = () => ({ body: body({ consistency_token, wait_ms }), ms: shareMs });
-      return this.#nodes.post({ path, attempt, parse, deadline });
+      return this.#nodes.ask({ path, attempt, parse, deadline });
     });
   }
 }
 
 function isDecision(result: unknown): boolean {
   return isObject(result) && typeof result.allowed === "boolean";
+}
+
+function changeBatch(reply: Json): ChangeBatch | undefined {
+  const texts = ["id", "cause", "arn", "action", "author", "token"];
+  const isEvent = (one: unknown) =>
+    isObject(one) &&
+    typeof one.time_ms === "number" &&
+    texts.every((name) => typeof one[name] === "string");
+  const { events, cursor } = reply;
+  const isValid = typeof cursor === "string" && Array.isArray(events) && events.every(isEvent);
+  return isValid ? (reply as Json & ChangeBatch) : undefined;
 }
 
 function allowOrNull(decision: Allow | Deny): Allow | null {

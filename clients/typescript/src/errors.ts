@@ -33,6 +33,14 @@ export class TokenRefusedError extends RefusedError {
   override name = "TokenRefusedError";
 }
 
+/**
+ * The cursor is too old for every node that answered, so changes were missed. Take a new cursor, and
+ * then read your entities again.
+ */
+export class CursorExpiredError extends WritError {
+  override name = "CursorExpiredError";
+}
+
 /** Writ answered `Client.require` with a deny. */
 export class DeniedError extends Error {
   override name = "DeniedError";

@@ -2,6 +2,7 @@
 
 export { Client } from "./client.js";
 export {
+  CursorExpiredError,
   DeniedError,
   RefusedError,
   TokenRefusedError,

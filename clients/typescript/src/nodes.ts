@@ -1,18 +1,27 @@
 /** Sends a request to one node after another, until one answers or the deadline passes. */
 
-import { RefusedError, TokenRefusedError, UnavailableError } from "./errors.js";
+import { CursorExpiredError, RefusedError, TokenRefusedError, UnavailableError } from "./errors.js";
 import type { ClientOptions } from "./types.js";
 
 export type Json = Record<string, unknown>;
 
-export interface Post<T> {
+/** The body of a POST, or the parameters of a GET. */
+type Input = { body: object } | { query: Record<string, string> };
+
+export interface Call<T> {
   path: string;
-  /** Returns the body for the next node, and the time that the node gets. */
-  attempt: () => { body: object; ms: number };
+  /** Returns the input for the next node, and the time that the node gets. */
+  attempt: () => Input & { ms: number };
   /** Returns `undefined` for an invalid reply. */
   parse: (reply: Json) => T | undefined;
   /** On the clock of `performance.now`. */
   deadline: number;
+  signal?: AbortSignal;
+}
+
+interface Reply {
+  status: number;
+  text: string;
 }
 
 /** The second round covers a pooled connection that the node had closed. */
@@ -42,31 +51,36 @@ export class Nodes {
     this.shareMs = timeoutMs / listed.length;
   }
 
-  async post<T>({ path, attempt, parse, deadline }: Post<T>): Promise<T> {
+  async ask<T>({ path, attempt, parse, deadline, signal }: Call<T>): Promise<T> {
+    let hasExpired = false;
     const failures = new Map<string, string>();
     const first = this.#first();
     const order = [...this.#endpoints.slice(first), ...this.#endpoints.slice(0, first)];
     for (const node of Array<string[]>(ROUNDS).fill(order).flat()) {
       const left = deadline - performance.now();
       if (left <= 0) break;
-      const { body, ms } = attempt();
+      const { ms, ...input } = attempt();
       try {
-        const answer = await this.#ask(node + path, body, Math.min(ms, left), parse);
+        const response = await this.#send(node + path, input, Math.min(ms, left), signal);
+        const answer = this.#read(response, parse);
         const index = this.#endpoints.indexOf(node);
         // A late answer of a later node must not undo a failback.
         if (index !== first || index === 0) this.#current = index;
         return answer;
       } catch (error) {
-        if (!(error instanceof UnavailableError)) throw error;
-        if (!failures.has(node)) failures.set(node, error.message);
+        // Another node may have kept more changes.
+        const isExpired = error instanceof CursorExpiredError;
+        if (!isExpired && !(error instanceof UnavailableError)) throw error;
+        hasExpired ||= isExpired;
+        if (isExpired || !failures.has(node)) failures.set(node, error.message);
       }
     }
     const causes = [...failures].map(([node, cause]) => `${node}: ${cause}`).join("; ");
+    if (hasExpired) throw new CursorExpiredError(`the cursor has expired: ${causes}`);
     throw new UnavailableError(`no Writ node answered: ${causes || "the deadline passed"}`);
   }
 
-  async #ask<T>(url: string, body: object, ms: number, parse: Post<T>["parse"]): Promise<T> {
-    const { status, text } = await this.#send(url, JSON.stringify(body), ms);
+  #read<T>({ status, text }: Reply, parse: Call<T>["parse"]): T {
     const reply = parseObject(text);
     const answer = status === 200 ? parse(reply) : undefined;
     if (answer !== undefined) return answer;
@@ -78,18 +92,24 @@ export class Nodes {
     if (status === 400 && message.startsWith("`consistency_token`")) {
       throw new TokenRefusedError(status, code, message);
     }
+    if (status === 410 && code === "CursorExpired") throw new CursorExpiredError(message);
     if (status >= 400 && status < 500) throw new RefusedError(status, code, message);
     throw new UnavailableError(`${status} ${code}: ${message}`);
   }
 
-  async #send(url: string, body: string, ms: number): Promise<{ status: number; text: string }> {
+  async #send(url: string, input: Input, ms: number, signal?: AbortSignal): Promise<Reply> {
+    signal?.throwIfAborted();
+    const body = "body" in input ? JSON.stringify(input.body) : undefined;
+    const query = "query" in input ? `?${new URLSearchParams(input.query).toString()}` : "";
     const abort = new AbortController();
-    const timer = setTimeout(() => {
+    const stop = () => {
       abort.abort();
-    }, ms);
+    };
+    const timer = setTimeout(stop, ms);
+    signal?.addEventListener("abort", stop);
     try {
-      const response = await fetch(url, {
-        method: "POST",
+      const response = await fetch(url + query, {
+        method: body === undefined ? "GET" : "POST",
         headers: { authorization: `Bearer ${this.#apiKey}`, "content-type": "application/json" },
         body,
         // The target of a redirect must not see the API key or a client's credential.
@@ -98,9 +118,11 @@ export class Nodes {
       });
       return { status: response.status, text: await response.text() };
     } catch (error) {
+      signal?.throwIfAborted();
       throw new UnavailableError(abort.signal.aborted ? "timed out" : this.#redact(cause(error)));
     } finally {
       clearTimeout(timer);
+      signal?.removeEventListener("abort", stop);
     }
   }
 

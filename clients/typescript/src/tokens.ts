@@ -3,10 +3,12 @@
  *
  * An answer covers every answer that the client returned before the call began. A reply's token
  * replaces the tokens of its request, so the client holds at most one token per concurrent call.
+ * Likewise, a batch of changes replaces the token of the batch before it, so the client holds at most
+ * one token per consumer.
  */
 
 import { TokenRefusedError } from "./errors.js";
-import type { Freshness } from "./types.js";
+import type { ChangeBatch, Freshness } from "./types.js";
 
 /** A node's limit for the tokens of one request. */
 const TOKENS_CHARS_MAX = 8192;
@@ -14,15 +16,16 @@ const TOKENS_CHARS_MAX = 8192;
 type Send<T> = (tokens: string) => Promise<T>;
 
 export class Tokens {
-  readonly #held = new Set<string>();
+  /** Each token, with the cursor of the consumer that brought it. */
+  readonly #held = new Map<string, string | null>();
 
   /** Returns an answer that covers the held tokens and the caller's `token`. */
   async carry<T extends Freshness>(token: string | undefined, send: Send<T>): Promise<T> {
-    const held = [...this.#held];
+    const held = [...this.#held.keys()];
     try {
       const answer = await covering(token ? [...held, token] : held, send);
       this.#drop(held);
-      this.#held.add(answer.consistency_token);
+      this.#held.set(answer.consistency_token, null);
       return answer;
     } catch (error) {
       if (!(error instanceof TokenRefusedError)) throw error;
@@ -30,6 +33,14 @@ export class Tokens {
       if (!token || (held.length > 0 && (await isRefused(held, send)))) this.#drop(held);
       throw error;
     }
+  }
+
+  /** Adds the token of a batch's last event, which covers all earlier events of its consumer. */
+  follow(after: string, batch: ChangeBatch): void {
+    const earlier = [...this.#held.keys()].filter((token) => this.#held.get(token) === after);
+    const last = batch.events.at(-1);
+    this.#drop(earlier);
+    for (const token of last ? [last.token] : earlier) this.#held.set(token, batch.cursor);
   }
 
   #drop(tokens: string[]): void {

@@ -132,3 +132,42 @@ export interface WaitOutcome {
   may_still_serve?: NodeLag[];
   not_in_effect: { state: "superseded" | "contested"; field: string; by: string[] }[] | null;
 }
+
+export interface ChangesRequest {
+  /** The cursor of an earlier batch. */
+  after: string;
+  /** The time to wait for a first event. The default is 20,000, and 0 answers at once. */
+  wait_ms?: number;
+  limit?: number;
+  /** Makes the call reject with the signal's reason. */
+  signal?: AbortSignal;
+}
+
+export interface WatchOptions {
+  /** The cursor of an earlier batch. Without it, the first batch has the current cursor. */
+  after?: string;
+  /** Ends the iteration without an error. */
+  signal?: AbortSignal;
+  /** Gets each outage or rate limit, before the next try. The default is `console.warn`. */
+  onError?: (error: Error) => void;
+}
+
+/** Names an entity to read again. */
+export interface ChangeEvent {
+  /** The same at every node, so that a consumer can drop repeats. */
+  id: string;
+  /** `call`, `doubt`, `name`, `expiry` or `reset`. After `reset`, anything may have changed. */
+  cause: string;
+  arn: string;
+  action: string;
+  author: string;
+  token: string;
+  time_ms: number;
+}
+
+/** Events in an order that puts causes first. */
+export interface ChangeBatch {
+  events: ChangeEvent[];
+  /** Resumes after these events, at any node. Save it once you have handled them. */
+  cursor: string;
+}

@@ -8,8 +8,9 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use crate::{
-    Check, Decision, Error, InvalidSetting, Plan, PlanRequest, Wait, WaitOutcome,
-    nodes::{Attempt, Nodes, root_cause},
+    ChangeBatch, Changes, Check, Decision, Error, InvalidSetting, Plan, PlanRequest, Wait,
+    WaitOutcome, Watch,
+    nodes::{Attempt, Input, Nodes, root_cause},
     tokens::Tokens,
 };
 
@@ -17,6 +18,7 @@ use crate::{
 const WAIT_PART: f64 = 0.8;
 /// A node's limit for a wait.
 const TIMEOUT_MAX: Duration = Duration::from_secs(3600);
+const CHANGES: &str = "/v1/changes";
 
 /// A client for a Tokio service. Its clones share connections and consistency tokens.
 ///
@@ -126,9 +128,49 @@ impl Client {
             let left = end.saturating_duration_since(Instant::now()).max(timeout.min(share / 2));
             let mut body = json!(wait);
             body["timeout_ms"] = milliseconds(left).into();
-            Attempt { body, limit: left + share }
+            Attempt { input: Input::Body(body), limit: left + share }
         };
-        self.nodes.post("/v1/wait", attempt, from_reply, end + self.timeout).await
+        self.nodes.ask("/v1/wait", attempt, from_reply, end + self.timeout).await
+    }
+
+    /// Returns the change feed's cursor for the current state.
+    pub async fn cursor(&self) -> Result<String, Error> {
+        let attempt = || Attempt { input: Input::Query(Vec::new()), limit: self.share() };
+        let deadline = Instant::now() + self.timeout;
+        let batch: ChangeBatch = self.nodes.ask(CHANGES, attempt, from_reply, deadline).await?;
+        Ok(batch.cursor)
+    }
+
+    /// Returns one batch of changes. Later checks and plans of this client see them.
+    pub async fn changes(&self, request: &Changes) -> Result<ChangeBatch, Error> {
+        let Changes { after, wait, limit } = request;
+        let (end, share) = (Instant::now() + TIMEOUT_MAX.min(*wait), self.share());
+        let attempt = || {
+            let left = end.saturating_duration_since(Instant::now());
+            let mut query =
+                vec![("after", after.clone()), ("wait_ms", left.as_millis().to_string())];
+            query.extend(limit.map(|limit| ("limit", limit.to_string())));
+            Attempt { input: Input::Query(query), limit: left + share }
+        };
+        let batch = self.nodes.ask(CHANGES, attempt, from_reply, end + self.timeout).await?;
+        self.tokens.follow(after, &batch);
+        Ok(batch)
+    }
+
+    /// Follows the changes after a cursor. Without one, the first batch has the current cursor.
+    ///
+    /// ```no_run
+    /// # async fn example(writ: writ_client::Client) -> Result<(), writ_client::Error> {
+    /// let mut watch = writ.watch(None);
+    /// loop {
+    ///     for event in watch.next().await?.events {
+    ///         println!("{} changed", event.arn);
+    ///     }
+    /// }
+    /// # }
+    /// ```
+    pub fn watch(&self, after: Option<String>) -> Watch {
+        Watch::new(self.clone(), after)
     }
 
     async fn one<T: DeserializeOwned>(
@@ -154,8 +196,9 @@ impl Client {
             Some((parse(reply)?, token))
         };
         let send = |tokens: String| {
-            let attempt = move || Attempt { body: body(&tokens), limit: self.share() };
-            self.nodes.post(path, attempt, parse, deadline)
+            let attempt =
+                move || Attempt { input: Input::Body(body(&tokens)), limit: self.share() };
+            self.nodes.ask(path, attempt, parse, deadline)
         };
         given.remove("");
         self.tokens.carry(given, send).await

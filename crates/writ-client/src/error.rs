@@ -27,6 +27,13 @@ pub enum Error {
         /// The cause.
         message: String,
     },
+    /// The cursor is too old for every node that answered, so changes were missed. Take a new
+    /// cursor, and then read your entities again.
+    #[error("the cursor has expired: {causes}")]
+    CursorExpired {
+        /// The answer or failure of each node.
+        causes: String,
+    },
 }
 
 /// A setting of the client or of the layer is invalid.

@@ -16,6 +16,7 @@
 //! **Invariants.** A deny is a [`Decision`], and an outage is an [`Error`]. The client caches no
 //! verdict. No error or `Debug` output has the API key or a client's credential.
 
+mod changes;
 mod client;
 mod error;
 pub mod middleware;
@@ -25,6 +26,7 @@ mod requests;
 mod tokens;
 
 pub use self::{
+    changes::{ChangeBatch, ChangeEvent, Changes, Watch},
     client::{Builder, Client},
     error::{Error, InvalidSetting},
     replies::{

@@ -34,8 +34,15 @@ struct Choice {
 
 /// The request for one node.
 pub(crate) struct Attempt {
-    pub(crate) body: Value,
+    pub(crate) input: Input,
     pub(crate) limit: Duration,
+}
+
+pub(crate) enum Input {
+    /// The body of a POST.
+    Body(Value),
+    /// The parameters of a GET.
+    Query(Vec<(&'static str, String)>),
 }
 
 #[derive(Deserialize)]
@@ -60,22 +67,22 @@ impl Nodes {
     }
 
     /// Asks each node in turn. `parse` returns `None` for an invalid reply.
-    pub(crate) async fn post<T>(
+    pub(crate) async fn ask<T>(
         &self,
         path: &str,
         attempt: impl Fn() -> Attempt,
         parse: impl Fn(Value) -> Option<T>,
         deadline: Instant,
     ) -> Result<T, Error> {
-        let mut failures = BTreeMap::new();
+        let (mut failures, mut has_expired) = (BTreeMap::new(), false);
         let (first, count) = (self.first(), self.endpoints.len());
         for index in (first..first + ROUNDS * count).map(|turn| turn % count) {
             let left = deadline.saturating_duration_since(Instant::now());
             if left.is_zero() {
                 break;
             }
-            let (endpoint, Attempt { body, limit }) = (&self.endpoints[index], attempt());
-            let response = self.send(format!("{endpoint}{path}"), &body, limit.min(left)).await;
+            let (endpoint, Attempt { input, limit }) = (&self.endpoints[index], attempt());
+            let response = self.send(format!("{endpoint}{path}"), input, limit.min(left)).await;
             match response.and_then(|(status, body)| self.read(status, &body, &parse)) {
                 Ok(answer) => {
                     // A late answer of a later node must not undo a failback.
@@ -87,11 +94,21 @@ impl Nodes {
                 Err(Error::Unavailable { causes }) => {
                     failures.entry(index).or_insert(format!("{endpoint}: {causes}"));
                 }
+                // Another node may have kept more changes.
+                Err(Error::CursorExpired { causes }) => {
+                    has_expired = true;
+                    failures.insert(index, format!("{endpoint}: {causes}"));
+                }
                 Err(refusal) => return Err(refusal),
             }
         }
         let causes = failures.into_values().reduce(|all, one| format!("{all}; {one}"));
-        Err(Error::Unavailable { causes: causes.unwrap_or("the deadline passed".to_owned()) })
+        let causes = causes.unwrap_or("the deadline passed".to_owned());
+        Err(if has_expired {
+            Error::CursorExpired { causes }
+        } else {
+            Error::Unavailable { causes }
+        })
     }
 
     /// Returns the node that answered last. One call per period starts at the first node.
@@ -107,11 +124,20 @@ impl Nodes {
     async fn send(
         &self,
         url: String,
-        body: &Value,
+        input: Input,
         limit: Duration,
     ) -> Result<(u16, bytes::Bytes), Error> {
-        let request = self.http.post(url).bearer_auth(&self.api_key).timeout(limit);
-        let request = request.header(CONTENT_TYPE, "application/json").body(body.to_string());
+        let request = match input {
+            Input::Body(body) => {
+                self.http.post(url).header(CONTENT_TYPE, "application/json").body(body.to_string())
+            }
+            Input::Query(parameters) => {
+                let mut url = Url::parse(&url).expect("`new` parsed the endpoint");
+                url.query_pairs_mut().extend_pairs(parameters);
+                self.http.get(url)
+            }
+        };
+        let request = request.bearer_auth(&self.api_key).timeout(limit);
         let failure = |error: reqwest::Error| Error::Unavailable {
             causes: if error.is_timeout() { "timed out".to_owned() } else { root_cause(&error) },
         };
@@ -135,6 +161,7 @@ impl Nodes {
             [error.code, error.message].map(|text| text.replace(&self.api_key, "[API key]"));
         Err(match status {
             400 if message.starts_with("`consistency_token`") => Error::TokenRefused { message },
+            410 if code == "CursorExpired" => Error::CursorExpired { causes: message },
             400..500 => Error::Refused { status, code, message },
             _ => Error::Unavailable { causes: format!("{status} {code}: {message}") },
         })

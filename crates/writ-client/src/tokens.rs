@@ -2,14 +2,15 @@
 //!
 //! **Invariants.** An answer covers every answer that the client returned before the call began. A
 //! reply's token replaces the tokens of its request, so the client holds at most one token per
-//! concurrent call.
+//! concurrent call. Likewise, a batch of changes replaces the token of the batch before it, so the
+//! client holds at most one token per consumer.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     sync::{Mutex, MutexGuard, PoisonError},
 };
 
-use crate::Error;
+use crate::{ChangeBatch, Error};
 
 /// A node's limit for the tokens of one request.
 const TOKENS_CHARS_MAX: usize = 8192;
@@ -17,8 +18,11 @@ const TOKENS_CHARS_MAX: usize = 8192;
 /// An answer and its token.
 pub(crate) type Answered<T> = Result<(T, String), Error>;
 
+/// Each token, with the cursor of the consumer that brought it.
+type Held = BTreeMap<String, Option<String>>;
+
 #[derive(Default)]
-pub(crate) struct Tokens(Mutex<BTreeSet<String>>);
+pub(crate) struct Tokens(Mutex<Held>);
 
 impl Tokens {
     /// Returns an answer that covers the held tokens and the `given` ones.
@@ -27,7 +31,7 @@ impl Tokens {
         given: BTreeSet<String>,
         send: impl Fn(String) -> F,
     ) -> Result<T, Error> {
-        let held = self.held().clone();
+        let held: BTreeSet<String> = self.held().keys().cloned().collect();
         let error = match covering(held.union(&given).cloned().collect(), &send).await {
             Ok((answer, newest)) => {
                 self.replace(&held, Some(newest));
@@ -48,13 +52,22 @@ impl Tokens {
         Err(error)
     }
 
-    fn replace(&self, old: &BTreeSet<String>, new: Option<String>) {
+    /// Adds the token of a batch's last event, which covers all earlier events of its consumer.
+    pub(crate) fn follow(&self, after: &str, batch: &ChangeBatch) {
         let mut held = self.held();
-        held.retain(|token| !old.contains(token));
-        held.extend(new);
+        let earlier = held.extract_if(.., |_, cursor| cursor.as_deref() == Some(after));
+        let earlier: Vec<String> = earlier.map(|(token, _)| token).collect();
+        let tokens = batch.events.last().map_or(earlier, |last| vec![last.token.clone()]);
+        held.extend(tokens.into_iter().map(|token| (token, Some(batch.cursor.clone()))));
     }
 
-    fn held(&self) -> MutexGuard<'_, BTreeSet<String>> {
+    fn replace(&self, old: &BTreeSet<String>, new: Option<String>) {
+        let mut held = self.held();
+        held.retain(|token, _| !old.contains(token));
+        held.extend(new.map(|token| (token, None)));
+    }
+
+    fn held(&self) -> MutexGuard<'_, Held> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

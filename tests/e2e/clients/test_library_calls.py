@@ -150,3 +150,18 @@ def test_a_plan_is_refused_until_each_key_is_mapped_or_absent(writ, ada):
 def test_a_plan_takes_a_bearer_token(writ, bearer):
     plan = writ.call("plan", bearer_token=bearer, **LIST)["answer"]
     assert plan["kind"] == "all" and plan["principal"].endswith("user/bearer")
+
+
+def test_the_feed_names_a_change_and_refuses_a_bad_cursor(driver, cluster, api_key):
+    client = driver.client([cluster.endpoint(REPLICA)], api_key)
+    cursor = client.call("cursor")["answer"]
+    arn = cluster.iam(1, prefix="~all").create_user(UserName=f"new-{driver.name}")["User"]["Arn"]
+    batch = client.call("changes", after=cursor, wait_ms=60_000)["answer"]
+    assert ("call", "CreateUser", arn) in [
+        (event["cause"], event["action"], event["arn"]) for event in batch["events"]
+    ]
+    assert client.call("check", principal=arn, action="a:B", resource="*")["truthy"] is False
+    later = client.call("changes", after=batch["cursor"], wait_ms=0)["answer"]
+    assert "CreateUser" not in [event["action"] for event in later["events"]]
+    refused = client.call("changes", after="bad", wait_ms=0)
+    assert refused["status"] == 400 and "InvalidCursor" in refused["text"], refused

@@ -51,6 +51,8 @@ def test_calls_survive_a_killed_node(drivers, cluster, api_key):
     checkers, waiters = (connect(drivers, cluster, api_key, [REPLICA, 2]) for _ in range(2))
     alone = connect(drivers, cluster, api_key, [REPLICA])
     assert outcomes(checkers, "check", **check) == all_are(True)
+    watchers = connect(drivers, cluster, api_key, [REPLICA, 2])
+    cursors = [client.call("cursor")["answer"] for client in watchers]
     cluster.kill(REPLICA)
     assert outcomes(checkers, "check", **check) == all_are(True)
     assert outcomes(checkers, "batch", checks=[check]) == all_are([True])
@@ -63,6 +65,9 @@ def test_calls_survive_a_killed_node(drivers, cluster, api_key):
         answer = client.call("wait", consistency_token=missed, timeout_ms=200)["answer"]
         assert (answer["propagated"], answer["result"]) == (False, "timed_out")
         assert cluster.node(REPLICA).id in [one["node"] for one in answer["missing"]]
+    for client, cursor in zip(watchers, cursors, strict=True):
+        batch = client.call("watch", after=cursor, events=1)["answer"][-1]
+        assert batch["events"][0]["arn"].endswith(":user/missed"), batch
     cluster.restart(REPLICA)
     assert outcomes(alone, "check", **check) == all_are(True)
 

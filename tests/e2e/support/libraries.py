@@ -7,8 +7,9 @@
 | `/serve` | `client` and the middleware's settings | The `port` of a guarded application |
 
 A failure has `error`, `status` and `text`. The call `details` is a check that keeps a deny's
-details. The application echoes the body and the principal. It also checks `shop:Again` with the
-credential and the context that the middleware hands over.
+details. The call `watch` returns its batches once they hold `events` events. The application echoes
+the body and the principal. It also checks `shop:Again` with the credential and the context that the
+middleware hands over.
 """
 
 import contextlib

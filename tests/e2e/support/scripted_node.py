@@ -4,6 +4,7 @@ import contextlib
 import json
 import ssl
 import threading
+import urllib.parse
 from collections.abc import Callable, Iterator
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
@@ -23,7 +24,7 @@ def refusal(status: int, message: str = "scripted") -> Reply:
 
 
 class ScriptedNode(ThreadingHTTPServer):
-    """Answers each request with `script(body)`, and keeps the bodies."""
+    """Answers each request with `script(body)`, and keeps the bodies. A GET's body is its query."""
 
     request_queue_size = 64
 
@@ -44,8 +45,13 @@ class ScriptedNode(ThreadingHTTPServer):
 class _Handler(BaseHTTPRequestHandler):
     server: ScriptedNode
 
+    def do_GET(self) -> None:
+        self._answer(dict(urllib.parse.parse_qsl(urllib.parse.urlsplit(self.path).query)))
+
     def do_POST(self) -> None:
-        request = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        self._answer(json.loads(self.rfile.read(int(self.headers["Content-Length"]))))
+
+    def _answer(self, request: Json) -> None:
         self.server.requests.append(request)
         status, body = self.server.script(request)
         body = json.dumps(body).encode() if isinstance(body, dict) else body

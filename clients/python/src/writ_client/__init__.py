@@ -4,15 +4,24 @@
 """
 
 from ._client import AsyncClient, Client
-from ._errors import RefusedError, TokenRefusedError, UnavailableError, WritError
-from ._replies import Decision, ErrorDetail, Plan, Statement, WaitOutcome
+from ._errors import (
+    CursorExpiredError,
+    RefusedError,
+    TokenRefusedError,
+    UnavailableError,
+    WritError,
+)
+from ._replies import ChangeBatch, ChangeEvent, Decision, ErrorDetail, Plan, Statement, WaitOutcome
 from ._requests import Check, Context, PlanRequest, SignedRequest, Subject, WaitOptions
 
 __all__ = [
     "AsyncClient",
+    "ChangeBatch",
+    "ChangeEvent",
     "Check",
     "Client",
     "Context",
+    "CursorExpiredError",
     "Decision",
     "ErrorDetail",
     "Plan",

@@ -2,6 +2,8 @@
 
 An answer covers every answer that the client returned before the call began. A reply's token
 replaces the tokens of its request, so the client holds at most one token per concurrent call.
+Likewise, a batch of changes replaces the token of the batch before it, so the client holds at most
+one token per consumer.
 """
 
 import threading
@@ -12,7 +14,7 @@ from typing import TypeVar
 from . import _replies
 from ._errors import TokenRefusedError
 from ._nodes import Nodes, Steps
-from ._replies import Decision, Json, Plan, WaitOutcome
+from ._replies import ChangeBatch, Decision, Json, Plan, WaitOutcome
 from ._requests import Check, PlanRequest, WaitOptions
 
 T = TypeVar("T")
@@ -20,13 +22,16 @@ T = TypeVar("T")
 TOKENS_CHARS_MAX = 8192
 # A node that is behind gets this part of its time to catch up, and the rest to report its lag.
 WAIT_PART = 0.8
+# The seconds that a request for changes waits for a first event.
+WAIT = 20
 
 
 class Calls:
     def __init__(self, nodes: Nodes) -> None:
         self.nodes = nodes
         self._lock = threading.Lock()
-        self._tokens: set[str] = set()
+        # Each token, with the cursor of the consumer that brought it.
+        self._tokens: dict[str, str | None] = {}
 
     def decide(self, path: str, check: Check, token: str | None) -> Steps[Decision]:
         return self._read(path, lambda wait: {**check, **wait}, _replies.decision, token)
@@ -57,7 +62,26 @@ class Calls:
             body = {**options, "consistency_token": token, "timeout_ms": _milliseconds(left)}
             return body, left + share
 
-        return self.nodes.post("/v1/wait", attempt, _replies.wait_outcome, end + self.nodes.timeout)
+        deadline = end + self.nodes.timeout
+        return self.nodes.ask("POST", "/v1/wait", attempt, _replies.wait_outcome, deadline)
+
+    def changes(
+        self, after: str | None, wait: float = WAIT, limit: int | None = None
+    ) -> Steps[ChangeBatch]:
+        end = time.monotonic() + (0 if after is None else max(wait, 0))
+
+        def attempt() -> tuple[Json, float]:
+            left = max(end - time.monotonic(), 0)
+            query = {"after": after, "wait_ms": int(left * 1000), "limit": limit}
+            return {} if after is None else query, left + self.nodes.share
+
+        deadline = end + self.nodes.timeout
+        batch = yield from self.nodes.ask(
+            "GET", "/v1/changes", attempt, _replies.change_batch, deadline
+        )
+        if after is not None:
+            self._follow(after, batch)
+        return batch
 
     def _read(
         self, path: str, body: Callable[[Json], Json], parse: Callable[[Json], T], token: str | None
@@ -69,7 +93,8 @@ class Calls:
                 "consistency_token": ",".join(tokens),
                 "wait_ms": _milliseconds(share * WAIT_PART),
             }
-            return self.nodes.post(
+            return self.nodes.ask(
+                "POST",
                 path,
                 lambda: (body(wait), share),
                 lambda reply: (parse(reply), reply["consistency_token"]),
@@ -90,8 +115,18 @@ class Calls:
 
     def _replace(self, old: list[str], new: list[str]) -> None:
         with self._lock:
-            self._tokens.difference_update(old)
-            self._tokens.update(new)
+            for token in old:
+                self._tokens.pop(token, None)
+            self._tokens.update(dict.fromkeys(new))
+
+    def _follow(self, after: str, batch: ChangeBatch) -> None:
+        """Adds the token of the last event, which covers all earlier events of its consumer."""
+        with self._lock:
+            earlier = [token for token, cursor in self._tokens.items() if cursor == after]
+            for token in earlier:
+                del self._tokens[token]
+            tokens = [batch.events[-1].token] if batch.events else earlier
+            self._tokens.update(dict.fromkeys(tokens, batch.cursor))
 
 
 def _covering(

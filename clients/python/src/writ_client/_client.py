@@ -2,16 +2,18 @@
 
 import ssl
 import time
-from collections.abc import Sequence
+from collections.abc import AsyncGenerator, Generator, Sequence
 from typing import Any, Self, TypeVar, Unpack
 
 import anyio
 import httpx
 
-from ._calls import Calls
+from ._calls import WAIT, Calls
+from ._errors import WritError
 from ._nodes import Attempt, Nodes, Response, Steps
-from ._replies import Decision, Plan, WaitOutcome
+from ._replies import ChangeBatch, Decision, Plan, WaitOutcome
 from ._requests import Check, PlanRequest, WaitOptions
+from ._watch import Watch
 
 T = TypeVar("T")
 TIMED_OUT = "timed out"
@@ -68,6 +70,29 @@ class Client:
         """Waits up to `timeout` seconds for the token's writes to propagate."""
         return self._run(self._calls.wait(consistency_token, timeout, options))
 
+    def cursor(self) -> str:
+        """Returns the change feed's cursor for the current state."""
+        return self._run(self._calls.changes(None)).cursor
+
+    def changes(self, after: str, *, wait: float = WAIT, limit: int | None = None) -> ChangeBatch:
+        """Waits up to `wait` seconds for changes after a cursor. Later checks see them."""
+        return self._run(self._calls.changes(after, wait, limit))
+
+    def watch(self, after: str | None = None) -> Generator[ChangeBatch, None, None]:
+        """Yields each batch that has events or a new cursor, and tries again after an outage.
+
+        Without `after`, the first batch has the current cursor.
+        """
+        watch = Watch(after)
+        while True:
+            try:
+                batch = self._run(self._calls.changes(watch.cursor))
+            except WritError as error:
+                time.sleep(watch.pause_after(error))
+                continue
+            if watch.advance(batch):
+                yield batch
+
     def close(self) -> None:
         """Closes the connections."""
         self._http.close()
@@ -94,7 +119,7 @@ class Client:
         end, body = time.monotonic() + attempt.seconds, bytearray()
         try:
             with self._http.stream(
-                "POST", attempt.url, content=attempt.body, timeout=attempt.seconds
+                attempt.method, attempt.url, content=attempt.body, timeout=attempt.seconds
             ) as response:
                 # The timeout of httpx applies to each read, so a slow body could outlast it.
                 for chunk in response.iter_bytes():
@@ -151,6 +176,31 @@ class AsyncClient:
         """Waits up to `timeout` seconds for the token's writes to propagate."""
         return await self._run(self._calls.wait(consistency_token, timeout, options))
 
+    async def cursor(self) -> str:
+        """Returns the change feed's cursor for the current state."""
+        return (await self._run(self._calls.changes(None))).cursor
+
+    async def changes(
+        self, after: str, *, wait: float = WAIT, limit: int | None = None
+    ) -> ChangeBatch:
+        """Waits up to `wait` seconds for changes after a cursor. Later checks see them."""
+        return await self._run(self._calls.changes(after, wait, limit))
+
+    async def watch(self, after: str | None = None) -> AsyncGenerator[ChangeBatch, None]:
+        """Yields each batch that has events or a new cursor, and tries again after an outage.
+
+        Without `after`, the first batch has the current cursor.
+        """
+        watch = Watch(after)
+        while True:
+            try:
+                batch = await self._run(self._calls.changes(watch.cursor))
+            except WritError as error:
+                await anyio.sleep(watch.pause_after(error))
+                continue
+            if watch.advance(batch):
+                yield batch
+
     async def aclose(self) -> None:
         """Closes the connections."""
         await self._http.aclose()
@@ -176,7 +226,9 @@ class AsyncClient:
     async def _send(self, attempt: Attempt) -> Response:
         with anyio.move_on_after(attempt.seconds):
             try:
-                response = await self._http.post(attempt.url, content=attempt.body, timeout=None)
+                response = await self._http.request(
+                    attempt.method, attempt.url, content=attempt.body, timeout=None
+                )
             except httpx.HTTPError as error:
                 return _cause(error)
             return response.status_code, response.content

@@ -27,3 +27,10 @@ class TokenRefusedError(RefusedError):
 
     If the client itself held the token, it has dropped it.
     """
+
+
+class CursorExpiredError(WritError):
+    """The cursor is too old for every node that answered, so changes were missed.
+
+    Take a new cursor, and then read your entities again.
+    """

@@ -6,14 +6,16 @@ import threading
 import time
 from collections.abc import Callable, Generator, Sequence
 from dataclasses import dataclass, field
-from typing import TypeVar
+from typing import Literal, TypeVar
+from urllib.parse import urlencode
 
 import httpx
 
-from ._errors import RefusedError, TokenRefusedError, UnavailableError
+from ._errors import CursorExpiredError, RefusedError, TokenRefusedError, UnavailableError
 from ._replies import Json
 
 T = TypeVar("T")
+Method = Literal["GET", "POST"]
 # The second round covers a pooled connection that the node had closed.
 ROUNDS = 2
 
@@ -22,6 +24,7 @@ ROUNDS = 2
 class Attempt:
     """One HTTP request to one node."""
 
+    method: Method
     url: str
     body: bytes = field(repr=False)
     seconds: float
@@ -58,33 +61,40 @@ class Nodes:
     def headers(self) -> dict[str, str]:
         return {"Authorization": f"Bearer {self._api_key}", "Content-Type": "application/json"}
 
-    def post(
+    def ask(
         self,
+        method: Method,
         path: str,
         attempt: Callable[[], tuple[Json, float]],
         parse: Callable[[Json], T],
         deadline: float,
     ) -> Steps[T]:
-        """Asks each node in turn. `attempt` returns a body and the seconds that a node gets."""
+        """Asks each node in turn. `attempt` returns the fields and the seconds that a node gets."""
         failures: dict[str, str] = {}
+        has_expired = False
         first, count = self._first(), len(self.endpoints)
         for turn in range(ROUNDS * count):
             left = deadline - time.monotonic()
             if left <= 0:
                 break
             index = (first + turn) % count
-            endpoint, (body, seconds) = self.endpoints[index], attempt()
-            response = yield Attempt(endpoint + path, json.dumps(body).encode(), min(seconds, left))
+            endpoint, (fields, seconds) = self.endpoints[index], attempt()
+            response = yield _attempt(method, endpoint + path, fields, min(seconds, left))
             try:
                 answer = self._read(response, parse)
             except UnavailableError as failure:
                 failures.setdefault(endpoint, str(failure))
+            except CursorExpiredError as failure:
+                # Another node may have kept more changes.
+                failures[endpoint], has_expired = str(failure), True
             else:
                 # A late answer of a later node must not undo a failback.
                 if index != first or index == 0:
                     self._current = index
                 return answer
         causes = "; ".join(f"{endpoint}: {cause}" for endpoint, cause in failures.items())
+        if has_expired:
+            raise CursorExpiredError(f"the cursor has expired: {causes}")
         raise UnavailableError(f"no Writ node answered: {causes or 'the deadline passed'}")
 
     def _read(self, response: Response, parse: Callable[[Json], T]) -> T:
@@ -100,6 +110,8 @@ class Nodes:
             raise UnavailableError(f"status {status} without a valid reply") from None
         if status == 400 and message.startswith("`consistency_token`"):
             raise TokenRefusedError(status, code, message)
+        if status == 410 and code == "CursorExpired":
+            raise CursorExpiredError(message)
         if 400 <= status < 500:
             raise RefusedError(status, code, message)
         raise UnavailableError(f"{status} {code}: {message}")
@@ -114,6 +126,13 @@ class Nodes:
                 return self._current
             self._failback_at = time.monotonic() + self._failback
             return 0
+
+
+def _attempt(method: Method, url: str, fields: Json, seconds: float) -> Attempt:
+    if method == "POST":
+        return Attempt(method, url, json.dumps(fields).encode(), seconds)
+    query = urlencode({name: value for name, value in fields.items() if value is not None})
+    return Attempt(method, f"{url}?{query}", b"", seconds)
 
 
 def _endpoint(text: str) -> str:

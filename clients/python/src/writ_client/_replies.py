@@ -75,6 +75,30 @@ class WaitOutcome:
         return self.propagated
 
 
+@dataclass(frozen=True)
+class ChangeEvent:
+    """Names an entity to read again."""
+
+    id: str
+    """The same at every node, so that a consumer can drop repeats."""
+    cause: str
+    """`call`, `doubt`, `name`, `expiry` or `reset`. After `reset`, anything may have changed."""
+    arn: str
+    action: str
+    author: str
+    token: str
+    time_ms: int
+
+
+@dataclass(frozen=True)
+class ChangeBatch:
+    """Events in an order that puts causes first."""
+
+    events: tuple[ChangeEvent, ...]
+    cursor: str
+    """Resumes after these events, at any node. Save it once you have handled them."""
+
+
 def decision(reply: Json) -> Decision:
     return _decision(reply, reply)
 
@@ -108,6 +132,17 @@ def wait_outcome(reply: Json) -> WaitOutcome:
         may_still_serve=tuple(reply.get("may_still_serve", ())),
         not_in_effect=None if reply["not_in_effect"] is None else tuple(reply["not_in_effect"]),
     )
+
+
+def change_batch(reply: Json) -> ChangeBatch:
+    events = tuple(_change_event(one) for one in _field(reply, "events", list))
+    return ChangeBatch(events, _field(reply, "cursor", str))
+
+
+def _change_event(event: Json) -> ChangeEvent:
+    names = ("id", "cause", "arn", "action", "author", "token")
+    texts = {name: _field(event, name, str) for name in names}
+    return ChangeEvent(**texts, time_ms=_field(event, "time_ms", int))
 
 
 def _decision(result: Json, reply: Json) -> Decision:

@@ -20,6 +20,9 @@ function create({ endpoints, api_key, timeout_ms, failback_ms }: any) {
 async function call({ client: index, name, fields }: any) {
   const client = clients[index];
   if (name === "batch") return { truthy: (await client.batch(fields.checks, fields)).map(Boolean) };
+  if (name === "cursor") return { answer: await client.cursor() };
+  if (name === "changes") return { truthy: true, answer: await client.changes(fields) };
+  if (name === "watch") return { answer: await watch(client, fields) };
   if (name === "wait") {
     const answer = await client.wait(fields);
     return { truthy: answer.propagated, answer };
@@ -28,6 +31,16 @@ async function call({ client: index, name, fields }: any) {
     ? client.require(fields)
     : client[name as "check" | "authorize" | "plan"](fields));
   return { truthy: Boolean(answer), answer };
+}
+
+async function watch(client: writ.Client, { after, events, abort_ms }: any) {
+  const batches: writ.ChangeBatch[] = [];
+  const signal = abort_ms && AbortSignal.timeout(abort_ms);
+  for await (const batch of client.watch({ after, signal })) {
+    batches.push(batch);
+    if (batches.flatMap((one) => one.events).length >= events) break;
+  }
+  return batches;
 }
 
 async function serve({ client: index, origin, routes, body_bytes_max: bodyBytesMax, mount }: any) {
@@ -52,6 +65,7 @@ function failure(error: unknown) {
   if (error instanceof writ.DeniedError) return { truthy: false, answer: error.deny };
   if (error instanceof writ.TokenRefusedError) return { error: "token_refused", text };
   if (error instanceof writ.RefusedError) return { error: "refused", status: error.status, text };
+  if (error instanceof writ.CursorExpiredError) return { error: "cursor_expired", text };
   if (error instanceof writ.UnavailableError) return { error: "unavailable", text };
   if (error instanceof TypeError) return { error: "invalid", text };
   throw error;

@@ -28,6 +28,7 @@ ERRORS = {
     writ_client.UnavailableError: "unavailable",
     writ_client.RefusedError: "refused",
     writ_client.TokenRefusedError: "token_refused",
+    writ_client.CursorExpiredError: "cursor_expired",
     ValueError: "invalid",
 }
 LOOP = asyncio.new_event_loop()
@@ -44,12 +45,31 @@ def new(endpoints, api_key, timeout_ms, failback_ms, ca=None):
 def call(client, name, fields):
     if name == "wait":
         fields["timeout"] = fields.pop("timeout_ms") / 1000
+    if name == "changes":
+        fields["wait"] = fields.pop("wait_ms") / 1000
+    if name == "watch":
+        return {"answer": watch(clients[client].watch(fields.get("after")), fields["events"])}
     answer = getattr(clients[client], "check" if name == "details" else name)(**fields)
     if inspect.iscoroutine(answer):
         answer = asyncio.run_coroutine_threadsafe(answer, LOOP).result()
     if name == "batch":
         return {"truthy": [bool(one) for one in answer]}
+    if name == "cursor":
+        return {"answer": answer}
     return {"truthy": bool(answer), "answer": dataclasses.asdict(answer)}
+
+
+def watch(batches, count):
+    async def receive():
+        return await anext(batches)
+
+    seen = []
+    while sum(len(batch.events) for batch in seen) < count:
+        if inspect.isasyncgen(batches):
+            seen.append(asyncio.run_coroutine_threadsafe(receive(), LOOP).result())
+        else:
+            seen.append(next(batches))
+    return [dataclasses.asdict(batch) for batch in seen]
 
 
 def serve(client, routes, mount=None, **settings):

@@ -13,8 +13,8 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 use writ_client::{
-    Check, Client, ColumnType, Context, Dialect, Error, InvalidSetting, PlanRequest, SignedRequest,
-    Stage, Subject, Wait,
+    Changes, Check, Client, ColumnType, Context, Dialect, Error, InvalidSetting, PlanRequest,
+    SignedRequest, Stage, Subject, Wait,
     middleware::{Access, Route, WritLayer},
 };
 
@@ -88,10 +88,28 @@ async fn call(client: Client, name: &str, fields: &Value) -> Result<Value, Error
             let outcome = client.wait(&wait(fields)).await?;
             return Ok(json!({"truthy": outcome.propagated, "answer": outcome}));
         }
+        "cursor" => return Ok(json!({"answer": client.cursor().await?})),
+        "changes" => {
+            let wait = Duration::from_millis(get(fields, "wait_ms"));
+            let after = text(&fields["after"]);
+            let request = Changes { wait, limit: get(fields, "limit"), ..Changes::after(after) };
+            return Ok(json!({"truthy": true, "answer": client.changes(&request).await?}));
+        }
+        "watch" => return watch(client, fields).await,
         "authorize" => client.authorize(&check(fields)).await?,
         _ => client.check(&check(fields)).await?,
     };
     Ok(json!({"truthy": decision.allowed, "answer": decision}))
+}
+
+async fn watch(client: Client, fields: &Value) -> Result<Value, Error> {
+    let (mut watch, mut batches, mut count) = (client.watch(get(fields, "after")), Vec::new(), 0);
+    while count < get::<usize>(fields, "events") {
+        let batch = watch.next().await?;
+        count += batch.events.len();
+        batches.push(batch);
+    }
+    Ok(json!({"answer": batches}))
 }
 
 async fn serve(client: Client, fields: &Value) -> Result<Value, InvalidSetting> {
@@ -127,6 +145,7 @@ fn failure(error: Error) -> Value {
             json!({"error": "refused", "status": status, "text": text})
         }
         Error::TokenRefused { .. } => json!({"error": "token_refused", "text": text}),
+        Error::CursorExpired { .. } => json!({"error": "cursor_expired", "text": text}),
         _ => json!({"error": "unavailable", "text": text}),
     }
 }
