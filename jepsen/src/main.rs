@@ -124,6 +124,8 @@ async fn run_scenarios(arguments: &RunArgs) -> Result<ExitCode> {
         sandbox::check_requirements(scenario, namespaces)?;
     }
     let version = system::run(&binary, &["--version"]).await?.trim().to_owned();
+    let has = async |command| system::run(&binary, &[command, "--help"]).await.is_ok();
+    let (has_grants, has_feed) = (has("grant").await, has("watch").await);
     let _output = sandbox::SudoOutput::before_creating(&out);
     let mut supervisor = sandbox::Supervisor::new()?;
     let mut worst = Validity::Valid;
@@ -147,6 +149,8 @@ async fn run_scenarios(arguments: &RunArgs) -> Result<ExitCode> {
             namespaces,
             faults: scenario.faults().collect(),
             freshness: scenario.freshness,
+            has_grants,
+            has_feed,
         };
         say(&format!("{}: {plan}", scenario.name));
         let out = if arguments.all { out.join(scenario.name) } else { out.clone() };

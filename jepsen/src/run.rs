@@ -35,6 +35,12 @@ pub(crate) struct Plan {
     /// The faults that must take effect.
     pub(crate) faults: std::collections::BTreeSet<Fault>,
     pub(crate) freshness: Freshness,
+    /// Whether the binary has `writ grant`. Earlier releases do not.
+    #[serde(default)]
+    pub(crate) has_grants: bool,
+    /// Whether the binary has `writ watch`, and with it the change feed.
+    #[serde(default)]
+    pub(crate) has_feed: bool,
 }
 
 /// The setting that stops a cut-off replica from answering.

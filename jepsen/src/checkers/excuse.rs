@@ -15,6 +15,12 @@ pub(crate) enum Excuse {
     StoppedWriter,
     /// The harness was too slow to use a connection before the node closed it.
     StalledHarness,
+    /// The node's clock was slow by more than the time since the grant's end.
+    SlowClock,
+    /// The writer's clock was fast by at least the excess of the grant's end.
+    FastClock,
+    /// The feed told the consumer to list again, and the listing covers the change.
+    ListedAgain,
 }
 
 impl fmt::Display for Excuse {
@@ -24,6 +30,9 @@ impl fmt::Display for Excuse {
             Self::StrandedReplica => "stranded replicas",
             Self::StoppedWriter => "stopped writers",
             Self::StalledHarness => "stalls of the harness",
+            Self::SlowClock => "slow clocks",
+            Self::FastClock => "fast clocks",
+            Self::ListedAgain => "listings",
         })
     }
 }

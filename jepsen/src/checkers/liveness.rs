@@ -59,7 +59,7 @@ pub(super) fn recovery<'h>(history: &'h History, verdict: &mut Verdict<'h>) {
 
 pub(super) fn coverage<'h>(history: &'h History, verdict: &mut Verdict<'h>) {
     verdict.examined = history.plan.faults.len() + 1;
-    let successes = history.ops.iter().filter(|op| op.is_ok()).count();
+    let successes = history.ops.iter().filter(|op| op.is_ok() && op.f.is_load()).count();
     if successes < SUCCESSES_MIN {
         verdict.gap = Some(format!("only {successes} operations succeeded"));
     }
@@ -73,7 +73,8 @@ pub(super) fn coverage<'h>(history: &'h History, verdict: &mut Verdict<'h>) {
 }
 
 fn had_load(history: &History, window: &Window) -> bool {
-    let ops = history.between(window.injected, window.heal);
+    let during = history.between(window.injected, window.heal).iter();
+    let ops: Vec<&Op> = during.filter(|op| op.f.is_load()).collect();
     let stops_all = window.fault.stops_target() && window.nodes.len() == history.plan.hosts().len();
     let successes = ops.iter().filter(|op| op.is_ok() && op.end < window.heal).count();
     ops.len() >= OPS_PER_FAULT_MIN && (stops_all || successes >= SUCCESSES_PER_FAULT_MIN)

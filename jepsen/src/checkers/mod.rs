@@ -6,6 +6,8 @@
 mod access;
 mod control;
 mod excuse;
+mod feed;
+mod grants;
 mod liveness;
 mod state;
 #[cfg(test)]
@@ -41,6 +43,8 @@ const CHECKERS: &[Checker] = &[
     checker("revocation", "No node allows after an awaited revocation", access::revocation),
     checker("races", "No race with a revocation widens access", access::races),
     checker("offboarding", "A disabled user keeps no access", access::offboarding),
+    checker("grants", "No node allows after a grant's end", grants::grants),
+    checker("feed", "A consumer sees every change, and causes first", feed::feed),
     checker("freshness", "A cut-off replica stops answering in time", access::freshness),
     checker("names", "A confirmed name has one owner", control::names),
     checker("linearizable", "Changes through Raft are linearizable", control::linearizable),
@@ -56,8 +60,12 @@ const fn checker(name: &'static str, promise: &'static str, check: Check) -> Che
 pub(crate) type Verdicts<'h> = [(&'static Checker, Verdict<'h>)];
 
 pub(crate) fn check(history: &History) -> Vec<(&'static Checker, Verdict<'_>)> {
-    let has_limit = history.plan.freshness.limit_ms().is_some();
-    let applicable = CHECKERS.iter().filter(|checker| has_limit || checker.name != "freshness");
+    let applicable = CHECKERS.iter().filter(|checker| match checker.name {
+        "freshness" => history.plan.freshness.limit_ms().is_some(),
+        "grants" => history.plan.has_grants,
+        "feed" => history.plan.has_feed,
+        _ => true,
+    });
     let run = |checker: &'static Checker| {
         let mut verdict = Verdict::default();
         (checker.check)(history, &mut verdict);
@@ -80,6 +88,8 @@ pub(crate) struct Verdict<'h> {
     pub(crate) examples: Vec<Anomaly<'h>>,
     /// The reason why the history cannot show that the promise held.
     gap: Option<String>,
+    /// Figures that show that the examined cases were hard ones.
+    evidence: Vec<String>,
 }
 
 pub(crate) struct Anomaly<'h> {
@@ -100,7 +110,7 @@ impl<'h> Verdict<'h> {
     }
 
     pub(crate) fn summary(&self) -> String {
-        let Self { examined, excuses, anomalies, examples, gap } = self;
+        let Self { examined, excuses, anomalies, examples, gap, evidence } = self;
         let mut summary = match (examples.first(), gap) {
             (Some(first), _) => format!("{anomalies} of {examined} failed: {}", first.message),
             (None, Some(gap)) => gap.clone(),
@@ -108,6 +118,7 @@ impl<'h> Verdict<'h> {
         };
         summary
             .extend(excuses.iter().map(|(excuse, count)| format!(", {count} excused by {excuse}")));
+        summary.extend(evidence.iter().map(|figure| format!("; {figure}")));
         summary
     }
 

@@ -63,7 +63,7 @@ fn parse(lines: &str) -> History {
         };
         match (words[2], words[3]) {
             ("fault", fault) => {
-                let value = json!({"fault": fault, "nodes": nodes, "result": value["result"]});
+                (value["fault"], value["nodes"]) = (json!(fault), json!(nodes));
                 for (time, f) in
                     [(start, "inject"), (start, "injected"), (end, "heal"), (end, "healed")]
                 {

@@ -46,6 +46,14 @@ impl Request {
         Self::post("writ", path, body.to_string())
     }
 
+    /// Sorts and encodes the query as SigV4 does, if no value has a space or an asterisk.
+    pub(crate) fn get(path: &str, parameters: &[(&str, &str)]) -> Self {
+        let sorted: std::collections::BTreeSet<_> = parameters.iter().collect();
+        let query = form_urlencoded::Serializer::new(String::new()).extend_pairs(sorted).finish();
+        let path = format!("{path}?{}", query.replace("%7E", "~"));
+        Self { service: "writ", method: http::Method::GET, path, ..Self::default() }
+    }
+
     pub(crate) fn signed_with(self, key: &AccessKey) -> Self {
         Self { key: Some(key.clone()), ..self }
     }

@@ -14,7 +14,7 @@ pub(crate) struct AccessKey {
 }
 
 impl AccessKey {
-    /// Returns the headers that authenticate a request without a query string.
+    /// Returns the headers that authenticate a request. A query in `path` must be canonical.
     pub(crate) fn sign(
         &self,
         service: &str,
@@ -27,6 +27,7 @@ impl AccessKey {
         let day = format!("{}{:02}{:02}", now.year(), u8::from(now.month()), now.day());
         let time = format!("{day}T{:02}{:02}{:02}Z", now.hour(), now.minute(), now.second());
         let scope = format!("{day}/us-east-1/{service}/aws4_request");
+        let (path, query) = path.split_once('?').unwrap_or((path, ""));
         // The colon is the only reserved character in Writ's path prefixes.
         let path = path.replace(':', "%3A");
         let mut headers = vec![("host", host.to_owned()), ("x-amz-date", time.clone())];
@@ -36,7 +37,7 @@ impl AccessKey {
         let signed = headers.iter().map(|(name, _)| *name).collect::<Vec<_>>().join(";");
         let lines: String =
             headers.iter().map(|(name, value)| format!("{name}:{value}\n")).collect();
-        let request = format!("{method}\n{path}\n\n{lines}\n{signed}\n{}", hash(body));
+        let request = format!("{method}\n{path}\n{query}\n{lines}\n{signed}\n{}", hash(body));
         let text = format!("AWS4-HMAC-SHA256\n{time}\n{scope}\n{}", hash(&request));
         let key = scope.split('/').fold(format!("AWS4{}", self.secret).into_bytes(), hmac);
         let signature = HEXLOWER.encode(&hmac(key, &text));

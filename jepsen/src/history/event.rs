@@ -68,6 +68,17 @@ pub(crate) enum Function {
     Obtain,
     /// Tests whether the credential `key` authenticates, or lets a node join.
     Use,
+    /// Gives the user `key` access for `duration_ms`. The reply has `ends_ms`.
+    GrantFor,
+    /// Sets the end of that grant anew, with the same fields.
+    Extend,
+    /// Tests whether the role session that the user `key` obtained through its grant works.
+    UseSession,
+    /// Reads the next batch of the consumer `key`. `keys` has its calls on users, as `ACTION:USER`.
+    /// If `text` is `reset` or `expired`, the consumer then found the users in `listed`.
+    Poll,
+    /// A `Poll` after convergence. `result` says whether the feed has nothing more.
+    FinalPoll,
     /// Creates a user with the contested name `key` through `/~confirmed/`. `text` is its id.
     Claim,
     /// Sets the alias of the account `key` to `text`.
@@ -105,12 +116,15 @@ pub(crate) enum Function {
 }
 
 impl Function {
+    /// Whether the call counts as load during a fault. Consumers poll even an idle cluster.
+    pub(crate) fn is_load(self) -> bool {
+        !matches!(self, Self::Poll | Self::FinalPoll)
+    }
+
     pub(crate) fn is_write(self) -> bool {
         use Function::*;
-        matches!(
-            self,
-            Add | Remove | Grant | Revoke | Regrant | Disable | Claim | SetAlias | DeleteAlias
-        )
+        matches!(self, Add | Remove | Grant | Revoke | Regrant | GrantFor | Extend | Disable)
+            || matches!(self, Claim | SetAlias | DeleteAlias)
     }
 }
 
@@ -138,6 +152,11 @@ pub(crate) struct Value {
     pub(crate) nodes: Vec<Host>,
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) duration_ms: u64,
+    /// On the clock of the events' `time`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) ends_ms: u64,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) listed: Vec<String>,
 }
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {

@@ -6,7 +6,7 @@ use std::{
     fs::File,
     io::{self, BufWriter, Write},
     path::Path,
-    time::Instant,
+    time::{Duration, Instant, UNIX_EPOCH},
 };
 
 use serde_json::Value as Json;
@@ -14,14 +14,14 @@ use serde_json::Value as Json;
 use super::{Event, Function, Host, Process, Status, Value};
 
 pub(crate) struct Recorder {
-    start: Instant,
+    pub(crate) start: Instant,
     json: BufWriter<File>,
     edn: BufWriter<File>,
     failure: Option<io::Error>,
     next_index: u64,
     next_process: u64,
     idle: Vec<Process>,
-    /// The number of operations that clients have begun.
+    /// The number of operations of the load that clients have begun.
     pub(crate) invoked: usize,
 }
 
@@ -45,7 +45,7 @@ impl Recorder {
             self.next_process += 1;
             Process::Client(self.next_process - 1)
         });
-        self.invoked += 1;
+        self.invoked += usize::from(f.is_load());
         let status = Status::Invoke;
         self.append(Event { index: 0, status, process, f, value, time: 0, node, error: None })
     }
@@ -60,6 +60,16 @@ impl Recorder {
     pub(crate) fn nemesis(&mut self, f: Function, value: Value) {
         let (status, process) = (Status::Info, Process::Nemesis);
         self.append(Event { index: 0, status, process, f, value, time: 0, node: 0, error: None });
+    }
+
+    /// Converts a true time since 1970 to the history's clock, and rounds it up.
+    pub(crate) fn since_start_ms(&self, unix_ms: u64) -> u64 {
+        // The harness can lose the CPU between two readings, which only makes a result later.
+        let convert = |_| {
+            let now = UNIX_EPOCH.elapsed().unwrap_or_default();
+            (Duration::from_millis(unix_ms) + self.start.elapsed()).saturating_sub(now)
+        };
+        (0..3).map(convert).min().unwrap_or_default().as_nanos().div_ceil(1_000_000) as u64
     }
 
     /// Flushes both files, and fails if any earlier event could not be written.

@@ -24,7 +24,7 @@ use crate::{
     run::{Freshness, Run, Stuck},
     scenarios::Scenario,
     system::{PATIENCE, poll, retry},
-    workloads::{Call, Leaver, Workloads},
+    workloads::{Call, Leaver, TimedGrant, Workloads},
 };
 
 /// A step whose fault had no effect is tried this many times in all.
@@ -77,12 +77,13 @@ impl Nemesis<'_> {
             run.sync_raft().await.map_err(Stuck::wrap)?;
             settle(run).await?;
         }
+        let mut grants = self.workloads.start_grants().await.map_err(Stuck::wrap)?;
         let mut active = Vec::new();
         for fault in faults {
             let (action, targets) = action::choose(*fault, run.plan, order, &mut self.rng);
             active.push(Injection::start(run, *fault, action, targets).await?);
             let leavers = if active.len() == 1 { &mut leavers[..] } else { &mut [] };
-            self.hold(&active, leavers).await;
+            self.hold(&active, leavers, &mut grants).await;
             if matches!(fault, Fault::IsolateReplica | Fault::EvictReplica) {
                 self.outlast_freshness(active[0].targets[0]).await?;
             }
@@ -96,6 +97,7 @@ impl Nemesis<'_> {
         }
         tokio::try_join!(run.cluster.await_ready(), run.converge()).map_err(Stuck::wrap)?;
         active.iter().for_each(|injection| injection.record(Function::Healed, None));
+        self.workloads.outlast_grants(&mut grants, &[], &run.cluster.hosts()).await;
         self.workloads.follow_up(leavers).await.map_err(Stuck::wrap)?;
         // This deletes the leavers' doubted keys, so it must follow the attempts to use them.
         for rotation in active.iter().filter_map(|injection| injection.rotation.as_ref()) {
@@ -105,7 +107,12 @@ impl Nemesis<'_> {
         Ok(took_effect)
     }
 
-    async fn hold(&mut self, active: &[Injection<'_>], leavers: &mut [Leaver]) {
+    async fn hold(
+        &mut self,
+        active: &[Injection<'_>],
+        leavers: &mut [Leaver],
+        grants: &mut [TimedGrant],
+    ) {
         let run = self.run;
         let invoked = || run.recorder.borrow().invoked;
         let enough = invoked() + OPS_PER_FAULT_MIN;
@@ -117,10 +124,12 @@ impl Nemesis<'_> {
             (_, false) => 4000,
         };
         let stopping = || active.iter().filter(|injection| injection.fault.stops_target());
-        let mut live = run.cluster.writers();
-        live.retain(|host| !stopping().any(|injection| injection.targets.contains(host)));
+        let runs = |host: &Host| !stopping().any(|injection| injection.targets.contains(host));
+        let [live, hosts] = [run.cluster.writers(), run.cluster.hosts()]
+            .map(|hosts| hosts.into_iter().filter(runs).collect::<Vec<_>>());
         let held = sleep(Duration::from_millis(self.rng.u64(longest_ms / 2..longest_ms)));
-        tokio::join!(held, self.workloads.dismiss(leavers, &live));
+        let ended = self.workloads.outlast_grants(grants, &live, &hosts);
+        tokio::join!(held, ended, self.workloads.dismiss(leavers, &live));
         // The fault stays until these writes return. A writer that blocks until the network heals
         // therefore times out.
         let probe = async |host| Call::add(&run.unique("probe")).send(run, host).await;

@@ -13,7 +13,7 @@ use crate::{
     system::retry,
 };
 
-const ACTION: &str = "s3:GetObject";
+pub(super) const ACTION: &str = "s3:GetObject";
 /// The name of the group, the managed policy and the inline policies that allow [`ACTION`].
 const READERS: &str = "readers";
 /// Grants wait in a queue, so that a revocation during a fault finds one that every node has.
@@ -231,7 +231,7 @@ pub(super) fn is_allowed(request: &Request, reply: &Reply) -> Result<bool, Failu
     reply.flag("allowed")
 }
 
-fn http_check(user: &str) -> Request {
+pub(super) fn http_check(user: &str) -> Request {
     let body = json!({"principal": arn(user), "action": ACTION, "resource": "arn:aws:s3:::a/b"});
     Request::json("/v1/check", &body)
 }

@@ -91,6 +91,10 @@ impl Call {
             value.result = Some(reply.true_unless("NoSuchEntity")?);
         } else if matches!(self.f, Check | FinalCheck | Use) {
             value.result = Some(super::access::is_allowed(&self.request, reply)?);
+        } else if self.f == UseSession {
+            let refusals = ["ExpiredToken", "InvalidClientTokenId", "AccessDenied"];
+            let is_refused = refusals.contains(&reply.element("Code"));
+            value.result = Some(!is_refused && reply.success().map(|_| true)?);
         } else if self.f == Wait {
             value.result = Some(reply.flag("propagated")?);
         } else {

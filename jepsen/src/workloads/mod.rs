@@ -2,7 +2,9 @@
 
 mod access;
 mod call;
+mod feed;
 mod final_reads;
+mod grants;
 mod offboarding;
 mod register;
 mod users;
@@ -21,8 +23,8 @@ use tokio::{
     time::{Instant, sleep_until},
 };
 
-use self::{access::Grant, offboarding::Credential, register::Register};
-pub(crate) use self::{call::Call, final_reads::dump, offboarding::Leaver};
+use self::{access::Grant, feed::Consumer, offboarding::Credential, register::Register};
+pub(crate) use self::{call::Call, final_reads::dump, grants::TimedGrant, offboarding::Leaver};
 use crate::{client::sigv4::AccessKey, history::Host, run::Run, stalls, system::retry};
 
 #[derive(Clone, Copy, Debug)]
@@ -67,6 +69,7 @@ pub(crate) struct Workloads<'a> {
     accomplice: AccessKey,
     /// The tokens that leavers obtained, oldest first.
     join_tokens: RefCell<Vec<Credential<String>>>,
+    consumers: Vec<Consumer>,
     /// The calls to send to every node at the end.
     final_calls: RefCell<Vec<Call>>,
 }
@@ -86,22 +89,27 @@ impl<'a> Workloads<'a> {
             register: Mutex::default(),
             accomplice: AccessKey::default(),
             join_tokens: RefCell::default(),
+            consumers: Vec::new(),
             final_calls: RefCell::default(),
         };
         workloads.prepare_offboarding().await?;
+        workloads.prepare_grants().await?;
         workloads.prepare_access().await?;
+        if run.plan.has_feed {
+            workloads.prepare_feed().await?;
+        }
         retry("a first revocation", async || workloads.revocation_round().await).await?;
         Ok(workloads)
     }
 
     /// Runs all clients until `stop`, and lets them complete their rounds.
     pub(crate) async fn drive(&self) {
-        join_all(MIX.map(async |(workload, rounds, clients)| {
+        let rounds = join_all(MIX.map(async |(workload, rounds, clients)| {
             let period = Duration::from_secs(1000) / (rounds * self.run.plan.rate);
             let next = Cell::new(Instant::now());
             join_all((0..clients).map(|client| self.client(workload, client, period, &next))).await
-        }))
-        .await;
+        }));
+        tokio::join!(rounds, self.consume());
     }
 
     pub(crate) fn stop(&self) {
@@ -115,7 +123,11 @@ impl<'a> Workloads<'a> {
             retry(&goal, async || self.round(workload, 0).await).await?;
         }
         self.finish_offboarding().await?;
+        if self.run.plan.faults.is_empty() {
+            self.finish_grants().await?;
+        }
         self.read_final_state().await?;
+        self.drain_feed().await?;
         self.try_joins().await;
         Ok(())
     }

@@ -20,7 +20,7 @@ use crate::{
 
 const ADMINISTRATOR: (&str, &str) = ("PolicyArn", "arn:aws:iam::aws:policy/AdministratorAccess");
 /// A role that trusts the account and may do everything.
-const OPS: &str = "ops";
+pub(super) const OPS: &str = "ops";
 /// A user without policies, which a leaver can name in a trust policy.
 const ACCOMPLICE: &str = "accomplice";
 /// A join token needs Raft, so a writer without a quorum would hold up the step.
@@ -263,7 +263,7 @@ async fn create_role(run: &Run<'_>, host: Host, name: &str, trusted: &str) -> Re
     Ok(())
 }
 
-fn assume_role(role: &str) -> Request {
+pub(super) fn assume_role(role: &str) -> Request {
     let arn = format!("arn:aws:iam::{ACCOUNT}:role/{role}");
     Request::sts("AssumeRole", &[("RoleArn", &arn), ("RoleSessionName", "leaver")])
 }
