@@ -22,6 +22,7 @@ struct Bug {
 }
 
 const DISPATCH: &str = "crates/server/src/service/dispatch.rs";
+const JOURNAL: &str = "crates/node/src/feed/journal.rs";
 
 const BUGS: &[Bug] = &[
     Bug {
@@ -127,6 +128,47 @@ const BUGS: &[Bug] = &[
             "crates/identity/src/authority/mod.rs",
             "identity.doubts().view(key).is_none()",
             "true",
+        )],
+    },
+    Bug {
+        name: "grant-ends-only-by-removal",
+        scenario: "partitions",
+        checker: "grants",
+        edits: &[(
+            "crates/identity/src/authz/profile.rs",
+            "prepared.ends.is_some_and(|ends| now < ends)",
+            "prepared.ends.is_some()",
+        )],
+    },
+    Bug {
+        name: "session-outlasts-grant",
+        scenario: "partitions",
+        checker: "grants",
+        edits: &[(
+            "crates/identity/src/authority/needs.rs",
+            "self.0.first().map(|need| need.ends)",
+            "None",
+        )],
+    },
+    Bug {
+        name: "feed-resumes-by-position",
+        scenario: "partitions",
+        checker: "feed",
+        edits: &[(
+            JOURNAL,
+            "self.entries.partition_point(|(entry, _)| entry.is_known_to(cursor))",
+            "self.entries.partition_point(|(entry, _)| { \
+             entry.is_known_to(cursor) || !dominates(&entry.decode().0.vector, cursor.seen()) })",
+        )],
+    },
+    Bug {
+        name: "feed-newest-first",
+        scenario: "steady",
+        checker: "feed",
+        edits: &[(
+            JOURNAL,
+            "Page { is_complete: true, ..page }",
+            "page.events.reverse(); Page { is_complete: true, ..page }",
         )],
     },
     Bug {

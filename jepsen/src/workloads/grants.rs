@@ -24,7 +24,7 @@ use crate::{
 
 /// The name of the group and of the managed policy that allow [`ACTION`] and `sts:AssumeRole`.
 const ON_CALL: &str = "on-call";
-/// The duration of an extension, and of a grant unless the machine is too slow for that.
+/// The duration of a grant or an extension, unless the machine is too slow for that.
 const SHORTEST: Duration = Duration::from_secs(2);
 const LONGEST: Duration = Duration::from_secs(16);
 /// A grant must have this much time left for the injection of a fault.
@@ -91,9 +91,12 @@ impl Workloads<'_> {
             if std::mem::take(&mut grant.awaits_extension)
                 && let Some(writer) = fastrand::choice(writers)
             {
-                let end = self.set_end(Function::Extend, grant, *writer, SHORTEST).await;
+                // A writer refuses an extension that would shorten the grant.
+                let left = first_end.saturating_duration_since(Instant::now());
+                let duration = SHORTEST.max(Duration::from_secs(left.as_secs() + 1));
+                let end = self.set_end(Function::Extend, grant, *writer, duration).await;
                 // A writer's wrong clock must not hold up the step.
-                grant.end = end.unwrap_or(first_end).min(Instant::now() + SHORTEST).max(first_end);
+                grant.end = end.unwrap_or(first_end).min(Instant::now() + duration).max(first_end);
             }
             let ends = [first_end].into_iter().chain((grant.end > first_end).then_some(grant.end));
             for end in ends {
