@@ -5,6 +5,7 @@ use std::{ffi::OsStr, process::Stdio, time::Duration};
 use anyhow::{Context as _, Result, bail, ensure};
 use rustix::process::Pid;
 use tokio::{
+    io::AsyncReadExt as _,
     process::{Child, Command},
     time::{Instant, sleep, timeout_at},
 };
@@ -26,6 +27,20 @@ pub(crate) async fn output(command: &mut Command) -> Result<String> {
     let stderr = String::from_utf8_lossy(&output.stderr);
     ensure!(output.status.success(), "{program:?} failed: {}", stderr.trim());
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+}
+
+/// Returns the JSON value that a program prints first, and then kills the program.
+pub(crate) async fn first_json(command: &mut Command) -> Result<serde_json::Value> {
+    command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    let mut child = command.kill_on_drop(true).spawn().context("cannot run a program")?;
+    let (mut stdout, mut printed) = (child.stdout.take().context("no pipe")?, Vec::new());
+    while stdout.read_buf(&mut printed).await? > 0 {
+        if let Ok(value) = serde_json::from_slice(&printed) {
+            return Ok(value);
+        }
+    }
+    let stderr = child.wait_with_output().await?.stderr;
+    bail!("the program printed no JSON: {}", String::from_utf8_lossy(&stderr).trim())
 }
 
 /// Returns `None` once the child was reaped, because its id may then belong to another process.

@@ -279,13 +279,23 @@ impl<'a> Cluster<'a> {
         host: Host,
         arguments: &[&str],
     ) -> Result<String> {
+        system::output(&mut self.operator(key, host, arguments)).await
+    }
+
+    /// Returns the JSON reply of a change, without the command's wait for the other nodes.
+    pub(crate) async fn change(&self, host: Host, arguments: &[&str]) -> Result<serde_json::Value> {
+        system::first_json(self.operator(self.root.get(), host, arguments).args(["-o", "json"]))
+            .await
+    }
+
+    fn operator(&self, key: Option<&AccessKey>, host: Host, arguments: &[&str]) -> Command {
         let mut command = self.writ(0);
         command.args(arguments).arg(format!("--endpoint={}", self.network.grpc(host)));
         command.env("WRIT_CONTEXT_FILE", "context.toml");
         if let Some(AccessKey { id, secret, .. }) = key {
             command.env("AWS_ACCESS_KEY_ID", id).env("AWS_SECRET_ACCESS_KEY", secret);
         }
-        system::output(&mut command).await
+        command
     }
 
     /// Starts a read replica with a join token, and returns whether node 1 admits it.

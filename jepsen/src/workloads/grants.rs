@@ -152,11 +152,9 @@ impl Workloads<'_> {
         let (run, seconds) = (self.run, format!("--for={}s", duration.as_secs()));
         let mut arguments = vec!["grant"];
         arguments.extend((f == Function::Extend).then_some("extend"));
-        arguments.extend(["--user", &grant.user, &grant.access, &seconds]);
-        arguments.extend(["--reason=jepsen", "-o", "json"]);
+        arguments.extend(["--user", &grant.user, &grant.access, &seconds, "--reason=jepsen"]);
         let command = async || {
-            let printed = run.cluster.operate(writer, &arguments).await?;
-            let reply: serde_json::Value = serde_json::from_str(&printed)?;
+            let reply = run.cluster.change(writer, &arguments).await?;
             reply["ends_ms"].as_u64().context("no field `ends_ms`")
         };
         let perform = async |value: &mut Value| {

@@ -83,8 +83,9 @@ def user_of(event):
 
 
 def create(cluster, *names):
+    iam = cluster.iam(1)
     for name in names:
-        cluster.iam(1).create_user(UserName=name)
+        iam.create_user(UserName=name)
 
 
 def test_a_watch_prints_events_and_resumes_after_ctrl_c(cluster, watch):
