@@ -34,8 +34,8 @@ export class TokenRefusedError extends RefusedError {
 }
 
 /**
- * The cursor is too old for every node that answered, so changes were missed. Take a new cursor, and
- * then read your entities again.
+ * The cursor is too old for every node that answered, so changes were missed. Take a new cursor,
+ * and then read your entities again.
  */
 export class CursorExpiredError extends WritError {
   override name = "CursorExpiredError";

@@ -3,8 +3,8 @@
  *
  * An answer covers every answer that the client returned before the call began. A reply's token
  * replaces the tokens of its request, so the client holds at most one token per concurrent call.
- * Likewise, a batch of changes replaces the token of the batch before it, so the client holds at most
- * one token per consumer.
+ * Likewise, a batch of changes replaces the token of the batch before it, so the client holds at
+ * most one token per consumer.
  */
 
 import { TokenRefusedError } from "./errors.js";

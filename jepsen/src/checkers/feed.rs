@@ -112,8 +112,8 @@ impl<'h> Stream<'h> {
         }
     }
 
-    /// Whether a listing up to the poll `by` showed the write's outcome. It cannot show a revocation,
-    /// so any listing that may have followed one counts.
+    /// Whether a listing up to the poll `by` showed the write's outcome. It cannot show a
+    /// revocation, so any listing that may have followed one counts.
     fn listed(&self, history: &History, write: &Op, by: &Op) -> bool {
         let user = &write.value.key;
         self.listings.iter().any(|(poll, users)| {

@@ -6,7 +6,7 @@ use super::{Excuse, Verdict};
 use crate::history::{Fault, Function, Function::*, History, Op, name};
 
 const MS: u64 = 1_000_000;
-/// libfaketime reads a node's offset at most once in each whole second, so a change comes this late.
+/// libfaketime reads a node's offset once in each whole second, so a change can come this late.
 const CLOCK_CACHE: u64 = 2000 * MS;
 /// Covers the rounding of a reported end to the history's clock.
 const ROUNDING: u64 = 5 * MS;

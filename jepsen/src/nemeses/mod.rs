@@ -130,6 +130,8 @@ impl Nemesis<'_> {
         let held = sleep(Duration::from_millis(self.rng.u64(longest_ms / 2..longest_ms)));
         let ended = self.workloads.outlast_grants(grants, &live, &hosts);
         tokio::join!(held, ended, self.workloads.dismiss(leavers, &live));
+        // A node needs a moment to notice a clock jump.
+        self.workloads.outlast_grants(grants, &[], &hosts).await;
         // The fault stays until these writes return. A writer that blocks until the network heals
         // therefore times out.
         let probe = async |host| Call::add(&run.unique("probe")).send(run, host).await;

@@ -1,7 +1,7 @@
 //! Posts events to a receiver, in the format of Standard Webhooks.
 //!
-//! **Invariants.** A delivery ends only with a 2xx or a 410, so no later event overtakes it. Messages
-//! name only the receiver's origin, because a path or a query often holds a secret.
+//! **Invariants.** A delivery ends only with a 2xx or a 410, so no later event overtakes it. A
+//! message names only the receiver's origin, because a path or a query often holds a secret.
 
 use std::{
     path::Path,
