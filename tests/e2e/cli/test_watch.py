@@ -19,6 +19,8 @@ from support.webhooks import Receiver
 SECRET, NEXT_SECRET, OTHER_SECRET = (
     "whsec_" + base64.b64encode(letter * 32).decode() for letter in (b"a", b"b", b"c")
 )
+# Few changes with this path fill a journal.
+LONG_PATH = f"/{'p' * 500}/"
 SIGNING = {"WRIT_WEBHOOK_SECRET": SECRET}
 
 
@@ -82,10 +84,10 @@ def user_of(event):
     return event["arn"].rpartition("/")[2]
 
 
-def create(cluster, *names):
+def create(cluster, *names, path="/"):
     iam = cluster.iam(1)
     for name in names:
-        iam.create_user(UserName=name)
+        iam.create_user(UserName=name, Path=path)
 
 
 def test_a_watch_prints_events_and_resumes_after_ctrl_c(cluster, watch):
@@ -245,14 +247,14 @@ def test_a_cursor_is_too_old_only_if_every_node_says_so(cluster, watch, tmp_path
     file = tmp_path / "cursor"
     watch("--cursor-file", file).end(signal.SIGKILL)
     cursor = file.read_text().strip()
-    create(cluster, *(f"early-{number}" for number in range(25)))
-    cluster.wait()
+    create(cluster, *(f"early-{number}" for number in range(8)), path=LONG_PATH)
+    cluster.wait("--timeout=60s")
     done = cluster.writ("watch", "--after", cursor, "--endpoint", cluster.grpc(REPLICA))
     assert done.returncode == 1 and "without --after" in done.stderr, done.stderr
-    watch("--after", cursor).prints("user/early-0 ")
+    watch("--after", cursor).prints("/early-0 ")
 
-    create(cluster, *(f"late-{number}" for number in range(70)))
-    cluster.wait()
+    create(cluster, *(f"late-{number}" for number in range(24)), path=LONG_PATH)
+    cluster.wait("--timeout=60s")
     done = cluster.writ("watch", "--cursor-file", file)
     assert done.returncode == 1 and f"To start afresh, delete `{file}`" in done.stderr, done.stderr
     assert all(cluster.grpc(number) in done.stderr for number in cluster.numbers())

@@ -156,7 +156,7 @@ def test_the_feed_names_a_change_and_refuses_a_bad_cursor(driver, cluster, api_k
     client = driver.client([cluster.endpoint(REPLICA)], api_key)
     cursor = client.call("cursor")["answer"]
     arn = cluster.iam(1, prefix="~all").create_user(UserName=f"new-{driver.name}")["User"]["Arn"]
-    batch = client.call("changes", after=cursor, wait_ms=60_000)["answer"]
+    batch = client.call("changes", after=cursor, wait_ms=50_000)["answer"]
     assert ("call", "CreateUser", arn) in [
         (event["cause"], event["action"], event["arn"]) for event in batch["events"]
     ]
