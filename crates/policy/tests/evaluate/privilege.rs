@@ -154,7 +154,13 @@ fn every_writ_action_that_the_code_authorizes_is_classified() {
         collect_actions(&crates.join(name).join("src"), &mut actions);
     }
     assert!(actions.contains("writ:CreateBackup") && actions.contains("writ:LoadManagedPolicies"));
-    actions.retain(|action| Privilege::listed(action).is_none());
+    let catalog = policy::catalog::Catalog::built_in();
+    let is_unclassified = |literal: &str| {
+        let mut keys = catalog.services().flat_map(|service| service.condition_keys());
+        Privilege::listed(literal).is_none() && keys.all(|key| key.name != literal)
+    };
+    assert!(is_unclassified("writ:ActionOfALaterRelease"));
+    actions.retain(|action| is_unclassified(action));
     assert!(actions.is_empty(), "add {actions:?} to the table in crates/policy/src/privilege.rs");
 }
 
