@@ -67,8 +67,8 @@ const BUGS: &[Bug] = &[
         checker: "races",
         edits: &[(
             "crates/identity/src/authz/effective.rs",
-            "(link.target, applies == Applies::Whole)",
-            "(link.target, applies == Applies::Whole || edge.must().is_none())",
+            "is_member = applies == Applies::Whole;",
+            "is_member = applies == Applies::Whole || edge.must().is_none();",
         )],
     },
     Bug {

@@ -129,7 +129,11 @@ impl Feed {
             (Code::Unauthenticated, "the credentials were refused"),
         ];
         if let Some((_, verdict)) = verdicts.iter().find(|(refusal, _)| *refusal == code) {
-            return Err(Error::Refused(Status::new(code, format!("{verdict}: {message}"))));
+            let mut text = format!("{verdict}: {message}");
+            if code == Code::InvalidArgument {
+                text = format!("{text}. To start afresh, {}", self.afresh);
+            }
+            return Err(Error::Refused(Status::new(code, text)));
         }
         let failure = format!("{}: {message}", self.addresses[self.current]);
         self.current = (self.current + 1) % self.addresses.len();

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use model::{AccountId, Arn, Key, UniqueId, UniqueIdKind};
+use model::{AccountId, Arn, Key, Timestamp, UniqueId, UniqueIdKind};
 use policy::{Document, DocumentKind};
 use wire::{Message as _, v1};
 
@@ -10,7 +10,7 @@ use super::subject::Trust;
 use crate::{
     ConflictKind, EntityType, Error, Identity, NewVersion, Obstacle, PolicyChange,
     authz::{effective::PolicyRef, overlay::Overlay},
-    iam::policy::PolicyArn,
+    iam::{policy::PolicyArn, timed::Link},
     merge::conflict::{self, Choice, Resolve},
     state::{
         entity::{Entity, arn_word},
@@ -109,7 +109,12 @@ impl Owner {
 }
 
 impl Plan {
-    pub(super) fn of(identity: &Identity, account: AccountId, edit: &Edit) -> Result<Self, Error> {
+    pub(super) fn of(
+        identity: &Identity,
+        (account, now): (AccountId, Timestamp),
+        edit: &Edit,
+    ) -> Result<Self, Error> {
+        let tenure = |holder, target| Link { holder, target }.repeated(identity, now);
         let find = |arn: &PolicyArn| {
             arn.may_find(identity, account).ok_or_else(|| missing(EntityType::Policy, arn))
         };
@@ -122,6 +127,7 @@ impl Plan {
             }
             Edit::Attachments { owner, attach, detach } => {
                 let (owner, attach) = (owner.find(identity, account)?, find_all(attach)?);
+                let attach = attach.into_iter().map(|it| (it, tenure(owner, it.id()))).collect();
                 let detach = find_all(detach)?.iter().map(PolicyRef::id).collect();
                 (owner, Overlay::Attachments { owner: owner.id, attach, detach })
             }
@@ -133,7 +139,8 @@ impl Plan {
             Edit::Membership { user, group, is_member } => {
                 let user = Owner::User(user.clone()).find(identity, account)?;
                 let group = Owner::Group(group.clone()).find(identity, account)?.id;
-                (user, Overlay::Membership { user: user.id, group, is_member: *is_member })
+                let tenure = is_member.then(|| tenure(user, group));
+                (user, Overlay::Membership { user: user.id, group, tenure })
             }
             Edit::Boundary { owner, policy } => {
                 let owner = owner.find(identity, account)?;
@@ -193,16 +200,20 @@ impl Plan {
         let is_default =
             || identity.read(&DEFAULT_VERSION, owner).may().all(|one| one.text == qualifier);
         let with_document = |document| Overlay::Document { policy: owner.id, document };
+        let tenure = value.as_deref().map(|bytes| v1::Tenure::decode(bytes).unwrap_or_default());
         let after = if kind == ConflictKind::InlinePolicy {
             Some(Overlay::Inline { owner: owner.id, name: qualifier.to_owned(), document })
         } else if kind == ConflictKind::Attachment {
             policy(qualifier).map(|policy| {
-                let attach = Vec::from_iter(value.is_some().then_some(policy));
+                let attach = Vec::from_iter(tenure.map(|tenure| (policy, tenure)));
                 Overlay::Attachments { owner: owner.id, attach, detach: vec![policy.id()] }
             })
         } else if kind == ConflictKind::Membership {
-            let (user, is_member) = (owner.id, value.is_some());
-            qualifier.parse().ok().map(|group| Overlay::Membership { user, group, is_member })
+            qualifier.parse().ok().map(|group| Overlay::Membership {
+                user: owner.id,
+                group,
+                tenure,
+            })
         } else if kind == ConflictKind::Boundary {
             Some(Overlay::Boundary { owner: owner.id, policy: text.and_then(|id| policy(&id)) })
         } else if kind == ConflictKind::DefaultVersion {

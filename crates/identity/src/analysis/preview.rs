@@ -141,7 +141,7 @@ impl Preview {
         given: &[(String, Vec<String>)],
         page: &Page,
     ) -> Result<Self, Error> {
-        let (before, after, changed) = match Plan::of(identity, account, edit)? {
+        let (before, after, changed) = match Plan::of(identity, (account, now), edit)? {
             Plan::Policies { before, after, changed } => (before, after, changed),
             Plan::Trust { role, after } => {
                 let before = TrustPolicy::of(identity, role).map(|own| Trust::new(identity, own));

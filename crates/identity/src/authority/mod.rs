@@ -159,6 +159,15 @@ impl Authority {
         Self { record, grant: Secret::new(grant.unwrap_or_default()), ..plain }
     }
 
+    /// Returns the bytes to store with a credential that an ordinary write creates. A concurrent
+    /// revocation doubts that write, so it needs no record. Below feature level 3 they are empty.
+    pub(crate) fn of_write(identity: &Identity, ctx: &Ctx<'_>, needs: Needs) -> Vec<u8> {
+        if identity.feature_level() < FEATURE_LEVEL {
+            return Vec::new();
+        }
+        Self { needs, ..Self::without_grant(identity) }.issued_by(identity, ctx).encode()
+    }
+
     /// Names the issuer of a credential that is not a session.
     pub(crate) fn issued_by(self, identity: &Identity, ctx: &Ctx<'_>) -> Self {
         Self {

@@ -12,7 +12,7 @@ use wire::v1;
 use crate::{
     Ctx, Identity,
     authz::{
-        authorize::{Extra, context},
+        authorize::{Extra, context, entity_keys},
         effective::{Applies, layers_with},
         overlay::Overlay,
     },
@@ -73,6 +73,18 @@ impl Needs {
         extra: &Extra,
     ) -> Self {
         let each = actions.iter().map(|action| Self::of(identity, ctx, (action, resource), extra));
+        Self(each.flat_map(|needs| needs.0).collect())
+    }
+
+    /// [`Self::of`] for an action on an entity, under each ARN that it may have.
+    pub(crate) fn of_entity(
+        identity: &Identity,
+        ctx: &Ctx<'_>,
+        (action, entity): (&str, Entity),
+        given: Extra,
+    ) -> Self {
+        let (extra, arns) = (&entity_keys(identity, action, entity, given), identity.arns(entity));
+        let each = arns.iter().map(|arn| Self::of(identity, ctx, (action, arn.as_str()), extra));
         Self(each.flat_map(|needs| needs.0).collect())
     }
 

@@ -163,13 +163,23 @@ pub(crate) fn demand_entity(
     entity: Entity,
     given: Extra,
 ) -> Result<(), Error> {
+    let (extra, arns) = (entity_keys(identity, action, entity, given), identity.arns(entity));
+    arns.iter().try_for_each(|arn| demand(identity, ctx, action, arn.as_str(), &extra))
+}
+
+/// Returns the condition keys of an action on an entity.
+pub(crate) fn entity_keys(
+    identity: &Identity,
+    action: &str,
+    entity: Entity,
+    given: Extra,
+) -> Extra {
     // A later key replaces an earlier one.
     let mut extra = boundary::of_action(identity, action, entity);
     extra.extend(service_credential::unknown_service(action));
     extra.extend(given);
     extra.extend(resource_tags(identity, entity));
-    let arns = identity.arns(entity);
-    arns.iter().try_for_each(|arn| demand(identity, ctx, action, arn.as_str(), &extra))
+    extra
 }
 
 /// Authorizes an action of IAM on what a name names; on an ARN at the path `/` if that is nothing.

@@ -152,8 +152,8 @@ impl<T> Pool<T> {
 /// All that the policies of a principal are read from; `None` if a group or policy has a name that
 /// others contend for.
 ///
-/// INVARIANT: whatever [`layers_until`] reads is of an entity that is here. A conflict about the name
-/// of a group or policy also counts, so those names are here too.
+/// INVARIANT: whatever [`layers_until`] reads is of an entity that is here. A conflict about the
+/// name of a group or policy also counts, so those names are here too.
 fn rests_on(identity: &Identity, caller: &Caller) -> Option<Box<[Bucket]>> {
     let guard_rails = scp::rest_on(identity, caller.account).into_iter().map(of_entity);
     let mut buckets: Vec<Bucket> = guard_rails.collect();

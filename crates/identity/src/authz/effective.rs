@@ -245,18 +245,15 @@ pub(crate) fn layers_with(
     };
     let mut sources = Vec::new();
     own_sources(identity, (entity, Certainty::Must), overlay, grants, &mut sources);
-    let membership = |(id, edge): (Box<str>, Read<v1::Tenure>)| {
-        let link = Link { holder: entity, target: id.parse().ok()? };
-        let applies = Applies::of(link, &edge, grants);
-        (applies != Applies::Nothing).then_some((link.target, applies == Applies::Whole))
-    };
-    let stored: Vec<_> =
-        identity.read_all(&MEMBERSHIP, entity).into_iter().filter_map(membership).collect();
-    for (id, is_member) in overlay.memberships(entity.id, stored.into_iter()) {
+    let stored = identity.read_all(&MEMBERSHIP, entity).into_iter();
+    let stored = stored.filter_map(|(id, edge)| Some((id.parse().ok()?, edge)));
+    for (id, edge) in overlay.memberships(entity.id, stored) {
         let group = Entity { account: entity.account, id };
-        if !identity.may_exist(group) {
+        let applies = Applies::of(Link { holder: entity, target: id }, &edge, grants);
+        if applies == Applies::Nothing || !identity.may_exist(group) {
             continue;
         }
+        let is_member = applies == Applies::Whole;
         let certain = Certainty::of(is_member && identity.can_act(group));
         own_sources(identity, (group, certain), overlay, grants, &mut sources);
     }
@@ -317,15 +314,16 @@ fn own_sources(
     grants: &mut Grants<'_>,
     sources: &mut Vec<Source>,
 ) {
-    for policy in overlay.attaches(owner.id) {
-        sources.push(policy.source_with(identity, certain, overlay));
-    }
-    for (policy, edge) in identity.read_all(&ATTACHMENT, owner) {
-        let Ok(id) = policy.parse::<UniqueId>() else { continue };
-        let applies = Applies::of(Link { holder: owner, target: id }, &edge, grants);
+    let added = overlay.attaches(owner.id).iter();
+    let added = added.map(|(policy, tenure)| (*policy, Read::Known(tenure.clone())));
+    let stored = identity.read_all(&ATTACHMENT, owner).into_iter().filter_map(|(id, edge)| {
+        let id = id.parse().ok().filter(|id| !overlay.detaches(owner.id, *id))?;
+        Some((PolicyRef::of(Entity { account: owner.account, id }), edge))
+    });
+    for (policy, edge) in added.chain(stored) {
+        let applies = Applies::of(Link { holder: owner, target: policy.id() }, &edge, grants);
         let edge = certain.and(Certainty::of(applies == Applies::Whole));
-        let policy = PolicyRef::of(Entity { account: owner.account, id });
-        if applies != Applies::Nothing && !overlay.detaches(owner.id, id) {
+        if applies != Applies::Nothing {
             sources.push(policy.source_with(identity, edge, overlay));
         }
     }

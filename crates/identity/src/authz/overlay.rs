@@ -4,8 +4,10 @@ use std::sync::Arc;
 
 use model::UniqueId;
 use policy::Document;
+use wire::v1;
 
 use super::effective::PolicyRef;
+use crate::Read;
 
 /// One unsaved change.
 #[derive(Clone, Debug)]
@@ -19,7 +21,7 @@ pub(crate) enum Overlay {
     /// A user, group or role has other managed policies.
     Attachments {
         owner: UniqueId,
-        attach: Vec<PolicyRef>,
+        attach: Vec<(PolicyRef, v1::Tenure)>,
         detach: Vec<UniqueId>,
     },
     /// A user, group or role has this inline policy, or none of this name.
@@ -31,7 +33,8 @@ pub(crate) enum Overlay {
     Membership {
         user: UniqueId,
         group: UniqueId,
-        is_member: bool,
+        /// `None` if the user is no member.
+        tenure: Option<v1::Tenure>,
     },
     /// A user or role has this permissions boundary, or none.
     Boundary {
@@ -46,7 +49,7 @@ impl Overlay {
         (*policy == own).then_some(document)
     }
 
-    pub(super) fn attaches(&self, own: UniqueId) -> &[PolicyRef] {
+    pub(super) fn attaches(&self, own: UniqueId) -> &[(PolicyRef, v1::Tenure)] {
         let Self::Attachments { owner, attach, detach: _ } = self else { return &[] };
         if *owner == own { attach } else { &[] }
     }
@@ -61,19 +64,19 @@ impl Overlay {
         (*owner == own).then_some((name, document.as_ref()))
     }
 
-    /// Changes a user's groups. Each comes with the certainty of the membership.
+    /// Changes a user's memberships.
     pub(super) fn memberships(
         &self,
         own: UniqueId,
-        stored: impl Iterator<Item = (UniqueId, bool)>,
-    ) -> impl Iterator<Item = (UniqueId, bool)> {
-        let changed = if let Self::Membership { user, group, is_member } = *self {
-            (user == own).then_some((group, is_member))
+        stored: impl Iterator<Item = (UniqueId, Read<v1::Tenure>)>,
+    ) -> impl Iterator<Item = (UniqueId, Read<v1::Tenure>)> {
+        let changed = if let Self::Membership { user, group, tenure } = self {
+            (*user == own).then_some((*group, tenure))
         } else {
             None
         };
         let kept = stored.filter(move |(id, _)| changed.is_none_or(|(group, _)| group != *id));
-        kept.chain(changed.filter(|(_, is_member)| *is_member))
+        kept.chain(changed.and_then(|(group, tenure)| Some((group, Read::Known(tenure.clone()?)))))
     }
 
     pub(super) fn boundaries(&self, own: UniqueId) -> Option<Vec<Option<PolicyRef>>> {

@@ -13,7 +13,7 @@ use wire::v1;
 
 use crate::{
     Authority, Ctx, EntityType, Error, Identity, ListByPath, Listing, Outcome, Quota, Read, Reply,
-    authority,
+    authority::Needs,
     authz::authorize::{demand, demand_entity, demand_named},
     iam::instance_profile::{passed_to, usable_role},
     merge::reliance::{EXISTS, ROLE_IN},
@@ -25,6 +25,7 @@ use crate::{
 };
 
 const KIND: UniqueIdKind = UniqueIdKind::Instance;
+const PASS_ROLE: &str = "iam:PassRole";
 const REGISTER: &str = "iam:RegisterInstance";
 
 /// An instance as listings show it.
@@ -151,11 +152,10 @@ pub(crate) fn register(
 
     let id = UniqueId::generate(KIND, ctx.entropy, "instance-id");
     let token = EnrolmentToken::generate(account, id, ctx.entropy);
-    // The registration is a write, so a concurrent revocation doubts it without a record.
-    let authority = (identity.feature_level() >= authority::FEATURE_LEVEL)
-        .then(|| Authority::without_grant(identity).issued_by(identity, ctx).encode());
+    let mut needs = Needs::of(identity, ctx, (REGISTER, arn.as_str()), &Vec::new());
+    needs.add(&Needs::of_entity(identity, ctx, (PASS_ROLE, role), passed_to()));
     let registration = v1::InstanceRegistration {
-        authority: authority.unwrap_or_default(),
+        authority: Authority::of_write(identity, ctx, needs),
         profile: profile.id.to_string(),
         secret_sha256: hash(&token.secret),
         token_expires_ms: ctx.now.plus_ms(u64::from(*token_valid_secs) * 1000).ms(),
@@ -275,7 +275,7 @@ fn pass_role(
     writes: &mut Writes,
 ) -> Result<Entity, Error> {
     let role = usable_role(identity, profile).ok_or(InstanceRefusal::NoRole)?;
-    demand_entity(identity, ctx, "iam:PassRole", role, passed_to())?;
+    demand_entity(identity, ctx, PASS_ROLE, role, passed_to())?;
     writes.reassert_head(identity, role.id);
     writes.remove_of(&RELIED_ON, role.id, EXISTS);
     writes.remove_of(&RELIED_ON, role.id, &format!("{ROLE_IN}{}", profile.id));

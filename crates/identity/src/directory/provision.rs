@@ -178,9 +178,7 @@ impl Batch<'_> {
         remove: &mut BTreeSet<UniqueId>,
     ) -> Result<(), Error> {
         let (identity, group) = (self.identity, subject.find(self.identity, self.ctx)?);
-        let present = group::members(identity, group);
-        let present = present.filter(|user| group::link(*user, group).may_be_permanent(identity));
-        let present = present.map(|user| user.id);
+        let present = group::permanent_members(identity, group).map(|user| user.id);
         remove.extend(present.filter(|id| !members.contains(id)));
         add.extend(members.iter().filter(|&&id| {
             let user = Entity { id, ..group };

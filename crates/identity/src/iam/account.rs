@@ -301,7 +301,7 @@ pub(crate) fn summary(
 
 fn policies(identity: &Identity, owner: Entity) -> Policies {
     let inline = inline::all(identity, owner).into_iter().map(|(_, policy)| policy).collect();
-    let attached = attachment::all(identity, owner, |edge| !timed::is_grant(edge));
+    let attached = attachment::all(identity, owner, timed::may_be_permanent);
     let attached = attached.into_iter().map(|(_, (_, policy))| policy).collect();
     Policies { inline, attached }
 }

@@ -144,17 +144,21 @@ pub(crate) fn groups(identity: &Identity, user: Entity) -> Vec<Entity> {
         .collect()
 }
 
-/// Returns the [`members`] that are not there by a grant.
+/// Returns the [`members`] that may be permanent.
 pub(crate) fn permanent_members(
     identity: &Identity,
     group: Entity,
 ) -> impl Iterator<Item = Entity> {
-    members(identity, group).filter(move |user| !link(*user, group).is_grant(identity))
+    let has_grants = identity.index().has_grants();
+    members(identity, group)
+        .filter(move |user| !has_grants || link(*user, group).may_be_permanent(identity))
 }
 
-/// Returns the [`groups`] that the user does not have by a grant.
+/// Returns the [`groups`] that the user may have permanently.
 pub(crate) fn permanent_groups(identity: &Identity, user: Entity) -> impl Iterator<Item = Entity> {
-    groups(identity, user).into_iter().filter(move |group| !link(user, *group).is_grant(identity))
+    groups(identity, user)
+        .into_iter()
+        .filter(move |group| link(user, *group).may_be_permanent(identity))
 }
 
 pub(crate) fn get(

@@ -22,7 +22,7 @@ pub use self::{
 };
 pub(crate) use self::{
     commands::{create, end, expire, extend},
-    link::{Link, Term, has_ended, is_grant, is_grant_write, term},
+    link::{Link, Term, has_ended, is_grant_write, may_be_permanent, term},
 };
 use super::{attachment::Edge, group::Membership};
 
@@ -86,6 +86,9 @@ pub enum GrantFault {
     /// A removal raced the grant.
     #[error("the grant is in conflict with its removal; create it again or resolve the conflict")]
     Conflict,
+    /// A permanent addition raced the grant.
+    #[error("the grant is in conflict with a permanent addition; see `writ conflicts list`")]
+    RacedPermanent,
 }
 
 impl GrantDuration {
@@ -102,7 +105,10 @@ impl FromStr for Reason {
     type Err = GrantFault;
 
     fn from_str(text: &str) -> Result<Self, GrantFault> {
-        let is_valid = text.chars().count() <= REASON_CHARS_MAX && !text.contains(char::is_control);
+        // Unicode's line separators and its controls of the text direction.
+        let steers = |c| matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+        let is_valid = text.chars().count() <= REASON_CHARS_MAX
+            && !text.contains(|c: char| c.is_control() || steers(c));
         is_valid.then(|| Self(text.to_owned())).ok_or(GrantFault::Reason)
     }
 }

@@ -31,6 +31,7 @@ pub use self::{
 };
 use crate::{
     Ctx, EntityType, Error, Identity, Listing, Outcome, Page, Quota, Reply,
+    authority::Needs,
     authz::authorize::{Extra, demand, demand_granted},
     merge::reliance::THE_WHOLE,
     state::{
@@ -250,15 +251,7 @@ fn admit<'a>(
     by: By,
 ) -> Result<Found<'a>, Error> {
     let found = Found::of(identity, id).filter(|found| found.is_known_to(ctx.caller.account));
-    let owner = found.as_ref().and_then(Found::owner);
-    let key = "iam:DelegationRequestOwner".to_owned();
-    let extra: Extra = match &owner {
-        Some(owner) => vec![(key, ContextValue::Known(vec![owner.arn.clone()]))],
-        None if found.as_ref().is_some_and(Found::may_have_owner) => {
-            vec![(key, ContextValue::Unknown)]
-        }
-        None => Extra::new(),
-    };
+    let (owner, extra) = (found.as_ref().and_then(Found::owner), owner_key(found.as_ref()));
     let is_owner = owner.is_some_and(|owner| owner.user_id == ctx.caller.user_id());
     let resource = resource(ctx.caller.account, id);
     match by {
@@ -270,6 +263,16 @@ fn admit<'a>(
         }
     }
     found.ok_or_else(|| missing(id))
+}
+
+/// Returns the condition key of the request's owner.
+fn owner_key(found: Option<&Found<'_>>) -> Extra {
+    let key = "iam:DelegationRequestOwner".to_owned();
+    match found.and_then(Found::owner) {
+        Some(owner) => vec![(key, ContextValue::Known(vec![owner.arn]))],
+        None if found.is_some_and(Found::may_have_owner) => vec![(key, ContextValue::Unknown)],
+        None => Extra::new(),
+    }
 }
 
 /// The caller's account's half of a request that it took on.
@@ -452,13 +455,16 @@ pub(crate) fn accept(
     ctx: &Ctx<'_>,
     OneDelegationRequest { id }: &OneDelegationRequest,
 ) -> Result<Outcome, Error> {
-    let found = admit(identity, ctx, ("iam:AcceptDelegationRequest", id), By::Policy)?;
+    const ACTION: &str = "iam:AcceptDelegationRequest";
+    let found = admit(identity, ctx, (ACTION, id), By::Policy)?;
     let half = own(&found, ctx, id)?;
     is_in(found.state(ctx.now), &[State::Assigned, State::PendingApproval])?;
     // Whose it is must be beyond doubt: the approval would count for the next who takes it on.
     found.owner().ok_or_else(|| contested(id))?;
     let asked = found.digest().ok_or_else(|| contested(id))?;
-    let approval = session::approval(identity, ctx, asked)?;
+    let arn = resource(ctx.caller.account, id);
+    let needs = Needs::of(identity, ctx, (ACTION, arn.as_str()), &owner_key(Some(&found)));
+    let approval = session::approval(identity, ctx, (asked, needs))?;
     let mut writes = Writes::new(half.account);
     let decision = v1::DelegationDecision { approval: Some(approval), reason: String::new() };
     writes.put(&DELEGATION_DECISION, half.id, &decision);

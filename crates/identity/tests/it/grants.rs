@@ -3,11 +3,14 @@
 //! A history's clock advances one second with each step.
 
 use identity::{
-    Authority, Command, Error, Features, Identity, Issue, Outcome, Page, Reply, ValidCaller,
-    analysis::{Edit, Preview},
+    Authority, Command, Error, Features, Identity, Issue, ListByPath, Outcome, Page, Query, Reply,
+    ValidCaller,
+    analysis::{Edit, Preview, PrincipalEffect},
+    credentials::instance::{RegisterInstance, Status},
     directory::{GroupChange, Provision},
     iam::timed::{self, Grant, GrantDuration, GrantFault, Subject},
     import::ImportEntity,
+    merge::conflict::Resolve,
 };
 use model::{Timestamp, UniqueId, UniqueIdKind};
 use policy::analysis::Analyzer;
@@ -208,7 +211,7 @@ fn durations_and_reasons_have_limits() {
         assert_eq!(GrantDuration::new(secs).is_ok(), is_valid, "{secs}");
     }
     assert!("é".repeat(256).parse::<timed::Reason>().is_ok());
-    for text in ["a".repeat(257), "two\nlines".to_owned()] {
+    for text in ["a".repeat(257), "two\nlines".to_owned(), "turned\u{202e}".to_owned()] {
         assert_eq!(text.parse::<timed::Reason>(), Err(GrantFault::Reason));
     }
 }
@@ -287,6 +290,88 @@ fn a_session_that_raced_the_change_of_its_permission_into_a_shorter_grant_is_ref
 }
 
 #[test]
+fn an_unused_enrolment_token_ends_with_either_grant_that_its_registration_needed() {
+    let trust = r#"{"Statement":{"Effect":"Allow","Action":"sts:AssumeRole",
+        "Principal":{"Service":"ec2.amazonaws.com"}}}"#;
+    let trust: String = trust.split_whitespace().collect();
+    for permanent in ["iam:PassRole", "iam:RegisterInstance"] {
+        let mut history = setup(&format!(
+            "root UpdateAssumeRolePolicy ops {trust}
+            root CreateInstanceProfile fleet
+            root AddRoleToInstanceProfile fleet ops
+            root PutUserPolicy ada own allow:{permanent}
+            root GrantMembership oncall ada 100"
+        ));
+        let register =
+            RegisterInstance { name: name("vm"), profile: name("fleet"), token_valid_secs: 600 };
+        history
+            .execute(0, &history.caller(0, "ada"), &Command::RegisterInstance(register))
+            .unwrap();
+        let status = |history: &History| {
+            let all = ListByPath { path_prefix: name("/"), page: Page::default() };
+            match history.query(0, &history.caller(0, "root"), &Query::ListInstances(all)) {
+                Ok(Reply::ListInstances(listed)) => listed.items[0].status,
+                other => panic!("{other:?}"),
+            }
+        };
+        assert_eq!(status(&history), Status::Pending);
+        for ended in both_ends(history) {
+            assert_eq!(status(&ended), Status::Revoked, "{permanent}");
+        }
+    }
+}
+
+#[test]
+fn a_delegation_ends_with_the_grant_that_its_approval_needed() {
+    const TRADE: &str = "root@222222222222 GetDelegatedAccessToken key2";
+    let history = setup(&format!(
+        "root PutUserPolicy ada own allow:iam:ListUsers
+        root@222222222222 CreatePolicy P allow:*
+        root@222222222222 CreateDelegationRequest w-1 arn:aws:iam::222222222222:policy/P owner
+        root GrantMembership oncall ada 100
+        ada AssociateDelegationRequest key2
+        ada AcceptDelegationRequest key2
+        ada SendDelegationToken key2
+        open delegate {TRADE}"
+    ));
+    assert_eq!(working(&history, 0, &["delegate"]), ["delegate"]);
+    for mut ended in both_ends(history) {
+        assert_eq!(working(&ended, 0, &["delegate"]), [""; 0]);
+        assert!(ended.run(TRADE).contains("ExpiredTradeInToken"));
+    }
+}
+
+#[test]
+fn a_permanent_membership_that_raced_a_grant_is_exported_and_its_conflict_is_named() {
+    let mut history =
+        setup("root GrantMembership oncall ada 20\nb: root AddUserToGroup oncall ada\nsync");
+    assert!(history.run("root EndMembership oncall ada").contains("RacedPermanent"));
+    history.skip(20);
+    assert_eq!(statuses(&history), ["conflict"]);
+    let details = history.run("root GetAccountAuthorizationDetails");
+    let groups = details.split_once("groups: [GroupName").unwrap().1.split_once(']').unwrap().0;
+    assert!(groups.contains("oncall"), "{details}");
+}
+
+#[test]
+fn a_preview_keeps_the_end_of_a_chosen_side_and_of_a_repeated_call() {
+    for (way, call) in WAYS {
+        let history = setup(&format!("root Grant{way} 100\nb: root {call}\nsync"));
+        let conflicts = identity(&history).conflicts(ACCOUNT.parse().unwrap(), &Page::default());
+        let conflict = &conflicts.items[0];
+        let gains = [0, 1].map(|side| {
+            let resolve =
+                Resolve { id: conflict.id, choice: conflict.ways_out[side].choice.unwrap() };
+            changed(&history, &Edit::Resolution(resolve)).len()
+        });
+        assert_eq!(gains, [0, 1], "{way}");
+    }
+    let history = setup("root GrantMembership oncall ada 100");
+    let edit = Edit::Membership { user: name("ada"), group: name("oncall"), is_member: true };
+    assert_eq!(changed(&history, &edit).len(), 0);
+}
+
+#[test]
 fn a_comparison_finds_the_gain_that_a_grant_hides() {
     let history = setup("root GrantMembership oncall ada 100");
     let edit = Edit::Inline {
@@ -294,9 +379,7 @@ fn a_comparison_finds_the_gain_that_a_grant_hides() {
         name: "more".to_owned(),
         document: Some(crate::parse::document("allow:s3:GetObject")),
     };
-    let at = (ACCOUNT.parse().unwrap(), history.now());
-    let preview = Preview::read(identity(&history), at, &edit, &[], &Page::default()).unwrap();
-    let [changed] = &preview.answer(&Analyzer::new(), 5).principals[..] else { panic!("no gain") };
+    let [changed] = &changed(&history, &edit)[..] else { panic!("no gain") };
     let [gain] = &changed.effect.gained.found[..] else { panic!("{changed:?}") };
     assert_eq!(gain.example.action, "s3:GetObject");
     assert_eq!(gain.example.assumptions, ["a grant has ended"]);
@@ -358,6 +441,20 @@ fn setup(steps: &str) -> History {
     let mut history = History::recording();
     must(&mut history, &format!("{SETUP}\n{steps}"));
     history
+}
+
+/// Returns the history after the end of ada's membership of 100 seconds, and after its early end.
+fn both_ends(mut history: History) -> [History; 2] {
+    let mut early = history.clone();
+    must(&mut early, "root EndMembership oncall ada");
+    history.skip(100);
+    [history, early]
+}
+
+fn changed(history: &History, edit: &Edit) -> Vec<PrincipalEffect> {
+    let at = (ACCOUNT.parse().unwrap(), history.now());
+    let preview = Preview::read(identity(history), at, edit, &[], &Page::default()).unwrap();
+    preview.answer(&Analyzer::new(), 5).principals
 }
 
 fn identity(history: &History) -> &Identity {

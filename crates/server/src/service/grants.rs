@@ -21,6 +21,7 @@ use wire::v1::{
 use super::{
     Call, Error,
     call::{Operation, Permission, WRIT},
+    error::Kind,
 };
 
 /// The most grants of one page.
@@ -53,8 +54,15 @@ pub(crate) async fn list(
 }
 
 async fn change(call: Call, command: Command, parameters: Value) -> Result<v1::GrantReply, Error> {
+    let seconds = parameters["durationSeconds"].as_u64().unwrap_or(0);
     let operation = Operation::new(WRIT, command.action(), Permission::InBody, parameters);
-    let (Reply::Grant(grant), consistency_token) = call.command(operation, command).await? else {
+    let written = call.command(operation, command).await.map_err(|mut error| {
+        if error.kind == Kind::Denied {
+            error.api.message += &format!(" (writ:GrantDurationSeconds is {seconds})");
+        }
+        error
+    });
+    let (Reply::Grant(grant), consistency_token) = written? else {
         return Err(Error::internal("the grant has an unexpected reply"));
     };
     Ok(v1::GrantReply { grant: Some(*grant), consistency_token })

@@ -8,8 +8,8 @@ use policy::ContextValue;
 use wire::v1;
 
 use super::{
-    Grant, GrantDuration, GrantFault, Link, Reason, Subject, Term, has_ended, is_grant, list::show,
-    term,
+    Grant, GrantDuration, GrantFault, Link, Reason, Subject, Term, has_ended, link::is_grant,
+    list::show, term,
 };
 use crate::{
     Ctx, Error, Identity, Outcome, Read, Reply,
@@ -180,6 +180,9 @@ fn finish(
 fn refuse_permanent(link: Link, stored: &Read<v1::Tenure>) -> Result<(), Error> {
     if stored.may().all(|side| side.ends_ms > 0) {
         return Ok(());
+    }
+    if is_grant(stored) {
+        return Err(Error::Grant(GrantFault::RacedPermanent));
     }
     let noun = if link.is_membership() { "membership" } else { "attachment" };
     Err(Error::Grant(GrantFault::Permanent(noun)))

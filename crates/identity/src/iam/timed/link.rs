@@ -46,14 +46,8 @@ impl Link {
         identity.index().has_grants() && has_ended(&self.read(identity), now)
     }
 
-    pub(crate) fn is_grant(self, identity: &Identity) -> bool {
-        identity.index().has_grants() && is_grant(&self.read(identity))
-    }
-
-    /// Returns true if a value has no end, or cannot be read.
     pub(crate) fn may_be_permanent(self, identity: &Identity) -> bool {
-        let stored = self.read(identity);
-        stored.is_possible() && (!is_grant(&stored) || stored.may().any(|side| side.ends_ms == 0))
+        may_be_permanent(&self.read(identity))
     }
 
     /// Returns the value that a call without a duration writes. It keeps the end of an active
@@ -94,8 +88,13 @@ pub(crate) fn has_ended(edge: &Read<v1::Tenure>, now: Timestamp) -> bool {
 }
 
 /// Returns true if any of the concurrent values has an end.
-pub(crate) fn is_grant(edge: &Read<v1::Tenure>) -> bool {
+pub(super) fn is_grant(edge: &Read<v1::Tenure>) -> bool {
     first_to_end(edge).is_some()
+}
+
+/// Returns true if a value has no end, or cannot be read.
+pub(crate) fn may_be_permanent(edge: &Read<v1::Tenure>) -> bool {
+    edge.is_possible() && (!is_grant(edge) || edge.may().any(|side| side.ends_ms == 0))
 }
 
 /// Returns true if a write gives a membership or an attachment an end.

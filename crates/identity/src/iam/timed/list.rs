@@ -3,7 +3,7 @@
 use model::{AccountId, Timestamp};
 use wire::v1;
 
-use super::{Link, link::first_to_end};
+use super::{Link, has_ended, link::first_to_end};
 use crate::{
     Ctx, Error, Identity, Listing, Page, Read,
     authz::{authorize::demand, effective::PolicyRef},
@@ -93,9 +93,9 @@ pub(super) fn show(
     } else {
         PolicyRef::of(target).arn(identity)
     };
-    let status = if ends_ms <= now.ms() {
+    let status = if has_ended(edge, now) {
         ENDED
-    } else if edge.may_be_absent() {
+    } else if edge.may_be_absent() || ends_ms <= now.ms() {
         "conflict"
     } else {
         "active"

@@ -23,7 +23,8 @@ use super::{
     found::{Found, Grant},
 };
 use crate::{
-    Authority, Ctx, Error, Identity, Quota, Session, authority,
+    Authority, Ctx, Error, Identity, Quota, Session,
+    authority::{self, Needs},
     authz::{
         authorize::{Extra, demand},
         principal::{Caller, Federation},
@@ -69,14 +70,12 @@ pub struct Delegation {
 pub(super) fn approval(
     identity: &Identity,
     ctx: &Ctx<'_>,
-    asked: Vec<u8>,
+    (asked, needs): (Vec<u8>, Needs),
 ) -> Result<v1::DelegationApproval, Error> {
     let caller = ctx.caller;
-    let authority = (identity.feature_level() >= authority::FEATURE_LEVEL)
-        .then(|| Authority::without_grant(identity).issued_by(identity, ctx).encode());
     let approval = v1::DelegationApproval {
         asked,
-        authority: authority.unwrap_or_default(),
+        authority: Authority::of_write(identity, ctx, needs),
         principal: caller.unique_id().to_string(),
         arn: caller.arn(identity).to_string(),
         issued_ms: caller.session.as_ref().map_or(ctx.now, |session| session.issued).ms(),
@@ -188,7 +187,8 @@ pub(crate) fn trade_in(
     let expired = || Error::ExpiredTradeInToken;
     let found = found.filter(|found| found.requestor() == ctx.caller.account);
     let found = found.ok_or_else(expired)?;
-    let grant = found.grant().filter(|it| Authority::admits(identity, &it.approval.authority));
+    let grant =
+        found.grant().filter(|it| Authority::admits_at(identity, &it.approval.authority, ctx.now));
     let grant = grant.ok_or_else(expired)?;
     let (account, arn) = (grant.half.account, grant.approval.arn.parse().map_err(|_| expired())?);
     // The clock of who sent the token may be ahead: that makes no session longer.

@@ -13,7 +13,7 @@ use identity::{
     iam::timed::{self, EndedGrant},
 };
 use model::Timestamp;
-use serde_json::json;
+use serde_json::Value;
 use tokio::time::sleep;
 
 use crate::{
@@ -73,7 +73,8 @@ async fn remove(guard: &Arc<Guard>, grant: EndedGrant, now: Timestamp) -> Result
     let call = Call::by(guard, &cluster.as_node(grant.account()), request);
     let command = Command::ExpireGrant(grant);
     let ends = Timestamp::from_ms(shown.ends_ms).to_string();
-    let parameters = json!({ "holder": shown.holder, "access": shown.access, "ends": ends });
+    let parameters =
+        Value::from_iter([named(&shown.holder), named(&shown.access), ("ends", &ends)]);
     let action =
         Action::Named { service: WRIT, name: command.action(), parameters, protocol: None };
     let (actor, request_id) = (Actor::Outsider(grant.account(), Who::Operator), &call.request_id);
@@ -83,4 +84,15 @@ async fn remove(guard: &Arc<Guard>, grant: EndedGrant, now: Timestamp) -> Result
     let result = result.and_then(|done| done.map(drop).map_err(|it| Error::for_grpc(&it)));
     guard.end(recording, result.as_ref().err().map(|error| &error.api)).await;
     result
+}
+
+/// Returns the parameter for an ARN as `CreateGrant` records it, so that one lookup finds both.
+fn named(arn: &str) -> (&'static str, &str) {
+    let name = arn.rsplit('/').next().unwrap_or(arn);
+    match arn.splitn(6, ':').nth(5).and_then(|resource| resource.split('/').next()) {
+        Some("user") => ("userName", name),
+        Some("group") => ("groupName", name),
+        Some("role") => ("roleName", name),
+        Some(_) | None => ("policyArn", arn),
+    }
 }
