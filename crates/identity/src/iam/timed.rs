@@ -22,7 +22,7 @@ pub use self::{
 };
 pub(crate) use self::{
     commands::{create, end, expire, extend},
-    link::{Link, Term, has_ended, is_grant_write, may_be_permanent, term},
+    link::{Link, Term, has_ended, is_grant, is_grant_write, may_be_permanent, term},
 };
 use super::{attachment::Edge, group::Membership};
 

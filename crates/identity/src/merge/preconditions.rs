@@ -9,10 +9,14 @@ use wire::{Message as _, v1};
 
 use crate::{
     Identity,
+    iam::timed::is_grant,
     state::{
         Writes,
         entity::Entity,
-        field::{BOUNDARY, INSTANCE_PROFILE_ROLE, MFA_OWNER, NAME, RELIED_ON},
+        field::{
+            ATTACHMENT, BOUNDARY, INSTANCE_PROFILE_ROLE, MEMBERSHIP, MFA_OWNER, NAME, RELIED_ON,
+        },
+        read::read,
     },
 };
 
@@ -25,6 +29,8 @@ pub(crate) const VACATED: &str = "vacated ";
 pub(crate) const CLAIMS: &str = "claims ";
 /// Precedes a claimed value that the call frees. The next claim depends on the call.
 pub(crate) const RELEASES: &str = "releases ";
+/// Precedes a value: the call depends on the calls that released it, but claims nothing.
+pub(crate) const FOLLOWS: &str = "follows ";
 /// The call removes an obstacle to the entity's deletion. The deletion depends on the call.
 pub(crate) const CLEARS: &str = "clears";
 /// The call replaces the entity's parts, so it races with every concurrent addition to them.
@@ -77,6 +83,15 @@ fn implied_by(identity: &Identity, Write { key, value }: &Write) -> Vec<Box<[u8]
         owner.map(|owner| RELIED_ON.key_of(account, owner, ADDS_MFA)).into_iter().collect()
     } else if tag == INSTANCE_PROFILE_ROLE.tag() && value.is_none() {
         [id.as_str(), qualifier].into_iter().filter_map(clears).collect()
+    } else if [MEMBERSHIP.tag(), ATTACHMENT.tag()].contains(&tag) {
+        // If the grant turns out not to have been removed, this call would have kept its end.
+        let grant = format!("grant {qualifier}");
+        let prefix = if value.is_some() {
+            identity.doubts().was_released(id, &grant).then_some(FOLLOWS)
+        } else {
+            is_grant(&read(identity.slot(key))).then_some(RELEASES)
+        };
+        prefix.iter().map(|it| RELIED_ON.key_of(account, id, &format!("{it}{grant}"))).collect()
     } else {
         Vec::new()
     }

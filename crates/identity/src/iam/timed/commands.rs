@@ -8,8 +8,8 @@ use policy::ContextValue;
 use wire::v1;
 
 use super::{
-    Grant, GrantDuration, GrantFault, Link, Reason, Subject, Term, has_ended, link::is_grant,
-    list::show, term,
+    Grant, GrantDuration, GrantFault, Link, Reason, Subject, Term, has_ended, is_grant, list::show,
+    term,
 };
 use crate::{
     Ctx, Error, Identity, Outcome, Read, Reply,

@@ -88,7 +88,7 @@ pub(crate) fn has_ended(edge: &Read<v1::Tenure>, now: Timestamp) -> bool {
 }
 
 /// Returns true if any of the concurrent values has an end.
-pub(super) fn is_grant(edge: &Read<v1::Tenure>) -> bool {
+pub(crate) fn is_grant(edge: &Read<v1::Tenure>) -> bool {
     first_to_end(edge).is_some()
 }
 

@@ -10,7 +10,9 @@ use twox_hash::XxHash3_128;
 use wire::{Message, v1};
 
 use super::{
-    super::preconditions::{ADDS_MFA, CLAIMS, CLEARS, NO_NEW_MFA, RELEASES, REPLACES, VACATED},
+    super::preconditions::{
+        ADDS_MFA, CLAIMS, CLEARS, FOLLOWS, NO_NEW_MFA, RELEASES, REPLACES, VACATED,
+    },
     gives::gives,
 };
 use crate::{
@@ -128,7 +130,7 @@ fn stands_for((account, id): (AccountId, UniqueId), part: &str) -> Option<Unique
     if let Some(text) = part.strip_prefix(VACATED) {
         return given_up(account, id, text);
     }
-    if let Some(value) = part.strip_prefix(CLAIMS) {
+    if let Some(value) = part.strip_prefix(CLAIMS).or_else(|| part.strip_prefix(FOLLOWS)) {
         return exclusive(id, value);
     }
     if part.starts_with(RELEASES) || [ADDS_MFA, CLEARS, REPLACES].contains(&part) {
@@ -200,7 +202,7 @@ fn new_mfa(owner: &str) -> Option<UniqueId> {
 }
 
 /// Returns the marker of a value that only one call may claim within an entity.
-fn exclusive(scope: UniqueId, value: &str) -> Option<UniqueId> {
+pub(super) fn exclusive(scope: UniqueId, value: &str) -> Option<UniqueId> {
     hashed('U', &format!("{scope} {value}"))
 }
 

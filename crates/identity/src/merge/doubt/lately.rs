@@ -41,6 +41,11 @@ impl Doubts {
         change::given_up(account, id, name).is_some_and(|id| self.changing.of(id).next().is_some())
     }
 
+    /// Returns true if an unsettled transaction released this value within an entity.
+    pub(crate) fn was_released(&self, scope: model::UniqueId, value: &str) -> bool {
+        change::exclusive(scope, value).is_some_and(|id| self.changing.of(id).next().is_some())
+    }
+
     /// What was overwritten in a slot and is not forgotten.
     pub(crate) fn gone(&self, key: &[u8]) -> impl Iterator<Item = &Sibling<Meta>> + use<'_> {
         self.past.gone(key)
