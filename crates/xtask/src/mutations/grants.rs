@@ -45,6 +45,6 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         file: "crates/identity/src/authority/grant.rs",
         from: "expires <= ends",
         to: "expires <= ends.max(expires)",
-        caught_by: GRANTS,
+        caught_by: "-p identity --test it race::histories_that_once_widened",
     },
 ];

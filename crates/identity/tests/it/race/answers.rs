@@ -129,7 +129,14 @@ impl Subjects {
         all.extend(keys.map(Question::Authenticates));
         all.extend(others.into_iter().cloned().map(Question::IsActive));
         all.push(Question::Verifies(None));
-        all.extend(race.operations.iter().enumerate().flat_map(about_credential));
+        // Those questions are asked at the history's first second. A credential that expires before
+        // its last call gets only `SessionLasts`.
+        let last = race.operations.iter().map(|operation| operation.moment).max().unwrap_or(0);
+        let last = Timestamp::from_secs(BEGIN_SECS + last);
+        let is_live =
+            |it: &Operation| it.held.as_ref().and_then(Held::ends).is_none_or(|at| last < at);
+        let live = race.operations.iter().enumerate().filter(|(_, operation)| is_live(operation));
+        all.extend(live.flat_map(about_credential));
         if race.has_grants() {
             let issued = race.operations.iter().enumerate();
             let issued = issued.filter(|(_, it)| it.held.as_ref().is_some_and(Held::is_derived));

@@ -82,6 +82,15 @@ impl Held {
         }
     }
 
+    /// Returns the time at which a session or token expires.
+    pub(crate) fn ends(&self) -> Option<Timestamp> {
+        match self {
+            Self::Token(authority) => Authority::ends(authority),
+            Self::Session(made) => Some(made.expires),
+            _ => None,
+        }
+    }
+
     /// Returns the grants with which a session or token ends.
     pub(crate) fn needed_grants(&self, world: &World) -> Vec<v1::NeededGrant> {
         let authority = match self {

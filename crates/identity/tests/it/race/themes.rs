@@ -432,8 +432,9 @@ const GRANTED_SESSIONS: Theme = Theme {
         "ann!GetFederationToken guest allow:*",
         "ann!IssueToken iam:CreateUser",
         "new!AssumeRole ops",
-        "new!PutUserPolicy bob j allow:s3:*",
-        "ann!AttachUserPolicy bob P",
+        // A key is one question. A doubted policy would count once for each action and each time.
+        "new!CreateAccessKey bob",
+        "ann!CreateAccessKey bob",
         "GrantMembership g ann {lasts}",
         "DeleteUserPolicy ann i; GrantMembership g ann {lasts}",
         "ExtendMembership g ann 5000",
