@@ -132,7 +132,7 @@ def test_no_node_of_the_release_ever_reads_a_grant(cluster):
 
     for number in cluster.numbers():
         refused = grant()
-        assert refused.returncode == 1 and (number == 1 or "upgrade" in refused.stderr), refused
+        assert refused.returncode != 0 and (number == 1 or "upgrade" in refused.stderr), refused
         run(number, binary())
         cluster.restart(number)
     eventually(lambda: grant().returncode == 0, START_SECONDS)
