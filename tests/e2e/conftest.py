@@ -28,6 +28,8 @@ SLOWEST_FILES = [
     "test_organization.py",
     "test_power.py",
     "test_audit.py",
+    "test_console_jobs.py",
+    "test_console_pitfalls.py",
     "test_console.py",
     "test_sign_in.py",
     "test_sign_in_browser.py",

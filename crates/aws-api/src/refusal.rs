@@ -73,6 +73,9 @@ pub fn error_of(error: &Error) -> ApiError {
             "CredentialAgeDays is not supported for the service {service}."
         )),
         Error::UnmodifiableEntity { name } => protected(name),
+        Error::PolicyNotAttachable { arn } => ApiError::policy_not_attachable(format!(
+            "Policy {arn} can be attached only to the service-linked role of its service."
+        )),
         Error::LinkedRole(fault) => ApiError::invalid_input(linked_role(fault)),
         Error::Provider(fault) => provider_fault(fault),
         Error::MalformedMetadata => ApiError::invalid_input("Could not parse metadata"),

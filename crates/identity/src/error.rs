@@ -365,6 +365,12 @@ pub enum Error {
         /// The service.
         service: String,
     },
+    /// AWS: `PolicyNotAttachable`.
+    #[error("policy `{arn}` is only for a service-linked role")]
+    PolicyNotAttachable {
+        /// The policy's ARN.
+        arn: String,
+    },
     /// AWS: `UnmodifiableEntity`: only the service that a role is linked to may change it.
     #[error("role `{name}` is a service's")]
     UnmodifiableEntity {

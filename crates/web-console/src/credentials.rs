@@ -1,13 +1,24 @@
-//! Access keys and MFA devices, on a user's page and under "My security credentials".
+//! Keys, certificates and MFA devices, on a user's page and under "My security credentials".
 
 use serde_json::{Value, json};
 
 use crate::{
-    Page, Parameters, Request, Response, Result,
-    form::Form,
+    Page, Parameters, Question, Request, Response, Result,
+    form::{Control, Form, options},
     request::{card, items, optional, text},
     spreadsheet,
 };
+
+/// The `ServiceName` of API keys.
+const API_KEYS: &str = "writ.amazonaws.com";
+const LIFETIMES: [(&str, &str); 4] =
+    [("90", "90 days"), ("30", "30 days"), ("365", "1 year"), ("", "Never")];
+/// The further credentials of a user: a path, a name, the action that deletes one, and its id.
+const OTHERS: [(&str, &str, &str, &str); 3] = [
+    ("api-keys", "key", "DeleteServiceSpecificCredential", "ServiceSpecificCredentialId"),
+    ("ssh-keys", "SSH key", "DeleteSSHPublicKey", "SSHPublicKeyId"),
+    ("certificates", "certificate", "DeleteSigningCertificate", "CertificateId"),
+];
 
 pub(crate) fn pages() -> Vec<Page> {
     let mut pages = vec![Page::view("credentials", own)];
@@ -37,7 +48,25 @@ pub(crate) fn pages() -> Vec<Page> {
                 .destructive("Without any MFA device, the password alone signs this user in.")
                 .submit(remove_device)
                 .at(&format!("{section}/mfa/remove")),
+            form("Create API key", "CreateServiceSpecificCredential", "")
+                .lead("An API key is a bearer token for checks and SCIM. It is shown only once.")
+                .about(&["UserName"])
+                .fixed("ServiceName", API_KEYS)
+                .input(
+                    "CredentialAgeDays",
+                    "Expires after",
+                    Control::Select(|_| Ok(options(&LIFETIMES))),
+                )
+                .submit(create_api_key)
+                .at(&format!("{section}/api-keys/new")),
         ]);
+        pages.extend(OTHERS.map(|(path, noun, action, id)| {
+            Form::new(&format!("Revoke {noun}"), action, "Credential revoked.")
+                .about(&["UserName", id])
+                .destructive("Requests with this credential will fail. You cannot undo this.")
+                .tab("credentials")
+                .at(&format!("{section}/{path}/delete"))
+        }));
     }
     pages
 }
@@ -50,7 +79,21 @@ pub(crate) fn read(request: &Request<'_>, owner: Parameters<'_>) -> Value {
         (id, card(request.iam("GetAccessKeyLastUsed", &[("AccessKeyId", id)])))
     });
     let uses: Value = uses.collect();
-    json!({ "keys": keys, "uses": uses, "devices": card(request.iam("ListMFADevices", owner)) })
+    let list = |action| card(request.iam(action, owner));
+    let of_user =
+        |action| (!owner.is_empty() || request.me["kind"] == "user").then(|| list(action));
+    let services = of_user("ListServiceSpecificCredentials");
+    let has_any = services.iter().any(|it| it["ServiceSpecificCredentials"][0].is_object());
+    let user = owner.first().map(|(_, name)| *name);
+    json!({
+        "keys": keys,
+        "uses": uses,
+        "devices": list("ListMFADevices"),
+        "services": services,
+        "service_uses": has_any.then(|| card(request.ask(Question::ApiKeyUses { user }))),
+        "ssh_keys": of_user("ListSSHPublicKeys"),
+        "certificates": of_user("ListSigningCertificates"),
+    })
 }
 
 /// Returns the columns of a new access key, from the reply to `CreateAccessKey`.
@@ -65,7 +108,10 @@ pub(crate) fn key_columns(reply: &Value) -> [(&str, &str); 2] {
 /// Returns the page that shows new credentials once.
 pub(crate) fn reveal(title: &str, columns: &[(&str, &str)], back: &str) -> Response {
     let csv = spreadsheet::data_url(columns);
-    let data = json!({ "title": title, "columns": columns, "csv": csv, "back": back });
+    let guarded = columns.iter().filter(|(_, value)| spreadsheet::is_guarded(value));
+    let guarded: Value = guarded.map(|(label, _)| *label).collect();
+    let data =
+        json!({ "title": title, "columns": columns, "csv": csv, "guarded": guarded, "back": back });
     Response::page("created.html", data).with_notice("Saved.")
 }
 
@@ -76,6 +122,15 @@ fn own(request: &mut Request<'_>) -> Result {
 
 fn create_key(form: &Form, request: &mut Request<'_>) -> Result {
     Ok(reveal("Access key created", &key_columns(&form.call(request)?), &form.back(request)))
+}
+
+fn create_api_key(form: &Form, request: &mut Request<'_>) -> Result {
+    let key = &form.call(request)?["ServiceSpecificCredential"];
+    let columns = [
+        ("Key ID", text(&key["ServiceSpecificCredentialId"])),
+        ("API key", text(&key["ServiceCredentialSecret"])),
+    ];
+    Ok(reveal("API key created", &columns, &form.back(request)))
 }
 
 /// Deactivates a device. Deleting it then frees its name; a passkey is already gone.

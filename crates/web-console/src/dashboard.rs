@@ -4,23 +4,20 @@ use model::Timestamp;
 use serde_json::{Value, json};
 
 use crate::{
-    Call, Request, Response, Result,
-    report::Report,
-    request::{card, optional, text},
+    Call, Request, Response, Result, report,
+    request::{card, items, optional, text},
 };
 
 /// The most users for which the dashboard reads the credential report on each visit.
-const USERS_MAX: u64 = 5_000;
+const USERS_MAX: usize = 2_000;
 const OLD_AFTER_MS: u64 = 90 * 86_400_000;
 
 pub(crate) fn show(request: &mut Request<'_>) -> Result {
     let summary = card(request.iam("GetAccountSummary", &[]));
-    let is_small = summary["SummaryMap"]["Users"].as_u64().is_some_and(|users| users <= USERS_MAX);
-    // The dashboard generates no report, because a node then keeps that report for four hours.
-    let report = is_small.then(|| Report::get(request).ok()).flatten().map(|report| {
-        let users: Vec<_> = report.users("", 1).collect();
-        json!({ "generated": report.generated, "findings": findings(&users, request.now) })
-    });
+    let is_small = summary["SummaryMap"]["Users"].as_u64().is_some_and(|it| it <= USERS_MAX as u64);
+    let report = is_small.then(|| report::read(request, "", "", USERS_MAX).ok()).flatten();
+    // The first row is the root user, which has findings of its own.
+    let report = report.map(|it| findings(items(&it["rows"]).get(1..).unwrap_or(&[]), request.now));
     let data = json!({
         "summary": summary,
         "report": report,
@@ -31,7 +28,7 @@ pub(crate) fn show(request: &mut Request<'_>) -> Result {
     Ok(Response::page("dashboard.html", data))
 }
 
-/// Returns each finding with the names of its users.
+/// Returns each finding with the names of its users, and its remedy.
 fn findings(users: &[Value], now: Timestamp) -> Value {
     let is_old = |time: &Value| {
         Timestamp::parse_iso8601(&text(time).replace("+00:00", "Z"))
@@ -50,9 +47,13 @@ fn findings(users: &[Value], now: Timestamp) -> Value {
     let no_mfa = names(&|user| user["password_enabled"] == "true" && user["mfa_active"] != "true");
     let old_password = names(&|user| is_old(&user["password_last_changed"]) == Some(true));
     json!([
-        ["Console users without MFA", no_mfa],
-        ["Users with an access key unused for 90 days", names(&has_unused_key)],
-        ["Users with a password older than 90 days", old_password],
+        ["Console users without MFA", no_mfa, "Ask them to add a device."],
+        [
+            "Users with an access key unused for 90 days",
+            names(&has_unused_key),
+            "Deactivate the key."
+        ],
+        ["Users with a password older than 90 days", old_password, "Require a reset."],
     ])
 }
 

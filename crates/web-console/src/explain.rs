@@ -1,9 +1,10 @@
-//! "Why was this denied?": a decision, with the deciding statements marked in their policies.
+//! Explains a decision with the statements behind it: for a typed request, or for a real denial.
 
 use serde_json::{Value, json};
 
 use crate::{
-    Call, Failure, Request, Response, Result, document,
+    Call, Failure, Request, Response, Result,
+    document::{self, highlight},
     iam::{OWNERS, policy::default_document},
     request::{card, items, text},
 };
@@ -23,9 +24,7 @@ pub(crate) fn explain(request: &mut Request<'_>) -> Result {
     }
     Ok(match decide(request) {
         Ok(decision) => {
-            let statements = items(&decision["statements"]).iter().take(QUOTED_MAX);
-            let quotes: Value =
-                statements.map(|statement| card(quote(request, statement))).collect();
+            let quotes = quotes(request, &decision, request.fields.get("action").trim());
             page.with("decision", decision).with("quotes", quotes)
         }
         Err(failure) if failure.status == 404 => {
@@ -33,6 +32,49 @@ pub(crate) fn explain(request: &mut Request<'_>) -> Result {
         }
         Err(failure) => page.with_failure(&failure),
     })
+}
+
+/// Shows the request that an encoded authorization message records, as the node evaluated it.
+pub(crate) fn denial(request: &mut Request<'_>) -> Result {
+    let page = Response::page("denial.html", json!({}));
+    let parameters = &[("EncodedMessage", request.fields.get("message"))];
+    let reply =
+        request.backend.call(Call::Sts { action: "DecodeAuthorizationMessage", parameters });
+    let message: Value = match reply {
+        Ok(reply) => serde_json::from_str(text(&reply["DecodedMessage"])).unwrap_or_default(),
+        Err(failure) if failure.status == 403 => return Ok(page.with("refusal", failure.to_json())),
+        Err(_) => {
+            return Err(Failure::new(400, "This link is damaged, too old or from another account."));
+        }
+    };
+    let denied = &message["context"];
+    let keys = items(&denied["conditions"]["items"]).iter().flat_map(|key| {
+        items(&key["values"]["items"]).iter().map(|it| (text(&key["key"]), text(&it["value"])))
+    });
+    let context = &keys.collect::<Vec<_>>();
+    let statements = items(&message["matchedStatements"]["items"]).iter().map(|it| {
+        let policy = text(&it["policy"]);
+        let policy = if policy.starts_with("arn:") {
+            policy.replace(' ', "/inline/")
+        } else {
+            policy.into()
+        };
+        json!({ "policy": policy, "index": it["statement"], "sid": it["statementId"] })
+    });
+    let [principal, action, resource] =
+        [&denied["principal"]["arn"], &denied["action"], &denied["resource"]].map(text);
+    // A new check adds the conditions that would help, if the caller may ask for one.
+    let again = request.backend.call(Call::Explain { principal, action, resource, context });
+    let decision = json!({
+        "verdict": if message["explicitDeny"] == true { "VERDICT_EXPLICIT_DENY" } else { "" },
+        "statements": statements.collect::<Value>(),
+        "denial": again.as_ref().map(|it| &it["denial"]).ok(),
+        "near_misses": again.as_ref().map(|it| &it["near_misses"]).ok(),
+    });
+    let asked =
+        json!({ "principal": principal, "action": action, "resource": resource, "keys": context });
+    let quotes = quotes(request, &decision, action);
+    Ok(page.with("asked", asked).with("quotes", quotes).with("decision", decision))
 }
 
 fn decide(request: &Request<'_>) -> Result<Value> {
@@ -44,11 +86,25 @@ fn decide(request: &Request<'_>) -> Result<Value> {
         let (key, value) = line.split_once('=').ok_or_else(malformed)?;
         pairs.push((key.trim(), value.trim()));
     }
+    let principal = &arn_of(request, principal).unwrap_or_else(|| principal.to_owned());
     request.backend.call(Call::Explain { principal, action, resource, context: &pairs })
 }
 
-/// Returns a statement within its policy, or null if IAM does not store that policy.
-fn quote(request: &Request<'_>, statement: &Value) -> Result<Value> {
+/// Finds the user, or else the role, that has a name.
+fn arn_of(request: &Request<'_>, name: &str) -> Option<String> {
+    let kinds = [("GetUser", "UserName", "User"), ("GetRole", "RoleName", "Role")];
+    kinds.into_iter().filter(|_| !name.contains(':')).find_map(|(action, key, member)| {
+        Some(text(&request.iam(action, &[(key, name)]).ok()?[member]["Arn"]).to_owned())
+    })
+}
+
+fn quotes(request: &Request<'_>, decision: &Value, action: &str) -> Value {
+    let statements = items(&decision["statements"]).iter().take(QUOTED_MAX);
+    statements.map(|statement| card(quote(request, statement, action))).collect()
+}
+
+/// Returns the lines of a statement, or null if IAM does not store its policy.
+fn quote(request: &Request<'_>, statement: &Value, action: &str) -> Result<Value> {
     let label = text(&statement["policy"]);
     let resource = label.strip_prefix("arn:aws:iam::").and_then(|rest| rest.split_once(':'));
     let noun = resource.and_then(|(_, resource)| resource.split('/').next());
@@ -64,5 +120,5 @@ fn quote(request: &Request<'_>, statement: &Value) -> Result<Value> {
         return Ok(Value::Null);
     };
     let index = statement["index"].as_u64().and_then(|index| index.try_into().ok());
-    Ok(json!({ "parts": index.and_then(|index| document::split_at_statement(&document, index)) }))
+    Ok(json!({ "lines": index.and_then(|index| highlight::excerpt(&document, index, action)) }))
 }

@@ -8,6 +8,7 @@
 //!
 //! **Must not know:** HTTP, sessions, the replicated state.
 
+mod analysis;
 mod audit;
 mod credentials;
 mod dashboard;
@@ -16,17 +17,22 @@ mod explain;
 mod fields;
 mod form;
 mod iam;
+mod organization;
 mod page;
+mod question;
 mod replication;
 mod report;
 mod request;
 mod response;
+mod search;
 mod spreadsheet;
 mod templates;
 
 pub use fields::{FIELDS_MAX, Fields, url};
+pub use form::{REOPEN, kept_form};
 pub use page::{Page, pages};
-pub use request::{Backend, Call, Change, Parameters, Request};
+pub use question::{List, Question};
+pub use request::{Backend, Call, Change, Grant, GrantStep, Parameters, Request};
 pub use response::{Body, Cookie, Failure, Response};
 pub use templates::{Templates, asset};
 

@@ -3,8 +3,8 @@
 use std::sync::LazyLock;
 
 use crate::{
-    Request, Response, Result, audit, credentials, dashboard, explain, form::Form, iam,
-    replication, report,
+    Request, Response, Result, analysis, audit, credentials, dashboard, explain, form::Form, iam,
+    organization, replication, report, search,
 };
 
 pub(crate) type Handler = fn(&mut Request<'_>) -> Result;
@@ -28,13 +28,16 @@ pub fn pages() -> &'static [Page] {
         let mut pages = vec![
             Page::view("", dashboard::show),
             Page::view("audit", audit::search),
+            Page::view("denial", explain::denial),
             Page::view("explain", explain::explain),
+            Page::view("findings", analysis::findings),
+            Page::view("search", search::show),
+            Page::view("who-can", analysis::who_can),
             Page::view("report", report::show),
             Page::view("report/credentials.csv", report::download),
         ];
-        pages.extend(
-            [iam::pages(), credentials::pages(), replication::pages()].into_iter().flatten(),
-        );
+        let sections = [iam::pages, credentials::pages, organization::pages, replication::pages];
+        pages.extend(sections.into_iter().flat_map(|pages| pages()));
         pages
     });
     &PAGES
@@ -48,10 +51,10 @@ impl Page {
 
     /// Runs the page.
     pub fn respond(&self, mut request: Request<'_>) -> Response {
-        let response = match &self.content {
+        let response = iam::pin(&mut request).and_then(|()| match &self.content {
             Content::View(handler) | Content::Interactive(handler) => handler(&mut request),
             Content::Form(form) => form.respond(&mut request),
-        };
+        });
         response.unwrap_or_else(Response::from).with("form", request.fields.to_json())
     }
 

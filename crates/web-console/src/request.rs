@@ -3,7 +3,7 @@
 use model::{Entropy, Timestamp};
 use serde_json::{Value, json};
 
-use crate::{Fields, Result};
+use crate::{Fields, Question, REOPEN, Result};
 
 /// The parameters of an IAM action.
 pub type Parameters<'a> = &'a [(&'a str, &'a str)];
@@ -55,6 +55,46 @@ pub enum Call<'a> {
     CompareAccess { policy: &'a str, document: &'a str },
     /// `Access.CompareAccess` for any change.
     Preview(Change<'a>),
+    /// An STS action.
+    Sts { action: &'a str, parameters: Parameters<'a> },
+    /// An Organizations action.
+    Organizations { action: &'a str, parameters: Parameters<'a> },
+    /// A read beyond the AWS API.
+    Ask(Question<'a>),
+    /// Creates, extends or ends a grant.
+    Grant(Grant<'a>),
+    /// Ends a role's sessions, or those of one federated subject.
+    RevokeSessions { role: &'a str, subject: Option<&'a str> },
+    /// Creates an account with a root access key.
+    CreateAccount { id: &'a str },
+    /// Encrypts a secret that a form carries between its steps.
+    Seal(&'a str),
+    /// Decrypts a result of [`Self::Seal`]. Returns null in any other session.
+    Unseal(&'a str),
+}
+
+/// A change to a membership or attachment with an end.
+#[derive(Clone, Copy)]
+pub struct Grant<'a> {
+    /// The change.
+    pub step: GrantStep,
+    /// `UserName`, `GroupName` or `RoleName`, with its value.
+    pub holder: (&'a str, &'a str),
+    /// `GroupName` or `PolicyArn`, with its value.
+    pub access: (&'a str, &'a str),
+    /// The time from now to the end.
+    pub seconds: u64,
+    /// May be empty.
+    pub reason: &'a str,
+}
+
+/// The calls of the `Grants` service that write.
+#[derive(Clone, Copy)]
+#[expect(missing_docs, reason = "the names say it")]
+pub enum GrantStep {
+    Create,
+    Extend,
+    End,
 }
 
 /// A change that is not saved. An owner is an IAM parameter with its value, such as `UserName`.
@@ -102,6 +142,26 @@ impl Request<'_> {
         self.backend.call(Call::Iam { action, parameters })
     }
 
+    pub(crate) fn ask(&self, question: Question<'_>) -> Result<Value> {
+        self.backend.call(Call::Ask(question))
+    }
+
+    /// Returns true if the fields are a user's input, and not a link's parameters.
+    pub(crate) fn has_input(&self) -> bool {
+        self.posted || self.fields.has(REOPEN)
+    }
+
+    /// Returns the pressed button's step. A picker's button appends `:` and the rows to skip.
+    pub(crate) fn step(&self) -> (&str, usize) {
+        let step = self.fields.get("step");
+        step.split_once(':').map_or((step, 0), |(step, skip)| (step, skip.parse().unwrap_or(0)))
+    }
+
+    /// Returns the rows before this page of a list.
+    pub(crate) fn skipped(&self) -> usize {
+        self.fields.get("Marker").parse().unwrap_or(0)
+    }
+
     /// Calls an action with the named fields as its parameters. Empty fields are left out.
     pub(crate) fn forward(&self, action: &str, names: &[&str]) -> Result<Value> {
         self.iam(action, &self.parameters(names))
@@ -120,7 +180,7 @@ impl Request<'_> {
     /// Sets the value that a field has when its form opens.
     pub(crate) fn prefill(&mut self, name: &str, value: impl Into<Value>) {
         match value.into() {
-            _ if self.posted => {}
+            _ if self.has_input() => {}
             Value::Null | Value::Bool(false) | Value::Array(_) | Value::Object(_) => {}
             Value::String(text) => self.fields.set(name, &text),
             value @ (Value::Bool(true) | Value::Number(_)) => {
@@ -153,4 +213,9 @@ pub(crate) fn text(value: &Value) -> &str {
 
 pub(crate) fn items(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
+}
+
+/// Returns the name at the end of an ARN.
+pub(crate) fn name_in(arn: &str) -> &str {
+    arn.rsplit('/').next().unwrap_or_default()
 }

@@ -52,7 +52,24 @@ pub struct Failure {
     pub action: String,
     /// The name of the form field at fault, or empty.
     pub field: String,
+    /// The encoded authorization message of a denial, or empty.
+    pub denial: String,
 }
+
+/// The longest authorization message that a link can carry through a proxy.
+const DENIAL_BYTES_MAX: usize = 7_000;
+/// Parts of IAM's patterns, each with its rule in words. The first match applies.
+const RULES: [(&str, &str); 9] = [
+    ("\\w+=,.@-", "may have only letters, digits and + = , . @ _ -"),
+    ("\\w._-", "may have only letters, digits and . _ -"),
+    ("\\d{12}$", "must have 12 digits"),
+    ("\\u002F", "must start and end with a slash, and have only ASCII characters without spaces"),
+    ("((/[", "must start and end with a slash, and have only letters, digits and + = , . @ _ -"),
+    ("HOST", "must be a host name, with an optional port and path"),
+    ("\\p{L}", "may have only letters, digits, spaces and _ . : / = + - @"),
+    ("[a-z0-9]", "may have only lowercase letters, digits and single hyphens between them"),
+    ("", "has a character that is not allowed"),
+];
 
 impl Response {
     /// Renders a template. `data` is an object of variables.
@@ -127,16 +144,28 @@ impl Failure {
     }
 
     pub(crate) fn to_json(&self) -> Value {
-        let Self { status, message, code, action, field } = self;
+        let Self { status, message, code, action, field, denial } = self;
         // A call may need a second permission, such as iam:TagUser. Only the message names it.
         let word_after = |label| message.split_once(label)?.1.split(' ').next();
         json!({
             "status": status,
-            "message": message,
+            "message": in_words(message),
+            "denial": (denial.len() <= DENIAL_BYTES_MAX).then_some(denial),
             "code": code,
             "field": field,
             "action": word_after("not authorized to perform: ").unwrap_or(action),
             "resource": word_after(" on resource: ").unwrap_or("*"),
         })
     }
+}
+
+/// Replaces the regular expression in an AWS `ValidationError` by its rule.
+fn in_words(message: &str) -> String {
+    let Some((subject, pattern)) = message.split_once("must satisfy regular expression pattern: ")
+    else {
+        return message.to_owned();
+    };
+    let rule = RULES.iter().find(|(part, _)| pattern.contains(part)).map_or("", |(_, rule)| rule);
+    let subject = if subject.ends_with("Member ") { "A name or value " } else { subject };
+    format!("{subject}{rule}")
 }

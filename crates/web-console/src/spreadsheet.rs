@@ -12,8 +12,13 @@ pub(crate) fn data_url(columns: &[(&str, &str)]) -> String {
     format!("data:text/csv;base64,{}", STANDARD.encode(line(names) + &line(values)))
 }
 
+/// Returns true if a cell with this text gets an apostrophe.
+pub(crate) fn is_guarded(text: &str) -> bool {
+    text.trim_start().starts_with(['=', '+', '-', '@'])
+}
+
 fn cell(text: &str) -> String {
-    let guard = if text.trim_start().starts_with(['=', '+', '-', '@']) { "'" } else { "" };
+    let guard = if is_guarded(text) { "'" } else { "" };
     let quote = if text.contains([',', ';', '"', '\t', '\r', '\n']) { "\"" } else { "" };
     format!("{quote}{guard}{}{quote}", text.replace('"', "\"\""))
 }

@@ -6,6 +6,8 @@ use minijinja::{
 };
 use model::Timestamp;
 
+use crate::document::highlight::tokens;
+
 macro_rules! embed {
     ($folder:literal: $($name:literal,)*) => {
         &[$(($name, include_str!(concat!("../", $folder, "/", $name)))),*]
@@ -22,35 +24,54 @@ const TEMPLATES: &[(&str, &str)] = embed! { "templates":
     "created.html",
     "credentials.html",
     "dashboard.html",
+    "decision.html",
+    "denial.html",
+    "documents.html",
+    "editor.html",
     "effects.html",
     "error.html",
+    "events.html",
     "explain.html",
+    "findings.html",
     "form.html",
     "iam/account.html",
     "iam/add_user.html",
+    "iam/effective.html",
     "iam/entity.html",
+    "iam/grants.html",
     "iam/group.html",
     "iam/instances.html",
     "iam/list.html",
+    "iam/new_role.html",
+    "iam/offboarded.html",
     "iam/permissions.html",
     "iam/policy.html",
     "iam/provider.html",
     "iam/providers.html",
     "iam/role.html",
+    "iam/secrets.html",
     "iam/user.html",
     "layout.html",
+    "organization/index.html",
+    "organization/policy.html",
+    "organization/target.html",
     "parts.html",
+    "paths.html",
     "propagation.html",
     "public.html",
+    "repeated.html",
     "report.html",
+    "search.html",
     "signin/choose_role.html",
     "signin/credentials.html",
     "signin/expiry.html",
+    "signin/kept.html",
     "signin/menu.html",
     "signin/mfa.html",
     "signin/oidc.html",
     "signin/passkey.html",
     "signin/password.html",
+    "signin/role_ended.html",
     "signin/root.html",
     "signin/root_setup.html",
     "signin/second_factor.html",
@@ -60,13 +81,17 @@ const TEMPLATES: &[(&str, &str)] = embed! { "templates":
     "signin/totp.html",
     "signin/user.html",
     "ui.html",
+    "who_can.html",
 };
 
 const ASSETS: &[(&str, &str)] = embed! { "assets":
     "console.css",
     "console.js",
+    "editor.js",
     "icon.svg",
+    "live.js",
     "passkey.js",
+    "tables.js",
 };
 
 /// The templates. Each is compiled on first use.
@@ -83,6 +108,7 @@ impl Default for Templates {
         environment.add_function("url", url);
         environment.add_filter("iso8601", |secs: u64| Timestamp::from_secs(secs).to_string());
         environment.add_filter("indent_json", crate::document::indent);
+        environment.add_filter("tokens", |json: &str| Value::from(Serde(tokens(json))));
         Self(environment)
     }
 }

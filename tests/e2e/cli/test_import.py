@@ -601,12 +601,15 @@ def test_every_policy_of_a_list_loads_and_can_be_attached(operator, account):
         line.get("arn", arn(f"policy/{line['name']}", "aws")): line["document"]
         for line in map(json.loads, text.splitlines())
     }
-    for n, policy_arn in enumerate(wanted):
+    attachable = [name for name in wanted if ":policy/aws-service-role/" not in name]
+    for n, policy_arn in enumerate(attachable):
         if n % 10 == 0:
             account.iam.create_user(UserName=f"u{n // 10}")
         account.iam.attach_user_policy(UserName=f"u{n // 10}", PolicyArn=policy_arn)
     exported = account.export()["Policies"]
-    assert {one["Arn"]: one["PolicyVersionList"][0]["Document"] for one in exported} == wanted
+    assert {one["Arn"]: one["PolicyVersionList"][0]["Document"] for one in exported} == {
+        name: wanted[name] for name in attachable
+    }
     assert path or account.allows("user/u0", "shop:DescribeSomethingLong4999")
     account.cluster.assert_equal_digests()
-    print(f"{len(wanted)} policies loaded and attached")
+    print(f"{len(wanted)} policies loaded, and {len(attachable)} attached")

@@ -11,7 +11,17 @@ from support.calls import refusal
 from support.client_requests import client as client_of
 from support.client_requests import create_user
 from support.cluster import Credentials, eventually
-from support.console_pages import DESKTOP, MARKUP, allow, inspect, page_of, policy, press, signed_in
+from support.console_pages import (
+    DESKTOP,
+    MARKUP,
+    allow,
+    inspect,
+    page_of,
+    policy,
+    press,
+    signed_in,
+    type_policy,
+)
 from support.sign_in import (
     ADMINISTRATOR,
     NEW_PASSWORD,
@@ -52,7 +62,7 @@ def test_the_walk_through(cluster, admin, new_page, script):
     page.goto(console(cluster, 1, "root-signin"))
     fill(page, **ROOT)
     press(page, "Sign in")
-    press(page, "Users", "link", within="nav")
+    press(page, "Users", "link", within="#menu")
     press(page, "Add user", "link")
     page.get_by_label("User name").fill("Administrator")
     for label in ["Console access", "Custom password", "Require password reset"]:
@@ -91,7 +101,7 @@ def test_the_walk_through(cluster, admin, new_page, script):
     press(page, "Sign in")
     fill(page, current=PASSWORD, password=NEW_PASSWORD, confirm=NEW_PASSWORD)
     press(page, "Change password")
-    press(page, "Groups", "link", within="nav")
+    press(page, "Groups", "link", within="#menu")
     expect(page.get_by_role("link", name="Administrators")).to_be_visible()
 
     assert "Member Administrator" in " ".join(
@@ -133,7 +143,8 @@ def test_a_refused_form_keeps_its_input_and_names_the_field(admin, path, fixed, 
     response = admin.post(path, **fixed, **typed)
     assert find(response, "//*[@class='field-error']").startswith(f"{label}: "), alert(response)
     for name, value in typed.items():
-        assert find(response, f"//input[@id='{name}']/@value | //textarea[@id='{name}']") == value
+        kept = "" if name == "Password" else value
+        assert find(response, f"//input[@id='{name}']/@value | //textarea[@id='{name}']") == kept
 
 
 def test_a_form_has_at_most_500_fields(admin):
@@ -173,7 +184,7 @@ def test_a_refused_deletion_removes_nothing_and_is_explained(cluster, admin, new
     press(page, "Delete user")
     inspect(page, "denied")
     press(page, "Why was this denied?", "link")
-    assert json.loads(page.inner_text("mark")) == deny
+    assert json.loads(page.inner_text("pre")) == deny
     inspect(page, "explained")
     assert "signed in as" in alert(admin.post("users/delete", UserName="ada", confirm="ada"))
     assert admin.get("users").ok
@@ -386,7 +397,10 @@ def test_changes_are_audited_as_the_signed_in_user(admin):
 
 def fill(page, **fields):
     for name, value in fields.items():
-        page.fill(f"[name={name}]", value)
+        if name.endswith("PolicyDocument"):
+            type_policy(page, value)
+        else:
+            page.fill(f"[name={name}]", value)
 
 
 def cells(response):
@@ -394,4 +408,4 @@ def cells(response):
 
 
 def names(response):
-    return lxml.html.fromstring(response.text).xpath("//td[1]/a/text()")
+    return lxml.html.fromstring(response.text).xpath("//td[1]/a[1]/text()")

@@ -3,7 +3,16 @@
 import pytest
 from playwright.sync_api import expect
 from support.cluster import eventually
-from support.console_pages import MARKUP, allow, inspect, page_of, policy, press, signed_in
+from support.console_pages import (
+    MARKUP,
+    allow,
+    inspect,
+    page_of,
+    policy,
+    press,
+    signed_in,
+    type_policy,
+)
 from support.relays import Relays, relayed_cluster
 from support.sign_in import add_user, console, find
 
@@ -43,7 +52,7 @@ def test_a_conflict_from_a_partition_is_resolved_in_the_inbox(cluster, relays, n
     cluster.iam(2).put_user_policy(**named, PolicyDocument=theirs)
     page.goto(console(cluster, 1, "users/inline?UserName=grace"))
     page.get_by_label("Policy name").fill("reports")
-    page.get_by_label("Policy document").fill(ours)
+    type_policy(page, ours)
     press(page, "Review changes")
     press(page, "Save changes")
     expect(page.locator(".notice")).to_contain_text("On 1 of 4 nodes")

@@ -1,12 +1,25 @@
 """Every console route: its session, CSRF and permission checks, and its page in Chromium."""
 
+import tempfile
 from dataclasses import dataclass, field
-from urllib.parse import urlencode
+from pathlib import Path
+from urllib.parse import parse_qsl, urlencode, urlsplit
 
 import pytest
+from cryptography import x509
+from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 from support.agents import create_profile
-from support.console_pages import MARKUP, allow, inspect, page_of, policy, press, signed_in
-from support.saml_idp import IdentityProvider
+from support.console_pages import (
+    MARKUP,
+    allow,
+    inspect,
+    page_of,
+    policy,
+    press,
+    signed_in,
+    type_policy,
+)
+from support.saml_idp import IdentityProvider, write_key
 from support.sign_in import ADMINISTRATOR, PASSWORD, Client, add_user, console, find
 from support.totp import Device
 
@@ -24,7 +37,7 @@ TRUST = policy(
 # The routes that need no session.
 PUBLIC = {
     "GET": "/console assets/{name} routes.json signin signin/{account} root-signin root-setup oidc "
-    "oidc/callback",
+    "oidc/callback sso",
     "POST": "signin root-signin root-setup second-factor saml/{account}/{provider} cli/token "
     "cli/revoke",
 }
@@ -76,10 +89,10 @@ def entity_rows():
     yield Row("users/groups/add", None, "AddUserToGroup", user, group)
 
     kinds = [
-        ("users", "User", user, ["groups", "credentials", "tags"]),
-        ("groups", "Group", group, ["members"]),
-        ("roles", "Role", role, ["trust", "tags"]),
-        ("policies", "Policy", managed, ["usage", "versions", "tags"]),
+        ("users", "User", user, ["access", "groups", "credentials", "history", "tags"]),
+        ("groups", "Group", group, ["members", "history"]),
+        ("roles", "Role", role, ["access", "trust", "sessions", "history", "tags"]),
+        ("policies", "Policy", managed, ["json", "usage", "versions", "history", "tags"]),
     ]
     undo = []
     for at, kind, subject, _ in kinds:
@@ -117,6 +130,11 @@ def entity_rows():
             yield Row(f"{at}/show", f"Get{kind}", None, subject | {"tab": tab, "VersionId": "v2"})
     question = {"action": "s3:GetObject", "resource": f"arn:aws:s3:::{MARKUP}"}
     yield Row("explain", "writ:Check", None, question | {"principal": f"{IAM}:user{path}bob"})
+    yield Row("who-can", "writ:ListPrincipalsWithAccess", None, question)
+    yield Row("findings", "writ:ListAccessFindings")
+    yield Row("search", "ListRoles", None, {"q": "e"})
+    yield Row("roles/revoke", None, "PutRolePolicy", role, {"subject": MARKUP})
+    yield Row("roles/profile", None, "CreateInstanceProfile", role)
     yield Row("policies/versions/delete", "GetPolicyVersion", "DeletePolicyVersion", second)
     yield from undo
     for (at, kind, subject, _), name in zip(
@@ -138,11 +156,122 @@ def credential_rows(iam):
         device = user | {"SerialNumber": made["VirtualMFADevice"]["SerialNumber"]}
         iam.enable_mfa_device(**device | Device(made["VirtualMFADevice"]).two_codes())
         yield Row(f"{at}/mfa/remove", None, "DeactivateMFADevice", device)
+        yield Row(f"{at}/api-keys/new", None, "CreateServiceSpecificCredential", {"UserName": name})
+        yield from deletions(iam, at, name)
+    yield Row("users/offboard", "GetCredentialReport", "UpdateUser", user)
+    yield Row("users/offboard/status", "writ:WaitForPropagation", None, user | {"token": "none"})
     yield Row("users/disable", None, "UpdateUser", user)
     yield Row("users/enable", None, "UpdateUser", user)
     yield Row("users/password/reset", None, "UpdateLoginProfile", user, {"Password": PASSWORD})
     yield Row("users/password/delete", None, "DeleteLoginProfile", user)
     yield Row("users/password/new", None, "CreateLoginProfile", user, {"Password": PASSWORD})
+
+
+def deletions(iam, at, name):
+    """Gives a user one more credential of each kind, and yields the forms that delete them."""
+    user = {"UserName": name}
+    with tempfile.TemporaryDirectory() as directory:
+        write_key(Path(directory) / "key", pem := Path(directory) / "certificate")
+        certificate = pem.read_text()
+    key = x509.load_pem_x509_certificate(certificate.encode()).public_key()
+    key = key.public_bytes(Encoding.OpenSSH, PublicFormat.OpenSSH).decode()
+    api_key = iam.create_service_specific_credential(**user, ServiceName="writ.amazonaws.com")
+    for path, made, kind in [
+        ("api-keys", api_key, "ServiceSpecificCredential"),
+        ("ssh-keys", iam.upload_ssh_public_key(**user, SSHPublicKeyBody=key), "SSHPublicKey"),
+        (
+            "certificates",
+            iam.upload_signing_certificate(**user, CertificateBody=certificate),
+            "Certificate",
+        ),
+    ]:
+        action = "Delete" + kind.replace("Certificate", "SigningCertificate")
+        yield Row(
+            f"{at}/{path}/delete", None, action, user | {f"{kind}Id": made[kind][f"{kind}Id"]}
+        )
+
+
+def selection_rows(iam):
+    name = {"users": "UserName", "groups": "GroupName", "roles": "RoleName", "policies": "Arn"}
+    made = {
+        "users": iam.create_user(UserName="ticked")["User"],
+        "groups": iam.create_group(GroupName="ticked")["Group"],
+        "roles": iam.create_role(RoleName="ticked", AssumeRolePolicyDocument=TRUST)["Role"],
+        "policies": iam.create_policy(PolicyName="ticked", PolicyDocument=DOCUMENT)["Policy"],
+    }
+    for (at, entity), kind in zip(made.items(), ["User", "Group", "Role", "Policy"], strict=True):
+        item = {"item": f"{entity[kind + 'Id']} {entity[name[at]]}"}
+        if kind == "User":
+            yield Row("users/selected/group", None, "AddUserToGroup", item, {"GroupName": "ticked"})
+            yield Row("users/selected/disable", None, "UpdateUser", item)
+        if kind != "Policy":
+            chosen = {"PolicyArn": made["policies"]["Arn"]}
+            yield Row(f"{at}/selected/attach", None, f"Attach{kind}Policy", item, chosen)
+        yield Row(f"{at}/selected/delete", None, f"Delete{kind}", item, {"confirm": "delete"})
+
+
+def grant_rows(cluster):
+    cluster.iam(1).create_group(GroupName="brief")
+    granted = cluster.writ(
+        "grant", "--user", "bob", "--group", "brief", "--for", "1h", "--reason", MARKUP
+    )
+    assert granted.returncode == 0, granted.stderr
+    grant = {"holder": f"{IAM}:user/bob", "access": f"{IAM}:group/brief"}
+    yield Row("grants", "writ:ListGrants")
+    yield Row("grants/extend", None, "AddUserToGroup", grant, {"duration": "86400"})
+    yield Row("grants/end", None, "RemoveUserFromGroup", grant)
+
+
+def organization_rows(cluster):
+    scp = {
+        "Name": MARKUP,
+        "Description": MARKUP,
+        "Content": policy(allow("s3:*") | {"Effect": "Deny"}),
+    }
+    made = cluster.organizations(1).create_policy(
+        **scp | {"Name": "old"}, Type="SERVICE_CONTROL_POLICY"
+    )
+    one, target = {"PolicyId": made["Policy"]["PolicySummary"]["Id"]}, {"TargetId": "222233334444"}
+    yield Row(
+        "organization/accounts/new", None, "writ:CreateAccount", {}, {"AccountId": "222233334444"}
+    )
+    for path, reads, writes, query, typed in [
+        ("policies/new", None, "CreatePolicy", {}, scp),
+        ("policies/edit", "DescribePolicy", "UpdatePolicy", one, scp | {"Name": MARKUP + "2"}),
+        ("policies/attach", None, "AttachPolicy", one, target),
+        ("policies/show", "DescribePolicy", None, one, {}),
+        ("target", "ListPoliciesForTarget", None, target, {}),
+        ("", "ListAccounts", None, {}, {}),
+        ("policies/detach", None, "DetachPolicy", one | target, {}),
+        ("policies/delete", None, "DeletePolicy", one, {}),
+    ]:
+        actions = (action and f"organizations:{action}" for action in (reads, writes))
+        yield Row(f"organization/{path}".rstrip("/"), *actions, query, typed)
+
+
+def new_role_rows():
+    issuer = {"provider": f"{IAM}:oidc-provider/localhost {MARKUP}"}
+    yield Row("roles/create", None)
+    for kind, typed in {
+        "account": {"account": "123456789012", "external_id": MARKUP},
+        "instance": {},
+        "github": {"owner": "acme", "repository": "shop"},
+        "kubernetes": issuer | {"namespace": "shop", "service_account": "api"},
+        "oidc": issuer | {"subject": MARKUP},
+        "saml": {"provider": f"{IAM}:saml-provider/corp"},
+    }.items():
+        yield Row(
+            f"roles/create/{kind}", None, "CreateRole", {}, {"RoleName": f"for-{kind}"} | typed
+        )
+
+
+def denial_row(cluster):
+    link = find(
+        signed_in(cluster, "powerless").get("users"), "//main//a[contains(@href, 'denial')]/@href"
+    )
+    return Row(
+        "denial", "sts:DecodeAuthorizationMessage", None, dict(parse_qsl(urlsplit(link).query))
+    )
 
 
 def instance_rows(iam):
@@ -170,6 +299,7 @@ def account_rows(metadata):
         Row("providers/saml/new", None, "CreateSAMLProvider", {}, xml | {"Name": "corp"}),
         Row("providers/saml/edit", None, "UpdateSAMLProvider", saml, xml),
         Row("roles/new", None, "CreateRole", {}, role),
+        *new_role_rows(),
         Row("providers", "ListSAMLProviders"),
         Row("providers/oidc", f"Get{kind}", None, oidc),
         Row("providers/saml", "GetSAMLProvider", None, saml),
@@ -217,8 +347,17 @@ def table(cluster, tmp_path_factory):
     for name in ["bob", "powerless"]:
         iam.detach_user_policy(UserName=name, PolicyArn=ADMINISTRATOR)
     metadata = IdentityProvider(tmp_path_factory.mktemp("saml")).metadata
-    # The node keeps its credential report, so the report precedes the deletion of its users.
-    return [*credential_rows(iam), *instance_rows(iam), *account_rows(metadata), *entity_rows()]
+    cluster.wait()
+    return [
+        *credential_rows(iam),
+        *instance_rows(iam),
+        *account_rows(metadata),
+        *grant_rows(cluster),
+        *organization_rows(cluster),
+        *selection_rows(iam),
+        denial_row(cluster),
+        *entity_rows(),
+    ]
 
 
 def routes(paths):
@@ -279,7 +418,7 @@ def test_no_permission_names_the_missing_action(cluster, table):
 def test_markup_in_any_field_stays_text_under_a_strict_policy(cluster, table):
     client = signed_in(cluster, "admin")
     for row in table:
-        for name in [*row.query, *row.typed, "q", "Marker"]:
+        for name in [*row.query, *row.typed, "q", "Marker", "sort", "ResourceName"]:
             response = client.get(row.path, **row.query | {name: MARKUP})
             assert response.status_code < 500 and "<xss" not in response.text, (row.path, name)
             csp = response.headers["content-security-policy"]
@@ -306,14 +445,38 @@ def test_every_page_is_accessible_and_every_form_saves(cluster, table, new_page)
 
 def submit(page, row):
     for name, value in row.typed.items():
-        if page.locator(".picker").count():
+        control = page.locator(f"main [name='{name}']").first
+        if name in ("PolicyDocument", "AssumeRolePolicyDocument", "Content"):
+            type_policy(page, value)
+        elif control.get_attribute("type") == "radio":
             page.get_by_role("radio", name=value.rpartition("/")[2], exact=True).check()
+        elif control.evaluate("it => it.tagName") == "SELECT":
+            control.select_option(value)
         else:
-            page.fill(f"[name='{name}']", value)
-    label = page.inner_text("main .primary")
-    press(page, label)
-    if label == "Review changes":
+            control.fill(value)
+    if page.inner_text("main .primary").startswith("Review"):
+        press(page, page.inner_text("main .primary"))
         inspect(page, f"{row.path}-review")
-        press(page, "Save changes")
+    press(page, page.inner_text("main .primary"))
     assert page.get_by_role("alert").all_inner_texts() == [], row.path
-    assert (page.locator(".notice").count(), page.locator("xss").count()) == (1, 0), row.path
+    assert (page.locator(".notice, #nodes").count(), page.locator("xss").count()) == (1, 0), (
+        row.path
+    )
+
+
+def test_a_kept_form_reopens_without_a_token_but_never_writes(cluster, table):
+    admin, own = signed_in(cluster, "admin"), {"Sec-Fetch-Site": "same-origin"}
+    for row in table:
+        if row.writes:
+            data = row.query | row.typed | {"reopen": "true"}
+            response = admin.send("POST", row.path, data=data, headers=own)
+            assert (
+                response.status_code in (200, 400, 404) and "writ-written" not in response.cookies
+            ), row.path
+    for headers in ({}, {"Sec-Fetch-Site": "cross-site"}):
+        assert (
+            admin.send("POST", "groups/new", data={"reopen": "true"}, headers=headers).status_code
+            == 403
+        )
+    linked = admin.get("users/new", reopen="true", policy=ADMINISTRATOR)
+    assert ADMINISTRATOR not in linked.text

@@ -128,7 +128,15 @@ def test_a_switched_session_ends_with_its_role(cluster):
     assert switched.names_at_all_nodes() == {"ops/s_"}
     client.post("switch-back")
     cluster.iam(1, prefix="~all").delete_role(RoleName="ops")
-    assert (client.name(), switched.names_at_all_nodes()) == ("s", {None})
+    assert client.name() == "s"
+    for node in cluster.numbers():
+        ended = switched.copy(node)
+        assert find(ended.get("users"), "//h1") == "Your role session has ended"
+        assert ended.name() == "s"
+    # The sign-in behind the switch returns only while it is valid itself.
+    client.post("signout")
+    cluster.wait()
+    assert switched.names_at_all_nodes() == {None}
 
 
 @pytest.mark.parametrize("algorithm", ["ES256", "EdDSA", "RS256"])

@@ -1,9 +1,10 @@
-"""An OpenID Connect provider for a public client. It approves every request and enforces PKCE."""
+"""An OpenID Connect provider that approves every request. It enforces PKCE and its `secret`."""
 
+import base64
 import hashlib
 import json
 import secrets
-from urllib.parse import parse_qsl, urlencode, urlsplit
+from urllib.parse import parse_qsl, unquote_plus, urlencode, urlsplit
 
 from support.issuer import Host, encode
 
@@ -11,7 +12,7 @@ from support.issuer import Host, encode
 class CodeFlowProvider(Host):
     def __init__(self, directory):
         super().__init__(directory)
-        self.requests, self.claims = {}, {}
+        self.requests, self.claims, self.secret = {}, {}, None
         self.pages["/a/.well-known/openid-configuration"] |= {
             "authorization_endpoint": f"{self.issuer.url}/authorize",
             "token_endpoint": f"{self.issuer.url}/token",
@@ -31,6 +32,14 @@ class CodeFlowProvider(Host):
         claims = {"sub": "olga", "aud": form["client_id"], "nonce": request["nonce"]}
         return {"id_token": self.issuer.token(**claims | self.claims)}
 
+    def secret_of(self, form, authorization):
+        """Returns the client's secret, from the one place where this provider takes it."""
+        described = self.pages["/a/.well-known/openid-configuration"]
+        if described.get("token_endpoint_auth_methods_supported") == ["client_secret_post"]:
+            return form.get("client_secret")
+        basic = base64.b64decode(authorization.removeprefix("Basic ")).decode()
+        return unquote_plus(basic.partition(":")[2]) or None
+
     def _handler(self):
         provider = self
 
@@ -43,7 +52,11 @@ class CodeFlowProvider(Host):
             def do_POST(self):
                 provider.asked.append(self.path)
                 form = self.rfile.read(int(self.headers["content-length"])).decode()
-                body = json.dumps(provider.redeem(dict(parse_qsl(form)))).encode()
+                form = dict(parse_qsl(form))
+                sent = provider.secret_of(form, self.headers.get("authorization", ""))
+                if sent != provider.secret:
+                    return self.send_error(401)
+                body = json.dumps(provider.redeem(form)).encode()
                 self.send_response(200)
                 self.send_header("content-length", str(len(body)))
                 self.end_headers()

@@ -39,6 +39,36 @@ def press(page, name, role="button", within="main"):
         page.locator(within).get_by_role(role, name=name, exact=True).click()
 
 
+def fill_in(page, values):
+    """Types into the fields with these labels."""
+    for label, value in values.items():
+        page.locator("main").get_by_label(label, exact=True).fill(value)
+
+
+def pick(page, name, role="radio"):
+    """Finds an entity in a form's picker, and chooses it."""
+    page.locator(".picker").get_by_role("searchbox").fill(name)
+    press(page, "Search")
+    page.get_by_role(role, name=name.rpartition("/")[2], exact=True).check()
+
+
+def row(page, text):
+    return page.locator("main tbody tr", has_text=text)
+
+
+def type_policy(page, document):
+    """Enters a policy as JSON, in an editor that may open in its visual mode."""
+    if page.locator("[name=editor]").input_value() == "visual":
+        press(page, "JSON")
+    page.locator("#editor textarea").fill(document)
+
+
+def clipped(page):
+    """Returns the start of each table that is wider than its card."""
+    wider = "all => all.filter(it => it.scrollWidth > it.clientWidth + 1).map(it => it.innerText)"
+    return [text[:80] for text in page.locator(".scroll").evaluate_all(wider)]
+
+
 def inspect(page, name):
     """Checks escaping, accessibility and the layout at phone width."""
     assert page.locator("xss").count() == 0, name
@@ -47,9 +77,10 @@ def inspect(page, name):
         for scheme, size in [("dark", DESKTOP), ("light", DESKTOP), ("light", PHONE)]:
             page.emulate_media(color_scheme=scheme)
             page.set_viewport_size(size)
-            page.screenshot(
-                path=f"{directory}/{scheme}-{size['width']}/{name.replace('/', '-')}.png"
-            )
-    page.set_viewport_size(PHONE)
-    assert page.evaluate("document.documentElement.scrollWidth") <= PHONE["width"], name
-    page.set_viewport_size(DESKTOP)
+            path = f"{directory}/{scheme}-{size['width']}/{name.replace('/', '-')}.png"
+            page.evaluate("scrollTo(0, 0)")
+            page.screenshot(path=path, full_page=True)
+    for size in (PHONE, DESKTOP):
+        page.set_viewport_size(size)
+        assert page.evaluate("document.documentElement.scrollWidth") <= size["width"], name
+        assert clipped(page) == [], (name, size)

@@ -11,6 +11,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD as BASE64};
 use model::Timestamp;
 use serde_json::{Value, json};
 
+use super::filter;
 use crate::{
     ApiError,
     protocol::{json::parse_body, percent, xml::Xml},
@@ -255,7 +256,10 @@ impl Lookup {
             Some([one]) => {
                 let text = |name| one.get(name).and_then(Value::as_str).map(str::to_owned);
                 let pair = text("AttributeKey").zip(text("AttributeValue"));
-                let known = pair.filter(|(key, _)| ATTRIBUTES.contains(&key.as_str()));
+                let known = pair.filter(|(key, value)| {
+                    ATTRIBUTES.contains(&key.as_str())
+                        || (key == filter::KEY && filter::is_valid(value))
+                });
                 let wrong = || ApiError::invalid_lookup_attributes("There is no such attribute");
                 Some(known.ok_or_else(wrong)?)
             }
@@ -290,7 +294,10 @@ impl Lookup {
         let at = event.get("EventTime")?.as_f64()?;
         let in_time =
             self.start.is_none_or(|start| start <= at) && self.end.is_none_or(|e| at <= e);
-        let fits = self.attribute.as_ref().is_none_or(|(key, value)| has(&event, key, value));
+        let fits = self.attribute.as_ref().is_none_or(|(key, value)| match key.as_str() {
+            filter::KEY => filter::matches(value, &event, &parsed),
+            _ => has(&event, key, value),
+        });
         (in_time && fits).then_some(event)
     }
 }

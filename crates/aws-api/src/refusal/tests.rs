@@ -409,6 +409,7 @@ fn everything_else_has_awss_code() {
             Error::WrongPassword,
             Error::OnlyUsers,
             Error::NoExpiry { service: "X".to_owned() },
+            Error::PolicyNotAttachable { arn: "X".to_owned() },
             Error::MalformedMetadata,
             Error::UnusableSamlKey,
             Error::Mfa(MfaRefusal::TwoCodes),

@@ -6,6 +6,7 @@
 //!
 //! **Must not know:** HTTP, pages, signature algorithms.
 
+mod cookie;
 pub mod federated;
 mod lockout;
 pub mod login;
@@ -60,6 +61,7 @@ enum Purpose {
     RootLink,
     OidcFlow,
     LoginCode,
+    FormInput,
 }
 
 impl Purpose {
@@ -70,6 +72,7 @@ impl Purpose {
             Self::RootLink => "console|root_link",
             Self::OidcFlow => "console|oidc_flow",
             Self::LoginCode => "console|login_code",
+            Self::FormInput => "console|form_input",
         }
     }
 

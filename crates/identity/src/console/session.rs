@@ -9,10 +9,10 @@ use model::{AccountId, Entropy, Secret, Timestamp, UniqueId, UniqueIdKind};
 use sha2::{Digest as _, Sha256};
 use wire::{Message as _, v1};
 
-use super::{Limits, Purpose, fingerprint, prune, refusal};
+pub(super) use super::cookie::seal;
+use super::{Limits, Purpose, cookie::unseal, fingerprint, prune, refusal};
 use crate::{
     Caller, Ctx, Error, Identity, KeyRing, Outcome, Password, Reply, Session,
-    authority::drop_grant,
     credentials::{credential::read_claims, mfa_device, password, password_policy::Rules},
     merge::reliance::{SIGNED_IN, SIGNED_IN_BY_PASSWORD, SIGNED_IN_WITHOUT_MFA},
     open_claims,
@@ -25,8 +25,6 @@ use crate::{
 
 /// The `parent_key` of a password session, which depends on no access key.
 pub(crate) const PARENT: &str = "console";
-/// Browsers drop a cookie whose name and value exceed 4096 bytes.
-const COOKIE_BYTES_MAX: usize = 4000;
 const DAY_MS: u64 = 86_400_000;
 /// The longest session, plus a margin for clock skew.
 const SIGN_OUT_RETAIN_MS: u64 = DAY_MS;
@@ -88,7 +86,7 @@ pub fn open(
     limits: &Limits,
     cookie: &str,
 ) -> Option<SignedIn> {
-    let mut cookie: v1::ConsoleCookie = Purpose::Session.open(keys, cookie)?;
+    let mut cookie = unseal(keys, cookie)?;
     let idle_ms = now.ms().saturating_sub(cookie.active_ms);
     if idle_ms >= limits.idle_ms {
         return None;
@@ -113,7 +111,41 @@ pub fn open(
     })
 }
 
+/// Returns the session of the principal that signed in, if only its switch of role has ended.
+pub fn before_switch(
+    identity: &Identity,
+    sealing @ (_, entropy, keys): (Timestamp, &Entropy, &KeyRing),
+    limits: &Limits,
+    cookie: &str,
+) -> Option<(SignedIn, Secret<String>)> {
+    let mut cookie = unseal(keys, cookie)?;
+    cookie.switched.take()?;
+    let sealed = seal(keys, entropy, &cookie).ok()?;
+    Some((open(identity, sealing, limits, sealed.expose())?, sealed))
+}
+
 impl SignedIn {
+    /// Encrypts a secret that a form carries between its steps. Only this session can open it.
+    ///
+    /// # Errors
+    /// When the node has no data key.
+    pub fn seal_input(
+        &self,
+        keys: &KeyRing,
+        entropy: &Entropy,
+        secret: &str,
+    ) -> Result<Secret<String>, Error> {
+        let text = format!("{} {secret}", self.session_id);
+        Purpose::FormInput.seal(keys, entropy, &v1::Text { text })
+    }
+
+    /// Opens a result of [`Self::seal_input`].
+    pub fn open_input(&self, keys: &KeyRing, sealed: &str) -> Option<Secret<String>> {
+        let v1::Text { text } = Purpose::FormInput.open(keys, sealed)?;
+        let (session, secret) = text.split_once(' ')?;
+        (session == self.session_id).then(|| Secret::new(secret.to_owned()))
+    }
+
     /// Returns a cookie that acts as a role. The token is from `AssumeRole` by `original`.
     ///
     /// # Errors
@@ -315,25 +347,6 @@ pub(super) fn begin(
         active_ms: ctx.now.ms(),
         ..Default::default()
     }
-}
-
-pub(super) fn seal(
-    keys: &KeyRing,
-    entropy: &Entropy,
-    cookie: &v1::ConsoleCookie,
-) -> Result<Secret<String>, Error> {
-    let mut sealed = Purpose::Session.seal(keys, entropy, cookie)?;
-    if sealed.expose().len() > COOKIE_BYTES_MAX {
-        let mut smaller = cookie.clone();
-        smaller.switched.iter_mut().chain(&mut smaller.signed_in).for_each(drop_grant);
-        sealed = Purpose::Session.seal(keys, entropy, &smaller)?;
-    }
-    if sealed.expose().len() > COOKIE_BYTES_MAX {
-        return Err(refusal(format!(
-            "The session exceeds the cookie limit of {COOKIE_BYTES_MAX} bytes. Send fewer tags."
-        )));
-    }
-    Ok(sealed)
 }
 
 /// Returns the caller for one of a cookie's claims, if it can act.

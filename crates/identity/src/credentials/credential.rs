@@ -166,7 +166,12 @@ fn token_aad(key_id: &str) -> String {
 /// A fresh secret access key: 40 characters, 240 bits.
 pub(crate) fn fresh_secret(entropy: &Entropy, label: &str) -> Secret<String> {
     const ALPHABET: &[u8] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    Secret::new(entropy.text(label, ALPHABET, 40))
+    let secret = Secret::new(entropy.text(label, ALPHABET, 40));
+    // A spreadsheet reads a CSV cell that starts with `+` as a formula.
+    match secret.expose().strip_prefix('+') {
+        Some(rest) => Secret::new(format!("A{rest}")),
+        None => secret,
+    }
 }
 
 /// A long-term access key as it was found.
@@ -506,6 +511,14 @@ pub fn open_session(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn no_secret_starts_like_a_spreadsheet_formula() {
+        let secrets = (0..1_000).map(|n| fresh_secret(&Entropy::new([0; 32]), &n.to_string()));
+        assert!(
+            secrets.into_iter().all(|it| !it.expose().starts_with('+') && it.expose().len() == 40)
+        );
+    }
 
     #[test]
     fn what_is_sealed_opens_only_with_its_key_and_its_binding() {

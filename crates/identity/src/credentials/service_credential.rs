@@ -462,5 +462,7 @@ pub(crate) fn delete(
 ) -> Result<Outcome, Error> {
     let action = "iam:DeleteServiceSpecificCredential";
     let owner = permit(identity, ctx, action, user.as_ref(), id)?;
-    Ok(Outcome::written(credential(owner, id).delete(identity)?, Reply::Done))
+    let mut writes = credential(owner, id).delete(identity)?;
+    crate::reports::api_key_use::forget(&mut writes, identity, owner, id);
+    Ok(Outcome::written(writes, Reply::Done))
 }

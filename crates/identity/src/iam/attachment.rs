@@ -22,7 +22,7 @@ use crate::{
     iam::{
         boundary,
         policy::{PolicyArn, demand_policy},
-        service_linked_role::check_modifiable,
+        service_linked_role::{check_attachable, check_modifiable},
         timed::{Link, has_ended},
     },
     state::{
@@ -170,6 +170,7 @@ pub(super) fn permit_attaching<N: PolicyOwner>(
     let mut writes = Writes::new(account);
     // A policy of AWS has no head to re-assert.
     let id = policy.must_find(identity, account, EntityType::AttachablePolicy)?.id();
+    check_attachable(policy)?;
     writes.reassert_head(identity, id);
     let attached = identity.read_all(&ATTACHMENT, entity);
     let others = attached.iter().filter(|(other, _)| **other != *id.as_str()).count();

@@ -117,6 +117,7 @@ pub(crate) fn write(
     policy: &PolicyArn,
 ) -> Result<(), Error> {
     let id = policy.must_find(identity, account, EntityType::BoundaryPolicy)?.id();
+    super::service_linked_role::check_attachable(policy)?;
     writes.put(&BOUNDARY, owner, &v1::Text { text: id.to_string() });
     writes.reassert_head(identity, id);
     writes.remove_of(&RELIED_ON, id, EXISTS);

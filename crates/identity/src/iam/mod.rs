@@ -9,6 +9,7 @@ pub mod group;
 pub mod inline;
 pub mod instance_profile;
 pub mod oidc_provider;
+pub mod overview;
 pub mod policy;
 pub mod provider;
 pub mod role;

@@ -32,6 +32,8 @@ use crate::{
 
 /// What the paths of such roles begin with.
 const PREFIX: &str = "/aws-service-role/";
+/// Starts the ARNs of the policies for service-linked roles.
+pub(crate) const POLICIES: &str = "arn:aws:iam::aws:policy/aws-service-role/";
 /// How many deletions of an account are on record. The oldest makes room.
 pub const DELETIONS_MAX: usize = 100;
 
@@ -150,6 +152,12 @@ pub(crate) fn check_modifiable(identity: &Identity, entity: Entity) -> Result<()
         return Ok(());
     }
     Err(Error::UnmodifiableEntity { name: identity.face(entity).name })
+}
+
+/// Refuses a policy that is reserved for a service-linked role.
+pub(crate) fn check_attachable(policy: &super::policy::PolicyArn) -> Result<(), Error> {
+    let arn = policy.to_string();
+    if arn.starts_with(POLICIES) { Err(Error::PolicyNotAttachable { arn }) } else { Ok(()) }
 }
 
 /// The principal of the service that a role is linked to.

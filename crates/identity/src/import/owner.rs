@@ -38,8 +38,7 @@ use crate::{
 
 /// The name of the inline policy that denies everything during an update.
 const HOLD_POLICY: &str = "WritImportHold";
-/// Starts the ARNs of the policies for service-linked roles.
-const LINKED: &str = "arn:aws:iam::aws:policy/aws-service-role/";
+const LINKED: &str = crate::iam::service_linked_role::POLICIES;
 /// Starts the name of every service-linked role.
 const LINKED_NAME: &str = "AWSServiceRoleFor";
 const ATTACHED: &str = "attached policies";

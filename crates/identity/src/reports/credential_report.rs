@@ -8,10 +8,10 @@
 
 use std::fmt::Write as _;
 
-use model::{Timestamp, UniqueId, UniqueIdKind};
+use model::{Timestamp, UniqueId, UniqueIdKind, fold};
 
 use crate::{
-    Ctx, Error, Identity,
+    Ctx, Error, Identity, Listing, Page,
     authz::authorize::{Extra, demand},
     console::login::last_sign_in,
     credentials::{
@@ -40,6 +40,8 @@ const OF_EACH: usize = 2;
 /// AWS's words: a value does not apply, or is not known.
 const NONE: &str = "N/A";
 const UNKNOWN: &str = "no_information";
+
+const ROOT: &str = "<root_account>";
 
 const MS_PER_DAY: u64 = 86_400_000;
 
@@ -98,16 +100,47 @@ pub(crate) fn get(identity: &Identity, ctx: &Ctx<'_>, Get: &Get) -> Result<Repor
     Ok(Report::Allowed)
 }
 
+/// Returns one page of a current report, with the names that contain `search`, and the next page's
+/// marker. Each page has the header.
+///
+/// # Errors
+/// When the caller may not generate and get a report.
+pub fn part(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    search: &str,
+    page: &Page,
+) -> Result<(String, Option<String>), Error> {
+    generate(identity, ctx, &Generate { kept: true })?;
+    get(identity, ctx, &Get)?;
+    Ok(lines(identity, ctx, &fold(search), page))
+}
+
 fn text(identity: &Identity, ctx: &Ctx<'_>) -> String {
+    lines(identity, ctx, "", &Page { marker: None, max_items: usize::MAX }).0
+}
+
+fn lines(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    search: &str,
+    page: &Page,
+) -> (String, Option<String>) {
     let account = ctx.caller.account;
     let mut text = COLUMNS.to_owned();
     text.push('\n');
-    add(&mut text, root(identity, ctx));
+    if page.marker.is_none() && ROOT.contains(search) {
+        add(&mut text, root(identity, ctx));
+    }
+    let names = identity.index().names_from(account, UniqueIdKind::User, page.first_word());
+    let names = names.filter(|(name, _)| name.contains(search));
+    let users = names.filter_map(|(name, id)| identity.listed(name, Entity { account, id }));
+    let Listing { items, next } = page.walk(users, Some);
     let max_age_days = Rules::of(identity, account).max_age_days();
-    for (_, user) in identity.all(account, UniqueIdKind::User) {
+    for user in items {
         add(&mut text, self::user(identity, user, max_age_days));
     }
-    text
+    (text, next)
 }
 
 /// Adds a line. A name may have a comma in it.
@@ -124,11 +157,8 @@ fn add(text: &mut String, values: Vec<String>) {
 fn root(identity: &Identity, ctx: &Ctx<'_>) -> Vec<String> {
     let account = ctx.caller.account;
     let created = ctx.accounts.0.get(&account).map(|account| account.created);
-    let mut values = vec![
-        "<root_account>".to_owned(),
-        model::Arn::iam(account, "root").to_string(),
-        date(created),
-    ];
+    let mut values =
+        vec![ROOT.to_owned(), model::Arn::iam(account, "root").to_string(), date(created)];
     let root = Entity { account, id: UniqueId::root(account) };
     let profile = identity.read(&LOGIN_PROFILE, root);
     let password = profile.must().filter(|profile| profile.hash.is_some());
@@ -159,9 +189,7 @@ fn user(identity: &Identity, user: Entity, max_age_days: Option<u32>) -> Vec<Str
 
 /// Whether an owner has a second factor, its access keys and its certificates.
 fn credentials(identity: &Identity, owner: Entity) -> Vec<String> {
-    let mut devices = mfa_device::of(identity, owner);
-    let proven = devices.any(|one| mfa_device::enabled_for(identity, one) == Some(owner.id));
-    let mut values = vec![proven.to_string()];
+    let mut values = vec![has_mfa(identity, owner).to_string()];
     let keys = told(keys(identity, owner), |(_, status, _)| *status);
     for at in 0..OF_EACH {
         values.extend(key(keys.get(at)));
@@ -175,6 +203,12 @@ fn credentials(identity: &Identity, owner: Entity) -> Vec<String> {
     values
 }
 
+/// Returns true if an MFA device is enabled for the owner beyond doubt.
+pub(crate) fn has_mfa(identity: &Identity, owner: Entity) -> bool {
+    let mut devices = mfa_device::of(identity, owner);
+    devices.any(|one| mfa_device::enabled_for(identity, one) == Some(owner.id))
+}
+
 /// Makes those that can be used come first where a merge gave more than the report has room for.
 fn told<T>(mut credentials: Vec<T>, status: impl Fn(&T) -> Status) -> Vec<T> {
     if credentials.len() > OF_EACH {
@@ -184,7 +218,7 @@ fn told<T>(mut credentials: Vec<T>, status: impl Fn(&T) -> Status) -> Vec<T> {
 }
 
 /// The keys that an owner may have, the oldest first.
-fn keys(identity: &Identity, owner: Entity) -> Vec<(Timestamp, Status, Option<KeyUse>)> {
+pub(crate) fn keys(identity: &Identity, owner: Entity) -> Vec<(Timestamp, Status, Option<KeyUse>)> {
     let Entity { account, id } = owner;
     let one = |id| {
         let key = Entity { account, id };

@@ -9,6 +9,7 @@
 use model::{AccountId, Credential, Timestamp, UniqueId, UniqueIdKind, UserName};
 use wire::v1;
 
+use super::api_key_use;
 use crate::{
     Ctx, Error, Identity, Outcome, Principal, Reply,
     authz::authorize::{Extra, demand, demand_entity},
@@ -22,7 +23,8 @@ use crate::{
 
 /// How old the use that is known of a key has to be before the next is noted: four hours. Who reads
 /// with a key all day would else write all day.
-const NOTED_EVERY_MS: u64 = 4 * 3_600_000;
+pub(super) const NOTED_EVERY_MS: u64 = 4 * 3_600_000;
+pub(super) const ACTION: &str = "iam:GetAccessKeyLastUsed";
 
 /// Writ's own: a node notes that an access key was used with it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,6 +35,18 @@ pub struct NoteKeyUse {
     pub service: String,
     /// The region; empty if it named none.
     pub region: String,
+    /// The key's user, if `key` is an API key.
+    pub api_key_user: Option<UniqueId>,
+}
+
+impl NoteKeyUse {
+    /// Returns true if the node should record this use now.
+    pub fn is_due(&self, identity: &Identity, account: AccountId, now: Timestamp) -> bool {
+        match self.api_key_user {
+            Some(id) => api_key_use::is_due(identity, Entity { account, id }, self.key, now),
+            None => is_due(identity, account, self.key, now),
+        }
+    }
 }
 
 /// AWS: `GetAccessKeyLastUsed`.
@@ -80,13 +94,16 @@ pub fn is_due(identity: &Identity, account: AccountId, key: UniqueId, now: Times
 pub(crate) fn note(
     identity: &Identity,
     ctx: &Ctx<'_>,
-    NoteKeyUse { key, service, region }: &NoteKeyUse,
+    NoteKeyUse { key, service, region, api_key_user }: &NoteKeyUse,
 ) -> Result<Outcome, Error> {
     let Credential::Node(_) = ctx.caller.credential else {
         let message = "Only nodes record access key usage".to_owned();
         return Err(Error::AccessDenied { message: message.into() });
     };
     let account = ctx.caller.account;
+    if let Some(id) = *api_key_user {
+        return Ok(api_key_use::note(identity, ctx, Entity { account, id }, *key));
+    }
     let mut writes = Writes::new(account);
     let exists = identity.read(&ACCESS_KEY, Entity { account, id: *key }).must().is_some();
     if exists && is_due(identity, account, *key, ctx.now) {
@@ -101,7 +118,6 @@ pub(crate) fn get(
     ctx: &Ctx<'_>,
     GetKeyLastUsed { key_id }: &GetKeyLastUsed,
 ) -> Result<LastUsed, Error> {
-    const ACTION: &str = "iam:GetAccessKeyLastUsed";
     let account = ctx.caller.account;
     let found = find_key(identity, key_id).filter(|key| key.account == account);
     let Some(key) = found else {

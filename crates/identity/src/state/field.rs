@@ -34,7 +34,7 @@
 //! | 50 | seed or passkey | MFA device | | does not authenticate |
 //! | 51 | for whom it is enabled | MFA device | | for nobody; sessions may have their factor |
 //! | 52 | counter | MFA device | | that of the greatest step |
-//! | 53 | last use | access key | | the last |
+//! | 53 | last use | access key, user | of a user: an API key's id | the last |
 //! | 60 | client id | OIDC provider | the client id | not one of its clients |
 //! | 61 | thumbprints | OIDC provider | | every side must vouch for the host |
 //! | 62 | metadata | SAML provider | | vouches for nobody |
@@ -96,6 +96,7 @@ use wire::{Message as _, v1};
 use crate::{
     credentials::api_key,
     iam::{group, timed, user_status},
+    reports::api_key_use,
 };
 
 /// The data format that this version supports. It grows by one with each release that adds fields
@@ -167,6 +168,9 @@ impl Features {
     pub fn level_of(&self, key: &[u8]) -> u32 {
         if api_key::id_in_slot(key).is_some() {
             return api_key::FEATURE_LEVEL;
+        }
+        if api_key_use::is_slot(key) {
+            return api_key_use::FEATURE_LEVEL;
         }
         if user_status::is_directory_slot(key) {
             return user_status::BY_DIRECTORY_LEVEL;

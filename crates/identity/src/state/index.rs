@@ -6,32 +6,33 @@
 //!
 //! **Must not know:** calls, callers.
 
+mod documents;
 mod ends;
 mod whole;
 
 use std::{
     collections::{BTreeMap, BTreeSet, btree_map},
     ops::Bound,
-    sync::{Arc, LazyLock},
+    sync::Arc,
 };
 
 use crdt::Sibling;
 use model::{AccountId, KeyRef, UniqueId, UniqueIdKind};
-use policy::{Document, DocumentKind};
-use wire::{Message, transaction::Meta, v1};
+use policy::Document;
+use wire::{transaction::Meta, v1};
 
-pub(crate) use self::whole::Indexing;
+use self::documents::{document_kind, documents};
+pub(crate) use self::{documents::deny_all, whole::Indexing};
 use crate::{
     NameKey,
     merge::over_limit::Counted,
     state::{
         field::{
             ACCESS_KEY, ACCOUNT_ACCESS, ATTACHMENT, AWS_POLICY, AWS_POLICY_DETAILS, BOUNDARY,
-            DELEGATED_POLICY, DELEGATION_CHANGED, DELEGATION_DECISION, DELEGATION_TOKEN,
-            DIRECTORY_PROFILE, HEAD, IDENTITY_POLICIES, INSTANCE_PROFILE_ROLE, KEY_USE,
-            LAST_SIGN_IN, MEMBERSHIP, MFA_COUNTER, MFA_OWNER, NAME, ROLE_DELETION, ROLE_SOURCE,
-            SERVICE_ACCESS, SESSIONS_ENDED, SESSIONS_REVOKED, SIGN_IN_FAILURES, SIGN_OUT,
-            TRUST_POLICY, USED_PASSWORD, USED_PROOF,
+            DELEGATION_CHANGED, DELEGATION_DECISION, DELEGATION_TOKEN, DIRECTORY_PROFILE, HEAD,
+            INSTANCE_PROFILE_ROLE, KEY_USE, LAST_SIGN_IN, MEMBERSHIP, MFA_COUNTER, MFA_OWNER, NAME,
+            ROLE_DELETION, ROLE_SOURCE, SERVICE_ACCESS, SESSIONS_ENDED, SESSIONS_REVOKED,
+            SIGN_IN_FAILURES, SIGN_OUT, USED_PASSWORD, USED_PROOF,
         },
         read::read,
         small_set::{SmallSet, take},
@@ -370,6 +371,11 @@ impl Index {
         self.heads.get(&(account, kind)).unwrap_or(&NONE).iter().copied()
     }
 
+    /// Returns true if [`Self::heads`] has the id.
+    pub(crate) fn has_head(&self, account: AccountId, kind: UniqueIdKind, id: UniqueId) -> bool {
+        self.heads.get(&(account, kind)).is_some_and(|heads| heads.contains(&id))
+    }
+
     /// Whatever may have an edge to `target`: a group's users, a policy's principals, an owner's
     /// keys, a role's instance profiles.
     pub(crate) fn sources(
@@ -512,89 +518,5 @@ fn entries(key: &KeyRef<'_>, siblings: &[Sibling<Meta>], mut each: impl FnMut(En
         approvals.filter_map(|approval| approval.principal.parse().ok()).for_each(|approver| {
             each(Entry::Approved { account, approver, request: id });
         });
-    }
-}
-
-fn document_kind(key: &KeyRef<'_>) -> Option<DocumentKind> {
-    let tag = key.tag;
-    if tag == TRUST_POLICY.tag() {
-        Some(DocumentKind::Trust)
-    } else if IDENTITY_POLICIES.contains(&tag) {
-        Some(DocumentKind::Identity)
-    } else if tag == DELEGATED_POLICY.tag() {
-        Some(DocumentKind::Session)
-    } else {
-        None
-    }
-}
-
-fn documents(kind: DocumentKind, tag: u16, siblings: &[Sibling<Meta>]) -> Sides {
-    let mut sides: Vec<Option<&[u8]>> = Vec::new();
-    for sibling in siblings {
-        let side = sibling.value.as_deref();
-        if !sides.contains(&side) {
-            sides.push(side);
-        }
-    }
-    sides.into_iter().map(|side| side.map(|bytes| Arc::new(parse(kind, tag, bytes)))).collect()
-}
-
-/// What cannot be read denies: a newer node may have written a restriction that this one cannot
-/// see.
-fn parse(kind: DocumentKind, tag: u16, bytes: &[u8]) -> StoredDocument {
-    let message = v1::Document::decode(bytes).unwrap_or_default();
-    let parsed = if tag == AWS_POLICY.tag() {
-        Document::parse_aws_managed(&message.text)
-    } else {
-        Document::parse(&message.text, kind)
-    };
-    let document = parsed.map_or_else(|_| deny_all(kind), Arc::new);
-    StoredDocument { document, message }
-}
-
-/// The document that denies everything.
-pub(crate) fn deny_all(kind: DocumentKind) -> Arc<Document> {
-    const IDENTITY: &str = r#"{"Version":"2012-10-17","Statement":
-        {"Effect":"Deny","Action":"*","Resource":"*"}}"#;
-    const TRUST: &str = r#"{"Version":"2012-10-17","Statement":
-        {"Effect":"Deny","Principal":"*","Action":"sts:*"}}"#;
-    const RESOURCE: &str = r#"{"Version":"2012-10-17","Statement":
-        {"Effect":"Deny","Principal":"*","Action":"*","Resource":"*"}}"#;
-    static DENY_ALL: LazyLock<[Arc<Document>; 3]> = LazyLock::new(|| {
-        [
-            (IDENTITY, DocumentKind::Identity),
-            (TRUST, DocumentKind::Trust),
-            (RESOURCE, DocumentKind::Resource),
-        ]
-        .map(|(text, kind)| {
-            Arc::new(Document::parse(text, kind).expect("a constant that a test parses"))
-        })
-    });
-    let [identity, trust, resource] = &*DENY_ALL;
-    match kind {
-        DocumentKind::Identity | DocumentKind::Session => Arc::clone(identity),
-        DocumentKind::Trust => Arc::clone(trust),
-        DocumentKind::Resource => Arc::clone(resource),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::state::field::INLINE_POLICY;
-
-    #[test]
-    fn what_cannot_be_read_denies() {
-        for kind in [
-            DocumentKind::Identity,
-            DocumentKind::Trust,
-            DocumentKind::Session,
-            DocumentKind::Resource,
-        ] {
-            let stored = parse(kind, INLINE_POLICY.tag(), b"\xff");
-            let statements = stored.document.statements();
-            assert!(statements.iter().all(|s| s.effect() == policy::Effect::Deny), "{kind:?}");
-            assert_eq!(statements.len(), 1);
-        }
     }
 }

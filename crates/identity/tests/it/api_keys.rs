@@ -1,13 +1,14 @@
 //! API keys, the revalidation of callers, and the feed of access keys.
 
 use identity::{
-    Features, Reply, ValidCaller,
+    Caller, Command, Features, Reply, ValidCaller,
     credentials::{api_key::PresentedKey, key_feed},
+    reports::key_use::NoteKeyUse,
 };
-use model::UniqueId;
+use model::{Credential, UniqueId};
 
 use crate::{
-    history::History,
+    history::{ACCOUNT, History},
     parse::{Call, parse},
 };
 
@@ -90,6 +91,31 @@ fn a_write_that_races_with_the_revocation_of_its_key_is_doubted() {
     };
     assert_eq!(REVOCATIONS.map(race), [0; 3]);
     assert_eq!(race("root CreateServiceSpecificCredential bob writ"), 2);
+}
+
+#[test]
+fn a_recorded_use_needs_level_three_and_does_not_undo_a_revocation() {
+    let (mut history, key) = with_key();
+    let (user, id) = (history.ids_of_users(0)[0], PresentedKey::parse(&key).unwrap().id());
+    let (service, region) = ("writ".to_owned(), String::new());
+    let used = NoteKeyUse { key: id, service, region, api_key_user: Some(user) };
+    let account = ACCOUNT.parse().unwrap();
+    let is_due =
+        |history: &History| used.is_due(&history.replicas[0].identity, account, history.now());
+    let mut old = history.replicas[0].identity.clone();
+    old.set_feature_level(2);
+    assert!(is_due(&history) && !used.is_due(&old, account, history.now()));
+
+    history.run("sync");
+    let (valid, node) = (verify(&history, &key).unwrap(), history.caller(0, "root"));
+    let node = Caller { credential: Credential::Node(1), ..node };
+    history.execute(0, &node, &Command::NoteKeyUse(used.clone())).unwrap();
+    let writes = &history.replicas[0].log.last().unwrap().writes;
+    assert_eq!(writes.iter().map(|write| Features::default().level_of(&write.key)).max(), Some(3));
+    assert!(!is_due(&history) && verify(&history, &key).is_some());
+    history.run(&format!("b: {}\nsync", REVOCATIONS[0]));
+    assert_invalid(&history, &key, &valid);
+    assert!(history.replicas[0].identity.conflict_counts().values().all(|count| *count == 0));
 }
 
 #[test]

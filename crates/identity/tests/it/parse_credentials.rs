@@ -86,6 +86,7 @@ pub(crate) fn command(action: &str, a: &[&str], made: &[String]) -> Option<Comma
             key: name(&made_id(a[0], made)),
             service: a[1].to_owned(),
             region: a.get(2).map(|text| (*text).to_owned()).unwrap_or_default(),
+            api_key_user: None,
         }),
         _ => return server_certificate(action, a),
     })

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use http::{Request, Response};
+use http::{HeaderValue, Method, Request, Response, StatusCode, header};
 use http_body_util::{BodyExt as _, Full};
 use hyper::body::Incoming;
 
@@ -43,6 +43,12 @@ impl Handler for Routes {
         if Console::serves(request.uri().path()) {
             return Box::pin(self.console.handle(client, request)).await;
         }
+        if is_browser_at_root(&request) {
+            let mut response = Response::new(Full::default());
+            *response.status_mut() = StatusCode::SEE_OTHER;
+            response.headers_mut().insert(header::LOCATION, HeaderValue::from_static("/console/"));
+            return response;
+        }
         if ScimHttp::serves(request.uri().path()) {
             return Box::pin(self.scim.handle(client, request)).await;
         }
@@ -70,4 +76,13 @@ async fn refuse(request: Request<Incoming>, throttled: Throttled) -> Response<Fu
     } else {
         checks::refuse(&throttled.into())
     }
+}
+
+/// Returns true if a person opened the node's bare address. No API call looks like that.
+fn is_browser_at_root(request: &Request<Incoming>) -> bool {
+    let headers = request.headers();
+    request.method() == Method::GET
+        && request.uri().path_and_query().is_some_and(|target| target == "/")
+        && !headers.contains_key(header::AUTHORIZATION)
+        && headers.get(header::ACCEPT).is_some_and(|it| it.as_bytes().starts_with(b"text/html"))
 }

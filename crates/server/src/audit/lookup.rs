@@ -107,7 +107,10 @@ async fn ask(cluster: &Cluster, member: &RosterEntry, request: v1::SearchTrailRe
     let channel = rpc::client::connect(&target).await.map_err(|_| Gap::Unreachable)?;
     match AuditTrailClient::new(channel).search_trail(request).await {
         Ok(reply) => Ok(reply.into_inner()),
-        Err(status) if status.code() == Code::Unimplemented => Err(Gap::Unsupported),
+        // An older release refuses an attribute that it does not know.
+        Err(status) if [Code::Unimplemented, Code::InvalidArgument].contains(&status.code()) => {
+            Err(Gap::Unsupported)
+        }
         Err(status) if status.code() == Code::FailedPrecondition => Err(Gap::NoTrail),
         Err(_) => Err(Gap::Unreachable),
     }

@@ -179,7 +179,8 @@ impl Authenticator {
     /// When the key is not valid, or this node does not serve.
     pub async fn authenticate_bearer(&self, key: &str) -> Result<Caller, Unauthenticated> {
         let now = clock::wall();
-        let caller = self.peek_serving(|node| self.api_keys.verify(node.identity(), key, now))?;
+        let verify = |node: &Node| self.api_keys.verify(node.identity(), key, now, &self.key_uses);
+        let caller = self.peek_serving(verify)?;
         self.durable_if_refused(caller.ok_or(Unauthenticated::InvalidApiKey)).await
     }
 
@@ -261,13 +262,23 @@ impl Authenticator {
     fn report_use(&self, signer: &Signer, Scope { service, region }: Scope<'_>, now: Timestamp) {
         let caller = signer.caller.caller();
         let Credential::AccessKey(key) = caller.credential else { return };
-        if signer.reported_ms.load(Ordering::Relaxed).abs_diff(now.ms()) < REPORT_EVERY_MS {
-            return;
-        }
-        let used = NoteKeyUse { key, service: service.to_owned(), region: region.to_owned() };
-        if self.key_uses.offer((caller.account, used)) {
-            signer.reported_ms.store(now.ms(), Ordering::Relaxed);
-        }
+        report(&self.key_uses, &signer.reported_ms, now, || {
+            let (service, region) = (service.to_owned(), region.to_owned());
+            (caller.account, NoteKeyUse { key, service, region, api_key_user: None })
+        });
+    }
+}
+
+/// Queues the use of a key, unless the node has reported that key lately.
+fn report(
+    queue: &KeyUses,
+    reported_ms: &AtomicU64,
+    now: Timestamp,
+    used: impl FnOnce() -> (model::AccountId, NoteKeyUse),
+) {
+    let is_due = reported_ms.load(Ordering::Relaxed).abs_diff(now.ms()) >= REPORT_EVERY_MS;
+    if is_due && queue.offer(used()) {
+        reported_ms.store(now.ms(), Ordering::Relaxed);
     }
 }
 

@@ -8,6 +8,7 @@
 //! **Must not know:** how a node works.
 
 mod child;
+mod demo;
 mod layout;
 mod operator;
 pub mod partition;
@@ -59,6 +60,10 @@ pub struct DevArguments {
     /// flag for several files.
     #[arg(long, value_name = "FILE")]
     import: Vec<PathBuf>,
+    /// Load a small made-up company into a new cluster, with findings and an open conflict, and
+    /// print a sign-in for the console.
+    #[arg(long)]
+    demo: bool,
     /// A file with settings that all nodes can share, such as `[gateways]`. The nodes reload that
     /// table when the file changes.
     #[arg(long, value_name = "FILE")]
@@ -158,7 +163,7 @@ pub async fn run(arguments: DevArguments, mut show: impl FnMut(&str)) -> Result<
     }
     let mut children = Vec::new();
     let result = tokio::select! {
-        result = start(&layout, arguments.account_id, dumps, &mut children) => Some(result),
+        result = start(&layout, &arguments, dumps, &mut children) => Some(result),
         _ = interrupt.recv() => None,
         _ = terminate.recv() => None,
     };
@@ -183,11 +188,12 @@ pub async fn run(arguments: DevArguments, mut show: impl FnMut(&str)) -> Result<
 /// Starts the cluster, and returns the text to show.
 async fn start(
     layout: &Layout,
-    account_id: AccountId,
+    arguments: &DevArguments,
     dumps: Vec<cli::Dump>,
     children: &mut Vec<Child>,
 ) -> Result<String, DevError> {
     let resumed = layout.resumed();
+    let needs_demo = arguments.demo && demo::is_needed(layout)?;
     for place in layout.places() {
         let mut token = None;
         if !layout.has_joined(place) && place.number > 1 {
@@ -212,7 +218,7 @@ async fn start(
     let account = match layout.account()? {
         Some(account) => account,
         None => {
-            let account = operator::create_account(layout, account_id).await?;
+            let account = operator::create_account(layout, arguments.account_id).await?;
             layout.save_account(&account)?;
             account
         }
@@ -222,10 +228,13 @@ async fn start(
         operator::import(layout, dump).await?;
     }
     operator::wait_for_everyone(layout).await?;
+    if needs_demo {
+        demo::load(layout, &account).await?;
+    }
     let pids: Vec<u32> = children.iter().filter_map(Child::pid).collect();
     let root_link = operator::root_link(layout, &account).await?;
     layout.publish(&account, &pids, root_link.as_deref())?;
-    Ok(layout.greeting(&account, root_link.as_deref()))
+    Ok(layout.greeting(&account, root_link.as_deref()) + &demo::greeting(layout)?)
 }
 
 /// One node's place in the cluster.

@@ -4,6 +4,8 @@ use clap::Args;
 use identity::console::{Limits, SESSION_SECS_MAX};
 use serde::{Deserialize, Serialize};
 
+use super::{SingleSignOn, gateways::parse_tables};
+
 /// The console's address, time-outs and lockout.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -18,6 +20,8 @@ pub struct ConsoleSettings {
     pub lockout_failures: usize,
     /// The length of a lockout, in seconds.
     pub lockout_s: u64,
+    /// The buttons on the sign-in page.
+    pub single_sign_on: Vec<SingleSignOn>,
 }
 
 impl Default for ConsoleSettings {
@@ -28,6 +32,7 @@ impl Default for ConsoleSettings {
             session_timeout_s: SESSION_SECS_MAX,
             lockout_failures: 10,
             lockout_s: 1_800,
+            single_sign_on: Vec::new(),
         }
     }
 }
@@ -51,6 +56,11 @@ pub struct ConsoleFlags {
     /// The length of a lockout and of the period in which failures count, at most 43200 seconds.
     #[arg(long, env = "WRIT_CONSOLE_LOCKOUT_S")]
     pub console_lockout_s: Option<u64>,
+    /// The buttons on the sign-in page, as a TOML array of tables. Each has a `label`, and either
+    /// the `url` of a SAML portal, or OpenID Connect's `provider`, `role`, `client_id` and an
+    /// optional `client_secret_file`. Give every writer the same list.
+    #[arg(long, env = "WRIT_CONSOLE_SINGLE_SIGN_ON", value_parser = parse_tables::<SingleSignOn>)]
+    pub console_single_sign_on: Option<Box<[SingleSignOn]>>,
 }
 
 impl ConsoleSettings {
@@ -69,6 +79,9 @@ impl ConsoleSettings {
         self.session_timeout_s = flags.console_session_timeout_s.unwrap_or(self.session_timeout_s);
         self.lockout_failures = flags.console_lockout_failures.unwrap_or(self.lockout_failures);
         self.lockout_s = flags.console_lockout_s.unwrap_or(self.lockout_s);
+        if let Some(buttons) = flags.console_single_sign_on {
+            self.single_sign_on = buttons.into();
+        }
     }
 
     /// Returns the reason why a node cannot run with these settings, if there is one.
@@ -88,7 +101,7 @@ impl ConsoleSettings {
         } else if !self.url.as_deref().is_none_or(is_origin) {
             Some("`console.url` is a lower-case http or https URL without a path or default port")
         } else {
-            None
+            self.single_sign_on.iter().find_map(SingleSignOn::fault)
         }
     }
 }

@@ -77,6 +77,6 @@ impl GatewaySettings {
     }
 }
 
-fn parse_tables<T: DeserializeOwned>(text: &str) -> Result<Box<[T]>, toml::de::Error> {
+pub(super) fn parse_tables<T: DeserializeOwned>(text: &str) -> Result<Box<[T]>, toml::de::Error> {
     text.trim().parse::<toml::Value>()?.try_into()
 }

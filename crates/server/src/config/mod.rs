@@ -21,6 +21,7 @@ mod profile;
 mod rate_limits;
 mod reference;
 mod signing_keys;
+mod single_sign_on;
 mod telemetry;
 mod token_rules;
 
@@ -45,6 +46,7 @@ pub use self::profile::{ProfileFlags, ProfileName, ProfileSettings};
 pub use self::rate_limits::{RateLimitFlags, RateLimitSettings};
 pub(crate) use self::signing_keys::KeyLimit;
 pub use self::signing_keys::{SigningKeyFlags, SigningKeySettings};
+pub use self::single_sign_on::SingleSignOn;
 pub use self::telemetry::{Log, LogFormat, Otlp};
 pub use self::token_rules::TokenRule;
 pub use self::{

@@ -114,7 +114,7 @@ impl Call {
     }
 
     /// Returns another call by the same requester, with an id of its own.
-    pub(super) fn another(&self) -> Self {
+    pub(crate) fn another(&self) -> Self {
         Self::new(&self.guard, self.requester.clone())
     }
 

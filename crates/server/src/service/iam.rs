@@ -1,4 +1,4 @@
-//! Runs IAM and STS actions for the console and for gRPC, which need the result as JSON.
+//! Runs IAM, STS and Organizations actions for the console and for gRPC, which need the result as JSON.
 
 use std::sync::Arc;
 
@@ -54,7 +54,11 @@ pub(crate) async fn run(
         return Err(error.into());
     }
     let contested = answer.contested.iter().map(ToString::to_string).collect();
-    Ok(Called { result: result_of(action, &answer.body), token: answer.token, contested })
+    let result = match service {
+        Service::Iam | Service::Sts => result_of(action, &answer.body),
+        Service::Organizations => serde_json::from_str(&answer.body).unwrap_or_default(),
+    };
+    Ok(Called { result, token: answer.token, contested })
 }
 
 /// Returns the items of a listing that match `text`. It leaves no audit record, so the caller also

@@ -18,6 +18,7 @@ pub(crate) mod error;
 pub(crate) mod grants;
 pub(crate) mod iam;
 pub(crate) mod offboarding;
+pub(crate) mod overview;
 pub mod sign_in;
 pub(crate) mod status;
 pub(crate) mod trail;

@@ -43,6 +43,8 @@ pub struct SignIn {
     /// `console.url`, or this node's advertised address.
     origin: String,
     signing_keys: crate::config::SigningKeySettings,
+    /// The setting `console.single_sign_on`.
+    pub(crate) buttons: Vec<crate::config::SingleSignOn>,
 }
 
 /// The name that a user typed.
@@ -78,6 +80,7 @@ impl SignIn {
             limits,
             origin,
             signing_keys: config.signing_keys.clone(),
+            buttons: config.console.single_sign_on.clone(),
         }
     }
 
@@ -91,6 +94,20 @@ impl SignIn {
         self.read(|node| {
             let sealing = (clock::wall(), &random::entropy(), node.keys());
             session::open(node.identity(), sealing, &self.limits, cookie)
+        })
+        .await
+    }
+
+    /// Returns the name of the principal that signed in and a cookie for it, if only the session's
+    /// switch of role has ended.
+    pub(crate) async fn before_switch(
+        &self,
+        cookie: &str,
+    ) -> Result<Option<(String, Secret<String>)>, Error> {
+        self.read(|node| {
+            let sealing = (clock::wall(), &random::entropy(), node.keys());
+            let restored = session::before_switch(node.identity(), sealing, &self.limits, cookie);
+            restored.map(|(session, cookie)| (session.name, cookie))
         })
         .await
     }

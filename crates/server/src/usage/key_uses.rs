@@ -1,14 +1,11 @@
-//! Records when access keys were last used. A read replica forwards its events to a writer.
+//! Records when access keys and API keys were last used. A read replica forwards its events to a writer.
 //!
 //! **Invariants.** A use is recorded only when it is due, so that reads do not become writes.
 
 use std::sync::Arc;
 
 use aws_api::sigv4::is_service;
-use identity::{
-    Command,
-    reports::key_use::{NoteKeyUse, is_due},
-};
+use identity::{Command, reports::key_use::NoteKeyUse};
 use model::AccountId;
 use wire::v1::{self, note_key_uses_request::Use};
 
@@ -45,7 +42,7 @@ async fn note_all(cluster: &Cluster, uses: Vec<(AccountId, NoteKeyUse)>) -> Resu
     let mut message = v1::NoteKeyUsesRequest::default();
     for (account, used) in uses {
         let (key, now) = (used.key, clock::wall());
-        if !cluster.core.peek(|node| is_due(node.identity(), account, key, now))? {
+        if !cluster.core.peek(|node| used.is_due(node.identity(), account, now))? {
             continue;
         }
         match cluster.local.role {
@@ -55,6 +52,7 @@ async fn note_all(cluster: &Cluster, uses: Vec<(AccountId, NoteKeyUse)>) -> Resu
                 access_key_id: key.to_string(),
                 service: used.service,
                 region: used.region,
+                user_id: used.api_key_user.map(|id| id.to_string()).unwrap_or_default(),
             }),
         }
     }
@@ -72,10 +70,11 @@ async fn note_all(cluster: &Cluster, uses: Vec<(AccountId, NoteKeyUse)>) -> Resu
 
 /// Returns the uses that a replica forwarded, or `None` if the message is invalid.
 pub fn from_message(message: &v1::NoteKeyUsesRequest) -> Option<Vec<(AccountId, NoteKeyUse)>> {
-    let parse = |Use { account, access_key_id, service, region }| {
+    let parse = |Use { account, access_key_id, service, region, user_id }| {
         let (account, key) = (AccountId::from_number(account)?, access_key_id.parse().ok()?);
         let is_valid = is_service(&service) && is_region(&region);
-        is_valid.then_some((account, NoteKeyUse { key, service, region }))
+        let api_key_user = (!user_id.is_empty()).then(|| user_id.parse()).transpose().ok()?;
+        is_valid.then_some((account, NoteKeyUse { key, service, region, api_key_user }))
     };
     (message.uses.len() <= BATCH_MAX).then(|| message.uses.iter().cloned().map(parse).collect())?
 }

@@ -1,31 +1,35 @@
 //! The "Add user" wizard. Its state travels in the form, so any node can serve any step.
 //!
-//! **Invariants.** If a call fails, the wizard undoes its earlier calls, or says that it could not.
+//! **Invariants.** A browser may cache the steps, so they hold a custom password only encrypted.
 
 use model::{Entropy, GroupName, UserName};
 use serde_json::{Value, json};
 
-use super::{GROUP, POLICY, listing};
+use super::{
+    GROUP, POLICY, picker,
+    steps::{Steps, blame},
+};
 use crate::{
-    Call, Failure, Parameters, Request, Response, Result, credentials,
-    request::{card, text},
-    url,
+    Call, Failure, Request, Response, Result, credentials, request::text, spreadsheet, url,
 };
 
 const CHANGE_PASSWORD: &str = "arn:aws:iam::aws:policy/IAMUserChangePassword";
+/// The field of the encrypted custom password.
+const SEALED: &str = "sealed_password";
 const USER_NAME_CHARS_MAX: usize = 64;
 /// 64 characters, without those that look alike.
 const ALPHABET: &[u8; 64] = b"ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz23456789!#%*+_-";
 const GENERATED_CHARS: usize = 20;
 
 pub(super) fn respond(request: &mut Request<'_>) -> Result {
-    if !request.posted {
+    if !request.has_input() {
         // A link must not preselect permissions or a password.
         request.fields = crate::Fields::default();
         request.prefill("password_type", "generated");
         request.prefill("reset", true);
     }
-    let step = request.fields.get("step").to_owned();
+    carry_password(request)?;
+    let step = if request.posted { request.step().0.to_owned() } else { String::new() };
     let (outcome, on_failure) = match step.as_str() {
         "permissions" => (check_details(request).map(|()| show(request, "groups")), "details"),
         "create-group" => (create_group(request), "new-group"),
@@ -35,13 +39,34 @@ pub(super) fn respond(request: &mut Request<'_>) -> Result {
     };
     Ok(outcome.unwrap_or_else(|failure| {
         let in_details = ["UserName", "Password"].contains(&failure.field.as_str());
+        if failure.field == "Password" {
+            request.fields.remove(SEALED);
+        }
         show(request, if in_details { "details" } else { on_failure }).with_failure(&failure)
     }))
 }
 
+/// Encrypts a typed password for the next steps, or decrypts that of an earlier step.
+fn carry_password(request: &mut Request<'_>) -> Result<()> {
+    if request.fields.has("Password") {
+        let sealed = request.backend.call(Call::Seal(request.fields.get("Password")))?;
+        request.fields.set(SEALED, text(&sealed));
+    } else if request.fields.has(SEALED) {
+        let opened = request.backend.call(Call::Unseal(request.fields.get(SEALED)))?;
+        match opened
+            .as_str()
+            .filter(|_| request.fields.has("console") && has_custom_password(request))
+        {
+            Some(password) => request.fields.set("Password", password),
+            None => request.fields.remove(SEALED),
+        }
+    }
+    Ok(())
+}
+
 fn show(request: &Request<'_>, step: &str) -> Response {
     let fields = &request.fields;
-    let list = |kind, search| card(listing(request, kind, fields.get(search)));
+    let list = |kind, search| picker(request, kind, search);
     let chosen: Value = ["group", "policy", "group_policy"]
         .into_iter()
         .map(|name| (name, json!(fields.all(name))))
@@ -52,6 +77,8 @@ fn show(request: &Request<'_>, step: &str) -> Response {
         "groups": matches!(step, "groups" | "new-group").then(|| list(GROUP, "group_search")),
         "policies": matches!(step, "policies" | "new-group").then(|| list(POLICY, "policy_search")),
         "adds_change_password": step == "review" && needs_change_password(request),
+        "is_guarded": spreadsheet::is_guarded(fields.get("Password")),
+        "is_draft": true,
     });
     Response::page("iam/add_user.html", data)
 }
@@ -66,7 +93,9 @@ fn check_details(request: &Request<'_>) -> Result<()> {
         return Err(Failure::in_field("UserName", message));
     }
     let (console, custom) = (request.fields.has("console"), has_custom_password(request));
-    if console && custom {
+    if console && custom && password.is_empty() {
+        return Err(Failure::in_field("Password", "Enter a password."));
+    } else if console && custom {
         let checked = request.backend.call(Call::CheckPassword { user, password });
         checked.map_err(|failure| blame("Password", failure))?;
     } else if !password.is_empty() {
@@ -84,7 +113,7 @@ fn create_group(request: &mut Request<'_>) -> Result {
             "Use 1 to 128 letters, digits and + = , . @ _ -",
         ));
     }
-    let (group, mut steps) = (("GroupName", name.as_str()), Steps { request, undo: Vec::new() });
+    let (group, mut steps) = (("GroupName", name.as_str()), Steps::new(request));
     steps
         .run("CreateGroup", "DeleteGroup", &[group])
         .map_err(|failure| blame("GroupName", failure))?;
@@ -102,7 +131,7 @@ fn create_user(request: &Request<'_>) -> Result {
     let mut policies = fields.all("policy");
     policies.extend(needs_change_password(request).then_some(CHANGE_PASSWORD));
 
-    let mut steps = Steps { request, undo: Vec::new() };
+    let mut steps = Steps::new(request);
     steps.run("CreateUser", "DeleteUser", &[user]).map_err(|failure| blame("UserName", failure))?;
     for group in fields.all("group") {
         steps.run("AddUserToGroup", "RemoveUserFromGroup", &[user, ("GroupName", group)])?;
@@ -126,50 +155,6 @@ fn create_user(request: &Request<'_>) -> Result {
         fields.has("programmatic").then(|| steps.call("CreateAccessKey", &[user])).transpose()?;
     columns.extend(key.iter().flat_map(credentials::key_columns));
     Ok(credentials::reveal("User created", &columns, &url("/console/users/show", &[user])))
-}
-
-/// A series of calls, with the calls that undo them.
-struct Steps<'a> {
-    request: &'a Request<'a>,
-    undo: Vec<(&'static str, Vec<(&'a str, &'a str)>)>,
-}
-
-impl<'a> Steps<'a> {
-    fn run(
-        &mut self,
-        action: &str,
-        inverse: &'static str,
-        parameters: &[(&'a str, &'a str)],
-    ) -> Result<()> {
-        self.call(action, parameters)?;
-        self.undo.push((inverse, parameters.to_vec()));
-        Ok(())
-    }
-
-    /// Makes a call. If it fails, undoes the earlier calls.
-    fn call(&self, action: &str, parameters: Parameters<'_>) -> Result<Value> {
-        self.request.iam(action, parameters).map_err(|mut failure| {
-            let mut undo = self.undo.iter().rev();
-            match undo.find(|(inverse, parameters)| self.request.iam(inverse, parameters).is_err())
-            {
-                Some((inverse, _)) => {
-                    failure.message += &format!(
-                        " (The entity was created and is incomplete: {inverse} failed during the \
-                         clean-up. Finish or delete it on its own page.)"
-                    );
-                }
-                None => failure.message += " (Nothing was created.)",
-            }
-            failure
-        })
-    }
-}
-
-/// Attributes a refused value to its field.
-fn blame(field: &str, failure: Failure) -> Failure {
-    let codes = ["EntityAlreadyExists", "ValidationError", "PasswordPolicyViolation"];
-    let field = if codes.contains(&failure.code.as_str()) { field } else { "" };
-    Failure { field: field.to_owned(), ..failure }
 }
 
 fn has_custom_password(request: &Request<'_>) -> bool {

@@ -13,6 +13,7 @@ use crate::{
     request::{card, items, optional, text},
 };
 
+const PROFILE: &str = "Instance profile";
 const LOCK_NAME: &str = "WritDeletionInProgress";
 const DENY_ALL: &str =
     r#"{"Version":"2012-10-17","Statement":{"Effect":"Deny","Action":"*","Resource":"*"}}"#;
@@ -86,7 +87,7 @@ const OF_GROUP: &[Relation] = &[
 ];
 const OF_ROLE: &[Relation] = &[
     Relation {
-        label: "Instance profile",
+        label: PROFILE,
         list: ("ListInstanceProfilesForRole", "InstanceProfiles"),
         remove: ("RemoveRoleFromInstanceProfile", "InstanceProfileName"),
     },
@@ -132,11 +133,19 @@ pub(super) fn page(kind: &Kind) -> Page {
 
 fn delete(form: &Form, request: &mut Request<'_>) -> Result {
     let kind = Kind::of(request);
-    let subject @ (_, id) = kind.subject(request);
-    let name = id.rsplit('/').next().unwrap_or_default();
+    let name = kind.name(request);
     if request.fields.get("confirm").trim() != name {
         return Err(Failure::in_field("confirm", format!("The name is {name}.")));
     }
+    remove(request)?;
+    request.fields.remove(kind.key);
+    Ok(form.done(request))
+}
+
+/// Deletes the request's entity.
+pub(super) fn remove(request: &Request<'_>) -> Result<()> {
+    let kind = Kind::of(request);
+    let subject @ (_, id) = kind.subject(request);
     let delete = || match kind {
         USER => delete_user(request, id),
         _ => request.iam(&kind.action("Delete*"), &[subject]),
@@ -162,11 +171,14 @@ fn delete(form: &Form, request: &mut Request<'_>) -> Result {
                 }
                 failure
             })?;
+            // The console gave this profile the role's name. Without permission it stays, empty.
+            if found.iter().any(|(relation, name)| relation.label == PROFILE && name == id) {
+                drop(request.iam("DeleteInstanceProfile", &[("InstanceProfileName", id)]));
+            }
         }
         Err(failure) => return Err(failure),
     }
-    request.fields.remove(kind.key);
-    Ok(form.done(request))
+    Ok(())
 }
 
 fn delete_user(request: &Request<'_>, name: &str) -> Result<Value> {

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{GROUP, NAME_HINT, PATH_HINT, USER, detail, permissions, rename_page};
+use super::{GROUP, NAME_HINT, PATH_HINT, USER, detail, grant, permissions, rename_page};
 use crate::{
     Change, Page, Request, Result,
     form::{Control, Form},
@@ -19,12 +19,16 @@ pub(super) fn pages() -> Vec<Page> {
             .hint(PATH_HINT)
             .at("groups/new"),
         rename_page(GROUP, "NewGroupName"),
-        GROUP
-            .form("Add member", "AddUserToGroup", "User added to the group.")
-            .input("UserName", "User", Control::Pick(USER))
-            .preview(preview_joining)
-            .tab("members")
-            .at("groups/members/add"),
+        grant::with_duration(
+            GROUP.form("Add member", "AddUserToGroup", "User added to the group.").input(
+                "UserName",
+                "User",
+                Control::Pick(USER),
+            ),
+        )
+        .preview(preview_joining)
+        .tab("members")
+        .at("groups/members/add"),
         remove_member().tab("members").at("groups/members/remove"),
     ]
 }
@@ -51,10 +55,14 @@ fn names<'a>(request: &'a Request<'_>) -> [&'a str; 2] {
 }
 
 fn show(request: &mut Request<'_>) -> Result {
-    let group = request.forward("GetGroup", &["GroupName", "Marker"])?;
-    let page = detail("iam/group.html", GROUP, &group);
+    // On the other tabs, the marker belongs to another list.
+    let is_members = request.fields.get("tab") == "members";
+    let names: &[&str] = if is_members { &["GroupName", "Marker"] } else { &["GroupName"] };
+    let group = request.forward("GetGroup", names)?;
+    let page = detail(request, "iam/group.html", &group)?;
     Ok(match request.fields.get("tab") {
-        "members" => page.with("members", group),
-        _ => page.with("permissions", permissions::read(request, GROUP)),
+        "history" => page,
+        "members" => page.with("members", group).with("grants", grant::by_subject(request)),
+        _ => page.with("permissions", permissions::with_grants(request, GROUP)),
     })
 }

@@ -4,8 +4,8 @@ use super::{NAME_HINT, PAGE_ROWS};
 use crate::{
     Page, Request, Response, Result,
     credentials::reveal,
-    form::{Control, Form},
-    request::text,
+    form::{Control, Form, Options},
+    request::{items, text},
 };
 
 pub(super) fn pages() -> Vec<Page> {
@@ -15,8 +15,8 @@ pub(super) fn pages() -> Vec<Page> {
             .lead("You get a token for the machine's agent. It works once, within 24 hours.")
             .input("InstanceName", "Name", Control::Text)
             .hint(NAME_HINT)
-            .input("InstanceProfileName", "Instance profile", Control::Text)
-            .hint("The machine gets this profile's role, which must trust ec2.amazonaws.com.")
+            .input("InstanceProfileName", "Instance profile", Control::Select(profiles))
+            .hint("The machine gets this profile's role. Creating a role for instances adds one.")
             .submit(register)
             .at("instances/new"),
         Form::new("Revoke instance", "RevokeInstance", "Instance revoked.")
@@ -31,6 +31,14 @@ fn list(request: &mut Request<'_>) -> Result {
     let mut parameters = request.parameters(&["Marker"]);
     parameters.push(("MaxItems", &rows));
     Ok(Response::page("iam/instances.html", request.iam("ListInstances", &parameters)?))
+}
+
+fn profiles(request: &Request<'_>) -> Result<Options> {
+    let reply = request.iam("ListInstanceProfiles", &[("MaxItems", "1000")])?;
+    let with_role =
+        items(&reply["InstanceProfiles"]).iter().filter(|it| it["Roles"][0].is_object());
+    let names = with_role.map(|profile| text(&profile["InstanceProfileName"]));
+    Ok(names.map(|name| (name.to_owned(), name.to_owned())).collect())
 }
 
 fn register(form: &Form, request: &mut Request<'_>) -> Result {

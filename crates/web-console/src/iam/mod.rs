@@ -1,22 +1,30 @@
 //! The pages of IAM entities. This file has the parts that all entity types share.
 
+mod access;
 mod account;
 mod add_user;
 mod delete;
+mod grant;
 mod group;
 mod instance;
+mod list;
+mod new_role;
+mod offboard;
 mod permissions;
 pub(crate) mod policy;
 mod provider;
 mod role;
+mod selection;
+mod steps;
 mod user;
 
 use serde_json::{Value, json};
 
+pub(crate) use self::list::{find, picker};
 use crate::{
-    Call, Page, Request, Response, Result,
+    Failure, Page, Question, Request, Response, Result, audit,
     form::{Control, Form},
-    request::items,
+    request::{card, name_in, text},
 };
 
 /// The rows on one page of a list.
@@ -40,7 +48,7 @@ const GROUP: &Kind = &Kind { noun: "group", word: "Group", plural: "Groups", key
 const ROLE: &Kind = &Kind { noun: "role", word: "Role", plural: "Roles", key: "RoleName" };
 const POLICY: &Kind =
     &Kind { noun: "policy", word: "Policy", plural: "Policies", key: "PolicyArn" };
-const KINDS: [&Kind; 4] = [USER, GROUP, ROLE, POLICY];
+pub(crate) const KINDS: [&Kind; 4] = [USER, GROUP, ROLE, POLICY];
 /// The entity types that have policies.
 pub(crate) const OWNERS: [&Kind; 3] = [USER, GROUP, ROLE];
 
@@ -58,6 +66,18 @@ impl Kind {
     /// Returns the parameter that names the request's entity.
     pub(crate) fn subject<'a>(&self, request: &'a Request<'_>) -> (&'static str, &'a str) {
         (self.key, request.fields.get(self.key))
+    }
+
+    /// Returns the name of the request's entity, also if its calls must use a unique id.
+    fn name<'a>(&self, request: &'a Request<'_>) -> &'a str {
+        let pinned = request.fields.get(&format!("{}.name", self.key));
+        name_in(if pinned.is_empty() { request.fields.get(self.key) } else { pinned })
+    }
+
+    /// Returns the value of [`Self::key`] that names an entity by its unique id.
+    fn by_id(&self, request: &Request<'_>, id: &str) -> String {
+        let account = text(&request.me["account"]);
+        if self == POLICY { format!("arn:aws:iam::{account}:policy/{id}") } else { id.to_owned() }
     }
 
     fn of(request: &Request<'_>) -> &'static Self {
@@ -84,13 +104,17 @@ pub(crate) fn pages() -> Vec<Page> {
         user::pages,
         group::pages,
         role::pages,
+        new_role::pages,
+        grant::pages,
+        offboard::pages,
+        selection::pages,
         instance::pages,
         policy::pages,
         provider::pages,
         account::pages,
     ];
     let mut pages: Vec<_> = own.into_iter().flat_map(|pages| pages()).collect();
-    pages.extend(KINDS.map(|kind| Page::view(&kind.path(""), list)));
+    pages.extend(KINDS.map(|kind| Page::view(&kind.path(""), list::show)));
     pages.extend(KINDS.map(delete::page));
     pages.extend(OWNERS.into_iter().flat_map(permissions::policy_pages));
     pages.extend([USER, ROLE].into_iter().flat_map(permissions::boundary_pages));
@@ -98,29 +122,49 @@ pub(crate) fn pages() -> Vec<Page> {
     pages
 }
 
-/// Reads one page of the entities whose name contains `text`.
-pub(crate) fn listing(request: &Request<'_>, kind: &Kind, text: &str) -> Result<Value> {
-    let (action, rows) = (&format!("List{}", kind.plural), PAGE_ROWS.to_string());
-    let mut parameters = request.parameters(&["Marker", "Scope"]);
-    parameters.push(("MaxItems", &rows));
-    let reply = match text.trim() {
-        "" => request.iam(action, &parameters)?,
-        text => request.backend.call(Call::Search { action, parameters: &parameters, text })?,
-    };
-    Ok(json!({ "kind": kind.to_json(), "rows": reply[kind.plural], "marker": reply["Marker"] }))
-}
-
-fn list(request: &mut Request<'_>) -> Result {
-    let mut page = listing(request, Kind::of(request), request.fields.get("q"))?;
-    if Kind::of(request) == USER {
-        page["disabled"] = user::disabled(request, items(&page["rows"]))?;
+/// Makes the request's calls reach the entities that its link showed.
+///
+/// A link names an entity by both name and unique id, as in `UserName` and `UserId`. After a
+/// conflict the name may belong to another entity. The id then takes its place, and the name moves
+/// to `UserName.name`.
+pub(crate) fn pin(request: &mut Request<'_>) -> Result<()> {
+    for kind in KINDS {
+        let shown = format!("{}.name", kind.key);
+        request.fields.remove(&shown);
+        let [name, id] =
+            [kind.key, &kind.action("*Id")].map(|it| request.fields.get(it).to_owned());
+        if name.is_empty() || id.is_empty() {
+            continue;
+        }
+        let standing = request.ask(Question::Identify { name: name_in(&name), id: &id })?;
+        if standing.is_null() {
+            let message = format!("The {} in this link was deleted or renamed.", kind.noun);
+            return Err(Failure::new(404, message));
+        } else if standing["needs_id"] == true {
+            request.fields.set(kind.key, &kind.by_id(request, &id));
+            request.fields.set(&shown, &name);
+        }
     }
-    Ok(Response::page("iam/list.html", page))
+    Ok(())
 }
 
-/// Starts an entity's page from the reply to its `Get` action.
-fn detail(template: &'static str, kind: &Kind, reply: &Value) -> Response {
-    Response::page(template, json!({ "kind": kind.to_json(), "entity": reply[kind.word] }))
+/// Starts an entity's page from the reply to its `Get` action, with the tabs that all types share.
+fn detail(request: &Request<'_>, template: &'static str, reply: &Value) -> Result {
+    let kind = Kind::of(request);
+    let entity = &reply[kind.word];
+    let [name, id] = ["*Name", "*Id"].map(|member| text(&entity[kind.action(member)]));
+    let standing = request.ask(Question::Identify { name, id })?;
+    // The parameters of every link about this entity. A built-in policy has no conflicts.
+    let key = if kind == POLICY { text(&entity["Arn"]) } else { name };
+    let subject =
+        json!({ kind.key: key, kind.action("*Id"): if standing.is_null() { "" } else { id } });
+    let data = json!({ "kind": kind.to_json(), "entity": entity, "standing": standing, "subject": subject });
+    let page = Response::page(template, data);
+    Ok(match request.fields.get("tab") {
+        "history" => page.with("history", card(audit::history(request, kind.word, name))),
+        "access" => page.with("effective", card(access::read(request, kind, entity))),
+        _ => page,
+    })
 }
 
 fn tag_pages(kind: &Kind) -> [Page; 2] {

@@ -3,7 +3,7 @@
 use policy::Upload;
 use serde_json::{Value, json};
 
-use super::{GROUP, Kind, POLICY, USER, policy::default_document};
+use super::{GROUP, Kind, POLICY, USER, grant, policy::default_document};
 use crate::{
     Change, Page, Request, Result, document,
     form::Control,
@@ -19,13 +19,18 @@ pub(super) fn policy_pages(kind: &Kind) -> [Page; 4] {
         _ => Upload::RoleInline,
     };
     [
-        kind.form("Attach policy", "Attach*Policy", "Policy attached.")
-            .input("PolicyArn", "Policy", Control::Pick(POLICY))
-            .preview(|request| {
-                let (owner, policy) = (owner(request), request.fields.get("PolicyArn"));
-                Ok(json!({ "access": request.preview(Change::Attach { owner, policy }) }))
-            })
-            .at(&kind.path("/attach")),
+        grant::with_duration(
+            kind.form("Attach policy", "Attach*Policy", "Policy attached.").input(
+                "PolicyArn",
+                "Policy",
+                Control::Pick(POLICY),
+            ),
+        )
+        .preview(|request| {
+            let (owner, policy) = (owner(request), request.fields.get("PolicyArn"));
+            Ok(json!({ "access": request.preview(Change::Attach { owner, policy }) }))
+        })
+        .at(&kind.path("/attach")),
         kind.form("Detach policy", "Detach*Policy", "Policy detached.")
             .about(&["PolicyArn"])
             .destructive(LOSES_POLICY)
@@ -68,6 +73,13 @@ pub(super) fn boundary_pages(kind: &Kind) -> [Page; 2] {
 }
 
 /// Reads the content of the Permissions tab.
+pub(super) fn with_grants(request: &Request<'_>, kind: &Kind) -> Value {
+    let mut policies = read(request, kind);
+    policies["grants"] = grant::by_subject(request);
+    policies
+}
+
+/// Reads an owner's attached and inline policies.
 pub(super) fn read(request: &Request<'_>, kind: &Kind) -> Value {
     let list = |action| {
         card(request.iam(&kind.action(action), &[kind.subject(request), ("MaxItems", "1000")]))
@@ -76,9 +88,9 @@ pub(super) fn read(request: &Request<'_>, kind: &Kind) -> Value {
 }
 
 fn open_inline(request: &mut Request<'_>) -> Result<Value> {
-    if !request.posted {
+    if !request.has_input() {
         let is_new = !request.fields.has("PolicyName");
-        let text = if is_new { document::indent(document::EXAMPLE) } else { inline(request)? };
+        let text = if is_new { document::indent(document::BLANK) } else { inline(request)? };
         request.prefill("PolicyDocument", text);
     }
     Ok(Value::Null)

@@ -5,10 +5,14 @@ use serde_json::{Value, json};
 
 use super::{NAME_HINT, PATH_HINT, POLICY, detail};
 use crate::{
-    Change, Page, Request, Result, document,
+    Change, Page, Request, Result,
+    document::{self, summary},
     form::{Control, Form},
-    request::{card, text},
+    request::{card, items, text},
 };
+
+/// IAM's limit for one policy.
+const VERSIONS_MAX: usize = 5;
 
 pub(super) fn pages() -> Vec<Page> {
     let editor = Control::Policy(Upload::Managed);
@@ -23,7 +27,7 @@ pub(super) fn pages() -> Vec<Page> {
             .input("Description", "Description", Control::Text)
             .input("PolicyDocument", "Policy document", editor)
             .load(|request| {
-                request.prefill("PolicyDocument", document::indent(document::EXAMPLE));
+                request.prefill("PolicyDocument", document::indent(document::BLANK));
                 Ok(Value::Null)
             })
             .submit(|form, request| {
@@ -42,7 +46,12 @@ pub(super) fn pages() -> Vec<Page> {
                 request.prefill("PolicyDocument", current);
                 Ok(Value::Null)
             })
-            .review(|request| effect(request, request.fields.get("PolicyDocument")))
+            .review(|request| {
+                let mut effect = effect(request, request.fields.get("PolicyDocument"))?;
+                effect["oldest"] = oldest_if_full(request).into();
+                Ok(effect)
+            })
+            .submit(save_version)
             .at("policies/edit"),
         POLICY
             .form("Set default version", "SetDefaultPolicyVersion", "Default version changed.")
@@ -68,20 +77,52 @@ pub(crate) fn default_document(request: &Request<'_>, arn: &str) -> Result<Strin
 
 fn show(request: &mut Request<'_>) -> Result {
     let reply = request.forward("GetPolicy", &["PolicyArn"])?;
-    let page = detail("iam/policy.html", POLICY, &reply);
+    let page = detail(request, "iam/policy.html", &reply)?;
     let default = text(&reply["Policy"]["DefaultVersionId"]);
     let current = || version(request, request.fields.get("PolicyArn"), default);
     let list = |action| card(request.forward(action, &["PolicyArn", "Marker"]));
     Ok(match request.fields.get("tab") {
-        "tags" => page,
+        "tags" | "history" => page,
         "usage" => page.with("usage", list("ListEntitiesForPolicy")),
         "versions" => {
             let diff = || Ok(document::diff(&chosen_document(request)?, &current()?));
             page.with("versions", list("ListPolicyVersions"))
                 .with("diff", request.fields.has("VersionId").then(|| card(diff())))
         }
-        _ => page.with("document", card(current().map(Value::from))),
+        "json" => page.with("document", card(current().map(Value::from))),
+        _ => {
+            let rows =
+                |text: String| json!({ "rows": summary::of(&text, &document::catalog(request)) });
+            page.with("summary", card(current().map(rows)))
+        }
     })
+}
+
+/// Returns the version that must go to make room for a new one, if any must.
+fn oldest_if_full(request: &Request<'_>) -> Option<Value> {
+    let reply = request.forward("ListPolicyVersions", &["PolicyArn"]).ok()?;
+    let versions = items(&reply["Versions"]);
+    // IAM lists the newest version first.
+    let oldest = versions.iter().rfind(|version| version["IsDefaultVersion"] != true);
+    oldest.filter(|_| versions.len() >= VERSIONS_MAX).cloned()
+}
+
+/// Deletes the version that the review offered, but only if nothing else stands in the way.
+fn save_version(form: &Form, request: &mut Request<'_>) -> Result {
+    let oldest = request.fields.get("delete_version");
+    match form.call(request) {
+        Err(failure)
+            if failure.code == "LimitExceeded"
+                && failure.message.contains("versions")
+                && !oldest.is_empty() =>
+        {
+            request
+                .iam("DeletePolicyVersion", &[POLICY.subject(request), ("VersionId", oldest)])?;
+            form.call(request)?;
+            Ok(form.done(request).with_notice(format!("Policy saved, and {oldest} deleted.")))
+        }
+        saved => saved.map(|_| form.done(request)),
+    }
 }
 
 fn chosen_document(request: &Request<'_>) -> Result<String> {

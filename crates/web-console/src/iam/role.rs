@@ -1,13 +1,14 @@
-//! A role's page, with its trust policy.
+//! A role's page, with its trust policy and sessions.
 
 use policy::Upload;
 use serde_json::{Value, json};
 
-use super::{NAME_HINT, PATH_HINT, ROLE, detail, permissions};
+use super::{NAME_HINT, PATH_HINT, ROLE, detail, permissions, steps::Steps};
 use crate::{
-    Change, Page, Request, Result, document,
+    Call, Change, Page, Request, Result,
+    document::{self, summary},
     form::{Control, Form},
-    request::text,
+    request::{card, text},
 };
 
 pub(super) fn pages() -> Vec<Page> {
@@ -50,17 +51,51 @@ pub(super) fn pages() -> Vec<Page> {
             })
             .tab("trust")
             .at("roles/trust"),
+        ROLE.form("Revoke sessions", "PutRolePolicy", "Sessions revoked.")
+            .destructive(
+                "The role's current sessions end, with all that came from them. Trusted parties \
+                 can start new sessions, so change the trust policy first to keep one out.",
+            )
+            .input("subject", "Federated subject", Control::Text)
+            .hint("Optional. Ends only the sessions of this sub claim or SAML NameID.")
+            .submit(|form, request| {
+                let (role, subject) =
+                    (request.fields.get("RoleName"), request.fields.get("subject"));
+                let subject = Some(subject.trim()).filter(|subject| !subject.is_empty());
+                request
+                    .backend
+                    .call(Call::RevokeSessions { role, subject })
+                    .map(|_| form.done(request))
+            })
+            .tab("sessions")
+            .at("roles/revoke"),
+        ROLE.form("Create instance profile", "CreateInstanceProfile", "Instance profile created.")
+            .lead("The profile gets the role's name. Instances name it when you register them.")
+            .submit(add_profile)
+            .tab("sessions")
+            .at("roles/profile"),
     ]
 }
 
 fn show(request: &mut Request<'_>) -> Result {
     let reply = request.forward("GetRole", &["RoleName"])?;
-    let page = detail("iam/role.html", ROLE, &reply);
+    let trust = document::decode(&reply["Role"]["AssumeRolePolicyDocument"]);
+    let trusted = summary::trusted(&trust, text(&request.me["account"]));
+    let page = detail(request, "iam/role.html", &reply)?.with("trusted", trusted);
     Ok(match request.fields.get("tab") {
-        "tags" => page,
-        "trust" => page.with("trust", document::decode(&reply["Role"]["AssumeRolePolicyDocument"])),
-        _ => page.with("permissions", permissions::read(request, ROLE)),
+        "tags" | "history" | "access" => page,
+        "trust" => page.with("trust", trust),
+        "sessions" => page
+            .with("profiles", card(request.forward("ListInstanceProfilesForRole", &["RoleName"]))),
+        _ => page.with("permissions", permissions::with_grants(request, ROLE)),
     })
+}
+
+fn add_profile(form: &Form, request: &mut Request<'_>) -> Result {
+    let (role, mut steps) = (ROLE.subject(request), Steps::new(request));
+    let profile = ("InstanceProfileName", role.1);
+    steps.run("CreateInstanceProfile", "DeleteInstanceProfile", &[profile])?;
+    steps.call("AddRoleToInstanceProfile", &[role, profile]).map(|_| form.done(request))
 }
 
 fn trust_policy(request: &Request<'_>) -> Result<String> {

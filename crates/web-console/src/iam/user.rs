@@ -2,11 +2,11 @@
 
 use serde_json::Value;
 
-use super::{GROUP, USER, add_user, detail, group, permissions, rename_page};
+use super::{GROUP, USER, add_user, detail, grant, group, permissions, rename_page};
 use crate::{
     Call, Page, Request, Result, credentials,
     form::{Control, Form},
-    request::{card, optional, text},
+    request::{card, items, optional, text},
 };
 
 pub(super) fn pages() -> Vec<Page> {
@@ -34,11 +34,16 @@ pub(super) fn pages() -> Vec<Page> {
                 request.backend.call(Call::EnableUser { name }).map(|_| form.done(request))
             })
             .at("users/enable"),
-        USER.form("Add to group", "AddUserToGroup", "User added to the group.")
-            .input("GroupName", "Group", Control::Pick(GROUP))
-            .preview(group::preview_joining)
-            .tab("groups")
-            .at("users/groups/add"),
+        grant::with_duration(
+            USER.form("Add to group", "AddUserToGroup", "User added to the group.").input(
+                "GroupName",
+                "Group",
+                Control::Pick(GROUP),
+            ),
+        )
+        .preview(group::preview_joining)
+        .tab("groups")
+        .at("users/groups/add"),
         group::remove_member().tab("groups").at("users/groups/remove"),
         password("Enable console access", "CreateLoginProfile").at("users/password/new"),
         password("Reset password", "UpdateLoginProfile").at("users/password/reset"),
@@ -49,25 +54,25 @@ pub(super) fn pages() -> Vec<Page> {
     ]
 }
 
-/// Returns the ids of the disabled users among IAM's descriptions of users.
-pub(super) fn disabled(request: &Request<'_>, users: &[Value]) -> Result<Value> {
-    let ids: Vec<&str> = users.iter().map(|user| text(&user["UserId"])).collect();
-    request.backend.call(Call::DisabledUsers { ids: &ids })
+/// Takes IAM's description of a user.
+pub(super) fn is_disabled(request: &Request<'_>, user: &Value) -> bool {
+    let found = request.backend.call(Call::DisabledUsers { ids: &[text(&user["UserId"])] });
+    found.is_ok_and(|ids| !items(&ids).is_empty())
 }
 
 fn show(request: &mut Request<'_>) -> Result {
     let user = &[USER.subject(request)];
     let reply = request.iam("GetUser", user)?;
-    let disabled = disabled(request, std::slice::from_ref(&reply["User"]))?;
-    let page = detail("iam/user.html", USER, &reply).with("disabled", disabled);
+    let page = detail(request, "iam/user.html", &reply)?;
+    let page = page.with("disabled", is_disabled(request, &reply["User"]));
     Ok(match request.fields.get("tab") {
-        "tags" => page,
+        "tags" | "history" | "access" => page,
         "credentials" => page
             .with("login", card(optional(request.iam("GetLoginProfile", user))))
             .with("credentials", credentials::read(request, user)),
         _ => page
             .with("groups", card(request.iam("ListGroupsForUser", user)))
-            .with("permissions", permissions::read(request, USER)),
+            .with("permissions", permissions::with_grants(request, USER)),
     })
 }
 

@@ -8,15 +8,23 @@ use std::{
 
 use aws_api::Service;
 use identity::{Caller, Command};
-use serde_json::Value;
+use serde_json::{Value, json};
 use tokio::runtime::Handle;
-use web_console::{Backend, Call, Change, Failure, Parameters, Response};
+use web_console::{Backend, Call, Change, Failure, Grant, GrantStep, Parameters, Response};
+use wire::v1::{
+    self,
+    grant_subject::{Access, Holder},
+};
 
-use super::{WRITTEN_COOKIE, preview, views, visit::Visit};
+use super::{WRITTEN_COOKIE, answers, preview, views, visit::Visit};
 use crate::{
     api::edge::check_messages,
     authz::check::{Check, Decided, Detail, Requester, Subject},
-    service::{Error, catalog, conflicts, directory::DirectoryCalls, iam, status, trail, waits},
+    runtime::random,
+    service::{
+        self, Error, admin::accounts, catalog, conflicts, directory::DirectoryCalls, grants, iam,
+        offboarding, status, trail, waits,
+    },
 };
 
 /// The calls of one request. Use it only on a blocking thread.
@@ -47,7 +55,26 @@ impl<'a> Calls<'a> {
     async fn run(&self, page_call: Call<'_>) -> Result<Value, Failure> {
         let call = self.visit.start(self.caller);
         Ok(match page_call {
-            Call::Iam { action, parameters } => self.iam(action, parameters).await?,
+            Call::Iam { action, parameters } => self.api(Service::Iam, action, parameters).await?,
+            Call::Sts { action, parameters } => self.api(Service::Sts, action, parameters).await?,
+            Call::Organizations { action, parameters } => {
+                self.api(Service::Organizations, action, parameters).await?
+            }
+            Call::Ask(question) => {
+                let ownership = self.visit.services.checks.configured_ownership();
+                Box::pin(answers::answer(call, question, ownership)).await?
+            }
+            Call::Grant(grant) => self.grant(call, grant).await?,
+            Call::RevokeSessions { role, subject } => {
+                let (role, subject) = (role.into(), subject.map(Into::into));
+                let request = v1::RevokeRoleSessionsRequest { role, subject };
+                self.wrote(
+                    offboarding::revoke_role_sessions(call, request).await?.consistency_token,
+                )
+            }
+            Call::CreateAccount { id } => self.create_account(call, id).await?,
+            Call::Seal(secret) => self.sealed(secret, true).await?,
+            Call::Unseal(sealed) => self.sealed(sealed, false).await?,
             Call::Search { action, parameters, text } => {
                 // The plain listing leaves the audit record.
                 self.visit.call(self.caller, Service::Iam, action, parameters).await?;
@@ -72,19 +99,10 @@ impl<'a> Calls<'a> {
             }
             Call::ShowConflict { id } => views::conflict(conflicts::show(call, id, "").await?.0),
             Call::ResolveConflict { id, choice } => {
-                self.written
-                    .replace(Some(conflicts::resolve(call, id, choice, String::new()).await?));
-                Value::Null
+                self.wrote(conflicts::resolve(call, id, choice, String::new()).await?)
             }
             Call::Explain { principal, action, resource, context } => {
-                let check =
-                    Check::new(Subject::Named(principal.into()), action.into(), resource.into());
-                self.explain(Check {
-                    context: grouped(context),
-                    detail: Detail::Explanation,
-                    ..check
-                })
-                .await?
+                self.explain([principal, action, resource], context).await?
             }
             Call::CompareAccess { policy, document } => {
                 preview::effects(call, Change::Document { policy, document }).await?
@@ -93,13 +111,68 @@ impl<'a> Calls<'a> {
         })
     }
 
-    async fn iam(&self, action: &str, parameters: Parameters<'_>) -> Result<Value, Failure> {
-        let called = self.visit.call(self.caller, Service::Iam, action, parameters).await?;
-        if !["Get", "List", "Generate"].iter().any(|verb| action.starts_with(verb)) {
-            self.written.replace(Some(called.token));
+    /// Makes later pages wait for a write, and returns its consistency token.
+    fn wrote(&self, token: String) -> Value {
+        self.written.replace(Some(token.clone()));
+        token.into()
+    }
+
+    async fn api(
+        &self,
+        service: Service,
+        action: &str,
+        parameters: Parameters<'_>,
+    ) -> Result<Value, Failure> {
+        let called = self.visit.call(self.caller, service, action, parameters).await?;
+        let reads = ["Get", "List", "Generate", "Describe", "Decode"];
+        if !reads.iter().any(|verb| action.starts_with(verb)) {
+            self.wrote(called.token);
         }
         self.contested.borrow_mut().extend(called.contested);
         Ok(called.result)
+    }
+
+    async fn grant(&self, call: service::Call, grant: Grant<'_>) -> Result<Value, Error> {
+        let Grant { step, holder, access, seconds: duration_seconds, reason } = grant;
+        let holder = match holder {
+            ("UserName", name) => Holder::User(name.into()),
+            ("GroupName", name) => Holder::Group(name.into()),
+            (_, name) => Holder::Role(name.into()),
+        };
+        let access = match access {
+            ("GroupName", name) => Access::MemberOf(name.into()),
+            (_, arn) => Access::PolicyArn(arn.into()),
+        };
+        let subject = Some(v1::GrantSubject { holder: Some(holder), access: Some(access) });
+        let request = v1::GrantRequest { subject, duration_seconds, reason: reason.into() };
+        let reply = match step {
+            GrantStep::Create => grants::create(call, request).await?,
+            GrantStep::Extend => grants::extend(call, request).await?,
+            GrantStep::End => {
+                grants::end(call, v1::EndGrantRequest { subject: request.subject }).await?
+            }
+        };
+        self.wrote(reply.consistency_token);
+        Ok(reply.grant.as_ref().map(answers::grant).into())
+    }
+
+    async fn create_account(&self, call: service::Call, id: &str) -> Result<Value, Error> {
+        let v1::CreateAccountReply { access_key_id, secret_access_key, consistency_token } =
+            accounts::create(call, v1::CreateAccountRequest { account_id: id.into() }).await?;
+        self.wrote(consistency_token);
+        let key = json!({ "AccessKeyId": access_key_id, "SecretAccessKey": secret_access_key });
+        Ok(json!({ "AccessKey": key }))
+    }
+
+    async fn sealed(&self, text: &str, seals: bool) -> Result<Value, Error> {
+        let result = self.visit.services.sign_in.read(|node| {
+            let session = self.visit.session.as_ref()?;
+            match seals {
+                true => session.seal_input(node.keys(), &random::entropy(), text).ok(),
+                false => session.open_input(node.keys(), text),
+            }
+        });
+        Ok(result.await?.map(|text| text.expose().clone()).into())
     }
 
     async fn set_status(
@@ -108,8 +181,7 @@ impl<'a> Calls<'a> {
         command: fn(model::UserName) -> Command,
     ) -> Result<Value, Failure> {
         let name = name.parse().map_err(|_| Failure::new(400, "The user name is not valid."))?;
-        self.written.replace(Some(self.directory().change(command(name)).await?.1));
-        Ok(Value::Null)
+        Ok(self.wrote(self.directory().change(command(name)).await?.1))
     }
 
     /// Deletes a user as a directory does, which also ends the role sessions that it started.
@@ -117,13 +189,18 @@ impl<'a> Calls<'a> {
         let directory = self.directory();
         let Some(user) = directory.user_named(name)? else {
             // IAM's own action authorizes the caller before it reports the bad name.
-            return self.iam("DeleteUser", &[("UserName", name)]).await;
+            return self.api(Service::Iam, "DeleteUser", &[("UserName", name)]).await;
         };
-        self.written.replace(Some(directory.change(Command::Deprovision(user)).await?.1));
-        Ok(Value::Null)
+        Ok(self.wrote(directory.change(Command::Deprovision(user)).await?.1))
     }
 
-    async fn explain(&self, check: Check) -> Result<Value, Error> {
+    async fn explain(
+        &self,
+        [principal, action, resource]: [&str; 3],
+        context: Parameters<'_>,
+    ) -> Result<Value, Error> {
+        let check = Check::new(Subject::Named(principal.into()), action.into(), resource.into());
+        let check = Check { context: grouped(context), detail: Detail::Explanation, ..check };
         let requester =
             Requester::Caller(Box::new(self.caller.clone()), self.visit.context.clone());
         let decided = self.visit.services.checks.decide(&requester, std::slice::from_ref(&check));

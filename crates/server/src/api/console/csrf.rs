@@ -17,12 +17,17 @@ pub(super) fn token(cookie: &str) -> String {
     BASE64URL_NOPAD.encode(&Sha256::digest(cookie))
 }
 
+/// Returns true if the browser reports that the console itself sent the form.
+pub(super) fn is_same_origin(visit: &Visit) -> bool {
+    match visit.header("sec-fetch-site") {
+        Some(site) => site == "same-origin" || site == "none",
+        None => visit.header("origin") == Some(&visit.origin()),
+    }
+}
+
 pub(super) fn check(visit: &Visit) -> Result<(), Failure> {
-    let same_origin = match (visit.header("sec-fetch-site"), visit.header("origin")) {
-        (Some(site), _) => site == "same-origin" || site == "none",
-        (None, Some(origin)) => origin == visit.origin(),
-        (None, None) => true,
-    };
+    let is_unreported = visit.header("sec-fetch-site").or(visit.header("origin")).is_none();
+    let same_origin = is_unreported || is_same_origin(visit);
     // Comparing hashes keeps the comparison's duration from revealing the token.
     let sent = Sha256::digest(visit.fields.get("csrf"));
     let expected = visit.cookie(COOKIE).map(|cookie| Sha256::digest(token(&cookie)));

@@ -5,6 +5,7 @@
 //!
 //! **Must not know:** the content of pages.
 
+mod answers;
 mod backend;
 mod csrf;
 mod forward;
@@ -178,8 +179,16 @@ async fn run(route: Route, visit: &mut Visit, body: &[u8]) -> Result<Response, F
             Err(response) => return Ok(response),
         }
     }
-    if visit.head.method == Method::POST && route.access != Access::CrossSite {
-        csrf::check(visit)?;
+    // A kept form returns after a new sign-in, which replaced its CSRF token. It only reopens.
+    let is_post = visit.head.method == Method::POST;
+    let reopens = visit.fields.has(web_console::REOPEN) && pages::serves(route.path);
+    if is_post && reopens && csrf::is_same_origin(visit) {
+        visit.head.method = Method::GET;
+    } else {
+        visit.fields.remove(web_console::REOPEN);
+        if is_post && route.access != Access::CrossSite {
+            csrf::check(visit)?;
+        }
     }
     (route.handler)(visit).await
 }

@@ -1,7 +1,8 @@
 //! Runs the pages of `web-console`. They are synchronous, so each runs on a blocking thread.
 //!
 //! **Invariants.** A node runs a submitted form once. A repeat, such as a double click, gets the
-//! first response, which may hold a secret that is shown only once.
+//! first response, which may hold a secret that is shown only once. A cookie lists the browser's
+//! last saved forms, so that another node does not run a repeat either.
 
 use std::{
     collections::VecDeque,
@@ -9,6 +10,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use data_encoding::BASE64URL_NOPAD;
 use http::Method;
 use sha2::{Digest as _, Sha256};
 use tokio::sync::{OnceCell, Semaphore};
@@ -26,6 +28,9 @@ use crate::runtime::{clock, random};
 const RUNNING_MAX: usize = 16;
 /// The most submissions that a node remembers.
 const SUBMISSIONS_MAX: usize = 256;
+const SAVED_COOKIE: &str = "writ-saved";
+/// The most forms in that cookie.
+const SAVED_MAX: usize = 8;
 const REMEMBER_FOR: Duration = Duration::from_secs(60);
 
 /// The state that page requests share.
@@ -68,6 +73,11 @@ pub(super) fn routes() -> impl Iterator<Item = Route> {
     })
 }
 
+/// Returns true if the path is one of these pages.
+pub(super) fn serves(path: &str) -> bool {
+    web_console::pages().iter().any(|page| page.path == path)
+}
+
 async fn respond(visit: &Visit) -> Result<Response, Failure> {
     if visit.head.method != Method::POST || !visit.fields.has("submission") {
         return run(visit).await;
@@ -75,11 +85,21 @@ async fn respond(visit: &Visit) -> Result<Response, Failure> {
     // The fields include the CSRF token and a random id from the page that held the form.
     let fields: Vec<_> = visit.fields.iter().collect();
     let key = format!("{} {} {fields:?}", visit.signed_in()?.unique_id(), visit.head.uri.path());
-    let submission = visit.services.pages.submission(Sha256::digest(key).into(), Instant::now());
+    let key: [u8; 32] = Sha256::digest(key).into();
+    let (mark, earlier) = (BASE64URL_NOPAD.encode(&key[..9]), visit.cookie(SAVED_COOKIE));
+    let earlier = earlier.iter().flat_map(|marks| marks.split('.'));
+    let submission = visit.services.pages.submission(key, Instant::now());
     let saved = submission.response.get_or_try_init(|| async {
+        if earlier.clone().any(|saved| saved == mark) {
+            return Err(Response::page("repeated.html", serde_json::json!({})));
+        }
         let response = run(visit).await.unwrap_or_else(Response::from);
-        let is_saved = response.written.is_some() && response.status < 400;
-        if is_saved { Ok(response) } else { Err(response) }
+        if response.written.is_none() || response.status >= 400 {
+            return Err(response);
+        }
+        let earlier = earlier.clone().filter(|other| other.len() == mark.len());
+        let marks: Vec<_> = [mark.as_str()].into_iter().chain(earlier).take(SAVED_MAX).collect();
+        Ok(response.with_cookie(SAVED_COOKIE, marks.join(".")))
     });
     Ok(saved.await.cloned().unwrap_or_else(|unsaved| unsaved))
 }

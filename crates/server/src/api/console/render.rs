@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use web_console::{Body, Cookie, Response, Templates};
 
 use super::{WRITTEN_COOKIE, csrf, visit::Visit};
-use crate::runtime::random;
+use crate::runtime::{clock, random};
 
 pub(super) type HttpResponse = http::Response<Full<Bytes>>;
 
@@ -24,12 +24,17 @@ pub(super) fn render(templates: &Templates, visit: &Visit, response: Response) -
     if let Some(token) = written {
         set(WRITTEN_COOKIE, with_earlier_writes(visit, &token).unwrap_or(token));
     }
+    // A browser can go back to a submitted page only if it may keep that page.
+    let is_draft = matches!(&body, Body::Page(_, data) if data["is_draft"] == true);
     let mut http = http::Response::builder()
         .status(status)
         .header(header::CONTENT_SECURITY_POLICY, CONTENT_SECURITY_POLICY)
         .header(header::X_CONTENT_TYPE_OPTIONS, "nosniff")
         .header(header::REFERRER_POLICY, "same-origin")
-        .header(header::CACHE_CONTROL, "no-store");
+        .header(header::CACHE_CONTROL, if is_draft { "private, no-cache" } else { "no-store" });
+    if visit.head.uri.path() == super::signin::SIGN_OUT && status == 303 {
+        http = http.header("clear-site-data", "\"cache\"");
+    }
     let (content_type, content) = match body {
         Body::File(content_type, content) => (content_type, content),
         Body::Redirect(url) => {
@@ -40,8 +45,7 @@ pub(super) fn render(templates: &Templates, visit: &Visit, response: Response) -
         Body::Page(template, data) => {
             let secret = visit.cookie(csrf::COOKIE).unwrap_or_else(random::uuid);
             // A script's background request leaves the notice for the next page.
-            let is_shown = visit.header("sec-fetch-dest") != Some("empty");
-            let carried = visit.cookie(NOTICE_COOKIE).filter(|_| is_shown);
+            let carried = visit.cookie(NOTICE_COOKIE).filter(|_| !visit.is_background());
             if carried.is_some() {
                 set(NOTICE_COOKIE, String::new());
             }
@@ -89,6 +93,8 @@ pub(super) fn principal(visit: &Visit) -> Option<Value> {
         json!({
             "kind": kind, "name": name, "arn": arn, "id": id, "assumers": assumers,
             "account": account, "alias": alias, "signin_url": signin_url,
+            "origin": visit.origin(),
+            "manages": node.control().first_account() == Some(caller.account),
         })
     });
     described.ok()
@@ -117,6 +123,7 @@ fn variables(visit: &Visit, csrf_secret: &str, notice: Option<String>, data: Val
         "submission": random::uuid(),
         "notice": notice,
         "behind": visit.behind,
+        "now": clock::wall().secs(),
     });
     if let (Value::Object(variables), Value::Object(data)) = (&mut variables, data) {
         variables.extend(data);

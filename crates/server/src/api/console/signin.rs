@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use web_console::{Cookie, Failure, Response, url};
 
 use super::{
-    csrf,
+    csrf, pages,
     routes::{Access, Route},
     visit::{Visit, failure},
 };
@@ -24,7 +24,9 @@ use crate::service::sign_in::OIDC_CALLBACK;
 const SESSION_COOKIE: &str = "writ-session";
 const SIGN_IN: &str = "/console/signin";
 const CHANGE_PASSWORD: &str = "/console/password";
-const SIGN_OUT: &str = "/console/signout";
+pub(super) const SIGN_OUT: &str = "/console/signout";
+/// A longer address would not fit into the headers that a proxy accepts with a redirect.
+const NEXT_BYTES_MAX: usize = 2_800;
 
 type Handled = Result<Response, Failure>;
 
@@ -52,6 +54,7 @@ pub(super) const ROUTES: &[Route] = routes! {
     post "/console/mfa/totp/cancel", SignedIn, mfa::cancel_totp;
     post "/console/mfa/passkey", SignedIn, mfa::add_passkey;
     post "/console/saml/{account}/{provider}", CrossSite, federated::saml;
+    get "/console/sso", Public, federated::follow_button;
     get "/console/oidc", Public, federated::start_oidc;
     get OIDC_CALLBACK, Public, federated::finish_oidc;
     get terminal::APPROVE, SignedIn, terminal::approval_form;
@@ -67,7 +70,8 @@ pub(super) const ROUTES: &[Route] = routes! {
 /// Returns the signed-in principal, or the response that leads to sign-in.
 pub(super) async fn identify(visit: &mut Visit) -> Result<Caller, Response> {
     let target = visit.head.uri.path_and_query().filter(|_| visit.head.method == Method::GET);
-    let next = target.map(|it| it.as_str()).filter(|it| *it != "/console/").unwrap_or_default();
+    let next = target.and_then(|it| local_page(it.as_str())).filter(|it| *it != "/console/");
+    let next = next.unwrap_or_default();
     let redirect =
         |path| terminal::remember(visit, Response::redirect(url(path, &[("next", next)])));
     let cookie = visit.cookie(SESSION_COOKIE).ok_or_else(|| redirect(SIGN_IN))?;
@@ -77,6 +81,9 @@ pub(super) async fn identify(visit: &mut Visit) -> Result<Caller, Response> {
         if visit.head.uri.path() == SIGN_OUT {
             let notice = "This session had already ended. To sign out other browsers, sign in.";
             return Err(with_session(redirect(SIGN_IN).with_notice(notice), ""));
+        }
+        if let Some(page) = keep_working(visit, &cookie).await? {
+            return Err(page);
         }
         // The cookie stays: it may be valid at a node that has a write which this node lacks.
         return Err(redirect(SIGN_IN).with_notice("Your session has ended. Sign in again."));
@@ -90,12 +97,30 @@ pub(super) async fn identify(visit: &mut Visit) -> Result<Caller, Response> {
     }
     // A script's background request is not activity.
     if let Some(renewed) = &session.renewed_cookie
-        && visit.header("sec-fetch-dest") != Some("empty")
+        && !visit.is_background()
     {
         let value = renewed.expose().clone();
         visit.set_cookies.push(Cookie { name: SESSION_COOKIE, value, max_age_s: None });
     }
     Ok(visit.session.insert(Box::new(session)).caller.clone())
+}
+
+/// Returns a page that spares the user a loss when a session ends: of a form's input, or of the
+/// sign-in behind a switch of role.
+async fn keep_working(visit: &Visit, cookie: &str) -> Result<Option<Response>, Failure> {
+    if visit.head.method == Method::POST {
+        let is_own_form = pages::serves(visit.head.uri.path()) && csrf::is_same_origin(visit);
+        let kept = || Response { status: 403, ..web_console::kept_form(&visit.fields) };
+        return Ok(is_own_form.then(kept));
+    }
+    // A node that lacks the switch refuses the role's session only until it catches up.
+    if visit.behind || visit.is_background() {
+        return Ok(None);
+    }
+    let restored = visit.services.sign_in.before_switch(cookie).await?;
+    Ok(restored.map(|(name, cookie)| {
+        with_session(page("signin/role_ended.html").with("name", name), cookie.expose())
+    }))
 }
 
 /// Describes the session. Templates read the result as `session`.
@@ -113,9 +138,16 @@ fn current(visit: &Visit) -> Result<&SignedIn, Failure> {
 
 /// Sets a new session cookie, and continues to the page that the user asked for.
 fn enter(visit: &Visit, cookie: &str) -> Response {
-    let next = visit.fields.get("next");
-    let is_local = next.starts_with("/console/") && next.bytes().all(|b| b.is_ascii_graphic());
-    with_session(Response::redirect(if is_local { next } else { "/console/" }), cookie)
+    // The cookie and the address share the room for headers.
+    let fits = |next: &&str| next.len() + cookie.len() <= NEXT_BYTES_MAX + 500;
+    let next = local_page(visit.fields.get("next")).filter(fits);
+    with_session(Response::redirect(next.unwrap_or("/console/")), cookie)
+}
+
+/// Returns the address if it names a page of the console.
+fn local_page(address: &str) -> Option<&str> {
+    let is_plain = address.len() <= NEXT_BYTES_MAX && address.bytes().all(|b| b.is_ascii_graphic());
+    (is_plain && address.starts_with("/console/")).then_some(address)
 }
 
 fn with_session(response: Response, cookie: &str) -> Response {

@@ -135,10 +135,10 @@ pub(super) fn effects(Effects { own, principals, compared, next }: Effects) -> V
     })
 }
 
-fn statement(v1::Statement { policy, sid, index, allows }: &v1::Statement) -> Value {
+pub(super) fn statement(v1::Statement { policy, sid, index, allows }: &v1::Statement) -> Value {
     json!({ "policy": policy, "sid": sid, "index": index, "allows": allows })
 }
 
-fn list<T>(items: &[T], view: impl Fn(&T) -> Value) -> Value {
+pub(super) fn list<T>(items: &[T], view: impl Fn(&T) -> Value) -> Value {
     items.iter().map(view).collect()
 }

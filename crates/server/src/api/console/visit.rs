@@ -60,6 +60,11 @@ impl Visit {
         self.head.headers.get(name)?.to_str().ok()
     }
 
+    /// Returns true if a page's script sent the request, not the user.
+    pub(super) fn is_background(&self) -> bool {
+        self.header("sec-fetch-dest") == Some("empty")
+    }
+
     /// Returns a cookie's value, unless it is empty.
     pub fn cookie(&self, name: &str) -> Option<String> {
         let start = format!("{}{name}=", self.cookie_prefix());
@@ -107,7 +112,8 @@ impl Visit {
 
 /// Converts an API error for display.
 pub fn failure(error: ApiError) -> Failure {
-    Failure { code: error.code.to_owned(), ..Failure::new(error.status, error.message) }
+    let (code, denial) = (error.code.to_owned(), error.encoded_message.unwrap_or_default());
+    Failure { code, denial, ..Failure::new(error.status, error.message) }
 }
 
 impl From<Error> for Failure {

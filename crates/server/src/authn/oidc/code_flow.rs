@@ -1,8 +1,8 @@
 //! The OpenID Connect authorization code flow with PKCE (RFC 7636), for console sign-in.
 //!
 //! **Invariants.** The node contacts only a provider that the role's account registered, and
-//! accepts a response only from a host that a CA or the provider's thumbprints identify. IAM stores
-//! no client secret, so Writ is a public client.
+//! accepts a response only from a host that a CA or the provider's thumbprints identify. The node
+//! sends a client secret only after that check.
 
 use aws_api::ApiError;
 use data_encoding::BASE64URL_NOPAD;
@@ -14,7 +14,7 @@ use wire::v1::OidcFlow;
 
 use super::{
     Verifier,
-    fetch::{Document, FetchError, HttpsUrl},
+    fetch::{Document, FetchError, HttpsUrl, Posted},
     jwt::Jwt,
     tls::HostCheck,
 };
@@ -33,6 +33,8 @@ struct Endpoints {
     issuer: String,
     authorization_endpoint: String,
     token_endpoint: String,
+    #[serde(default)]
+    token_endpoint_auth_methods_supported: Vec<String>,
 }
 
 #[derive(Deserialize)]
@@ -60,6 +62,9 @@ impl Provider<'_> {
         if endpoints.issuer != flow.issuer {
             return Err(ApiError::invalid_input("The discovery document names another issuer."));
         }
+        let methods = &endpoints.token_endpoint_auth_methods_supported;
+        let supports = |method: &str| methods.iter().any(|listed| listed == method);
+        flow.posts_secret = supports("client_secret_post") && !supports("client_secret_basic");
         flow.token_endpoint = endpoints.token_endpoint;
         Ok(https(&endpoints.authorization_endpoint)?.with_query(&[
             ("response_type", "code"),
@@ -78,16 +83,9 @@ impl Provider<'_> {
         &self,
         flow: &OidcFlow,
         code: &str,
+        client_secret: Option<Secret<String>>,
     ) -> Result<(Secret<String>, SessionName), ApiError> {
-        let form = form_urlencoded::Serializer::new(String::new())
-            .extend_pairs([
-                ("grant_type", "authorization_code"),
-                ("code", code),
-                ("client_id", &flow.client_id),
-                ("redirect_uri", &flow.redirect_uri),
-                ("code_verifier", &flow.code_verifier),
-            ])
-            .finish();
+        let form = token_request(flow, code, client_secret.as_ref());
         let url = https(&flow.token_endpoint)?;
         let (core, account, issuer) = (Core::clone(self.core), self.account, self.issuer.clone());
         let check = HostCheck(Box::new(move |host| {
@@ -132,6 +130,25 @@ impl Provider<'_> {
         }
         serde_json::from_slice(&bytes).map_err(|_| failed("the response lacks a required member"))
     }
+}
+
+fn token_request(flow: &OidcFlow, code: &str, secret: Option<&Secret<String>>) -> Posted {
+    let in_body = secret.filter(|_| flow.posts_secret);
+    let form = form_urlencoded::Serializer::new(String::new())
+        .extend_pairs([
+            ("grant_type", "authorization_code"),
+            ("code", code),
+            ("client_id", &flow.client_id),
+            ("redirect_uri", &flow.redirect_uri),
+            ("code_verifier", &flow.code_verifier),
+        ])
+        .extend_pairs(in_body.map(|secret| ("client_secret", secret.expose())))
+        .finish();
+    // RFC 6749, 2.3.1: both parts are form-encoded first.
+    let encode = |text: &str| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
+    let basic = secret.filter(|_| !flow.posts_secret);
+    let basic = basic.map(|it| (encode(&flow.client_id), Secret::new(encode(it.expose()))));
+    Posted { form: Secret::new(form), basic }
 }
 
 fn https(url: &str) -> Result<HttpsUrl, ApiError> {

@@ -28,6 +28,13 @@ use tokio::time::timeout;
 
 use super::tls::{Authorities, Handshake, HostCheck, TrustError};
 
+/// The content of a POST.
+pub(super) struct Posted {
+    pub(super) form: model::Secret<String>,
+    /// The user name and password for HTTP's basic authentication.
+    pub(super) basic: Option<(String, model::Secret<String>)>,
+}
+
 /// The size limit of a document.
 const DOCUMENT_BYTES_MAX: usize = 256 << 10;
 /// The time limit of a fetch, including the DNS lookup.
@@ -142,7 +149,7 @@ impl Fetcher {
     pub(super) async fn post(
         &self,
         url: &HttpsUrl,
-        form: String,
+        form: Posted,
         check: HostCheck,
     ) -> Result<Document, FetchError> {
         timeout(FETCH_WITHIN, self.fetch(url, Some((form, check))))
@@ -153,7 +160,7 @@ impl Fetcher {
     async fn fetch(
         &self,
         url: &HttpsUrl,
-        post: Option<(String, HostCheck)>,
+        post: Option<(Posted, HostCheck)>,
     ) -> Result<Document, FetchError> {
         let (form, check) = post.unzip();
         let proxy = self.proxies.intercept(&url.uri);
@@ -173,10 +180,15 @@ impl Fetcher {
         let (client, url) = (client.build()?, url.url.clone());
         let request = match form {
             None => client.get(url),
-            Some(form) => client
-                .post(url)
-                .header(header::CONTENT_TYPE, "application/x-www-form-urlencoded")
-                .body(form),
+            Some(Posted { form, basic }) => {
+                let request = client.post(url).body(form.expose().clone());
+                let request =
+                    request.header(header::CONTENT_TYPE, "application/x-www-form-urlencoded");
+                match basic {
+                    Some((user, password)) => request.basic_auth(user, Some(password.expose())),
+                    None => request,
+                }
+            }
         };
         // kube-apiserver serves its keys only with the second type.
         let accepted = "application/json, application/jwk-set+json";

@@ -1,15 +1,29 @@
 //! Caches verified API keys, so that a request costs one hash and one lookup.
 
-use std::sync::Arc;
+use std::sync::{
+    Arc,
+    atomic::{AtomicU64, Ordering},
+};
 
-use identity::{Caller, Identity, ValidCaller, credentials::api_key::PresentedKey};
+use identity::{
+    Caller, Identity, ValidCaller, credentials::api_key::PresentedKey, reports::key_use::NoteKeyUse,
+};
 use model::{Timestamp, UniqueId};
 use quick_cache::sync::Cache;
+
+use crate::usage::key_uses::KeyUses;
 
 const KEYS_MAX: usize = 16_384;
 
 /// The hashes of recently verified keys, by key id.
-pub(super) struct ApiKeyCache(Cache<UniqueId, Arc<(PresentedKey, ValidCaller)>>);
+pub(super) struct ApiKeyCache(Cache<UniqueId, Arc<Verified>>);
+
+struct Verified {
+    key: PresentedKey,
+    valid: ValidCaller,
+    /// The time of the last reported use.
+    reported_ms: AtomicU64,
+}
 
 impl Default for ApiKeyCache {
     fn default() -> Self {
@@ -18,18 +32,31 @@ impl Default for ApiKeyCache {
 }
 
 impl ApiKeyCache {
-    /// Returns the key's user, if the key is valid in `identity`.
-    pub(super) fn verify(&self, identity: &Identity, key: &str, now: Timestamp) -> Option<Caller> {
-        let presented = PresentedKey::parse(key)?;
-        if let Some((verified, valid)) = self.0.get(&presented.id()).as_deref()
-            && *verified == presented
-            && valid.is_current(identity, now)
-        {
-            return Some(valid.caller().clone());
-        }
-        let valid = presented.verify(identity, now)?;
-        let caller = valid.caller().clone();
-        self.0.insert(presented.id(), Arc::new((presented, valid)));
-        Some(caller)
+    /// Returns the key's user, if the key is valid in `identity`, and reports the use.
+    pub(super) fn verify(
+        &self,
+        identity: &Identity,
+        key: &str,
+        now: Timestamp,
+        uses: &KeyUses,
+    ) -> Option<Caller> {
+        let key = PresentedKey::parse(key)?;
+        let verified = match self.0.get(&key.id()) {
+            Some(cached) if cached.key == key && cached.valid.is_current(identity, now) => cached,
+            stale => {
+                let valid = key.verify(identity, now)?;
+                let reported_ms = stale.map_or(0, |it| it.reported_ms.load(Ordering::Relaxed));
+                let fresh = Arc::new(Verified { key, valid, reported_ms: reported_ms.into() });
+                self.0.insert(fresh.key.id(), Arc::clone(&fresh));
+                fresh
+            }
+        };
+        let caller = verified.valid.caller();
+        super::report(uses, &verified.reported_ms, now, || {
+            let (key, api_key_user) = (verified.key.id(), Some(caller.unique_id()));
+            let (service, region) = ("writ".to_owned(), String::new());
+            (caller.account, NoteKeyUse { key, service, region, api_key_user })
+        });
+        Some(caller.clone())
     }
 }

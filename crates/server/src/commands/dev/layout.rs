@@ -112,6 +112,10 @@ impl Layout {
         self.resumed
     }
 
+    pub(super) fn directory(&self) -> &Path {
+        &self.directory
+    }
+
     pub(super) fn kek_file(&self) -> PathBuf {
         self.directory.join(KEK_FILE)
     }
@@ -266,7 +270,7 @@ impl Layout {
         )
     }
 
-    fn read_json(&self, name: &str) -> Result<Option<Value>, DevError> {
+    pub(super) fn read_json(&self, name: &str) -> Result<Option<Value>, DevError> {
         let path = self.directory.join(name);
         let text = match fs::read_to_string(&path) {
             Ok(text) => text,
@@ -327,6 +331,7 @@ mod tests {
     fn arguments(directory: &Path, nodes: Option<u32>) -> DevArguments {
         DevArguments {
             config: None,
+            demo: false,
             import: Vec::new(),
             nodes,
             replicas: nodes.map(|_| 1),

@@ -20,6 +20,7 @@ use wire::v1::OidcFlow;
 use super::{Error, SignIn, Stepped};
 use crate::{
     authn::{federation, oidc::code_flow::Provider, saml},
+    config::SingleSignOn,
     runtime::{clock, random},
 };
 
@@ -55,6 +56,8 @@ pub struct OidcStart<'a> {
     pub(crate) issuer: &'a str,
     /// May be empty if the provider has one client id.
     pub(crate) client_id: &'a str,
+    /// The page to open afterwards; may be empty.
+    pub(crate) next: &'a str,
 }
 
 impl SignIn {
@@ -103,19 +106,22 @@ impl SignIn {
             nonce: fresh(),
             code_verifier: fresh(),
             expires_ms: clock::wall().plus_ms(FLOW_WITHIN_MS).ms(),
+            next: start.next.to_owned(),
+            posts_secret: false,
         };
         let url = provider.authorization_url(&mut flow).await?;
         let sealed = self.read(|node| federated::seal_flow(node.keys(), &random::entropy(), &flow));
         Ok((url, sealed.await??))
     }
 
-    /// Completes the flow in the browser's cookie with the provider's `state` and `code`.
+    /// Completes the flow in the browser's cookie with the provider's `state` and `code`. Also
+    /// returns the page to open.
     pub(crate) async fn finish_oidc(
         &self,
         request: &RequestContext,
         cookie: &str,
         (state, code): (&str, &str),
-    ) -> Result<Stepped, Error> {
+    ) -> Result<(Stepped, String), Error> {
         self.admission.admit(request)?;
         let flow =
             self.read(|node| federated::open_flow(node.keys(), cookie, clock::wall())).await?;
@@ -127,7 +133,8 @@ impl SignIn {
             if code.is_empty() {
                 return Err(Error::denied("The identity provider refused the sign-in."));
             }
-            let (token, session_name) = provider.redeem(&flow, code).await?;
+            let secret = self.client_secret(&flow, provider.account)?;
+            let (token, session_name) = provider.redeem(&flow, code, secret).await?;
             let call = AssumeRoleWithWebIdentity {
                 wanted: wanted(role),
                 session_name: Some(session_name),
@@ -142,7 +149,27 @@ impl SignIn {
             let proof = Proof::Federated(session.role.credentials, flow.nonce.clone());
             self.step(request, provider.account, proof).await
         };
-        self.record_login(request, (provider.account, None), "OIDC", stepped.await).await
+        let stepped = self.record_login(request, (provider.account, None), "OIDC", stepped.await);
+        Ok((stepped.await?, flow.next))
+    }
+
+    /// Returns the secret of a button's client. Another account's provider never gets it, because
+    /// that account's thumbprints could vouch for any host.
+    fn client_secret(
+        &self,
+        flow: &OidcFlow,
+        account: AccountId,
+    ) -> Result<Option<Secret<String>>, Error> {
+        let button = self.buttons.iter().find(|button| {
+            let own = self.provider(&button.role, &button.provider);
+            own.is_ok_and(|(own, _)| own.account == account)
+                && (&button.provider, &button.client_id) == (&flow.issuer, &flow.client_id)
+                && button.client_secret_file.is_some()
+        });
+        button.map_or(Ok(None), SingleSignOn::client_secret).map_err(|error| {
+            tracing::warn!(%error, "cannot read a `client_secret_file`");
+            Error::unavailable("the node cannot read the provider's client secret")
+        })
     }
 
     async fn try_saml(

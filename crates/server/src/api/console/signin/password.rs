@@ -23,11 +23,16 @@ const INCORRECT: &str =
 
 pub(super) async fn user_form(visit: &Visit) -> Handled {
     let remembered = visit.cookie(ACCOUNT_COOKIE).unwrap_or_default();
-    Ok(page("signin/user.html").with("remembered", remembered))
+    Ok(sign_in_page(visit).with("remembered", remembered))
+}
+
+fn sign_in_page(visit: &Visit) -> Response {
+    let buttons = visit.services.sign_in.buttons.iter().map(|button| button.label.as_str());
+    page("signin/user.html").with("providers", buttons.collect::<Vec<_>>())
 }
 
 pub(super) async fn sign_in_user(visit: &Visit) -> Handled {
-    submit(page("signin/user.html"), async {
+    submit(sign_in_page(visit), async {
         let account = visit.fields.get("account");
         let name = LoginName::User(account, visit.fields.get("username"));
         let mut response = sign_in(visit, name).await?;

@@ -1,8 +1,14 @@
-//! Policy documents for display: layout, lint findings, diffs and highlighted statements.
+//! Policy documents for display and editing. This file has their layout, findings and diffs.
+
+mod choices;
+pub(crate) mod editor;
+pub(crate) mod highlight;
+mod statement;
+pub(crate) mod summary;
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
-use policy::{Finding, Severity, Upload, catalog::Catalog, lint_upload, lint_upload_with};
+use policy::{Finding, Severity, Upload, catalog::Catalog, lint_upload};
 use serde_json::{Value, json};
 use similar::TextDiff;
 
@@ -15,8 +21,8 @@ use crate::{
 const DIFF_LINES_MAX: usize = 5_000;
 
 /// The first content of the policy editor.
-pub(crate) const EXAMPLE: &str = r#"{"Version":"2012-10-17","Statement":[
-    {"Effect":"Allow","Action":["s3:GetObject"],"Resource":"arn:aws:s3:::example/*"}]}"#;
+pub(crate) const BLANK: &str =
+    r#"{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":[],"Resource":[]}]}"#;
 
 /// Decodes and indents a document from an IAM reply, where it is percent-encoded.
 pub(crate) fn decode(encoded: &Value) -> String {
@@ -37,6 +43,11 @@ pub(crate) fn indent(json: &str) -> String {
                 out.push(character);
             }
             _ if in_string => out.push(character),
+            '{' | '[' if characters.as_str().trim_start().starts_with(['}', ']']) => {
+                out.extend(
+                    [character].into_iter().chain(characters.find(|it| !it.is_whitespace())),
+                );
+            }
             '{' | '[' | ',' => {
                 depth += usize::from(character != ',');
                 out.push(character);
@@ -55,11 +66,29 @@ pub(crate) fn indent(json: &str) -> String {
     out
 }
 
-/// Lints with the account's catalog. If the node cannot read that, the built-in one still applies.
-pub(crate) fn lint(request: &Request<'_>, document: &str, upload: Upload) -> Vec<Finding> {
+/// Returns the account's catalog. If the node cannot read that, the built-in one still applies.
+pub(crate) fn catalog(request: &Request<'_>) -> Catalog {
     let stored = request.backend.call(Call::ServiceCatalog).unwrap_or_default();
-    let catalog = Catalog::built_in().with_stored(items(&stored).iter().map(text));
-    lint_upload_with(document, upload, &catalog)
+    Catalog::built_in().with_stored(items(&stored).iter().map(text))
+}
+
+/// Returns true if a pattern of `Action` matches an action.
+pub(crate) fn matches(pattern: &str, action: &str) -> bool {
+    let (pattern, action) = (pattern.as_bytes(), action.as_bytes());
+    let (mut at, mut read, mut last_star) = (0, 0, None);
+    while let Some(next) = action.get(read) {
+        match (pattern.get(at), last_star) {
+            (Some(b'*'), _) => (at, last_star) = (at + 1, Some((at + 1, read))),
+            (Some(own), _) if *own == b'?' || own.eq_ignore_ascii_case(next) => {
+                (at, read) = (at + 1, read + 1);
+            }
+            (_, Some((after, from))) => {
+                (at, read, last_star) = (after, from + 1, Some((after, from + 1)));
+            }
+            (_, None) => return false,
+        }
+    }
+    pattern.iter().skip(at).all(|rest| *rest == b'*')
 }
 
 /// Returns a fingerprint of the findings that the user must see before saving, if there are any.
@@ -106,19 +135,6 @@ pub(crate) fn diff(old: &str, new: &str) -> Value {
     changes.map(|change| json!([change.tag().to_string(), change.value().trim_end()])).collect()
 }
 
-/// Splits an indented policy into the text before a statement, the statement, and the rest.
-pub(crate) fn split_at_statement(indented: &str, index: usize) -> Option<[&str; 3]> {
-    // Statements are the only objects at these two depths.
-    let (start, closing) = match indented.find("\n  \"Statement\": {") {
-        Some(start) => (start, "\n  }"),
-        None => (indented.match_indices("\n    {").nth(index)?.0, "\n    }"),
-    };
-    let (before, rest) = indented.split_at(start + 1);
-    let last_line = rest.find(closing)? + 1;
-    let (statement, after) = rest.split_at(last_line + rest.get(last_line..)?.find('\n')? + 1);
-    Some([before, statement, after])
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -130,16 +146,13 @@ mod tests {
     }
 
     #[test]
-    fn a_statement_is_found_in_a_list_or_alone() {
-        let find = |json, index| {
-            let indented = indent(json);
-            split_at_statement(&indented, index).map(|parts| parts[1].replace([' ', '\n'], ""))
-        };
-        let list = r#"{"Statement":[{"Condition":{"a":{}}},{"Sid":"b"}]}"#;
-        assert_eq!(find(list, 0).unwrap(), r#"{"Condition":{"a":{}}},"#);
-        assert_eq!(find(list, 1).unwrap(), r#"{"Sid":"b"}"#);
-        assert_eq!(find(list, 2), None);
-        assert_eq!(find(r#"{"Statement":{"Sid":"a"}}"#, 0).unwrap(), r#""Statement":{"Sid":"a"}"#);
+    fn a_pattern_matches_with_wildcards_and_without_case() {
+        for pattern in ["*", "s3:*", "S3:get*ject", "s3:Get?bject*", "*:*t*t"] {
+            assert!(matches(pattern, "s3:GetObject"), "{pattern}");
+        }
+        for pattern in ["", "s3:Get", "s3:GetObject?", "s3:*Acl", "s3x:*"] {
+            assert!(!matches(pattern, "s3:GetObject"), "{pattern}");
+        }
     }
 
     #[test]

@@ -3,15 +3,24 @@
 //! **Invariants.** A refused form comes back with its input, except passwords. The user sees a
 //! policy's warnings before it is saved: in the review step, or else in place of the first save.
 
-use policy::{Finding, Upload};
+mod errors;
+mod input;
+
+use policy::catalog::Catalog;
 use serde_json::{Value, json};
 
+use self::input::Input;
+pub(crate) use self::input::{Control, Options, options};
 use crate::{
-    Failure, Page, Request, Response, Result, document,
-    iam::{Kind, listing},
-    request::card,
+    Call, Fields, Page, Request, Response, Result,
+    document::{self, editor},
+    iam::Kind,
     url,
 };
+
+/// The field that reopens a form with the input that [`kept_form`] held. Such a request never
+/// writes, and a link cannot set the field.
+pub const REOPEN: &str = "reopen";
 
 /// Prefills fields, and returns extra template variables.
 type Load = fn(&mut Request<'_>) -> Result<Value>;
@@ -26,6 +35,8 @@ pub(crate) struct Form {
     fixed: Vec<(&'static str, &'static str)>,
     inputs: Vec<Input>,
     destructive: bool,
+    /// The action belongs to Organizations, and not to IAM.
+    is_organizations: bool,
     tab: &'static str,
     load: Option<Load>,
     review: Option<Load>,
@@ -34,26 +45,11 @@ pub(crate) struct Form {
     submit: Submit,
 }
 
-struct Input {
-    name: &'static str,
-    label: &'static str,
-    hint: &'static str,
-    control: Control,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Control {
-    /// One line. If it is empty, the call omits the parameter.
-    Text,
-    /// One line that the call sends even if it is empty.
-    Clearable,
-    Password,
-    Checkbox,
-    Multiline,
-    /// A policy editor with lint.
-    Policy(Upload),
-    /// A searchable list from which the user picks one entity.
-    Pick(&'static Kind),
+/// Returns a page that holds a form's input while the user signs in again.
+pub fn kept_form(fields: &Fields) -> Response {
+    let dropped = ["csrf", "submission", "step", "accepted", "Password", editor::BUTTON, REOPEN];
+    let kept: Vec<_> = fields.iter().filter(|(name, _)| !dropped.contains(name)).collect();
+    Response::page("signin/kept.html", json!({ "kept": kept }))
 }
 
 impl Form {
@@ -68,6 +64,7 @@ impl Form {
             fixed: Vec::new(),
             inputs: Vec::new(),
             destructive: false,
+            is_organizations: false,
             tab: "",
             load: None,
             review: None,
@@ -103,6 +100,10 @@ impl Form {
             input.hint = hint;
         }
         self
+    }
+
+    pub(crate) fn in_organizations(self) -> Self {
+        Self { is_organizations: true, ..self }
     }
 
     pub(crate) fn lead(self, lead: &'static str) -> Self {
@@ -142,24 +143,30 @@ impl Form {
     }
 
     pub(crate) fn respond(&self, request: &mut Request<'_>) -> Result {
-        let outcome = match (request.posted, request.fields.get("step"), self.review) {
+        let editor = self.inputs.iter().find(|input| matches!(input.control, Control::Policy(_)));
+        let catalog = &editor.map(|_| document::catalog(request)).unwrap_or_default();
+        if let Some(input) = editor.filter(|_| request.has_input()) {
+            editor::apply(request, input.name, catalog);
+        }
+        let step = if request.fields.has(editor::BUTTON) { "edit" } else { request.step().0 };
+        let outcome = match (request.posted, step, self.review) {
             (false, ..) | (true, "edit", _) => {
                 let loaded = self.loaded(request)?;
-                return Ok(self.show(request, loaded));
+                return Ok(self.show(request, catalog, loaded));
             }
-            (true, "review", Some(review)) => self
-                .check_inputs(request)
+            (true, "review", Some(review)) => (self.inputs.iter())
+                .try_for_each(|input| input.check(request))
                 .and_then(|()| review(request))
-                .map(|effect| self.show(request, effect).with("reviewing", true)),
-            (true, _, None) if self.has_unseen_warnings(request) => {
+                .map(|effect| self.show(request, catalog, effect).with("reviewing", true)),
+            (true, _, None) if self.has_unseen_warnings(request, catalog) => {
                 let loaded = self.loaded(request).unwrap_or_default();
-                return Ok(self.show(request, loaded).with("held", true));
+                return Ok(self.show(request, catalog, loaded).with("held", true));
             }
             (true, ..) => (self.submit)(self, request),
         };
         Ok(outcome.unwrap_or_else(|failure| {
             let loaded = self.loaded(request).unwrap_or_default();
-            self.show(request, loaded).with_failure(&self.locate(failure))
+            self.show(request, catalog, loaded).with_failure(&errors::locate(&self.inputs, failure))
         }))
     }
 
@@ -175,11 +182,15 @@ impl Form {
         for Input { name, control, .. } in &self.inputs {
             match (control, request.fields.get(name)) {
                 (Control::Checkbox, "") => parameters.push((name, "false")),
-                (Control::Text | Control::Pick(_), "") => {}
+                (Control::Text | Control::Pick(_) | Control::Select(_), "") => {}
                 (_, value) => parameters.push((name, value)),
             }
         }
-        request.iam(action, &parameters)
+        let parameters = &parameters;
+        request.backend.call(match self.is_organizations {
+            true => Call::Organizations { action, parameters },
+            false => Call::Iam { action, parameters },
+        })
     }
 
     /// Returns to the entity's page, or else to the section's page.
@@ -201,39 +212,19 @@ impl Form {
         self.load.map_or(Ok(Value::Null), |load| load(request))
     }
 
-    fn check_inputs(&self, request: &Request<'_>) -> Result<()> {
-        for Input { name, control, .. } in &self.inputs {
-            if let Control::Policy(upload) = control
-                && let Some(message) = document::syntax_error(request.fields.get(name), *upload)
-            {
-                return Err(Failure::in_field(name, message));
-            }
-            if matches!(control, Control::Pick(_)) && !request.fields.has(name) {
-                return Err(Failure::in_field(name, "Choose one first."));
-            }
-        }
-        Ok(())
-    }
-
-    /// Returns the findings of each input. Only a policy editor has any.
-    fn findings(&self, request: &Request<'_>) -> Vec<Vec<Finding>> {
-        let of = |Input { name, control, .. }: &Input| {
-            let Control::Policy(upload) = control else { return Vec::new() };
-            document::lint(request, request.fields.get(name), *upload)
-        };
-        self.inputs.iter().map(of).collect()
+    fn warnings(&self, request: &Request<'_>, catalog: &Catalog) -> Option<String> {
+        let findings = self.inputs.iter().flat_map(|input| input.findings(request, catalog));
+        document::warnings(&findings.collect::<Vec<_>>())
     }
 
     /// The button that saves in spite of warnings sends their fingerprint as `accepted`.
-    fn has_unseen_warnings(&self, request: &Request<'_>) -> bool {
-        let warnings = document::warnings(&self.findings(request).concat());
+    fn has_unseen_warnings(&self, request: &Request<'_>, catalog: &Catalog) -> bool {
+        let warnings = self.warnings(request, catalog);
         warnings.is_some_and(|fingerprint| fingerprint != request.fields.get("accepted"))
     }
 
-    fn show(&self, request: &Request<'_>, loaded: Value) -> Response {
-        let findings = self.findings(request);
-        let inputs = self.inputs.iter().zip(&findings);
-        let inputs: Value = inputs.map(|(input, found)| input.describe(request, found)).collect();
+    fn show(&self, request: &Request<'_>, catalog: &Catalog, loaded: Value) -> Response {
+        let inputs = self.inputs.iter().map(|input| input.describe(request, catalog));
         let is_new = self.subject.is_empty();
         let cancel =
             if is_new { format!("/console/{}", request.section()) } else { self.back(request) };
@@ -241,79 +232,15 @@ impl Form {
             "title": self.title,
             "lead": self.lead,
             "subject": self.subject,
-            "inputs": inputs,
+            "inputs": inputs.collect::<Value>(),
             "destructive": self.destructive,
-            "warnings": document::warnings(&findings.concat()),
+            "warnings": self.warnings(request, catalog),
             "has_review": self.review.is_some() && !self.is_review_optional,
             "has_preview": self.is_review_optional,
             "cancel": cancel,
             "loaded": loaded,
+            "is_draft": true,
         });
         Response::page("form.html", data)
     }
-
-    /// Attributes an API error to the input that caused it.
-    fn locate(&self, failure: Failure) -> Failure {
-        let by_control =
-            |wanted: fn(Control) -> bool| self.inputs.iter().find(|input| wanted(input.control));
-        let by_member = |member: &str| {
-            let is_named = |name: &str| field_of(name).eq_ignore_ascii_case(field_of(member));
-            self.inputs.iter().find(|input| is_named(input.name))
-        };
-        if let Some((member, rule)) = violation(&failure.message)
-            && let Some(input) = by_member(member)
-        {
-            return Failure::in_field(input.name, rule);
-        }
-        let input = match failure.code.as_str() {
-            "PasswordPolicyViolation" => by_control(|control| control == Control::Password),
-            "MalformedPolicyDocument" => {
-                by_control(|control| matches!(control, Control::Policy(_)))
-            }
-            "NoSuchEntity" => by_control(|control| matches!(control, Control::Pick(_))),
-            "EntityAlreadyExists" => self.inputs.first(),
-            "InvalidInput" | "ValidationError" => {
-                let message = failure.message.to_lowercase();
-                let mentioned =
-                    |input: &&Input| message.contains(&field_of(input.name).to_lowercase());
-                let mentioned = self.inputs.iter().find(mentioned);
-                by_control(|control| control == Control::Multiline)
-                    .or(mentioned)
-                    .or(self.inputs.first())
-            }
-            _ => None,
-        };
-        match input {
-            Some(input) => Failure { field: input.name.to_owned(), ..failure },
-            None => failure,
-        }
-    }
-}
-
-impl Input {
-    fn describe(&self, request: &Request<'_>, findings: &[Finding]) -> Value {
-        let Self { name, label, hint, control } = self;
-        let (control, data) = match control {
-            Control::Text | Control::Clearable => ("text", Value::Null),
-            Control::Password => ("password", Value::Null),
-            Control::Checkbox => ("checkbox", Value::Null),
-            Control::Multiline => ("multiline", Value::Null),
-            Control::Policy(_) => ("policy", document::describe(findings)),
-            Control::Pick(kind) => ("pick", card(listing(request, kind, request.fields.get("q")))),
-        };
-        json!({ "name": name, "label": label, "hint": hint, "control": control, "data": data })
-    }
-}
-
-/// Returns the member and the rule of the first violation in an AWS `ValidationError`.
-fn violation(message: &str) -> Option<(&str, String)> {
-    let (before, after) = message.split_once("' failed to satisfy constraint: ")?;
-    let rule = after.split("; Value").next()?.replace("must not be null", "is required");
-    Some((before.rsplit('\'').next()?, rule.replacen("Member", "The value", 1)))
-}
-
-/// Returns `Key` for `Tags.member.1.Key`, and `ClientIDList` for `ClientIDList.member.1`.
-fn field_of(parameter: &str) -> &str {
-    let is_name = |part: &&str| *part != "member" && part.parse::<u32>().is_err();
-    parameter.rsplit('.').find(is_name).unwrap_or(parameter)
 }

@@ -1,0 +1,71 @@
+//! The last use of each API key. It is stored with the key's user.
+//!
+//! **Invariants.** The rules of [`super::key_use`] apply. Below [`FEATURE_LEVEL`] a node records
+//! no use.
+
+use model::{Key, KeyRef, Timestamp, UniqueId, UserName};
+use wire::v1;
+
+use super::key_use::{self, NOTED_EVERY_MS};
+use crate::{
+    Ctx, Error, Identity, Outcome, Reply,
+    iam::user::named_or_own,
+    state::{
+        Writes,
+        entity::Entity,
+        field::{KEY_USE, SERVICE_CREDENTIAL},
+    },
+};
+
+pub(crate) const FEATURE_LEVEL: u32 = 3;
+
+/// Returns true if the key is the slot of an API key's last use.
+pub(crate) fn is_slot(key: &[u8]) -> bool {
+    Key::tag_of(key) == Some(KEY_USE.tag())
+        && KeyRef::from_bytes(key).is_ok_and(|key| !key.qualifier.is_empty())
+}
+
+/// Returns the last use of each API key of a user that has one. `None` names the caller.
+///
+/// # Errors
+/// When the caller lacks `iam:GetAccessKeyLastUsed` on the user.
+pub fn list(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    user: Option<&UserName>,
+) -> Result<Vec<(Box<str>, Timestamp)>, Error> {
+    Ok(all(identity, named_or_own(identity, ctx, key_use::ACTION, user)?).collect())
+}
+
+pub(crate) fn all(
+    identity: &Identity,
+    user: Entity,
+) -> impl Iterator<Item = (Box<str>, Timestamp)> + use<> {
+    identity.read_all(&KEY_USE, user).into_iter().filter_map(|(id, sides)| {
+        Some((id, Timestamp::from_ms(sides.may().map(|used| used.used_ms).max()?)))
+    })
+}
+
+pub(super) fn is_due(identity: &Identity, user: Entity, key: UniqueId, now: Timestamp) -> bool {
+    let uses = identity.read_of(&KEY_USE, user, key.as_str());
+    let last = uses.may().map(|used| used.used_ms).max();
+    identity.feature_level() >= FEATURE_LEVEL
+        && last.is_none_or(|last| last.abs_diff(now.ms()) >= NOTED_EVERY_MS)
+}
+
+pub(super) fn note(identity: &Identity, ctx: &Ctx<'_>, user: Entity, key: UniqueId) -> Outcome {
+    let mut writes = Writes::new(user.account);
+    let exists = identity.read_of(&SERVICE_CREDENTIAL, user, key.as_str()).must().is_some();
+    if exists && is_due(identity, user, key, ctx.now) {
+        let used = v1::KeyUse { used_ms: ctx.now.ms(), ..v1::KeyUse::default() };
+        writes.put_of(&KEY_USE, user.id, key.as_str(), &used);
+    }
+    Outcome::written(writes, Reply::Done)
+}
+
+/// Removes the record of a deleted key.
+pub(crate) fn forget(writes: &mut Writes, identity: &Identity, user: Entity, key: &str) {
+    if identity.read_of(&KEY_USE, user, key).is_possible() {
+        writes.remove_of(&KEY_USE, user.id, key);
+    }
+}

@@ -1,0 +1,216 @@
+//! Answers a page's read-only questions that have no counterpart in the AWS API.
+
+use identity::{
+    PRINCIPALS_PER_PAGE_MAX, Page, WhoCan,
+    analysis::{FindingKind, Gaps, Step},
+    authz::question::Ownership,
+    iam::{
+        overview::{self, Order, Row, Standing},
+        policy::Scope,
+    },
+};
+use model::{Timestamp, UniqueIdKind};
+use policy::MatchedStatement;
+use serde_json::{Value, json};
+use web_console::{List, Question};
+use wire::v1;
+
+use super::views::{self, list};
+use crate::{
+    api::edge::check_messages,
+    authz::{check::Refusal, limits},
+    service::{Call, Error, access, error::Kind, grants, offboarding, overview as lists, waits},
+};
+
+/// The days without use after which a credential or role is a finding, as in the CLI.
+const UNUSED_DAYS: u32 = 90;
+/// The most pages of grants that a page reads.
+const GRANT_PAGES_MAX: usize = 10;
+
+pub(super) async fn answer(
+    call: Call,
+    question: Question<'_>,
+    ownership: Ownership,
+) -> Result<Value, Error> {
+    let page = |marker: &str, max_items| Page {
+        marker: (!marker.is_empty()).then(|| marker.to_owned()),
+        max_items,
+    };
+    Ok(match question {
+        Question::List(asked) => entities(call, asked).await?,
+        Question::Identify { name, id } => match id.parse() {
+            Ok(id) => lists::identify(call, name, id).await?.map(standing).into(),
+            Err(_) => Value::Null,
+        },
+        Question::CredentialReport { search, marker, users } => {
+            let (text, marker) = lists::report(call, search, page(marker, users)).await?;
+            json!({ "text": text, "marker": marker })
+        }
+        Question::ApiKeyUses { user } => {
+            let user = user.map(str::parse).transpose();
+            let user = user.map_err(|_| Error::invalid("the user name is not valid"))?;
+            let uses = lists::api_key_uses(call, user).await?.into_iter();
+            uses.map(|(id, at)| (String::from(id), at.secs())).collect()
+        }
+        Question::EffectiveAccess { principal } => effective(call, principal).await?,
+        Question::WhoCan { action, resource, marker } => {
+            limits::check_fields("", action, resource, std::iter::empty())
+                .map_err(Refusal::from)?;
+            let (action, resource) = (action.into(), resource.into());
+            let page = page(marker, PRINCIPALS_PER_PAGE_MAX);
+            who_can(call, WhoCan { action, resource, context: Vec::new(), page }, ownership).await?
+        }
+        Question::Findings => findings(call).await?,
+        Question::Grants => all_grants(call).await?,
+        Question::CreatedCredentials { user } => {
+            let request = v1::UserRequest { user: user.into() };
+            let reply = offboarding::created_credentials(call, request).await?;
+            let found = list(&reply.credentials, |it| {
+                let v1::CreatedCredential { kind, id, owner, created_ms } = it;
+                json!({ "kind": kind, "id": id, "owner": owner, "created": created_ms / 1000 })
+            });
+            json!({ "credentials": found, "partial": reply.truncated })
+        }
+        Question::Progress { token } => views::progress(waits::progress(call, token).await?),
+    })
+}
+
+pub(super) fn grant(grant: &v1::TimedGrant) -> Value {
+    let v1::TimedGrant { holder, access, ends_ms, reason, granted_by, status } = grant;
+    json!({
+        "holder": holder, "access": access, "ends": ends_ms / 1000, "reason": reason,
+        "granted_by": granted_by, "status": status,
+    })
+}
+
+async fn entities(call: Call, asked: List<'_>) -> Result<Value, Error> {
+    let List { noun, search, scope, sort, is_descending, skip, count } = asked;
+    let kind = match noun {
+        "user" => UniqueIdKind::User,
+        "group" => UniqueIdKind::Group,
+        "role" => UniqueIdKind::Role,
+        _ => UniqueIdKind::Policy,
+    };
+    let scope = match scope {
+        "Local" => Scope::Local,
+        "AWS" => Scope::Aws,
+        _ => Scope::All,
+    };
+    let order = match sort {
+        "created" => Order::Created,
+        "last_active" => Order::LastActive,
+        "oldest_key" => Order::OldestKey,
+        "has_mfa" => Order::HasMfa,
+        "groups" => Order::Groups,
+        "policies" => Order::Policies,
+        "holders" => Order::Holders,
+        _ => Order::Name,
+    };
+    let question = overview::Question { kind, search, scope, order, is_descending, skip, count };
+    let found = lists::list(call, &question).await?;
+    Ok(json!({
+        "rows": list(&found.rows, row),
+        "total": found.total,
+        "is_sortable": found.total <= overview::SORTED_MAX,
+        "has_details": found.has_details,
+        "has_credentials": found.has_credentials,
+    }))
+}
+
+fn row(row: &Row) -> Value {
+    json!({
+        "id": row.id, "name": row.name, "arn": row.arn, "created": row.created.secs(),
+        "description": row.description, "trust_policy": row.trust_policy,
+        "standing": standing(row.standing), "is_disabled": row.is_disabled,
+        "groups": row.groups, "policies": row.policies, "holders": row.holders,
+        "has_password": row.has_password, "has_mfa": row.has_mfa,
+        "last_active": row.last_active.map(Timestamp::secs),
+        "oldest_key": row.oldest_key.map(Timestamp::secs),
+    })
+}
+
+fn standing(Standing { in_conflict, is_quarantined, needs_id }: Standing) -> Value {
+    json!({ "in_conflict": in_conflict, "is_quarantined": is_quarantined, "needs_id": needs_id })
+}
+
+async fn effective(call: Call, principal: &str) -> Result<Value, Error> {
+    let (access, _) = access::what_can(call, principal, &[], "").await?;
+    let rows = access.services.iter().flat_map(|(service, grants)| {
+        grants.iter().map(move |grant| {
+            json!({
+                "service": service,
+                "actions": grant.actions, "not_action": grant.all_actions_but,
+                "resources": grant.resources, "not_resource": grant.all_resources_but,
+                "conditions": grant.condition_keys,
+                "statement": statement(&grant.statement),
+                "is_certain": grant.certain,
+                "verdict": check_messages::verdict(grant.verdict.clone()).as_str_name(),
+                "denials": list(&grant.denials, statement),
+            })
+        })
+    });
+    Ok(json!({ "rows": rows.collect::<Value>() }))
+}
+
+async fn who_can(call: Call, question: WhoCan, ownership: Ownership) -> Result<Value, Error> {
+    let (holders, paths, _) = access::who_can_with_paths(&call, &question, ownership, "").await?;
+    let direct = holders.items.into_iter().map(|holder| {
+        let (action, resource) = (question.action.clone(), question.resource.clone());
+        let (principal, statements) = (holder.arn.to_string(), holder.statements);
+        json!([step(&Step { principal, action, resource, conditions: Vec::new(), statements })])
+    });
+    let chains = paths.found.iter().map(|path| list(&path.steps, step));
+    let all: Value = direct.chain(chains).collect();
+    Ok(json!({ "paths": all, "marker": holders.next, "gaps": gaps(&paths.gaps) }))
+}
+
+/// Omits the findings about usage if the caller may not see those.
+async fn findings(call: Call) -> Result<Value, Error> {
+    let ask = |kinds| access::findings(call.clone(), kinds, UNUSED_DAYS, "");
+    let ((answer, _), has_usage) = match ask(FindingKind::ALL.to_vec()).await {
+        Err(Error { kind: Kind::Denied, .. }) => {
+            let kinds = FindingKind::ALL.into_iter().filter(|kind| !kind.is_about_usage());
+            (ask(kinds.collect()).await?, false)
+        }
+        answer => (answer?, true),
+    };
+    let found = list(&answer.found, |finding| {
+        json!({
+            "severity": finding.severity.word(), "kind": finding.kind.word(),
+            "principal": finding.principal, "summary": finding.summary,
+            "steps": list(&finding.steps, step), "remedy": finding.remedy,
+        })
+    });
+    Ok(json!({
+        "found": found, "principals": answer.principals, "has_usage": has_usage,
+        "gaps": gaps(&answer.gaps),
+    }))
+}
+
+async fn all_grants(call: Call) -> Result<Value, Error> {
+    let (mut found, mut marker) = (Vec::new(), None);
+    for _ in 0..GRANT_PAGES_MAX {
+        let reply = grants::list(call.another(), v1::ListGrantsRequest { marker }).await?;
+        found.extend(reply.grants.iter().map(grant));
+        marker = reply.marker;
+        if marker.is_none() {
+            break;
+        }
+    }
+    Ok(json!({ "grants": found, "partial": marker.is_some() }))
+}
+
+fn step(Step { principal, action, resource, conditions, statements }: &Step) -> Value {
+    json!({
+        "principal": principal, "action": action, "resource": resource,
+        "conditions": conditions, "statements": list(statements, statement),
+    })
+}
+
+fn gaps(Gaps { undecided, is_cut_short, has_longer_paths }: &Gaps) -> Value {
+    json!({ "undecided": undecided, "is_cut_short": is_cut_short, "is_longer": has_longer_paths })
+}
+
+fn statement(matched: &MatchedStatement) -> Value {
+    views::statement(&check_messages::statement(matched.clone()))
+}

@@ -1,0 +1,76 @@
+//! The reads that only the console makes: its lists, and a current credential report.
+//!
+//! **Invariants.** The audit trail records each as the IAM call whose permission it needs.
+
+use identity::{
+    Page,
+    iam::overview::{self, Overview, Question, Standing},
+    reports::{api_key_use, credential_report},
+};
+use model::{Timestamp, UniqueId, UserName};
+use serde_json::{Value, json};
+
+use super::{
+    Call, Error,
+    call::{Operation, Permission},
+};
+
+/// The users whose lines one read lock covers.
+const REPORT_PART: usize = 1_000;
+
+pub(crate) async fn list(call: Call, question: &Question<'_>) -> Result<Overview, Error> {
+    let read = call.query(|node, ctx| overview::list(node.identity(), ctx, question));
+    let operation = operation(&call, overview::listing(question.kind), Value::Null)?;
+    Ok(call.read(operation, read).await?.0)
+}
+
+/// Tells whether an id still belongs to a name. It needs no permission and leaves no record.
+pub(crate) async fn identify(
+    call: Call,
+    name: &str,
+    id: UniqueId,
+) -> Result<Option<Standing>, Error> {
+    let read = call
+        .query(|node, ctx| Ok(overview::identify(node.identity(), ctx.caller.account, name, id)));
+    Ok(read.await?.0)
+}
+
+pub(crate) async fn api_key_uses(
+    call: Call,
+    user: Option<UserName>,
+) -> Result<Vec<(Box<str>, Timestamp)>, Error> {
+    let parameters = json!({ "userName": user.as_ref().map(UserName::as_str) });
+    let read = call.query(|node, ctx| api_key_use::list(node.identity(), ctx, user.as_ref()));
+    Ok(call.read(operation(&call, "GetAccessKeyLastUsed", parameters)?, read).await?.0)
+}
+
+/// Returns a page of the report as CSV, and the next page's marker.
+pub(crate) async fn report(
+    call: Call,
+    search: &str,
+    Page { mut marker, max_items: mut wanted }: Page,
+) -> Result<(String, Option<String>), Error> {
+    let read = async {
+        let mut text = String::new();
+        loop {
+            let page = Page { marker, max_items: wanted.min(REPORT_PART) };
+            let read = call
+                .query(|node, ctx| credential_report::part(node.identity(), ctx, search, &page));
+            let ((part, next), _) = read.await?;
+            let lines = part.split_once('\n').filter(|_| !text.is_empty());
+            text += lines.map_or(part.as_str(), |(_header, lines)| lines);
+            (marker, wanted) = (next, wanted - page.max_items);
+            if marker.is_none() || wanted == 0 {
+                return Ok((text, marker));
+            }
+            tokio::task::yield_now().await;
+        }
+    };
+    call.read(operation(&call, "GetCredentialReport", Value::Null)?, read).await
+}
+
+fn operation(call: &Call, name: &str, parameters: Value) -> Result<Operation, Error> {
+    let (caller, request) = call.caller()?;
+    call.guard.service_uses.called(caller, &format!("iam:{name}"), &request.region);
+    Ok(Operation::new("iam", name, Permission::InBody, parameters))
+}

@@ -1,0 +1,105 @@
+//! Applies one change to the rows that the user ticked in a list.
+//!
+//! **Invariants.** Each row is a call of its own. The result names every row that failed.
+
+use serde_json::{Value, json};
+
+use super::{GROUP, KINDS, Kind, OWNERS, PAGE_ROWS, POLICY, USER, delete, pin};
+use crate::{
+    Call, Failure, Page, Request, Result,
+    form::{Control, Form},
+    request::name_in,
+};
+
+/// The field of the ticked rows. Each value is a unique id, a space and the entity's parameter.
+const ITEM: &str = "item";
+
+pub(super) fn pages() -> Vec<Page> {
+    let form = |title: &str| Form::new(title, "", "").load(selected);
+    let mut pages = vec![
+        form("Add users to group")
+            .input("GroupName", "Group", Control::Pick(GROUP))
+            .submit(|form, request| {
+                each(form, request, |request| {
+                    request.forward("AddUserToGroup", &[USER.key, GROUP.key])
+                })
+            })
+            .at("users/selected/group"),
+        form("Disable users")
+            .destructive("Their keys and passwords stop working, and their sessions end.")
+            .submit(|form, request| {
+                each(form, request, |request| {
+                    request.backend.call(Call::DisableUser { name: request.fields.get(USER.key) })
+                })
+            })
+            .at("users/selected/disable"),
+    ];
+    pages.extend(OWNERS.map(|kind| {
+        form(&format!("Attach policy to {}", kind.plural.to_lowercase()))
+            .input("PolicyArn", "Policy", Control::Pick(POLICY))
+            .submit(|form, request| {
+                each(form, request, |request| {
+                    let kind = Kind::of(request);
+                    request.forward(&kind.action("Attach*Policy"), &[kind.key, POLICY.key])
+                })
+            })
+            .at(&kind.path("/selected/attach"))
+    }));
+    pages.extend(KINDS.map(|kind| {
+        form(&format!("Delete {}", kind.plural.to_lowercase()))
+            .destructive(
+                "Their credentials, memberships and attachments go too. You cannot undo this.",
+            )
+            .input("confirm", "Type delete to confirm", Control::Text)
+            .submit(|form, request| {
+                if request.fields.get("confirm").trim() != "delete" {
+                    return Err(Failure::in_field("confirm", "Type the word delete."));
+                }
+                each(form, request, |request| delete::remove(request).map(|()| Value::Null))
+            })
+            .at(&kind.path("/selected/delete"))
+    }));
+    pages
+}
+
+fn rows(request: &Request<'_>) -> Result<Vec<(String, String)>> {
+    let rows = request.fields.all(ITEM).into_iter().filter_map(|item| item.split_once(' '));
+    let mut rows: Vec<_> = rows.map(|(id, name)| (id.to_owned(), name.to_owned())).collect();
+    rows.retain(|(id, name)| !id.is_empty() && !name.is_empty());
+    rows.sort_by_key(|(_, name)| name_in(name).to_lowercase());
+    match rows.len() {
+        1..=PAGE_ROWS => Ok(rows),
+        _ => Err(Failure::new(400, format!("Tick 1 to {PAGE_ROWS} rows of the list first."))),
+    }
+}
+
+fn selected(request: &mut Request<'_>) -> Result<Value> {
+    Ok(json!({ "selected": rows(request)? }))
+}
+
+/// Runs a change for each row. If some fail, the form comes back with only those.
+fn each(
+    form: &Form,
+    request: &mut Request<'_>,
+    change: fn(&Request<'_>) -> Result<Value>,
+) -> Result {
+    let (kind, rows) = (Kind::of(request), rows(request)?);
+    let (id_field, mut failures) = (kind.action("*Id"), Vec::new());
+    request.fields.remove(ITEM);
+    for (id, name) in &rows {
+        request.fields.set(kind.key, name);
+        request.fields.set(&id_field, id);
+        if let Err(failure) = pin(request).and_then(|()| change(request)) {
+            request.fields.push(ITEM, &format!("{id} {name}"));
+            failures.push((name_in(name), failure));
+        }
+    }
+    [kind.key, &id_field].into_iter().for_each(|name| request.fields.remove(name));
+    let done = format!("Done for {} of {}.", rows.len() - failures.len(), rows.len());
+    let Some((_, first)) = failures.first() else {
+        return Ok(form.done(request).with_notice(done));
+    };
+    let causes = failures.iter().map(|(name, failure)| format!(" {name}: {}", failure.message));
+    let message = done + &causes.collect::<String>();
+    Err(Failure { message, code: String::new(), ..first.clone() })
+}

@@ -1,0 +1,46 @@
+//! The read-only questions that pages ask beyond the AWS API.
+
+/// A question. The backend checks the same permission as for the gRPC call with the same answer.
+#[derive(Clone, Copy)]
+#[expect(missing_docs, reason = "the variants describe their fields")]
+pub enum Question<'a> {
+    /// One page of users, groups, roles or policies.
+    List(List<'a>),
+    /// The conflicts of the entity with this unique id, or null if it does not have this name.
+    Identify { name: &'a str, id: &'a str },
+    /// The current credential report, for up to this many users whose name contains `search`.
+    CredentialReport { search: &'a str, marker: &'a str, users: usize },
+    /// The last use of each API key of a user, or else of the caller.
+    ApiKeyUses { user: Option<&'a str> },
+    /// `Access.WhatCan`.
+    EffectiveAccess { principal: &'a str },
+    /// `Access.WhoCan`, with paths.
+    WhoCan { action: &'a str, resource: &'a str, marker: &'a str },
+    /// `Access.ListFindings`.
+    Findings,
+    /// `Grants.ListGrants`.
+    Grants,
+    /// `Offboarding.ListCreatedCredentials`.
+    CreatedCredentials { user: &'a str },
+    /// Each node's progress towards a consistency token.
+    Progress { token: &'a str },
+}
+
+/// The selection and order of a list.
+#[derive(Clone, Copy, Default)]
+pub struct List<'a> {
+    /// `user`, `group`, `role` or `policy`.
+    pub noun: &'a str,
+    /// A part of the name.
+    pub search: &'a str,
+    /// The `Scope` of `ListPolicies`.
+    pub scope: &'a str,
+    /// The member of a row to sort by. The default is the name.
+    pub sort: &'a str,
+    /// Reverses the order.
+    pub is_descending: bool,
+    /// The rows before the page.
+    pub skip: usize,
+    /// The most rows on the page.
+    pub count: usize,
+}
