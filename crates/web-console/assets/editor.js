@@ -44,7 +44,11 @@
       follow();
     };
     editor.before(backdrop);
-    editor.addEventListener("input", paint);
+    let frame = 0;
+    editor.addEventListener("input", () => {
+      cancelAnimationFrame(frame);
+      frame = requestAnimationFrame(paint);
+    });
     editor.addEventListener("scroll", follow);
     addEventListener("pageshow", paint);
     paint();

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::{
-    Call, Failure, Request, Response, Result,
+    Call, Failure, Parameters, Request, Response, Result,
     document::{self, highlight},
     iam::{OWNERS, policy::default_document},
     request::{card, items, text},
@@ -44,7 +44,10 @@ pub(crate) fn denial(request: &mut Request<'_>) -> Result {
         Ok(reply) => serde_json::from_str(text(&reply["DecodedMessage"])).unwrap_or_default(),
         Err(failure) if failure.status == 403 => return Ok(page.with("refusal", failure.to_json())),
         Err(_) => {
-            return Err(Failure::new(400, "This link is damaged, too old or from another account."));
+            return Err(Failure::new(
+                400,
+                "This link is damaged, too old or from another account.",
+            ));
         }
     };
     let denied = &message["context"];
@@ -63,18 +66,28 @@ pub(crate) fn denial(request: &mut Request<'_>) -> Result {
     });
     let [principal, action, resource] =
         [&denied["principal"]["arn"], &denied["action"], &denied["resource"]].map(text);
-    // A new check adds the conditions that would help, if the caller may ask for one.
-    let again = request.backend.call(Call::Explain { principal, action, resource, context });
+    let again = check_again(request, denied, context).unwrap_or_default();
+    let cause = text(&again["denial"]).split_once(" because ");
     let decision = json!({
         "verdict": if message["explicitDeny"] == true { "VERDICT_EXPLICIT_DENY" } else { "" },
         "statements": statements.collect::<Value>(),
-        "denial": again.as_ref().map(|it| &it["denial"]).ok(),
-        "near_misses": again.as_ref().map(|it| &it["near_misses"]).ok(),
+        "denial": cause.map(|(_, cause)| format!("It was denied because {cause}.")),
+        "near_misses": again["near_misses"],
     });
     let asked =
         json!({ "principal": principal, "action": action, "resource": resource, "keys": context });
     let quotes = quotes(request, &decision, action);
     Ok(page.with("asked", asked).with("quotes", quotes).with("decision", decision))
+}
+
+/// A check by name adds the layer that allows nothing, and the conditions that would help.
+fn check_again(request: &Request<'_>, denied: &Value, keys: Parameters<'_>) -> Result<Value> {
+    // With a session's ARN or issue time, the check would assume limits that the console's lack.
+    let principal = text(&denied["principal"]["id"]).split(':').next().unwrap_or_default();
+    let keys = keys.iter().filter(|(key, _)| !key.eq_ignore_ascii_case("aws:TokenIssueTime"));
+    let context = &keys.copied().collect::<Vec<_>>();
+    let [action, resource] = [&denied["action"], &denied["resource"]].map(text);
+    request.backend.call(Call::Explain { principal, action, resource, context })
 }
 
 fn decide(request: &Request<'_>) -> Result<Value> {

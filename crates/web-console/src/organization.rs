@@ -57,6 +57,7 @@ pub(crate) fn pages() -> Vec<Page> {
         editor(scp("Edit service control policy", "UpdatePolicy", "Policy saved."))
             .about(&["PolicyId"])
             .load(open_policy)
+            .replaces(|request| Ok(text(&describe(request)?["Content"]).to_owned()))
             .review(|request| {
                 let old = &describe(request)?["Content"];
                 Ok(json!({ "diff": document::diff(text(old), request.fields.get("Content")) }))
@@ -141,7 +142,8 @@ fn back_to_policy(form: &Form, request: &Request<'_>) -> Response {
 
 fn describe(request: &Request<'_>) -> Result<Value> {
     let parameters = &[("PolicyId", request.fields.get("PolicyId"))];
-    Ok(request.backend.call(Call::Organizations { action: "DescribePolicy", parameters })?["Policy"].take())
+    let reply = request.backend.call(Call::Organizations { action: "DescribePolicy", parameters });
+    Ok(reply?["Policy"].take())
 }
 
 /// Returns the `rows` of all pages of a listing. `partial` is true if there were too many.

@@ -12,8 +12,10 @@ pub enum Question<'a> {
     CredentialReport { search: &'a str, marker: &'a str, users: usize },
     /// The last use of each API key of a user, or else of the caller.
     ApiKeyUses { user: Option<&'a str> },
-    /// `Access.WhatCan`.
-    EffectiveAccess { principal: &'a str },
+    /// The quarantined policies that the entity with this unique id has attached.
+    AttachedRivals { id: &'a str },
+    /// A page of the access of the user or role with this unique id, for a service or an action.
+    EffectiveAccess { id: &'a str, search: &'a str, skip: usize, count: usize },
     /// `Access.WhoCan`, with paths.
     WhoCan { action: &'a str, resource: &'a str, marker: &'a str },
     /// `Access.ListFindings`.
@@ -22,8 +24,8 @@ pub enum Question<'a> {
     Grants,
     /// `Offboarding.ListCreatedCredentials`.
     CreatedCredentials { user: &'a str },
-    /// Each node's progress towards a consistency token.
-    Progress { token: &'a str },
+    /// Each node's progress towards a consistency token, and optionally towards this node's state.
+    Progress { token: &'a str, and_now: bool },
 }
 
 /// The selection and order of a list.

@@ -53,7 +53,7 @@ pub struct Failure {
     /// The name of the form field at fault, or empty.
     pub field: String,
     /// The encoded authorization message of a denial, or empty.
-    pub denial: String,
+    pub denial: Box<str>,
 }
 
 /// The longest authorization message that a link can carry through a proxy.

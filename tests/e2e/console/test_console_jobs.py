@@ -252,6 +252,7 @@ def test_off_boarding_names_a_cut_off_node_until_it_has_the_change(site, new_pag
     expect(row(page, made["AccessKeyId"])).to_contain_text("shop-api")
     press(page, "Off-board user")
     expect(page.locator("#nodes")).to_contain_text("Every node refuses")
+    first = page.url
     go(page, "Users", "leaver", "Enable user")
     press(page, "Enable user")
     cluster.wait()
@@ -260,10 +261,15 @@ def test_off_boarding_names_a_cut_off_node_until_it_has_the_change(site, new_pag
     cut(cluster, 3)
     press(page, "Off-board user")
     # nginx may have sent the form to either side, and each side names the other.
-    expect(page.get_by_text("nodes may still accept it")).to_be_visible()
-    expect(page.get_by_text("Every node refuses")).to_have_count(0)
+    expect(page.locator("#nodes")).to_contain_text("still accept")
+    # The link of the first off-boarding must not vouch for the second, at any node.
+    for url in [first] * 4 + [page.url]:
+        page.goto(url)
+        expect(page.locator("#nodes .alert")).to_contain_text("still accept")
     inspect(page, "off-boarding")
     heal(cluster)
+    expect(page.locator("#nodes")).to_contain_text("Every node refuses")
+    go(page, "Users", "leaver", "Off-boarding status")
     expect(page.locator("#nodes")).to_contain_text("Every node refuses")
     for node in (1, 2, 3):
         sts = cluster.sts(node, key.access_key_id, key.secret_access_key)

@@ -288,3 +288,114 @@ def test_a_newcomer_gets_guidance_and_no_raw_errors(site, page, new_page, iam):
         press(page, page.inner_text("main .primary"))
         expect(page.locator(".field-error")).to_contain_text(rule)
         expect(page.locator("main")).not_to_contain_text(re.compile(r"regular expression|\\"))
+
+
+def test_effective_access_judges_a_whole_row(site, page, iam):
+    def deny(**members):
+        return {"Effect": "Deny", **members}
+
+    elsewhere = {"NotIpAddress": {"aws:SourceIp": "127.0.0.0/8"}}
+    only_get = create_policy(iam, "only-get", allow("s3:GetObject"))
+    cases = [
+        ([allow("*")], None, "Allowed"),
+        ([allow("*"), deny(Action="*", Resource="*")], None, "Not allowed"),
+        ([allow("*"), deny(Action="*", Resource="*", Condition=elsewhere)], None, "Partly allowed"),
+        ([allow("*"), deny(NotAction="iam:*", Resource="*")], None, "Partly allowed"),
+        (
+            [allow("s3:*"), deny(Action="s3:*", NotResource="arn:aws:s3:::a/*")],
+            None,
+            "Partly allowed",
+        ),
+        ([allow("s3:GetObject", "s3:PutObject")], only_get, "Partly allowed"),
+        ([allow("s3:GetObject")], only_get, "Allowed"),
+        ([allow("iam:*")], only_get, "Not allowed"),
+    ]
+    result = page.locator("main td .badge")
+    for number, (statements, boundary, expected) in enumerate(cases):
+        user, limit = {"UserName": f"judged{number}"}, {"PermissionsBoundary": boundary}
+        site.cluster.iam(1).create_user(**user, **limit if boundary else {})
+        iam.put_user_policy(**user, PolicyName="own", PolicyDocument=policy(*statements))
+        page.goto(site.url("users/show", **user, tab="access"))
+        expect(result).to_have_text(expected)
+    for action, expected in [("s3:GetObject", "Allowed"), ("s3:PutObject", "Not allowed")]:
+        page.goto(site.url("users/show", UserName="judged5", tab="access", q=action))
+        expect(result).to_have_text(expected)
+    assert site.cluster.writ("user", "disable", "judged0").returncode == 0
+    page.goto(site.url("users/show", UserName="judged0", tab="access"))
+    expect(result).to_have_text("Allowed once active")
+
+
+def test_a_policy_that_lost_its_name_is_opened_and_detached_from_its_user(site, page, iam):
+    cluster = site.cluster
+    for node in (1, 3):
+        iam.create_user(UserName=f"side{node}")
+    # Node 3 can attach only a policy whose name has no rival yet.
+    cut(cluster, 3)
+    for node in (1, 3):
+        arn = create_policy(cluster.iam(node), "pair", allow(f"side{node}:Read"))
+        cluster.iam(node).attach_user_policy(UserName=f"side{node}", PolicyArn=arn)
+    heal(cluster)
+    for node in (3, 1):
+        page.goto(site.url("users/show", UserName=f"side{node}"))
+        press(page, "pair", "link")
+        expect(page.locator("main table")).to_contain_text(f"side{node}:Read")
+        page.go_back()
+        press(page, "Detach", "link")
+        press(page, "Detach policy")
+        expect(page.get_by_text("No attached policies")).to_be_visible()
+
+
+def test_the_visual_editor_widens_nothing_in_silence(site, page, iam):
+    arn = create_policy(iam, "narrowed", allow("s3:GetObject"))
+    page.goto(site.url("policies/edit", PolicyArn=arn))
+    fill_in(page, {"BucketName": "only"})
+    press(page, "Add object")
+    expect(page.get_by_label("Chosen resources")).to_have_value("arn:aws:s3:::only/*")
+    for network, button in [
+        ("10.0.0.0/8", "Add another condition"),
+        ("0.0.0.0/0", "Review changes"),
+    ]:
+        last = page.locator(".condition").last
+        last.get_by_label("Key", exact=True).fill("aws:SourceIp")
+        last.get_by_label("Operator").select_option("IpAddress")
+        last.get_by_label("Values, one on each line").fill(network)
+        press(page, button)
+    expect(page.get_by_role("alert")).to_contain_text(
+        "only one IpAddress condition on aws:SourceIp"
+    )
+    assert "0.0.0.0/0" not in page.content()
+
+
+def test_a_concurrent_edit_needs_a_new_review(site, page, iam):
+    arn = create_policy(iam, "shared", allow("s3:GetObject", "s3:PutObject"))
+    page.goto(site.url("policies/edit", PolicyArn=arn))
+    fill_in(page, {"Statement name (optional)": "Named"})
+    press(page, "Review changes")
+    narrower = policy(allow("s3:GetObject"))
+    iam.create_policy_version(PolicyArn=arn, PolicyDocument=narrower, SetAsDefault=True)
+    press(page, "Save changes")
+    expect(page.get_by_role("alert")).to_contain_text("has changed since you opened it")
+    expect(page.locator("ins", has_text="s3:PutObject")).to_be_visible()
+    assert iam.get_policy(PolicyArn=arn)["Policy"]["DefaultVersionId"] == "v2"
+    press(page, "Save changes")
+    expect(page.locator(".notice")).to_contain_text("Policy saved")
+
+
+def test_an_administrator_cannot_disable_itself(site, page):
+    page.goto(site.url("users", q="admin"))
+    page.get_by_label("Select admin", exact=True).check()
+    press(page, "Disable")
+    press(page, "Disable users")
+    expect(page.get_by_role("alert")).to_contain_text("You are signed in as this user")
+
+
+def test_a_denial_without_a_statement_names_the_layer_that_allowed_nothing(site, new_page):
+    page = site.sign_in(site.visitor(new_page), "dave")
+    site.cluster.iam(1, prefix="~all").put_user_policy(
+        UserName="dave", PolicyName="ask", PolicyDocument=policy(allow("sts:Decode*", "writ:*"))
+    )
+    page.goto(site.url("roles"))
+    press(page, "Why was this denied?", "link")
+    expect(page.locator("main")).to_contain_text(
+        "no identity-based policy allows the iam:ListRoles"
+    )

@@ -440,6 +440,7 @@ fn everything_else_has_awss_code() {
             AccessDenied (403): The old password was incorrect.
             InvalidUserType (400): Only IAM Users can change their own password.
             ValidationError (400): CredentialAgeDays is not supported for the service X.
+            PolicyNotAttachable (400): Policy X can be attached only to the service-linked role of its service.
             InvalidInput (400): Could not parse metadata
             InvalidInput (400): The private key must be an unencrypted RSA key of 2048 to 4096 bits in PEM format.
             InvalidAuthenticationCode (403): Authentication code for device is not valid.

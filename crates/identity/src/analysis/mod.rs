@@ -6,6 +6,7 @@
 
 mod account;
 mod edit;
+mod effective;
 mod federated;
 mod findings;
 mod phases;
@@ -18,6 +19,7 @@ mod subject;
 pub use self::{
     account::{Account, PRINCIPALS_MAX},
     edit::{Edit, Owner},
+    effective::{EffectiveAccess, Share},
     federated::FEDERATED,
     findings::{Finding, FindingKind, Findings, Severity, UNUSED_DAYS_MAX},
     preview::{Effect, Effects, Preview, PrincipalEffect},

@@ -33,7 +33,7 @@ pub(super) const USER_ID: &str = "aws:userid";
 /// The keys of a principal that are absent unless it has them, apart from its tags.
 const OWN_KEYS: [&str; 3] = ["aws:principalorg", "aws:principalservice", "aws:username"];
 
-/// A user or role that can act.
+/// A user or role.
 #[derive(Clone, Debug)]
 pub(super) struct Subject {
     pub(super) entity: Entity,
@@ -60,8 +60,13 @@ pub(super) struct Trust {
 impl Subject {
     /// Returns `None` for a principal that cannot act, such as a disabled user.
     pub(super) fn read(identity: &Identity, entity: Entity, now: Timestamp) -> Option<Self> {
+        caller(entity)?.check_can_act(identity).ok()?;
+        Self::copy(identity, entity, now)
+    }
+
+    /// Copies a user or role, whether or not it can act.
+    pub(super) fn copy(identity: &Identity, entity: Entity, now: Timestamp) -> Option<Self> {
         let caller = caller(entity)?;
-        caller.check_can_act(identity).ok()?;
         let mut keys = Context::new();
         insert_principal(&mut keys, identity, &caller, now);
         let mut resource_keys = resource_tags(identity, entity);

@@ -11,7 +11,7 @@ use super::{attachment, group, policy, policy::Scope, role, timed::has_ended};
 use crate::{
     Ctx, Error, Identity,
     authz::{
-        authorize::{Extra, decide, demand},
+        authorize::{Extra, decide, demand, demand_entity},
         effective::PolicyRef,
     },
     console::login::last_sign_in,
@@ -20,7 +20,7 @@ use crate::{
     reports::{api_key_use, credential_report, service_access},
     state::{
         entity::{Entity, arn},
-        field::{INLINE_POLICY, LOGIN_PROFILE},
+        field::{ATTACHMENT, INLINE_POLICY, LOGIN_PROFILE},
     },
 };
 
@@ -159,7 +159,7 @@ pub fn listing(kind: UniqueIdKind) -> &'static str {
     others.into_iter().find(|(other, _)| *other == kind).map_or("ListUsers", |(_, name)| name)
 }
 
-/// Returns the standing of the entity with this id, unless it is gone or no longer has this name.
+/// Returns the standing of the entity with this id, unless it is gone or has another name.
 /// It checks no permission.
 pub fn identify(
     identity: &Identity,
@@ -171,6 +171,30 @@ pub fn identify(
     let is_found = identity.find(account, id.kind()?, name) == Some(entity);
     let is_rival = identity.may_exist(entity) && identity.has_rival(entity);
     (is_found || is_rival).then(|| standing(identity, entity))
+}
+
+/// Returns the ARN and unique id of each quarantined policy that a user, group or role has. IAM's
+/// listing has only the ARN, which leads to the policy that won the name.
+///
+/// # Errors
+/// When the caller may not list the entity's attached policies.
+pub fn attached_rivals(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    id: UniqueId,
+) -> Result<Vec<(String, UniqueId)>, Error> {
+    let owner = Entity { account: ctx.caller.account, id };
+    let word = listing(id.kind().unwrap_or(UniqueIdKind::User));
+    let action = format!(
+        "iam:ListAttached{}Policies",
+        word.trim_start_matches("List").trim_end_matches('s')
+    );
+    demand_entity(identity, ctx, &action, owner, Extra::new())?;
+    let ids =
+        identity.read_all(&ATTACHMENT, owner).into_iter().filter_map(|(id, _)| id.parse().ok());
+    let own = ids.filter_map(|id| PolicyRef::of(Entity { id, ..owner }).customer());
+    let rivals = own.filter(|policy| identity.has_rival(*policy));
+    Ok(rivals.map(|policy| (identity.face(policy).arn.to_string(), policy.id)).collect())
 }
 
 /// Returns the matches by name, and their number. It may omit those after the requested page.

@@ -7,10 +7,12 @@
 use identity::{
     Holder, Listing, Page, PrincipalAccess, WhoCan,
     analysis::{
-        Account, Edit, Effects, FindingKind, Findings, PRINCIPALS_MAX, Paths, Preview, Reach,
+        Account, Edit, EffectiveAccess, Effects, FindingKind, Findings, PRINCIPALS_MAX, Paths,
+        Preview, Reach, Share,
     },
     authz::question::Ownership,
 };
+use model::UniqueId;
 
 use super::{Call, Error, analysis, call::Permission};
 use crate::authz::checker;
@@ -79,6 +81,41 @@ pub(crate) async fn what_can(
             return Err(identity::Error::NoSuchEntity { noun, name });
         }
         identity::what_can(identity, accounts, ctx.now, principal, context)
+    })
+    .await
+}
+
+/// One page of a principal's access.
+pub(crate) struct AccessRows {
+    pub(crate) rows: Vec<(String, policy::Grant, Share)>,
+    /// The matches on all pages.
+    pub(crate) total: usize,
+    pub(crate) can_act: bool,
+}
+
+/// Lists a principal's `Allow`s that match `search`, with the share of each that is left.
+pub(crate) async fn effective(
+    call: Call,
+    id: UniqueId,
+    search: &str,
+    (skip, count): (usize, usize),
+) -> Result<AccessRows, Error> {
+    call.authorize(&Permission::Account(GET_ACCESS), "").await?;
+    let read = call.query(|node, ctx| {
+        let (noun, name) = (identity::EntityType::Principal, id.to_string());
+        EffectiveAccess::read(node.identity(), (ctx.caller.account, ctx.now), id)
+            .ok_or(identity::Error::NoSuchEntity { noun, name })
+    });
+    let (mut access, search) = (read.await?.0, search.to_owned());
+    analysis::run(move |analyzer| {
+        let all = access.rows(&search);
+        let total = all.len();
+        let rows = all.into_iter().skip(skip).take(count).map(|(service, grant)| {
+            let share = access.plain_share(&service, &grant);
+            let share = share.unwrap_or_else(|| access.share(analyzer, &grant));
+            (service, grant, share)
+        });
+        AccessRows { rows: rows.collect(), total, can_act: access.can_act }
     })
     .await
 }

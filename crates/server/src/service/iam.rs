@@ -1,4 +1,4 @@
-//! Runs IAM, STS and Organizations actions for the console and for gRPC, which need the result as JSON.
+//! Runs actions of the AWS API for the console and for gRPC, which need the result as JSON.
 
 use std::sync::Arc;
 

@@ -35,6 +35,19 @@ pub(crate) async fn identify(
     Ok(read.await?.0)
 }
 
+/// The page also makes IAM's listing, which leaves the record.
+pub(crate) async fn attached_rivals(
+    call: Call,
+    owner: UniqueId,
+) -> Result<Vec<(String, UniqueId)>, Error> {
+    Ok(call.query(|node, ctx| overview::attached_rivals(node.identity(), ctx, owner)).await?.0)
+}
+
+/// Returns a consistency token for all that this node has now.
+pub(crate) async fn token_of_now(call: &Call) -> Result<String, Error> {
+    Ok(call.query(|_, _| Ok(())).await?.1)
+}
+
 pub(crate) async fn api_key_uses(
     call: Call,
     user: Option<UserName>,

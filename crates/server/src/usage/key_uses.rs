@@ -1,4 +1,4 @@
-//! Records when access keys and API keys were last used. A read replica forwards its events to a writer.
+//! Records the last use of access keys and API keys. A replica forwards its events to a writer.
 //!
 //! **Invariants.** A use is recorded only when it is due, so that reads do not become writes.
 

@@ -1,4 +1,4 @@
-//! The choices that the catalog gives the visual editor: actions, resource types and condition keys.
+//! The visual editor's choices from the catalog: actions, resource types and condition keys.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -43,6 +43,8 @@ pub(super) fn apply(new: &mut Statement, old: &Statement, fields: &Fields, catal
         if placeholders(format).any(|name| !typed(name).is_empty()) {
             let value = |name| Some(typed(name)).filter(|it| !it.is_empty()).unwrap_or("*");
             let parts = split(format).map(|(text, name)| [text, name.map_or("", value)].concat());
+            // Beside `*`, the new ARN would mean nothing.
+            new.resources.values.retain(|resource| resource != "*");
             toggle(&mut new.resources.values, &[], &parts.collect::<String>(), true);
         }
     }

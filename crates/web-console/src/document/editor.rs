@@ -11,7 +11,7 @@ use super::{
     statement::{CONDITIONS_MAX, Draft, Statement},
     summary,
 };
-use crate::{Request, request::text};
+use crate::{Failure, Request, Result, request::text};
 
 /// The field of the pressed editor button: `json`, `visual`, `update`, `close`, `add`, `open:N` or
 /// `remove:N`.
@@ -22,13 +22,15 @@ const MODE: &str = "editor";
 const OPEN: &str = "s.open";
 
 /// Writes the visual editor's fields and button into the policy in the field `name`.
-pub(crate) fn apply(request: &mut Request<'_>, name: &str, catalog: &Catalog) {
+pub(crate) fn apply(request: &mut Request<'_>, name: &str, catalog: &Catalog) -> Result<()> {
     let fields = &mut request.fields;
-    let button = fields.get(BUTTON).to_owned();
+    let repeated = Statement::repeated_condition(fields);
+    // The statement stays open, so that the user can correct it.
+    let button = if repeated.is_some() { String::new() } else { fields.get(BUTTON).to_owned() };
     if ["json", "visual"].contains(&button.as_str()) {
         fields.set(MODE, &button);
     }
-    let Some(mut draft) = Draft::parse(fields.get(name)) else { return };
+    let Some(mut draft) = Draft::parse(fields.get(name)) else { return Ok(()) };
     let (before, mut open) = (draft.statements.clone(), fields.get(OPEN).parse::<usize>().ok());
     let shown = open.filter(|_| fields.has("s.effect")).and_then(|at| draft.statements.get_mut(at));
     if let Some(text) = shown
@@ -61,6 +63,12 @@ pub(crate) fn apply(request: &mut Request<'_>, name: &str, catalog: &Catalog) {
     if draft.statements != before {
         fields.set(name, &draft.to_json());
     }
+    let Some((operator, key)) = repeated else { return Ok(()) };
+    let message = format!(
+        "A statement can have only one {operator} condition on {key}, so the later row was left \
+         out. Several values in one row are alternatives."
+    );
+    Err(Failure::in_field(name, message))
 }
 
 /// Returns the template's variables. `visual` is null if the user sees JSON.
@@ -85,16 +93,18 @@ pub(crate) fn describe(
         let show = |(index, text): (usize, &String)| {
             let statement = Statement::parse(text);
             let editable = statement.as_ref().filter(|it| it.is_editable());
+            let opened = editable.filter(|_| open == Some(index));
             json!({
                 "sid": statement.as_ref().map(|it| &it.sid),
                 "rows": summary::rows(statement.iter(), catalog),
                 "is_editable": editable.is_some(),
-                "open": editable.filter(|_| open == Some(index)).map(|it| form(request, it, catalog)),
+                "open": opened.map(|statement| form(request, statement, catalog)),
             })
         };
         json!({ "statements": statements.iter().enumerate().map(show).collect::<Value>() })
     });
-    json!({ "has_visual": has_visual, "is_refused": wants_visual && visual.is_none(), "visual": visual })
+    let is_refused = wants_visual && visual.is_none();
+    json!({ "has_visual": has_visual, "is_refused": is_refused, "visual": visual })
 }
 
 fn form(request: &Request<'_>, statement: &Statement, catalog: &Catalog) -> Value {

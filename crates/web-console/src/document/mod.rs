@@ -6,7 +6,7 @@ pub(crate) mod highlight;
 mod statement;
 pub(crate) mod summary;
 
-use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+use std::hash::{DefaultHasher, Hash, Hasher as _};
 
 use policy::{Finding, Severity, Upload, catalog::Catalog, lint_upload};
 use serde_json::{Value, json};
@@ -23,6 +23,11 @@ const DIFF_LINES_MAX: usize = 5_000;
 /// The first content of the policy editor.
 pub(crate) const BLANK: &str =
     r#"{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":[],"Resource":[]}]}"#;
+
+/// Returns true if the user has not changed [`BLANK`], apart from its effect.
+pub(crate) fn is_blank(document: &str) -> bool {
+    document.replace("Deny", "Allow") == indent(BLANK)
+}
 
 /// Decodes and indents a document from an IAM reply, where it is percent-encoded.
 pub(crate) fn decode(encoded: &Value) -> String {
@@ -103,9 +108,13 @@ pub(crate) fn warnings(findings: &[Finding]) -> Option<String> {
     if grave.peek().is_none() || findings.iter().any(|it| refusals.contains(&it.code)) {
         return None;
     }
+    Some(fingerprint(grave.map(|finding| &finding.message)))
+}
+
+pub(crate) fn fingerprint(texts: impl IntoIterator<Item = impl Hash>) -> String {
     let mut hasher = DefaultHasher::new();
-    grave.for_each(|finding| finding.message.hash(&mut hasher));
-    Some(format!("{:x}", hasher.finish()))
+    texts.into_iter().for_each(|text| text.hash(&mut hasher));
+    format!("{:x}", hasher.finish())
 }
 
 pub(crate) fn describe(findings: &[Finding]) -> Value {

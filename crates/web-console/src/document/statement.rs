@@ -125,21 +125,21 @@ impl Statement {
         fields
     }
 
-    /// A row without a key is no condition. Rows with the same operator and key become one.
+    /// Returns an operator and key that two rows of the form have.
+    pub(super) fn repeated_condition(fields: &Fields) -> Option<(String, String)> {
+        let mut seen = Conditions::new();
+        rows(fields).find_map(|(name, values)| seen.insert(name.clone(), values).map(|_| name))
+    }
+
+    /// Of rows with the same operator and key, only the first counts.
     pub(super) fn from_fields(fields: &Fields) -> Self {
         let patterns = |name: &str| Patterns {
             is_negated: fields.has(&format!("s.not_{name}")),
             values: from_lines(fields.get(&format!("s.{name}"))),
         };
         let mut conditions = Conditions::new();
-        for row in 0..CONDITIONS_MAX {
-            let get = |name: &str| fields.get(&format!("s.{name}.{row}"));
-            if !get("key").trim().is_empty() {
-                let suffix = if get("if_exists").is_empty() { "" } else { IF_EXISTS };
-                let operator = [get("qualifier"), get("operator"), suffix].concat();
-                let values = conditions.entry((operator, get("key").trim().into())).or_default();
-                values.extend(from_lines(get("values")));
-            }
+        for (name, values) in rows(fields) {
+            conditions.entry(name).or_insert(values);
         }
         Self {
             sid: fields.get("s.sid").trim().to_owned(),
@@ -164,6 +164,17 @@ impl Patterns {
         let not = if self.is_negated { "Not" } else { "" };
         format!("\"{not}{name}\":{}", one_or_list(&self.values))
     }
+}
+
+/// Reads a form's conditions. A row without a key is none.
+fn rows(fields: &Fields) -> impl Iterator<Item = ((String, String), Vec<String>)> {
+    (0..CONDITIONS_MAX).filter_map(|row| {
+        let get = |name: &str| fields.get(&format!("s.{name}.{row}"));
+        let suffix = if get("if_exists").is_empty() { "" } else { IF_EXISTS };
+        let (operator, key) =
+            ([get("qualifier"), get("operator"), suffix].concat(), get("key").trim());
+        (!key.is_empty()).then(|| ((operator, key.to_owned()), from_lines(get("values"))))
+    })
 }
 
 /// Reads the value of `Condition`.

@@ -55,12 +55,8 @@ impl Input {
     /// Only a policy editor has findings, and none until the user has entered something.
     pub(super) fn findings(&self, request: &Request<'_>, catalog: &Catalog) -> Vec<Finding> {
         let text = request.fields.get(self.name);
-        match self.control {
-            Control::Policy(upload) if text != document::indent(document::BLANK) => {
-                lint_upload_with(text, upload, catalog)
-            }
-            _ => Vec::new(),
-        }
+        let Control::Policy(upload) = self.control else { return Vec::new() };
+        if document::is_blank(text) { Vec::new() } else { lint_upload_with(text, upload, catalog) }
     }
 
     pub(super) fn describe(&self, request: &Request<'_>, catalog: &Catalog) -> Value {
@@ -73,8 +69,7 @@ impl Input {
             Control::Policy(upload) => {
                 let mut editor = document::editor::describe(request, name, upload, catalog);
                 editor["findings"] = document::describe(&self.findings(request, catalog));
-                editor["is_blank"] =
-                    (request.fields.get(name) == document::indent(document::BLANK)).into();
+                editor["is_blank"] = document::is_blank(request.fields.get(name)).into();
                 ("policy", editor)
             }
             Control::Pick(kind) => ("pick", picker(request, kind, "q")),

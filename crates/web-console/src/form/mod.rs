@@ -22,8 +22,13 @@ use crate::{
 /// writes, and a link cannot set the field.
 pub const REOPEN: &str = "reopen";
 
+/// The field with the fingerprint of the stored text that the user last saw.
+const SEEN: &str = "seen";
+
 /// Prefills fields, and returns extra template variables.
 type Load = fn(&mut Request<'_>) -> Result<Value>;
+/// Reads the text that a form will replace.
+type Stored = fn(&Request<'_>) -> Result<String>;
 type Submit = fn(&Form, &mut Request<'_>) -> Result;
 
 pub(crate) struct Form {
@@ -40,6 +45,7 @@ pub(crate) struct Form {
     tab: &'static str,
     load: Option<Load>,
     review: Option<Load>,
+    replaces: Option<Stored>,
     /// The user can save without the review step.
     is_review_optional: bool,
     submit: Submit,
@@ -68,6 +74,7 @@ impl Form {
             tab: "",
             load: None,
             review: None,
+            replaces: None,
             is_review_optional: false,
             submit: |form, request| form.call(request).map(|_| form.done(request)),
         }
@@ -133,6 +140,11 @@ impl Form {
         Self { is_review_optional: true, ..self.review(review) }
     }
 
+    /// Sends the user back to the review if someone else changes the stored text meanwhile.
+    pub(crate) fn replaces(self, stored: Stored) -> Self {
+        Self { replaces: Some(stored), ..self }
+    }
+
     /// Replaces the default of one call and a redirect.
     pub(crate) fn submit(self, submit: Submit) -> Self {
         Self { submit, ..self }
@@ -145,10 +157,19 @@ impl Form {
     pub(crate) fn respond(&self, request: &mut Request<'_>) -> Result {
         let editor = self.inputs.iter().find(|input| matches!(input.control, Control::Policy(_)));
         let catalog = &editor.map(|_| document::catalog(request)).unwrap_or_default();
-        if let Some(input) = editor.filter(|_| request.has_input()) {
-            editor::apply(request, input.name, catalog);
+        if let Some(input) = editor.filter(|_| request.has_input())
+            && let Err(failure) = editor::apply(request, input.name, catalog)
+        {
+            let loaded = self.loaded(request).unwrap_or_default();
+            return Ok(self.show(request, catalog, loaded).with_failure(&failure));
         }
-        let step = if request.fields.has(editor::BUTTON) { "edit" } else { request.step().0 };
+        let is_editing = request.fields.has(editor::BUTTON) || request.step().0 == "edit";
+        let is_stale = self.is_stale(request, is_editing);
+        let step = match (is_editing, is_stale) {
+            (true, _) => "edit",
+            (false, true) => "review",
+            (false, false) => request.step().0,
+        };
         let outcome = match (request.posted, step, self.review) {
             (false, ..) | (true, "edit", _) => {
                 let loaded = self.loaded(request)?;
@@ -157,7 +178,8 @@ impl Form {
             (true, "review", Some(review)) => (self.inputs.iter())
                 .try_for_each(|input| input.check(request))
                 .and_then(|()| review(request))
-                .map(|effect| self.show(request, catalog, effect).with("reviewing", true)),
+                .map(|effect| self.show(request, catalog, effect).with("reviewing", true))
+                .map(|page| page.with("is_stale", is_stale)),
             (true, _, None) if self.has_unseen_warnings(request, catalog) => {
                 let loaded = self.loaded(request).unwrap_or_default();
                 return Ok(self.show(request, catalog, loaded).with("held", true));
@@ -210,6 +232,18 @@ impl Form {
 
     fn loaded(&self, request: &mut Request<'_>) -> Result<Value> {
         self.load.map_or(Ok(Value::Null), |load| load(request))
+    }
+
+    /// Compares the stored text with the field [`SEEN`], which then takes the new fingerprint. An
+    /// editor's own buttons leave the field alone.
+    fn is_stale(&self, request: &mut Request<'_>, is_editing: bool) -> bool {
+        let seen = request.fields.get(SEEN).to_owned();
+        let is_due = !request.has_input() || (request.posted && !is_editing);
+        let Some(Ok(stored)) = self.replaces.filter(|_| is_due).map(|read| read(request)) else {
+            return false;
+        };
+        request.fields.set(SEEN, &document::fingerprint([stored]));
+        request.posted && !seen.is_empty() && seen != request.fields.get(SEEN)
     }
 
     fn warnings(&self, request: &Request<'_>, catalog: &Catalog) -> Option<String> {

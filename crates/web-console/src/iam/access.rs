@@ -1,4 +1,4 @@
-//! The "Effective access" tab of a user or role: its access by service, and the source of each part.
+//! The "Effective access" tab of a user or role: its access by service, with the sources.
 
 use std::collections::BTreeMap;
 
@@ -12,37 +12,20 @@ use crate::{
 };
 
 pub(super) fn read(request: &Request<'_>, kind: &Kind, entity: &Value) -> Result<Value> {
-    let principal = text(&entity[kind.action("*Id")]);
-    let answer = request.ask(Question::EffectiveAccess { principal })?;
-    let search = request.fields.get("q").trim().to_lowercase();
-    let found: Vec<_> = items(&answer["rows"]).iter().filter(|row| covers(row, &search)).collect();
-    let (catalog, skip) = (document::catalog(request), request.skipped());
-    let rows = found.iter().skip(skip).take(PAGE_ROWS).map(|&row| {
-        let (mut row, actions) = (row.clone(), actions(row));
-        let is_negated = row["not_action"] == true;
-        row["access"] =
-            summary::access(&catalog, text(&row["service"]), &actions, is_negated).into();
-        row
-    });
-    Ok(json!({
-        "rows": rows.collect::<Value>(),
-        "page": { "skip": skip, "count": PAGE_ROWS, "total": found.len() },
-        "holders": holders(request, kind, entity),
-        "grants": grant::by_subject(request),
-    }))
-}
-
-/// The search is a part of a service's name, or an action.
-fn covers(row: &Value, search: &str) -> bool {
-    if !search.contains(':') {
-        return row["service"] == "*" || text(&row["service"]).contains(search);
+    let (id, skip) = (text(&entity[kind.action("*Id")]), request.skipped());
+    let search = &request.fields.get("q").trim().to_lowercase();
+    let mut answer =
+        request.ask(Question::EffectiveAccess { id, search, skip, count: PAGE_ROWS })?;
+    let catalog = document::catalog(request);
+    for row in answer["rows"].as_array_mut().into_iter().flatten() {
+        let actions: Vec<_> = items(&row["actions"]).iter().map(text).collect();
+        let (service, is_negated) = (text(&row["service"]), row["not_action"] == true);
+        row["access"] = summary::access(&catalog, service, &actions, is_negated).into();
     }
-    let is_named = actions(row).iter().any(|pattern| document::matches(pattern, search));
-    is_named != (row["not_action"] == true)
-}
-
-fn actions(row: &Value) -> Vec<&str> {
-    items(&row["actions"]).iter().map(text).collect()
+    answer["page"] = json!({ "skip": skip, "count": PAGE_ROWS, "total": answer["total"] });
+    answer["holders"] = json!(holders(request, kind, entity));
+    answer["grants"] = grant::by_subject(request);
+    Ok(answer)
 }
 
 /// Returns, for each managed policy, the ARNs of the entity and of its groups that have it.

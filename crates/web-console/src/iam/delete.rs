@@ -253,7 +253,7 @@ fn check_deletable(request: &Request<'_>, kind: &Kind) -> Result<()> {
 }
 
 /// Returns true for the signed-in principal, and for a principal that it switched from.
-fn is_me(request: &Request<'_>, id: &Value) -> bool {
+pub(super) fn is_me(request: &Request<'_>, id: &Value) -> bool {
     request.me["id"] == *id || items(&request.me["assumers"]).contains(id)
 }
 

@@ -63,6 +63,6 @@ fn show(request: &mut Request<'_>) -> Result {
     Ok(match request.fields.get("tab") {
         "history" => page,
         "members" => page.with("members", group).with("grants", grant::by_subject(request)),
-        _ => page.with("permissions", permissions::with_grants(request, GROUP)),
+        _ => page.with("permissions", permissions::of_entity(request, GROUP, &group)),
     })
 }

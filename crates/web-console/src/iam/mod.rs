@@ -158,8 +158,8 @@ fn detail(request: &Request<'_>, template: &'static str, reply: &Value) -> Resul
     let key = if kind == POLICY { text(&entity["Arn"]) } else { name };
     let subject =
         json!({ kind.key: key, kind.action("*Id"): if standing.is_null() { "" } else { id } });
-    let data = json!({ "kind": kind.to_json(), "entity": entity, "standing": standing, "subject": subject });
-    let page = Response::page(template, data);
+    let data = json!({ "kind": kind.to_json(), "entity": entity, "standing": standing });
+    let page = Response::page(template, data).with("subject", subject);
     Ok(match request.fields.get("tab") {
         "history" => page.with("history", card(audit::history(request, kind.word, name))),
         "access" => page.with("effective", card(access::read(request, kind, entity))),

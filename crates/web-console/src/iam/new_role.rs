@@ -35,7 +35,7 @@ pub(super) fn pages() -> Vec<Page> {
     let kinds = [
         (
             "account",
-            form("Users and roles of an account can assume it, if their own policies allow that too.")
+            form("An account's users and roles can assume it, if their own policies allow that.")
                 .input("account", "Account ID", Control::Text)
                 .input("external_id", "External ID", Control::Text)
                 .hint("Optional. A value that a third party must send with each call.")
@@ -48,7 +48,7 @@ pub(super) fn pages() -> Vec<Page> {
         ("instance", form("Machines get its credentials. Writ also creates the instance profile.")),
         (
             "github",
-            form("A repository's workflows can assume it. Writ adds GitHub as a provider if needed.")
+            form("A repository's workflows can assume it. Writ also adds GitHub as a provider.")
                 .input("owner", "Organization or user", Control::Text)
                 .input("repository", "Repository", Control::Text)
                 .input("branch", "Branch", Control::Text)

@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::{USER, user};
 use crate::{
-    Call, Page, Question, Request, Response, Result,
+    Page, Question, Request, Response, Result,
     request::{card, text},
     url,
 };
@@ -18,9 +18,8 @@ pub(super) fn pages() -> Vec<Page> {
             )
             .load(|request| Ok(json!({ "created": created(request) })))
             .submit(|_, request| {
-                let user @ (_, name) = USER.subject(request);
-                let token = request.backend.call(Call::DisableUser { name })?;
-                let parameters = [user, ("token", text(&token))];
+                let token = user::disable(request)?;
+                let parameters = [USER.subject(request), ("token", text(&token))];
                 Ok(Response::redirect(url("/console/users/offboard/status", &parameters)))
             })
             .at("users/offboard"),
@@ -28,19 +27,20 @@ pub(super) fn pages() -> Vec<Page> {
     ]
 }
 
+/// A node that has all of this node's writes also has the one that disabled the user. So the page
+/// reads the user first, and then waits for this node's state, whatever the link's token covers.
 fn status(request: &mut Request<'_>) -> Result {
-    let progress = card(request.ask(Question::Progress { token: request.fields.get("token") }));
-    // The page's script asks each second, and needs only the progress.
-    if request.fields.has("poll") {
-        return Ok(Response::page("iam/offboarded.html", json!({ "progress": progress })));
-    }
-    let user = request.forward("GetUser", &["UserName"]).map(|reply| reply["User"].clone());
-    let is_enabled = user.as_ref().is_ok_and(|user| !user::is_disabled(request, user));
+    let user = match request.forward("GetUser", &["UserName"]) {
+        Err(failure) if failure.status != 403 => return Err(failure),
+        reply => reply.ok().map(|reply| reply["User"].clone()),
+    };
+    // The page's script asks each second. It keeps the first target, which later writes would move.
+    let (token, and_now) = (request.fields.get("token"), !request.fields.has("poll"));
     let data = json!({
-        "progress": progress,
-        "user": user.ok(),
-        "is_enabled": is_enabled,
-        "created": created(request),
+        "is_disabled": user.as_ref().map(|user| user::is_disabled(request, user)),
+        "progress": card(request.ask(Question::Progress { token, and_now })),
+        "created": and_now.then(|| created(request)),
+        "user": user,
     });
     Ok(Response::page("iam/offboarded.html", data))
 }

@@ -5,9 +5,9 @@ use serde_json::{Value, json};
 
 use super::{GROUP, Kind, POLICY, USER, grant, policy::default_document};
 use crate::{
-    Change, Page, Request, Result, document,
+    Change, Page, Question, Request, Result, document,
     form::Control,
-    request::{card, optional},
+    request::{card, items, optional, text},
 };
 
 const LOSES_POLICY: &str = "The policy's Allow and Deny statements stop applying.";
@@ -44,6 +44,7 @@ pub(super) fn policy_pages(kind: &Kind) -> [Page; 4] {
             .input("PolicyName", "Policy name", Control::Text)
             .input("PolicyDocument", "Policy document", Control::Policy(upload))
             .load(open_inline)
+            .replaces(inline)
             .review(|request| {
                 Ok(inline_effect(request, Some(request.fields.get("PolicyDocument"))))
             })
@@ -73,9 +74,19 @@ pub(super) fn boundary_pages(kind: &Kind) -> [Page; 2] {
 }
 
 /// Reads the content of the Permissions tab.
-pub(super) fn with_grants(request: &Request<'_>, kind: &Kind) -> Value {
+pub(super) fn of_entity(request: &Request<'_>, kind: &Kind, reply: &Value) -> Value {
     let mut policies = read(request, kind);
     policies["grants"] = grant::by_subject(request);
+    let id = text(&reply[kind.word][kind.action("*Id")]);
+    for rival in items(&request.ask(Question::AttachedRivals { id }).unwrap_or_default()) {
+        let mut rows =
+            policies["attached"]["AttachedPolicies"].as_array_mut().into_iter().flatten();
+        if let Some(row) =
+            rows.find(|it| it["PolicyArn"] == rival["arn"] && it["PolicyId"].is_null())
+        {
+            row["PolicyId"] = rival["id"].clone();
+        }
+    }
     policies
 }
 

@@ -51,6 +51,7 @@ pub(super) fn pages() -> Vec<Page> {
                 effect["oldest"] = oldest_if_full(request).into();
                 Ok(effect)
             })
+            .replaces(|request| default_document(request, request.fields.get("PolicyArn")))
             .submit(save_version)
             .at("policies/edit"),
         POLICY

@@ -49,6 +49,7 @@ pub(super) fn pages() -> Vec<Page> {
                 let diff = document::diff(&trust_policy(request)?, new);
                 Ok(json!({ "diff": diff, "access": access }))
             })
+            .replaces(trust_policy)
             .tab("trust")
             .at("roles/trust"),
         ROLE.form("Revoke sessions", "PutRolePolicy", "Sessions revoked.")
@@ -87,7 +88,7 @@ fn show(request: &mut Request<'_>) -> Result {
         "trust" => page.with("trust", trust),
         "sessions" => page
             .with("profiles", card(request.forward("ListInstanceProfilesForRole", &["RoleName"]))),
-        _ => page.with("permissions", permissions::with_grants(request, ROLE)),
+        _ => page.with("permissions", permissions::of_entity(request, ROLE, &reply)),
     })
 }
 

@@ -4,9 +4,9 @@
 
 use serde_json::{Value, json};
 
-use super::{GROUP, KINDS, Kind, OWNERS, PAGE_ROWS, POLICY, USER, delete, pin};
+use super::{GROUP, KINDS, Kind, OWNERS, PAGE_ROWS, POLICY, USER, delete, pin, user};
 use crate::{
-    Call, Failure, Page, Request, Result,
+    Failure, Page, Question, Request, Result,
     form::{Control, Form},
     request::name_in,
 };
@@ -27,11 +27,7 @@ pub(super) fn pages() -> Vec<Page> {
             .at("users/selected/group"),
         form("Disable users")
             .destructive("Their keys and passwords stop working, and their sessions end.")
-            .submit(|form, request| {
-                each(form, request, |request| {
-                    request.backend.call(Call::DisableUser { name: request.fields.get(USER.key) })
-                })
-            })
+            .submit(|form, request| each(form, request, user::disable))
             .at("users/selected/disable"),
     ];
     pages.extend(OWNERS.map(|kind| {
@@ -74,7 +70,11 @@ fn rows(request: &Request<'_>) -> Result<Vec<(String, String)>> {
 }
 
 fn selected(request: &mut Request<'_>) -> Result<Value> {
-    Ok(json!({ "selected": rows(request)? }))
+    let describe = |(id, name): (String, String)| {
+        let standing = request.ask(Question::Identify { name: name_in(&name), id: &id });
+        json!({ "id": id, "name": name, "standing": standing.ok() })
+    };
+    Ok(json!({ "selected": rows(request)?.into_iter().map(describe).collect::<Value>() }))
 }
 
 /// Runs a change for each row. If some fail, the form comes back with only those.

@@ -1,6 +1,6 @@
 //! Creates an entity in several calls.
 //!
-//! **Invariants.** If a call fails, the earlier calls are undone, or the error says that they are not.
+//! **Invariants.** If a call fails, the earlier calls are undone, or the error says otherwise.
 
 use serde_json::Value;
 

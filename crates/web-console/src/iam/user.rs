@@ -2,9 +2,9 @@
 
 use serde_json::Value;
 
-use super::{GROUP, USER, add_user, detail, grant, group, permissions, rename_page};
+use super::{GROUP, USER, add_user, delete, detail, grant, group, permissions, rename_page};
 use crate::{
-    Call, Page, Request, Result, credentials,
+    Call, Failure, Page, Request, Result, credentials,
     form::{Control, Form},
     request::{card, items, optional, text},
 };
@@ -19,10 +19,7 @@ pub(super) fn pages() -> Vec<Page> {
                 "The user's keys and password stop working, and its sessions end. A directory \
                  cannot enable the user again.",
             )
-            .submit(|form, request| {
-                let name = request.fields.get("UserName");
-                request.backend.call(Call::DisableUser { name }).map(|_| form.done(request))
-            })
+            .submit(|form, request| disable(request).map(|_| form.done(request)))
             .at("users/disable"),
         USER.form("Enable user", "UpdateUser", "User enabled.")
             .lead(
@@ -54,6 +51,16 @@ pub(super) fn pages() -> Vec<Page> {
     ]
 }
 
+/// Disables the request's user, and returns the consistency token.
+pub(super) fn disable(request: &Request<'_>) -> Result<Value> {
+    let user = request.forward("GetUser", &["UserName"]).unwrap_or_default();
+    if delete::is_me(request, &user["User"]["UserId"]) {
+        let message = "You are signed in as this user. Ask another administrator to disable it.";
+        return Err(Failure::new(409, message));
+    }
+    request.backend.call(Call::DisableUser { name: request.fields.get("UserName") })
+}
+
 /// Takes IAM's description of a user.
 pub(super) fn is_disabled(request: &Request<'_>, user: &Value) -> bool {
     let found = request.backend.call(Call::DisabledUsers { ids: &[text(&user["UserId"])] });
@@ -72,7 +79,7 @@ fn show(request: &mut Request<'_>) -> Result {
             .with("credentials", credentials::read(request, user)),
         _ => page
             .with("groups", card(request.iam("ListGroupsForUser", user)))
-            .with("permissions", permissions::with_grants(request, USER)),
+            .with("permissions", permissions::of_entity(request, USER, &reply)),
     })
 }
 

@@ -2,14 +2,14 @@
 
 use identity::{
     PRINCIPALS_PER_PAGE_MAX, Page, WhoCan,
-    analysis::{FindingKind, Gaps, Step},
+    analysis::{FindingKind, Gaps, Share, Step},
     authz::question::Ownership,
     iam::{
         overview::{self, Order, Row, Standing},
         policy::Scope,
     },
 };
-use model::{Timestamp, UniqueIdKind};
+use model::{Timestamp, UniqueId, UniqueIdKind};
 use policy::MatchedStatement;
 use serde_json::{Value, json};
 use web_console::{List, Question};
@@ -52,7 +52,14 @@ pub(super) async fn answer(
             let uses = lists::api_key_uses(call, user).await?.into_iter();
             uses.map(|(id, at)| (String::from(id), at.secs())).collect()
         }
-        Question::EffectiveAccess { principal } => effective(call, principal).await?,
+        Question::AttachedRivals { id } => {
+            let rivals = lists::attached_rivals(call, unique_id(id)?).await?;
+            list(&rivals, |(arn, id)| json!({ "arn": arn, "id": id.as_str() }))
+        }
+        Question::EffectiveAccess { id, search, skip, count } => {
+            limits::check_fields("", search, "", std::iter::empty()).map_err(Refusal::from)?;
+            effective(&access::effective(call, unique_id(id)?, search, (skip, count)).await?)
+        }
         Question::WhoCan { action, resource, marker } => {
             limits::check_fields("", action, resource, std::iter::empty())
                 .map_err(Refusal::from)?;
@@ -71,7 +78,7 @@ pub(super) async fn answer(
             });
             json!({ "credentials": found, "partial": reply.truncated })
         }
-        Question::Progress { token } => views::progress(waits::progress(call, token).await?),
+        Question::Progress { token, and_now } => progress(call, token, and_now).await?,
     })
 }
 
@@ -133,23 +140,38 @@ fn standing(Standing { in_conflict, is_quarantined, needs_id }: Standing) -> Val
     json!({ "in_conflict": in_conflict, "is_quarantined": is_quarantined, "needs_id": needs_id })
 }
 
-async fn effective(call: Call, principal: &str) -> Result<Value, Error> {
-    let (access, _) = access::what_can(call, principal, &[], "").await?;
-    let rows = access.services.iter().flat_map(|(service, grants)| {
-        grants.iter().map(move |grant| {
-            json!({
-                "service": service,
-                "actions": grant.actions, "not_action": grant.all_actions_but,
-                "resources": grant.resources, "not_resource": grant.all_resources_but,
-                "conditions": grant.condition_keys,
-                "statement": statement(&grant.statement),
-                "is_certain": grant.certain,
-                "verdict": check_messages::verdict(grant.verdict.clone()).as_str_name(),
-                "denials": list(&grant.denials, statement),
-            })
+fn effective(access: &access::AccessRows) -> Value {
+    let rows = list(&access.rows, |(service, grant, share)| {
+        let share = match share {
+            Share::All => "all",
+            Share::Some => "some",
+            Share::Nothing => "nothing",
+            Share::Undecided => "undecided",
+        };
+        json!({
+            "service": service, "share": share,
+            "actions": grant.actions, "not_action": grant.all_actions_but,
+            "resources": grant.resources, "not_resource": grant.all_resources_but,
+            "conditions": grant.condition_keys,
+            "statement": statement(&grant.statement),
+            "is_certain": grant.certain,
+            "denials": list(&grant.denials, statement),
         })
     });
-    Ok(json!({ "rows": rows.collect::<Value>() }))
+    json!({ "rows": rows, "total": access.total, "can_act": access.can_act })
+}
+
+async fn progress(call: Call, token: &str, and_now: bool) -> Result<Value, Error> {
+    let now = if and_now { lists::token_of_now(&call).await? } else { String::new() };
+    let tokens: Vec<_> = [token, &now].into_iter().filter(|token| !token.is_empty()).collect();
+    let token = tokens.join(",");
+    let mut progress = views::progress(waits::progress(call, &token).await?);
+    progress["token"] = token.into();
+    Ok(progress)
+}
+
+fn unique_id(text: &str) -> Result<UniqueId, Error> {
+    text.parse().map_err(|_| Error::invalid("the unique id is not valid"))
 }
 
 async fn who_can(call: Call, question: WhoCan, ownership: Ownership) -> Result<Value, Error> {

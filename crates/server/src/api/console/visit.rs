@@ -112,7 +112,7 @@ impl Visit {
 
 /// Converts an API error for display.
 pub fn failure(error: ApiError) -> Failure {
-    let (code, denial) = (error.code.to_owned(), error.encoded_message.unwrap_or_default());
+    let (code, denial) = (error.code.to_owned(), error.encoded_message.unwrap_or_default().into());
     Failure { code, denial, ..Failure::new(error.status, error.message) }
 }
 

@@ -79,17 +79,20 @@ fn the_editor_refuses_a_text_that_it_would_change() {
     }
 }
 
+/// `tests/soak editor` names a file of policies in `WRIT_POLICIES`.
 #[test]
-#[ignore = "`tests/soak editor` runs it on a file of policies"]
-fn every_policy_of_a_file_keeps_its_meaning() {
-    let file = std::fs::read_to_string(std::env::var("WRIT_POLICIES").unwrap()).unwrap();
+fn every_managed_policy_keeps_its_meaning() {
+    let file = std::env::var("WRIT_POLICIES").map(|path| std::fs::read_to_string(path).unwrap());
+    let document = |line| serde_json::from_str::<Members<'_>>(line).unwrap()["document"].get();
+    let texts: Vec<&str> = match &file {
+        Ok(lines) => lines.lines().map(document).collect(),
+        Err(_) => policy::managed().iter().map(|policy| policy.document).collect(),
+    };
     let mut statements = 0;
-    for line in file.lines() {
-        let members: Members<'_> = serde_json::from_str(line).unwrap();
-        let text = members.values().map(|it| it.get()).find(|it| it.contains("\"Statement\""));
-        let edited = through_the_editor(text.unwrap());
-        assert!(have_one_meaning(text.unwrap(), &edited), "{edited}");
+    for text in &texts {
+        let edited = through_the_editor(text);
+        assert!(have_one_meaning(text, &edited), "{edited}");
         statements += Draft::parse(&edited).unwrap().statements.len();
     }
-    println!("{} policies with {statements} statements keep their meaning", file.lines().count());
+    println!("{} policies with {statements} statements keep their meaning", texts.len());
 }
