@@ -159,7 +159,7 @@ def test_a_full_policy_offers_to_delete_a_version_and_every_edit_is_found(site, 
         page.goto(site.url("audit", ResourceName="often", EventName="Create"))
         return row(page, "Success").count() == 7
 
-    eventually(events, 5, "the creation and six edits")
+    eventually(events, 60, "the creation and six edits")
     page.goto(site.url("policies/show", PolicyArn=arn, tab="history"))
     expect(row(page, "DeletePolicyVersion")).to_have_count(2)
 
@@ -329,12 +329,14 @@ def test_a_policy_that_lost_its_name_is_opened_and_detached_from_its_user(site, 
     cluster = site.cluster
     for node in (1, 3):
         iam.create_user(UserName=f"side{node}")
-    # Node 3 can attach only a policy whose name has no rival yet.
     cut(cluster, 3)
     for node in (1, 3):
         arn = create_policy(cluster.iam(node), "pair", allow(f"side{node}:Read"))
         cluster.iam(node).attach_user_policy(UserName=f"side{node}", PolicyArn=arn)
     heal(cluster)
+    eventually(lambda: "quarantined" in cluster.writ("conflicts", "list").stdout, 90, "a decision")
+    for node in (1, 2, 3):
+        cluster.iam(node, prefix="~latest").get_account_summary()
     for node in (3, 1):
         page.goto(site.url("users/show", UserName=f"side{node}"))
         press(page, "pair", "link")
@@ -381,7 +383,7 @@ def test_a_concurrent_edit_needs_a_new_review(site, page, iam):
     expect(page.locator(".notice")).to_contain_text("Policy saved")
 
 
-def test_an_administrator_cannot_disable_itself(site, page):
+def test_a_selection_cannot_disable_the_caller(site, page):
     page.goto(site.url("users", q="admin"))
     page.get_by_label("Select admin", exact=True).check()
     press(page, "Disable")

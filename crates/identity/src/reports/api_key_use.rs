@@ -1,6 +1,6 @@
 //! The last use of each API key. It is stored with the key's user.
 //!
-//! **Invariants.** The rules of [`super::key_use`] apply. Below [`FEATURE_LEVEL`] a node records
+//! **Invariants.** The rules of [`super::key_use`] apply. Below feature level 3 a node records
 //! no use.
 
 use model::{Key, KeyRef, Timestamp, UniqueId, UserName};

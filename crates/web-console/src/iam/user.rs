@@ -19,7 +19,11 @@ pub(super) fn pages() -> Vec<Page> {
                 "The user's keys and password stop working, and its sessions end. A directory \
                  cannot enable the user again.",
             )
-            .submit(|form, request| disable(request).map(|_| form.done(request)))
+            .submit(|form, request| {
+                // Only this form lets a user lock itself, such as after a leak.
+                let name = request.fields.get("UserName");
+                request.backend.call(Call::DisableUser { name }).map(|_| form.done(request))
+            })
             .at("users/disable"),
         USER.form("Enable user", "UpdateUser", "User enabled.")
             .lead(
@@ -51,11 +55,11 @@ pub(super) fn pages() -> Vec<Page> {
     ]
 }
 
-/// Disables the request's user, and returns the consistency token.
+/// Disables the request's user unless it is the caller, and returns the consistency token.
 pub(super) fn disable(request: &Request<'_>) -> Result<Value> {
     let user = request.forward("GetUser", &["UserName"]).unwrap_or_default();
     if delete::is_me(request, &user["User"]["UserId"]) {
-        let message = "You are signed in as this user. Ask another administrator to disable it.";
+        let message = "You are signed in as this user. To lock it, use Disable user on its page.";
         return Err(Failure::new(409, message));
     }
     request.backend.call(Call::DisableUser { name: request.fields.get("UserName") })
