@@ -44,6 +44,8 @@ const TABLE: &[(&str, May)] = &[
     ("bench", May::UseAnything),
     ("writ-client", May::Use(&[])),
     ("example-notes", May::Use(&["writ-client"])),
+    ("writ-replica", May::Use(&["server", "wire"])),
+    ("example-embedded", May::Use(&["writ-replica"])),
     ("xtask", May::Use(&[])),
     ("jepsen", May::Use(&[])),
 ];
