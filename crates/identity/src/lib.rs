@@ -65,6 +65,7 @@ pub use merge::names::{Claim, Decision, NAME_BYTES_MAX, NAME_CLAIMS_MAX, NameKey
 pub use organizations::organization::{Organization, OrganizationRefusal};
 pub use page::{Listing, Page};
 pub use state::Identity;
+pub use state::changes::ChangePosition;
 pub use state::entity::{EntityName, ListByPath, PathPrefix, PolicyOwner, Rename};
 pub use state::field::{FEATURE_LEVEL, Features};
 pub use state::read::Read;

@@ -12,6 +12,7 @@
 
 mod checkpoint;
 pub mod control;
+mod durable;
 pub mod feed;
 mod frame;
 mod freshness;

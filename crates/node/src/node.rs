@@ -26,6 +26,7 @@ use crate::{
     Answer, Effect, Execute, Fence, FreshnessLimits, Input, Received, Refusal,
     checkpoint::Checkpoints,
     control::{ControlState, Role},
+    durable::Durable,
     feed::Recorder,
     frame,
     joining::Newcomer,
@@ -49,6 +50,7 @@ pub struct Node {
     keys: KeyRing,
     accounts: Accounts,
     tokens: Tokens,
+    pub(crate) on_disk: Durable,
     pub(crate) hlc: Hlc,
     /// The digest of a state that is not durable yet, with the lsn that it waits for.
     pub(crate) probe: Option<(u64, Digest)>,
@@ -107,6 +109,7 @@ impl Node {
             keys: KeyRing::default(),
             accounts: Accounts::default(),
             tokens: Tokens::default(),
+            on_disk: Durable::default(),
             hlc: Hlc::default(),
             probe: None,
             checkpoints: Checkpoints::default(),
@@ -141,6 +144,7 @@ impl Node {
         input: Input,
         traceparent: Option<&str>,
     ) -> Vec<Effect> {
+        let before = (self.applied_lsn(), self.identity.change_position());
         let mut effects = self.effects(now, input, traceparent);
         self.settle_in();
         if let Some(news) = self.identity.collect(self.control.barrier()) {
@@ -153,6 +157,7 @@ impl Node {
             let events = std::mem::take(&mut self.conflicts);
             effects.push(Effect::Conflicts { events });
         }
+        self.note_durability(before);
         effects
     }
 
@@ -399,6 +404,7 @@ impl Node {
         self.keys = KeyRing::new(data_keys, ring.current)
             .with_session_keys(rotation.session.current, rotation.accepted_session_keys());
         self.tokens = Tokens::new(&self.cluster_id, &ring.token_mac_key);
+        self.on_disk.forget_token();
         let accounts = control.accounts().iter().map(|(id, account)| {
             let alias = account.alias.clone();
             (*id, AccountInfo { created: account.created, alias })
@@ -508,7 +514,7 @@ impl Node {
     /// with it is durable. Empty before the cluster's keys are known, when there is nothing to read
     /// either.
     pub fn token(&self) -> String {
-        self.tokens.seal(self.vector()).unwrap_or_default()
+        self.token_of(self.vector())
     }
 
     /// The cluster's tokens, for comparing.

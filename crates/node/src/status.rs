@@ -122,7 +122,7 @@ impl Node {
             self.since_start_ms(now).max(self.last_contact.map_or(0, |at| now.since_ms(at)));
         let writers = self.control.writers().filter(|entry| entry.node != self.me);
         let silences = writers.map(|entry| {
-            let heard_ms = self.replication.peer_status(entry.node).heard_ms;
+            let heard_ms = self.replication.heard_ms(entry.node);
             heard_ms.map_or(unheard_ms, |heard| now.since_ms(Timestamp::from_ms(heard)))
         });
         let unknown = self.control.cluster_id().is_empty() || self.role == Role::Replica;
@@ -134,7 +134,7 @@ impl Node {
         if node == self.me {
             return 0;
         }
-        match self.replication.peer_status(node).heard_ms {
+        match self.replication.heard_ms(node) {
             Some(heard) => now.since_ms(Timestamp::from_ms(heard)),
             None => self.since_start_ms(now),
         }

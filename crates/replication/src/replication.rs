@@ -487,12 +487,16 @@ impl<P> Replication<P> {
         self.early.held()
     }
 
+    /// Returns the time of the last news of a node, directly or by relay.
+    pub fn heard_ms(&self, node: NodeId) -> Option<u64> {
+        self.links.get(&node)?.heard_ms
+    }
+
     /// What is known of a node; of this node itself too.
     pub fn peer_status(&self, node: NodeId) -> PeerStatus {
-        let link = self.links.get(&node);
         PeerStatus {
             connected: node == self.me || self.is_open(node),
-            heard_ms: link.and_then(|link| link.heard_ms),
+            heard_ms: self.heard_ms(node),
             progress: self.progress_of(node),
             is_newcomer: self.streams.get(&node).and_then(|stream| stream.is_newcomer),
             digest: if node == self.me { DigestState::Equal } else { self.digests.state(node) },

@@ -48,6 +48,9 @@ const END_BYTES: usize = 4 + 8 + 32 + CHECK_BYTES;
 const FRAMED_BYTES: u64 = (4 + PIECE_BYTES + CHECK_BYTES) as u64;
 /// Pieces after which the free space is looked at again.
 const PIECES_PER_LOOK: u64 = 256;
+/// The pieces after which the writer syncs. One sync of a whole snapshot would hold up the log's
+/// syncs on the same disk.
+const PIECES_PER_SYNC: u64 = 32;
 
 /// Names the bytes of a snapshot: their SHA-256.
 pub type SnapshotHash = [u8; 32];
@@ -376,6 +379,11 @@ impl SnapshotWriter {
         self.hash.update(piece);
         self.bytes += piece.len() as u64;
         self.pieces += 1;
+        if let Some(file) = &self.file
+            && self.pieces.is_multiple_of(PIECES_PER_SYNC)
+        {
+            file.get_ref().sync_data().map_err(Error::io("syncing a snapshot"))?;
+        }
         Ok(())
     }
 

@@ -33,6 +33,9 @@ const UNPROVEN_BYTES_MAX: usize = 512;
 /// The longest error message that is recorded, in bytes. AWS's limit as well.
 const MESSAGE_BYTES_MAX: usize = 1024;
 
+/// Most records are shorter than this.
+const USUAL_BYTES: usize = 1280;
+
 /// Who made a call.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Who {
@@ -94,14 +97,12 @@ impl Event {
         let user_agent = (!user_agent.is_empty()).then_some(user_agent);
         let record = json!({
             "eventVersion": "1.11",
-            "userIdentity": who_json(who, account, action),
             "eventTime": at.to_string(),
             "eventSource": format!("{service}.amazonaws.com"),
             "eventName": action,
             "awsRegion": region,
             "sourceIPAddress": source_ip.map(|ip| ip.to_string()),
             "userAgent": user_agent,
-            "requestParameters": bounded(parameters, FIELD_BYTES_MAX),
             "responseElements": null,
             "requestID": request_id,
             "eventID": event_id,
@@ -112,7 +113,11 @@ impl Event {
             "eventCategory": "Management",
         });
         let Value::Object(record) = record else { unreachable!("it is written as an object") };
-        Self(record)
+        // `json!` would copy these two.
+        let mut event = Self(record);
+        event.set("userIdentity", who_json(who, account, action));
+        event.set("requestParameters", bounded(parameters, FIELD_BYTES_MAX));
+        event
     }
 
     /// Reads a record that [`Self::to_json`] gave.
@@ -176,11 +181,16 @@ impl Event {
         }
     }
 
+    /// Returns true if the call issued a role session.
+    pub fn has_role_session(&self) -> bool {
+        self.0.get("responseElements").is_some_and(|all| all.get("assumedRoleUser").is_some())
+    }
+
     /// Of a session that was made of another account's role, the record for that account. Both then
     /// have `shared_id`. AWS: `sharedEventID`. Of who made it that account learns the account and
     /// the unique id.
     pub fn for_owner(&mut self, shared_id: &str, event_id: &str) -> Option<(AccountId, Self)> {
-        self.0.get("responseElements")?.get("assumedRoleUser")?;
+        self.has_role_session().then_some(())?;
         let role = self.0.get("requestParameters")?.get("roleArn")?.as_str()?;
         let owner: AccountId = role.parse::<Arn>().ok()?.account().parse().ok()?;
         if self.0.get("recipientAccountId")?.as_str()? == owner.to_string() {
@@ -210,7 +220,9 @@ impl Event {
 
     /// The record as it stands.
     pub fn to_json(&self) -> String {
-        serde_json::to_string(&self.0).expect("texts and numbers are JSON")
+        let mut bytes = Vec::with_capacity(USUAL_BYTES);
+        serde_json::to_writer(&mut bytes, &self.0).expect("texts and numbers are JSON");
+        String::from_utf8(bytes).expect("JSON is UTF-8")
     }
 
     fn set(&mut self, name: &str, value: impl Into<Value>) {
@@ -225,9 +237,25 @@ pub fn is_change(record: &str) -> bool {
     !reads && !members.contains_key("errorCode")
 }
 
+/// Counts the bytes that are written to it.
+struct Counter(usize);
+
+impl std::io::Write for Counter {
+    fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
+        self.0 += bytes.len();
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> std::io::Result<()> {
+        Ok(())
+    }
+}
+
 /// AWS records what is too long as left out.
 fn bounded(value: Value, bytes_max: usize) -> Value {
-    let length = value.to_string().len();
+    let mut counter = Counter(0);
+    serde_json::to_writer(&mut counter, &value).expect("counting cannot fail");
+    let Counter(length) = counter;
     if length <= bytes_max {
         return value;
     }

@@ -7,7 +7,7 @@
 //!
 //! **Must not know:** what a call does.
 
-use model::{AccountId, Arn, SessionName, UniqueIdKind};
+use model::{AccountId, Arn, SessionName, UniqueIdKind, fold};
 use policy::{
     Context, ContextValue, Decision, Request, Verdict, denial_message, evaluate, evaluate_granted,
 };
@@ -18,7 +18,7 @@ use crate::{
         authorization_message,
         effective::layers,
         node_keys::NodeKeys,
-        principal::{insert_principal, insert_tags, request_context},
+        principal::{insert_principal, request_context, tag_values},
         profile::KeyGroups,
     },
     credentials::service_credential,
@@ -199,10 +199,14 @@ pub(crate) fn demand_named<N: EntityName>(
 
 /// The condition keys of a resource's tags.
 pub(crate) fn resource_tags(identity: &Identity, entity: Entity) -> Extra {
-    let mut context = Context::new();
-    insert_tags(&mut context, identity, entity, "aws:ResourceTag/");
-    insert_tags(&mut context, identity, entity, "iam:ResourceTag/");
-    context.iter().map(|(key, value)| (key.to_owned(), value.clone())).collect()
+    let (mut aws, mut iam) = (Extra::new(), Extra::new());
+    for (key, value) in tag_values(identity, entity) {
+        let key = fold(&key);
+        aws.push((["aws:resourcetag/", &key].concat(), value.clone()));
+        iam.push((["iam:resourcetag/", &key].concat(), value));
+    }
+    aws.append(&mut iam);
+    aws
 }
 
 /// The condition keys of the tags that something has which the request makes.

@@ -88,8 +88,12 @@ impl Prepared {
     /// Whether the state's policies of its principal are still these. That they are not may be
     /// said too often.
     pub fn stands(&self, identity: &Identity) -> bool {
+        self.is_unchanged(identity, self.at)
+    }
+
+    pub(crate) fn is_unchanged(&self, identity: &Identity, since: u64) -> bool {
         let buckets = self.rests_on.as_deref();
-        buckets.is_some_and(|buckets| !identity.changes().any_after(self.at, buckets))
+        buckets.is_some_and(|buckets| !identity.changes().any_after(since, buckets))
     }
 
     /// How many bytes it takes. What several share counts for the first of them.

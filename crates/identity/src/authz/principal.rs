@@ -468,10 +468,18 @@ pub(crate) fn insert_tags(
     entity: Entity,
     prefix: &str,
 ) {
-    for (fold, tag) in identity.read_all(&TAG, entity) {
-        match tag.must() {
-            Some(tag) => context.insert(&format!("{prefix}{}", tag.key), &tag.value),
-            None => context.insert_unknown(&format!("{prefix}{fold}")),
-        }
+    for (key, value) in tag_values(identity, entity) {
+        context.insert_value(&[prefix, &key].concat(), value);
     }
+}
+
+/// Returns the key and the value of each of an entity's tags.
+pub(crate) fn tag_values(
+    identity: &Identity,
+    entity: Entity,
+) -> impl Iterator<Item = (String, policy::ContextValue)> {
+    identity.read_all(&TAG, entity).into_iter().map(|(fold, tag)| match tag.must() {
+        Some(tag) => (tag.key.clone(), policy::ContextValue::Known(vec![tag.value.clone()])),
+        None => (fold.into(), policy::ContextValue::Unknown),
+    })
 }

@@ -16,7 +16,7 @@ use crate::{
         node_keys::VIA_SERVICE,
         principal::{FEDERATED_PROVIDER, insert_principal},
     },
-    state::changes::{Bucket, of_name},
+    state::changes::{Bucket, ChangePosition, of_name},
     sts::{origin, web_identity::SUBJECT_KEYS},
 };
 
@@ -94,13 +94,18 @@ impl Profile {
     /// Returns true if the profile still describes `identity`. It can be false too often, and it is
     /// never true during a conflict about a name that the profile depends on.
     pub fn is_current(&self, identity: &Identity) -> bool {
+        self.is_unchanged(identity, ChangePosition(self.read_at))
+    }
+
+    /// Returns true if nothing that a current profile was read from has changed after `position`.
+    pub fn is_unchanged(&self, identity: &Identity, ChangePosition(since): ChangePosition) -> bool {
         let changes = identity.changes();
         let policies = match self.policies.as_ref().or(self.timed_policies.as_deref()) {
-            Some((prepared, _)) => prepared.stands(identity),
+            Some((prepared, _)) => prepared.is_unchanged(identity, since),
             // Any change could attach a service control policy.
-            None => changes.now() == self.read_at,
+            None => changes.now() == since,
         };
-        policies && self.names.as_ref().is_some_and(|names| !changes.any_after(self.read_at, names))
+        policies && self.names.as_ref().is_some_and(|names| !changes.any_after(since, names))
     }
 
     /// Returns the principal's account.

@@ -9,7 +9,7 @@ use super::api_key;
 use crate::{
     Caller, Identity,
     state::{
-        changes::{Bucket, ENDED_SESSIONS, of_entity, of_name},
+        changes::{Bucket, ChangePosition, ENDED_SESSIONS, of_entity, of_name},
         entity::Entity,
     },
 };
@@ -49,6 +49,12 @@ impl ValidCaller {
                 Some(buckets) => !identity.changes().any_after(self.validated_at, buckets),
                 None => self.caller.check_can_act(identity).is_ok(),
             }
+    }
+
+    /// Returns true if nothing that makes a current caller valid has changed after `position`.
+    pub fn is_unchanged(&self, identity: &Identity, ChangePosition(since): ChangePosition) -> bool {
+        let (changes, buckets) = (identity.changes(), self.dependencies.as_deref());
+        buckets.map_or(changes.now() == since, |buckets| !changes.any_after(since, buckets))
     }
 
     /// Returns true if the session or API key has expired.

@@ -96,10 +96,15 @@ pub(crate) fn add_writes(
     tags: &[Tag],
 ) -> Result<Outcome, Error> {
     check(tags)?;
-    let mut keys: BTreeSet<Box<str>> =
-        identity.read_all(&TAG, entity).into_iter().map(|(fold, _)| fold).collect();
-    keys.extend(tags.iter().map(|tag| tag.key.fold().into()));
-    Quota::TagsPerEntity.allow(keys.len())?;
+    // Counting slots is cheaper than reading them, and includes removed tags.
+    let slots =
+        identity.state().count(&model::Key::field_prefix(entity.account, entity.id, TAG.tag()));
+    if Quota::TagsPerEntity.allow(slots + tags.len()).is_err() {
+        let mut keys: BTreeSet<Box<str>> =
+            identity.read_all(&TAG, entity).into_iter().map(|(fold, _)| fold).collect();
+        keys.extend(tags.iter().map(|tag| tag.key.fold().into()));
+        Quota::TagsPerEntity.allow(keys.len())?;
+    }
     let mut writes = Writes::new(entity.account);
     put(&mut writes, entity.id, tags);
     writes.reassert_head(identity, entity.id);

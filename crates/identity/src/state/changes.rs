@@ -9,7 +9,7 @@ use std::{collections::VecDeque, fmt};
 use model::{Key, KeyRef, UniqueId, UniqueIdKind};
 
 use crate::{
-    NameKey,
+    Identity, NameKey,
     state::{
         entity::Entity,
         field::{
@@ -34,6 +34,23 @@ pub(crate) struct Bucket(u32);
 /// Changes when an issue becomes doubted, or a role's sessions are revoked. Both are rare.
 pub(crate) const ENDED_SESSIONS: Bucket = Bucket(1);
 
+/// A point in the sequence of one [`Identity`]'s changes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ChangePosition(pub(crate) u64);
+
+impl Identity {
+    /// Returns the current position.
+    pub fn change_position(&self) -> ChangePosition {
+        ChangePosition(self.changes().now)
+    }
+
+    /// Returns true if nothing but users, roles and access keys has changed after `position`. Such
+    /// a change affects only the checks whose [`crate::Profile`] or [`crate::ValidCaller`] tells so.
+    pub fn only_principals_changed(&self, ChangePosition(moment): ChangePosition) -> bool {
+        moment >= self.changes().since.max(self.changes().last_shared)
+    }
+}
+
 /// When each bucket last changed.
 #[derive(Clone)]
 pub(crate) struct Changes {
@@ -41,13 +58,16 @@ pub(crate) struct Changes {
     last: Box<[u64]>,
     /// Everything before is forgotten.
     since: u64,
+    /// The last change of anything but a user, a role or an access key.
+    last_shared: u64,
     /// The latest changes of access keys, each with its moment, oldest first.
     access_keys: VecDeque<(u64, UniqueId)>,
 }
 
 impl Default for Changes {
     fn default() -> Self {
-        Self { now: 0, last: vec![0; BUCKETS_MIN].into(), since: 0, access_keys: VecDeque::new() }
+        let last = vec![0; BUCKETS_MIN].into();
+        Self { now: 0, last, since: 0, last_shared: 0, access_keys: VecDeque::new() }
     }
 }
 
@@ -77,6 +97,10 @@ impl Changes {
         let unread = [SERVICE_ACCESS.tag(), SIGN_IN_FAILURES.tag(), ISSUED.tag(), RELIED_ON.tag()];
         if Key::tag_of(key).is_none_or(|tag| !unread.contains(&tag)) {
             self.note(of_entity_prefix(entity));
+            let own = [UniqueIdKind::User, UniqueIdKind::Role, UniqueIdKind::AccessKey];
+            if !is_of_kind(id_in(entity), &own) {
+                self.last_shared = self.now;
+            }
         }
         if Key::tag_of(key) == Some(SESSIONS_REVOKED.tag()) {
             self.note(ENDED_SESSIONS);
@@ -155,8 +179,16 @@ pub(crate) fn of_aws_policy(id: UniqueId) -> Bucket {
 }
 
 fn of_entity_prefix(prefix: &[u8]) -> Bucket {
-    // The unique id follows the account number.
-    bucket(prefix.get(size_of::<u64>()..).unwrap_or_default(), &[prefix])
+    bucket(id_in(prefix), &[prefix])
+}
+
+/// The unique id follows the account number.
+fn id_in(prefix: &[u8]) -> &[u8] {
+    prefix.get(size_of::<u64>()..).unwrap_or_default()
+}
+
+fn is_of_kind(id: &[u8], kinds: &[UniqueIdKind]) -> bool {
+    kinds.iter().any(|kind| id.starts_with(kind.prefix().as_bytes()))
 }
 
 /// Where changes of a name are noted.
@@ -170,8 +202,7 @@ pub(crate) fn of_name(NameKey { account, kind, fold }: &NameKey) -> Bucket {
 /// Groups and policies get the odd buckets. Many principals depend on each of them, so the more
 /// frequent writes to users, roles and keys must not touch those buckets.
 fn bucket(id: &[u8], parts: &[&[u8]]) -> Bucket {
-    let kinds = [UniqueIdKind::Group, UniqueIdKind::Policy];
-    let shared = kinds.iter().any(|kind| id.starts_with(kind.prefix().as_bytes()));
+    let shared = is_of_kind(id, &[UniqueIdKind::Group, UniqueIdKind::Policy]);
     let mix = |hash: u64, word: u64| {
         let mixed = (hash ^ word).wrapping_mul(0x0100_0000_01b3);
         mixed ^ (mixed >> 32)

@@ -449,7 +449,7 @@ impl Identity {
     ) -> Vec<(Box<str>, Read<M>)> {
         self.slots(&Key::field_prefix(account, id, field.tag()))
             .filter_map(|(key, siblings)| {
-                let qualifier = Key::from_bytes(&key).ok()?.field.qualifier;
+                let qualifier = KeyRef::from_bytes(&key).ok()?.qualifier.into();
                 Some((qualifier, read(siblings)))
             })
             .filter(|(_, value)| value.is_possible())

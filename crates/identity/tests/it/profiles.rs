@@ -1,14 +1,20 @@
 //! A cache of profiles for other tests, which compares each cached decision with the interpreter's.
+//! It also repeats an earlier question whenever the profile says that its answer is unchanged.
 
 use std::{cell::RefCell, collections::BTreeMap, sync::Arc};
 
 use identity::{
-    Accounts, CheckRequest, Identity, PolicySetInterner, Profile, authz::question::Question, check,
+    Accounts, ChangePosition, CheckRequest, Identity, PolicySetInterner, Profile,
+    authz::question::Question, check,
 };
 use model::Timestamp;
+use policy::Decision;
 
 #[derive(Clone, Default)]
-pub(crate) struct Profiles(BTreeMap<String, Arc<Profile>>);
+pub(crate) struct Profiles(BTreeMap<String, Arc<Profile>>, BTreeMap<String, Answered>);
+
+/// The last answer to a request, with the time and the state's position.
+type Answered = (Option<Decision>, Timestamp, ChangePosition);
 
 impl Profiles {
     pub(crate) fn compare(
@@ -26,6 +32,15 @@ impl Profiles {
         let question = Question { context, ..Question::new(action, resource, now) };
         let decided = profile.as_ref().map(|profile| question.decision(identity, profile));
         assert_eq!(decided, check(identity, accounts, now, request).ok(), "{request:?}");
+        let answered = (decided, now, identity.change_position());
+        if let Some((earlier, then, position)) = self.1.insert(format!("{request:?}"), answered)
+            && let Some(profile) = &profile
+            && identity.only_principals_changed(position)
+            && profile.is_unchanged(identity, position)
+        {
+            let again = Question { now: then, ..question }.decision(identity, profile);
+            assert_eq!(Some(again), earlier, "a change went unnoticed: {request:?}");
+        }
         self.0.extend(profile.map(|profile| (principal.clone(), profile)));
     }
 }

@@ -78,7 +78,8 @@ pub async fn end(
     let owners = match outcome {
         Outcome::Done(body) => {
             event.answered(at, body);
-            event.for_owner(&random::uuid(), &random::uuid())
+            let is_session = event.has_role_session();
+            is_session.then(|| event.for_owner(&random::uuid(), &random::uuid())).flatten()
         }
         Outcome::Refused(error) => {
             event.refused(at, error);

@@ -60,14 +60,14 @@ impl Entry {
             Self::Begun { call, lsn, account, json } => (1, [*call, *lsn, *account], json),
             Self::Ended { call, at_ms, account, json } => (2, [*call, *at_ms, *account], json),
         };
-        let mut body = Vec::with_capacity(FIXED_BYTES + json.len());
-        body.push(kind);
-        numbers.iter().for_each(|number| body.extend(number.to_le_bytes()));
-        body.extend(json.as_bytes());
-        let length = u32::try_from(body.len()).expect("records are bounded far below 4 GiB");
-        out.extend(length.to_le_bytes());
-        out.extend(checksum(&body).to_le_bytes());
-        out.extend(body);
+        let length = u32::try_from(FIXED_BYTES + json.len());
+        out.extend(length.expect("records are bounded far below 4 GiB").to_le_bytes());
+        let sum_at = out.len();
+        out.extend([0, 0, 0, 0, kind]);
+        numbers.iter().for_each(|number| out.extend(number.to_le_bytes()));
+        out.extend(json.as_bytes());
+        let (sum, body) = out[sum_at..].split_at_mut(4);
+        sum.copy_from_slice(&checksum(body).to_le_bytes());
     }
 
     /// The first entry of `bytes`, and what follows it; `None` where nothing whole stands.

@@ -16,7 +16,7 @@ use crate::{
 pub enum Requester {
     /// A principal with an access key, a session or an API key.
     Caller(Box<Caller>, RequestContext),
-    /// The operator, with this writer's own certificate.
+    /// The operator, with this writer's own certificate, or the application that embeds this node.
     Own,
 }
 
@@ -98,6 +98,11 @@ impl Check {
             wait_ms: 0,
             detail: Detail::Verdict,
         }
+    }
+
+    /// Returns true if deciding it may need a timer or a connection.
+    pub(crate) fn may_need_io(&self) -> bool {
+        !self.consistency_token.is_empty() || self.subject.name().is_none()
     }
 }
 

@@ -12,12 +12,13 @@ use identity::{
     authz::question::{Ownership, Question, account_in},
     reports::service_access::ServiceUse,
 };
-use model::{Timestamp, UniqueId};
+use model::{AccountId, Timestamp, UniqueId};
 use node::Node;
 use policy::{Document, Verdict};
 use quick_cache::sync::Cache;
 
 use super::{
+    basis::Basis,
     check::{Answer, Check, Decided, Detail, Refusal, Requester},
     limits::BadField,
     policy_cache::PolicyCache,
@@ -44,6 +45,7 @@ pub(super) struct Call<'a> {
     pub(super) node: &'a Node,
     pub(super) requester: &'a Requester,
     pub(super) now: Timestamp,
+    pub(super) basis: &'a Basis<'a>,
 }
 
 /// A check that is ready for the policies.
@@ -61,13 +63,25 @@ pub struct Checker {
     cache: PolicyCache,
     pub(super) service_uses: Arc<ServiceUses>,
     pub(super) ownership: Ownership,
+    /// The account of the application that embeds this node.
+    application: Option<AccountId>,
 }
 
 impl Checker {
     /// Returns a checker that keeps compiled policies in `cache`.
     pub fn new(cache: PolicyCache, service_uses: Arc<ServiceUses>) -> Self {
         let credentials = Cache::new(CREDENTIALS_MAX);
-        Self { credentials, cache, service_uses, ownership: Ownership::Ignored }
+        Self { credentials, cache, service_uses, ownership: Ownership::Ignored, application: None }
+    }
+
+    /// Treats [`Requester::Own`] as a service of `account`.
+    pub(crate) fn for_application(self, account: AccountId) -> Self {
+        Self { application: Some(account), ..self }
+    }
+
+    /// Returns the account that owns a requester's resources; `None` for the operator.
+    pub(super) fn account_of(&self, requester: &Requester) -> Option<AccountId> {
+        requester.account().or(self.application)
     }
 
     /// Applies the setting `checks.resource_ownership`.
@@ -84,23 +98,25 @@ impl Checker {
         action: &str,
         resource: &str,
     ) -> Result<(), Refusal> {
-        let Call { node, requester, now } = call;
+        let Call { node, requester, now, basis } = call;
         let Requester::Caller(caller, connection) = requester else { return Ok(()) };
         self.service_uses.called(caller, action, &connection.region);
         let credential = self.validate(call, caller).map_err(Refusal::Denied)?;
+        basis.has_credential(&credential);
         let question = Question {
             credential: Some(&credential),
             connection: Some(connection),
             owner: Some(caller.account),
             ..Question::new(action, resource, now)
         };
-        let profile = self.profile(node, Identified::Credential(caller));
+        let profile = self.profile(call, Identified::Credential(caller));
         if profile
             .is_some_and(|profile| question.verdict(node.identity(), &profile) == Verdict::Allow)
         {
             return Ok(());
         }
         // The interpreter writes the message of a denial.
+        basis.is_unknown();
         super::authorize(node, caller, connection, action, resource, now)
             .map_err(|error| Refusal::Denied(aws_api::error_of(&error)))
     }
@@ -156,14 +172,15 @@ impl Checker {
         resource_policy: Option<&Arc<Document>>,
         answer: impl FnOnce(Asked<'_>) -> T,
     ) -> Result<(T, Option<String>), ApiError> {
-        let Call { node, requester, now } = call;
-        let (identity, account) = (node.identity(), requester.account());
+        let Call { node, requester, now, basis } = call;
+        let (identity, account) = (node.identity(), self.account_of(requester));
         let credential = match subject {
             Identified::Named(_) => None,
             Identified::Credential(caller) => Some(self.validate(call, caller)?),
             Identified::Valid(valid) => Some(Arc::clone(valid)),
         };
         let credential = credential.as_deref();
+        credential.into_iter().for_each(|valid| basis.has_credential(valid));
         // By default, a check with none of these fields asks about identity policies alone.
         let has_owner =
             credential.is_some() || resource_policy.is_some() || check.resource_account.is_some();
@@ -174,7 +191,7 @@ impl Checker {
                 || credential.is_some()
                 || (has_owner && account == node.control().first_account())
         };
-        let Some(profile) = self.profile(node, subject).filter(is_visible) else {
+        let Some(profile) = self.profile(call, subject).filter(is_visible) else {
             return Err(unknown(subject));
         };
         let owner =
@@ -213,15 +230,18 @@ impl Checker {
         Ok(valid)
     }
 
-    fn profile(&self, node: &Node, subject: Identified<'_>) -> Option<Arc<Profile>> {
-        let find = |name: &str| self.cache.profile(node.identity(), node.accounts(), name);
-        match subject {
+    fn profile(&self, call: Call<'_>, subject: Identified<'_>) -> Option<Arc<Profile>> {
+        let find =
+            |name: &str| self.cache.profile(call.node.identity(), call.node.accounts(), name);
+        let holder = |caller: &Caller| {
+            find(caller.unique_id().as_str()).filter(|found| found.account() == caller.account)
+        };
+        let profile = match subject {
             Identified::Named(name) => find(name),
-            Identified::Credential(caller) => {
-                find(caller.unique_id().as_str()).filter(|found| found.account() == caller.account)
-            }
-            Identified::Valid(valid) => self.profile(node, Identified::Credential(valid.caller())),
-        }
+            Identified::Credential(caller) => holder(caller),
+            Identified::Valid(valid) => holder(valid.caller()),
+        };
+        profile.inspect(|profile| call.basis.has_profile(profile))
     }
 
     /// Records that the principal tried to use a service, allowed or not.

@@ -1,8 +1,8 @@
 //! The one decision path. Every protocol passes its checks to [`Checks::decide`].
 //!
 //! **Invariants.** Under the same read lock as each decision, the node confirms that it is serving
-//! and fresh and that the requester is authorized. No answer or refusal leaves before the state
-//! behind it is durable.
+//! and fresh and that the requester is authorized. No answer or refusal leaves before the data
+//! behind it is durable; `basis` tells when a check can ignore the writes that are not.
 
 pub(crate) mod plan;
 mod subjects;
@@ -20,6 +20,7 @@ use policy::{Document, NearMiss};
 use self::subjects::Resolved;
 pub use super::check::{Answer, Check, Decided, Detail, Refusal, Requester, Served, Subject};
 use super::{
+    basis::Basis,
     checker::{Call, Checker},
     limits,
 };
@@ -99,16 +100,23 @@ impl Checks {
         let mut pending = self.prepare(requester, CHECK, checks).await?.into_iter();
         let explains = checks.iter().any(|check| check.detail == Detail::Explanation);
         let actions: &[&str] = if explains { &[CHECK, EXPLAIN] } else { &[CHECK] };
-        let mut answers = Vec::with_capacity(checks.len());
-        let (served, lsn) = loop {
-            let slice = |call: Call<'_>| self.decide_slice(call, &mut pending, &mut answers);
-            let (served, lsn) = self.look(requester, actions, slice)?;
+        let (mut answers, mut awaited_lsn) = (Vec::with_capacity(checks.len()), 0);
+        let served = loop {
+            let slice = |call: Call<'_>| {
+                // The last slice's token must cover the earlier slices too.
+                if awaited_lsn > 0 {
+                    call.basis.is_unknown();
+                }
+                self.decide_slice(call, &mut pending, &mut answers);
+            };
+            let (served, lsn) = self.look_at_basis(requester, actions, slice)?;
+            awaited_lsn = lsn;
             if served.is_err() || pending.len() == 0 {
-                break (served, lsn);
+                break served;
             }
             tokio::task::yield_now().await;
         };
-        self.core.durable(lsn).await?;
+        self.core.durable(awaited_lsn).await?;
         let Served { value: (), consistency_token, staleness_ms } = served?;
         for equal in answers.chunk_by(|one, next| one.verdict() == next.verdict()) {
             let result = Outcome { result: equal[0].verdict_name() };
@@ -193,7 +201,7 @@ impl Checks {
         Ok(self.authenticator.rate_limits.admit_checks(caller, count)?)
     }
 
-    /// Waits for the checks' tokens. They may cover the requester's own permission.
+    /// Waits until the checks' tokens are durable here. They may cover the requester's own permission.
     async fn reach(&self, checks: &[Check]) -> Result<(), Refusal> {
         let mut reached = "";
         for Check { consistency_token, wait_ms, .. } in checks {
@@ -202,7 +210,7 @@ impl Checks {
                     0 => WAIT,
                     ms => Duration::from_millis(u64::from(*ms)).min(WAIT_MAX),
                 };
-                self.core.reached(consistency_token, limit).await?;
+                self.core.reached_on_disk(consistency_token, limit).await?;
                 reached = consistency_token;
             }
         }
@@ -221,7 +229,11 @@ impl Checks {
             if known.is_none() || check.resource_policy.is_some() {
                 // Only an authorized requester may cause the slow steps.
                 if !std::mem::replace(&mut is_authorized, true) {
-                    self.read(requester, permission, |_| ()).await?;
+                    let (served, lsn) = self.look_at_basis(requester, &[permission], |_| ())?;
+                    if served.is_err() {
+                        self.core.durable(lsn).await?;
+                    }
+                    served?;
                 }
                 tokio::task::consume_budget().await;
             }
@@ -243,17 +255,37 @@ impl Checks {
         actions: &[&str],
         read: impl FnOnce(Call<'_>) -> T,
     ) -> Result<(Result<Served<T>, Refusal>, u64), Refusal> {
-        let (result, seen) = self.core.look_to_answer(|node| {
-            let staleness_ms = self.core.check_freshness(node)?;
-            let call = Call { node, requester, now: clock::wall() };
-            for action in actions {
-                self.checker.authorize(call, action, &self.cluster_arn)?;
-            }
-            Ok((read(call), staleness_ms))
-        })?;
-        let served =
-            |(value, staleness_ms)| Served { value, consistency_token: seen.token, staleness_ms };
-        Ok((result.map(served), seen.lsn))
+        self.look_at_basis(requester, actions, |call| {
+            call.basis.is_unknown();
+            read(call)
+        })
+    }
+
+    /// As [`Self::look`], for a `read` that reports its inputs to the call's [`Basis`].
+    fn look_at_basis<T>(
+        &self,
+        requester: &Requester,
+        actions: &[&str],
+        read: impl FnOnce(Call<'_>) -> T,
+    ) -> Result<(Result<Served<T>, Refusal>, u64), Refusal> {
+        self.core.peek(|node| {
+            self.core.check_serving(node)?;
+            let basis = &Basis::new(node);
+            let served = || {
+                let staleness_ms = self.core.check_freshness(node)?;
+                let call = Call { node, requester, now: clock::wall(), basis };
+                for action in actions {
+                    self.checker.authorize(call, action, &self.cluster_arn)?;
+                }
+                let value = read(call);
+                let consistency_token =
+                    if basis.is_durable() { node.durable_token() } else { node.token() };
+                Ok(Served { value, consistency_token, staleness_ms })
+            };
+            let served = served();
+            let lsn = if served.is_ok() && basis.is_durable() { 0 } else { node.applied_lsn() };
+            Ok((served, lsn))
+        })?
     }
 
     fn decide_slice<'a>(
@@ -267,7 +299,11 @@ impl Checks {
             let answer = subject.identify(call, check, |subject| {
                 self.checker.decide(call, subject, check, resource_policy.as_ref())
             });
-            answers.push(answer.unwrap_or_else(Answer::unidentified));
+            let answer = answer.unwrap_or_else(Answer::unidentified);
+            if matches!(answer.decided, Decided::Unidentified(_) | Decided::Explanation(_)) {
+                call.basis.is_unknown();
+            }
+            answers.push(answer);
             // Reading the clock costs a tenth of a cached decision.
             if answers.len().is_multiple_of(4) && Instant::now() >= end {
                 break;

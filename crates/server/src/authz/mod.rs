@@ -1,5 +1,6 @@
 //! Authorization checks, independent of the protocol that carries them.
 
+mod basis;
 pub mod check;
 pub mod checker;
 pub mod checks;

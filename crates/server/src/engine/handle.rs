@@ -272,14 +272,15 @@ impl Core {
     /// # Errors
     /// When the node is stopping: it may never be.
     pub async fn durable(&self, lsn: u64) -> Result<(), Stopping> {
-        let mut progress = self.shared.progress.subscribe();
-        if progress.borrow().durable_lsn < lsn {
-            self.shared.read_lsn.send_if_modified(|read| {
-                let is_news = *read < lsn;
-                *read = lsn.max(*read);
-                is_news
-            });
+        if lsn == 0 || self.shared.progress.borrow().durable_lsn >= lsn {
+            return Ok(());
         }
+        let mut progress = self.shared.progress.subscribe();
+        self.shared.read_lsn.send_if_modified(|read| {
+            let is_news = *read < lsn;
+            *read = lsn.max(*read);
+            is_news
+        });
         let waited = progress.wait_for(|progress| progress.ended || progress.durable_lsn >= lsn);
         let durable = waited.await.map_err(|_| Stopping)?.durable_lsn >= lsn;
         durable.then_some(()).ok_or(Stopping)

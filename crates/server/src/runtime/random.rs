@@ -33,9 +33,11 @@ fn format_uuid(bytes: [u8; 16]) -> String {
     let bits = u128::from_be_bytes(bytes);
     let bits = bits & !(0xf << 76) | 4 << 76;
     let bits = bits & !(0b11 << 62) | 0b10 << 62;
-    let hex = format!("{bits:032x}");
-    let part = |from: usize, to: usize| hex.get(from..to).unwrap_or_default();
-    [part(0, 8), part(8, 12), part(12, 16), part(16, 20), part(20, 32)].join("-")
+    let mut text = String::with_capacity(36);
+    for (at, digit) in data_encoding::HEXLOWER.encode(&bits.to_be_bytes()).chars().enumerate() {
+        text.extend([8, 12, 16, 20].contains(&at).then_some('-').into_iter().chain([digit]));
+    }
+    text
 }
 
 #[cfg(test)]

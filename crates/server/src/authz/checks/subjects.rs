@@ -34,6 +34,10 @@ impl Resolved<'_> {
         check: &Check,
         decide: impl FnOnce(Identified<'_>) -> T,
     ) -> Result<T, ApiError> {
+        // Other users' names and directory profiles decide which user these two mean.
+        if matches!(self, Self::Token(_) | Self::SignedIn(_)) {
+            call.basis.is_unknown();
+        }
         Ok(match self {
             Self::Given(subject) => decide(subject),
             Self::Holder(caller) => decide(Identified::Credential(&caller)),
@@ -69,7 +73,8 @@ impl Checks {
             Subject::Verified(caller) => Resolved::Given(Identified::Credential(caller)),
             Subject::SignedIn(key) => Resolved::SignedIn(key),
             Subject::Bearer(token) if is_jwt(token.expose()) => {
-                let (tokens, account) = (self.tokens.as_ref()?, requester.account()?);
+                let (tokens, account) =
+                    (self.tokens.as_ref()?, self.checker.account_of(requester)?);
                 Resolved::Token(tokens.known(account, token.expose(), &check.action)?)
             }
             Subject::Bearer(_) | Subject::Signed(_) => return None,
@@ -90,12 +95,15 @@ impl Checks {
                 .await
                 .map(holder)
                 .map_err(Into::into),
-            Subject::Bearer(token) => match self.tokens.as_ref().zip(requester.account()) {
-                Some((tokens, account)) => {
-                    tokens.verify(account, token.expose(), &check.action).await.map(Resolved::Token)
+            Subject::Bearer(token) => {
+                match self.tokens.as_ref().zip(self.checker.account_of(requester)) {
+                    Some((tokens, account)) => tokens
+                        .verify(account, token.expose(), &check.action)
+                        .await
+                        .map(Resolved::Token),
+                    None => Err(no_rule()),
                 }
-                None => Err(no_rule()),
-            },
+            }
             Subject::Named(_) | Subject::Verified(_) | Subject::SignedIn(_) => {
                 self.known_subject(requester, check).ok_or_else(no_rule)
             }

@@ -13,11 +13,34 @@ impl Core {
     /// # Errors
     /// When a token is invalid or covers lost writes, or the writes do not arrive within `limit`.
     pub async fn reached(&self, tokens: &str, limit: Duration) -> Result<(), NotReached> {
+        self.reached_vector(&self.peek(|node| node.open_token(tokens))??, limit).await
+    }
+
+    /// As [`Self::reached`], and then waits until those writes are durable.
+    pub(crate) async fn reached_on_disk(
+        &self,
+        tokens: &str,
+        limit: Duration,
+    ) -> Result<(), NotReached> {
         let target = self.peek(|node| node.open_token(tokens))??;
+        let lacking =
+            |node: &Node| (!dominates(node.durable(), &target)).then(|| node.applied_lsn());
+        if self.peek(lacking)?.is_some() {
+            self.reached_vector(&target, limit).await?;
+            self.durable(self.peek(lacking)?.unwrap_or_default()).await?;
+        }
+        Ok(())
+    }
+
+    async fn reached_vector(
+        &self,
+        target: &VersionVector,
+        limit: Duration,
+    ) -> Result<(), NotReached> {
         tokio::select! {
             biased;
-            covered = self.covers(&target, limit) => covered,
-            Some(lost) = self.lost(&target) => Err(lost.into()),
+            covered = self.covers(target, limit) => covered,
+            Some(lost) = self.lost(target) => Err(lost.into()),
         }
     }
 
