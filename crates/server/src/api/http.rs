@@ -11,6 +11,7 @@ use super::{
     aws::{self, AwsHttp},
     checks::{self, ChecksHttp},
     console::Console,
+    edge::request::not_found,
     gateways::{GatewaysHttp, Protocol},
     listener::{Client, Handler},
     scim::ScimHttp,
@@ -32,6 +33,20 @@ pub(crate) struct Routes {
     pub(crate) scim: ScimHttp,
     pub(crate) checks: ChecksHttp,
     pub(crate) gateways: GatewaysHttp,
+}
+
+/// The routes of the Unix socket: checks and gateways. The socket has no TLS and hides its clients'
+/// addresses, so it serves neither the AWS API nor the console.
+pub(crate) struct CheckRoutes(pub(crate) Arc<Routes>);
+
+impl Handler for CheckRoutes {
+    async fn handle(&self, client: Client, request: Request<Incoming>) -> Response<Full<Bytes>> {
+        let path = request.uri().path();
+        if path.starts_with(checks::PREFIX) || Protocol::at(path).is_some() {
+            return self.0.handle(client, request).await;
+        }
+        checks::refuse(&not_found("This socket serves only checks: see /v1/openapi.json"))
+    }
 }
 
 impl Handler for Routes {

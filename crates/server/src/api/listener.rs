@@ -8,6 +8,7 @@
 //! **Must not know:** what is asked.
 
 mod connection;
+mod port;
 mod proxies;
 mod streamed;
 
@@ -21,13 +22,13 @@ use rpc::{
     bodies::BodyLimits,
     shares::{Share, Shares},
 };
-use socket2::SockRef;
 use tokio::{
-    net::{TcpListener, TcpStream},
+    net::TcpListener,
     sync::{Notify, OwnedSemaphorePermit, Semaphore},
     task::JoinSet,
 };
 
+pub(crate) use self::port::{Port, UnixPort};
 pub(crate) use self::proxies::FORWARDED_FOR;
 pub use self::proxies::Proxies;
 pub(crate) use self::streamed::StreamedBody;
@@ -150,6 +151,18 @@ pub async fn serve_over(
     handler: Arc<impl Handler>,
     limits: Limits,
     open: Count,
+    stop: Stop,
+) {
+    serve_port(transport, listener, handler, limits, open, stop).await;
+}
+
+/// As [`serve_over`], for any kind of socket.
+pub(crate) async fn serve_port(
+    transport: Transport,
+    listener: impl Port,
+    handler: Arc<impl Handler>,
+    limits: Limits,
+    open: Count,
     mut stop: Stop,
 ) {
     let shared = Arc::new(Shared { handler, limits, transport, crowded: Notify::new() });
@@ -204,27 +217,17 @@ pub async fn serve_over(
 }
 
 /// Returns the next connection, or `None` if its address is at its cap.
-async fn accept(
-    listener: &TcpListener,
+async fn accept<P: Port>(
+    listener: &P,
     permits: &Arc<Semaphore>,
     shares: &Arc<Shares>,
     shared: &Shared<impl Handler>,
-) -> std::io::Result<Option<(TcpStream, Client)>> {
+) -> std::io::Result<Option<(P::Stream, Client)>> {
     let permit = Arc::clone(permits).acquire_owned().await.expect("it is never closed");
-    let (stream, mut address) = listener.accept().await?;
-    // A listener on `[::]` sees IPv4 clients as mapped addresses, which no IPv4 network contains.
-    address.set_ip(address.ip().to_canonical());
+    let (stream, address) = listener.next(shared.limits.answer_within).await?;
     let mut share = shares.none(address.ip());
     if !shared.transport.proxies.trusts(address.ip()) && !share.grow(1) {
         return Ok(None);
-    }
-    let set_up = stream.set_nodelay(true).and_then(|()| {
-        // Else whoever reads nothing keeps a connection for as long as the kernel asks for room.
-        SockRef::from(&stream).set_tcp_user_timeout(Some(shared.limits.answer_within))
-    });
-    if let Err(error) = set_up {
-        // The client has gone already: serving it will find out.
-        tracing::debug!(%error, "a connection is gone before it is served");
     }
     let (connection, place) = ((address, false), Arc::new((permit, share)));
     Ok(Some((stream, Client { address, secure: false, connection, _place: place })))

@@ -5,14 +5,17 @@
 //! the process exits with an error.
 
 mod background;
+#[doc(hidden)]
+pub mod embedded;
 mod error;
+mod host;
 mod last_copy;
 mod listeners;
 mod probes;
 mod services;
 mod upkeep;
 
-use std::{pin::pin, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use futures_util::future::LocalBoxFuture;
 use node::Node;
@@ -23,6 +26,7 @@ use wire::v1::{self, control_command::Command};
 
 pub use self::error::ServerError;
 use self::{
+    host::Host,
     listeners::Listeners,
     probes::{Phase, Probes},
     services::Started,
@@ -31,6 +35,7 @@ use crate::{
     api::grpc::discovery::serve_empty,
     audit,
     authn::federation::Federation,
+    authz::checks::Checks,
     cluster::{
         Cluster,
         bootstrap::{self, BootstrapError, Ready, seeded},
@@ -44,13 +49,15 @@ use crate::{
     engine::{
         data_dir::{self, LocalNode, reset},
         feed::Saved,
-        handle,
+        handle::{self, Core},
+        huge_pages,
         snapshots::{self, Preloaded},
         starts,
     },
     runtime::{
         clock::{self, Clock},
-        panics, shutdown,
+        panics::{self, Panics},
+        shutdown,
     },
 };
 
@@ -71,26 +78,40 @@ pub fn run_boxed(config: Config) -> LocalBoxFuture<'static, Result<(), ServerErr
 pub async fn run(config: Config) -> Result<(), ServerError> {
     let mut interrupt = signal(SignalKind::interrupt()).map_err(ServerError::Signal)?;
     let mut terminate = signal(SignalKind::terminate()).map_err(ServerError::Signal)?;
+    let signal = async {
+        tokio::select! {
+            _ = interrupt.recv() => {}
+            _ = terminate.recv() => {}
+        }
+    };
+    run_until(config, Host::Process, Box::pin(signal), Box::new(|_, _| ())).await
+}
+
+/// Receives the node's handle and its decision path, once its tasks run.
+type OnStart = Box<dyn FnOnce(Core, Arc<Checks>)>;
+
+/// Runs a node until `signal` completes.
+async fn run_until(
+    config: Config,
+    host: Host,
+    mut signal: LocalBoxFuture<'_, ()>,
+    on_start: OnStart,
+) -> Result<(), ServerError> {
     let discovery = seeded::discovery(&config)?;
     if discovery.is_none() {
         bootstrap::check(&config)?;
     }
     let federation = Federation::new(&config.web_identity)?;
     services::check_files(&config)?;
-    let (listeners, probes) = Listeners::bind(&config).await?;
-    let mut signal = pin!(async {
-        tokio::select! {
-            _ = interrupt.recv() => {}
-            _ = terminate.recv() => {}
-        }
-    });
+    let (listeners, probes) = Listeners::bind(&config, host).await?;
     let opened = tokio::select! {
         opened = open(&config, discovery.as_ref(), &listeners) => Some(opened?),
         () = &mut signal => None,
     };
     let result = match opened {
         Some(opened) => {
-            serve(&config, opened, (listeners, federation, discovery), &probes, signal).await
+            serve(&config, opened, (listeners, federation, discovery), &probes, (signal, on_start))
+                .await
         }
         None => {
             tracing::info!("the node stops during start-up");
@@ -141,14 +162,15 @@ async fn serve(
     (ready, mut node, changes): (Ready, Node, Saved),
     (listeners, federation, discovery): (Listeners, Federation, Option<Arc<Discovery>>),
     probes: &Probes,
-    signal: impl Future<Output = ()>,
+    (signal, on_start): (LocalBoxFuture<'_, ()>, OnStart),
 ) -> Result<(), ServerError> {
     let Ready { home, store, ahead: _, kek, init } = ready;
     let metrics = probes.metrics.clone();
     prepare_node(&mut node, config)?;
     let (core, task) =
         handle::with_feed(node, store.handle(), metrics.clone(), Clock::start(), changes);
-    let mut panics = panics::watch();
+    let owns_process = listeners.host == Host::Process;
+    let mut panics = if owns_process { panics::watch() } else { Panics::unwatched() };
     let mut core_task = tokio::spawn(task.run());
     let control = Arc::new(start_raft(config, &home, store.handle()).await?);
     become_member(config, &home, &control, init).await?;
@@ -163,6 +185,9 @@ async fn serve(
     let renewer = Renewer::start(&cluster, kek.clone(), discovery.clone()).await;
     let (stopper, stop) = shutdown::pair();
     let mut tasks = background::spawn(&cluster, kek.clone(), config, &store.handle(), &stop);
+    if owns_process {
+        tasks.spawn("pages", background::done(huge_pages::choose(core.clone(), stop.clone())));
+    }
     tasks.spawn("certificate renewal", background::done(renewer.run(stop.clone())));
     let running =
         Phase::Running { cluster: cluster.clone(), audit: audit.clone(), store: store.handle() };
@@ -178,6 +203,7 @@ async fn serve(
     probes.enter(running);
     trail.keep(&mut tasks, &stop);
     upkeep::spawn(&mut tasks, &cluster, audit.clone(), config, &stop);
+    on_start(core.clone(), clients.checks.clone());
     let mut core_ended = None;
     let ended = tokio::select! {
         () = signal => Ok(()),

@@ -56,6 +56,10 @@ pub struct Flags {
     /// The listen address of `/livez`, `/readyz` and `/metrics`. It has no authentication.
     #[arg(long, env = "WRIT_LISTEN_OPS")]
     pub listen_ops: Option<SocketAddr>,
+    /// The path of a Unix socket that also serves checks, plans, waits and changes. The node's user
+    /// and group can connect.
+    #[arg(long, env = "WRIT_LISTEN_UNIX")]
+    pub listen_unix: Option<PathBuf>,
     /// A PEM file with the certificate chain. With it, the node serves the IAM and STS APIs over
     /// TLS only. The node reloads the certificate and key when they change.
     #[arg(long, env = "WRIT_TLS_CERT")]
@@ -222,6 +226,7 @@ impl Config {
         set(&mut self.listen.aws, flags.listen_aws);
         set(&mut self.listen.grpc, flags.listen_grpc);
         set(&mut self.listen.ops, flags.listen_ops);
+        self.listen.unix = flags.listen_unix.or(self.listen.unix.take());
         if !flags.trusted_proxies.is_empty() {
             self.trusted_proxies = flags.trusted_proxies;
         }

@@ -114,12 +114,14 @@ pub struct Listen {
     pub grpc: SocketAddr,
     /// `/livez`, `/readyz`, `/metrics`, HTTP; not for the public.
     pub ops: SocketAddr,
+    /// A Unix socket for checks.
+    pub unix: Option<PathBuf>,
 }
 
 impl Default for Listen {
     fn default() -> Self {
         let local = |port| SocketAddr::from(([127, 0, 0, 1], port));
-        Self { aws: local(7400), grpc: local(7401), ops: local(7402) }
+        Self { aws: local(7400), grpc: local(7401), ops: local(7402), unix: None }
     }
 }
 

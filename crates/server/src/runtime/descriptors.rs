@@ -33,6 +33,11 @@ pub fn raise_limit() -> u64 {
     if raised.is_ok() { wanted } else { current }
 }
 
+/// Returns the descriptors that a node inside an application may use: a quarter of the limit.
+pub(crate) fn share_of_limit() -> u64 {
+    (getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX) / 4).max(LIMIT_MIN)
+}
+
 impl Budget {
     /// Reserves a quarter of `limit`, at least 128, and divides the rest.
     /// Returns `None` below [`LIMIT_MIN`].

@@ -22,6 +22,11 @@ pub fn watch() -> Panics {
 }
 
 impl Panics {
+    /// Reports no panic, and installs no hook.
+    pub(crate) fn unwatched() -> Self {
+        Self(watch::channel(false).1)
+    }
+
     /// Returns after the first panic. May be dropped and called again.
     pub async fn any(&mut self) {
         if self.0.wait_for(|panicked| *panicked).await.is_err() {

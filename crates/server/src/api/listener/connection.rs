@@ -17,7 +17,6 @@ use hyper::{body::Incoming, server::conn::http1, service::service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio::{
     io::{AsyncRead, AsyncWrite, AsyncWriteExt as _, ReadBuf},
-    net::TcpStream,
     time::{sleep, timeout},
 };
 
@@ -40,7 +39,7 @@ enum Activity {
 }
 
 pub(super) async fn serve(
-    stream: TcpStream,
+    stream: impl AsyncRead + AsyncWrite + Unpin,
     client: Client,
     shared: Arc<Shared<impl Handler>>,
     mut stop: Stop,

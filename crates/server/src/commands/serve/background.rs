@@ -19,7 +19,7 @@ use crate::{
     commands::dev::switch,
     config::{Config, Role},
     crypto::kek::Keks,
-    engine::{huge_pages, last_contact, scrub, snapshots},
+    engine::{last_contact, scrub, snapshots},
     runtime::{shutdown::Stop, supervisor::Supervisor},
 };
 
@@ -84,7 +84,6 @@ pub(super) fn spawn(
         snapshots::take(cluster.core.clone(), store.clone(), config.snapshots, stop.clone());
     tasks.spawn("snapshots", async { taken.await.map_err(|_damaged| ServerError::Memory) });
     tasks.spawn("journal of changes", done(cluster.core.feed().clone().keep(stop.clone())));
-    tasks.spawn("pages", done(huge_pages::choose(cluster.core.clone(), stop.clone())));
     let every = Duration::from_secs(config.snapshots.check_every_s);
     let scrubbed = scrub::scrub(cluster.core.clone(), store.clone(), every, stop.clone());
     tasks.spawn("scrub", done(scrubbed));

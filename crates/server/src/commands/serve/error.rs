@@ -19,6 +19,9 @@ pub enum ServerError {
     /// A port.
     #[error("cannot listen on {0}: {1}")]
     Listen(std::net::SocketAddr, std::io::Error),
+    /// The Unix socket.
+    #[error("cannot listen on `{}`: {}", .0.display(), .1)]
+    ListenUnix(std::path::PathBuf, std::io::Error),
     /// The decision log's file.
     #[error("cannot open the decision log `{}`: {}", .0.display(), .1)]
     DecisionLog(std::path::PathBuf, std::io::Error),

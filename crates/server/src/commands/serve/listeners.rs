@@ -2,13 +2,14 @@
 
 use std::{sync::Arc, time::Duration};
 
+use futures_util::future::{FutureExt as _, OptionFuture, join};
 use tokio::{
     net::TcpListener,
     task::{JoinError, JoinHandle},
 };
 
 use super::{
-    ServerError,
+    Host, ServerError,
     background::done,
     probes::Probes,
     services::{Services, Started},
@@ -16,9 +17,11 @@ use super::{
 use crate::{
     api::{
         grpc::router,
-        listener::{self, Limits, Proxies, Transport},
+        http::CheckRoutes,
+        listener::{self, Limits, Proxies, Transport, UnixPort},
     },
     authn::federation::Federation,
+    authz::checks::Checks,
     config::Config,
     crypto::server_certificate::ServerCertificate,
     engine::handle::Core,
@@ -34,15 +37,20 @@ use crate::{
 const GRACE: Duration = Duration::from_secs(3);
 
 pub(super) struct Listeners {
-    aws: TcpListener,
+    aws: Option<TcpListener>,
+    unix: Option<UnixPort>,
     grpc: TcpListener,
     budget: Budget,
     transport: Transport,
+    pub(super) host: Host,
 }
 
 impl Listeners {
-    pub(super) async fn bind(config: &Config) -> Result<(Self, Probes), ServerError> {
-        let limit = descriptors::raise_limit();
+    pub(super) async fn bind(config: &Config, host: Host) -> Result<(Self, Probes), ServerError> {
+        let (limit, has_http, has_ops) = match host {
+            Host::Process => (descriptors::raise_limit(), true, true),
+            Host::Application { has_ops, .. } => (descriptors::share_of_limit(), false, has_ops),
+        };
         let budget = Budget::of(limit).ok_or(ServerError::Descriptors(limit))?;
         tracing::info!(open_files = limit, caps = ?budget, "set the connection caps");
         let files = config.tls.cert.as_ref().zip(config.tls.key.as_ref());
@@ -53,9 +61,15 @@ impl Listeners {
             TcpListener::bind(address).await.map_err(|error| ServerError::Listen(address, error))
         };
         let listen = &config.listen;
-        let (aws, grpc) = (bind(listen.aws).await?, bind(listen.grpc).await?);
-        let probes = Probes::start(bind(listen.ops).await?, http_limits(config, budget.ops));
-        Ok((Self { aws, grpc, budget, transport }, probes))
+        let aws = if has_http { Some(bind(listen.aws).await?) } else { None };
+        let grpc = bind(listen.grpc).await?;
+        let ops = if has_ops { Some(bind(listen.ops).await?) } else { None };
+        let unix = listen.unix.as_ref().map(|path| {
+            UnixPort::bind(path).map_err(|error| ServerError::ListenUnix(path.clone(), error))
+        });
+        let unix = unix.transpose()?;
+        let probes = Probes::start(ops, http_limits(config, budget.ops), host);
+        Ok((Self { aws, unix, grpc, budget, transport, host }, probes))
     }
 
     /// Returns a second handle on the gRPC port, for use before the node runs.
@@ -71,8 +85,10 @@ impl Listeners {
         config: &Config,
         stop: &Stop,
     ) -> Clients {
-        let limits = http_limits(config, self.budget.aws);
-        let services = Services::start(tasks, started, federation, config, limits, stop);
+        // The port and the socket share the HTTP listener's descriptors.
+        let limits = http_limits(config, self.budget.aws / (1 + usize::from(self.unix.is_some())));
+        let services =
+            Services::start(tasks, started, federation, (config, self.host), limits, stop);
         let console = services.console(config, limits);
         let router = services.grpc(config, console.clone(), self.transport.certificate.clone());
         let grpc = router::serve(self.grpc, router, self.budget.grpc, stop.clone());
@@ -82,16 +98,26 @@ impl Listeners {
             tasks.spawn("TLS certificate", done(certificate.watch(stop.clone())));
         }
         let connections = &services.started.metrics.connections;
-        let open = connections.get_or_create_owned(&Listener { listener: "aws" });
+        let open = |listener| connections.get_or_create_owned(&Listener { listener });
         let routes = Arc::new(services.http(limits, console));
         let (stopper, stop) = shutdown::pair();
-        let aws = listener::serve_over(self.transport, self.aws, routes, limits, open, stop);
-        Clients { stopper, task: tokio::spawn(aws) }
+        let unix = self.unix.map(|port| {
+            let transport = Transport { certificate: None, proxies: Proxies::of(config) };
+            let limits = Limits { address_connections_max: limits.connections_max, ..limits };
+            let routes = Arc::new(CheckRoutes(routes.clone()));
+            listener::serve_port(transport, port, routes, limits, open("unix"), stop.clone())
+        });
+        let aws = self.aws.map(|port| {
+            listener::serve_over(self.transport, port, routes, limits, open("aws"), stop)
+        });
+        let both = join(OptionFuture::from(aws), OptionFuture::from(unix));
+        Clients { checks: services.checks.clone(), stopper, task: tokio::spawn(both.map(drop)) }
     }
 }
 
-/// The running AWS listener. It stops first, because its calls need replication and Raft.
+/// The running HTTP listeners. They stop first, because their calls need replication and Raft.
 pub(super) struct Clients {
+    pub(super) checks: Arc<Checks>,
     stopper: Stopper,
     task: JoinHandle<()>,
 }

@@ -11,6 +11,7 @@ use tokio::{
     task::{JoinError, JoinHandle},
 };
 
+use super::Host;
 use crate::{
     api::{
         listener::{self, Limits},
@@ -39,10 +40,11 @@ pub(super) struct Probes {
     phase: watch::Sender<Phase>,
     stopper: Stopper,
     task: JoinHandle<()>,
+    host: Host,
 }
 
 impl Probes {
-    pub(super) fn start(listener: TcpListener, limits: Limits) -> Self {
+    pub(super) fn start(listener: Option<TcpListener>, limits: Limits, host: Host) -> Self {
         let metrics = Arc::new(Metrics::default());
         let (phase, probed) = watch::channel(Phase::Starting);
         let (scraped, mut starting) = (probed.clone(), probed.clone());
@@ -57,17 +59,18 @@ impl Probes {
         let open = metrics.connections.get_or_create_owned(&Listener { listener: "ops" });
         let (stopper, stop) = shutdown::pair();
         let task = tokio::spawn(async move {
+            let Some(listener) = listener else { return };
             let mut served = std::pin::pin!(listener::serve(listener, ops, limits, open, stop));
             // A long replay, or a wait for the seeds, must not run into systemd's start timeout.
             while matches!(*starting.borrow_and_update(), Phase::Starting) {
-                notify(NotifyState::ExtendTimeoutUsec(EXTEND_BY_US));
+                notify(host, NotifyState::ExtendTimeoutUsec(EXTEND_BY_US));
                 if tokio::time::timeout(EXTEND_EVERY, &mut served).await.is_ok() {
                     return;
                 }
             }
             served.await;
         });
-        Self { metrics, phase, stopper, task }
+        Self { metrics, phase, stopper, task, host }
     }
 
     pub(super) fn enter(&self, phase: Phase) {
@@ -77,7 +80,7 @@ impl Probes {
             Phase::Stopping => NotifyState::Stopping,
         };
         self.phase.send_replace(phase);
-        notify(state);
+        notify(self.host, state);
     }
 
     pub(super) async fn stop(self) -> Result<(), JoinError> {
@@ -86,9 +89,11 @@ impl Probes {
     }
 }
 
-/// Does nothing unless systemd started the process.
-fn notify(state: NotifyState<'_>) {
-    if let Err(error) = sd_notify::notify(&[state]) {
+/// Does nothing unless systemd started the process for this node.
+fn notify(host: Host, state: NotifyState<'_>) {
+    if host == Host::Process
+        && let Err(error) = sd_notify::notify(&[state])
+    {
         tracing::warn!(%error, "cannot notify systemd");
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use store::StoreHandle;
 
-use super::{ServerError, background::done};
+use super::{Host, ServerError, background::done};
 use crate::{
     api::{
         aws::{AwsHttp, forward_lookup::ForwardedLookups},
@@ -62,7 +62,7 @@ pub(super) struct Services {
     keys: Arc<KeyUses>,
     callers: Arc<Callers>,
     dispatcher: Arc<Dispatcher>,
-    checks: Arc<Checks>,
+    pub(super) checks: Arc<Checks>,
     proxies: Arc<ProxyChecks>,
 }
 
@@ -72,7 +72,7 @@ impl Services {
         tasks: &mut Supervisor<ServerError>,
         started: Started,
         federation: Federation,
-        config: &Config,
+        (config, host): (&Config, Host),
         limits: Limits,
         stop: &Stop,
     ) -> Self {
@@ -104,7 +104,10 @@ impl Services {
             tasks.spawn("decision log", done(writer.run(stop.clone())));
             log
         });
-        let checker = Checker::new(cache, services).with_settings(&config.checks);
+        let mut checker = Checker::new(cache, services).with_settings(&config.checks);
+        if let Host::Application { account, .. } = host {
+            checker = checker.for_application(account);
+        }
         let checks = Checks::new(cluster, authenticator.clone(), checker, log);
         let checks = Arc::new(checks.with_tokens(tokens.clone()));
         let rules = RouteRules::new(&config.gateways, tokens.clone());

@@ -1,0 +1,18 @@
+//! The program in which a node runs.
+
+use model::AccountId;
+
+/// Decides which parts of the process a node may use.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Host {
+    /// The node owns the process.
+    Process,
+    /// An application embeds the node. The node leaves the signals, the panic hook, the limit on
+    /// open files, the page size and systemd alone, and has no HTTP listener.
+    Application {
+        /// The account that owns the application's resources.
+        account: AccountId,
+        /// True if the node serves `listen.ops`.
+        has_ops: bool,
+    },
+}
