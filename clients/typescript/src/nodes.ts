@@ -1,6 +1,7 @@
 /** Sends a request to one node after another, until one answers or the deadline passes. */
 
 import { CursorExpiredError, RefusedError, TokenRefusedError, UnavailableError } from "./errors.js";
+import { overSocket, type Reply, SOCKET } from "./socket.js";
 import type { ClientOptions } from "./types.js";
 
 export type Json = Record<string, unknown>;
@@ -17,11 +18,6 @@ export interface Call<T> {
   /** On the clock of `performance.now`. */
   deadline: number;
   signal?: AbortSignal;
-}
-
-interface Reply {
-  status: number;
-  text: string;
 }
 
 /** The second round covers a pooled connection that the node had closed. */
@@ -61,7 +57,7 @@ export class Nodes {
       if (left <= 0) break;
       const { ms, ...input } = attempt();
       try {
-        const response = await this.#send(node + path, input, Math.min(ms, left), signal);
+        const response = await this.#send(node, path, input, Math.min(ms, left), signal);
         const answer = this.#read(response, parse);
         const index = this.#endpoints.indexOf(node);
         // A late answer of a later node must not undo a failback.
@@ -97,7 +93,13 @@ export class Nodes {
     throw new UnavailableError(`${status} ${code}: ${message}`);
   }
 
-  async #send(url: string, input: Input, ms: number, signal?: AbortSignal): Promise<Reply> {
+  async #send(
+    node: string,
+    path: string,
+    input: Input,
+    ms: number,
+    signal?: AbortSignal,
+  ): Promise<Reply> {
     signal?.throwIfAborted();
     const body = "body" in input ? JSON.stringify(input.body) : undefined;
     const query = "query" in input ? `?${new URLSearchParams(input.query).toString()}` : "";
@@ -108,14 +110,15 @@ export class Nodes {
     const timer = setTimeout(stop, ms);
     signal?.addEventListener("abort", stop);
     try {
-      const response = await fetch(url + query, {
+      const outgoing = {
         method: body === undefined ? "GET" : "POST",
         headers: { authorization: `Bearer ${this.#apiKey}`, "content-type": "application/json" },
         body,
-        // The target of a redirect must not see the API key or a client's credential.
-        redirect: "manual",
         signal: abort.signal,
-      });
+      };
+      if (node.startsWith(SOCKET)) return await overSocket(node, path + query, outgoing);
+      // The target of a redirect must not see the API key or a client's credential.
+      const response = await fetch(node + path + query, { ...outgoing, redirect: "manual" });
       return { status: response.status, text: await response.text() };
     } catch (error) {
       signal?.throwIfAborted();
@@ -159,6 +162,7 @@ function cause(error: unknown): string {
 }
 
 function endpoint(text: string): string {
+  if (text.trim().startsWith(`${SOCKET}/`)) return text.trim();
   const url = URL.canParse(text) ? new URL(text) : undefined;
   if (!url || !/^https?:$/.test(url.protocol) || url.username || url.password || url.search) {
     throw new TypeError("an endpoint must be an http or https URL without a user or a query");

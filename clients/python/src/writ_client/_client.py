@@ -26,6 +26,7 @@ class Client:
 
     Args:
         endpoints: The URLs of the nodes, nearest first, as a list or separated by commas.
+            `unix:/PATH` names a node's Unix socket.
         api_key: The service's own key.
         timeout: The seconds that a call may take. Each node gets an equal share.
         failback: After a failover, the seconds between two tries of the first node.
@@ -42,7 +43,7 @@ class Client:
         tls: ssl.SSLContext | None = None,
     ) -> None:
         self._calls = Calls(Nodes(endpoints, api_key, timeout, failback))
-        self._http = httpx.Client(**_http_options(self._calls.nodes, tls))
+        self._http = httpx.Client(**_http_options(self._calls.nodes, tls, httpx.HTTPTransport))
 
     def check(self, *, consistency_token: str | None = None, **check: Unpack[Check]) -> Decision:
         """Decides one check."""
@@ -144,7 +145,8 @@ class AsyncClient:
         tls: ssl.SSLContext | None = None,
     ) -> None:
         self._calls = Calls(Nodes(endpoints, api_key, timeout, failback))
-        self._http = httpx.AsyncClient(**_http_options(self._calls.nodes, tls))
+        options = _http_options(self._calls.nodes, tls, httpx.AsyncHTTPTransport)
+        self._http = httpx.AsyncClient(**options)
 
     async def check(
         self, *, consistency_token: str | None = None, **check: Unpack[Check]
@@ -235,11 +237,16 @@ class AsyncClient:
         return TIMED_OUT
 
 
-def _http_options(nodes: Nodes, tls: ssl.SSLContext | None) -> dict[str, Any]:
+def _http_options(
+    nodes: Nodes,
+    tls: ssl.SSLContext | None,
+    transport: type[httpx.HTTPTransport] | type[httpx.AsyncHTTPTransport],
+) -> dict[str, Any]:
     """Neither a proxy from the environment nor the target of a redirect may see the API key."""
     return {
         "headers": nodes.headers(),
         "verify": tls or ssl.create_default_context(),
+        "mounts": {url: transport(uds=path) for url, path in nodes.sockets().items()},
         "trust_env": False,
         "follow_redirects": False,
     }

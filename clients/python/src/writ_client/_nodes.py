@@ -18,6 +18,8 @@ T = TypeVar("T")
 Method = Literal["GET", "POST"]
 # The second round covers a pooled connection that the node had closed.
 ROUNDS = 2
+# An endpoint with this prefix is the path of a Unix socket.
+SOCKET = "unix:"
 
 
 @dataclass(frozen=True)
@@ -43,6 +45,11 @@ class Nodes:
     ) -> None:
         listed = endpoints.split(",") if isinstance(endpoints, str) else endpoints
         self.endpoints = [_endpoint(one) for one in listed]
+        # httpx picks a transport by URL, so each socket gets a host name that never resolves.
+        self._urls = [
+            f"http://socket-{index}.invalid" if one.startswith(SOCKET) else one
+            for index, one in enumerate(self.endpoints)
+        ]
         self._api_key = api_key.strip()
         if not self.endpoints:
             raise ValueError("give at least one endpoint")
@@ -57,6 +64,11 @@ class Nodes:
         self._lock = threading.Lock()
         self._current = 0
         self._failback_at = 0.0
+
+    def sockets(self) -> dict[str, str]:
+        """Returns the path of each Unix socket, by its URL."""
+        pairs = zip(self._urls, self.endpoints, strict=True)
+        return {url: one.removeprefix(SOCKET) for url, one in pairs if one.startswith(SOCKET)}
 
     def headers(self) -> dict[str, str]:
         return {"Authorization": f"Bearer {self._api_key}", "Content-Type": "application/json"}
@@ -79,7 +91,7 @@ class Nodes:
                 break
             index = (first + turn) % count
             endpoint, (fields, seconds) = self.endpoints[index], attempt()
-            response = yield _attempt(method, endpoint + path, fields, min(seconds, left))
+            response = yield _attempt(method, self._urls[index] + path, fields, min(seconds, left))
             try:
                 answer = self._read(response, parse)
             except UnavailableError as failure:
@@ -136,6 +148,8 @@ def _attempt(method: Method, url: str, fields: Json, seconds: float) -> Attempt:
 
 
 def _endpoint(text: str) -> str:
+    if text.strip().startswith(f"{SOCKET}/"):
+        return text.strip()
     try:
         url = httpx.URL(text.strip())
     except httpx.InvalidURL:
