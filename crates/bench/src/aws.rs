@@ -5,26 +5,20 @@
 use std::time::SystemTime;
 
 use aws_api::sigv4::{API_SERVICES, HttpRequest, Scope, SignedRequest, SigningCredentials, sign};
-use bytes::Bytes;
-use http::{Request, StatusCode, header::HOST};
-use http_body_util::{BodyExt as _, Full};
-use hyper::client::conn::http1::{SendRequest, handshake};
-use hyper_util::rt::TokioIo;
-use model::Timestamp;
-use tokio::net::TcpStream;
+use model::{Secret, Timestamp};
 
 use crate::{
     cluster::{Key, Node},
     error::Error,
+    http1::{self, Connection, Reply},
 };
 
 const CONTENT_TYPE: &str = "application/x-www-form-urlencoded";
-const TOKEN_HEADER: &str = "x-writ-consistency-token";
 const SCOPE: Scope<'_> = Scope { region: "us-east-1", service: "iam" };
 
 /// One connection to one node.
 pub(crate) struct Aws {
-    sender: SendRequest<Full<Bytes>>,
+    connection: Connection,
     host: String,
     path: &'static str,
     key: Key,
@@ -34,7 +28,7 @@ impl Aws {
     /// Connects.
     pub(crate) async fn connect(node: &Node, key: &Key) -> Result<Self, Error> {
         let host = node.aws().to_owned();
-        Ok(Self { sender: open(&host).await?, host, path: "/", key: key.clone() })
+        Ok(Self { connection: Connection::open(&host).await?, host, path: "/", key: key.clone() })
     }
 
     /// Sends calls to a path prefix, such as `/~all/`.
@@ -45,26 +39,32 @@ impl Aws {
     /// One call with parameters that need no escaping, or are escaped. Returns the reply's token.
     pub(crate) async fn call(&mut self, action: &str, parameters: &str) -> Result<String, Error> {
         let body = format!("Action={action}&Version=2010-05-08&{parameters}");
-        let headers = signed(&self.host, self.path, &self.key, &body)?;
-        let mut request = Request::post(self.path);
-        for (name, value) in &headers {
-            request = request.header(name, value.as_slice());
+        self.send(SCOPE, &body).await?.token.ok_or(Error::NoToken)
+    }
+
+    /// Returns the key of a new role session, and its token.
+    pub(crate) async fn assume_role(
+        &mut self,
+        parameters: &str,
+    ) -> Result<(Key, Secret<String>), Error> {
+        let body = format!("Action=AssumeRole&Version=2011-06-15&{parameters}");
+        let reply = self.send(Scope { service: "sts", ..SCOPE }, &body).await?;
+        Ok((key_in(reply.body), Secret::new(element(reply.body, "SessionToken"))))
+    }
+
+    pub(crate) async fn create_access_key(&mut self, user: &str) -> Result<Key, Error> {
+        let body = format!("Action=CreateAccessKey&Version=2010-05-08&UserName={user}");
+        Ok(key_in(self.send(SCOPE, &body).await?.body))
+    }
+
+    async fn send(&mut self, scope: Scope<'_>, body: &str) -> Result<Reply<'_>, Error> {
+        let headers = signed((&self.host, self.path), scope, &self.key, body)?;
+        let headers = headers.iter().map(|(name, value)| (name.as_str(), value.as_slice()));
+        // A node closes a connection that stays idle, such as during another server's round.
+        if self.connection.is_closed() {
+            self.connection = Connection::open(&self.host).await?;
         }
-        let request = request.body(Full::new(Bytes::from(body)));
-        let request = request.expect("headers that were signed are headers");
-        // A node closes connections that nobody uses, as while a floor is measured.
-        if self.sender.ready().await.is_err() {
-            self.sender = open(&self.host).await?;
-        }
-        let reply = self.sender.send_request(request).await?;
-        let (parts, body) = reply.into_parts();
-        let body = body.collect().await?.to_bytes();
-        if parts.status != StatusCode::OK {
-            let body = String::from_utf8_lossy(&body).into_owned();
-            return Err(Error::Refused { status: parts.status.as_u16(), body });
-        }
-        let token = parts.headers.get(TOKEN_HEADER).and_then(|token| token.to_str().ok());
-        Ok(token.ok_or(Error::NoToken)?.to_owned())
+        self.connection.exchange(&http1::post(self.path, headers, body.as_bytes())).await
     }
 
     /// A write: gives a tag of a user a value.
@@ -78,10 +78,26 @@ impl Aws {
     }
 }
 
+fn key_in(xml: &[u8]) -> Key {
+    Key { id: element(xml, "AccessKeyId"), secret: Secret::new(element(xml, "SecretAccessKey")) }
+}
+
+/// Returns the text of an element that needs no escaping.
+fn element(xml: &[u8], name: &str) -> String {
+    let xml = String::from_utf8_lossy(xml);
+    let text = xml.split(&format!("<{name}>")).nth(1).unwrap_or_default();
+    text.split('<').next().unwrap_or_default().to_owned()
+}
+
 /// The headers of a call, its signature among them.
-fn signed(host: &str, path: &str, key: &Key, body: &str) -> Result<Vec<(String, Vec<u8>)>, Error> {
+fn signed(
+    (host, path): (&str, &str),
+    scope: Scope<'_>,
+    key: &Key,
+    body: &str,
+) -> Result<Vec<(String, Vec<u8>)>, Error> {
     let mut headers = vec![
-        (HOST.as_str().to_owned(), host.as_bytes().to_vec()),
+        ("host".to_owned(), host.as_bytes().to_vec()),
         ("content-type".to_owned(), CONTENT_TYPE.into()),
     ];
     let credentials = SigningCredentials {
@@ -90,7 +106,7 @@ fn signed(host: &str, path: &str, key: &Key, body: &str) -> Result<Vec<(String, 
         session_token: None,
     };
     let signature =
-        sign(&HttpRequest { path, ..request(&headers, body) }, credentials, SCOPE, now());
+        sign(&HttpRequest { path, ..request(&headers, body) }, credentials, scope, now());
     headers.extend(signature.map_err(Error::Sign)?);
     Ok(headers)
 }
@@ -109,7 +125,7 @@ impl SignatureCheck {
     const BODY: &str = "Action=GetUser&Version=2010-05-08&UserName=reader-1";
 
     pub(crate) fn new(key: &Key) -> Result<Self, Error> {
-        Ok(Self { headers: signed("127.0.0.1", "/", key, Self::BODY)?, key: key.clone() })
+        Ok(Self { headers: signed(("127.0.0.1", "/"), SCOPE, key, Self::BODY)?, key: key.clone() })
     }
 
     /// Takes the request apart, derives the signing key and compares.
@@ -120,17 +136,7 @@ impl SignatureCheck {
     }
 }
 
-pub(crate) async fn open(host: &str) -> Result<SendRequest<Full<Bytes>>, Error> {
-    let stream = TcpStream::connect(host).await;
-    let stream = stream.map_err(|error| Error::Io("connect to a node", error))?;
-    stream.set_nodelay(true).map_err(|error| Error::Io("set up a connection", error))?;
-    let (sender, connection) = handshake(TokioIo::new(stream)).await?;
-    // It ends with the sender; what breaks it is seen by the request that it breaks.
-    drop(tokio::spawn(connection));
-    Ok(sender)
-}
-
-fn now() -> Timestamp {
+pub(crate) fn now() -> Timestamp {
     let elapsed = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     Timestamp::from_secs(elapsed.as_secs())
 }

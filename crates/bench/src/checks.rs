@@ -1,31 +1,32 @@
-//! Authorization checks at a read replica, beside a server that decides nothing and beside Cerbos.
+//! Authorization checks at a read replica, beside nginx, OPA, Cerbos and a server that decides
+//! nothing.
 
-mod cerbos;
-mod client;
-mod data;
+pub(crate) mod client;
+pub(crate) mod data;
+mod embedded;
+mod peers;
+mod realistic;
 
-use std::time::{Duration, Instant};
+use std::{path::Path, time::Duration};
 
-use tokio::time::interval;
+use wire::v1::CheckRequest;
 
-use self::{
-    cerbos::Cerbos,
-    client::{Protocol, Target},
-};
+use self::client::{Client, Load, Prepared, Protocol, Target};
 use crate::{
     Setting,
     aws::Aws,
     cluster::Cluster,
+    contest::{Entry, alternate},
     error::Error,
-    floor::{BareHttp, BareServer},
-    load::{Latencies, closed_loop},
-    report::{Goal, Measured, Row},
+    floor,
+    load::{Latencies, paced},
+    report::Measured,
 };
 
 /// The principals that the rows ask about.
 pub(crate) const PRINCIPALS: u64 = 10_000;
-const HTTP: Load = Load { protocol: Protocol::Http, clients: 64, batch: 1, principals: PRINCIPALS };
-const BATCH: Load = Load { protocol: Protocol::Batch, clients: 8, batch: 64, ..HTTP };
+pub(crate) const HTTP: Load = Load { protocol: Protocol::Http, clients: 64, batch: 1 };
+pub(crate) const BATCH: Load = Load { protocol: Protocol::Batch, clients: 8, batch: 64 };
 const LOADS: [Load; 7] = [
     Load { protocol: Protocol::Unary, ..HTTP },
     Load { protocol: Protocol::SignedUnary, ..HTTP },
@@ -35,174 +36,183 @@ const LOADS: [Load; 7] = [
     Load { protocol: Protocol::Stream, ..BATCH },
     Load { protocol: Protocol::HttpBatch, ..BATCH },
 ];
+const CHECKS_DURING_WRITES_PER_SECOND: u32 = 12_000;
 const WRITES_PER_SECOND: u32 = 500;
 const WRITE_CLIENTS: u32 = 10;
+const METHOD: &str = "default checks, with statements, at the read replica; gRPC over TLS and \
+    plain HTTP/1.1, with an API key unless marked SigV4; 10,000 users, each with 100 statements \
+    through a group, of which one allows; `nothing` is a server that authenticates and decides \
+    nothing; one client thread; alternating rounds";
+
+/// One run.
+struct Run<'a> {
+    cluster: &'a Cluster,
+    setting: &'a Setting,
+    writ: Target,
+    checks: Vec<CheckRequest>,
+    measured: Measured,
+}
 
 /// Measures each protocol. With more than [`PRINCIPALS`], it then grows the account and compares.
 pub(crate) async fn measure(
     cluster: &Cluster,
     setting: &Setting,
     principals: u64,
+    managed_policies: Option<&Path>,
 ) -> Result<Measured, Error> {
-    let cerbos = Cerbos::install().await?;
     let api_key = data::create_policies(cluster).await?;
     data::create_users(cluster, 0..PRINCIPALS).await?;
-    let (writ, length) = (Target::replica(cluster, &api_key), setting.row);
-    let (grpc, http) = (BareServer::start()?, BareHttp::start().await?);
-    let bare = Target {
-        grpc: grpc.address.clone(),
-        ca_pem: grpc.ca_pem.clone(),
-        http: http.address.clone(),
-        ..writ.clone()
-    };
-    warm_up(cluster, &writ, PRINCIPALS).await?;
-    let (mut floor, mut rows) = (Vec::new(), Vec::new());
-    for load in LOADS {
-        let nothing = load.row("nothing", &bare, length).await?;
-        let row = load.row("checks", &writ, length).await?;
-        rows.push(row.rate_against(&nothing).p50_against(nothing.p50_us()));
-        floor.push(nothing);
+    let writ = Target::of(cluster, cluster.replica(), &api_key);
+    let checks = data::checks(&cluster.account_id, PRINCIPALS);
+    warm_up(cluster, &writ, &checks).await?;
+    let measured = Measured { method: METHOD, floor: Vec::new(), rows: Vec::new() };
+    let mut run = Run { cluster, setting, writ, checks, measured };
+    run.protocols().await?;
+    if setting.selects("peers") {
+        run.peers().await?;
     }
-    grpc.stop().await?;
-    let peer = cerbos.start(&setting.place).await?;
-    let target = Target { http: peer.address.clone(), ..writ.clone() };
-    let served = Load { protocol: Protocol::Cerbos, ..HTTP }.row("peer", &target, length).await?;
-    drop(peer);
-    let full = HTTP.run(&writ, length).await?;
-    rows.push(Row::new("checks, HTTP, against Cerbos", &full).rate_against(&served));
-    floor.push(served);
-    rows.extend(half_load(cluster, &writ, full.per_second() / 2.0, length).await?);
+    if setting.selects("during writes") {
+        run.during_writes().await?;
+    }
+    if setting.selects("conditions and sessions") {
+        run.realistic(managed_policies).await?;
+    }
     if principals > PRINCIPALS {
-        rows.extend(grown(cluster, &writ, principals, length).await?);
+        run.grown(principals).await?;
     }
-    Ok(Measured {
-        method: "default checks, with statements, at the read replica; one connection a client, \
-                 gRPC over TLS and plain HTTP/1.1, with an API key unless marked SigV4; 10,000 \
-                 users, each with 100 statements through a group, of which one allows; against a \
-                 server in the client's process that authenticates and decides nothing",
-        floor,
-        rows,
-    })
+    // This part comes last, because its stopped replica would block waits.
+    if setting.selects("embedded") {
+        run.embedded().await?;
+    }
+    Ok(run.measured)
 }
 
-/// Asks about each principal once, and waits until the cluster has recorded these first uses.
-async fn warm_up(cluster: &Cluster, writ: &Target, principals: u64) -> Result<(), Error> {
-    let mut client = writ.connect(Load { principals, ..BATCH }, 0).await?;
-    for _ in 0..principals.div_ceil(BATCH.batch.into()) {
-        client.call().await?;
-    }
-    cluster.agree().await
-}
-
-/// Sends `rate` checks a second while writes to the same users replicate in.
-async fn half_load(
+/// Asks each check once, and waits until the cluster has recorded these first uses.
+pub(crate) async fn warm_up(
     cluster: &Cluster,
     writ: &Target,
-    rate: f64,
-    length: Duration,
-) -> Result<[Row; 2], Error> {
-    let (mut writers, mut clients) = (Vec::new(), Vec::new());
-    let write_pause = Duration::from_secs(1) * WRITE_CLIENTS / WRITES_PER_SECOND;
-    let pause = Duration::from_secs_f64(f64::from(HTTP.clients) / rate.max(1.0));
-    for number in 0..HTTP.clients {
-        clients.push((writ.connect(HTTP, number).await?, pause * number / HTTP.clients));
+    checks: &[CheckRequest],
+) -> Result<(), Error> {
+    Load { batch: 50, ..BATCH }.prepare(writ, checks).send_all().await?;
+    cluster.idle().await
+}
+
+impl Run<'_> {
+    async fn protocols(&mut self) -> Result<(), Error> {
+        let (server, grpc, ca_pem) = floor::spawn_servers(&self.setting.place).await?;
+        let mut bare = self.writ.at(&server);
+        (bare.grpc, bare.ca_pem) = (grpc, ca_pem);
+        for load in LOADS.into_iter().filter(|load| self.setting.selects(&load.name())) {
+            let entries = [("nothing", &bare), ("checks", &self.writ)];
+            let entries = entries.map(|(name, target)| load.entry(name, target, &self.checks));
+            let [nothing, row] = alternate(self.setting, entries).await?;
+            self.measured.rows.push(row.rate_against(&nothing).p50_against(nothing.p50_us()));
+            self.measured.floor.push(nothing);
+        }
+        Ok(())
     }
+
+    async fn peers(&mut self) -> Result<(), Error> {
+        let Self { cluster, setting, writ, checks, measured } = self;
+        let nginx = peers::nginx(&setting.place).await?;
+        let opa = peers::opa(&setting.place, &cluster.account_id).await?;
+        let cerbos = peers::cerbos(&setting.place).await?;
+        let entries = [
+            HTTP.entry("checks", writ, checks),
+            HTTP.entry("nginx", &writ.at(&nginx), checks),
+            Load { protocol: Protocol::Opa, ..HTTP }.entry("OPA", &writ.at(&opa), checks),
+            Load { protocol: Protocol::Cerbos, ..HTTP }.entry("Cerbos", &writ.at(&cerbos), checks),
+        ];
+        let [row, peers @ ..] = alternate(setting, entries).await?;
+        for (name, peer) in ["nginx", "OPA", "Cerbos"].into_iter().zip(peers) {
+            let name = format!("checks, HTTP, against {name}");
+            measured.rows.push(row.renamed(name).rate_against(&peer));
+            measured.floor.push(peer);
+        }
+        Ok(())
+    }
+
+    /// Compares the p99 of a steady rate of checks with and without writes to the same users.
+    async fn during_writes(&mut self) -> Result<(), Error> {
+        let Self { cluster, setting, writ, checks, measured } = self;
+        let prepared = &HTTP.prepare(writ, checks);
+        let both = async |length| {
+            Ok(tokio::try_join!(steady_checks(prepared, length), steady_writes(cluster, length))?.0)
+        };
+        let entries = [
+            Entry::new("checks, HTTP, steady", &[writ.pid], |row| steady_checks(prepared, row)),
+            Entry::new("checks, HTTP, during writes (p99/f)", &[writ.pid], |row| both(row)),
+        ];
+        let [alone, row] = alternate(setting, entries).await?;
+        measured.rows.push(row.p99_against(alone.p99_us()));
+        measured.floor.push(alone);
+        Ok(())
+    }
+
+    async fn realistic(&mut self, managed_policies: Option<&Path>) -> Result<(), Error> {
+        let Self { cluster, setting, writ, checks, measured } = self;
+        realistic::create(cluster, managed_policies).await?;
+        let named = realistic::by_name(&cluster.account_id);
+        let signed = realistic::by_sessions(cluster).await?;
+        warm_up(cluster, writ, &[&*named, &*signed].concat()).await?;
+        let entries = [("plain", &*checks), ("conditions", &named), ("sessions", &signed)];
+        let entries = entries.map(|(name, checks)| HTTP.entry(name, writ, checks));
+        let [plain, rows @ ..] = alternate(setting, entries).await?;
+        measured.rows.extend(rows.map(|row| row.rate_against(&plain)));
+        measured.floor.push(plain);
+        Ok(())
+    }
+
+    async fn embedded(&mut self) -> Result<(), Error> {
+        let Self { cluster, setting, writ, checks, measured } = self;
+        let (replica, _directory) = embedded::join(cluster, &setting.place).await?;
+        let in_process = |length| embedded::run(&replica, checks, length);
+        in_process(Duration::from_millis(500)).await?;
+        cluster.idle().await?;
+        let name = format!("checks, embedded, 1 thread x {}", embedded::SAMPLE);
+        let entries = [
+            Load { clients: 1, ..HTTP }.entry("served", writ, checks),
+            Entry::new(name, &[], in_process).with_batch(embedded::SAMPLE),
+        ];
+        let [served, row] = alternate(setting, entries).await?;
+        measured.rows.push(row.rate_against(&served));
+        measured.floor.push(served);
+        Ok(replica.stop().await?)
+    }
+
+    /// Compares rates before and after the account grows to `principals` users.
+    async fn grown(&mut self, principals: u64) -> Result<(), Error> {
+        let Self { cluster, setting, writ, checks, measured } = self;
+        let rows = async |name: &str, checks: &[CheckRequest]| {
+            alternate(setting, [HTTP, BATCH].map(|load| load.entry(name, writ, checks))).await
+        };
+        let before = rows("", checks).await?;
+        data::create_users(cluster, PRINCIPALS..principals).await?;
+        for asked in [PRINCIPALS, principals] {
+            let checks = data::checks(&cluster.account_id, asked);
+            warm_up(cluster, writ, &checks).await?;
+            let after = rows(&format!("{asked}/{principals}"), &checks).await?;
+            measured
+                .rows
+                .extend(after.into_iter().zip(&before).map(|(row, of)| row.rate_against(of)));
+        }
+        Ok(())
+    }
+}
+
+async fn steady_checks(prepared: &Prepared, length: Duration) -> Result<Latencies, Error> {
+    let call = |mut client: Client| async move { client.call().await.map(|()| client) };
+    paced(prepared.clients().await?, CHECKS_DURING_WRITES_PER_SECOND, length, call).await
+}
+
+async fn steady_writes(cluster: &Cluster, length: Duration) -> Result<Latencies, Error> {
+    let mut writers = Vec::new();
     for number in 0..WRITE_CLIENTS {
-        let aws = Aws::connect(cluster.first(), &cluster.key).await?;
-        writers.push(((aws, u64::from(number)), write_pause * number / WRITE_CLIENTS));
+        writers.push((Aws::connect(cluster.first(), &cluster.key).await?, u64::from(number)));
     }
-    let writes = paced(writers, write_pause, length, |(mut aws, number): (Aws, u64)| async move {
-        aws.tag(&format!("user-{}", number % PRINCIPALS), number).await?;
+    let call = |(mut aws, number): (Aws, u64)| async move {
+        aws.tag(&format!("user-{}", number % PRINCIPALS), crate::aws::now().ms()).await?;
         Ok((aws, number + u64::from(WRITE_CLIENTS)))
-    });
-    let checks =
-        paced(
-            clients,
-            pause,
-            length,
-            |mut client| async move { client.call().await.map(|()| client) },
-        );
-    let (writes, checks) = tokio::try_join!(writes, checks)?;
-    let goal = Goal { p50_us: None, p99_us: 2000 };
-    Ok([
-        Row::new("checks, HTTP, half load, during writes", &checks).with_goal(goal),
-        Row::new("those writes", &writes),
-    ])
-}
-
-/// Each client calls once per `pause`, from its own offset. Latency counts from the send.
-async fn paced<C: Send + 'static, R: Future<Output = Result<C, Error>> + Send + 'static>(
-    clients: Vec<(C, Duration)>,
-    pause: Duration,
-    length: Duration,
-    call: fn(C) -> R,
-) -> Result<Latencies, Error> {
-    let (mut tasks, end) = (tokio::task::JoinSet::new(), Instant::now() + length);
-    for (mut client, offset) in clients {
-        tasks.spawn(async move {
-            let (mut ticks, mut samples) = (interval(pause), Vec::new());
-            ticks.reset_after(offset);
-            while Instant::now() < end {
-                ticks.tick().await;
-                let sent = Instant::now();
-                client = call(client).await?;
-                samples.push(sent.elapsed());
-            }
-            Ok(samples)
-        });
-    }
-    let samples: Result<Vec<_>, Error> = tasks.join_all().await.into_iter().collect();
-    Ok(Latencies::new(samples?.concat(), length))
-}
-
-/// Compares rates before and after the account grows to `principals` users.
-async fn grown(
-    cluster: &Cluster,
-    writ: &Target,
-    principals: u64,
-    length: Duration,
-) -> Result<Vec<Row>, Error> {
-    let before = [HTTP.row("", writ, length).await?, BATCH.row("", writ, length).await?];
-    data::create_users(cluster, PRINCIPALS..principals).await?;
-    let mut rows = Vec::new();
-    for asked in [PRINCIPALS, principals] {
-        warm_up(cluster, writ, asked).await?;
-        for (load, before) in [HTTP, BATCH].into_iter().zip(&before) {
-            let (load, name) =
-                (Load { principals: asked, ..load }, format!("{asked}/{principals}"));
-            rows.push(load.row(&name, writ, length).await?.rate_against(before));
-        }
-    }
-    Ok(rows)
-}
-
-/// The clients of one row.
-#[derive(Clone, Copy)]
-struct Load {
-    protocol: Protocol,
-    clients: u32,
-    /// Checks in one call, or in flight on one stream.
-    batch: u32,
-    principals: u64,
-}
-
-impl Load {
-    async fn row(self, name: &str, target: &Target, length: Duration) -> Result<Row, Error> {
-        let Self { protocol, clients, batch, .. } = self;
-        let name = format!("{name}, {}, {clients} clients x {batch}", protocol.name());
-        Ok(Row::of_batches(name, &self.run(target, length).await?, batch))
-    }
-
-    async fn run(self, target: &Target, length: Duration) -> Result<Latencies, Error> {
-        let mut clients = Vec::new();
-        for number in 0..self.clients {
-            clients.push(Box::new(target.connect(self, number).await?));
-        }
-        closed_loop(
-            clients,
-            length,
-            |mut client, _| async move { client.call().await.map(|()| client) },
-        )
-        .await
-    }
+    };
+    paced(writers, WRITES_PER_SECOND, length, call).await
 }

@@ -14,12 +14,18 @@ use std::{
 };
 
 use model::{AccountId, Secret};
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
 use serde::Deserialize;
 use tempfile::TempDir;
 use tokio::process::{Child, Command};
 
-use crate::{error::Error, grpc::Grpc, ops::Ops, relay::Relay};
+use crate::{
+    error::Error,
+    grpc::Grpc,
+    ops::Ops,
+    process::{cpu_seconds, signal},
+    relay::Relay,
+};
 
 /// What a cluster consists of.
 #[derive(Clone, Copy, Debug)]
@@ -51,6 +57,10 @@ pub(crate) fn cpus() -> usize {
 }
 
 const THREADS: &str = "TOKIO_WORKER_THREADS";
+pub(crate) const QUOTAS: (&str, &str) = ("WRIT_QUOTAS", "UsersPerAccount=50000000");
+/// A node that uses less CPU time than this in [`IDLE_FOR`] is idle.
+const IDLE_SECONDS_MAX: f64 = 0.1;
+const IDLE_FOR: Duration = Duration::from_millis(1500);
 const START_WITHIN: Duration = Duration::from_secs(120);
 const STOP_WITHIN: Duration = Duration::from_secs(30);
 const POLL_EVERY: Duration = Duration::from_millis(20);
@@ -122,37 +132,19 @@ impl Node {
         Ops { address, pid: self.pid }
     }
 
-    /// CPU time of its process, in seconds. proc_pid_stat(5): `utime` and `stime` are the 14th and
-    /// 15th fields, in ticks.
+    /// CPU time of its process, in seconds.
     pub(crate) fn cpu_seconds(&self) -> Result<f64, Error> {
-        let text = self.of_process("stat")?;
-        // The second field is in parentheses and may hold blanks.
-        let fields = text.rsplit_once(')').map_or("", |(_, fields)| fields);
-        let ticks = fields.split_whitespace().skip(11).take(2);
-        let ticks: u64 = ticks.filter_map(|field| field.parse::<u64>().ok()).sum();
-        Ok(ticks as f64 / rustix::param::clock_ticks_per_second() as f64)
+        cpu_seconds(self.pid)
     }
 
     /// Resident memory of its process.
     pub(crate) fn resident_bytes(&self) -> Result<f64, Error> {
-        self.bytes("VmRSS:")
+        memory_bytes(self.pid, "VmRSS")
     }
 
     /// The most that was ever resident of its process.
     pub(crate) fn peak_bytes(&self) -> Result<f64, Error> {
-        self.bytes("VmHWM:")
-    }
-
-    fn bytes(&self, field: &str) -> Result<f64, Error> {
-        let text = self.of_process("status")?;
-        let line = text.lines().find_map(|line| line.strip_prefix(field));
-        let kib = line.and_then(|line| line.split_whitespace().next()?.parse::<f64>().ok());
-        Ok(kib.unwrap_or_default() * 1024.0)
-    }
-
-    fn of_process(&self, file: &str) -> Result<String, Error> {
-        let text = std::fs::read_to_string(format!("/proc/{}/{file}", self.pid));
-        text.map_err(|error| Error::Io("read what the kernel tells of a node", error))
+        memory_bytes(self.pid, "VmHWM")
     }
 
     /// Whether it is a read replica.
@@ -231,7 +223,7 @@ impl Cluster {
             .args(["--base-port", &base.to_string(), "--data-dir"])
             .arg(directory.path())
             .env(THREADS, shape.threads().to_string())
-            .env("WRIT_QUOTAS", "UsersPerAccount=5000000")
+            .envs([QUOTAS])
             .stdin(Stdio::null())
             .stdout(log)
             .stderr(twin)
@@ -376,6 +368,18 @@ impl Cluster {
         first.wait(String::new()).await
     }
 
+    /// Waits until the nodes have finished their background work, such as recording uses.
+    pub(crate) async fn idle(&self) -> Result<(), Error> {
+        let used = || self.nodes.iter().map(Node::cpu_seconds).sum::<Result<f64, Error>>();
+        loop {
+            let before = used()?;
+            tokio::time::sleep(IDLE_FOR).await;
+            if used()? - before < IDLE_SECONDS_MAX * self.nodes.len() as f64 {
+                return self.agree().await;
+            }
+        }
+    }
+
     /// The read replica.
     pub(crate) fn replica(&self) -> &Node {
         self.nodes.iter().find(|node| node.is_replica()).unwrap_or(self.first())
@@ -424,12 +428,17 @@ async fn start_relays(base: u16, count: usize) -> Result<Vec<Relay>, Error> {
     Ok(relays)
 }
 
-fn signal(pid: u32, signal: Signal) {
-    let pid = i32::try_from(pid).ok().and_then(Pid::from_raw);
-    if let Some(pid) = pid {
-        // A process that is gone already is what is wanted.
-        let _ = kill_process(pid, signal);
-    }
+/// Returns a field of a process's status, such as `VmRSS`.
+pub(crate) fn memory_bytes(pid: u32, field: &str) -> Result<f64, Error> {
+    let text = std::fs::read_to_string(format!("/proc/{pid}/status"));
+    Ok(kib_field(&text.map_err(|error| Error::Io("read a node's memory", error))?, field))
+}
+
+/// Returns the bytes of a line `FIELD: NUMBER kB`.
+pub(crate) fn kib_field(text: &str, field: &str) -> f64 {
+    let line = text.lines().find_map(|line| line.strip_prefix(field)?.strip_prefix(':'));
+    let kib = line.and_then(|line| line.split_whitespace().next()?.parse::<f64>().ok());
+    kib.unwrap_or_default() * 1024.0
 }
 
 /// `dev.json` once it is whole and the cluster ready; nothing if the cluster ended before.

@@ -12,8 +12,8 @@ pub(crate) enum Error {
     /// There is no program to measure.
     #[error("`{0}` is missing: run `cargo build --release`, or set WRIT_BIN")]
     NoProgram(PathBuf),
-    /// `writ dev` ended or did not get ready.
-    #[error("the cluster did not start; it printed:\n{0}")]
+    /// `writ dev` or a peer ended, or did not get ready.
+    #[error("a server did not start; it printed:\n{0}")]
     NotStarted(String),
     /// A node's process is gone.
     #[error("the node at {0} has ended; if it printed nothing, memory may have run out")]
@@ -33,6 +33,9 @@ pub(crate) enum Error {
     /// An HTTP exchange broke.
     #[error("HTTP to a node failed: {0}")]
     Http(#[from] hyper::Error),
+    /// A server broke its protocol, or its connection failed.
+    #[error("an exchange with a server failed: {0}")]
+    Protocol(String),
     /// A request could not be signed.
     #[error("cannot sign: {0}")]
     Sign(aws_api::sigv4::AuthError),
@@ -82,6 +85,9 @@ pub(crate) enum Error {
     /// A store of records could not be used.
     #[error("the store: {0}")]
     Store(#[from] store::Error),
+    /// The embedded replica failed.
+    #[error(transparent)]
+    Embedded(#[from] writ_replica::Error),
     /// `writ` refused an operator.
     #[error("`writ` ended with: {0}")]
     Operator(String),

@@ -7,7 +7,9 @@
 use std::{
     fs::File,
     io::Write as _,
+    net::SocketAddr,
     path::Path,
+    process::Command,
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -32,9 +34,15 @@ use tokio_stream::StreamExt as _;
 use tonic::{Request, Response, Status, Streaming, transport::server::TcpIncoming};
 use wire::v1::{BatchCheckReply, BatchCheckRequest, CheckReply, CheckRequest, Verdict};
 
-use crate::{error::Error, load::Latencies};
+use crate::{
+    error::Error,
+    load::Latencies,
+    process::{Server, free_addresses},
+};
 
 const PAGE_BYTES: usize = 4096;
+/// The file in which [`serve`] leaves the address and the CA of its gRPC server.
+const GRPC_FILE: &str = "grpc";
 
 /// Appends of one page to a file, each on disk before the next.
 pub(crate) async fn appends(place: &Path, length: Duration) -> Result<Latencies, Error> {
@@ -144,29 +152,35 @@ impl BareServer {
     }
 }
 
-/// An HTTP/1.1 server that parses each JSON check and allows it. Dropping it closes the port.
-pub(crate) struct BareHttp {
-    pub(crate) address: String,
-    _task: JoinSet<()>,
+/// Starts [`serve`] in a process of its own. Also returns its gRPC address and its CA.
+pub(crate) async fn spawn_servers(place: &Path) -> Result<(Server, String, String), Error> {
+    let [address] = free_addresses()?;
+    let prepare = |directory: &Path| {
+        let mut command = Command::new(std::env::current_exe()?);
+        command.args(["bare-servers", "--listen", &address.to_string(), "--directory"]);
+        command.arg(directory);
+        Ok(command)
+    };
+    let server = Server::spawn(place, address, prepare)?.listening().await?;
+    let text = std::fs::read_to_string(server.directory().join(GRPC_FILE));
+    let text = text.map_err(|error| Error::Io("find the baseline's gRPC server", error))?;
+    let (grpc, ca_pem) = text.split_once('\n').unwrap_or_default();
+    Ok((server, grpc.to_owned(), ca_pem.to_owned()))
 }
 
-impl BareHttp {
-    pub(crate) async fn start() -> Result<Self, Error> {
-        let failed = |error| Error::Io("listen", error);
-        let listener = TcpListener::bind("127.0.0.1:0").await.map_err(failed)?;
-        let address = listener.local_addr().map_err(failed)?.to_string();
-        let mut task = JoinSet::new();
-        task.spawn(async move {
-            let mut connections = JoinSet::new();
-            while let Ok((stream, _)) = listener.accept().await {
-                let _closed = stream.set_nodelay(true);
-                connections.spawn(
-                    http1::Builder::new()
-                        .serve_connection(TokioIo::new(stream), service_fn(allow_all)),
-                );
-            }
-        });
-        Ok(Self { address, _task: task })
+/// Runs a [`BareServer`], and an HTTP/1.1 server that parses each JSON check and allows it.
+pub(crate) async fn serve(address: SocketAddr, directory: &Path) -> Result<String, Error> {
+    let (grpc, failed) = (BareServer::start()?, |error| Error::Io("listen", error));
+    let described = format!("{}\n{}", grpc.address, grpc.ca_pem);
+    std::fs::write(directory.join(GRPC_FILE), described).map_err(failed)?;
+    let listener = TcpListener::bind(address).await.map_err(failed)?;
+    let mut connections = JoinSet::new();
+    loop {
+        let (stream, _) = listener.accept().await.map_err(failed)?;
+        let _closed = stream.set_nodelay(true);
+        let served =
+            http1::Builder::new().serve_connection(TokioIo::new(stream), service_fn(allow_all));
+        connections.spawn(served);
     }
 }
 

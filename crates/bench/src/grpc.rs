@@ -85,7 +85,7 @@ impl Grpc {
 }
 
 /// Opens a TLS connection to `host:port`.
-pub(crate) async fn channel(address: &str, ca_pem: &str) -> Result<Channel, Error> {
+async fn channel(address: &str, ca_pem: &str) -> Result<Channel, Error> {
     let target = Target {
         address: address.to_owned(),
         trust: Trust::Ca(ca_pem.to_owned()),
@@ -95,7 +95,7 @@ pub(crate) async fn channel(address: &str, ca_pem: &str) -> Result<Channel, Erro
     Ok(connect(&target).await?)
 }
 
-pub(crate) fn allowed(verdict: Verdict) -> Result<(), Error> {
+fn allowed(verdict: Verdict) -> Result<(), Error> {
     match verdict {
         Verdict::Allow => Ok(()),
         Verdict::Unspecified | Verdict::ExplicitDeny | Verdict::ImplicitDeny => {

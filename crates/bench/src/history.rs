@@ -36,6 +36,11 @@ pub(crate) const NODES: u32 = 16;
 const USERS_PER_ACCOUNT: u64 = 4_000;
 const ACCOUNT: u64 = 123_456_789_012;
 const GROUP: &str = "engineers";
+pub(crate) const USER_PATH: &str = "/engineering/";
+/// The transactions of [`Author::member`].
+pub(crate) const CALLS_PER_USER: u64 = 3;
+/// The users that [`members`] creates in one copy of the state.
+const USERS_PER_COPY: u64 = 16;
 
 /// Makes transactions, each after all before.
 struct Author {
@@ -93,6 +98,31 @@ pub(crate) fn at_node(
     Ok(log)
 }
 
+/// Passes the transactions of `users` new users, made at `node` after `base`, to `each`. `names`
+/// returns the name of a user, and of its group in the only account of `base`.
+pub(crate) fn members(
+    base: &Identity,
+    node: NodeId,
+    users: u64,
+    names: impl Fn(u64) -> (String, String),
+    mut each: impl FnMut(Transaction) -> Result<(), Error>,
+) -> Result<(), Error> {
+    let first = base.state().range(&[]).next().map(|(key, _)| key).unwrap_or_default();
+    let account = model::KeyRef::from_bytes(&first).map_err(name_refused)?.account;
+    let mut author = Author::new(account, base.state().vector().clone(), Some(node));
+    let mut state = base.clone();
+    for number in 0..users {
+        if number % USERS_PER_COPY == 0 {
+            state.clone_from(base);
+        }
+        let (user, group) = names(number);
+        let (user, group) =
+            (user.parse().map_err(name_refused)?, group.parse().map_err(name_refused)?);
+        author.member(&mut state, &user, &group, number)?.into_iter().try_for_each(&mut each)?;
+    }
+    Ok(())
+}
+
 /// How long the administrator waits for a page of `ListUsers` after so many users: the median of
 /// many, in microseconds.
 pub(crate) fn list_page(state: &Identity, after: u64) -> Result<u64, Error> {
@@ -127,17 +157,9 @@ fn of(
         // No other user bears on these calls, and a state of one user is cheap to copy.
         let mut state = base.clone();
         let user: UserName = format!("user-{number:08}").parse().map_err(name_refused)?;
-        let create = user::CreateUser {
-            name: user.clone(),
-            path: path("/engineering/")?,
-            boundary: None,
-            tags: vec![tag("team", "platform")?, tag("cost-center", &format!("cc-{number}"))?],
-        };
-        log.push(author.call(&mut state, Command::CreateUser(create))?);
-        let key = access_key::CreateAccessKey { user: Some(user.clone()) };
-        log.push(author.call(&mut state, Command::CreateAccessKey(key))?);
-        let add = group::Membership { group: name.clone(), user: user.clone() };
-        log.push(author.call(&mut state, Command::AddUserToGroup(add))?);
+        let first = author.made + 1;
+        let made = author.member(&mut state, &user, &name, number)?;
+        log.extend(made.iter().zip(first..).map(|(one, number)| encode(one, number)));
         for change in 0..changes {
             let tags = vec![tag("cost-center", &format!("cc-{change}"))?];
             let change = AddTags { owner: user.clone(), tags };
@@ -262,6 +284,33 @@ impl Author {
 
     /// Calls, applies what the call writes to `state`, and gives the transaction of the history.
     fn call(&mut self, state: &mut Identity, command: Command) -> Result<Arc<[u8]>, Error> {
+        Ok(encode(&self.make(state, command)?, self.made))
+    }
+
+    /// Creates a user with two tags, an access key and a group.
+    fn member(
+        &mut self,
+        state: &mut Identity,
+        user: &UserName,
+        group: &GroupName,
+        number: u64,
+    ) -> Result<[Transaction; 3], Error> {
+        let create = user::CreateUser {
+            name: user.clone(),
+            path: path(USER_PATH)?,
+            boundary: None,
+            tags: vec![tag("team", "platform")?, tag("cost-center", &format!("cc-{number}"))?],
+        };
+        let key = access_key::CreateAccessKey { user: Some(user.clone()) };
+        let add = group::Membership { group: group.clone(), user: user.clone() };
+        Ok([
+            self.make(state, Command::CreateUser(create))?,
+            self.make(state, Command::CreateAccessKey(key))?,
+            self.make(state, Command::AddUserToGroup(add))?,
+        ])
+    }
+
+    fn make(&mut self, state: &mut Identity, command: Command) -> Result<Transaction, Error> {
         self.made += 1;
         let now = Timestamp::from_ms(1_700_000_000_000 + self.made);
         let mut seed = [0; 32];
@@ -284,9 +333,12 @@ impl Author {
         let node = self.node.unwrap_or(NodeId(in_turn));
         let transaction = next(self.vector.clone(), node, &meta, writes);
         advance(&mut self.vector, transaction.dot);
-        let request_id = format!("00000000-0000-4000-8000-{:012x}", self.made);
-        Ok(transaction::encode(&transaction, &request_id))
+        Ok(transaction)
     }
+}
+
+fn encode(transaction: &Transaction, number: u64) -> Arc<[u8]> {
+    transaction::encode(transaction, &format!("00000000-0000-4000-8000-{number:012x}"))
 }
 
 fn next(deps: VersionVector, node: NodeId, meta: &Arc<Meta>, writes: Vec<Write>) -> Transaction {

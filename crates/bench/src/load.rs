@@ -15,7 +15,7 @@ use tokio::task::JoinSet;
 use crate::error::Error;
 
 /// How long clients run before anything counts.
-const WARM_UP: Duration = Duration::from_secs(1);
+const WARM_UP: Duration = Duration::from_millis(500);
 
 /// How long each answered call took.
 #[derive(Debug)]
@@ -23,13 +23,15 @@ pub(crate) struct Latencies {
     sorted: Vec<Duration>,
     /// How long was measured.
     pub(crate) elapsed: Duration,
+    /// All calls, including those of the warm-up.
+    pub(crate) calls: u64,
 }
 
 impl Latencies {
     /// From samples in any order, taken within `elapsed`.
     pub(crate) fn new(mut samples: Vec<Duration>, elapsed: Duration) -> Self {
         samples.sort_unstable();
-        Self { sorted: samples, elapsed }
+        Self { calls: samples.len() as u64, sorted: samples, elapsed }
     }
 
     /// How many there are.
@@ -76,7 +78,7 @@ where
             loop {
                 let sent = Instant::now();
                 if sent >= end {
-                    return Ok(samples);
+                    return Ok((samples, number));
                 }
                 client = call(client, number).await?;
                 number += 1;
@@ -87,12 +89,44 @@ where
             }
         });
     }
-    let mut samples = Vec::new();
+    let (mut samples, mut calls) = (Vec::new(), 0);
     while let Some(done) = tasks.join_next().await {
-        let one: Result<Vec<Duration>, Error> = done?;
-        samples.extend(one?);
+        let one: Result<(Vec<Duration>, u64), Error> = done?;
+        let (own, count) = one?;
+        samples.extend(own);
+        calls += count;
     }
-    Ok(Latencies::new(samples, length))
+    Ok(Latencies { calls, ..Latencies::new(samples, length) })
+}
+
+/// Sends `per_second` calls, spread evenly over the clients. Latency counts from the send.
+pub(crate) async fn paced<
+    C: Send + 'static,
+    R: Future<Output = Result<C, Error>> + Send + 'static,
+>(
+    clients: Vec<C>,
+    per_second: u32,
+    length: Duration,
+    call: fn(C) -> R,
+) -> Result<Latencies, Error> {
+    let (mut tasks, end) = (JoinSet::new(), Instant::now() + length);
+    let gap = Duration::from_secs(1) / per_second;
+    let pause = gap * u32::try_from(clients.len()).unwrap_or(u32::MAX);
+    for (mut client, number) in clients.into_iter().zip(0..) {
+        tasks.spawn(async move {
+            let (mut ticks, mut samples) = (tokio::time::interval(pause), Vec::new());
+            ticks.reset_after(gap * number);
+            while Instant::now() < end {
+                ticks.tick().await;
+                let sent = Instant::now();
+                client = call(client).await?;
+                samples.push(sent.elapsed());
+            }
+            Ok(samples)
+        });
+    }
+    let samples: Result<Vec<_>, Error> = tasks.join_all().await.into_iter().collect();
+    Ok(Latencies::new(samples?.concat(), length))
 }
 
 #[cfg(test)]

@@ -16,6 +16,7 @@ mod calls;
 mod catch_up;
 mod checks;
 mod cluster;
+mod contest;
 mod error;
 mod faults;
 mod fleet;
@@ -23,15 +24,20 @@ mod floor;
 mod gauge;
 mod grpc;
 mod history;
+mod http1;
+mod http2;
 mod idle;
+mod install;
 mod load;
 mod operators;
 mod ops;
 mod policy;
+mod process;
 mod propagation;
 mod relay;
 mod replay;
 mod report;
+mod scale;
 mod sets;
 mod steal;
 mod workload;
@@ -57,13 +63,13 @@ static ALLOCATOR: MiMalloc = MiMalloc;
 /// The benchmark to run.
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum Benchmark {
-    /// Acknowledged writes at one node.
+    /// Acknowledged writes at one node, beside etcd.
     Writes,
     /// IAM read and write calls on a single-node cluster.
     Calls,
     /// Time from a write's acknowledgement at one node until it is visible on all others.
     Propagation,
-    /// Authorization checks at a read replica.
+    /// Authorization checks at a read replica, beside nginx, OPA and Cerbos.
     Checks,
     /// Network traffic and CPU use of an idle cluster.
     Idle,
@@ -85,6 +91,14 @@ enum Benchmark {
     PolicySets,
     /// CPU per transaction and memory per user (no cluster).
     Replay,
+    /// Start, memory, checks, snapshot and join of a writer with many users.
+    Scale,
+    /// The generator of `scale`.
+    #[value(hide = true)]
+    ScaleSnapshot,
+    /// The baseline of `checks`.
+    #[value(hide = true)]
+    BareServers,
 }
 
 /// Measures a Writ cluster on this machine.
@@ -95,8 +109,7 @@ struct Arguments {
     /// Print JSON.
     #[arg(long)]
     json: bool,
-    /// Rounds of `propagation` and `faults`; medians are printed. `faults` varies the order of its
-    /// rows, and a multiple of four rounds balances that order.
+    /// Alternating rounds for each row. A multiple of four balances the order of `faults`.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=100))]
     rounds: u32,
     /// How long each row is measured, in seconds.
@@ -106,9 +119,9 @@ struct Arguments {
     /// disk is measured, so an in-memory file system inflates the results.
     #[arg(long)]
     directory: Option<PathBuf>,
-    /// Number of users for `replay` and `backup`, and of principals for `policy-sets`.
+    /// Number of users for `scale`, `replay` and `backup`, and of principals for `policy-sets`.
     #[arg(long, default_value_t = 100_000)]
-    #[arg(value_parser = clap::value_parser!(u64).range(1..=5_000_000))]
+    #[arg(value_parser = clap::value_parser!(u64).range(1..=20_000_000))]
     users: u64,
     /// Number of transactions that the node misses in `catch-up`.
     #[arg(long, default_value_t = 100_000)]
@@ -126,14 +139,29 @@ struct Arguments {
     #[arg(long, default_value = "10,100", value_delimiter = ',')]
     #[arg(value_parser = clap::value_parser!(u16).range(1..=150))]
     replicas: Vec<u16>,
+    /// A JSON lines file of AWS's managed policies, for the rows of `checks` with conditions.
+    #[arg(long)]
+    policies: Option<PathBuf>,
+    /// Measures only the parts whose name contains this text; can be repeated. `checks` has each
+    /// protocol, `peers`, `during writes`, `conditions and sessions` and `embedded`;
+    /// `writes` has `N clients`; `scale` has `snapshot`, `join` and `checks`.
+    #[arg(long)]
+    only: Vec<String>,
+    /// The HTTP address of `bare-servers`.
+    #[arg(long, hide = true, default_value = "127.0.0.1:0")]
+    listen: std::net::SocketAddr,
 }
 
 fn main() -> ExitCode {
     let arguments = Arguments::parse();
-    // Clients at a steady rate need one thread; to hand their calls to another would be measured.
-    let is_steady = matches!(arguments.benchmark, Benchmark::Propagation | Benchmark::Faults);
+    // One client thread leaves the other cores to the servers, and hands no call to another thread.
+    use Benchmark::{Checks, Faults, Propagation, Scale, Writes};
     let mut runtime =
-        if is_steady { Builder::new_current_thread() } else { Builder::new_multi_thread() };
+        if matches!(arguments.benchmark, Checks | Faults | Propagation | Scale | Writes) {
+            Builder::new_current_thread()
+        } else {
+            Builder::new_multi_thread()
+        };
     let runtime = runtime.enable_all().build().map_err(|error| Error::Io("start", error));
     match runtime.and_then(|runtime| runtime.block_on(run(arguments))) {
         Ok(text) => match std::io::stdout().lock().write_all(text.as_bytes()) {
@@ -159,13 +187,15 @@ async fn run(arguments: Arguments) -> Result<String, Error> {
         entities,
         rounds,
         replicas,
+        policies,
+        only,
         ..
     } = arguments;
     let place = match directory {
         Some(directory) => directory,
         None => cluster::beside_this_program()?,
     };
-    let setting = Setting { place, row: Duration::from_secs(seconds), rounds };
+    let setting = Setting { place, row: Duration::from_secs(seconds), rounds, only };
     let report = match benchmark {
         Benchmark::Policy => return print(&policy::measure()?, json),
         Benchmark::PolicyInstructions => return policy::instructions(),
@@ -173,6 +203,11 @@ async fn run(arguments: Arguments) -> Result<String, Error> {
         Benchmark::Replay => return print(&replay::measure(users)?, json),
         Benchmark::Idle => return print(&idle::run(&setting).await?, json),
         Benchmark::Fleet => return print(&fleet::run(&setting, replicas).await?, json),
+        Benchmark::Scale => return print(&scale::run(&setting, users).await?, json),
+        Benchmark::ScaleSnapshot => {
+            return scale::generate::fill(&setting.place, users).map(|()| String::new());
+        }
+        Benchmark::BareServers => return floor::serve(arguments.listen, &setting.place).await,
         Benchmark::Faults => faults::run(&setting).await?,
         Benchmark::CatchUp => {
             return print(&catch_up::backlog(&setting, transactions).await?, json);
@@ -182,8 +217,8 @@ async fn run(arguments: Arguments) -> Result<String, Error> {
         }
         Benchmark::Backup => return print(&catch_up::backup::run(&setting, users).await?, json),
         Benchmark::Writes => {
-            let mut cluster = setting.start(THREE_AND_ONE).await?;
-            let measured = writes::measure(&cluster, setting.row, &setting.place).await;
+            let mut cluster = setting.start(Shape { replicas: 0, ..THREE_AND_ONE }).await?;
+            let measured = writes::measure(&cluster, &setting).await;
             setting.end("writes", &mut cluster, measured).await?
         }
         Benchmark::Calls => {
@@ -196,7 +231,9 @@ async fn run(arguments: Arguments) -> Result<String, Error> {
             // Four copies of a large account would not fit in one machine's memory.
             let writers = if arguments.principals > checks::PRINCIPALS { 1 } else { 3 };
             let mut cluster = setting.start(Shape { writers, ..THREE_AND_ONE }).await?;
-            let measured = checks::measure(&cluster, &setting, arguments.principals).await;
+            let measured =
+                checks::measure(&cluster, &setting, arguments.principals, policies.as_deref())
+                    .await;
             setting.end("checks", &mut cluster, measured).await?
         }
     };
@@ -210,6 +247,7 @@ fn print(report: &(impl Serialize + Display), json: bool) -> Result<String, Erro
 }
 
 /// How it is measured.
+#[derive(Default)]
 struct Setting {
     /// Where files go.
     place: PathBuf,
@@ -217,9 +255,15 @@ struct Setting {
     row: Duration,
     /// How often a row is measured.
     rounds: u32,
+    only: Vec<String>,
 }
 
 impl Setting {
+    /// Returns true if `--only` leaves this part in the run.
+    fn selects(&self, part: &str) -> bool {
+        self.only.is_empty() || self.only.iter().any(|text| part.contains(text))
+    }
+
     async fn start(&self, shape: Shape) -> Result<Cluster, Error> {
         Cluster::start(&self.place, shape).await
     }

@@ -35,7 +35,7 @@ impl Ops {
 
 async fn get(address: &str, path: &str) -> std::io::Result<String> {
     let mut stream = TcpStream::connect(address).await?;
-    let request = format!("GET {path} HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n");
+    let request = format!("GET {path} HTTP/1.0\r\nHost: {address}\r\nConnection: close\r\n\r\n");
     stream.write_all(request.as_bytes()).await?;
     let mut answer = String::new();
     stream.read_to_string(&mut answer).await?;
@@ -55,7 +55,7 @@ pub(crate) async fn ready(ops: &Ops) -> Result<(), Error> {
     let deadline = Instant::now() + WITHIN;
     loop {
         let answer = get(address, "/readyz").await.unwrap_or_default();
-        if answer.starts_with("HTTP/1.1 200") {
+        if answer.split(' ').nth(1) == Some("200") {
             return Ok(());
         }
         ops.runs()?;

@@ -22,6 +22,8 @@ pub(crate) struct Row {
     rate_to_floor: Option<f64>,
     /// `p50_us` as a multiple of the floor's of the same run.
     p50_to_floor: Option<f64>,
+    /// The server's CPU time for each check or write.
+    cpu_us: Option<f64>,
     /// What is aimed at.
     goal: Option<Goal>,
 }
@@ -51,25 +53,36 @@ impl Row {
             max_us: micros(latencies.greatest()),
             rate_to_floor: None,
             p50_to_floor: None,
+            cpu_us: None,
             goal: None,
         }
     }
 
-    /// Of rows of the same setting, measured in turn with others: each figure's median.
+    /// Combines the rounds of one setting: the median of latencies, and the mean of rates and CPU.
     pub(crate) fn median_of(rows: Vec<Self>) -> Option<Self> {
         let us = |of: fn(&Self) -> u64| median(rows.iter().map(of).collect());
         let (p50_us, p99_us) = (us(|row| row.p50_us)?, us(|row| row.p99_us)?);
         let max_us = rows.iter().map(|row| row.max_us).max()?;
         let samples = rows.iter().map(|row| row.samples).sum();
         let per_second = rows.iter().map(|row| row.per_second).sum::<f64>() / rows.len() as f64;
+        let cpu_us = rows.iter().map(|row| Some(row.cpu_us? / rows.len() as f64)).sum();
         let one = rows.into_iter().next()?;
-        Some(Self { samples, per_second, p50_us, p99_us, max_us, ..one })
+        Some(Self { samples, per_second, cpu_us, p50_us, p99_us, max_us, ..one })
     }
 
     /// Compares the 99th percentile with another setting's, in microseconds.
     pub(crate) fn p99_against(mut self, other_us: u64) -> Self {
         self.rate_to_floor = Some(self.p99_us as f64 / other_us.max(1) as f64);
         self
+    }
+
+    pub(crate) fn with_cpu_us(self, cpu_us: f64) -> Self {
+        Self { cpu_us: Some(cpu_us), ..self }
+    }
+
+    /// Returns a copy, to compare with another floor.
+    pub(crate) fn renamed(&self, what: String) -> Self {
+        Self { what, ..self.clone() }
     }
 
     /// Says what is aimed at.
@@ -195,14 +208,14 @@ impl fmt::Display for Report {
         )?;
         writeln!(
             f,
-            "{:<52}{:>8}{:>10}{:>9}{:>9}{:>8}{:>8}  goal",
-            "", "samples", "per s", "p50 us", "p99 us", "rate/f", "p50/f"
+            "{:<52}{:>8}{:>10}{:>9}{:>9}{:>9}{:>8}{:>8}  goal",
+            "", "samples", "per s", "p50 us", "p99 us", "CPU us", "rate/f", "p50/f"
         )?;
         for (mark, rows) in [("floor: ", &self.floor), ("", &self.rows)] {
             for row in rows {
                 let what = format!("{mark}{}", row.what);
                 write!(f, "{what:<52}{:>8}{:>10.1}", row.samples, row.per_second)?;
-                write!(f, "{:>9}{:>9}", row.p50_us, row.p99_us)?;
+                write!(f, "{:>9}{:>9}{:>9}", row.p50_us, row.p99_us, ratio(row.cpu_us))?;
                 write!(f, "{:>8}{:>8}", ratio(row.rate_to_floor), ratio(row.p50_to_floor))?;
                 if row.goal.is_some() {
                     write!(f, "  {}", if row.meets_goal() { "met" } else { "missed" })?;

@@ -1,208 +1,291 @@
-//! One connection that sends checks over one protocol. Every check must be allowed.
+//! Sends prepared checks over one protocol. Every check must be allowed.
+
+use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use http::{
-    Request,
-    header::{AUTHORIZATION, CONTENT_TYPE, HOST},
-};
-use http_body_util::{BodyExt as _, Full};
-use hyper::client::conn::http1::SendRequest;
-use rpc::v1::authorization_client::AuthorizationClient;
-use serde_json::json;
-use tokio::sync::mpsc;
-use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Streaming, metadata::AsciiMetadataValue, transport::Channel};
-use wire::v1::{BatchCheckRequest, CheckReply, CheckRequest};
+use h2::SendStream;
+use serde_json::{Value, json};
+use wire::v1::{BatchCheckRequest, CheckRequest, Verdict};
 
-use super::{Load, data::GROUPS};
+use super::{data::GROUPS, peers::OPA_PATH};
 use crate::{
-    aws,
-    cluster::{Cluster, Key},
+    cluster::{Cluster, Key, Node},
+    contest::Entry,
     error::Error,
-    grpc::{self, Grpc, allowed},
+    grpc::Grpc,
+    http1,
+    http2::{self, Method, Replies},
+    load::{Latencies, closed_loop},
 };
 
-/// A prime step between principals, so that consecutive checks touch distant memory.
-const STRIDE: u64 = 7919;
+/// The gRPC clients that share one connection.
+const CALLS_PER_CONNECTION: u32 = 16;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Protocol {
+pub(crate) enum Protocol {
     Unary,
     SignedUnary,
     Batch,
     Stream,
     Http,
     HttpBatch,
+    Opa,
     Cerbos,
 }
 
-impl Protocol {
-    pub(super) fn name(self) -> &'static str {
-        match self {
-            Self::Unary => "gRPC",
-            Self::SignedUnary => "gRPC with SigV4",
-            Self::Batch => "gRPC batch",
-            Self::Stream => "gRPC stream",
-            Self::Http => "HTTP",
-            Self::HttpBatch => "HTTP batch",
-            Self::Cerbos => "Cerbos over HTTP",
-        }
-    }
+/// The clients of one row.
+#[derive(Clone, Copy)]
+pub(crate) struct Load {
+    pub(crate) protocol: Protocol,
+    pub(crate) clients: u32,
+    /// The checks in one call, or in flight on one stream.
+    pub(crate) batch: u32,
 }
 
 /// A server, and the credentials for it.
 #[derive(Clone)]
-pub(super) struct Target {
-    pub(super) grpc: String,
-    pub(super) ca_pem: String,
-    pub(super) http: String,
-    pub(super) account: String,
-    pub(super) key: Key,
-    pub(super) bearer: AsciiMetadataValue,
+pub(crate) struct Target {
+    pub(crate) pid: u32,
+    pub(crate) grpc: String,
+    pub(crate) ca_pem: String,
+    pub(crate) http: String,
+    key: Key,
+    bearer: String,
 }
 
-impl Target {
-    pub(super) fn replica(cluster: &Cluster, api_key: &str) -> Self {
-        Self {
-            grpc: cluster.replica().grpc().to_owned(),
-            ca_pem: cluster.ca_pem.clone(),
-            http: cluster.replica().aws().to_owned(),
-            account: cluster.account_id.clone(),
-            key: cluster.key.clone(),
-            bearer: format!("Bearer {api_key}").parse().expect("an API key is ASCII"),
-        }
-    }
+/// A load with its requests encoded for one target.
+pub(crate) struct Prepared {
+    target: Target,
+    load: Load,
+    requests: Arc<[Bytes]>,
+}
 
-    pub(super) async fn connect(&self, load: Load, number: u32) -> Result<Client, Error> {
-        let plain =
-            async || grpc::channel(&self.grpc, &self.ca_pem).await.map(AuthorizationClient::new);
-        let connection = match load.protocol {
-            Protocol::Unary => Connection::Unary(plain().await?),
-            Protocol::Batch => Connection::Batch(plain().await?),
-            Protocol::SignedUnary => Connection::Signed(Box::new(
-                Grpc::connect(&self.grpc, &self.ca_pem, &self.key).await?,
-            )),
-            Protocol::Stream => {
-                let (sender, receiver) = mpsc::channel(load.batch as usize);
-                let request = self.with_key(ReceiverStream::new(receiver));
-                Connection::Stream(
-                    sender,
-                    Box::new(plain().await?.stream_check(request).await?.into_inner()),
-                )
-            }
-            Protocol::Http | Protocol::HttpBatch | Protocol::Cerbos => {
-                Connection::Http(aws::open(&self.http).await?)
-            }
-        };
-        let next = load.principals * u64::from(number) / u64::from(load.clients);
-        Ok(Client { connection, target: self.clone(), load, next })
-    }
+/// One client, which sends the requests in turn.
+pub(crate) struct Client {
+    connection: Connection,
+    load: Load,
+    requests: Arc<[Bytes]>,
+    next: usize,
+}
 
-    fn with_key<T>(&self, message: T) -> tonic::Request<T> {
-        let mut request = tonic::Request::new(message);
-        request.metadata_mut().insert("authorization", self.bearer.clone());
-        request
-    }
-
-    async fn post(
-        &self,
-        sender: &mut SendRequest<Full<Bytes>>,
-        path: &str,
-        body: String,
-    ) -> Result<Bytes, Error> {
-        let request = Request::post(path)
-            .header(HOST, &self.http)
-            .header(CONTENT_TYPE, "application/json")
-            .header(AUTHORIZATION, self.bearer.as_bytes())
-            .body(body.into());
-        sender.ready().await?;
-        let (parts, body) =
-            sender.send_request(request.expect("the headers are ASCII")).await?.into_parts();
-        let body = body.collect().await?.to_bytes();
-        if !parts.status.is_success() {
-            let body = String::from_utf8_lossy(&body).into_owned();
-            return Err(Error::Refused { status: parts.status.as_u16(), body });
-        }
-        Ok(body)
-    }
+#[derive(Clone)]
+enum Shared {
+    Method(Method),
+    Signed(Box<Grpc>),
 }
 
 enum Connection {
-    Unary(AuthorizationClient<Channel>),
-    Batch(AuthorizationClient<Channel>),
-    Signed(Box<Grpc>),
-    Stream(mpsc::Sender<CheckRequest>, Box<Streaming<CheckReply>>),
-    Http(SendRequest<Full<Bytes>>),
+    Shared(Shared),
+    Stream(SendStream<Bytes>, Replies),
+    Http(http1::Connection),
 }
 
-pub(super) struct Client {
-    connection: Connection,
-    target: Target,
-    load: Load,
-    next: u64,
+/// The part of a reply that the client reads.
+#[derive(prost::Message)]
+struct Answer {
+    #[prost(int32, tag = "1")]
+    verdict: i32,
 }
 
-impl Client {
-    /// Sends the next `load.batch` checks and awaits their answers.
-    pub(super) async fn call(&mut self) -> Result<(), Error> {
-        let Self { connection, target, load, next } = self;
-        let first = *next;
-        *next += u64::from(load.batch);
-        let check = |number: u64| CheckRequest {
-            principal: format!(
-                "arn:aws:iam::{}:user/user-{}",
-                target.account,
-                number * STRIDE % load.principals
-            ),
-            action: "s3:GetObject".to_owned(),
-            resource: format!("arn:aws:s3:::bucket/object-{number}"),
-            ..CheckRequest::default()
+#[derive(prost::Message)]
+struct Answers {
+    #[prost(message, repeated, tag = "1")]
+    replies: Vec<Answer>,
+}
+
+impl Load {
+    pub(crate) fn name(self) -> String {
+        let protocol = match self.protocol {
+            Protocol::Unary => "gRPC",
+            Protocol::SignedUnary => "gRPC with SigV4",
+            Protocol::Batch => "gRPC batch",
+            Protocol::Stream => "gRPC stream",
+            Protocol::Http | Protocol::Opa | Protocol::Cerbos => "HTTP",
+            Protocol::HttpBatch => "HTTP batch",
         };
-        let checks = (first..*next).map(check);
-        match connection {
-            Connection::Unary(client) => {
-                allowed(client.check(target.with_key(check(first))).await?.get_ref().verdict())
-            }
-            Connection::Signed(client) => client.check(check(first)).await,
-            Connection::Batch(client) => {
-                let request = target.with_key(BatchCheckRequest { checks: checks.collect() });
-                let replies = client.batch_check(request).await?.into_inner().replies;
-                replies.iter().try_for_each(|reply| allowed(reply.verdict()))
-            }
-            Connection::Stream(sender, replies) => {
-                for check in checks {
-                    sender.send(check).await.map_err(|_| Error::WronglyDenied)?;
-                }
-                for _ in 0..load.batch {
-                    allowed(replies.message().await?.unwrap_or_default().verdict())?;
-                }
-                Ok(())
-            }
-            Connection::Http(sender) => {
-                let (path, body, yes) = if load.protocol == Protocol::Cerbos {
-                    ("/api/check/resources", cerbos_body(&check(first), first), "EFFECT_ALLOW")
-                } else if load.batch == 1 {
-                    ("/v1/check", body(check(first)), r#""allowed":true"#)
-                } else {
-                    let checks = checks.map(body).collect::<Vec<_>>().join(",");
-                    ("/v1/check/batch", format!(r#"{{"checks":[{checks}]}}"#), r#""allowed":true"#)
-                };
-                let reply = target.post(sender, path, body).await?;
-                let count = str::from_utf8(&reply).unwrap_or_default().matches(yes).count();
-                (count == load.batch as usize).then_some(()).ok_or(Error::WronglyDenied)
-            }
-        }
+        format!("{protocol}, {} clients x {}", self.clients, self.batch)
+    }
+
+    /// Encodes `checks`. A last, incomplete batch is left out.
+    pub(crate) fn prepare(self, target: &Target, checks: &[CheckRequest]) -> Prepared {
+        let post = |path, body: Value| target.post(path, &body.to_string());
+        let batches = checks.chunks_exact(self.batch as usize).zip(0..);
+        let requests = batches.map(|(batch, number)| match self.protocol {
+            Protocol::Unary | Protocol::Stream => http2::framed(batch),
+            Protocol::SignedUnary => prost::Message::encode_to_vec(&batch[0]).into(),
+            Protocol::Batch => http2::framed(&[BatchCheckRequest { checks: batch.to_vec() }]),
+            Protocol::Http => post("/v1/check", json_of(&batch[0])),
+            Protocol::HttpBatch => post(
+                "/v1/check/batch",
+                json!({"checks": Value::from_iter(batch.iter().map(json_of))}),
+            ),
+            Protocol::Opa => post(OPA_PATH, json_of(&batch[0])),
+            Protocol::Cerbos => post("/api/check/resources", for_cerbos(&batch[0], number)),
+        });
+        Prepared { target: target.clone(), load: self, requests: requests.collect() }
+    }
+
+    /// Returns the entry of a contest.
+    pub(crate) fn entry<'a>(
+        self,
+        name: &str,
+        target: &Target,
+        checks: &[CheckRequest],
+    ) -> Entry<'a> {
+        let prepared = Arc::new(self.prepare(target, checks));
+        let run = move |length| {
+            let prepared = Arc::clone(&prepared);
+            async move { prepared.run(length).await }
+        };
+        Entry::new(format!("{name}, {}", self.name()), &[target.pid], run).with_batch(self.batch)
     }
 }
 
-fn body(CheckRequest { principal, action, resource, .. }: CheckRequest) -> String {
-    format!(r#"{{"principal":"{principal}","action":"{action}","resource":"{resource}"}}"#)
+impl Target {
+    pub(crate) fn of(cluster: &Cluster, node: &Node, api_key: &str) -> Self {
+        Self {
+            pid: node.ops().pid,
+            grpc: node.grpc().to_owned(),
+            ca_pem: cluster.ca_pem.clone(),
+            http: node.aws().to_owned(),
+            key: cluster.key.clone(),
+            bearer: format!("Bearer {api_key}"),
+        }
+    }
+
+    /// Returns another HTTP server, which gets the same headers.
+    pub(super) fn at(&self, server: &crate::process::Server) -> Self {
+        Self { pid: server.pid(), http: server.address.clone(), ..self.clone() }
+    }
+
+    fn post(&self, path: &str, body: &str) -> Bytes {
+        let headers = [
+            ("host", self.http.as_bytes()),
+            ("content-type", b"application/json"),
+            ("authorization", self.bearer.as_bytes()),
+        ];
+        http1::post(path, headers, body.as_bytes())
+    }
+
+    async fn method(&self, name: &str) -> Result<Method, Error> {
+        let path = format!("/writ.v1.Authorization/{name}");
+        Method::of_node((&self.grpc, &self.ca_pem), &path, &self.bearer).await
+    }
+
+    async fn connect(&self, protocol: Protocol) -> Result<Connection, Error> {
+        Ok(match protocol {
+            Protocol::Unary => Connection::Shared(Shared::Method(self.method("Check").await?)),
+            Protocol::Batch => Connection::Shared(Shared::Method(self.method("BatchCheck").await?)),
+            Protocol::SignedUnary => {
+                let signed = Grpc::connect(&self.grpc, &self.ca_pem, &self.key).await?;
+                Connection::Shared(Shared::Signed(Box::new(signed)))
+            }
+            Protocol::Stream => {
+                let (requests, replies) = self.method("StreamCheck").await?.stream().await?;
+                Connection::Stream(requests, replies)
+            }
+            Protocol::Http | Protocol::HttpBatch | Protocol::Opa | Protocol::Cerbos => {
+                Connection::Http(http1::Connection::open(&self.http).await?)
+            }
+        })
+    }
 }
 
-/// Cerbos stores no principals, so the request carries the user's group as a role.
-fn cerbos_body(check: &CheckRequest, number: u64) -> String {
+impl Prepared {
+    /// Connects the clients. Each begins at another request.
+    pub(crate) async fn clients(&self) -> Result<Vec<Client>, Error> {
+        let Self { target, load, requests } = self;
+        let mut clients: Vec<Client> = Vec::new();
+        for number in 0..load.clients {
+            let shares = number * load.batch % CALLS_PER_CONNECTION > 0;
+            let connection = match clients.last().map(|last| &last.connection) {
+                Some(Connection::Shared(shared)) if shares => Connection::Shared(shared.clone()),
+                Some(_) | None => target.connect(load.protocol).await?,
+            };
+            let next = requests.len() * number as usize / load.clients as usize;
+            clients.push(Client { connection, load: *load, requests: requests.clone(), next });
+        }
+        Ok(clients)
+    }
+
+    pub(crate) async fn run(&self, length: Duration) -> Result<Latencies, Error> {
+        let clients = self.clients().await?.into_iter().map(Box::new).collect();
+        let call = |mut client: Box<Client>, _| async move { client.call().await.map(|()| client) };
+        closed_loop(clients, length, call).await
+    }
+
+    /// Sends each request once.
+    pub(crate) async fn send_all(&self) -> Result<(), Error> {
+        let mut client = self.clients().await?.swap_remove(0);
+        for _ in 0..self.requests.len() {
+            client.call().await?;
+        }
+        Ok(())
+    }
+}
+
+impl Client {
+    /// Sends the next request and awaits its answers.
+    pub(crate) async fn call(&mut self) -> Result<(), Error> {
+        let Self { connection, load, requests, next } = self;
+        let request = &requests[*next % requests.len()];
+        *next += 1;
+        let allows = |answer: &Answer| usize::from(answer.verdict == i32::from(Verdict::Allow));
+        let allowed = match connection {
+            Connection::Shared(Shared::Method(method)) if load.protocol == Protocol::Batch => {
+                method.call::<Answers>(request.clone()).await?.replies.iter().map(allows).sum()
+            }
+            Connection::Shared(Shared::Method(method)) => {
+                allows(&method.call(request.clone()).await?)
+            }
+            Connection::Shared(Shared::Signed(client)) => {
+                let check = prost::Message::decode(&**request).map_err(http2::protocol)?;
+                return Box::pin(client.check(check)).await;
+            }
+            Connection::Stream(requests, replies) => {
+                requests.send_data(request.clone(), false).map_err(http2::protocol)?;
+                let mut allowed = 0;
+                for _ in 0..load.batch {
+                    allowed += allows(&replies.next().await?);
+                }
+                allowed
+            }
+            Connection::Http(connection) => {
+                let yes = match load.protocol {
+                    Protocol::Cerbos => "EFFECT_ALLOW",
+                    Protocol::Opa => "true",
+                    Protocol::Http
+                    | Protocol::HttpBatch
+                    | Protocol::Unary
+                    | Protocol::SignedUnary
+                    | Protocol::Batch
+                    | Protocol::Stream => r#""allowed":true"#,
+                };
+                memchr::memmem::find_iter(connection.exchange(request).await?.body, yes).count()
+            }
+        };
+        (allowed == load.batch as usize).then_some(()).ok_or(Error::WronglyDenied)
+    }
+}
+
+fn json_of(check: &CheckRequest) -> Value {
+    let mut body = json!({"action": check.action, "resource": check.resource});
+    if let Some(signed) = &check.request {
+        let headers = signed.headers.iter().map(|header| (&*header.name, &*header.value));
+        let headers = Value::from_iter(headers);
+        body["request"] = json!({"method": signed.method, "url": signed.url, "headers": headers});
+    } else {
+        body["principal"] = json!(check.principal);
+    }
+    for entry in &check.context {
+        body["context"][&entry.key] = json!(entry.values[0]);
+    }
+    body
+}
+
+/// Cerbos stores no principals, so the request carries a group as a role.
+fn for_cerbos(check: &CheckRequest, number: u64) -> Value {
     let principal = json!({"id": check.principal, "roles": [format!("group-{}", number % GROUPS)]});
     let resource = json!({"kind": "bucket", "id": check.resource});
-    let resources = json!([{"actions": [check.action], "resource": resource}]);
-    json!({"principal": principal, "resources": resources}).to_string()
+    json!({"principal": principal, "resources": [{"actions": [check.action], "resource": resource}]})
 }

@@ -3,18 +3,21 @@
 use std::ops::Range;
 
 use tokio::task::JoinSet;
+use wire::v1::CheckRequest;
 
-use crate::{aws::Aws, cluster::Cluster, error::Error, grpc::Grpc};
+use crate::{aws::Aws, cluster::Cluster, error::Error, history::USER_PATH};
 
 pub(super) const GROUPS: u64 = 5;
 /// The policies of each group. AWS allows ten.
 const POLICIES: usize = 10;
 const STATEMENTS: usize = 10;
 const CLIENTS: usize = 128;
+/// A prime step between principals, so that consecutive checks touch distant memory.
+const STRIDE: u64 = 7919;
 const MAY_CHECK: &str = r#"{"Statement":{"Effect":"Allow","Action":"writ:Check","Resource":"*"}}"#;
 
 /// Creates the groups with their policies. Returns the API key of a user with `writ:Check`.
-pub(super) async fn create_policies(cluster: &Cluster) -> Result<String, Error> {
+pub(crate) async fn create_policies(cluster: &Cluster) -> Result<String, Error> {
     let mut aws = Aws::connect(cluster.first(), &cluster.key).await?;
     for policy in 0..POLICIES {
         let made = format!("PolicyName=p{policy}&PolicyDocument={}", escape(&document(policy)));
@@ -31,32 +34,48 @@ pub(super) async fn create_policies(cluster: &Cluster) -> Result<String, Error> 
     aws.call("CreateUser", "UserName=service").await?;
     let policy = format!("UserName=service&PolicyName=check&PolicyDocument={}", escape(MAY_CHECK));
     aws.call("PutUserPolicy", &policy).await?;
-    propagate(cluster).await?;
+    cluster.agree().await?;
     Ok(cluster.operate(&["api-key", "create", "--user", "service"]).await?.trim().to_owned())
 }
 
 /// Creates users, each in one group, and waits until all nodes have them.
-pub(super) async fn create_users(cluster: &Cluster, numbers: Range<u64>) -> Result<(), Error> {
+pub(crate) async fn create_users(cluster: &Cluster, numbers: Range<u64>) -> Result<(), Error> {
     let mut tasks = JoinSet::new();
     for client in 0..CLIENTS {
         let mut aws = Aws::connect(cluster.first(), &cluster.key).await?;
         let own = numbers.clone().skip(client).step_by(CLIENTS);
         tasks.spawn(async move {
             for number in own {
-                aws.call("CreateUser", &format!("UserName=user-{number}")).await?;
-                let member = format!("GroupName=group-{}&UserName=user-{number}", number % GROUPS);
-                aws.call("AddUserToGroup", &member).await?;
+                let (user, group) = names(number);
+                aws.call("CreateUser", &format!("UserName={user}&Path={}", escape(USER_PATH)))
+                    .await?;
+                aws.call("AddUserToGroup", &format!("GroupName={group}&UserName={user}")).await?;
             }
             Ok(())
         });
     }
     tasks.join_all().await.into_iter().collect::<Result<(), Error>>()?;
-    propagate(cluster).await
+    cluster.agree().await
 }
 
-async fn propagate(cluster: &Cluster) -> Result<(), Error> {
-    let mut grpc = Grpc::connect(cluster.first().grpc(), &cluster.ca_pem, &cluster.key).await?;
-    grpc.wait(String::new()).await
+/// Returns the names of a user and of its group.
+pub(crate) fn names(number: u64) -> (String, String) {
+    (format!("user-{number}"), format!("group-{}", number % GROUPS))
+}
+
+pub(super) fn user_arn(account: &str, number: u64) -> String {
+    format!("arn:aws:iam::{account}:user{USER_PATH}user-{number}")
+}
+
+/// Returns an allowed check for each of the first `users` users.
+pub(crate) fn checks(account: &str, users: u64) -> Vec<CheckRequest> {
+    let check = |number| CheckRequest {
+        principal: user_arn(account, number * STRIDE % users),
+        action: "s3:GetObject".to_owned(),
+        resource: format!("arn:aws:s3:::bucket/object-{number}"),
+        ..CheckRequest::default()
+    };
+    (0..users).map(check).collect()
 }
 
 /// Returns the bucket of each statement. The checks ask about the first.
@@ -77,6 +96,6 @@ fn document(policy: usize) -> String {
 }
 
 /// As a form's value.
-fn escape(text: &str) -> String {
+pub(super) fn escape(text: &str) -> String {
     text.bytes().map(|byte| format!("%{byte:02X}")).collect()
 }
