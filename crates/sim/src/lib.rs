@@ -18,6 +18,7 @@ mod damage;
 mod disk;
 mod effects;
 pub mod fact;
+pub mod fleet;
 mod forgery;
 pub mod history;
 pub mod host;

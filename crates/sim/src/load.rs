@@ -177,6 +177,10 @@ impl Call {
 
 /// Creates a user with as many tags as there may be: a transaction of about 15 kB.
 pub fn long(ticket: u64, wall: Timestamp, random: u64) -> Input {
+    tagged_user(ticket, wall, random, TAGS)
+}
+
+pub(crate) fn tagged_user(ticket: u64, wall: Timestamp, random: u64, tags: u64) -> Input {
     let tag = |number: u64| tag::Tag {
         key: format!("key{number}").parse().expect("it is a key"),
         value: "v".repeat(TAG_CHARS).parse().expect("it is a value"),
@@ -184,7 +188,7 @@ pub fn long(ticket: u64, wall: Timestamp, random: u64) -> Input {
     let create = user::CreateUser {
         name: format!("long{random:x}").parse().expect("it is a name"),
         path: "/".parse().expect("it is a path"),
-        tags: (0..TAGS).map(tag).collect(),
+        tags: (0..tags).map(tag).collect(),
         boundary: None,
     };
     execute(ticket, wall, root(), Command::CreateUser(create), random)

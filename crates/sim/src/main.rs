@@ -3,6 +3,7 @@
 //! `cargo run --release -p sim -- --seeds 10000 --json` runs many seeds. `-- --seed N` runs one and
 //! prints any violation with the shortest plan found to reproduce it. Add that line to
 //! `crates/sim/plans`, which the tests run. `-- --plan FILE` runs a file of such plans.
+//! `-- --fleet 100,1000` compares the nodes' work with these numbers of read replicas.
 //!
 //! **Must not know:** the simulation's internals.
 
@@ -20,7 +21,11 @@ use std::{
 use clap::Parser;
 use mimalloc::MiMalloc;
 use serde::Serialize;
-use sim::{Counts, History, Plan, Violation, run, run_told, shrink};
+use sim::{
+    Counts, History, Plan, Violation,
+    fleet::{self, Work},
+    run, run_told, shrink,
+};
 
 /// As a node has it. With the system's, a fifth of a run's time is spent allocating.
 #[global_allocator]
@@ -41,6 +46,9 @@ struct Arguments {
     /// Run the plans in this file, one per line, instead of seeds.
     #[arg(long, conflicts_with_all = ["seed", "seeds", "from"])]
     plan: Option<PathBuf>,
+    /// Measure the work of each node with these numbers of read replicas, instead of seeds.
+    #[arg(long, value_delimiter = ',', conflicts_with_all = ["seed", "seeds", "from", "plan", "json"])]
+    fleet: Vec<usize>,
     /// Number of simulations to run in parallel.
     #[arg(long, default_value_t = 1)]
     jobs: u64,
@@ -115,12 +123,39 @@ impl Runs {
 fn main() -> ExitCode {
     let arguments = Arguments::parse();
     let (text, code) = match Runs::of(&arguments) {
+        Ok(_) if !arguments.fleet.is_empty() => fleets(&arguments.fleet),
         Ok(runs) => report(&runs, &arguments),
         Err(error) => (error, ExitCode::FAILURE),
     };
     // Nobody reads it: then nobody is told.
     let _closed = std::io::stdout().write_all((text + "\n").as_bytes());
     code
+}
+
+/// Prints each node's work in a simulated second, and its ratio to that in the first fleet.
+fn fleets(sizes: &[usize]) -> (String, ExitCode) {
+    #[expect(clippy::disallowed_methods, reason = "the speed of the nodes is measured")]
+    fn nanoseconds() -> u64 {
+        static START: std::sync::LazyLock<Instant> = std::sync::LazyLock::new(Instant::now);
+        u64::try_from(START.elapsed().as_nanos()).unwrap_or(u64::MAX)
+    }
+    let (mut lines, mut first) =
+        (vec!["replicas  node      inputs        ms     ratio".to_owned()], None);
+    for size in sizes {
+        let work = match fleet::measure(*size, nanoseconds) {
+            Ok(work) => work,
+            Err(violation) => return (format!("{size} replicas: {violation}"), ExitCode::FAILURE),
+        };
+        let pairs = work.into_iter().zip(*first.get_or_insert(work));
+        for (role, (Work { inputs, nanoseconds }, first)) in
+            ["writer", "replica"].into_iter().zip(pairs)
+        {
+            let (ms, ratio) =
+                (nanoseconds as f64 / 1e6, nanoseconds as f64 / first.nanoseconds as f64);
+            lines.push(format!("{size:>8}  {role:<8}{inputs:>8}{ms:>10.2}{ratio:>10.1}"));
+        }
+    }
+    (lines.join("\n"), ExitCode::SUCCESS)
 }
 
 fn report(runs: &Runs, arguments: &Arguments) -> (String, ExitCode) {

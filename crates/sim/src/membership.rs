@@ -10,6 +10,7 @@ use node::{Input, Node, NodeState, Role};
 
 use crate::{
     disk::Disk,
+    network::index,
     plan::HOSTS_MAX,
     release::Release,
     world::{Event, World},
@@ -49,10 +50,8 @@ impl World {
     /// The writer that the control plane's majority would follow: it reaches more than half of the
     /// writers that vote.
     fn leader(&self) -> Option<usize> {
-        let newest = self.authority.newest();
-        let voters: Vec<usize> = (0..self.hosts.len())
-            .filter(|at| newest.writers().any(|entry| entry.node == self.hosts[*at].id))
-            .collect();
+        let writers = self.authority.newest().writers().map(|entry| index(entry.node));
+        let voters: Vec<usize> = writers.filter(|at| *at < self.hosts.len()).collect();
         voters.iter().copied().find(|leader| {
             let reached = voters.iter().filter(|voter| self.can_talk(*leader, **voter)).count();
             self.hosts[*leader].node.is_some() && reached > voters.len() / 2

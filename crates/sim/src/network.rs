@@ -198,6 +198,6 @@ impl World {
 }
 
 /// Ids are given one after the other, and so are hosts.
-fn index(node: NodeId) -> usize {
+pub(crate) fn index(node: NodeId) -> usize {
     (node.0 as usize).saturating_sub(1)
 }

@@ -15,6 +15,7 @@ use crate::{
     Counts,
     authority::Authority,
     fact::{Fact, View, Violation, Wait},
+    fleet::Meter,
     history::History,
     host::Host,
     invariants::{self, Invariant},
@@ -72,6 +73,7 @@ pub struct World {
     pub counts: Counts,
     /// All effects, hashed.
     pub(crate) trace: u64,
+    pub(crate) meter: Option<Meter>,
 }
 
 impl World {
@@ -96,6 +98,7 @@ impl World {
             history: History::default(),
             counts: Counts::default(),
             trace: 0xcbf2_9ce4_8422_2325,
+            meter: None,
         };
         for index in 0..plan.setting.writers + plan.setting.replicas {
             let role = if index < plan.setting.writers { Role::Writer } else { Role::Replica };
@@ -296,7 +299,7 @@ impl World {
         }
     }
 
-    fn ticket(&mut self) -> u64 {
+    pub(crate) fn ticket(&mut self) -> u64 {
         self.tickets += 1;
         self.tickets
     }
@@ -344,13 +347,23 @@ impl World {
 
     fn wait(&mut self, at: usize, random: u64, for_ms: u64) {
         let mut rng = Rng::new(random);
-        let now_ms = self.now_ms;
         let scope = some_scope(&mut rng);
         let stages = [Stage::Received, Stage::Durable, Stage::Visible, Stage::Stable];
         let stage = stages[rng.index(stages.len())];
         // A client may bring the token that another node gave it.
         let of = if rng.below(3) == 0 { rng.index(self.hosts.len()) } else { at };
-        let token = self.hosts[of].on_disk.clone();
+        self.wait_for((at, of), scope, stage, for_ms);
+    }
+
+    /// Begins a wait at host `at` for the writes on the disk of host `of`.
+    pub(crate) fn wait_for(
+        &mut self,
+        (at, of): (usize, usize),
+        scope: Scope,
+        stage: Stage,
+        for_ms: u64,
+    ) {
+        let (now_ms, token) = (self.now_ms, self.hosts[of].on_disk.clone());
         let host = &mut self.hosts[at];
         let clock = host.clock(now_ms);
         let Some(node) = &host.node else { return };
@@ -381,7 +394,11 @@ impl World {
         let clock = host.clock(now_ms);
         let Some(node) = &mut host.node else { return };
         node.set_monotonic_ms(now_ms);
-        let effects = node.handle(clock, input);
+        let start = self.meter.as_ref().map(Meter::now);
+        let (effects, due) = (node.handle(clock, input), node.next_wakeup());
+        if let Some((meter, start)) = self.meter.as_mut().zip(start) {
+            meter.count(host.role, start);
+        }
         for (node, seq) in &node.vector().dots {
             crdt::advance(&mut host.received, Dot::new(*node, *seq));
         }
@@ -390,14 +407,13 @@ impl World {
         }
         self.tell(&Fact::Handled { at });
         self.begin_flush(at);
-        self.wake_when_due(at);
+        due.into_iter().for_each(|due| self.wake_at(at, due));
     }
 
-    fn wake_when_due(&mut self, at: usize) {
+    fn wake_at(&mut self, at: usize, due: model::Timestamp) {
         let now_ms = self.now_ms;
         let host = &mut self.hosts[at];
         let clock = host.clock(now_ms);
-        let Some(due) = host.node.as_ref().and_then(node::Node::next_wakeup) else { return };
         let wake_ms = now_ms + due.ms().saturating_sub(clock.ms()).max(1);
         if host.wake_ms.is_none_or(|wake| wake > wake_ms) {
             host.wake_ms = Some(wake_ms);

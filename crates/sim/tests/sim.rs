@@ -54,6 +54,13 @@ fn only_the_replica_with_a_destroyed_writers_last_writes_leaves() {
 }
 
 #[test]
+fn the_inputs_of_a_writer_grow_no_faster_than_its_fleet() {
+    let [few, many] = [10, 40].map(|replicas| sim::fleet::measure(replicas, || 0).unwrap());
+    assert!(few[0].inputs > 0 && many[0].inputs <= 4 * few[0].inputs, "{few:?} {many:?}");
+    assert!(many[1].inputs <= few[1].inputs * 5 / 4, "{few:?} {many:?}");
+}
+
+#[test]
 fn equal_plans_give_equal_runs() {
     for seed in 1_000..1_005 {
         assert_eq!(run(&Plan::of(seed)), run(&Plan::of(seed)));
