@@ -1,7 +1,10 @@
 /** Settings, requests and answers. The fields of the last two have the HTTP API's names. */
 
 export interface ClientOptions {
-  /** The URLs of the nodes, nearest first, as a list or separated by commas. */
+  /**
+   * The URLs of the nodes, nearest first, as a list or separated by commas. `unix:/PATH` names a
+   * node's Unix socket.
+   */
   endpoints: string | readonly string[];
   /** The service's own key. */
   apiKey: string;

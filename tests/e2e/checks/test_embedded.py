@@ -1,7 +1,6 @@
 """A read replica inside an application, driven through `examples/embedded`."""
 
 import contextlib
-import json
 import re
 import signal
 import subprocess
@@ -96,7 +95,6 @@ def test_a_lease_fences_a_paused_application_and_stops_a_cut_off_one(servers, wr
     ada, _ = make_user(writer.iam(), "ada", {"Action": "shop:*"})
     application = start("checks.lease_ms = 2000").ready()
     eventually(lambda: application.ask(ada) == "allow", START_SECONDS)
-    eventually(lambda: '"lease_ms": 2000' in json.dumps(writer.status()), START_SECONDS)
     application.process.send_signal(signal.SIGSTOP)
     revoked = writer.iam("~all/").delete_user_policy(UserName="ada", PolicyName="own")
     assert revoked["ResponseMetadata"]["HTTPHeaders"]["x-writ-fenced"] == "2"

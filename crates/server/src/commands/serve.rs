@@ -221,14 +221,12 @@ async fn serve(
     let mut ended = ended.and(clients.drain(&core).await.map_err(ServerError::Task));
     stopper.stop();
     let tasks = tasks.stopped(STOP_WITHIN).await;
-    let core = match core_ended {
-        Some(result) => result,
-        None => {
-            // It may have ended meanwhile, with an error that counts as well.
-            let _ended = core.stop().await;
-            flatten(core_task.await)
-        }
+    // It may have ended meanwhile, with an error that counts as well.
+    let stop_core = async {
+        let _ended = core.stop().await;
+        flatten(core_task.await)
     };
+    let core = if let Some(result) = core_ended { result } else { stop_core.await };
     // The log is final, so it tells the outcome of every call that was cut off.
     let tasks = tasks.and(trail.stopped(audit.as_deref()).await.map_err(Into::into));
     // The node task has ended, so no open connection can get an answer after the replica leaves.
