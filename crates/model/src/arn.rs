@@ -1,8 +1,14 @@
 //! Amazon resource names, as far as IAM and STS use them.
 
-use std::{fmt, str::FromStr};
+use std::{
+    fmt::{self, Write as _},
+    str::FromStr,
+};
 
 use thiserror::Error;
+
+/// Most ARNs fit, so that building one allocates once.
+const USUAL_BYTES: usize = 64;
 
 /// `arn:partition:service:region:account:resource`, taken apart. No part is checked beyond its
 /// presence: what a service accepts is its own business.
@@ -20,14 +26,18 @@ pub struct ArnError(pub String);
 impl Arn {
     /// An IAM resource: `arn:aws:iam::ACCOUNT:RESOURCE`. `account` is 12 digits or `aws`.
     pub fn iam(account: impl fmt::Display, resource: impl fmt::Display) -> Self {
-        let text = format!("arn:aws:iam::{account}:{resource}");
-        text.parse().expect("five colons stand in the format")
+        Self::global(format_args!("arn:aws:iam::{account}:{resource}"))
     }
 
     /// An STS resource: `arn:aws:sts::ACCOUNT:RESOURCE`.
     pub fn sts(account: impl fmt::Display, resource: impl fmt::Display) -> Self {
-        let text = format!("arn:aws:sts::{account}:{resource}");
-        text.parse().expect("five colons stand in the format")
+        Self::global(format_args!("arn:aws:sts::{account}:{resource}"))
+    }
+
+    fn global(parts: fmt::Arguments<'_>) -> Self {
+        let mut text = String::with_capacity(USUAL_BYTES);
+        let colons = text.write_fmt(parts).ok().and_then(|()| colons(&text));
+        Self { colons: colons.expect("five colons stand in the format"), text }
     }
 
     fn part(&self, index: usize) -> &str {
@@ -71,16 +81,16 @@ impl FromStr for Arn {
     type Err = ArnError;
 
     fn from_str(text: &str) -> Result<Self, ArnError> {
-        let mut colons = [0; 5];
-        let mut positions = text.match_indices(':').map(|(at, _)| at);
-        for slot in &mut colons {
-            *slot = positions.next().ok_or_else(|| ArnError(text.to_owned()))?;
-        }
-        if !text.starts_with("arn:") {
-            return Err(ArnError(text.to_owned()));
-        }
+        let colons = colons(text).filter(|_| text.starts_with("arn:"));
+        let colons = colons.ok_or_else(|| ArnError(text.to_owned()))?;
         Ok(Self { text: text.to_owned(), colons })
     }
+}
+
+/// Returns the positions of the first five colons.
+fn colons(text: &str) -> Option<[usize; 5]> {
+    let mut all = text.bytes().enumerate().filter(|(_, byte)| *byte == b':').map(|(at, _)| at);
+    Some([all.next()?, all.next()?, all.next()?, all.next()?, all.next()?])
 }
 
 impl fmt::Display for Arn {

@@ -43,7 +43,8 @@ pub const FREE_BYTES_MIN: u64 = 64 << 20;
 
 const TREE: &str = "records";
 const DB_FILE: &str = "db";
-const CACHE_BYTES: u64 = 32 << 20;
+/// Reads of the log are sequential, so a larger cache would only take memory.
+const CACHE_BYTES: u64 = 8 << 20;
 const FLUSH_EVERY_MS: u64 = 500;
 const UNLOCK_WAIT_MAX: Duration = Duration::from_secs(5);
 const UNLOCK_POLL: Duration = Duration::from_millis(5);

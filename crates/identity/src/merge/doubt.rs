@@ -18,6 +18,7 @@ mod change;
 mod dots;
 mod gives;
 mod keep;
+mod keys;
 mod lately;
 mod newly;
 mod owner;
@@ -45,6 +46,7 @@ pub use self::keep::{UnstableSnapshot, UnstableSnapshotError};
 use self::{
     by_id::ById,
     change::Change,
+    keys::Keys,
     owner::{Owners, note_owners, owner},
     views::Views,
 };
@@ -101,36 +103,6 @@ struct Unsettled {
     /// Who doubts whoever relied on what this one gave without having heard of them.
     rivals: Vec<Doubter<Meta>>,
     meta: Arc<Meta>,
-}
-
-/// The keys that a transaction wrote, in one piece: there are as many as unsettled writes.
-#[derive(Clone, Debug, PartialEq, Eq)]
-struct Keys(Box<[u8]>);
-
-impl Keys {
-    /// The bytes of a length.
-    const LENGTH: usize = 4;
-
-    fn new<'a>(keys: impl Iterator<Item = &'a [u8]> + Clone) -> Self {
-        let length = keys.clone().map(|key| Self::LENGTH + key.len()).sum();
-        let mut all = Vec::with_capacity(length);
-        for key in keys {
-            let length = u32::try_from(key.len()).expect("a transaction is shorter than 4 GiB");
-            all.extend(length.to_be_bytes());
-            all.extend(key);
-        }
-        Self(all.into())
-    }
-
-    fn iter(&self) -> impl Iterator<Item = &[u8]> {
-        let mut rest = &*self.0;
-        std::iter::from_fn(move || {
-            let (length, keys) = rest.split_first_chunk::<{ Self::LENGTH }>()?;
-            let (key, keys) = keys.split_at_checked(u32::from_be_bytes(*length) as usize)?;
-            rest = keys;
-            Some(key)
-        })
-    }
 }
 
 impl Unsettled {
@@ -253,6 +225,8 @@ impl Doubts {
         // Who gives a name up relies on whoever did before: who takes it next needs only the last.
         rests.extend(changes.iter().map(|(id, _)| *id).filter(change::is_given_up));
         let (doubters, relied) = self.who_doubts(&rests, deps);
+        // While a member is offline, the node keeps this list for every transaction.
+        rests.shrink_to_fit();
         let unsettled = Unsettled {
             keys: Keys::new(keys()),
             rests,

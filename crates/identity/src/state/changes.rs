@@ -44,8 +44,8 @@ impl Identity {
         ChangePosition(self.changes().now)
     }
 
-    /// Returns true if nothing but users, roles and access keys has changed after `position`. Such
-    /// a change affects only the checks whose [`crate::Profile`] or [`crate::ValidCaller`] tells so.
+    /// Returns true if nothing but users, roles and access keys has changed after `position`. Each
+    /// [`crate::Profile`] and [`crate::ValidCaller`] tells whether such a change affects it.
     pub fn only_principals_changed(&self, ChangePosition(moment): ChangePosition) -> bool {
         moment >= self.changes().since.max(self.changes().last_shared)
     }

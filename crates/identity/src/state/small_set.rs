@@ -15,7 +15,8 @@ pub(crate) enum SmallSet<T> {
     #[default]
     None,
     One(T),
-    Many(BTreeSet<T>),
+    #[expect(clippy::box_collection, reason = "the usual set of one element gets smaller")]
+    Many(Box<BTreeSet<T>>),
 }
 
 impl<T: Ord> SmallSet<T> {
@@ -26,7 +27,7 @@ impl<T: Ord> SmallSet<T> {
             Self::One(one) if *one == element => {}
             Self::One(_) => {
                 if let Self::One(one) = mem::take(self) {
-                    *self = Self::Many([one, element].into_iter().collect());
+                    *self = Self::Many(Box::new([one, element].into()));
                 }
             }
             Self::Many(set) => drop(set.insert(element)),
@@ -84,7 +85,7 @@ impl<T: Ord> SmallSet<T> {
         let (one, many) = match self {
             Self::None => (None, None),
             Self::One(one) => (Some(one), None),
-            Self::Many(set) => (None, Some(set)),
+            Self::Many(set) => (None, Some(&**set)),
         };
         one.into_iter().chain(many.into_iter().flatten())
     }
@@ -97,7 +98,7 @@ impl<T: Ord> FromIterator<T> for SmallSet<T> {
         let Some(second) = elements.find(|element| *element != first) else {
             return Self::One(first);
         };
-        Self::Many([first, second].into_iter().chain(elements).collect())
+        Self::Many(Box::new([first, second].into_iter().chain(elements).collect()))
     }
 }
 
