@@ -12,6 +12,7 @@
 
 mod checkpoint;
 pub mod control;
+mod control_input;
 mod durable;
 pub mod feed;
 mod frame;

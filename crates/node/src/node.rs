@@ -12,9 +12,7 @@
 use std::sync::Arc;
 
 use crdt::{Dot, Hlc, NodeId, VersionVector, Write};
-use identity::{
-    AccountInfo, Accounts, ConflictEvent, Ctx, Features, Identity, KeyRing, NewAccessKey, Outcome,
-};
+use identity::{Accounts, ConflictEvent, Ctx, Features, Identity, KeyRing, NewAccessKey, Outcome};
 use model::{AccountId, Author, Credential, Entropy, Timestamp, UniqueId};
 use replication::{Digest, Frame, Item, Replication, Stability, WaitRequest};
 use wire::{
@@ -32,7 +30,6 @@ use crate::{
     joining::Newcomer,
     kept::KeptCopy,
     repair::Answering,
-    roster::roster,
     snapshot::Frozen,
     token::{TokenError, Tokens},
 };
@@ -40,16 +37,16 @@ use crate::{
 /// One node of a cluster.
 pub struct Node {
     pub(crate) me: NodeId,
-    cluster_id: String,
+    pub(crate) cluster_id: String,
     pub(crate) role: Role,
     pub(crate) features: Features,
     pub(crate) limits: FreshnessLimits,
     pub(crate) identity: Identity,
     pub(crate) replication: Replication<Transaction>,
     pub(crate) control: ControlState,
-    keys: KeyRing,
-    accounts: Accounts,
-    tokens: Tokens,
+    pub(crate) keys: KeyRing,
+    pub(crate) accounts: Accounts,
+    pub(crate) tokens: Tokens,
     pub(crate) on_disk: Durable,
     pub(crate) hlc: Hlc,
     /// The digest of a state that is not durable yet, with the lsn that it waits for.
@@ -382,51 +379,6 @@ impl Node {
         }
     }
 
-    fn control_state(
-        &mut self,
-        now: Timestamp,
-        message: &v1::ControlState,
-        data_keys: Vec<(u32, [u8; 32])>,
-    ) -> Vec<Effect> {
-        let control = match ControlState::from_message(message) {
-            Ok(control) => control,
-            Err(error) => return vec![Effect::Alarm { what: error.to_string() }],
-        };
-        if control.cluster_id() != self.cluster_id {
-            let what = "the control plane's state is from another cluster".to_owned();
-            return vec![Effect::Alarm { what }];
-        }
-        let newest = (control.epoch(), control.barrier().number);
-        if newest < (self.control.epoch(), self.control.barrier().number) {
-            return Vec::new();
-        }
-        let (ring, rotation) = (control.key_ring(), control.rotation());
-        self.keys = KeyRing::new(data_keys, ring.current)
-            .with_session_keys(rotation.session.current, rotation.accepted_session_keys());
-        self.tokens = Tokens::new(&self.cluster_id, &ring.token_mac_key);
-        self.on_disk.forget_token();
-        let accounts = control.accounts().iter().map(|(id, account)| {
-            let alias = account.alias.clone();
-            (*id, AccountInfo { created: account.created, alias })
-        });
-        self.accounts = Accounts(accounts.collect());
-        self.identity.set_organization(control.organization());
-        self.identity.set_feature_level(control.feature_level());
-        let roster = roster(&control, &self.control);
-        self.conflicts.extend(self.identity.set_names(Arc::clone(control.names())));
-        self.note_joining(&control);
-        self.control = control;
-        self.apply_limits();
-        self.leaving.take_if(|epoch| *epoch < self.control.epoch());
-        let mut effects = self.replication.set_roster(now.ms(), roster);
-        effects.extend(self.replication.set_barrier(now.ms(), self.control.barrier()));
-        let mut out = self.perform(now, effects);
-        if self.control.is_removed(self.me) {
-            out.extend(self.fence(Fence::Removed));
-        }
-        out
-    }
-
     pub(crate) fn perform(
         &mut self,
         now: Timestamp,
@@ -548,8 +500,7 @@ impl Node {
         self.replication.durable_lsn()
     }
 
-    /// Whether the records that are not durable are its own, or hold up a wait or a replica's
-    /// checks.
+    /// Whether the records that are not durable are its own, or hold up a wait.
     pub fn is_disk_awaited(&self) -> bool {
         self.replication.is_disk_awaited()
     }

@@ -120,13 +120,13 @@ impl Node {
     pub fn staleness_ms(&self, now: Timestamp) -> u64 {
         let unheard_ms =
             self.since_start_ms(now).max(self.last_contact.map_or(0, |at| now.since_ms(at)));
-        let writers = self.control.writers().filter(|entry| entry.node != self.me);
-        let silences = writers.map(|entry| {
-            let heard_ms = self.replication.heard_ms(entry.node);
+        let writers = || self.replication.active_writers();
+        let silences = writers().filter(|writer| *writer != self.me).map(|writer| {
+            let heard_ms = self.replication.heard_ms(writer);
             heard_ms.map_or(unheard_ms, |heard| now.since_ms(Timestamp::from_ms(heard)))
         });
         let unknown = self.control.cluster_id().is_empty() || self.role == Role::Replica;
-        let knows_no_writer = unknown && self.control.writers().next().is_none();
+        let knows_no_writer = unknown && writers().next().is_none();
         silences.max().unwrap_or(if knows_no_writer { unheard_ms } else { 0 })
     }
 

@@ -3,9 +3,9 @@
 //! **Invariants.** A node ignores reports about itself. A connected peer's own report counts, even
 //! if it is lower than before. Only a writer may report on another node, and that report counts
 //! only while there is no stream to that node.
-//! A change that a peer cannot hear of directly is sent at once, then coalesced, for a shorter time
-//! if somebody waits at the peer; the flush that the beginning of a wait brings about is told at
-//! once. An idle heartbeat repeats all the progress that the peer wants.
+//! A node reports a change at once and coalesces later ones, for a shorter time if a caller waits
+//! at the peer. It reports at once the first flush after a wait began there, and a writer reports
+//! every flush to a writer with a wait. An idle heartbeat repeats all progress that the peer wants.
 //!
 //! **Must not know:** what a digest is made of.
 
@@ -51,6 +51,7 @@ impl<P> Replication<P> {
         }
         let wants_more = wanted.iter().flatten().any(|node| !stream.wants(*node));
         stream.wanted = wanted;
+        self.index.heard(peer, stream);
         let is_probed = std::mem::replace(&mut stream.probe_ms, probe_ms) < probe_ms;
         let is_echo = std::mem::replace(&mut stream.echo_ms, echo_ms) < echo_ms;
         for (_, progress) in progress.iter().filter(|(node, _)| *node == peer) {
@@ -71,16 +72,30 @@ impl<P> Replication<P> {
         if changed.is_empty() {
             return;
         }
-        let relays = self.roster.is_origin(self.me);
-        for node in changed.iter().filter(|_| relays) {
-            let is_writer = self.roster.is_origin(*node);
-            for (_, stream) in self.streams.iter_mut().filter(|(to, _)| *to != node) {
-                stream.dirty |=
-                    (is_writer || stream.wants(*node)) && !stream.sender.peer_hears(*node);
-            }
+        if self.roster.is_origin(self.me) {
+            self.relay_later(&changed);
         }
         self.send_due_heartbeats();
         self.check_waits_for(&changed);
+    }
+
+    /// Schedules a heartbeat for each peer that needs the progress of these nodes by relay.
+    fn relay_later(&mut self, changed: &[NodeId]) {
+        let has_writer = changed.iter().any(|node| self.roster.is_origin(*node));
+        let peers: Vec<NodeId> = if has_writer {
+            self.streams.keys().copied().collect()
+        } else {
+            self.index.asking.iter().copied().collect()
+        };
+        for peer in peers {
+            let Some(stream) = self.streams.get_mut(&peer).filter(|it| !it.dirty) else { continue };
+            stream.dirty = changed.iter().any(|node| {
+                *node != peer
+                    && (stream.wants(*node) || self.roster.is_origin(*node))
+                    && !stream.sender.peer_hears(*node)
+            });
+            self.index.update(peer, stream);
+        }
     }
 
     fn exceeds_own_log(&self, progress: &Progress) -> bool {
@@ -151,17 +166,23 @@ impl<P> Replication<P> {
 
     /// Transactions were taken in that are not durable yet.
     pub(crate) fn own_reception_changed(&mut self) {
-        for stream in self.streams.values_mut() {
+        for (peer, stream) in &mut self.streams {
             stream.taken_in_ms.get_or_insert(self.now_ms);
+            self.index.update(*peer, stream);
         }
         self.send_due_heartbeats();
     }
 
     pub(crate) fn own_progress_changed(&mut self) {
         let (durable_lsn, mut awaiting) = (self.log.durable_lsn(), Vec::new());
+        let is_writer = self.roster.is_origin(self.me);
         for (peer, stream) in &mut self.streams {
             stream.dirty = true;
-            awaiting.extend(stream.awaited_lsn.take_if(|lsn| *lsn <= durable_lsn).map(|_| *peer));
+            self.index.update(*peer, stream);
+            let began = stream.awaited_lsn.take_if(|lsn| *lsn <= durable_lsn).is_some();
+            // A quorum counts writers alone, and they are few.
+            let is_urgent = stream.is_awaited && is_writer && self.origins.contains(peer);
+            awaiting.extend((began || is_urgent).then_some(*peer));
         }
         for peer in awaiting {
             self.send_heartbeat(peer);
@@ -190,8 +211,7 @@ impl<P> Replication<P> {
     }
 
     pub(crate) fn send_due_heartbeats(&mut self) {
-        let due = self.streams.iter().filter(|(_, stream)| stream.due_ms() <= self.now_ms);
-        for peer in due.map(|(peer, _)| *peer).collect::<Vec<_>>() {
+        for peer in self.index.due(self.now_ms) {
             self.send_heartbeat(peer);
         }
     }
@@ -203,6 +223,7 @@ impl<P> Replication<P> {
         stream.beat_ms = self.now_ms;
         let taken_in = stream.taken_in_ms.take().is_some();
         let is_news = std::mem::take(&mut stream.dirty) || taken_in;
+        self.index.update(peer, stream);
         if !is_open {
             // The `Hello` or the roster that opens it is followed by a heartbeat.
             return;

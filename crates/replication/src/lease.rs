@@ -80,7 +80,8 @@ impl<P> Replication<P> {
         self.monotonic_ms = monotonic_ms;
     }
 
-    pub(crate) fn active_writers(&self) -> impl Iterator<Item = NodeId> {
+    /// Returns the writers that serve, without scanning the read replicas.
+    pub fn active_writers(&self) -> impl Iterator<Item = NodeId> {
         self.origins.iter().copied().filter(|node| self.state_of(*node) == MemberState::Active)
     }
 

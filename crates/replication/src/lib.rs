@@ -40,6 +40,7 @@ mod sender;
 mod settled;
 mod stability;
 mod stream;
+mod stream_index;
 mod trust;
 mod wait;
 

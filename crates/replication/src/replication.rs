@@ -24,8 +24,12 @@ use crate::{
     repair::Repair,
     settled::Settled,
     stream::{Link, Stream},
+    stream_index::StreamIndex,
     wait::Waits,
 };
+
+/// Ticks scan about this many streams in a millisecond, on average.
+const STREAMS_SWEPT_PER_MS: u64 = 16;
 
 /// The replication of one node.
 pub struct Replication<P> {
@@ -44,6 +48,9 @@ pub struct Replication<P> {
     pub(crate) log: Log,
     pub(crate) early: Early<P>,
     pub(crate) streams: BTreeMap<NodeId, Stream>,
+    pub(crate) index: StreamIndex,
+    /// The last time that a tick scanned all streams.
+    swept_ms: u64,
     pub(crate) links: BTreeMap<NodeId, Link>,
     /// What the others are known to have; this node's own is told by the log.
     pub(crate) progress: BTreeMap<NodeId, Progress>,
@@ -258,6 +265,8 @@ impl<P> Replication<P> {
             log: Log::default(),
             early: Early::new(),
             streams: BTreeMap::new(),
+            index: StreamIndex::default(),
+            swept_ms: 0,
             links: BTreeMap::new(),
             progress: BTreeMap::new(),
             digests: Digests::default(),
@@ -380,14 +389,12 @@ impl<P> Replication<P> {
     }
 
     /// Whether the records that are not durable are this node's own, or hold up a wait here or at a
-    /// peer, or the checks that a read replica is there for. If not, they are others' transactions,
-    /// which are on their origins' disks, and may gather before they are written. So may what is
-    /// relayed: else one member with bad links would cost all others a flush for every write.
+    /// peer. Otherwise they are on their origins' disks, and may gather before a flush. So may
+    /// relayed records: else one member with bad links would cost all others a flush per write.
     pub fn is_disk_awaited(&self) -> bool {
         self.own_lsn > self.log.durable_lsn()
-            || !self.roster.is_origin(self.me)
             || !self.waits.is_empty()
-            || self.streams.values().any(|stream| stream.is_awaited)
+            || !self.index.waiting.is_empty()
     }
 
     /// Everything up to `lsn` is durable: it may leave, and be claimed.
@@ -405,14 +412,10 @@ impl<P> Replication<P> {
     /// Time has passed: heartbeats, silent streams, gaps, deadlines.
     pub fn tick(&mut self, now_ms: u64) -> Vec<Effect<P>> {
         self.now_ms = now_ms;
-        self.close_silent_streams();
-        self.check_gaps();
-        for stream in self.streams.values_mut() {
-            stream.sender.retry_read();
+        // Each stream causes ticks, so a scan at every tick would cost the square of their number.
+        if now_ms.abs_diff(self.swept_ms) >= self.streams.len() as u64 / STREAMS_SWEPT_PER_MS {
+            self.sweep();
         }
-        self.fetch_on();
-        self.repair_on();
-        self.pump_all();
         if self.freshness.due_ms().is_some_and(|due_ms| due_ms <= now_ms) {
             self.probe();
         }
@@ -421,10 +424,23 @@ impl<P> Replication<P> {
         self.take()
     }
 
+    fn sweep(&mut self) {
+        self.swept_ms = self.now_ms;
+        self.close_silent_streams();
+        self.check_gaps();
+        for stream in self.streams.values_mut() {
+            stream.sender.retry_read();
+        }
+        self.fetch_on();
+        self.repair_on();
+        self.pump_all();
+    }
+
     /// When [`Self::tick`] is next needed, in milliseconds; `None` when nothing is pending.
     pub fn next_wakeup_ms(&self) -> Option<u64> {
-        let beats = self.streams.values().map(Stream::due_ms);
-        beats.chain(self.waits.first_due_ms()).chain(self.freshness.due_ms()).min()
+        let beat_ms = self.index.first_due_ms();
+        debug_assert_eq!(beat_ms, self.streams.values().map(Stream::due_ms).min());
+        [beat_ms, self.waits.first_due_ms(), self.freshness.due_ms()].into_iter().flatten().min()
     }
 
     /// The hybrid logical clock that heartbeats carry, as bits.

@@ -36,6 +36,8 @@ pub(crate) struct Stream {
     /// when that is durable, which mostly follows soon: a heartbeat before would hold up that one.
     pub(crate) taken_in_ms: Option<u64>,
     pub(crate) beat_ms: u64,
+    /// The time under which the index lists this stream's next heartbeat.
+    pub(crate) indexed_ms: Option<u64>,
     /// Whether somebody waits at the peer for what others have.
     pub(crate) is_awaited: bool,
     /// The last record that waited for the disk when somebody began to wait at the peer.
@@ -103,7 +105,7 @@ impl<P> Replication<P> {
             self.out.push(Effect::CloseStream { peer, session, why });
             return self.take();
         }
-        let stream = Stream {
+        let mut stream = Stream {
             session,
             heard_ms: now_ms,
             epoch: None,
@@ -113,6 +115,7 @@ impl<P> Replication<P> {
             dirty: true,
             taken_in_ms: None,
             beat_ms: now_ms,
+            indexed_ms: None,
             is_awaited: false,
             awaited_lsn: None,
             is_newcomer: None,
@@ -124,6 +127,7 @@ impl<P> Replication<P> {
             checkpoints_sent: self.digests.checkpoints_taken,
             wanted: Some(BTreeSet::new()),
         };
+        self.index.update(peer, &mut stream);
         self.streams.insert(peer, stream);
         self.send_hello(peer);
         self.take()
@@ -284,6 +288,7 @@ impl<P> Replication<P> {
 
     fn forget(&mut self, peer: NodeId) -> Option<u64> {
         let stream = self.streams.remove(&peer)?;
+        self.index.remove(peer, &stream);
         self.stop_fetching_from(peer);
         if stream.epoch.is_some() {
             self.links.entry(peer).or_default().down_since_ms = Some(self.now_ms);

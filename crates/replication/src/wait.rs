@@ -134,6 +134,14 @@ struct Wait {
 }
 
 impl Wait {
+    /// Whether the last report lists `node` as missing. Only its last entry may be out of order.
+    fn is_missing(&self, node: NodeId) -> bool {
+        let Some((last, sorted)) = self.shown.split_last() else { return false };
+        let found = sorted.binary_search_by_key(&node, |shown| shown.node);
+        let shown = found.ok().and_then(|at| sorted.get(at)).unwrap_or(last);
+        shown.node == node && !shown.reached
+    }
+
     fn can_start_fencing(&self, lease_floor: Option<&VersionVector>) -> bool {
         self.fencing_since_ms.is_none()
             && self.request.accepts_fenced()
@@ -236,7 +244,9 @@ impl<P> Replication<P> {
         if self.waits.is_empty() {
             return;
         }
-        let floor = self.lease_floor();
+        // Only a writer's progress raises the floor.
+        let has_writer = nodes.iter().any(|node| self.roster.is_origin(*node));
+        let floor = has_writer.then(|| self.lease_floor()).flatten();
         let own = self.own_progress();
         let progress_of =
             |node: NodeId| if node == self.me { Some(&own) } else { self.progress.get(&node) };
@@ -245,7 +255,7 @@ impl<P> Replication<P> {
             let is_there =
                 |node| progress_of(node).is_some_and(|has| self.is_there(node, has, &wait.request));
             let is_large = wait.shown.len() > REPORT_EACH_MAX && wait.request.needs_every_node();
-            missing().filter(|node| nodes.contains(node)).any(is_there)
+            nodes.iter().any(|node| wait.is_missing(*node) && is_there(*node))
                 && (!is_large || missing().rev().all(is_there))
         };
         let came = self

@@ -480,7 +480,7 @@ mod tests {
         assert!(!with(&[THIRD], |_| {}), "the peer has it of its origin");
         assert!(!with(&[], |_| {}), "a relay hurries nobody");
         assert!(with(&[THIRD], |machine| _ = wait(machine, Scope::All)));
-        assert!(with(&[THIRD], |machine| {
+        assert!(!with(&[THIRD], |machine| {
             let mut roster = all_active(1);
             roster.members.entry(ME).and_modify(|me| me.role = Role::Replica);
             machine.set_roster(0, roster);
@@ -552,9 +552,28 @@ mod tests {
         assert_eq!(waits(machine.tick(HEARTBEAT_IDLE_MS)), [false, false]);
     }
 
+    /// Returns a read replica with streams to two writers.
+    fn replica() -> Machine {
+        let (mut machine, mut roster) = (machine(&[PEER, THIRD]), all_active(1));
+        roster.members.entry(ME).and_modify(|me| me.role = Role::Replica);
+        machine.set_roster(0, roster);
+        machine
+    }
+
     #[test]
-    fn a_peer_at_which_somebody_waits_has_news_sooner() {
+    fn a_writer_reports_every_flush_at_once_to_a_writer_with_a_wait() {
         let mut machine = machine(&[PEER, THIRD]);
+        let waiting = Heartbeat { waits: true, ..Heartbeat::default() };
+        machine.frame(0, THIRD, 3, Frame::Heartbeat(waiting));
+        machine.tick(100);
+        machine.frame(100, THIRD, 3, batch());
+        let told = beats(machine.persisted(100, 2)).into_iter().map(|(to, _)| to);
+        assert_eq!(told.collect::<Vec<_>>(), [THIRD]);
+    }
+
+    #[test]
+    fn a_replica_reports_sooner_to_a_peer_with_a_wait() {
+        let mut machine = replica();
         let waiting = Heartbeat { waits: true, ..Heartbeat::default() };
         machine.frame(0, THIRD, 3, Frame::Heartbeat(waiting));
         machine.tick(100);
@@ -566,8 +585,8 @@ mod tests {
     }
 
     #[test]
-    fn the_flush_that_a_wait_brings_about_is_told_at_once() {
-        let mut machine = machine(&[PEER, THIRD]);
+    fn a_replica_reports_at_once_the_flush_that_a_wait_causes() {
+        let mut machine = replica();
         let waiting = || Frame::Heartbeat(Heartbeat { waits: true, ..Heartbeat::default() });
         let told = |effects| beats(effects).into_iter().map(|(to, _)| to).collect::<Vec<_>>();
         machine.append(Dot::new(ME, 2), &vector(&[(ME, 1)]), (*b"y").into());

@@ -5,7 +5,7 @@
 use std::fmt;
 
 use crdt::VersionVector;
-use node::{ControlState, Scope, Stage, WaitOutcome};
+use node::{ControlState, NodeState, Scope, Stage, WaitOutcome};
 use wire::{transaction::Transaction, v1};
 
 use crate::host::Host;
@@ -164,8 +164,12 @@ pub struct View<'a> {
 impl<'a> View<'a> {
     /// The hosts whose nodes were not removed, by index.
     pub fn present(self) -> impl Iterator<Item = (usize, &'a Host)> {
-        let present = move |host: &Host| self.control.present().any(|entry| entry.node == host.id);
-        self.hosts.iter().enumerate().filter(move |(_, host)| present(host))
+        self.hosts.iter().enumerate().filter(move |(at, _)| self.is_present(*at))
+    }
+
+    /// Whether the node of a host is a member that was not removed.
+    pub(crate) fn is_present(self, at: usize) -> bool {
+        self.control.node(self.hosts[at].id).is_some_and(|it| it.state != NodeState::Removed)
     }
 }
 

@@ -47,7 +47,8 @@ struct Arguments {
     #[arg(long, conflicts_with_all = ["seed", "seeds", "from"])]
     plan: Option<PathBuf>,
     /// Measure the work of each node with these numbers of read replicas, instead of seeds.
-    #[arg(long, value_delimiter = ',', conflicts_with_all = ["seed", "seeds", "from", "plan", "json"])]
+    #[arg(long, value_delimiter = ',')]
+    #[arg(conflicts_with_all = ["seed", "seeds", "from", "plan", "json"])]
     fleet: Vec<usize>,
     /// Number of simulations to run in parallel.
     #[arg(long, default_value_t = 1)]

@@ -28,7 +28,7 @@ impl Invariant for Begins {
             }
         }
         if let Fact::Handled { at } = fact
-            && view.present().any(|(host, _)| host == *at)
+            && view.is_present(*at)
             && let Some(node) = &view.hosts[*at].node
             && view.hosts[*at].answers_checks(view.now_ms)
             && !dominates(node.vector(), &self.0)

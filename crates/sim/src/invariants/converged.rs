@@ -64,12 +64,9 @@ fn healed(view: View<'_>) -> Result<(), String> {
 /// to be equal, unless there is none.
 fn agrees(view: View<'_>, at: usize) -> Result<(), String> {
     let Some(node) = &view.hosts[at].node else { return Ok(()) };
+    let statuses = node.status(Timestamp::default());
     for (other, host) in view.present().filter(|(other, _)| *other != at) {
-        let Some(peer) = node
-            .status(Timestamp::default())
-            .into_iter()
-            .find(|status| status.entry.node == host.id)
-        else {
+        let Some(peer) = statuses.iter().find(|status| status.entry.node == host.id) else {
             return Err(format!("host {at} does not know host {other}"));
         };
         let compared = node.vector().is_empty() || peer.digest != DigestState::Unknown;

@@ -25,7 +25,7 @@ impl Invariant for Features {
         }
         self.reached = level;
         if let Fact::Handled { at } = fact
-            && let Some((_, host)) = view.present().find(|(present, _)| present == at)
+            && let Some(host) = view.hosts.get(*at).filter(|_| view.is_present(*at))
             && host.node.as_ref().is_some_and(node::Node::serves)
             && host.release.features().level < level
         {

@@ -18,7 +18,7 @@ impl Invariant for Stable {
     fn see(&mut self, view: View<'_>, fact: &Fact<'_>) -> Result<(), String> {
         let Fact::Applied { at, transaction } = fact else { return Ok(()) };
         // Who was removed and has not heard of it goes on for itself.
-        if !view.present().any(|(present, _)| present == *at) {
+        if !view.is_present(*at) {
             return Ok(());
         }
         let barrier = view.control.barrier();

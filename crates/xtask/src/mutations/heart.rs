@@ -381,7 +381,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "who waits at a peer waits while records gather",
         file: "crates/replication/src/replication.rs",
-        from: "|| self.streams.values().any(|stream| stream.is_awaited)",
+        from: "|| !self.index.waiting.is_empty()",
         to: "",
         caught_by: "-p replication --test wait",
     },

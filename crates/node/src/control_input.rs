@@ -1,0 +1,56 @@
+//! Applies a new state of the control plane to a node.
+
+use std::sync::Arc;
+
+use identity::{AccountInfo, Accounts, KeyRing};
+use model::Timestamp;
+use wire::v1;
+
+use crate::{ControlState, Effect, Fence, Node, roster::roster, token::Tokens};
+
+impl Node {
+    pub(crate) fn control_state(
+        &mut self,
+        now: Timestamp,
+        message: &v1::ControlState,
+        data_keys: Vec<(u32, [u8; 32])>,
+    ) -> Vec<Effect> {
+        let control = match ControlState::from_message(message) {
+            Ok(control) => control,
+            Err(error) => return vec![Effect::Alarm { what: error.to_string() }],
+        };
+        if control.cluster_id() != self.cluster_id {
+            let what = "the control plane's state is from another cluster".to_owned();
+            return vec![Effect::Alarm { what }];
+        }
+        let newest = (control.epoch(), control.barrier().number);
+        if newest < (self.control.epoch(), self.control.barrier().number) {
+            return Vec::new();
+        }
+        let (ring, rotation) = (control.key_ring(), control.rotation());
+        self.keys = KeyRing::new(data_keys, ring.current)
+            .with_session_keys(rotation.session.current, rotation.accepted_session_keys());
+        self.tokens = Tokens::new(&self.cluster_id, &ring.token_mac_key);
+        self.on_disk.forget_token();
+        let accounts = control.accounts().iter().map(|(id, account)| {
+            let alias = account.alias.clone();
+            (*id, AccountInfo { created: account.created, alias })
+        });
+        self.accounts = Accounts(accounts.collect());
+        self.identity.set_organization(control.organization());
+        self.identity.set_feature_level(control.feature_level());
+        let roster = roster(&control, &self.control);
+        self.conflicts.extend(self.identity.set_names(Arc::clone(control.names())));
+        self.note_joining(&control);
+        self.control = control;
+        self.apply_limits();
+        self.leaving.take_if(|epoch| *epoch < self.control.epoch());
+        let mut effects = self.replication.set_roster(now.ms(), roster);
+        effects.extend(self.replication.set_barrier(now.ms(), self.control.barrier()));
+        let mut out = self.perform(now, effects);
+        if self.control.is_removed(self.me) {
+            out.extend(self.fence(Fence::Removed));
+        }
+        out
+    }
+}
