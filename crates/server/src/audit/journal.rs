@@ -6,13 +6,16 @@
 //! process began is never appended to, so that what a crash tore stands at its end. A call that was
 //! begun and not ended is known from its newest segment: older ones may go.
 //!
+//! A segment that is open ends in zeros, which later entries overwrite. A sync within the file's
+//! length needs no commit of the file system's own journal.
+//!
 //! **Must not know:** what a record says, who waits for it.
 
 use std::{
     collections::BTreeMap,
     fs::{self, File, OpenOptions},
-    io::{self, Write as _},
-    os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _},
+    io,
+    os::unix::fs::{DirBuilderExt as _, FileExt as _, OpenOptionsExt as _},
     path::{Path, PathBuf},
 };
 
@@ -24,6 +27,8 @@ pub(super) const FOLDER: &str = "journal";
 const HEAD_BYTES: usize = 8;
 /// Room that a disk must have to take records again.
 const TRIAL_BYTES: usize = 64 << 10;
+/// The zeros that an append adds when it reaches the end of the file.
+const RESERVE_BYTES: usize = 256 << 10;
 /// Kind, and three numbers.
 const FIXED_BYTES: usize = 1 + 3 * 8;
 
@@ -105,7 +110,7 @@ fn checksum(bytes: &[u8]) -> u32 {
 pub struct Segment {
     /// All that is whole, in order.
     pub entries: Vec<Entry>,
-    /// Bytes after it: torn by a crash, or damaged.
+    /// The bytes after them, without final zeros: torn by a crash, or damaged.
     pub rest: usize,
 }
 
@@ -120,7 +125,8 @@ pub fn read(directory: &Path, number: u64) -> io::Result<Segment> {
         entries.push(entry);
         rest = after;
     }
-    Ok(Segment { entries, rest: rest.len() })
+    let rest = rest.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
+    Ok(Segment { entries, rest })
 }
 
 /// The segments that there are, oldest first.
@@ -163,7 +169,9 @@ pub struct Journal {
     file: File,
     /// Of what is whole.
     length: u64,
-    /// Something else may follow that.
+    /// The file has zeros from `length` up to here.
+    reserved: u64,
+    /// Part of a failed write may follow `length`.
     is_torn: bool,
     is_synced: bool,
     /// Calls that were begun and not ended.
@@ -195,6 +203,7 @@ impl Journal {
             number: last + 1,
             file,
             length: 0,
+            reserved: 0,
             is_torn: false,
             is_synced: true,
             open: BTreeMap::new(),
@@ -214,9 +223,14 @@ impl Journal {
         entries.iter().for_each(|entry| entry.encode(&mut bytes));
         self.cut()?;
         self.is_torn = true;
-        self.file.write_all(&bytes)?;
+        self.file.write_all_at(&bytes, self.length)?;
         self.is_torn = false;
         self.length += bytes.len() as u64;
+        if self.length > self.reserved {
+            // On a full disk the entries stay, and the next append fails.
+            self.is_torn = self.file.write_all_at(&vec![0; RESERVE_BYTES], self.length).is_err();
+            self.reserved = self.length + RESERVE_BYTES as u64;
+        }
         self.is_synced = false;
         entries.iter().for_each(|entry| note(&mut self.open, entry));
         Ok(())
@@ -230,16 +244,16 @@ impl Journal {
         self.cut()?;
         self.is_torn = true;
         // No entry begins like this, if a crash leaves it there.
-        let written = self.file.write_all(&vec![0xff; TRIAL_BYTES]);
+        let written = self.file.write_all_at(&vec![0xff; TRIAL_BYTES], self.length);
         self.cut()?;
         written
     }
 
-    /// Takes back what came through in part: it would end the segment for whoever reads it.
+    /// Removes a partial write, at which a reader would stop.
     fn cut(&mut self) -> io::Result<()> {
         if self.is_torn {
             self.file.set_len(self.length)?;
-            self.is_torn = false;
+            (self.is_torn, self.reserved) = (false, self.length);
         }
         Ok(())
     }
@@ -280,13 +294,14 @@ impl Journal {
         let mut bytes = Vec::new();
         self.open.values().for_each(|entry| entry.encode(&mut bytes));
         let next = self.number + 1;
-        let mut file = create(&self.directory, next)?;
-        let written = file.write_all(&bytes).and_then(|()| file.sync_data());
+        let file = create(&self.directory, next)?;
+        let written = file.write_all_at(&bytes, 0).and_then(|()| file.sync_data());
         if let Err(error) = written {
             fs::remove_file(path(&self.directory, next))?;
             return Err(error);
         }
         (self.file, self.number, self.length) = (file, next, bytes.len() as u64);
+        self.reserved = self.length;
         Ok(())
     }
 }
@@ -296,7 +311,7 @@ impl Journal {
     /// Lets the segment take nothing more, as a disk that is full does, or take it again.
     pub(super) fn refuse(&mut self, refuses: bool) {
         let mut options = OpenOptions::new();
-        options.read(refuses).append(!refuses);
+        options.read(refuses).write(!refuses);
         self.file = options.open(path(&self.directory, self.number)).unwrap();
     }
 }
@@ -314,8 +329,7 @@ fn note(open: &mut BTreeMap<u64, Entry>, entry: &Entry) {
 
 fn create(directory: &Path, number: u64) -> io::Result<File> {
     let mut options = OpenOptions::new();
-    // Appending, so that a cut leaves no hole.
-    let file = options.append(true).create_new(true).mode(0o600).open(path(directory, number))?;
+    let file = options.write(true).create_new(true).mode(0o600).open(path(directory, number))?;
     File::open(directory)?.sync_all()?;
     Ok(file)
 }
@@ -340,10 +354,13 @@ mod tests {
         let entries = [begun(1), ended(0, "read"), ended(1, "written"), begun(2)];
         journal.append(&entries).unwrap();
         journal.sync().unwrap();
-        let whole = fs::read(path(directory.path(), 1)).unwrap();
+        let mut whole = fs::read(path(directory.path(), 1)).unwrap();
+        let zeros = whole.split_off(journal.length() as usize);
+        assert_eq!(zeros, [0; RESERVE_BYTES]);
         let mut found = 0;
         for length in 0..=whole.len() {
-            fs::write(path(directory.path(), 1), &whole[..length]).unwrap();
+            let torn = [&whole[..length], &zeros[..length % 2 * 64]].concat();
+            fs::write(path(directory.path(), 1), torn).unwrap();
             let segment = read(directory.path(), 1).unwrap();
             assert!(segment.entries.len() >= found && entries.starts_with(&segment.entries));
             found = segment.entries.len();
@@ -351,7 +368,7 @@ mod tests {
         assert_eq!(found, entries.len());
         let mut damaged = whole.clone();
         damaged[HEAD_BYTES] ^= 1;
-        fs::write(path(directory.path(), 1), &damaged).unwrap();
+        fs::write(path(directory.path(), 1), [damaged, zeros].concat()).unwrap();
         let segment = read(directory.path(), 1).unwrap();
         assert_eq!(segment, Segment { entries: Vec::new(), rest: whole.len() });
     }

@@ -170,9 +170,14 @@ impl Writer {
         let is_trial = entries.is_empty() && self.is_failing();
         let now = Instant::now();
         let sync = !self.asked.is_empty() || !goes_on || self.sync_at.is_some_and(|at| at <= now);
+        let asked = std::mem::take(&mut self.asked);
         let (turn, entries) = tokio::task::spawn_blocking(move || {
             let written = if is_trial { journal.try_out() } else { journal.append(&entries) };
             let synced = if sync { journal.sync() } else { Ok(()) };
+            // Waking the callers from this thread saves each write a turn of the task.
+            for kept in asked.into_iter().filter(|_| written.is_ok() && synced.is_ok()) {
+                let _gone = kept.send(());
+            }
             (Written { journal, written, synced }, entries)
         })
         .await
@@ -183,7 +188,6 @@ impl Writer {
         synced?;
         let was_failing = self.failing.swap(written.is_err(), Ordering::Relaxed);
         self.metrics.audit_failing.set(i64::from(written.is_err()));
-        let asked = std::mem::take(&mut self.asked);
         if let Err(error) = written {
             if !was_failing {
                 tracing::error!(%error, "calls cannot be recorded, and are refused");
@@ -192,10 +196,6 @@ impl Writer {
             let ended = |entry: &Entry| matches!(entry, Entry::Ended { .. });
             self.waiting = entries.into_iter().filter(ended).collect();
             return Ok(());
-        }
-        // Who has gone meanwhile does nothing.
-        for kept in asked {
-            let _gone = kept.send(());
         }
         self.close_in_time(has_records).await
     }
