@@ -141,7 +141,7 @@ impl Run<'_> {
         };
         let entries = [
             Entry::new("checks, HTTP, steady", &[writ.pid], |row| steady_checks(prepared, row)),
-            Entry::new("checks, HTTP, during writes (p99/f)", &[writ.pid], |row| both(row)),
+            Entry::new("checks, HTTP, during writes (p99/f)", &[writ.pid], both),
         ];
         let [alone, row] = alternate(setting, entries).await?;
         measured.rows.push(row.p99_against(alone.p99_us()));
@@ -167,7 +167,7 @@ impl Run<'_> {
         let Self { cluster, setting, writ, checks, measured } = self;
         let (replica, _directory) = embedded::join(cluster, &setting.place).await?;
         let in_process = |length| embedded::run(&replica, checks, length);
-        in_process(Duration::from_millis(500)).await?;
+        in_process(Duration::from_secs(2)).await?;
         cluster.idle().await?;
         let name = format!("checks, embedded, 1 thread x {}", embedded::SAMPLE);
         let entries = [

@@ -170,7 +170,9 @@ async fn snapshot(cluster: &Cluster, target: &Target) -> Result<[(&'static str, 
     tokio::select! {
         done = cluster.operate(&arguments) => drop(done?),
         error = probe(&mut check, async |_| clients[0].call().await) => return Err(error),
-        error = probe(&mut write, async |n| aws.tag("user-1", n).await.map(drop)) => return Err(error),
+        error = probe(&mut write, async |n| aws.tag("user-1", n).await.map(drop)) => {
+            return Err(error);
+        }
     }
     let seconds = begin.elapsed().as_secs_f64();
     std::fs::remove_file(file).map_err(|error| Error::Io("delete a backup", error))?;

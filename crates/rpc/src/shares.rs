@@ -54,13 +54,15 @@ impl<K: Ord + Copy> Shares<K> {
 }
 
 impl<K: Ord + Copy> Share<K> {
-    /// Takes so many more and tells so, unless whoever has it would have more than they may.
+    /// Takes `more`. Returns false, and takes nothing, if the holder would exceed its limit.
     pub fn grow(&mut self, more: usize) -> bool {
+        if more == 0 {
+            return true;
+        }
         let mut taken = self.shares.taken();
-        let count = taken.entry(self.whose).or_default();
-        let fits = more <= self.shares.each_max - *count;
+        let fits = more <= self.shares.each_max - taken.get(&self.whose).unwrap_or(&0);
         if fits {
-            *count += more;
+            *taken.entry(self.whose).or_default() += more;
             self.count += more;
         }
         fits
@@ -81,6 +83,9 @@ impl<K> Shares<K> {
 
 impl<K: Ord> Drop for Share<K> {
     fn drop(&mut self) {
+        if self.count == 0 {
+            return;
+        }
         let mut taken = self.shares.taken();
         if let Some(count) = taken.get_mut(&self.whose) {
             *count -= self.count;

@@ -287,5 +287,6 @@ fn json_of(check: &CheckRequest) -> Value {
 fn for_cerbos(check: &CheckRequest, number: u64) -> Value {
     let principal = json!({"id": check.principal, "roles": [format!("group-{}", number % GROUPS)]});
     let resource = json!({"kind": "bucket", "id": check.resource});
-    json!({"principal": principal, "resources": [{"actions": [check.action], "resource": resource}]})
+    let resources = json!([{"actions": [check.action], "resource": resource}]);
+    json!({"principal": principal, "resources": resources})
 }

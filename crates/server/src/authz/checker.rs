@@ -100,7 +100,7 @@ impl Checker {
     ) -> Result<(), Refusal> {
         let Call { node, requester, now, basis } = call;
         let Requester::Caller(caller, connection) = requester else { return Ok(()) };
-        self.service_uses.called(caller, action, &connection.region);
+        self.service_uses.called_at(caller, action, &connection.region, now);
         let credential = self.validate(call, caller).map_err(Refusal::Denied)?;
         basis.has_credential(&credential);
         let question = Question {

@@ -100,9 +100,14 @@ impl ServiceUses {
         self.queue.offer_all(uses)
     }
 
-    /// A caller used a service of Writ's own.
+    /// Records that a caller used one of Writ's own services.
     pub fn called(&self, caller: &Caller, action: &str, region: &str) {
-        let (principal, at) = (caller.unique_id(), clock::wall());
+        self.called_at(caller, action, region, clock::wall());
+    }
+
+    /// As [`Self::called`], without reading the clock.
+    pub(crate) fn called_at(&self, caller: &Caller, action: &str, region: &str, at: Timestamp) {
+        let principal = caller.unique_id();
         if self.is_news(principal.as_str(), action, at) {
             let (action, region) = (action.to_owned(), region.to_owned());
             self.saw((caller.account, ServiceUse { principal, action, region, at }));

@@ -14,23 +14,6 @@ use crate::{
 const RESULT_BYTES: usize = 384;
 
 #[derive(Serialize)]
-struct CheckResult<'a> {
-    allowed: bool,
-    verdict: &'static str,
-    #[serde(skip_serializing_if = "String::is_empty")]
-    principal: String,
-    statements: Vec<Statement>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    error: Option<Value>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    explanation: Option<Value>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    consistency_token: Option<&'a str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    staleness_ms: Option<u64>,
-}
-
-#[derive(Serialize)]
 struct Statement {
     policy: String,
     sid: String,
@@ -38,24 +21,21 @@ struct Statement {
     allows: bool,
 }
 
-#[derive(Serialize)]
-struct Batch<'a> {
-    results: Vec<CheckResult<'a>>,
-    consistency_token: String,
-    staleness_ms: u64,
-}
+/// The text of a reply to checks. Serde would escape every field name of every result again.
+struct Text(Vec<u8>);
 
 pub(super) fn one(check: &[Check], served: Served<Vec<Answer>>) -> Vec<u8> {
-    let consistency_token = Some(served.consistency_token.as_str());
-    let staleness_ms = Some(served.staleness_ms);
-    let result = check.iter().zip(served.value).map(result).next();
-    encode(&result.map(|result| CheckResult { consistency_token, staleness_ms, ..result }), 1)
+    let mut text = Text(Vec::with_capacity(RESULT_BYTES));
+    check.iter().zip(served.value).for_each(|(check, answer)| text.open_result(check, answer));
+    text.close(&served.consistency_token, served.staleness_ms)
 }
 
 pub(super) fn batch(checks: &[Check], served: Served<Vec<Answer>>) -> Vec<u8> {
-    let Served { value, consistency_token, staleness_ms } = served;
-    let results = checks.iter().zip(value).map(result).collect();
-    encode(&Batch { results, consistency_token, staleness_ms }, checks.len())
+    let mut text = Text(Vec::with_capacity(checks.len() * RESULT_BYTES));
+    text.raw(r#"{"results":"#).list(checks.iter().zip(served.value), |text, (check, answer)| {
+        text.open_result(check, answer);
+    });
+    text.close(&served.consistency_token, served.staleness_ms)
 }
 
 pub(super) fn wait(outcome: &v1::WaitOutcome) -> Vec<u8> {
@@ -76,26 +56,60 @@ pub(super) fn wait(outcome: &v1::WaitOutcome) -> Vec<u8> {
         "reason": outcome.reason,
         "not_in_effect": fates,
     });
-    encode(&reply, 1)
+    encode(&reply)
 }
 
 pub(super) fn error(error: &ApiError) -> Vec<u8> {
-    encode(&json!({"error": {"code": error.code, "message": error.message}}), 1)
+    encode(&json!({"error": {"code": error.code, "message": error.message}}))
 }
 
-fn result((check, answer): (&Check, Answer)) -> CheckResult<'static> {
-    let (allowed, verdict) = (answer.is_allowed(), answer.verdict_name());
-    let reply = check_messages::reply(check, answer);
-    let error = || json!({"code": reply.error_code, "message": reply.error_message});
-    CheckResult {
-        allowed,
-        verdict,
-        error: (!reply.error_code.is_empty()).then(error),
-        principal: reply.principal,
-        statements: statements(reply.statements),
-        explanation: reply.explanation.map(explanation),
-        consistency_token: None,
-        staleness_ms: None,
+impl Text {
+    /// Writes a result without its closing brace.
+    fn open_result(&mut self, check: &Check, answer: Answer) {
+        self.raw(r#"{"allowed":"#).value(&answer.is_allowed());
+        self.raw(r#","verdict":""#).raw(answer.verdict_name()).raw("\"");
+        let reply = check_messages::reply(check, answer);
+        if !reply.principal.is_empty() {
+            self.raw(r#","principal":"#).value(&reply.principal);
+        }
+        self.raw(r#","statements":"#).list(&reply.statements, |text, statement| {
+            let v1::Statement { policy, sid, index, allows } = statement;
+            text.raw(r#"{"policy":"#).value(policy).raw(r#","sid":"#).value(sid);
+            text.raw(r#","index":"#).value(index).raw(r#","allows":"#).value(allows);
+        });
+        if !reply.error_code.is_empty() {
+            let error = json!({"code": reply.error_code, "message": reply.error_message});
+            self.raw(r#","error":"#).value(&error);
+        }
+        if let Some(message) = reply.explanation {
+            self.raw(r#","explanation":"#).value(&explanation(message));
+        }
+    }
+
+    /// Writes a list of objects. `open` writes each without its closing brace.
+    fn list<T>(&mut self, items: impl IntoIterator<Item = T>, open: impl Fn(&mut Self, T)) {
+        self.raw("[");
+        for (at, item) in items.into_iter().enumerate() {
+            open(self.raw(if at == 0 { "" } else { "," }), item);
+            self.raw("}");
+        }
+        self.raw("]");
+    }
+
+    fn close(mut self, consistency_token: &str, staleness_ms: u64) -> Vec<u8> {
+        self.raw(r#","consistency_token":"#).value(&consistency_token);
+        self.raw(r#","staleness_ms":"#).value(&staleness_ms).raw("}");
+        self.0
+    }
+
+    fn raw(&mut self, json: &str) -> &mut Self {
+        self.0.extend_from_slice(json.as_bytes());
+        self
+    }
+
+    fn value(&mut self, value: &impl Serialize) -> &mut Self {
+        serde_json::to_writer(&mut self.0, value).expect("all keys are strings");
+        self
     }
 }
 
@@ -149,8 +163,6 @@ fn word(name: &str, prefix: &str) -> String {
     name.trim_start_matches(prefix).to_ascii_lowercase()
 }
 
-fn encode(value: &impl Serialize, results: usize) -> Vec<u8> {
-    let mut bytes = Vec::with_capacity(results * RESULT_BYTES);
-    serde_json::to_writer(&mut bytes, value).expect("all keys are strings");
-    bytes
+fn encode(value: &Value) -> Vec<u8> {
+    value.to_string().into_bytes()
 }

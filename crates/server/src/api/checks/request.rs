@@ -248,6 +248,7 @@ fn values(raw: &RawValue) -> Option<Vec<String>> {
 /// Returns a string's content, or a number or boolean exactly as written.
 fn scalar(raw: &RawValue) -> Option<String> {
     match raw.get().bytes().next()? {
+        b'"' if !raw.get().contains('\\') => Some(raw.get().trim_matches('"').to_owned()),
         b'"' => serde_json::from_str(raw.get()).ok(),
         b'[' | b'{' | b'n' => None,
         _ => Some(raw.get().to_owned()),

@@ -63,7 +63,8 @@ pub(crate) fn body_error(error: BodyError, limits: BodyLimits) -> ApiError {
 
 /// The consistency tokens of a request: the header may be repeated, and hold several.
 pub(crate) fn tokens(parts: &Parts) -> Option<String> {
-    // What is no text is no token: it is refused as one, not passed over.
+    parts.headers.get(TOKEN)?;
+    // A value that is not UTF-8 must be refused as a token, not ignored.
     let values = parts.headers.get_all(TOKEN).iter();
     let values = values.map(|value| String::from_utf8_lossy(value.as_bytes()));
     let values = values.collect::<Vec<_>>().join(",");
