@@ -43,3 +43,20 @@ def test_a_check_waits_only_for_a_write_that_can_change_its_answer(servers):
             assert not written.done() and not affected.done()
         assert affected.result()["allowed"]
         assert token_of(written.result()) not in {one["consistency_token"] for one in unrelated}
+
+
+def test_a_held_answer_ends_with_the_lease(servers):
+    writer = servers.writer("--init").start().ready().create_account()
+    token = writer.writ("token", "create", "--role", "replica").strip()
+    replica = servers.add("--role", "replica", "--join", writer.grpc, "--checks-lease-ms", "3000")
+    replica.start(env={"WRIT_JOIN_TOKEN": token}).ready()
+    bob, _ = make_user(writer.iam(), "bob")
+    http = Http(f"http://{replica.aws}", make_api_key(writer.iam("~all/"), "service")[0])
+    check = {"principal": bob, "action": "shop:Read", "resource": "*"}
+    with stalled_disk(replica):
+        granted = writer.iam().put_user_policy(
+            UserName="bob", PolicyName="new", PolicyDocument=policy({"Action": "shop:*"})
+        )
+        writer.writ("wait", "--token", token_of(granted), "--stage", "received")
+        status, reply = http.post("/v1/check", check)
+    assert status == 503 and "no serving lease" in reply["error"]["message"]

@@ -8,14 +8,15 @@ pub(crate) mod plan;
 mod subjects;
 
 use std::{
-    sync::Arc,
+    sync::{Arc, OnceLock},
     time::{Duration, Instant},
 };
 
 use aws_api::{ApiError, sigv4::ClientRequest};
 use identity::{Caller, authz::question::Ownership};
 use node::Node;
-use policy::{Document, NearMiss};
+use policy::{Document, NearMiss, Verdict};
+use prometheus_client::metrics::counter::Counter;
 
 use self::subjects::Resolved;
 pub use super::check::{Answer, Check, Decided, Detail, Refusal, Requester, Served, Subject};
@@ -51,6 +52,8 @@ pub struct Checks {
     checker: Checker,
     log: Option<DecisionLog>,
     tokens: Option<Arc<BearerTokens>>,
+    /// The counter of each verdict. Finding it in its family would hash the label under a lock.
+    decisions: [OnceLock<Counter>; 3],
 }
 
 /// A check with the results of the slow steps, which run outside the read lock.
@@ -75,6 +78,7 @@ impl Checks {
             checker,
             log,
             tokens: None,
+            decisions: Default::default(),
         }
     }
 
@@ -116,11 +120,10 @@ impl Checks {
             }
             tokio::task::yield_now().await;
         };
-        self.core.durable(awaited_lsn).await?;
-        let Served { value: (), consistency_token, staleness_ms } = served?;
+        let Served { value: (), consistency_token, staleness_ms } =
+            self.release(served, awaited_lsn).await?;
         for equal in answers.chunk_by(|one, next| one.verdict() == next.verdict()) {
-            let result = Outcome { result: equal[0].verdict_name() };
-            self.core.metrics().decisions.get_or_create(&result).inc_by(equal.len() as u64);
+            self.counter(&equal[0]).inc_by(equal.len() as u64);
         }
         if let Some(log) = &self.log {
             let decided = checks.iter().zip(&answers);
@@ -160,8 +163,20 @@ impl Checks {
         read: impl FnOnce(&Node) -> T,
     ) -> Result<Served<T>, Refusal> {
         let (served, lsn) = self.look(requester, &[action], |call| read(call.node))?;
-        self.core.durable(lsn).await?;
-        served
+        self.release(served, lsn).await
+    }
+
+    /// Returns a result once the data behind it is durable, unless the node gets too stale first.
+    async fn release<T>(
+        &self,
+        served: Result<Served<T>, Refusal>,
+        lsn: u64,
+    ) -> Result<Served<T>, Refusal> {
+        let may_answer = |core: &Core, node: &Node| {
+            core.check_serving(node).and_then(|()| core.check_freshness(node))
+        };
+        let held_ms = self.core.hold(lsn, may_answer).await?;
+        served.map(|it| Served { staleness_ms: it.staleness_ms.saturating_add(held_ms), ..it })
     }
 
     /// Returns the values of condition keys with which a denied check would be allowed. They
@@ -195,13 +210,24 @@ impl Checks {
         self.checker.ownership
     }
 
+    fn counter(&self, answer: &Answer) -> &Counter {
+        let [allows, explicit, implicit] = &self.decisions;
+        let counter = match answer.verdict() {
+            Verdict::Allow => allows,
+            Verdict::ExplicitDeny { .. } => explicit,
+            Verdict::ImplicitDeny { .. } => implicit,
+        };
+        let outcome = || Outcome { result: answer.verdict_name() };
+        counter.get_or_init(|| self.core.metrics().decisions.get_or_create_owned(&outcome()))
+    }
+
     /// Counts checks against the requester's rate limit.
     fn admit(&self, requester: &Requester, count: usize) -> Result<(), Refusal> {
         let Requester::Caller(caller, _) = requester else { return Ok(()) };
         Ok(self.authenticator.rate_limits.admit_checks(caller, count)?)
     }
 
-    /// Waits until the checks' tokens are durable here. They may cover the requester's own permission.
+    /// Waits until the checks' tokens are durable here. They may cover the requester's permission.
     async fn reach(&self, checks: &[Check]) -> Result<(), Refusal> {
         let mut reached = "";
         for Check { consistency_token, wait_ms, .. } in checks {
@@ -231,9 +257,8 @@ impl Checks {
                 if !std::mem::replace(&mut is_authorized, true) {
                     let (served, lsn) = self.look_at_basis(requester, &[permission], |_| ())?;
                     if served.is_err() {
-                        self.core.durable(lsn).await?;
+                        self.release(served, lsn).await?;
                     }
-                    served?;
                 }
                 tokio::task::consume_budget().await;
             }
@@ -294,7 +319,7 @@ impl Checks {
         pending: impl Iterator<Item = Ready<'a>>,
         answers: &mut Vec<Answer>,
     ) {
-        let end = Instant::now() + SLICE;
+        let mut end = None;
         for Ready { check, subject, resource_policy } in pending {
             let answer = subject.identify(call, check, |subject| {
                 self.checker.decide(call, subject, check, resource_policy.as_ref())
@@ -304,9 +329,12 @@ impl Checks {
                 call.basis.is_unknown();
             }
             answers.push(answer);
-            // Reading the clock costs a tenth of a cached decision.
-            if answers.len().is_multiple_of(4) && Instant::now() >= end {
-                break;
+            // Reading the clock costs a tenth of a cached decision, so a single check never does.
+            if answers.len().is_multiple_of(4) {
+                let now = Instant::now();
+                if now >= *end.get_or_insert(now + SLICE) {
+                    break;
+                }
             }
         }
     }

@@ -272,7 +272,7 @@ impl Core {
     /// # Errors
     /// When the node is stopping: it may never be.
     pub async fn durable(&self, lsn: u64) -> Result<(), Stopping> {
-        if lsn == 0 || self.shared.progress.borrow().durable_lsn >= lsn {
+        if self.is_durable(lsn) {
             return Ok(());
         }
         let mut progress = self.shared.progress.subscribe();
@@ -284,6 +284,10 @@ impl Core {
         let waited = progress.wait_for(|progress| progress.ended || progress.durable_lsn >= lsn);
         let durable = waited.await.map_err(|_| Stopping)?.durable_lsn >= lsn;
         durable.then_some(()).ok_or(Stopping)
+    }
+
+    fn is_durable(&self, lsn: u64) -> bool {
+        lsn == 0 || self.shared.progress.borrow().durable_lsn >= lsn
     }
 
     /// Reads the node, and waits until what was read is durable. Gives the token of that state too.
@@ -312,7 +316,7 @@ impl Core {
     /// As [`Self::look_to_answer`].
     pub async fn answer<T>(&self, read: impl FnOnce(&Node) -> T) -> Result<(T, String), NoAnswer> {
         let (value, Seen { token, lsn }) = self.look_to_answer(read)?;
-        self.durable(lsn).await?;
+        self.hold(lsn, Self::check_serving).await?;
         Ok((value, token))
     }
 

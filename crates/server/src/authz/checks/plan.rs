@@ -57,8 +57,7 @@ impl Checks {
         let ready = ready.expect("`prepare` returns one result for each check");
         let plan = |call: Call<'_>| self.plan_ready(call, ready, rows);
         let (served, lsn) = self.look(requester, &[permission], plan)?;
-        self.core.durable(lsn).await?;
-        served
+        self.release(served, lsn).await
     }
 
     fn plan_ready(&self, call: Call<'_>, ready: Ready<'_>, rows: Rows) -> Plan {

@@ -29,4 +29,32 @@ impl Core {
         }
         Ok(())
     }
+
+    /// Holds an answer until `lsn` is durable, and returns the milliseconds that this took. It ends
+    /// as soon as `may_answer` fails: a slow disk must not carry an answer past the end of a lease.
+    pub(crate) async fn hold<T>(
+        &self,
+        lsn: u64,
+        may_answer: impl Fn(&Self, &Node) -> Result<T, NoAnswer>,
+    ) -> Result<u64, NoAnswer> {
+        if self.is_durable(lsn) {
+            return Ok(0);
+        }
+        // Boxed, so that the future of an answer that leaves at once stays small.
+        Box::pin(async move {
+            let (since, mut changes) = (self.now(), self.changes());
+            let refused = async {
+                loop {
+                    self.peek(|node| may_answer(self, node).map(drop))??;
+                    changes.changed().await?;
+                }
+            };
+            tokio::select! {
+                biased;
+                refused = refused => refused,
+                durable = self.durable(lsn) => Ok(durable.map(|()| self.now().since_ms(since))?),
+            }
+        })
+        .await
+    }
 }

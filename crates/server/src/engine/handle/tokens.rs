@@ -16,7 +16,7 @@ impl Core {
         self.reached_vector(&self.peek(|node| node.open_token(tokens))??, limit).await
     }
 
-    /// As [`Self::reached`], and then waits until those writes are durable.
+    /// As [`Self::reached`], and then waits up to `limit` again until those writes are durable.
     pub(crate) async fn reached_on_disk(
         &self,
         tokens: &str,
@@ -27,7 +27,13 @@ impl Core {
             |node: &Node| (!dominates(node.durable(), &target)).then(|| node.applied_lsn());
         if self.peek(lacking)?.is_some() {
             self.reached_vector(&target, limit).await?;
-            self.durable(self.peek(lacking)?.unwrap_or_default()).await?;
+            let durable = self.durable(self.peek(lacking)?.unwrap_or_default());
+            match tokio::time::timeout(limit, durable).await {
+                Ok(durable) => durable?,
+                Err(_) => {
+                    return Err(behind(self.peek(|node| lag(&target, node.durable()))?, limit));
+                }
+            }
         }
         Ok(())
     }
@@ -52,11 +58,7 @@ impl Core {
         let covered = self.unless_closing(self.until(|node| dominates(node.vector(), target)));
         match tokio::time::timeout(limit, covered).await {
             Ok(result) => Ok(result??),
-            Err(_) => {
-                let lag = self.peek(|node| lag(target, node.vector()))?;
-                let waited_ms = u64::try_from(limit.as_millis()).unwrap_or(u64::MAX);
-                Err(NotReached::Behind { lag, waited_ms })
-            }
+            Err(_) => Err(behind(self.peek(|node| lag(target, node.vector()))?, limit)),
         }
     }
 
@@ -66,4 +68,8 @@ impl Core {
         self.until(|node| dominates(node.vector(), target) || is_lost(node)).await.ok()?;
         self.peek(|node| node.check_reachable(target)).ok()?.err()
     }
+}
+
+fn behind(lag: u64, limit: Duration) -> NotReached {
+    NotReached::Behind { lag, waited_ms: u64::try_from(limit.as_millis()).unwrap_or(u64::MAX) }
 }
