@@ -165,7 +165,9 @@ function endpoint(text: string): string {
   if (text.trim().startsWith(`${SOCKET}/`)) return text.trim();
   const url = URL.canParse(text) ? new URL(text) : undefined;
   if (!url || !/^https?:$/.test(url.protocol) || url.username || url.password || url.search) {
-    throw new TypeError("an endpoint must be an http or https URL without a user or a query");
+    throw new TypeError(
+      "an endpoint must be an http or https URL without a user or a query, or unix:/PATH",
+    );
   }
   return (url.origin + url.pathname).replace(/\/+$/, "");
 }

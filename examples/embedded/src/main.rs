@@ -10,10 +10,13 @@ use std::{
 };
 
 use tokio::sync::mpsc;
+use tracing_subscriber::filter::LevelFilter;
 use writ_replica::{Check, Replica};
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
+    // The replica reports in its log why it cannot join yet.
+    tracing_subscriber::fmt().with_writer(stderr).with_max_level(LevelFilter::WARN).init();
     let Err(error) = run().await else { return ExitCode::SUCCESS };
     let _closed = writeln!(stderr(), "{error}");
     ExitCode::FAILURE

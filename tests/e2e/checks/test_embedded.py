@@ -16,7 +16,7 @@ OTHER = "222222222222"
 
 
 class Application:
-    def __init__(self, settings, account=ACCOUNT):
+    def __init__(self, settings, account):
         self.process = subprocess.Popen(
             [binary().with_name("example-embedded"), account, settings],
             stdin=subprocess.PIPE,
@@ -49,13 +49,13 @@ def start(servers, writer):
     place, token = servers.add(), writer.writ("token", "create", "--role", "replica").strip()
     with contextlib.ExitStack() as stack:
 
-        def start(more=""):
+        def start(more="", account=ACCOUNT):
             settings = servers.directory / "replica.toml"
             settings.write_text(
                 f'data_dir = "{place.data_dir}"\nlisten.grpc = "{place.grpc}"\n{more}\n'
                 f'join = {{ addresses = ["{writer.grpc}"], token = "{token}" }}\n'
             )
-            application = Application(settings)
+            application = Application(settings, account)
             stack.callback(application.process.wait)
             stack.callback(application.process.kill)
             return application
@@ -76,8 +76,9 @@ def test_a_wait_for_all_nodes_covers_the_application(writer, start):
     token = token_of(writer.iam().delete_user_policy(UserName="ada", PolicyName="all"))
     assert application.ask(ada, token) == "deny"
     assert application.ask(ada, "no-token").startswith("error: `consistency_token`")
+    assert "looks like a credential" in application.ask(key[1:])
     assert application.ask(ada + "x") == "deny: NoSuchEntity"
-    assert application.end() == (0, "")
+    assert application.end()[0] == 0
     assert start().ready().ask(ada) == "deny"
 
 
@@ -118,4 +119,13 @@ def test_a_failed_start_names_its_cause(start):
     running = start().ready()
     status, errors = start().end()
     assert status == 1 and "cannot listen on" in errors
-    assert running.end() == (0, "")
+    assert running.end()[0] == 0
+    status, errors = start(account=OTHER).end()
+    assert status == 1 and f"no account {OTHER}" in errors
+
+
+def test_the_application_learns_of_its_removal(writer, start):
+    application = start().ready()
+    writer.writ("node", "remove", "2")
+    assert application.process.wait(START_SECONDS) == 1
+    assert "was removed" in application.end()[1]

@@ -155,5 +155,7 @@ def _endpoint(text: str) -> str:
     except httpx.InvalidURL:
         url = httpx.URL()
     if url.scheme not in ("http", "https") or not url.host or url.userinfo or url.query:
-        raise ValueError("an endpoint must be an http or https URL without a user or a query")
+        raise ValueError(
+            "an endpoint must be an http or https URL without a user or a query, or unix:/PATH"
+        )
     return str(url).rstrip("/")

@@ -74,7 +74,9 @@ pub enum BootstrapError {
     #[error("a join token is needed: `writ token create` makes one; set WRIT_JOIN_TOKEN")]
     NoToken,
     /// The token does not name the CA, and nothing else does.
-    #[error("the join token names no CA certificate: set join.ca_fingerprint")]
+    #[error(
+        "the join token is incomplete: use one from `writ token create`, or set join.ca_fingerprint"
+    )]
     NoFingerprint,
     /// No member admitted it.
     #[error("no member admits this node: {0}")]

@@ -50,7 +50,6 @@ use crate::{
         data_dir::{self, LocalNode, reset},
         feed::Saved,
         handle::{self, Core},
-        huge_pages,
         snapshots::{self, Preloaded},
         starts,
     },
@@ -185,9 +184,7 @@ async fn serve(
     let renewer = Renewer::start(&cluster, kek.clone(), discovery.clone()).await;
     let (stopper, stop) = shutdown::pair();
     let mut tasks = background::spawn(&cluster, kek.clone(), config, &store.handle(), &stop);
-    if owns_process {
-        tasks.spawn("pages", background::done(huge_pages::choose(core.clone(), stop.clone())));
-    }
+    background::spawn_for_host(&mut tasks, &cluster, (config, listeners.host), &stop);
     tasks.spawn("certificate renewal", background::done(renewer.run(stop.clone())));
     let running =
         Phase::Running { cluster: cluster.clone(), audit: audit.clone(), store: store.handle() };

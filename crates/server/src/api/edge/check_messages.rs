@@ -48,7 +48,9 @@ pub(crate) fn check(message: v1::CheckRequest) -> Result<Check, BadField> {
         (false, false) => Detail::Statements,
     };
     // Errors and the decision log quote the principal. No ARN or unique id begins like these.
-    if ["writ_", "eyJ", "Bearer "].iter().any(|start| principal.starts_with(start)) {
+    if ["writ_", "eyJ", "Bearer "].iter().any(|start| principal.starts_with(start))
+        || (!principal.starts_with("arn:") && principal.contains("_APIK"))
+    {
         return Err(bad("principal", "looks like a credential: send it as `bearer_token`"));
     }
     let subject = match (present(principal), request, present(bearer_token)) {

@@ -53,10 +53,12 @@ impl Port for TcpListener {
 impl UnixPort {
     /// Creates the socket. It replaces one that a crashed node left, but no other file.
     pub(crate) fn bind(path: &Path) -> io::Result<Self> {
-        let is_socket = fs::symlink_metadata(path).is_ok_and(|file| file.file_type().is_socket());
+        let is_socket = fs::symlink_metadata(path).ok().map(|file| file.file_type().is_socket());
+        if is_socket == Some(false) {
+            return Err(io::Error::new(ErrorKind::AlreadyExists, "it exists and is not a socket"));
+        }
         let connected = || std::os::unix::net::UnixStream::connect(path);
-        if is_socket && connected().is_err_and(|error| error.kind() == ErrorKind::ConnectionRefused)
-        {
+        if connected().is_err_and(|error| error.kind() == ErrorKind::ConnectionRefused) {
             fs::remove_file(path)?;
         }
         let socket = Socket::new(Domain::UNIX, Type::STREAM, None)?;
@@ -99,7 +101,7 @@ mod tests {
         drop(port);
         assert!(!path.exists());
         fs::write(&path, "kept").unwrap();
-        assert!(UnixPort::bind(&path).is_err());
+        assert!(UnixPort::bind(&path).err().unwrap().to_string().contains("not a socket"));
         assert_eq!(fs::read_to_string(&path).unwrap(), "kept");
     }
 }

@@ -6,7 +6,7 @@ use crdt::NodeId;
 use node::{ControlState, Input};
 use store::StoreHandle;
 
-use super::ServerError;
+use super::{Host, ServerError};
 use crate::{
     cluster::{
         Cluster, backup, gc_barrier, keys,
@@ -19,7 +19,7 @@ use crate::{
     commands::dev::switch,
     config::{Config, Role},
     crypto::kek::Keks,
-    engine::{last_contact, scrub, snapshots},
+    engine::{huge_pages, last_contact, scrub, snapshots},
     runtime::{shutdown::Stop, supervisor::Supervisor},
 };
 
@@ -109,8 +109,22 @@ fn spawn_moves_and_departures(
         tasks.spawn("unshared writes", until(stop.clone(), unshared::saved::keep(cluster.clone())));
         tasks.spawn("pruning", until(stop.clone(), departure::prune(cluster.clone())));
     }
+}
+
+/// Starts the tasks that differ in an embedded node. A fence ends such a node, as it does a replica
+/// that can join again.
+pub(super) fn spawn_for_host(
+    tasks: &mut Supervisor<ServerError>,
+    cluster: &Arc<Cluster>,
+    (config, host): (&Config, Host),
+    stop: &Stop,
+) {
+    if host == Host::Process {
+        tasks.spawn("pages", done(huge_pages::choose(cluster.core.clone(), stop.clone())));
+    }
     let (cluster, data_dir, stop) = (cluster.clone(), config.data_dir.clone(), stop.clone());
-    if config.node.role == Role::Replica && !config.bootstrap.seeds.is_empty() {
+    let can_join_again = config.node.role == Role::Replica && !config.bootstrap.seeds.is_empty();
+    if can_join_again || host != Host::Process {
         tasks.spawn("fence", async move {
             let exit = replacement::exit_when_removed(cluster.core.clone(), data_dir, stop).await;
             if matches!(exit, Err(MembershipError::Removed)) {

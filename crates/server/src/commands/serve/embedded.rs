@@ -41,7 +41,7 @@ pub enum Error {
     #[error("{0}")]
     Unavailable(String),
     /// The replica could not start, or has ended.
-    #[error("the replica has stopped: {0}")]
+    #[error("the replica is not running: {0}")]
     Stopped(String),
 }
 
@@ -61,14 +61,15 @@ impl Embedded {
     pub fn start(account: &str, settings: &str) -> BoxFuture<'static, Result<Self, Error>> {
         let configured = configure(account, settings);
         Box::pin(async move {
-            let (config, host) = configured?;
+            let (config, host, account) = configured?;
             let (stopper, mut stop) = shutdown::pair();
             let ((end, ended), (serves, serving)) = (watch::channel(None), oneshot::channel());
             let run = move || {
                 let mut builder = Builder::new_multi_thread();
                 let runtime = builder.worker_threads(2).thread_name(THREAD).enable_all().build();
                 let runtime = runtime.map_err(stopped)?;
-                let started = |core, checks| drop(tokio::spawn(announce(core, checks, serves)));
+                let started =
+                    move |core, checks| drop(tokio::spawn(announce(core, checks, serves)));
                 runtime
                     .block_on(run_until(config, host, Box::pin(stop.stopped()), Box::new(started)))
                     .map_err(stopped)
@@ -76,10 +77,22 @@ impl Embedded {
             let thread = thread::Builder::new().name(THREAD.to_owned());
             thread.spawn(move || end.send_replace(Some(run()))).map_err(stopped)?;
             match serving.await {
-                Ok((checks, runtime)) => Ok(Self { checks, runtime, stopper, ended }),
+                Ok((core, checks, runtime)) => {
+                    Self { checks, runtime, stopper, ended }.for_account(&core, account).await
+                }
                 Err(_) => Err(outcome(ended).await.err().unwrap_or_else(|| stopped("at start-up"))),
             }
         })
+    }
+
+    /// Stops the replica if `account` does not exist, because it would deny every check.
+    async fn for_account(self, core: &Core, account: AccountId) -> Result<Self, Error> {
+        if core.peek(|node| node.control().accounts().contains_key(&account)).unwrap_or(true) {
+            return Ok(self);
+        }
+        self.stop();
+        self.stopped().await?;
+        Err(Error::Settings(format!("the cluster has no account {account}")))
     }
 
     /// Decides one check.
@@ -125,11 +138,17 @@ async fn decide(checks: &Checks, check: Check) -> Result<v1::CheckReply, Refusal
     Ok(v1::CheckReply { consistency_token, staleness_ms, ..check_messages::reply(&check, answer) })
 }
 
-/// Hands the decision path to the application once the replica answers.
-async fn announce(core: Core, checks: Arc<Checks>, to: oneshot::Sender<(Arc<Checks>, Handle)>) {
-    let answers = core.until(|node| node.serves() && core.check_freshness(node).is_ok());
+/// Hands the decision path to the application once the replica answers, and waits know its lease.
+async fn announce(
+    core: Core,
+    checks: Arc<Checks>,
+    to: oneshot::Sender<(Core, Arc<Checks>, Handle)>,
+) {
+    let answers = core.until(|node| {
+        node.serves() && !node.is_lease_unrecorded() && core.check_freshness(node).is_ok()
+    });
     if answers.await.is_ok() {
-        let _cancelled = to.send((checks, Handle::current()));
+        let _cancelled = to.send((core, checks, Handle::current()));
     }
 }
 
@@ -142,7 +161,7 @@ fn stopped(cause: impl std::fmt::Display) -> Error {
     Error::Stopped(cause.to_string())
 }
 
-fn configure(account: &str, settings: &str) -> Result<(Config, Host), Error> {
+fn configure(account: &str, settings: &str) -> Result<(Config, Host, AccountId), Error> {
     let wrong = |cause: &dyn std::fmt::Display| Error::Settings(cause.to_string());
     let account: AccountId =
         account.parse().map_err(|_| wrong(&"the account must be 12 digits"))?;
@@ -162,7 +181,7 @@ fn configure(account: &str, settings: &str) -> Result<(Config, Host), Error> {
         config.signing_keys.keys_max = 0;
     }
     let host = Host::Application { account, has_ops: is_set("listen", "ops") };
-    Ok((config.checked().map_err(|error| wrong(&error))?, host))
+    Ok((config.checked().map_err(|error| wrong(&error))?, host, account))
 }
 
 #[cfg(test)]
