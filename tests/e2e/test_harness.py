@@ -56,18 +56,21 @@ def test_no_file_imports_a_test_file():
 
 
 def test_only_known_files_spawn_processes_without_the_log_check():
-    """These files start clients, shells or other programs. A node needs `nodes.start`."""
+    """These files start clients, shells or other programs. A node needs `nodes.start`, or
+    `nodes.watch` for its log."""
     assert files_with(r"\bPopen\(") == [
         "cluster.py",
         "databases.py",
         "nodes.py",
         "programs.py",
         "shell_blocks.py",
+        "test_embedded.py",
         "test_example_services.py",
         "test_import.py",
         "test_jepsen.py",
         "test_login.py",
         "test_partition.py",
+        "test_slow_disk.py",
         "test_watch.py",
     ]
 

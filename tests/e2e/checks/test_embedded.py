@@ -7,6 +7,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
+from support import nodes
 from support.check_clients import make_api_key, make_user, policy
 from support.cluster import COMMAND_SECONDS, START_SECONDS, binary, eventually, token_of
 from support.servers import ACCOUNT
@@ -17,16 +18,19 @@ OTHER = "222222222222"
 
 class Application:
     def __init__(self, settings, account):
-        self.process = subprocess.Popen(
-            [binary().with_name("example-embedded"), account, settings],
-            stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.PIPE,
-            text=True,
-        )
+        self.log = settings.with_suffix(".log")
+        with self.log.open("a") as errors:
+            self.process = subprocess.Popen(
+                [binary().with_name("example-embedded"), account, settings],
+                stdin=subprocess.PIPE,
+                stdout=subprocess.PIPE,
+                stderr=errors,
+                text=True,
+            )
+        nodes.watch(self.log).writers.append(self.process)
 
     def ready(self):
-        assert self.process.stdout.readline() == "ready\n", self.process.stderr.read()
+        assert self.process.stdout.readline() == "ready\n", self.log.read_text()
         return self
 
     def ask(self, subject, token="", action="shop:Read"):
@@ -34,8 +38,8 @@ class Application:
         return self.process.stdout.readline().strip()
 
     def end(self):
-        _, errors = self.process.communicate(timeout=COMMAND_SECONDS)
-        return self.process.returncode, errors
+        self.process.communicate(timeout=COMMAND_SECONDS)
+        return self.process.returncode, self.log.read_text()
 
 
 @pytest.fixture
