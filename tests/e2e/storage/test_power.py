@@ -12,7 +12,7 @@ import os
 import random
 
 import pytest
-from support import disk
+from support import disk, nodes
 from support.cluster import (
     REPLICAS,
     STOP_SECONDS,
@@ -132,3 +132,21 @@ def test_a_full_disk_ends_the_node_and_loses_nothing(cluster, disks, clients):
         cluster.restart(victim)
     stop(clients)
     assert_kept(cluster, clients, f"after full disks (seed {SEED})")
+
+
+def test_a_disk_comes_back_while_another_mount_namespace_holds_it(disks, tmp_path):
+    """A `jepsen` run beside this file starts with a copy of all mounts."""
+    one = disk.Disk(tmp_path / "held", 8)
+    one.mount()
+    log = tmp_path / "holder.log"
+    holder = nodes.start(["unshare", "--mount", "sh", "-c", "echo held; exec sleep 600"], log)
+    try:
+        eventually(lambda: "held" in log.read_text(), disk.UNMOUNT_SECONDS)
+        one.cut()
+        one.power_on()
+        (one.path / "file").write_text("written")
+        assert (one.path / "file").read_text() == "written"
+    finally:
+        holder.kill()
+        holder.wait()
+        one.unmount()

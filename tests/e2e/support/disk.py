@@ -51,7 +51,14 @@ class Disk:
 
     def mount(self):
         """Replays the journal and mounts."""
-        run("mount", "-o", "loop", self.image, self.path)
+        # `mount -o loop` would reuse a device that another mount namespace still holds, and with
+        # it the file system whose power was cut.
+        device = run("losetup", "--find", "--show", self.image).stdout.strip()
+        try:
+            run("mount", device, self.path)
+        finally:
+            # The kernel detaches it after the last unmount.
+            run("losetup", "--detach", device)
         # A server takes an empty directory only.
         shutil.rmtree(self.path / "lost+found", ignore_errors=True)
 
