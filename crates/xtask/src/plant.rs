@@ -67,8 +67,8 @@ const BUGS: &[Bug] = &[
         checker: "races",
         edits: &[(
             "crates/identity/src/authz/effective.rs",
-            "is_member = applies == Applies::Whole;",
-            "is_member = applies == Applies::Whole || edge.must().is_none();",
+            "is_member && identity.can_act(group)",
+            "(is_member || edge.must().is_none()) && identity.can_act(group)",
         )],
     },
     Bug {
@@ -235,5 +235,8 @@ mod tests {
     #[test]
     fn every_bug_can_be_planted() {
         super::edited_files(&crate::Workspace::here()).unwrap();
+        for (_, from, _) in super::BUGS.iter().flat_map(|bug| bug.edits) {
+            assert!(!from.ends_with(';'), "an edit must replace an expression: {from}");
+        }
     }
 }
