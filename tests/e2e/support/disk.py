@@ -51,14 +51,7 @@ class Disk:
 
     def mount(self):
         """Replays the journal and mounts."""
-        # `mount -o loop` would reuse a device that another mount namespace still holds, and with
-        # it the file system whose power was cut.
-        device = run("losetup", "--find", "--show", self.image).stdout.strip()
-        try:
-            run("mount", device, self.path)
-        finally:
-            # The kernel detaches it after the last unmount.
-            run("losetup", "--detach", device)
+        run("mount", "-o", "loop", self.image, self.path)
         # A server takes an empty directory only.
         shutil.rmtree(self.path / "lost+found", ignore_errors=True)
 
@@ -80,6 +73,15 @@ class Disk:
     def power_on(self):
         """Checks the file system, as a machine does that starts, and mounts it."""
         self.unmount()
+        # A mount namespace that began meanwhile, as in a `jepsen` run, has a copy of the mount.
+        # Removing the directory detaches every copy.
+        self.path.rmdir()
+        self.path.mkdir(mode=0o700)
+        eventually(
+            lambda: not run("losetup", "--associated", self.image).stdout,
+            UNMOUNT_SECONDS,
+            f"the kernel releases {self.image}",
+        )
         checked = run("fsck.ext4", "-p", self.image, check=False)
         # Bit 0: errors were corrected; the others: some were not.
         assert checked.returncode in (0, 1), checked.stdout + checked.stderr
