@@ -57,14 +57,16 @@ pub(crate) fn to_message(frame: Frame<Arc<[u8]>>, features: Features) -> v1::Fra
             let feature_level = features.level;
             F::Hello(v1::Hello { cluster_id, node: node.0, epoch, feature_level })
         }
-        Frame::Subscribe(Subscribe { have, exclude, generation, newest_hash }) => {
+        Frame::Subscribe(Subscribe { have, exclude, generation, newest_hash, other_hashes }) => {
             F::Subscribe(v1::Subscribe {
                 have: Some(encode_vector(&have)),
                 exclude: exclude.into_iter().map(|node| node.0).collect(),
                 generation,
                 newest_hash,
+                other_hashes: other_hashes.into_iter().map(|(node, hash)| (node.0, hash)).collect(),
             })
         }
+        Frame::Forked { is_confirmed } => F::Forked(v1::Forked { is_confirmed }),
         Frame::Batch(batch) => F::Batch(v1::Batch {
             transactions: batch.into_iter().map(|bytes| bytes.to_vec()).collect(),
         }),
@@ -149,14 +151,16 @@ fn from_message(frame: v1::Frame) -> Result<Option<Frame<Item<Transaction>>>, Fr
         F::Hello(v1::Hello { cluster_id, node, epoch, feature_level: _ }) => {
             Frame::Hello(Hello { cluster_id, node: NodeId(node), epoch })
         }
-        F::Subscribe(v1::Subscribe { have, exclude, generation, newest_hash }) => {
+        F::Subscribe(v1::Subscribe { have, exclude, generation, newest_hash, other_hashes }) => {
             Frame::Subscribe(Subscribe {
                 have: decode_vector(&have.ok_or(FrameError::Field("have"))?),
                 exclude: exclude.into_iter().map(NodeId).collect(),
                 generation,
                 newest_hash,
+                other_hashes: other_hashes.into_iter().map(|(id, it)| (NodeId(id), it)).collect(),
             })
         }
+        F::Forked(v1::Forked { is_confirmed }) => Frame::Forked { is_confirmed },
         F::Batch(v1::Batch { transactions }) => {
             Frame::Batch(transactions.into_iter().map(item).collect::<Result<_, _>>()?)
         }

@@ -385,6 +385,9 @@ pub enum Fence {
     /// Others have transactions of this node that it lacks: it would bind their names again.
     #[error("this node's log was cut off")]
     CutOff,
+    /// This read replica has transactions that the writers have lost.
+    #[error("the writers went back in time, and lack writes that this replica has")]
+    Forked,
 }
 
 impl From<Fence> for Refusal {
@@ -392,6 +395,7 @@ impl From<Fence> for Refusal {
         match fence {
             Fence::Removed => Self::Removed,
             Fence::CutOff => Self::CutOff,
+            Fence::Forked => Self::NotReady,
         }
     }
 }

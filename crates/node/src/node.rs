@@ -225,9 +225,7 @@ impl Node {
         let digest = self.probe_digest();
         out.extend(self.perform(now, digest));
         out.extend(self.durable_answers());
-        if self.replication.is_cut_off() {
-            out.extend(self.fence(Fence::CutOff));
-        }
+        out.extend(self.fence_after_rollback());
         out
     }
 

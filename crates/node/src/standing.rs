@@ -85,6 +85,17 @@ impl Node {
         if self.is_writer(by) { self.fence(Fence::Removed) } else { Vec::new() }
     }
 
+    /// Fences a writer that was rolled back, or a replica whose writers were.
+    pub(crate) fn fence_after_rollback(&mut self) -> Vec<Effect> {
+        if self.replication.is_cut_off() {
+            self.fence(Fence::CutOff)
+        } else if self.replication.is_forked() {
+            self.fence(Fence::Forked)
+        } else {
+            Vec::new()
+        }
+    }
+
     /// Nothing takes a fence away again; the first reason counts.
     pub(crate) fn fence(&mut self, fence: Fence) -> Vec<Effect> {
         if self.fence.is_some() {

@@ -23,6 +23,9 @@ impl<P> Replication<P> {
     /// does not stop a writer for good: one that is broken, or broken into, would stop them all.
     pub(crate) fn cut_off_by(&mut self, peer: NodeId) {
         self.cut_off |= self.roster.is_origin(peer);
+        if self.is_replica(peer) {
+            self.tell_fork(peer);
+        }
         self.refuse_peer(
             peer,
             "it reports transactions from this node that this node does not have: either this \

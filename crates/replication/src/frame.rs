@@ -54,6 +54,11 @@ pub enum Frame<T> {
     AskKept(AskKept),
     /// A piece of it.
     Kept(Kept),
+    /// The receiving replica has transactions that are not in the sending writer's history.
+    Forked {
+        /// Whether another writer has accepted that history.
+        is_confirmed: bool,
+    },
 }
 
 /// A request for slots, in the buckets in which two nodes differ.
@@ -150,6 +155,8 @@ pub struct Subscribe {
     /// The hash of the newest of the receiver's own transactions in `have`, if the subscriber's log
     /// keeps it or had it since the start.
     pub newest_hash: Option<u64>,
+    /// From a read replica: the same hash for each other origin.
+    pub other_hashes: BTreeMap<NodeId, u64>,
 }
 
 /// The sender's progress table.

@@ -217,7 +217,7 @@ impl<P> Replication<P> {
     }
 
     pub(crate) fn send_heartbeat(&mut self, peer: NodeId) {
-        let is_open = self.is_open(peer);
+        let (is_open, is_replica) = (self.is_open(peer), self.is_replica(peer));
         let (relayed, wanted) = (self.relayed_to(peer), Some(self.wanted_from(peer)));
         let Some(stream) = self.streams.get_mut(&peer) else { return };
         stream.beat_ms = self.now_ms;
@@ -232,13 +232,18 @@ impl<P> Replication<P> {
         let waits = stream.told_waits;
         let probe_ms = if self.roster.is_origin(peer) { self.freshness.probe_ms } else { 0 };
         let echo_ms = stream.probe_ms;
-        let checkpoints = self.digests.unsent_checkpoints(&mut stream.checkpoints_sent);
+        // A digest could start a repair at a replica before its subscription shows a fork.
+        let (digest, checkpoints) = if is_replica && !stream.sender.is_subscribed() {
+            (None, Vec::new())
+        } else {
+            let checkpoints = self.digests.unsent_checkpoints(&mut stream.checkpoints_sent);
+            (self.digests.newest().cloned(), checkpoints)
+        };
         let knows = |node: NodeId| node == peer || stream.sender.peer_hears(node);
         let others = relayed.into_iter().filter(|node| !is_news || !knows(*node));
         let mut progress: Vec<(NodeId, Progress)> =
             others.filter_map(|node| Some((node, self.progress.get(&node)?.clone()))).collect();
         progress.push((self.me, self.own_progress()));
-        let digest = self.digests.newest().cloned();
         let silence_ms = |node| {
             let stream = self.streams.get(node)?;
             Some((*node, self.now_ms.saturating_sub(stream.heard_ms)))

@@ -23,6 +23,7 @@ mod agreement;
 mod bootstrap;
 mod cut_off;
 mod early;
+mod fork;
 mod frame;
 mod freshness;
 mod gap;

@@ -72,6 +72,7 @@ pub struct Replication<P> {
     /// A peer has transactions of this node that this node lacks.
     pub(crate) cut_off: bool,
     pub(crate) is_stranded: bool,
+    pub(crate) is_forked: bool,
     pub(crate) out: Vec<Effect<P>>,
 }
 
@@ -283,6 +284,7 @@ impl<P> Replication<P> {
             now_ms: 0,
             cut_off: false,
             is_stranded: false,
+            is_forked: false,
             out: Vec::new(),
         }
     }

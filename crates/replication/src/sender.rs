@@ -105,6 +105,10 @@ pub(crate) enum Step {
 }
 
 impl Sender {
+    pub(crate) fn is_subscribed(&self) -> bool {
+        self.wanted.is_some()
+    }
+
     /// Whether the peer gets a node's transactions, and so its progress, from that node itself.
     pub(crate) fn peer_hears(&self, node: crate::NodeId) -> bool {
         self.wanted.as_ref().is_some_and(|wanted| wanted.exclude.contains(&node))

@@ -8,7 +8,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use crdt::VersionVector;
+use crdt::{Dot, VersionVector};
 use tracing::debug;
 
 use crate::{
@@ -59,6 +59,8 @@ pub(crate) struct Stream {
     pub(crate) checkpoints_sent: usize,
     /// The nodes whose progress the peer wants relayed, besides the writers'; `None` means all.
     pub(crate) wanted: Option<BTreeSet<NodeId>>,
+    /// A replica's hashes of transactions that this node has not applied yet.
+    pub(crate) claims: Vec<(Dot, u64)>,
 }
 
 impl Stream {
@@ -100,9 +102,9 @@ impl<P> Replication<P> {
             return self.take();
         }
         self.close(peer, "replaced by a newer stream");
-        if peer == self.me {
-            let why = "a node does not replicate with itself".to_owned();
-            self.out.push(Effect::CloseStream { peer, session, why });
+        let refusal = (peer == self.me).then_some("a node does not replicate with itself");
+        if let Some(why) = refusal.or(self.is_forked.then_some("the writers went back in time")) {
+            self.out.push(Effect::CloseStream { peer, session, why: why.to_owned() });
             return self.take();
         }
         let mut stream = Stream {
@@ -126,6 +128,7 @@ impl<P> Replication<P> {
             echo_ms: 0,
             checkpoints_sent: self.digests.checkpoints_taken,
             wanted: Some(BTreeSet::new()),
+            claims: Vec::new(),
         };
         self.index.update(peer, &mut stream);
         self.streams.insert(peer, stream);
@@ -176,13 +179,16 @@ impl<P> Replication<P> {
             | Frame::Part(_)
             | Frame::AskKept(_)
             | Frame::Kept(_)
+            | Frame::Forked { .. }
                 if !greeted =>
             {
                 self.close(peer, "the first frame was not a hello");
             }
             Frame::Subscribe(subscribe) if !self.has_made(&subscribe) => self.cut_off_by(peer),
             Frame::Subscribe(subscribe) => {
+                let claims = self.claims(peer, &subscribe);
                 if let Some(stream) = self.streams.get_mut(&peer) {
+                    stream.claims = claims;
                     stream.sender.subscribe(subscribe, &self.log);
                 }
                 self.pump(peer);
@@ -199,6 +205,7 @@ impl<P> Replication<P> {
             Frame::Part(part) => self.part(peer, part),
             Frame::AskKept(ask) => self.ask_kept(peer, ask),
             Frame::Kept(kept) => self.kept(peer, kept),
+            Frame::Forked { is_confirmed } => self.forked(peer, is_confirmed),
         }
         self.take()
     }
@@ -341,7 +348,8 @@ impl<P> Replication<P> {
         stream.exclude = Some(exclude.clone());
         let generation = stream.generation;
         let newest_hash = self.log.hash(&have.dot(peer));
-        let subscribe = Subscribe { have, exclude, generation, newest_hash };
+        let other_hashes = self.other_hashes(peer);
+        let subscribe = Subscribe { have, exclude, generation, newest_hash, other_hashes };
         self.send(peer, Frame::Subscribe(subscribe));
     }
 
@@ -378,7 +386,7 @@ impl<P> Replication<P> {
 
     /// Sends what the peer lacks, as far as its window goes.
     pub(crate) fn pump(&mut self, peer: NodeId) {
-        if !self.is_open(peer) {
+        if !self.is_open(peer) || self.rejects_claims(peer) {
             return;
         }
         let offer = self.offer();

@@ -10,12 +10,15 @@ use crdt::VersionVector;
 use crate::{Frame, NodeId, Replication, Role};
 
 impl<T> Frame<T> {
-    /// Whether the frame offers or carries replicated data.
+    /// Whether the frame offers, carries or judges replicated data.
     pub(crate) fn is_data(&self) -> bool {
         match self {
-            Self::Batch(_) | Self::Offer(_) | Self::Piece(_) | Self::Part(_) | Self::Kept(_) => {
-                true
-            }
+            Self::Batch(_)
+            | Self::Offer(_)
+            | Self::Piece(_)
+            | Self::Part(_)
+            | Self::Kept(_)
+            | Self::Forked { .. } => true,
             Self::Hello(_)
             | Self::Subscribe(_)
             | Self::Heartbeat(_)

@@ -57,6 +57,7 @@ mod tests {
             exclude: [].into(),
             generation,
             newest_hash: None,
+            other_hashes: [].into(),
         })
     }
 

@@ -146,4 +146,90 @@ mod tests {
             assert!(!covers(&machine.progress_of(node).durable, &Dot::new(ME, 9)));
         }
     }
+
+    /// Opens one more stream, and returns the effects of the peer's hello.
+    fn greet(machine: &mut Machine, peer: NodeId) -> Vec<Effect<()>> {
+        machine.peer_up(0, peer, 1);
+        machine.frame(
+            0,
+            peer,
+            1,
+            Frame::Hello(Hello { cluster_id: "c".into(), node: peer, epoch: 1 }),
+        )
+    }
+
+    /// Returns the kinds of the frames that carry or judge data.
+    fn data(effects: &[Effect<()>]) -> Vec<&'static str> {
+        let kind = |effect: &Effect<()>| {
+            let Effect::Send { frame, .. } = effect else { return None };
+            let is_notice = *frame == Frame::Forked { is_confirmed: true };
+            is_notice.then_some("fork").or(matches!(frame, Frame::Batch(_)).then_some("batch"))
+        };
+        effects.iter().filter_map(kind).collect()
+    }
+
+    #[test]
+    fn a_rolled_back_writer_tells_a_replica_once_another_writer_has_accepted_its_log() {
+        for own in [&b"ab"[..], b"abXYZ"] {
+            let (mut writer, _) = machine(ME, own, REPLICA);
+            let ahead = || Frame::Subscribe(subscription(b"abc"));
+            assert!(data(&writer.frame(0, REPLICA, 1, ahead())).is_empty());
+            greet(&mut writer, PEER);
+            writer.frame(0, PEER, 1, Frame::Subscribe(subscription(b"ab")));
+            greet(&mut writer, REPLICA);
+            assert_eq!(data(&writer.frame(0, REPLICA, 1, ahead())), ["fork"]);
+            assert!(!writer.is_cut_off());
+        }
+    }
+
+    #[test]
+    fn a_writer_that_another_writer_has_fenced_stops_no_replica() {
+        let (mut writer, _) = machine(ME, b"ab", PEER);
+        writer.frame(0, PEER, 1, Frame::Subscribe(subscription(b"ab")));
+        for peer in [THIRD, REPLICA] {
+            greet(&mut writer, peer);
+            let effects = writer.frame(0, peer, 1, Frame::Subscribe(subscription(b"abc")));
+            assert!(data(&effects).is_empty());
+        }
+    }
+
+    #[test]
+    fn a_writer_relays_nothing_to_a_replica_with_another_version_of_a_transaction() {
+        let subscribe = || Frame::Subscribe(subscribed(machine(REPLICA, b"abc", PEER).1));
+        for (own, expected) in [(b"abcd", "batch"), (b"abXY", "fork")] {
+            let (mut writer, _) = machine(PEER, own, REPLICA);
+            assert_eq!(data(&writer.frame(0, REPLICA, 1, subscribe())), [expected]);
+
+            // The writer gets the transactions only after the subscription.
+            let (mut writer, _) = machine(PEER, b"ab", REPLICA);
+            assert!(data(&writer.frame(0, REPLICA, 1, subscribe())).is_empty());
+            greet(&mut writer, ME);
+            let item = |seq: u64| Item {
+                dot: Dot::new(ME, seq),
+                deps: Dot::new(ME, seq - 1).into(),
+                bytes: [own[seq as usize - 1]].into(),
+                payload: (),
+            };
+            writer.frame(0, ME, 1, Frame::Batch(vec![item(3), item(4)]));
+            assert_eq!(data(&writer.persisted(0, 4)), [expected]);
+        }
+    }
+
+    #[test]
+    fn only_a_confirmed_notice_from_a_writer_stops_a_replica() {
+        let notice = |is_confirmed| Frame::Forked { is_confirmed };
+        for (at, peer, is_confirmed) in
+            [(REPLICA, ME, false), (ME, REPLICA, true), (ME, PEER, true)]
+        {
+            let (mut machine, _) = machine(at, b"abc", peer);
+            machine.frame(0, peer, 1, notice(is_confirmed));
+            assert!(!machine.is_forked());
+        }
+        let (mut replica, _) = machine(REPLICA, b"abc", ME);
+        greet(&mut replica, PEER);
+        replica.frame(0, ME, 1, notice(true));
+        greet(&mut replica, THIRD);
+        assert!(replica.is_forked());
+        assert!([ME, PEER, THIRD].iter().all(|peer| !replica.peer_status(*peer).connected));
+    }
 }

@@ -30,7 +30,13 @@ mod tests {
     }
 
     fn subscribe(generation: u64, have: VersionVector) -> Frame<Item<()>> {
-        Frame::Subscribe(Subscribe { have, exclude: [].into(), generation, newest_hash: None })
+        Frame::Subscribe(Subscribe {
+            have,
+            exclude: [].into(),
+            generation,
+            newest_hash: None,
+            other_hashes: [].into(),
+        })
     }
 
     fn vector(dots: &[(NodeId, u64)]) -> VersionVector {

@@ -262,6 +262,7 @@ mod tests {
             exclude: [].into(),
             generation: 1,
             newest_hash: None,
+            other_hashes: [].into(),
         };
         let snapshot = |hash| Snapshot { hash: [hash; 32], bytes: 9 };
         assert!(!offers(machine.set_snapshot(0, snapshot(1), 3)));

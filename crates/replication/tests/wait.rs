@@ -464,7 +464,8 @@ mod tests {
     /// The peer asks for the transactions of all but these.
     fn subscribe(machine: &mut Machine, exclude: &[NodeId]) {
         let (have, exclude) = (VersionVector::new(), exclude.iter().copied().collect());
-        let subscribe = Subscribe { have, exclude, generation: 1, newest_hash: None };
+        let subscribe =
+            Subscribe { have, exclude, generation: 1, newest_hash: None, other_hashes: [].into() };
         machine.frame(0, PEER, 2, Frame::Subscribe(subscribe));
     }
 

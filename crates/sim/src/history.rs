@@ -122,6 +122,7 @@ impl History {
             }
             F::Part(part) => format!("part of {} bytes", part.slots.len()),
             F::AskKept(ask) => format!("ask for what is kept, from {}", ask.offset),
+            F::Forked(_) => "notice of a fork".to_owned(),
             F::Kept(kept) => format!("{} kept bytes from {}", kept.piece.len(), kept.offset),
         })
     }

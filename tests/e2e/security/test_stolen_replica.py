@@ -179,6 +179,7 @@ def test_forged_transactions_snapshots_and_repairs_close_the_stream(cluster, pee
         "piece": {"hash": bytes(32), "bytes": b"x"},
         "part": {"at": vector(has)},
         "kept": {"of": {"at": vector(has), "total": bytes(16)}},
+        "forked": {"is_confirmed": True},
     }
     for kind, fields in data.items():
         assert not peer.send(cluster.grpc(1), {kind: fields}), kind

@@ -275,6 +275,7 @@ impl World {
             Frame::Part(part) => Frame::Part(part),
             Frame::AskKept(ask) => Frame::AskKept(ask),
             Frame::Kept(kept) => Frame::Kept(kept),
+            Frame::Forked { .. } => panic!("no writer goes back in time here"),
             Frame::Batch(batch) => {
                 self.arrivals += batch.len();
                 let items = batch.into_iter().map(|bytes| {

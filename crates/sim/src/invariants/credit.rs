@@ -106,7 +106,8 @@ impl Credit {
                 | F::Compare(_)
                 | F::Part(_)
                 | F::AskKept(_)
-                | F::Kept(_),
+                | F::Kept(_)
+                | F::Forked(_),
             )
             | None => {}
         }

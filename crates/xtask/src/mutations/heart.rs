@@ -197,9 +197,9 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "a log that was cut off goes on writing",
-        file: "crates/node/src/node.rs",
+        file: "crates/node/src/standing.rs",
         from: "if self.replication.is_cut_off() {",
-        to: "if self.replication.is_cut_off() && now_ms == 0 {",
+        to: "if self.replication.is_cut_off() && self.fence.is_some() {",
         caught_by: "-p node --test sim a_node_that_lost_its_logs_tail_is_told_so",
     },
     Mutation {
@@ -208,6 +208,13 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         from: "is_none_or(|(ours, theirs)| ours == theirs)",
         to: "is_none_or(|_| true)",
         caught_by: "-p replication --test cut_off a_log_that_was_put_back",
+    },
+    Mutation {
+        name: "a writer relays transactions to a forked replica",
+        file: "crates/replication/src/fork.rs",
+        from: "is_some_and(|ours| ours != theirs)",
+        to: "is_some_and(|ours| ours != theirs && ours == 0)",
+        caught_by: "-p replication --test cut_off a_writer_relays_nothing",
     },
     Mutation {
         name: "what is stable may still race with what a node lacks",

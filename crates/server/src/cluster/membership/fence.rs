@@ -11,7 +11,7 @@
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
-use node::{Input, Node};
+use node::{Fence, Input, Node};
 use rpc::v1::peer_client::PeerClient;
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 use tonic::{Status, transport::Channel};
@@ -125,18 +125,23 @@ pub async fn remember(
     Ok(())
 }
 
+/// Waits for a fence. Returns `None` if the node stops without one.
+pub(crate) async fn next(core: &Core, mut stop: Stop) -> Option<Fence> {
+    let mut fences = core.fences();
+    tokio::select! {
+        biased;
+        fence = fences.wait_for(Option::is_some) => fence.ok().and_then(|fence| *fence),
+        () = stop.stopped() => None,
+    }
+}
+
 /// Waits for a fence and saves it. Returns false if the node stops first.
 pub(super) async fn save_next(
     core: &Core,
     data_dir: PathBuf,
-    mut stop: Stop,
+    stop: Stop,
 ) -> Result<bool, MembershipError> {
-    let mut fences = core.fences();
-    let fence = tokio::select! {
-        () = stop.stopped() => None,
-        fence = fences.wait_for(Option::is_some) => fence.ok().and_then(|fence| *fence),
-    };
-    let Some(fence) = fence else { return Ok(false) };
+    let Some(fence) = next(core, stop).await else { return Ok(false) };
     tracing::error!(%fence, "this node is fenced: it must join again as a new node");
     save(data_dir, fence.to_string()).await.map(|()| true)
 }

@@ -3,10 +3,10 @@
 use std::{sync::Arc, time::Duration};
 
 use crdt::NodeId;
-use node::{ControlState, Input};
+use node::{ControlState, Fence, Input};
 use store::StoreHandle;
 
-use super::{Host, ServerError};
+use super::{Host, ServerError, last_copy};
 use crate::{
     cluster::{
         Cluster, backup, gc_barrier, keys,
@@ -89,7 +89,7 @@ pub(super) fn spawn(
     tasks.spawn("scrub", done(scrubbed));
     let contact = last_contact::record(cluster.core.clone(), config.data_dir.clone(), stop.clone());
     tasks.spawn("last contact", done(contact));
-    tasks.spawn("old stores", until(stop.clone(), super::last_copy::release(cluster.clone())));
+    tasks.spawn("old stores", until(stop.clone(), last_copy::release(cluster.clone())));
     tasks
 }
 
@@ -112,7 +112,7 @@ fn spawn_moves_and_departures(
 }
 
 /// Starts the tasks that differ in an embedded node. A fence ends such a node, as it does a replica
-/// that can join again.
+/// that can join again or is forked.
 pub(super) fn spawn_for_host(
     tasks: &mut Supervisor<ServerError>,
     cluster: &Arc<Cluster>,
@@ -124,17 +124,19 @@ pub(super) fn spawn_for_host(
     }
     let (cluster, data_dir, stop) = (cluster.clone(), config.data_dir.clone(), stop.clone());
     let can_join_again = config.node.role == Role::Replica && !config.bootstrap.seeds.is_empty();
-    if can_join_again || host != Host::Process {
-        tasks.spawn("fence", async move {
-            let exit = replacement::exit_when_removed(cluster.core.clone(), data_dir, stop).await;
-            if matches!(exit, Err(MembershipError::Removed)) {
-                departure::report_stop(&cluster).await;
-            }
-            Ok(exit?)
-        });
-    } else {
-        tasks.spawn("fence", fallible(fence::remember(cluster, data_dir, stop)));
-    }
+    tasks.spawn("fence", async move {
+        if fence::next(&cluster.core, stop.clone()).await == Some(Fence::Forked) {
+            return last_copy::record_fork(&cluster, stop).await;
+        }
+        if !can_join_again && host == Host::Process {
+            return Ok(fence::remember(cluster, data_dir, stop).await?);
+        }
+        let exit = replacement::exit_when_removed(cluster.core.clone(), data_dir, stop).await;
+        if matches!(exit, Err(MembershipError::Removed)) {
+            departure::report_stop(&cluster).await;
+        }
+        Ok(exit?)
+    });
 }
 
 fn spawn_key_rotation(

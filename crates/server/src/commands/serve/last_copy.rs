@@ -1,4 +1,7 @@
-//! Deletes a removed replica's old store once the cluster has sent the same writes again.
+//! Keeps a replica's store while it may be the last copy of some writes.
+//!
+//! A removed replica's old store goes once the cluster has sent the same writes again. A forked
+//! replica's store stays for the operator.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -29,6 +32,7 @@ use crate::{
         handle::{Core, Stopping},
         last_contact, starts,
     },
+    runtime::shutdown::Stop,
 };
 
 const LOOK_EVERY: Duration = Duration::from_secs(600);
@@ -97,6 +101,55 @@ pub(super) async fn release(cluster: Arc<Cluster>) {
     std::future::pending().await
 }
 
+/// Ends a forked replica. It first records the point at which the histories part, because
+/// `writ recover` lists the writes after that point.
+pub(super) async fn record_fork(cluster: &Cluster, mut stop: Stop) -> Result<(), ServerError> {
+    let save = async |shared: VersionVector| {
+        let path = cluster.data_dir.clone();
+        let saved = spawn_blocking(move || removed::save_fork(&path, &shared)).await;
+        Ok::<_, ServerError>(saved.map_err(ServerError::Task)?.map_err(BootstrapError::Home)?)
+    };
+    // The writers may be slow to answer, and a restart must not forget the fork.
+    save(VersionVector::new()).await?;
+    let starts = tokio::select! {
+        () = stop.stopped() => return Ok(()),
+        starts = ask_writers(cluster) => starts,
+    };
+    if let Ok(Some(shared)) = cluster.core.peek(|node| shared_with(node, &starts)) {
+        save(shared).await?;
+    }
+    Ok(removed::refuse_fork(&cluster.data_dir).map_err(BootstrapError::Home)?)
+}
+
+/// Returns the writes that the writers still have, if their starts show a rollback. It compares
+/// each start with the newest value from the same writer, so it can only return too few writes.
+fn shared_with(node: &Node, writers: &Starts) -> Option<VersionVector> {
+    let (state, mut newest) = (node.identity().state(), BTreeMap::<NodeId, Hlc>::new());
+    for sibling in state.range(&[]).flat_map(|(_, siblings)| siblings) {
+        let hlc = newest.entry(sibling.dot.actor).or_default();
+        *hlc = sibling.meta.hlc.max(*hlc);
+    }
+    let seen_at = |writer| Timestamp::from_ms(newest.get(&writer).map_or(0, |hlc| hlc.ms()));
+    before_rollbacks(state.vector(), seen_at, writers).filter(|shared| shared != state.vector())
+}
+
+/// Lowers `seen` to the points to which the writers went back. Returns `None` if one is silent.
+fn before_rollbacks(
+    seen: &VersionVector,
+    seen_at: impl Fn(NodeId) -> Timestamp,
+    writers: &Starts,
+) -> Option<VersionVector> {
+    let mut shared = VersionVector::new();
+    for (&writer, &seq) in &seen.dots {
+        let rollback = match writers.get(&writer) {
+            Some(starts) => starts::rollback(starts.as_ref()?, seq, seen_at(writer)),
+            None => None,
+        };
+        advance(&mut shared, Dot::new(writer, rollback.unwrap_or(seq)));
+    }
+    Some(shared)
+}
+
 fn contents(node: &Node, last_contact: Option<Timestamp>) -> Contents {
     let state = node.identity().state();
     let siblings = state.range(&[]).flat_map(|(_, siblings)| siblings);
@@ -134,15 +187,10 @@ async fn ask_writers(cluster: &Cluster) -> Starts {
 /// Vectors are not enough: writers reuse dots after a second restore of one backup, or a rollback
 /// of their volumes. Their starts show that.
 fn compare(core: &Core, old: &Contents, writers: &Starts) -> Result<Comparison, Stopping> {
-    let (mut shared, seen_at) = (VersionVector::new(), Timestamp::from_ms(old.newest.ms()));
-    for (&writer, &seen) in &old.vector.dots {
-        let rollback = match writers.get(&writer) {
-            Some(Some(starts)) => starts::rollback(starts, seen, seen_at),
-            Some(None) => return Ok(Comparison::Ahead),
-            None => None,
-        };
-        advance(&mut shared, Dot::new(writer, rollback.unwrap_or(seen)));
-    }
+    let seen_at = |_| Timestamp::from_ms(old.newest.ms());
+    let Some(shared) = before_rollbacks(&old.vector, seen_at, writers) else {
+        return Ok(Comparison::Ahead);
+    };
     if shared != old.vector {
         return Ok(Comparison::Forked(shared));
     }

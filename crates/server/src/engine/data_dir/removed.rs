@@ -26,7 +26,8 @@ use crate::config::Role;
 
 /// The [`Contents`] of a removed replica's store: the hlc, big endian, and then the vector.
 pub(super) const CONTENTS_FILE: &str = "last-contents";
-/// In a copy that is [`Comparison::Forked`]: the vector of the writes that the cluster still has.
+/// In the directory of a forked replica, or in a copy that is [`Comparison::Forked`]: the vector of
+/// the writes that the cluster still has.
 const FORK_FILE: &str = "fork.pb";
 const PREFIX: &str = "removed-node-";
 /// The files that describe a store.
@@ -58,9 +59,11 @@ pub(crate) enum Comparison {
     Forked(VersionVector),
 }
 
-/// Returns the directory's node if that is a read replica which left or was removed.
+/// Returns the directory's node if that is a read replica which left or was removed. A forked
+/// replica does not count: by joining again it would undo the revocations that the writers lost.
 pub(crate) fn replica(data_dir: &Path) -> Result<Option<LocalNode>, DataDirError> {
-    if !exists(&data_dir.join(FENCE_FILE))? || !exists(&data_dir.join(NODE_FILE))? {
+    let has = |name| exists(&data_dir.join(name));
+    if !has(FENCE_FILE)? || !has(NODE_FILE)? || has(FORK_FILE)? {
         return Ok(None);
     }
     Ok(LocalNode::load(data_dir)?.filter(|local| local.role == Role::Replica))
@@ -107,7 +110,20 @@ pub(crate) fn has_copies(data_dir: &Path) -> bool {
     copies(data_dir).is_ok_and(|copies| !copies.is_empty())
 }
 
-/// Returns the writes that a copy shares with its cluster, if that cluster went back in time.
+/// Records that the cluster went back in time, and still has the writes in `shared`.
+pub(crate) fn save_fork(directory: &Path, shared: &VersionVector) -> Result<(), DataDirError> {
+    write(directory, FORK_FILE, &encode_vector(shared).encode_to_vec())
+}
+
+/// Fails for the directory of a forked replica.
+pub(crate) fn refuse_fork(data_dir: &Path) -> Result<(), DataDirError> {
+    if !exists(&data_dir.join(FORK_FILE))? {
+        return Ok(());
+    }
+    Err(DataDirError::Fenced { path: data_dir.to_owned(), why: node::Fence::Forked.to_string() })
+}
+
+/// Returns the writes that a store shares with its cluster, if that cluster went back in time.
 pub(crate) fn fork(copy: &Path) -> Option<VersionVector> {
     let bytes = fs::read(copy.join(FORK_FILE)).ok()?;
     Some(decode_vector(&v1::VersionVector::decode(bytes.as_slice()).unwrap_or_default()))
@@ -126,7 +142,7 @@ pub(crate) fn delete_covered(
             Some(Comparison::Covered) => discard(&copy)?,
             Some(Comparison::Forked(shared)) => {
                 // The evidence can disappear, so the copy is never compared again.
-                write(&copy, FORK_FILE, &encode_vector(&shared).encode_to_vec())?;
+                save_fork(&copy, &shared)?;
                 kept.push(copy);
             }
             Some(Comparison::Ahead) | None => kept.push(copy),
