@@ -425,6 +425,10 @@ impl Index {
         of.take_while(move |(its, _)| *its == id).map(|(_, account)| *account)
     }
 
+    pub(crate) fn id_count(&self) -> usize {
+        self.accounts.len()
+    }
+
     /// The ids of all entities and access keys, in order, from `first` on.
     pub(crate) fn ids_from(&self, first: UniqueId) -> impl Iterator<Item = UniqueId> {
         self.accounts.range((first, AccountId::LEAST)..).map(|(id, _)| *id)

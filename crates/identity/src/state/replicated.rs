@@ -83,6 +83,11 @@ impl Identity {
         Ok(Self { state, doubts, ..Self::default() }.reindexed())
     }
 
+    /// Returns the number of entities and access keys.
+    pub fn id_count(&self) -> usize {
+        self.index().id_count()
+    }
+
     /// What a snapshot of the state has to keep with it.
     pub fn keep(&self) -> UnstableSnapshot {
         self.doubts.keep()

@@ -3,19 +3,27 @@
 //! **Invariants.** A returned profile describes the state that the caller passed in. The cache
 //! holds no verdicts.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{
+    Arc, Mutex, PoisonError,
+    atomic::{AtomicU64, Ordering},
+};
 
 use identity::{Accounts, Caller, Identity, PolicySetInterner, Prepared, Profile};
 use policy::{Document, DocumentKind, ParseError};
 use prometheus_client::metrics::counter::Counter;
 use quick_cache::{Weighter, sync::Cache};
 
-use crate::observability::metrics::{Metrics, Outcome};
+use crate::{
+    config::Checks,
+    observability::metrics::{Metrics, Outcome},
+};
 
 /// The expected size of an entry, from which the cache sizes its table.
 const BYTES_EACH: u64 = 2048;
 /// The memory of an entry in the cache's own tables.
 const SLOT_BYTES: usize = 64;
+/// The room of a growing cache for each entity and access key. A plain profile takes about 400.
+const BYTES_PER_ID: u64 = 512;
 /// The memory for resource policies.
 const DOCUMENT_BYTES_MAX: u64 = 32 << 20;
 /// An estimate of a parsed and compiled document's size, as a multiple of its text.
@@ -25,6 +33,8 @@ const DOCUMENT_GROWTH: u64 = 12;
 pub struct PolicyCache {
     profiles: Cache<String, Arc<Profile>, Bytes>,
     documents: Cache<String, Arc<Document>, Bytes>,
+    /// The current limit of a cache that grows with the state.
+    growing_limit: Option<AtomicU64>,
     interner: Mutex<PolicySetInterner>,
     hits: Counter,
     metrics: Arc<Metrics>,
@@ -52,9 +62,29 @@ impl PolicyCache {
         Self {
             profiles: Cache::with_weighter(items(bytes_max), bytes_max, Bytes),
             documents: Cache::with_weighter(items(DOCUMENT_BYTES_MAX), DOCUMENT_BYTES_MAX, Bytes),
+            growing_limit: None,
             interner: Mutex::default(),
             hits: metrics.prepared.get_or_create_owned(&Outcome { result: "kept" }),
             metrics,
+        }
+    }
+
+    /// Returns a node's cache. The default limit rises with the state, so that every principal's
+    /// profile fits. Any other limit is fixed.
+    pub(crate) fn configured(settings: &Checks, metrics: Arc<Metrics>) -> Self {
+        let bytes_max = settings.prepared_bytes_max;
+        let is_default = bytes_max == Checks::default().prepared_bytes_max;
+        Self {
+            growing_limit: is_default.then(|| bytes_max.into()),
+            ..Self::new(bytes_max, metrics)
+        }
+    }
+
+    fn make_room(&self, ids: usize) {
+        let Some(limit) = &self.growing_limit else { return };
+        let wanted = ids as u64 * BYTES_PER_ID;
+        if limit.fetch_max(wanted, Ordering::Relaxed) < wanted {
+            self.profiles.set_capacity(wanted);
         }
     }
 
@@ -72,6 +102,7 @@ impl PolicyCache {
         let interner = || self.interner.lock().unwrap_or_else(PoisonError::into_inner);
         let profile = Arc::new(Profile::new(identity, accounts, name, interner)?);
         let result = if profile.is_current(identity) {
+            self.make_room(identity.id_count());
             self.profiles.insert(name.to_owned(), Arc::clone(&profile));
             "made"
         } else {
@@ -101,3 +132,23 @@ impl PolicyCache {
 // Names of release 0.1.0.
 #[doc(hidden)]
 pub use self::PolicyCache as PreparedPolicies;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn limit(prepared_bytes_max: u64, ids: &[usize]) -> u64 {
+        let settings = Checks { prepared_bytes_max, ..Checks::default() };
+        let cache = PolicyCache::configured(&settings, Arc::default());
+        ids.iter().for_each(|ids| cache.make_room(*ids));
+        cache.profiles.capacity()
+    }
+
+    #[test]
+    fn only_the_default_limit_rises_with_the_state_and_it_never_falls() {
+        let default = Checks::default().prepared_bytes_max;
+        assert_eq!(limit(default, &[10_000]), default);
+        assert_eq!(limit(default, &[2 << 20, 10]), 1 << 30);
+        assert_eq!(limit(64 << 20, &[2 << 20]), 64 << 20);
+    }
+}

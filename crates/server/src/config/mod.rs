@@ -183,7 +183,7 @@ impl Default for Snapshots {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Checks {
-    /// Policies of principals that were asked about are kept prepared, up to so many bytes.
+    /// The size of the policy cache. The default rises with the number of principals.
     pub prepared_bytes_max: u64,
     /// The staleness beyond which the node refuses checks; 0 means no bound.
     pub max_staleness_ms: u64,

@@ -98,7 +98,7 @@ impl Services {
             Arc::new(Dispatcher::new(cluster.clone(), audit.clone(), services.clone(), federation));
         let callers =
             Arc::new(Callers::new(dispatcher.guard.clone(), authenticator.clone(), limits.bodies));
-        let cache = PolicyCache::new(config.checks.prepared_bytes_max, metrics.clone());
+        let cache = PolicyCache::configured(&config.checks, metrics.clone());
         let log = DecisionLog::new(&config.decision_log, metrics.decision_log_dropped.clone());
         let log = log.map(|(log, writer)| {
             tasks.spawn("decision log", done(writer.run(stop.clone())));
