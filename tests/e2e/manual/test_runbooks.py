@@ -123,6 +123,24 @@ def test_writes_that_only_a_replica_has_are_resubmitted_or_discarded(book, write
     replica.logs("stranded")
 
 
+@pytest.mark.expects_alarm("was refused|lacks transactions|as durable")
+@follows("replication: Writers that went back in time")
+def test_a_deletion_that_the_writer_lost_is_recovered_from_a_replica(book, servers, writer):
+    replica = join(writer, "replica")
+    writer.stop()
+    old = shutil.copytree(writer.data_dir, servers.directory / "old")
+    writer.start().ready().iam("~all/").delete_user(UserName="ada")
+    writer.stop()
+    shutil.rmtree(writer.data_dir)
+    old.rename(writer.data_dir)
+    writer.start().ready()
+    assert replica.process.wait(START_SECONDS) != 0
+    assert "DeleteUser" in book.run("recover", {"DATA_DIR": replica.data_dir})
+    writer.iam().delete_user(UserName="ada")
+    book.run("node remove", {"ID": 2})
+    assert not users(join(writer, "replica").iam())
+
+
 @follows("operations: Remove a node")
 def test_a_replica_that_is_down_is_removed(book, writer):
     join(writer, "replica").kill()
