@@ -111,7 +111,8 @@ def test_writes_that_only_a_replica_has_are_resubmitted_or_discarded(book, write
         lost.kill()
         for node in [node.start() for node in survivors]:
             node.ready()
-        await_leader(writer, {1, 2})
+        # The writer reads the list from the replica, so it needs its own stream to node 3.
+        await_leader(writer, {1, 2, 3})
         writer.iam("~region:edge/").create_group(GroupName=user)
         values = {"ID": lost.identity()["node"]}
         listed = book.run("node remove", values, status=1)
@@ -340,7 +341,7 @@ def addresses(node, writers):
 
 
 def await_leader(node, running):
-    """Waits until the node has a link to each running writer, and one of them leads."""
+    """Waits until the node has a link to each running member, and one of them leads."""
 
     def holds():
         status = node.status()
