@@ -1,5 +1,6 @@
 """A read replica that has a revocation which the writers lose in a rollback of their volumes."""
 
+import re
 import shutil
 import signal
 
@@ -51,6 +52,8 @@ class Revoked:
             writer.start()
 
 
+# The replica can compare a digest with a writer's before it learns of the rollback.
+@pytest.mark.expects_alarm("node [123] holds another|agree on a different state")
 @pytest.mark.parametrize(
     ("count", "away"), [(1, "never"), (3, "never"), (3, "paused"), (3, "killed")]
 )
@@ -82,6 +85,8 @@ def test_a_replica_stops_instead_of_undoing_a_revocation(servers, count, away):
     shutil.rmtree(replica.data_dir)
     assert "later-4" in users(replica.start().ready().iam())
     assert not cluster.allows()
+    for writer in cluster.writers:
+        assert not re.search("node [123] holds another|agree on a", writer.log.read_text())
 
 
 def test_a_replica_keeps_serving_if_the_other_writers_have_the_lost_writes(servers):
