@@ -129,7 +129,8 @@ pub struct Flags {
     /// The interval, in seconds, at which the node verifies its snapshot files.
     #[arg(long, env = "WRIT_SNAPSHOT_CHECK_EVERY_S")]
     pub snapshot_check_every_s: Option<u64>,
-    /// The size of the cache of compiled policies, in bytes.
+    /// The size of the cache of compiled policies, in bytes. The default grows with the number of
+    /// users and roles.
     #[arg(long, env = "WRIT_CHECKS_PREPARED_BYTES_MAX")]
     pub checks_prepared_bytes_max: Option<u64>,
     /// Refuse checks and report not ready unless the node has caught up with half of the writers
