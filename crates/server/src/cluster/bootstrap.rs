@@ -24,7 +24,7 @@ use tonic::Request;
 use wire::v1;
 
 use crate::{
-    config::Config,
+    config::{Config, Role},
     crypto::{
         chain::Lineage,
         kek::{Keks, SourceError},
@@ -67,6 +67,9 @@ pub enum BootstrapError {
          or set `bootstrap.seeds`"
     )]
     Nothing(String),
+    /// A read replica has an empty directory and no cluster to join.
+    #[error("`{0}` is empty: a read replica needs `join.addresses` and a join token")]
+    NothingToJoin(String),
     /// The bootstrap secret is unreadable or too short.
     #[error("cannot use the bootstrap secret in `{0}`: {1}")]
     SecretFile(String, String),
@@ -128,6 +131,9 @@ pub async fn prepare(config: &Config) -> Result<Ready, BootstrapError> {
     }
     if !config.join.addresses.is_empty() {
         return create(config, join(config, kek.as_deref()).await?, kek, None);
+    }
+    if config.node.role == Role::Replica {
+        return Err(BootstrapError::NothingToJoin(directory.display().to_string()));
     }
     match (config.init, kek) {
         (true, Some(kek)) => {
@@ -248,9 +254,11 @@ async fn join_through(
     Err(BootstrapError::NotAdmitted(failures.join("; ")))
 }
 
-/// The CA's hash: the token's second part, or as configured.
+/// Returns the CA's hash: the configured one, or else the token's second part if that is whole.
 fn ca_hash(token: &str, configured: Option<&str>) -> Result<String, BootstrapError> {
+    const CA_HASH_DIGITS: usize = 64;
     let of_token = token.trim().split_once('.').map(|(_, hash)| hash);
+    let of_token = of_token.filter(|hash| hash.len() == CA_HASH_DIGITS);
     let hash = configured.or(of_token).filter(|hash| !hash.is_empty());
     hash.map(str::to_ascii_lowercase).ok_or(BootstrapError::NoFingerprint)
 }
@@ -304,9 +312,21 @@ fn admitted(
 mod tests {
     use super::*;
 
+    #[tokio::test]
+    async fn an_empty_replica_is_told_to_join() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut config = Config { data_dir: directory.path().join("data"), ..Config::default() };
+        config.node.role = Role::Replica;
+        let error = prepare(&config).await.err().unwrap().to_string();
+        assert!(error.contains("`join.addresses`") && !error.contains("`init`"), "{error}");
+    }
+
     #[test]
     fn the_token_names_the_ca_unless_the_configuration_does() {
-        assert_eq!(ca_hash("writ-join-x.AB", None).unwrap(), "ab");
+        let token = format!("writ-join-x.{}", "AB".repeat(32));
+        assert_eq!(ca_hash(&token, None).unwrap(), "ab".repeat(32));
+        let truncated = ca_hash(&token[..token.len() - 1], None).unwrap_err();
+        assert!(truncated.to_string().contains("the join token is incomplete"));
         assert_eq!(ca_hash("writ-join-x.ab\n", Some("cd")).unwrap(), "cd");
         assert!(ca_hash("writ-join-x", None).is_err());
         assert!(ca_hash("writ-join-x.", None).is_err());
