@@ -17,7 +17,8 @@ use crate::{
     cluster::{Cluster, Node, Shape, cpus},
     error::Error,
     load::Latencies,
-    ops,
+    ops::{self, Ops},
+    process::cpu_seconds,
     relay::Relay,
     report::{Row, load_average},
 };
@@ -47,6 +48,9 @@ struct Cost {
     idle_kb_per_second: f64,
     /// The mean of the idle writers, as a share of one CPU.
     writer_cpu_percent: f64,
+    /// The share of all CPUs that the idle nodes and the relays use. Near 100, waits measure the
+    /// machine.
+    machine_cpu_percent: f64,
     wait_p50_ms: f64,
     wait_p99_ms: f64,
 }
@@ -63,6 +67,7 @@ pub(crate) async fn run(setting: &Setting, mut counts: Vec<u16>) -> Result<Fleet
         replicas: large.replicas / small.replicas,
         idle_kb_per_second: large.idle_kb_per_second / small.idle_kb_per_second,
         writer_cpu_percent: large.writer_cpu_percent / small.writer_cpu_percent,
+        machine_cpu_percent: large.machine_cpu_percent / small.machine_cpu_percent,
         wait_p50_ms: large.wait_p50_ms / small.wait_p50_ms,
         wait_p99_ms: large.wait_p99_ms / small.wait_p99_ms,
     });
@@ -86,12 +91,14 @@ async fn grow(cluster: &mut Cluster, counts: &[u16], row: Duration) -> Result<Ve
             ops::ready(replica).await?;
         }
         tokio::time::sleep(SETTLE).await;
-        let (idle_kb_per_second, writer_cpu_percent) = idle(cluster, row).await?;
+        let [idle_kb_per_second, writer_cpu_percent, machine_cpu_percent] =
+            idle(cluster, &replicas, row).await?;
         let waits = Row::new("waits", &waits(&mut aws, row).await?);
         sizes.push(Cost {
             replicas: f64::from(count),
             idle_kb_per_second,
             writer_cpu_percent,
+            machine_cpu_percent,
             wait_p50_ms: waits.p50_us() as f64 / 1e3,
             wait_p99_ms: waits.p99_us() as f64 / 1e3,
         });
@@ -99,15 +106,23 @@ async fn grow(cluster: &mut Cluster, counts: &[u16], row: Duration) -> Result<Ve
     Ok(sizes)
 }
 
-/// Returns the kilobytes per second on all links, and a writer's CPU use in percent.
-async fn idle(cluster: &Cluster, row: Duration) -> Result<(f64, f64), Error> {
-    let bytes = || cluster.relays.iter().map(Relay::bytes).sum::<u64>();
-    let cpu = || cluster.nodes.iter().map(Node::cpu_seconds).sum::<Result<f64, _>>();
-    let (bytes_before, cpu_before, begin) = (bytes(), cpu()?, Instant::now());
+/// Returns the kilobytes per second on all links, and the percent of a writer's and all CPUs' use.
+async fn idle(cluster: &Cluster, replicas: &[Ops], row: Duration) -> Result<[f64; 3], Error> {
+    let totals = || -> Result<[f64; 3], Error> {
+        let bytes = cluster.relays.iter().map(Relay::bytes).sum::<u64>();
+        let writers = cluster.nodes.iter().map(Node::cpu_seconds).sum::<Result<f64, _>>()?;
+        let others = replicas.iter().map(|replica| replica.pid).chain([std::process::id()]);
+        let others = others.map(cpu_seconds).sum::<Result<f64, _>>()?;
+        Ok([
+            bytes as f64 / 1e3,
+            100.0 * writers / cluster.nodes.len() as f64,
+            100.0 * (writers + others) / cpus() as f64,
+        ])
+    };
+    let (before, begin) = (totals()?, Instant::now());
     tokio::time::sleep(row).await;
-    let seconds = begin.elapsed().as_secs_f64();
-    let cpu_seconds = (cpu()? - cpu_before) / cluster.nodes.len() as f64;
-    Ok(((bytes() - bytes_before) as f64 / 1e3 / seconds, 100.0 * cpu_seconds / seconds))
+    let (after, seconds) = (totals()?, begin.elapsed().as_secs_f64());
+    Ok(std::array::from_fn(|at| (after[at] - before[at]) / seconds))
 }
 
 async fn waits(aws: &mut Aws, row: Duration) -> Result<Latencies, Error> {
@@ -125,7 +140,7 @@ impl fmt::Display for FleetReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { benchmark: _, writers, cpus, load_average, sizes, ratios } = self;
         writeln!(f, "fleet: {writers} writers, {cpus} CPUs, load average {load_average:.1}\n")?;
-        writeln!(f, "      replicas  idle kB/s  writer CPU %  /~all/ p50 ms  p99 ms")?;
+        writeln!(f, "      replicas  idle kB/s  writer CPU %  /~all/ p50 ms  p99 ms  machine %")?;
         sizes.iter().try_for_each(|size| writeln!(f, "      {size}"))?;
         ratios.iter().try_for_each(|ratios| writeln!(f, "ratio {ratios}"))?;
         writeln!(f, "\ngoal: 10 times the replicas cost at most 12 times the traffic and the wait")
@@ -136,6 +151,7 @@ impl fmt::Display for Cost {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { replicas, idle_kb_per_second, writer_cpu_percent, .. } = self;
         write!(f, "{replicas:8.0} {idle_kb_per_second:10.1} {writer_cpu_percent:13.1}")?;
-        write!(f, " {:14.1} {:7.1}", self.wait_p50_ms, self.wait_p99_ms)
+        write!(f, " {:14.1} {:7.1}", self.wait_p50_ms, self.wait_p99_ms)?;
+        write!(f, " {:10.1}", self.machine_cpu_percent)
     }
 }
