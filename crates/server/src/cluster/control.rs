@@ -50,6 +50,12 @@ impl ControlMachine for Rules {
         self.0.node(node).map_or(self.0.is_removed(node), |entry| entry.role == node::Role::Replica)
     }
 
+    fn address(&self, node: u32) -> Option<String> {
+        let node = crdt::NodeId(node);
+        let entry = self.0.node(node).filter(|_| !self.0.is_removed(node))?;
+        Some(entry.grpc_address.clone())
+    }
+
     fn members(&self) -> Vec<Member> {
         let member = |entry: &node::RosterEntry| Member {
             node: entry.node.0,

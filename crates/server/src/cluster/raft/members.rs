@@ -75,6 +75,13 @@ pub(crate) fn next_step(
     (!gone.is_empty()).then_some(ChangeMembers::RemoveNodes(gone))
 }
 
+/// Whether a writer will get a vote once it has caught up with the log.
+pub(crate) fn awaits_voter(roster: &[Member], now: &Configuration) -> bool {
+    let writers = roster.iter().filter(|member| member.part == RaftRole::Voter);
+    let votes = |member: &&Member| now.voters.contains(&RaftId::from(member.node));
+    writers.clone().filter(votes).count() < writers.count().min(VOTERS_MAX)
+}
+
 /// Who votes already goes on, then those who have the log, by id.
 fn choose_voters(wanted: &BTreeMap<RaftId, &Member>, now: &Configuration) -> BTreeSet<RaftId> {
     let may = |id: &RaftId| wanted.get(id).is_some_and(|member| member.part == RaftRole::Voter);
@@ -138,6 +145,21 @@ mod tests {
         check("1v 3v", "1V 2 3V", expect!["RemoveNodes({2})"]);
         check("1l", "1V", expect!["-"]);
         check("1v 2l", "1V 2m", expect![[r#"SetNodes({2: RaftNode { address: "host-2:1" }})"#]]);
+    }
+
+    #[test]
+    fn the_leader_follows_progress_only_while_a_writer_awaits_a_vote() {
+        let awaits = |writers: u32, voters: &[RaftId]| {
+            let member = |node| {
+                let part = if node <= writers { RaftRole::Voter } else { RaftRole::Learner };
+                Member { node, address: String::new(), part }
+            };
+            let voters = voters.iter().copied().collect();
+            let now = Configuration { voters, ..Configuration::default() };
+            awaits_voter(&(1..=8).map(member).collect::<Vec<_>>(), &now)
+        };
+        assert!(awaits(2, &[1]) && awaits(6, &[1, 2, 3, 4, 9]));
+        assert!(!awaits(2, &[1, 2]) && !awaits(6, &[1, 2, 3, 4, 5]));
     }
 
     #[test]

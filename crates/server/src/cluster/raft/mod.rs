@@ -16,6 +16,7 @@ mod codec;
 mod compact;
 mod disk;
 mod in_flight;
+mod keeper;
 mod log;
 mod machine;
 mod members;
@@ -58,9 +59,9 @@ use tonic::{Code, Request};
 use wire::{Message as _, v1};
 
 use self::{
+    keeper::keep_members,
     log::LogStore,
     machine::Machine,
-    members::Configuration,
     network::{Network, limited},
     types::{Command, Raft, RaftId, RaftNode},
 };
@@ -79,8 +80,6 @@ const MESSAGE_ENTRIES_MAX: u64 = 48;
 const SNAPSHOT_PIECE_BYTES: u64 = 2 << 20;
 const SNAPSHOT_AFTER_ENTRIES: u64 = 5000;
 const INSTALL_SNAPSHOT_TIMEOUT_MS: u64 = 5000;
-/// How long one step of a change of Raft's configuration may take before it is looked at again.
-const STEP_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a leader that fell waits for the next one to settle what it wrote.
 const FALLEN_LEADER_GRACE: Duration = Duration::from_secs(1);
 /// For how many election timeouts a leader is shown as one while no majority answers it.
@@ -232,11 +231,7 @@ impl<M: ControlMachine> ControlPlane<M> {
         let ca_pem = crate::crypto::pki::to_pem(&ca_certificate);
         let tls = NodeTls::new(Credentials::new(identity, ca_pem)?);
         let roster = state.clone();
-        let addresses = Arc::new(move |id| {
-            let members = roster.borrow().members();
-            let member = members.into_iter().find(|member| RaftId::from(member.node) == id);
-            member.map(|member| member.address)
-        });
+        let addresses = Arc::new(move |id| roster.borrow().address(self::node(id)));
         let roles = state.clone();
         let is_replica = Arc::new(move |id| roles.borrow().is_replica(self::node(id)));
         let (timeout, (clients, moves)) = (timing.call_timeout(), Default::default());
@@ -527,56 +522,6 @@ fn config(cluster_id: &str, timing: Timing, rank: u64) -> Result<Config, StartEr
         ..Config::default()
     };
     config.validate().map_err(|error| StartError::Raft(error.to_string()))
-}
-
-/// Brings Raft's configuration in line with the roster while this node leads.
-async fn keep_members<M: ControlMachine>(
-    raft: Raft,
-    mut state: watch::Receiver<Arc<M>>,
-    mut stopped: watch::Receiver<bool>,
-) {
-    let mut metrics = raft.metrics();
-    loop {
-        let roster = state.borrow_and_update().members();
-        let configuration = configuration(&metrics.borrow_and_update());
-        let step = configuration.and_then(|now| members::next_step(&roster, &now));
-        if let Some(step) = step {
-            tracing::info!(?step, "the control plane's members change");
-            let taken = tokio::time::timeout(STEP_TIMEOUT, raft.change_membership(step, true));
-            tokio::select! {
-                _ = stopped.changed() => return,
-                taken = taken => match taken {
-                    Ok(Ok(_)) => {}
-                    Ok(Err(error)) => tracing::debug!(%error, "retrying the membership change"),
-                    Err(_) => tracing::debug!("the membership change is slow; checking again"),
-                },
-            }
-        }
-        tokio::select! {
-            _ = stopped.changed() => return,
-            changed = metrics.changed() => if changed.is_err() { return },
-            changed = state.changed() => if changed.is_err() { return },
-        }
-    }
-}
-
-/// Raft's configuration, if this node leads.
-fn configuration(metrics: &openraft::RaftMetrics<RaftId, RaftNode>) -> Option<Configuration> {
-    let replication = metrics.replication.as_ref()?;
-    if metrics.state != ServerState::Leader {
-        return None;
-    }
-    let membership = metrics.membership_config.membership();
-    let matched = |(id, log_id): (&RaftId, &Option<openraft::LogId<RaftId>>)| {
-        log_id.map(|log_id| (*id, log_id.index))
-    };
-    Some(Configuration {
-        nodes: membership.nodes().map(|(id, node)| (*id, node.clone())).collect(),
-        voters: membership.voter_ids().collect(),
-        joint: membership.get_joint_config().len() > 1,
-        matched: replication.iter().filter_map(matched).collect(),
-        last_index: metrics.last_log_index.unwrap_or_default(),
-    })
 }
 
 #[cfg(test)]

@@ -98,6 +98,11 @@ pub trait ControlMachine: Clone + Send + Sync + 'static {
     /// Whom Raft's configuration should have. Empty before the cluster is initialized.
     fn members(&self) -> Vec<Member>;
 
+    /// Returns the address of one of [`Self::members`]. Each Raft request looks it up.
+    fn address(&self, node: u32) -> Option<String> {
+        self.members().into_iter().find(|member| member.node == node).map(|member| member.address)
+    }
+
     /// Whether `node` is a read replica. A removed one stays in Raft's configuration for a moment.
     fn is_replica(&self, node: u32) -> bool {
         self.members().iter().any(|member| member.node == node && member.part == RaftRole::Learner)

@@ -1,0 +1,87 @@
+//! The leader's task that applies the steps of [`members`] to Raft's configuration.
+//!
+//! **Invariants.** It looks again after each change of the roster, the leader or the configuration.
+//! It follows the members' progress only while a step depends on that.
+
+use std::{sync::Arc, time::Duration};
+
+use openraft::ServerState;
+use tokio::sync::watch;
+
+use super::{
+    members::{self, Configuration},
+    types::{ControlMachine, LogId, Raft, RaftId, RaftNode},
+};
+
+type Metrics = openraft::RaftMetrics<RaftId, RaftNode>;
+
+/// How long one step of a change of Raft's configuration may take before it is looked at again.
+const STEP_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Brings Raft's configuration in line with the roster while this node leads.
+pub(super) async fn keep_members<M: ControlMachine>(
+    raft: Raft,
+    mut state: watch::Receiver<Arc<M>>,
+    mut stopped: watch::Receiver<bool>,
+) {
+    let mut metrics = raft.metrics();
+    loop {
+        let rules = Arc::clone(&state.borrow_and_update());
+        let (seen, configuration) = {
+            let metrics = metrics.borrow_and_update();
+            (leadership(&metrics), configuration(&metrics))
+        };
+        let (step, awaits_voter) = configuration.map_or((None, false), |now| {
+            let roster = rules.members();
+            (members::next_step(&roster, &now), members::awaits_voter(&roster, &now))
+        });
+        // The metrics change with each learner's reply, and each look visits every member.
+        let follows_progress = step.is_some() || awaits_voter;
+        if let Some(step) = step {
+            tracing::info!(?step, "the control plane's members change");
+            let taken = tokio::time::timeout(STEP_TIMEOUT, raft.change_membership(step, true));
+            tokio::select! {
+                _ = stopped.changed() => return,
+                taken = taken => match taken {
+                    Ok(Ok(_)) => {}
+                    Ok(Err(error)) => tracing::debug!(%error, "retrying the membership change"),
+                    Err(_) => tracing::debug!("the membership change is slow; checking again"),
+                },
+            }
+        }
+        let raft_changed = async {
+            metrics.changed().await?;
+            metrics.wait_for(|now| follows_progress || leadership(now) != seen).await.map(drop)
+        };
+        tokio::select! {
+            _ = stopped.changed() => return,
+            changed = raft_changed => if changed.is_err() { return },
+            changed = state.changed() => if changed.is_err() { return },
+        }
+    }
+}
+
+/// Returns the term and the log id of Raft's configuration, if this node leads.
+fn leadership(metrics: &Metrics) -> Option<(u64, Option<LogId>)> {
+    let leads = metrics.state == ServerState::Leader && metrics.replication.is_some();
+    leads.then(|| (metrics.current_term, *metrics.membership_config.log_id()))
+}
+
+/// Raft's configuration, if this node leads.
+fn configuration(metrics: &Metrics) -> Option<Configuration> {
+    let replication = metrics.replication.as_ref()?;
+    if metrics.state != ServerState::Leader {
+        return None;
+    }
+    let membership = metrics.membership_config.membership();
+    let matched = |(id, log_id): (&RaftId, &Option<openraft::LogId<RaftId>>)| {
+        log_id.map(|log_id| (*id, log_id.index))
+    };
+    Some(Configuration {
+        nodes: membership.nodes().map(|(id, node)| (*id, node.clone())).collect(),
+        voters: membership.voter_ids().collect(),
+        joint: membership.get_joint_config().len() > 1,
+        matched: replication.iter().filter_map(matched).collect(),
+        last_index: metrics.last_log_index.unwrap_or_default(),
+    })
+}
