@@ -52,13 +52,13 @@ pub use proposal::{ProposalRefusal, may_propose};
 pub use restore::{Replacement, RestoreError};
 pub use roster::{ADDRESS_BYTES_MAX, NodeState, REGION_BYTES_MAX, Role, RosterEntry};
 
-/// The control plane's whole state.
+/// The control plane's whole state. Clones share the parts that grow with the number of members.
 #[derive(Clone, Default, PartialEq)]
 pub struct ControlState {
     cluster_id: String,
     epoch: u64,
     next_node: u32,
-    roster: BTreeMap<NodeId, RosterEntry>,
+    roster: Arc<BTreeMap<NodeId, RosterEntry>>,
     /// Each token, with the encoded authority that issued it.
     join_tokens: BTreeMap<TokenHash, (JoinToken, Vec<u8>)>,
     /// The encoded admission of each member whose join a revocation could still race.
@@ -70,11 +70,11 @@ pub struct ControlState {
     ca_history: Option<v1::CaHistory>,
     accounts: BTreeMap<AccountId, Account>,
     first_account: Option<AccountId>,
-    answers: Answers,
+    answers: Arc<Answers>,
     names: Arc<Names>,
     barrier: Barrier,
     feature_level: u32,
-    leases: BTreeMap<NodeId, v1::Lease>,
+    leases: Arc<BTreeMap<NodeId, v1::Lease>>,
     profile: Option<v1::Profile>,
     /// The removed read replicas that are not known to have stopped.
     departing: BTreeSet<NodeId>,
@@ -118,7 +118,7 @@ impl ControlState {
         }
         let answer = reply(self.apply_once(command.as_ref()));
         if !self.cluster_id.is_empty() {
-            self.answers.remember(request, answer.clone());
+            Arc::make_mut(&mut self.answers).remember(request, answer.clone());
         }
         answer
     }

@@ -9,16 +9,24 @@ use wire::v1;
 use crate::{ControlState, Effect, Fence, Node, roster::roster, token::Tokens};
 
 impl Node {
-    pub(crate) fn control_state(
+    pub(crate) fn control_of(
         &mut self,
         now: Timestamp,
         message: &v1::ControlState,
         data_keys: Vec<(u32, [u8; 32])>,
     ) -> Vec<Effect> {
-        let control = match ControlState::from_message(message) {
-            Ok(control) => control,
-            Err(error) => return vec![Effect::Alarm { what: error.to_string() }],
-        };
+        match ControlState::from_message(message) {
+            Ok(control) => self.control_state(now, control, data_keys),
+            Err(error) => vec![Effect::Alarm { what: error.to_string() }],
+        }
+    }
+
+    pub(crate) fn control_state(
+        &mut self,
+        now: Timestamp,
+        control: ControlState,
+        data_keys: Vec<(u32, [u8; 32])>,
+    ) -> Vec<Effect> {
         if control.cluster_id() != self.cluster_id {
             let what = "the control plane's state is from another cluster".to_owned();
             return vec![Effect::Alarm { what }];
@@ -39,13 +47,19 @@ impl Node {
         self.accounts = Accounts(accounts.collect());
         self.identity.set_organization(control.organization());
         self.identity.set_feature_level(control.feature_level());
-        let roster = roster(&control, &self.control);
+        // A pruned member stays in replication's roster until the next state.
+        let lists_pruned = self.replication.roster().members.len() != self.control.roster().len();
+        let is_new = lists_pruned || !control.shares_members_with(&self.control);
+        let roster = is_new.then(|| roster(&control, &self.control));
         self.conflicts.extend(self.identity.set_names(Arc::clone(control.names())));
         self.note_joining(&control);
         self.control = control;
-        self.apply_limits();
         self.leaving.take_if(|epoch| *epoch < self.control.epoch());
-        let mut effects = self.replication.set_roster(now.ms(), roster);
+        let mut effects = Vec::new();
+        if let Some(roster) = roster {
+            self.apply_limits();
+            effects = self.replication.set_roster(now.ms(), roster);
+        }
         effects.extend(self.replication.set_barrier(now.ms(), self.control.barrier()));
         let mut out = self.perform(now, effects);
         if self.control.is_removed(self.me) {

@@ -15,7 +15,7 @@ use replication::{NodeWait, Outcome, Piece, Scope, Snapshot, Stage};
 use thiserror::Error;
 use wire::v1;
 
-use crate::Received;
+use crate::{ControlState, Received};
 
 /// Something happened.
 pub enum Input {
@@ -78,6 +78,13 @@ pub enum Input {
     Control {
         /// The state.
         state: Box<v1::ControlState>,
+        /// Its data keys, unsealed; empty at a replica.
+        data_keys: Vec<(u32, [u8; 32])>,
+    },
+    /// As [`Self::Control`]. The node skips the members if they are shared with its last state.
+    SharedControl {
+        /// The state.
+        state: Box<ControlState>,
         /// Its data keys, unsealed; empty at a replica.
         data_keys: Vec<(u32, [u8; 32])>,
     },

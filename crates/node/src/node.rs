@@ -168,8 +168,9 @@ impl Node {
                 return self.root_key(now, wall, ticket, (account, &authority), &entropy, ids);
             }
             Input::PeerFrame { peer, session, frame } => self.peer_frame(now, peer, session, frame),
-            Input::Control { state, data_keys } => {
-                return self.control_state(now, &state, data_keys);
+            Input::Control { state, data_keys: keys } => return self.control_of(now, &state, keys),
+            Input::SharedControl { state, data_keys } => {
+                return self.control_state(now, *state, data_keys);
             }
             Input::Persisted { lsn } => self.replication.persisted(now_ms, lsn),
             Input::PeerUp { peer, session } => self.replication.peer_up(now_ms, peer, session),

@@ -289,9 +289,7 @@ impl<P> Replication<P> {
     pub fn trim(&mut self, upto: u64, bytes_max: u64, records_max: u64) -> u64 {
         let base = self.log.base_lsn();
         let upto = upto.min(self.log.durable_lsn()).min(base.saturating_add(records_max));
-        // Replicas never read each other's logs.
-        let members = self.roster.present().filter(|(node, _)| self.tracks(*node));
-        let members = members.map(|(node, _)| self.progress_of(node).durable);
+        let members = self.tracked().into_iter().map(|node| self.progress_of(node).durable);
         let by_all = crdt::meet(&members.collect::<Vec<_>>());
         let covered = self.log.covered_lsn(&by_all, upto);
         let too_much = self.log.kept_bytes().saturating_sub(bytes_max);

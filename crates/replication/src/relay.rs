@@ -35,6 +35,15 @@ impl<P> Replication<P> {
         node == self.me || self.roster.is_origin(self.me) || self.roster.is_origin(node)
     }
 
+    /// Returns the members that this node [tracks](Self::tracks). Only they read its log.
+    pub(crate) fn tracked(&self) -> Vec<NodeId> {
+        if self.roster.is_origin(self.me) {
+            return self.roster.present().map(|(node, _)| node).collect();
+        }
+        let nodes = self.origins.iter().copied().chain([self.me]);
+        nodes.filter(|node| self.roster.has(*node)).collect()
+    }
+
     /// Returns the nodes whose progress `peer` should relay to this node.
     pub(crate) fn wanted_from(&self, peer: NodeId) -> BTreeSet<NodeId> {
         let follows_all = self.roster.is_origin(self.me)

@@ -366,12 +366,18 @@ impl<P> Replication<P> {
         self.take()
     }
 
+    /// Returns the roster of the last [`Self::set_roster`].
+    pub fn roster(&self) -> &Roster {
+        &self.roster
+    }
+
     /// The newest barrier of the control plane.
     pub fn set_barrier(&mut self, now_ms: u64, barrier: &Barrier) -> Vec<Effect<P>> {
         self.now_ms = now_ms;
         if self.barrier != *barrier {
             self.barrier.clone_from(barrier);
-            self.note_settled(&self.roster.members.keys().copied().collect::<Vec<_>>());
+            let known = self.progress.keys().copied().chain([self.me]);
+            self.note_settled(&known.collect::<Vec<_>>());
             self.check_waits();
         }
         self.take()

@@ -14,7 +14,7 @@ use crate::{host::CLUSTER, load::ACCOUNT, release::Release};
 /// All versions of the control state.
 pub(crate) struct Authority {
     newest: ControlState,
-    versions: Vec<v1::ControlState>,
+    versions: Vec<ControlState>,
     certificates: u64,
 }
 
@@ -63,7 +63,7 @@ impl Authority {
     }
 
     /// A version.
-    pub(crate) fn version(&self, version: usize) -> v1::ControlState {
+    pub(crate) fn version(&self, version: usize) -> ControlState {
         self.versions[version].clone()
     }
 
@@ -127,7 +127,7 @@ impl Authority {
     fn propose(&mut self, command: Command) -> Option<Reply> {
         let command = v1::ControlCommand { command: Some(command), request_id: Vec::new() };
         let reply = self.newest.apply(&command).reply;
-        self.versions.push(self.newest.to_message());
+        self.versions.push(self.newest.clone());
         reply
     }
 }

@@ -209,6 +209,6 @@ impl World {
         let state = Box::new(self.authority.version(version));
         let writer = self.hosts[at].role == Role::Writer;
         let data_keys = if writer { vec![(1, [3; 32])] } else { Vec::new() };
-        self.handle(at, Input::Control { state, data_keys });
+        self.handle(at, Input::SharedControl { state, data_keys });
     }
 }

@@ -5,7 +5,10 @@
 //!
 //! **Must not know:** where snapshots are kept.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use crdt::NodeId;
 use identity::Names;
@@ -154,11 +157,12 @@ impl ControlState {
         let names =
             message.names.as_ref().map_or_else(|| Some(Names::default()), name::from_message);
         let names = names.ok_or(Field("names"))?;
+        let leases = message.leases.iter().map(|lease| (NodeId(lease.node), *lease));
         Ok(Self {
             cluster_id: message.cluster_id.clone(),
             epoch: message.epoch,
             next_node: message.next_node,
-            roster,
+            roster: roster.into(),
             join_tokens: tokens.collect::<Option<_>>().ok_or(Field("join_tokens"))?,
             admissions: message
                 .admissions
@@ -172,13 +176,13 @@ impl ControlState {
             ca_history: message.ca_history.clone(),
             accounts,
             first_account,
-            answers: Answers::from_message(&message.answers).ok_or(Field("answers"))?,
+            answers: Answers::from_message(&message.answers).ok_or(Field("answers"))?.into(),
             names: names.into(),
             barrier: barrier::from_message(message.barrier.as_ref()).ok_or(Field("barrier"))?,
             feature_level: message.feature_level,
             profile: message.profile.clone(),
             departing: message.departing.iter().copied().map(NodeId).collect(),
-            leases: message.leases.iter().map(|lease| (NodeId(lease.node), *lease)).collect(),
+            leases: Arc::new(leases.collect()),
         })
     }
 }

@@ -6,6 +6,8 @@
 //! **Invariants.** A departing replica keeps its entry and its lease. A writer's entry is never
 //! pruned, because its transactions and version vectors name it.
 
+use std::sync::Arc;
+
 use crdt::NodeId;
 use wire::v1::{self, ControlRefusal};
 
@@ -61,7 +63,7 @@ impl ControlState {
         }
         self.remove_node(&v1::RemoveNode { node: node.0, epoch: 0 })?;
         self.departing.remove(&node);
-        self.leases.remove(&node);
+        Arc::make_mut(&mut self.leases).remove(&node);
         let mut epochs: Vec<u64> = self.stopped().map(|entry| entry.epoch).collect();
         epochs.sort_unstable();
         if let Some(epoch) = epochs.into_iter().rev().nth(STOPPED_MAX) {
@@ -75,22 +77,24 @@ impl ControlState {
             return Err(ControlRefusal::Malformed);
         }
         self.forget_stopped(*epoch);
-        self.answers.forget_up_to(request_id);
+        Arc::make_mut(&mut self.answers).forget_up_to(request_id);
         done()
     }
 
     fn forget_stopped(&mut self, epoch: u64) {
         let old = self.stopped().filter(|entry| entry.epoch <= epoch).map(|entry| entry.node);
         for node in old.collect::<Vec<_>>() {
-            self.roster.remove(&node);
+            Arc::make_mut(&mut self.roster).remove(&node);
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use model::Timestamp;
+
     use super::*;
-    use crate::control::tests::command;
+    use crate::{Node, control::tests::command};
 
     #[test]
     fn a_thousand_replicas_that_came_and_went_leave_only_larger_counters() {
@@ -124,6 +128,32 @@ mod tests {
         assert_eq!(state.lease(leased).promised_ms, 900);
         assert_eq!(state.note_stopped(NodeId(1)), Err(ControlRefusal::Malformed));
         assert_eq!(ControlState::decode(&state.encode()), Ok(state));
+    }
+
+    #[test]
+    fn a_node_skips_the_members_only_while_they_are_unchanged() {
+        let mut state = cluster(DEPARTURE_LEVEL);
+        let (first, second) = (join(&mut state), join(&mut state));
+        let mut node = Node::new(NodeId(1), state.cluster_id().to_owned(), Role::Writer);
+        let mut tell = |state: &ControlState| {
+            let is_shared = state.shares_members_with(node.control());
+            node.control_state(Timestamp::default(), state.clone(), Vec::new());
+            let roster = node.replication.roster();
+            (is_shared, roster.present().count(), roster.members.len())
+        };
+        assert_eq!(tell(&state), (false, 3, 3));
+        state.apply(&command(&format!("barrier {} 1.1 1.1", state.epoch())));
+        state.apply(&command("account 7"));
+        assert_eq!(tell(&state), (true, 3, 3));
+        state.apply(&command(&format!("remove {first}")));
+        assert_eq!(tell(&state), (false, 2, 3));
+        state.note_stopped(first).unwrap();
+        assert_eq!(tell(&state), (false, 2, 3));
+        // The node misses the state in which the second replica is removed but still listed.
+        state.note_stopped(second).unwrap();
+        state.prune(&state.pruning().unwrap()).unwrap();
+        assert_eq!(tell(&state), (false, 1, 2));
+        assert_eq!(tell(&state), (true, 1, 1));
     }
 
     #[test]

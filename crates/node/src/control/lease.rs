@@ -6,6 +6,8 @@
 //!
 //! **Must not know:** how a lease is renewed.
 
+use std::sync::Arc;
+
 use crdt::NodeId;
 use wire::v1::{self, ControlRefusal};
 
@@ -39,7 +41,7 @@ impl ControlState {
             return Err(ControlRefusal::Malformed);
         }
         let reply = self.keep_node(node)?;
-        self.leases.insert(node, *lease);
+        Arc::make_mut(&mut self.leases).insert(node, *lease);
         Ok(reply)
     }
 }

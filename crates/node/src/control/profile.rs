@@ -2,6 +2,8 @@
 //!
 //! **Invariants.** A replica that joins under the profile has a lease before it first serves.
 
+use std::sync::Arc;
+
 use wire::v1::{self, ControlRefusal};
 
 use super::{Applied, ControlState, Role, RosterEntry, done};
@@ -32,7 +34,7 @@ impl ControlState {
         {
             let (node, epoch) = (entry.node.0, entry.epoch);
             let terms = v1::Lease { node, promised_ms: lease_ms, enforced_ms: lease_ms, epoch };
-            self.leases.insert(entry.node, terms);
+            Arc::make_mut(&mut self.leases).insert(entry.node, terms);
         }
     }
 }

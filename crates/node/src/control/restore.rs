@@ -6,12 +6,14 @@
 //!
 //! **Must not know:** how the states were saved, how certificates are made.
 
+use std::sync::Arc;
+
 use crdt::{NodeId, Summary, dominates};
 use identity::FEATURE_LEVEL;
 use thiserror::Error;
 use wire::{transaction::encode_vector, v1};
 
-use super::{ControlState, NodeState, answer::Answers};
+use super::{ControlState, NodeState};
 
 /// Node ids left unused, because the original cluster may have assigned them after it was saved.
 const SKIPPED_IDS_MIN: u32 = 500;
@@ -80,7 +82,10 @@ impl ControlState {
         self.next_node = self.restored_node(data)?.0;
         let first_node = self.new_entry(&first_node, NodeState::Active);
         let first_node = first_node.map_err(|_| RestoreError::FirstNode)?;
-        for entry in self.roster.values_mut().filter(|entry| entry.state != NodeState::Removed) {
+        for entry in Arc::make_mut(&mut self.roster)
+            .values_mut()
+            .filter(|entry| entry.state != NodeState::Removed)
+        {
             (entry.state, entry.epoch) = (NodeState::Removed, first_node.epoch);
         }
         self.cancel_next_kek();
@@ -91,9 +96,9 @@ impl ControlState {
         self.ca_history = None;
         self.join_tokens.clear();
         self.admissions.clear();
-        self.leases.clear();
+        Arc::make_mut(&mut self.leases).clear();
         self.departing.clear();
-        self.answers = Answers::default();
+        self.answers = Arc::default();
         // A peer's snapshot can be ahead of Raft, and a state ignores barrier numbers it has seen.
         self.barrier.number = self.barrier.number.max(data.collected);
         // As after any removal, names and collection must stop waiting for writes that are lost.

@@ -6,6 +6,8 @@
 //!
 //! **Must not know:** how a certificate is made or checked.
 
+use std::sync::Arc;
+
 use crdt::NodeId;
 use wire::v1::{self, ControlRefusal};
 
@@ -68,6 +70,15 @@ impl ControlState {
     /// The members that are not removed.
     pub fn present(&self) -> impl Iterator<Item = &RosterEntry> {
         self.roster.values().filter(|entry| entry.state != NodeState::Removed)
+    }
+
+    /// Whether both states share their members, leases and profile. It takes no scan, so it can
+    /// be false for two equal states.
+    pub(crate) fn shares_members_with(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.roster, &other.roster)
+            && Arc::ptr_eq(&self.leases, &other.leases)
+            && (self.epoch, self.feature_level) == (other.epoch, other.feature_level)
+            && (&self.departing, &self.profile) == (&other.departing, &other.profile)
     }
 
     /// The writers that are serving.
@@ -153,7 +164,7 @@ impl ControlState {
         // INVARIANT: `add_node` refuses when the next id is the greatest, so that none is repeated.
         self.next_node = entry.node.0.saturating_add(1);
         self.start_lease(&entry);
-        self.roster.insert(entry.node, entry);
+        Arc::make_mut(&mut self.roster).insert(entry.node, entry);
         self.raise_feature_level();
         reply
     }
@@ -197,7 +208,7 @@ impl ControlState {
         if may_serve && self.feature_level() >= super::DEPARTURE_LEVEL {
             self.departing.insert(node);
         } else {
-            self.leases.remove(&node);
+            Arc::make_mut(&mut self.leases).remove(&node);
         }
         done()
     }
@@ -211,8 +222,7 @@ impl ControlState {
     /// Edits the entry of a present node; what changes nothing leaves the epoch.
     fn change(&mut self, node: NodeId, edit: impl FnOnce(&mut RosterEntry)) -> Applied {
         let epoch = self.epoch.checked_add(1).ok_or(ControlRefusal::Malformed)?;
-        let entry = self
-            .roster
+        let entry = Arc::make_mut(&mut self.roster)
             .get_mut(&node)
             .filter(|entry| entry.state != NodeState::Removed)
             .ok_or(ControlRefusal::NodeUnknown)?;

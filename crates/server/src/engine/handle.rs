@@ -440,6 +440,7 @@ impl Core {
             | Input::PeerDown { .. }
             | Input::LogRead { .. }
             | Input::Control { .. }
+            | Input::SharedControl { .. }
             | Input::Wait { .. }
             | Input::CancelWait { .. }
             | Input::Snapshots { .. }

@@ -184,7 +184,7 @@ async fn feed_control(
         if !rules.0.cluster_id().is_empty() {
             let data_keys = open_keys(kek.as_deref(), &rules.0, NodeId(cluster.local.node));
             let data_keys = data_keys.map_err(ServerError::Keys)?;
-            let input = Input::Control { state: Box::new(rules.0.to_message()), data_keys };
+            let input = Input::SharedControl { state: Box::new(rules.0.clone()), data_keys };
             if cluster.core.input(input).await.is_err() {
                 // The node's task has ended: `run` reports the reason.
                 stop.stopped().await;
