@@ -1,36 +1,14 @@
 //! Compiles the messages of `/proto`, without an installed protoc.
 
-use std::error::Error;
+use std::{error::Error, fs};
 
 fn main() -> Result<(), Box<dyn Error>> {
     let root = "../../proto";
     println!("cargo:rerun-if-changed={root}");
-    let files = [
-        "transaction",
-        "replication",
-        "authority",
-        "control",
-        "certificates",
-        "keys",
-        "api",
-        "audit",
-        "compliance",
-        "conflicts",
-        "transfer",
-        "access",
-        "instances",
-        "backup",
-        "api_keys",
-        "console",
-        "offboarding",
-        "membership",
-        "plan",
-        "catalog",
-        "changes",
-        "change_journal",
-        "grants",
-    ]
-    .map(|name| format!("{root}/writ/v1/{name}.proto"));
+    let files = fs::read_dir(format!("{root}/writ/v1"))?.map(|entry| Ok(entry?.path()));
+    let mut files = files.collect::<std::io::Result<Vec<_>>>()?;
+    files.retain(|file| file.extension().is_some_and(|extension| extension == "proto"));
+    files.sort();
     let descriptors = protox::compile(files, [root])?;
     let mut config = prost_build::Config::new();
     // Fields that hold secrets must not show in Debug output.

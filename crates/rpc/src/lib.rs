@@ -13,6 +13,7 @@
 pub mod bodies;
 pub mod client;
 mod codec;
+pub mod json;
 pub mod node_tls;
 pub mod peer;
 pub mod shares;
