@@ -113,5 +113,5 @@ const fn planted(
     from: &'static str,
     to: &'static str,
 ) -> Mutation {
-    Mutation { name, file, from, to, caught_by: "-p policy --test analysis agreement" }
+    Mutation { name, file, from, to, caught_by: "-p policy --test it analysis::agreement" }
 }

@@ -10,15 +10,14 @@
 //! notes something about it does not.
 #![expect(clippy::unwrap_used, reason = "helpers of tests fail the test")]
 
-mod random;
-
 use std::sync::Arc;
 
 use crdt::{
     Barrier, Dot, Fate, NodeId, Restore, Sibling, Siblings, State, Summary, Transaction,
     VersionVector, Write, advance, covers, dominates, meet,
 };
-use random::Random;
+
+use crate::random::Random;
 
 const RUNS: u64 = 60;
 const STEPS: u32 = 400;

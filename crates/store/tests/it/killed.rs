@@ -28,7 +28,8 @@ fn a_killed_process_loses_nothing_it_acknowledged() {
     let mut acknowledged = 0;
     for round in 0..ROUNDS {
         let child = Command::new(std::env::current_exe().unwrap())
-            .args(["--exact", "a_killed_process_loses_nothing_it_acknowledged", "--nocapture"])
+            .args(["--exact", "killed::a_killed_process_loses_nothing_it_acknowledged"])
+            .arg("--nocapture")
             .env(CHILD_DIR, dir.path())
             .stdout(Stdio::piped())
             .spawn()

@@ -310,7 +310,7 @@ fn the_catalog_has_each_action_and_key_that_the_code_names() {
 #[test]
 fn the_catalog_has_the_resources_and_keys_that_calls_are_authorized_with() {
     let catalog = Catalog::built_in();
-    let asked = include_str!("../../identity/testdata/authorization.out").replace('`', "");
+    let asked = include_str!("../../../identity/testdata/authorization.out").replace('`', "");
     for line in asked.lines().filter(|line| !line.contains("| nothing |")) {
         let columns: Vec<Vec<&str>> =
             line.split('|').map(|column| column.split_whitespace().collect()).collect();

@@ -2,15 +2,14 @@
 //! left alone, and the two are equal byte for byte again.
 #![expect(clippy::unwrap_used, reason = "helpers of tests fail the test")]
 
-mod random;
-
 use std::{collections::BTreeSet, sync::Arc};
 
 use crdt::{
     BUCKETS, Buckets, Dot, NodeId, Part, PartError, PartLimits, Sibling, Siblings, State,
     Transaction, VersionVector, Write, sums_from_bytes,
 };
-use random::Random;
+
+use crate::random::Random;
 
 fn key(number: u64) -> Box<[u8]> {
     [&b"key "[..], &number.to_be_bytes()].concat().into()

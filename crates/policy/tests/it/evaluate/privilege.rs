@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, fs, path::Path};
 
 use policy::{Context, Layer, Layers, Privilege, Source, Verdict, managed};
 
-use crate::support::{ANY, context, document, identity, request, source, statement, verdict};
+use super::support::{ANY, context, document, identity, request, source, statement, verdict};
 
 const CLUSTER: &str = "arn:aws:writ:::cluster/1";
 const NO_IAM: &str = r#"{"Effect":"Deny","Action":"iam:*","Resource":"*"}"#;

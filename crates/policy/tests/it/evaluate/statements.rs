@@ -3,7 +3,7 @@
 use expect_test::{Expect, expect};
 use policy::{evaluate, managed};
 
-use crate::support::{ANY, DENY_DELETE, context, document, identity, request, show, source};
+use super::support::{ANY, DENY_DELETE, context, document, identity, request, show, source};
 
 /// The decisions on `action resource` lines for these statements, with the statements that made
 /// them.

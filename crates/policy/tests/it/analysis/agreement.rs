@@ -11,7 +11,7 @@ use policy::{
 };
 use serde_json::{Map, Value, json};
 
-use crate::{
+use super::{
     support::{Caller, allows, bindings, document, principal, source},
     themes::{self, CALLERS, Key, PRINCIPALS, Resources, Shape, Theme},
 };

@@ -7,7 +7,7 @@ use policy::{
 };
 use serde_json::{Value, json};
 
-use crate::support::{document, owned, rows, source};
+use super::support::{document, owned, rows, source};
 
 const ORDER: &str = "arn:aws:shop:::order/";
 

@@ -9,7 +9,7 @@ use policy::{
 };
 use serde_json::{Map, Value, json};
 
-use crate::support::{KEYS, Row, document, passes, rows, source};
+use super::support::{KEYS, Row, document, passes, rows, source};
 
 const CASES: u64 = 4_000;
 const ROWS_EACH: usize = 25;

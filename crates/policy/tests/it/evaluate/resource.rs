@@ -6,7 +6,7 @@ use policy::{
     SourceLabel, Verdict, evaluate,
 };
 
-use crate::support::{
+use super::support::{
     ANY, BOB, ROLE, allow_to, bob, bucket, context, document, identity, ops, ops_session, request,
     resource_layer, root, show, source, trust, verdict,
 };

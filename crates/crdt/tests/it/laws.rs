@@ -8,8 +8,6 @@
 //! Of each, every order of delivery is looked at, and every two states that it can lead to.
 #![expect(clippy::unwrap_used, reason = "helpers of tests fail the test")]
 
-mod random;
-
 use std::{collections::BTreeMap, sync::Arc};
 
 use crdt::{
@@ -17,7 +15,8 @@ use crdt::{
     Summary, Transaction, VersionVector, Write, covers,
 };
 use crdts::{CmRDT as _, MVReg, mvreg::Op};
-use random::Random;
+
+use crate::random::Random;
 
 const KEYS: [&[u8]; 2] = [b"a", b"b"];
 

@@ -3,7 +3,7 @@
 use expect_test::{Expect, expect};
 use policy::evaluate;
 
-use crate::support::{ANY, context, document, identity, request, source, statement};
+use super::support::{ANY, context, document, identity, request, source, statement};
 
 /// What each condition makes of an `Allow` and of a `Deny` that has it, both ways round in a line.
 fn check_conditions(conditions: &[&str], expect: Expect) {

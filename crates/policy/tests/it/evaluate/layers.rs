@@ -3,7 +3,7 @@
 use expect_test::expect;
 use policy::{Context, Layer, Layers, Source, Verdict, evaluate};
 
-use crate::support::{
+use super::support::{
     ANY, DENY_DELETE, READ, ROLE, WRITE, bob, bucket, context, document, identity, request, show,
     source, statement, trust,
 };

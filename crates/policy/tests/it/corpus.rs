@@ -13,9 +13,9 @@ use policy::{
     evaluate, examples, lint,
 };
 
-#[path = "../fuzz/checks/matcher.rs"]
+#[path = "../../fuzz/checks/matcher.rs"]
 mod matcher;
-#[path = "../fuzz/checks/parser.rs"]
+#[path = "../../fuzz/checks/parser.rs"]
 mod parser;
 
 /// AWS: a user or role has at most so many managed policies.

@@ -1,7 +1,7 @@
 //! The compiled form against the interpreter, on generated policies and requests.
 //!
-//! `POLICY_CASES=4000000 cargo test --release -p policy --test compiled` decides four million; the
-//! seed of a disagreement is in its message and `POLICY_SEED` begins with it.
+//! `POLICY_CASES=4000000 cargo test --release -p policy --test it compiled` decides four million.
+//! The seed of a disagreement is in its message, and `POLICY_SEED` begins with it.
 
 use std::{collections::BTreeSet, sync::Arc};
 

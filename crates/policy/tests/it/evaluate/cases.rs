@@ -13,7 +13,7 @@ use policy::{
     Verdict, evaluate,
 };
 
-use crate::support::{bob, bucket};
+use super::support::{bob, bucket};
 
 #[test]
 fn policies_decide_as_their_files_say() {

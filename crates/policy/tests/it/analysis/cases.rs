@@ -12,7 +12,7 @@ use policy::{
 };
 use serde_json::{Value, json};
 
-use crate::support::{document, source, text};
+use super::support::{document, source, text};
 
 #[test]
 fn an_action_on_a_resource_of_another_service_is_new_access() {

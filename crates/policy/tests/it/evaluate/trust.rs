@@ -9,7 +9,7 @@ use policy::{
     evaluate_trust,
 };
 
-use crate::support::{ROLE, caller, id, ops, request, trust};
+use super::support::{ROLE, caller, id, ops, request, trust};
 
 const ALICE: &str = "arn:aws:iam::111111111111:user/alice";
 const SESSION: &str = "arn:aws:sts::111111111111:assumed-role/ops/s1";

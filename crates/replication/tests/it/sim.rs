@@ -2,7 +2,6 @@
 //! lose what was not durable, and garbage. Afterwards everything must have come right.
 
 #[cfg(test)]
-#[path = "sim/world.rs"]
 mod world;
 
 use world::World;

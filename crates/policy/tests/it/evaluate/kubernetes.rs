@@ -2,7 +2,7 @@
 
 use policy::{Layer, Verdict};
 
-use crate::support::{ANY, context, document, identity, request, source, verdict};
+use super::support::{ANY, context, document, identity, request, source, verdict};
 
 const DEMO: &str = "arn:aws:kubernetes:::demo";
 

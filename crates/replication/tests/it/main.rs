@@ -1,0 +1,14 @@
+//! Nodes that exchange frames in memory.
+
+mod bootstrap;
+mod cut_off;
+mod fleet;
+mod gap;
+mod kept;
+mod lease;
+mod limits;
+mod repair;
+mod sim;
+mod stability;
+mod trust;
+mod wait;

@@ -1,0 +1,5 @@
+//! The log and the snapshots, on real files.
+
+mod killed;
+mod snapshot;
+mod store;
