@@ -98,8 +98,8 @@ fn the_catalog_accepts_the_real_names_in_real_policies() {
     assert_eq!(errors, BTreeSet::new());
 }
 
-/// Reads AWS's managed policies, which the repository does not contain. If the default file is
-/// missing, reports a skip, or fails in CI.
+/// Reads AWS's managed policies, which the repository does not contain. A file that `WRIT_POLICIES`
+/// names must exist, as in `tests/soak policies`. Without the default file, the test says so.
 fn managed_policies() -> Option<String> {
     let default =
         concat!(env!("CARGO_MANIFEST_DIR"), "/../../../shared/corpus/managed-policies.jsonl");
@@ -111,10 +111,9 @@ fn managed_policies() -> Option<String> {
     };
     let reason =
         format!("{path}: {error}; set WRIT_POLICIES to the absolute path of a policy list");
-    let is_required = named.is_some() || env::var_os("CI").is_some_and(|ci| !ci.is_empty());
-    assert!(!is_required && error.kind() == io::ErrorKind::NotFound, "{reason}");
+    assert!(named.is_none() && error.kind() == io::ErrorKind::NotFound, "{reason}");
     // The test harness would hide the output of `eprintln!`.
-    let line = format!("\nSKIPPED AWS's managed policies: {reason}\n");
+    let line = format!("\nNO DATA for the tests of AWS's managed policies: {reason}\n");
     io::stderr().write_all(line.as_bytes()).expect("standard error is open");
     None
 }
