@@ -3,10 +3,11 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { DeniedError, RefusedError, UnavailableError } from "./errors.js";
-import { isObject, type Json, Nodes } from "./nodes.js";
+import { isObject, isPlain, type Json, Nodes } from "./nodes.js";
 import { Tokens } from "./tokens.js";
 import type {
   Allow,
+  CallOptions,
   ChangeBatch,
   ChangesRequest,
   Check,
@@ -88,6 +89,28 @@ export class Client {
       parse: (reply) =>
         typeof reply.propagated === "boolean" ? (reply as Json & WaitOutcome) : undefined,
       deadline: end + timeoutMs,
+    });
+  }
+
+  /** Calls an operation, such as `CreateGrant`. A failover may repeat a change. */
+  async call(
+    name: string,
+    fields: object = {},
+    { consistency_token: token, timeoutMs = this.#nodes.timeoutMs }: CallOptions = {},
+  ): Promise<Record<string, unknown>> {
+    if (!/^[A-Z][A-Za-z]*$/.test(name)) {
+      throw new TypeError("an operation's name is a word such as ListGrants");
+    }
+    if (token && !isPlain(token)) {
+      throw new TypeError("the consistency token has an invalid character");
+    }
+    const ms = (timeoutMs * this.#nodes.shareMs) / this.#nodes.timeoutMs;
+    return this.#nodes.ask({
+      path: `/v1/${name}`,
+      attempt: () => ({ body: fields, ms }),
+      parse: (reply) => reply,
+      deadline: performance.now() + timeoutMs,
+      operationHeaders: token ? { "x-writ-consistency-token": token } : {},
     });
   }
 

@@ -1,8 +1,9 @@
 /** Sends a request to one node after another, until one answers or the deadline passes. */
 
 import { CursorExpiredError, RefusedError, TokenRefusedError, UnavailableError } from "./errors.js";
+import { signedHeaders } from "./signing.js";
 import { overSocket, type Reply, SOCKET } from "./socket.js";
-import type { ClientOptions } from "./types.js";
+import type { AccessKey, ClientOptions } from "./types.js";
 
 export type Json = Record<string, unknown>;
 
@@ -18,16 +19,20 @@ export interface Call<T> {
   /** On the clock of `performance.now`. */
   deadline: number;
   signal?: AbortSignal;
+  /** A call with these also passes over the nodes that do not serve it. */
+  operationHeaders?: Record<string, string>;
 }
 
 /** The second round covers a pooled connection that the node had closed. */
 const ROUNDS = 2;
+/** With these codes, a read replica, a Unix socket or an earlier release refuses an operation. */
+const ELSEWHERE = ["NotAWriter", "NotFound"];
 
 export class Nodes {
   readonly timeoutMs: number;
   readonly shareMs: number;
   readonly #endpoints: string[];
-  readonly #apiKey: string;
+  readonly #key: string | AccessKey;
   readonly #failbackMs: number;
   #current = 0;
   #failbackAt = 0;
@@ -35,19 +40,17 @@ export class Nodes {
   constructor({ endpoints, apiKey, timeoutMs = 5000, failbackMs = 30_000 }: ClientOptions) {
     const listed = typeof endpoints === "string" ? endpoints.split(",") : endpoints;
     if (listed.length === 0) throw new TypeError("give at least one endpoint");
-    // `fetch` would quote an invalid header value in its error.
-    if (typeof apiKey !== "string" || !/^[!-~]+$/.test(apiKey.trim())) {
-      throw new TypeError("the API key is empty or has an invalid character");
-    }
     if (!(timeoutMs > 0)) throw new TypeError("the timeout must be positive");
     this.#endpoints = listed.map(endpoint);
-    this.#apiKey = apiKey.trim();
+    this.#key = checkedKey(apiKey);
     this.#failbackMs = failbackMs;
     this.timeoutMs = timeoutMs;
     this.shareMs = timeoutMs / listed.length;
   }
 
-  async ask<T>({ path, attempt, parse, deadline, signal }: Call<T>): Promise<T> {
+  async ask<T>(call: Call<T>): Promise<T> {
+    const { attempt, parse, deadline, operationHeaders } = call;
+    const passed = new Map<string, RefusedError>();
     let hasExpired = false;
     const failures = new Map<string, string>();
     const first = this.#first();
@@ -55,15 +58,22 @@ export class Nodes {
     for (const node of Array<string[]>(ROUNDS).fill(order).flat()) {
       const left = deadline - performance.now();
       if (left <= 0) break;
+      if (passed.has(node)) continue;
       const { ms, ...input } = attempt();
       try {
-        const response = await this.#send(node, path, input, Math.min(ms, left), signal);
+        const response = await this.#send(node, call, input, Math.min(ms, left));
         const answer = this.#read(response, parse);
         const index = this.#endpoints.indexOf(node);
-        // A late answer of a later node must not undo a failback.
-        if (index !== first || index === 0) this.#current = index;
+        // A late answer of a later node must not undo a failback, and an operation must not take
+        // checks away from a read replica.
+        if (passed.size === 0 && (index !== first || index === 0)) this.#current = index;
         return answer;
       } catch (error) {
+        if (operationHeaders && error instanceof RefusedError && ELSEWHERE.includes(error.code)) {
+          passed.set(node, error);
+          failures.set(node, error.message);
+          continue;
+        }
         // Another node may have kept more changes.
         const isExpired = error instanceof CursorExpiredError;
         if (!isExpired && !(error instanceof UnavailableError)) throw error;
@@ -71,6 +81,8 @@ export class Nodes {
         if (isExpired || !failures.has(node)) failures.set(node, error.message);
       }
     }
+    const [refusal] = passed.values();
+    if (refusal && order.every((node) => passed.has(node))) throw refusal;
     const causes = [...failures].map(([node, cause]) => `${node}: ${cause}`).join("; ");
     if (hasExpired) throw new CursorExpiredError(`the cursor has expired: ${causes}`);
     throw new UnavailableError(`no Writ node answered: ${causes || "the deadline passed"}`);
@@ -78,9 +90,9 @@ export class Nodes {
 
   #read<T>({ status, text }: Reply, parse: Call<T>["parse"]): T {
     const reply = parseObject(text);
-    const answer = status === 200 ? parse(reply) : undefined;
+    const answer = status === 200 && reply ? parse(reply) : undefined;
     if (answer !== undefined) return answer;
-    const error = isObject(reply.error) ? reply.error : {};
+    const error = isObject(reply?.error) ? reply.error : {};
     if (typeof error.code !== "string" || typeof error.message !== "string") {
       throw new UnavailableError(`status ${status} without a valid reply`);
     }
@@ -95,10 +107,9 @@ export class Nodes {
 
   async #send(
     node: string,
-    path: string,
+    { path, signal, operationHeaders }: Call<unknown>,
     input: Input,
     ms: number,
-    signal?: AbortSignal,
   ): Promise<Reply> {
     signal?.throwIfAborted();
     const body = "body" in input ? JSON.stringify(input.body) : undefined;
@@ -110,15 +121,21 @@ export class Nodes {
     const timer = setTimeout(stop, ms);
     signal?.addEventListener("abort", stop);
     try {
+      const method = body === undefined ? "GET" : "POST";
+      const url = new URL((node.startsWith(SOCKET) ? "http://localhost" : node) + path + query);
+      const proof =
+        typeof this.#key === "string"
+          ? { authorization: `Bearer ${this.#key}` }
+          : signedHeaders(this.#key, method, url, body ?? "");
       const outgoing = {
-        method: body === undefined ? "GET" : "POST",
-        headers: { authorization: `Bearer ${this.#apiKey}`, "content-type": "application/json" },
+        method,
+        headers: { ...operationHeaders, ...proof, "content-type": "application/json" },
         body,
         signal: abort.signal,
       };
       if (node.startsWith(SOCKET)) return await overSocket(node, path + query, outgoing);
       // The target of a redirect must not see the API key or a client's credential.
-      const response = await fetch(node + path + query, { ...outgoing, redirect: "manual" });
+      const response = await fetch(url, { ...outgoing, redirect: "manual" });
       return { status: response.status, text: await response.text() };
     } catch (error) {
       signal?.throwIfAborted();
@@ -130,7 +147,9 @@ export class Nodes {
   }
 
   #redact(text: string): string {
-    return text.replaceAll(this.#apiKey, "[API key]");
+    if (typeof this.#key === "string") return text.replaceAll(this.#key, "[API key]");
+    const { sessionToken } = this.#key;
+    return sessionToken ? text.replaceAll(sessionToken, "[session token]") : text;
   }
 
   /** Returns the node that answered last. One call per period starts at the first node. */
@@ -145,12 +164,29 @@ export function isObject(value: unknown): value is Json {
   return typeof value === "object" && value !== null;
 }
 
-function parseObject(text: string): Json {
+/** Returns true for a valid header value. `fetch` would quote an invalid one in its error. */
+export function isPlain(text: unknown): boolean {
+  return typeof text === "string" && /^[!-~]+$/.test(text);
+}
+
+function checkedKey(key: string | AccessKey): string | AccessKey {
+  if (!isObject(key)) {
+    if (typeof key === "string" && isPlain(key.trim())) return key.trim();
+    throw new TypeError("the API key is empty or has an invalid character");
+  }
+  const { accessKeyId, secretAccessKey, sessionToken, region } = key;
+  if ([accessKeyId, secretAccessKey, sessionToken ?? "-", region ?? "-"].every(isPlain)) {
+    return { accessKeyId, secretAccessKey, sessionToken, region };
+  }
+  throw new TypeError("a part of the access key is empty or has an invalid character");
+}
+
+function parseObject(text: string): Json | undefined {
   try {
     const value: unknown = JSON.parse(text);
-    return isObject(value) ? value : {};
+    return isObject(value) ? value : undefined;
   } catch {
-    return {};
+    return undefined;
   }
 }
 

@@ -6,12 +6,28 @@ export interface ClientOptions {
    * node's Unix socket.
    */
   endpoints: string | readonly string[];
-  /** The service's own key. */
-  apiKey: string;
+  /** The service's own API key, or an access key that signs each call. */
+  apiKey: string | AccessKey;
   /** The time that a call may take. Each node gets an equal share. The default is 5,000. */
   timeoutMs?: number;
   /** After a failover, the time between two tries of the first node. The default is 30,000. */
   failbackMs?: number;
+}
+
+/** An access key, or a session's credentials. Operations that return a credential need one. */
+export interface AccessKey {
+  accessKeyId: string;
+  secretAccessKey: string;
+  sessionToken?: string;
+  /** The default is `us-east-1`. */
+  region?: string;
+}
+
+export interface CallOptions {
+  /** The node applies this token's writes before it handles the call. */
+  consistency_token?: string;
+  /** Takes the place of the client's timeout. */
+  timeoutMs?: number;
 }
 
 export type Value = string | number | boolean;

@@ -8,8 +8,9 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use crate::{
-    ChangeBatch, Changes, Check, Decision, Error, InvalidSetting, Plan, PlanRequest, Wait,
-    WaitOutcome, Watch,
+    AccessKey, ChangeBatch, Changes, Check, Decision, Error, InvalidSetting, Operation, Plan,
+    PlanRequest, Wait, WaitOutcome, Watch,
+    credential::{Credential, is_plain},
     nodes::{Attempt, Input, Nodes, root_cause},
     tokens::Tokens,
 };
@@ -34,7 +35,7 @@ pub struct Client {
 #[must_use]
 pub struct Builder {
     endpoints: Vec<String>,
-    api_key: String,
+    credential: Credential,
     timeout: Duration,
     failback: Duration,
     tls: Option<ClientConfig>,
@@ -70,9 +71,21 @@ impl Client {
 
     /// Takes the URLs of the nodes, nearest first, and the service's own key.
     pub fn builder(endpoints: impl IntoIterator<Item: AsRef<str>>, api_key: &str) -> Builder {
+        Self::with_credential(endpoints, Credential::ApiKey(api_key.trim().to_owned()))
+    }
+
+    /// As [`Self::builder`], for a client that signs each call with an access key.
+    pub fn signing(endpoints: impl IntoIterator<Item: AsRef<str>>, key: AccessKey) -> Builder {
+        Self::with_credential(endpoints, Credential::AccessKey(key))
+    }
+
+    fn with_credential(
+        endpoints: impl IntoIterator<Item: AsRef<str>>,
+        credential: Credential,
+    ) -> Builder {
         Builder {
             endpoints: endpoints.into_iter().map(|one| one.as_ref().to_owned()).collect(),
-            api_key: api_key.to_owned(),
+            credential,
             timeout: Duration::from_secs(5),
             failback: Duration::from_secs(30),
             tls: None,
@@ -131,6 +144,35 @@ impl Client {
             Attempt { input: Input::Body(body), limit: left + share }
         };
         self.nodes.ask("/v1/wait", attempt, from_reply, end + self.timeout).await
+    }
+
+    /// Calls an operation and returns its reply, a JSON object. A failover may repeat a change.
+    ///
+    /// ```no_run
+    /// # async fn example(writ: writ_client::Client) -> Result<(), writ_client::Error> {
+    /// let disable = writ_client::Operation::new("DisableUser", serde_json::json!({"user": "bob"}));
+    /// let token = &writ.call(&disable).await?["consistency_token"];
+    /// # Ok(()) }
+    /// ```
+    pub async fn call(&self, operation: &Operation) -> Result<Value, Error> {
+        let Operation { name, fields, consistency_token, timeout } = operation;
+        let is_word = name.bytes().all(|byte| byte.is_ascii_alphabetic());
+        if !is_word || !name.starts_with(char::is_uppercase) {
+            let message = "an operation's name is a word such as ListGrants".to_owned();
+            return Err(Error::Refused { status: 404, code: "NotFound".to_owned(), message });
+        }
+        let token = consistency_token.as_ref().filter(|token| !token.is_empty());
+        if token.is_some_and(|token| !is_plain(token)) {
+            let message = "the consistency token has an invalid character".to_owned();
+            return Err(Error::TokenRefused { message });
+        }
+        let timeout = timeout.unwrap_or(self.timeout).min(TIMEOUT_MAX);
+        let attempt = || Attempt {
+            input: Input::Operation { body: fields.clone(), token: token.cloned() },
+            limit: self.share_of(timeout),
+        };
+        let parse = |reply: Value| reply.is_object().then_some(reply);
+        self.nodes.ask(&format!("/v1/{name}"), attempt, parse, Instant::now() + timeout).await
     }
 
     /// Returns the change feed's cursor for the current state.
@@ -211,7 +253,11 @@ impl Client {
 
     /// Returns the time that one node gets.
     fn share(&self) -> Duration {
-        self.timeout / u32::try_from(self.nodes.endpoints.len()).unwrap_or(u32::MAX)
+        self.share_of(self.timeout)
+    }
+
+    fn share_of(&self, timeout: Duration) -> Duration {
+        timeout / u32::try_from(self.nodes.endpoints.len()).unwrap_or(u32::MAX)
     }
 }
 
@@ -242,7 +288,7 @@ impl Builder {
     /// # Errors
     /// When a setting is invalid.
     pub fn build(self) -> Result<Client, InvalidSetting> {
-        let Self { endpoints, api_key, timeout, failback, tls } = self;
+        let Self { endpoints, credential, timeout, failback, tls } = self;
         if timeout.is_zero() || timeout > TIMEOUT_MAX {
             return Err(InvalidSetting::Timeout);
         }
@@ -253,7 +299,7 @@ impl Builder {
             .redirect(reqwest::redirect::Policy::none())
             .build()
             .map_err(|error| InvalidSetting::Tls { cause: root_cause(&error) })?;
-        let nodes = Arc::new(Nodes::new(http, &endpoints, &api_key, failback)?);
+        let nodes = Arc::new(Nodes::new(http, &endpoints, credential, failback)?);
         Ok(Client { nodes, tokens: Arc::default(), timeout })
     }
 }

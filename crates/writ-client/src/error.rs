@@ -46,6 +46,9 @@ pub enum InvalidSetting {
     /// The API key cannot be a header's value.
     #[error("the API key is empty or has an invalid character")]
     ApiKey,
+    /// A part of the access key cannot be a header's value.
+    #[error("a part of the access key is empty or has an invalid character")]
+    AccessKey,
     /// The timeout is out of range.
     #[error("the timeout must be positive and at most an hour")]
     Timeout,

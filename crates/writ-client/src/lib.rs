@@ -1,4 +1,4 @@
-//! A client for Writ's authorization checks. [`middleware`] has a tower layer.
+//! A client for Writ's authorization checks and operations. [`middleware`] has a tower layer.
 //!
 //! ```no_run
 //! use writ_client::{Check, Client, Subject};
@@ -18,9 +18,11 @@
 
 mod changes;
 mod client;
+mod credential;
 mod error;
 pub mod middleware;
 mod nodes;
+mod operation;
 mod replies;
 mod requests;
 mod tokens;
@@ -28,7 +30,9 @@ mod tokens;
 pub use self::{
     changes::{ChangeBatch, ChangeEvent, Changes, Watch},
     client::{Builder, Client},
+    credential::AccessKey,
     error::{Error, InvalidSetting},
+    operation::Operation,
     replies::{
         Decision, ErrorDetail, FieldFate, NodeLag, Plan, PlanKind, Statement, Verdict, WaitOutcome,
         WaitResult,

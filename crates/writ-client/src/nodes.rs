@@ -6,22 +6,24 @@ use std::{
     time::Duration,
 };
 
-use http::header::CONTENT_TYPE;
+use http::{HeaderValue, Method, header::CONTENT_TYPE};
 use reqwest::Url;
 use serde::Deserialize;
 use serde_json::Value;
 use tokio::time::Instant;
 
-use crate::{Error, ErrorDetail, InvalidSetting};
+use crate::{Error, ErrorDetail, InvalidSetting, credential::Credential};
 
 /// The second round covers a pooled connection that the node had closed.
 const ROUNDS: usize = 2;
+/// With these codes, a read replica or an earlier release refuses an operation.
+const ELSEWHERE: [&str; 2] = ["NotAWriter", "NotFound"];
 
 /// The nodes of a cluster, and the one that gets the next call.
 pub(crate) struct Nodes {
     http: reqwest::Client,
     pub(crate) endpoints: Vec<String>,
-    api_key: String,
+    credential: Credential,
     failback: Duration,
     choice: Mutex<Choice>,
 }
@@ -41,6 +43,8 @@ pub(crate) struct Attempt {
 pub(crate) enum Input {
     /// The body of a POST.
     Body(Value),
+    /// The body of a POST that some nodes do not serve, and its consistency token.
+    Operation { body: Value, token: Option<String> },
     /// The parameters of a GET.
     Query(Vec<(&'static str, String)>),
 }
@@ -54,16 +58,13 @@ impl Nodes {
     pub(crate) fn new(
         http: reqwest::Client,
         endpoints: &[String],
-        api_key: &str,
+        credential: Credential,
         failback: Duration,
     ) -> Result<Self, InvalidSetting> {
         let endpoints: Option<Vec<_>> = endpoints.iter().map(|text| endpoint(text)).collect();
         let endpoints = endpoints.filter(|all| !all.is_empty()).ok_or(InvalidSetting::Endpoints)?;
-        let api_key = api_key.trim().to_owned();
-        if api_key.is_empty() || !api_key.bytes().all(|byte| byte.is_ascii_graphic()) {
-            return Err(InvalidSetting::ApiKey);
-        }
-        Ok(Self { http, endpoints, api_key, failback, choice: Mutex::default() })
+        credential.check()?;
+        Ok(Self { http, endpoints, credential, failback, choice: Mutex::default() })
     }
 
     /// Asks each node in turn. `parse` returns `None` for an invalid reply.
@@ -75,18 +76,24 @@ impl Nodes {
         deadline: Instant,
     ) -> Result<T, Error> {
         let (mut failures, mut has_expired) = (BTreeMap::new(), false);
+        let mut passed = BTreeMap::new();
         let (first, count) = (self.first(), self.endpoints.len());
         for index in (first..first + ROUNDS * count).map(|turn| turn % count) {
             let left = deadline.saturating_duration_since(Instant::now());
             if left.is_zero() {
                 break;
             }
+            if passed.contains_key(&index) {
+                continue;
+            }
             let (endpoint, Attempt { input, limit }) = (&self.endpoints[index], attempt());
+            let is_operation = matches!(input, Input::Operation { .. });
             let response = self.send(format!("{endpoint}{path}"), input, limit.min(left)).await;
             match response.and_then(|(status, body)| self.read(status, &body, &parse)) {
                 Ok(answer) => {
-                    // A late answer of a later node must not undo a failback.
-                    if index != first || index == 0 {
+                    // A late answer of a later node must not undo a failback, and an operation must
+                    // not take checks away from a read replica.
+                    if passed.is_empty() && (index != first || index == 0) {
                         self.choice.lock().unwrap_or_else(PoisonError::into_inner).current = index;
                     }
                     return Ok(answer);
@@ -99,8 +106,19 @@ impl Nodes {
                     has_expired = true;
                     failures.insert(index, format!("{endpoint}: {causes}"));
                 }
+                Err(Error::Refused { status, code, message })
+                    if is_operation && ELSEWHERE.contains(&code.as_str()) =>
+                {
+                    failures.insert(index, format!("{endpoint}: {message}"));
+                    passed.insert(index, Error::Refused { status, code, message });
+                }
                 Err(refusal) => return Err(refusal),
             }
+        }
+        if passed.len() == count
+            && let Some(refusal) = passed.remove(&first)
+        {
+            return Err(refusal);
         }
         let causes = failures.into_values().reduce(|all, one| format!("{all}; {one}"));
         let causes = causes.unwrap_or("the deadline passed".to_owned());
@@ -127,17 +145,26 @@ impl Nodes {
         input: Input,
         limit: Duration,
     ) -> Result<(u16, bytes::Bytes), Error> {
-        let request = match input {
-            Input::Body(body) => {
-                self.http.post(url).header(CONTENT_TYPE, "application/json").body(body.to_string())
-            }
+        let mut url = Url::parse(&url).expect("`new` parsed the endpoint");
+        let (method, body, token) = match input {
+            Input::Body(body) => (Method::POST, body.to_string(), None),
+            Input::Operation { body, token } => (Method::POST, body.to_string(), token),
             Input::Query(parameters) => {
-                let mut url = Url::parse(&url).expect("`new` parsed the endpoint");
                 url.query_pairs_mut().extend_pairs(parameters);
-                self.http.get(url)
+                (Method::GET, String::new(), None)
             }
         };
-        let request = request.bearer_auth(&self.api_key).timeout(limit);
+        let mut headers = self.credential.headers(method.as_str(), &url, &body);
+        headers.extend(token.map(|token| ("x-writ-consistency-token", token)));
+        let mut request = self.http.request(method, url).timeout(limit);
+        if !body.is_empty() {
+            request = request.header(CONTENT_TYPE, "application/json").body(body);
+        }
+        for (name, text) in headers {
+            let mut value = HeaderValue::try_from(text).expect("each part was checked");
+            value.set_sensitive(true);
+            request = request.header(name, value);
+        }
         let failure = |error: reqwest::Error| Error::Unavailable {
             causes: if error.is_timeout() { "timed out".to_owned() } else { root_cause(&error) },
         };
@@ -157,8 +184,7 @@ impl Nodes {
             return serde_json::from_slice(body).ok().and_then(parse).ok_or_else(invalid);
         }
         let ErrorReply { error } = serde_json::from_slice(body).map_err(|_| invalid())?;
-        let [code, message] =
-            [error.code, error.message].map(|text| text.replace(&self.api_key, "[API key]"));
+        let [code, message] = [error.code, error.message].map(|text| self.credential.redact(text));
         Err(match status {
             400 if message.starts_with("`consistency_token`") => Error::TokenRefused { message },
             410 if code == "CursorExpired" => Error::CursorExpired { causes: message },

@@ -40,11 +40,11 @@ class Driver:
         assert reply.ok, reply.text
         return reply.json()
 
-    def try_client(self, endpoints: Sequence[str], api_key: str, **settings: object) -> Json:
+    def try_client(self, endpoints: Sequence[str], api_key: str | Json, **settings: object) -> Json:
         defaults = {"timeout_ms": 60_000, "failback_ms": 600_000}
         return self.send("new", endpoints=endpoints, api_key=api_key, **defaults | settings)
 
-    def client(self, endpoints: Sequence[str], api_key: str, **settings: object) -> "Client":
+    def client(self, endpoints: Sequence[str], api_key: str | Json, **settings: object) -> "Client":
         return Client(self, self.try_client(endpoints, api_key, **settings)["client"])
 
     def log(self) -> str:
@@ -56,10 +56,10 @@ class Client:
     driver: Driver
     number: int
 
-    def call(self, name: str, **fields: object) -> Json:
+    def call(self, name: str, /, **fields: object) -> Json:
         return self.driver.send("call", client=self.number, name=name, fields=fields)
 
-    def outcome(self, name: str, **fields: object) -> object:
+    def outcome(self, name: str, /, **fields: object) -> object:
         """Returns the truth value of the answer, or the kind of the error."""
         reply = self.call(name, **fields)
         return reply["error"] if "error" in reply else reply["truthy"]

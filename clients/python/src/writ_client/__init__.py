@@ -1,4 +1,4 @@
-"""A client for Writ's authorization checks.
+"""A client for Writ's authorization checks and operations.
 
 `writ_client.asgi` has the middleware, and `writ_client.sqlalchemy` has the filter for plans.
 """
@@ -13,8 +13,10 @@ from ._errors import (
 )
 from ._replies import ChangeBatch, ChangeEvent, Decision, ErrorDetail, Plan, Statement, WaitOutcome
 from ._requests import Check, Context, PlanRequest, SignedRequest, Subject, WaitOptions
+from ._signing import AccessKey
 
 __all__ = [
+    "AccessKey",
     "AsyncClient",
     "ChangeBatch",
     "ChangeEvent",

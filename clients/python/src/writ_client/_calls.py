@@ -6,6 +6,7 @@ Likewise, a batch of changes replaces the token of the batch before it, so the c
 one token per consumer.
 """
 
+import re
 import threading
 import time
 from collections.abc import Callable, Sequence
@@ -64,6 +65,21 @@ class Calls:
 
         deadline = end + self.nodes.timeout
         return self.nodes.ask("POST", "/v1/wait", attempt, _replies.wait_outcome, deadline)
+
+    def operation(
+        self, name: str, fields: Json | None, token: str | None, timeout: float | None
+    ) -> Steps[Json]:
+        if not re.fullmatch(r"[A-Z][A-Za-z]*", name):
+            raise ValueError("an operation's name is a word such as ListGrants")
+        if token and not re.fullmatch(r"[!-~]+", token):
+            raise ValueError("the consistency token has an invalid character")
+        seconds = self.nodes.timeout if timeout is None else timeout
+        attempt = fields or {}, seconds / len(self.nodes.endpoints)
+        headers = {"x-writ-consistency-token": token} if token else {}
+        deadline = time.monotonic() + seconds
+        return self.nodes.ask(
+            "POST", f"/v1/{name}", lambda: attempt, lambda reply: {**reply}, deadline, headers
+        )
 
     def changes(
         self, after: str | None, wait: float = WAIT, limit: int | None = None

@@ -11,8 +11,9 @@ import httpx
 from ._calls import WAIT, Calls
 from ._errors import WritError
 from ._nodes import Attempt, Nodes, Response, Steps
-from ._replies import ChangeBatch, Decision, Plan, WaitOutcome
+from ._replies import ChangeBatch, Decision, Json, Plan, WaitOutcome
 from ._requests import Check, PlanRequest, WaitOptions
+from ._signing import AccessKey
 from ._watch import Watch
 
 T = TypeVar("T")
@@ -27,7 +28,7 @@ class Client:
     Args:
         endpoints: The URLs of the nodes, nearest first, as a list or separated by commas.
             `unix:/PATH` names a node's Unix socket.
-        api_key: The service's own key.
+        api_key: The service's own API key, or an `AccessKey` that signs each call.
         timeout: The seconds that a call may take. Each node gets an equal share.
         failback: After a failover, the seconds between two tries of the first node.
         tls: The default trusts the system's CAs.
@@ -36,7 +37,7 @@ class Client:
     def __init__(
         self,
         endpoints: str | Sequence[str],
-        api_key: str,
+        api_key: str | AccessKey,
         *,
         timeout: float = 5,
         failback: float = 30,
@@ -70,6 +71,17 @@ class Client:
     ) -> WaitOutcome:
         """Waits up to `timeout` seconds for the token's writes to propagate."""
         return self._run(self._calls.wait(consistency_token, timeout, options))
+
+    def call(
+        self,
+        name: str,
+        fields: Json | None = None,
+        *,
+        consistency_token: str | None = None,
+        timeout: float | None = None,
+    ) -> Json:
+        """Calls an operation, such as `CreateGrant`. A failover may repeat a change."""
+        return self._run(self._calls.operation(name, fields, consistency_token, timeout))
 
     def cursor(self) -> str:
         """Returns the change feed's cursor for the current state."""
@@ -120,7 +132,11 @@ class Client:
         end, body = time.monotonic() + attempt.seconds, bytearray()
         try:
             with self._http.stream(
-                attempt.method, attempt.url, content=attempt.body, timeout=attempt.seconds
+                attempt.method,
+                attempt.url,
+                headers=attempt.headers,
+                content=attempt.body,
+                timeout=attempt.seconds,
             ) as response:
                 # The timeout of httpx applies to each read, so a slow body could outlast it.
                 for chunk in response.iter_bytes():
@@ -138,7 +154,7 @@ class AsyncClient:
     def __init__(
         self,
         endpoints: str | Sequence[str],
-        api_key: str,
+        api_key: str | AccessKey,
         *,
         timeout: float = 5,
         failback: float = 30,
@@ -177,6 +193,17 @@ class AsyncClient:
     ) -> WaitOutcome:
         """Waits up to `timeout` seconds for the token's writes to propagate."""
         return await self._run(self._calls.wait(consistency_token, timeout, options))
+
+    async def call(
+        self,
+        name: str,
+        fields: Json | None = None,
+        *,
+        consistency_token: str | None = None,
+        timeout: float | None = None,
+    ) -> Json:
+        """Calls an operation, such as `CreateGrant`. A failover may repeat a change."""
+        return await self._run(self._calls.operation(name, fields, consistency_token, timeout))
 
     async def cursor(self) -> str:
         """Returns the change feed's cursor for the current state."""
@@ -229,7 +256,11 @@ class AsyncClient:
         with anyio.move_on_after(attempt.seconds):
             try:
                 response = await self._http.request(
-                    attempt.method, attempt.url, content=attempt.body, timeout=None
+                    attempt.method,
+                    attempt.url,
+                    headers=attempt.headers,
+                    content=attempt.body,
+                    timeout=None,
                 )
             except httpx.HTTPError as error:
                 return _cause(error)
@@ -244,7 +275,6 @@ def _http_options(
 ) -> dict[str, Any]:
     """Neither a proxy from the environment nor the target of a redirect may see the API key."""
     return {
-        "headers": nodes.headers(),
         "verify": tls or ssl.create_default_context(),
         "mounts": {url: transport(uds=path) for url, path in nodes.sockets().items()},
         "trust_env": False,

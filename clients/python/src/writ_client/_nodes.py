@@ -7,12 +7,13 @@ import time
 from collections.abc import Callable, Generator, Sequence
 from dataclasses import dataclass, field
 from typing import Literal, TypeVar
-from urllib.parse import urlencode
+from urllib.parse import quote, urlencode
 
 import httpx
 
 from ._errors import CursorExpiredError, RefusedError, TokenRefusedError, UnavailableError
 from ._replies import Json
+from ._signing import AccessKey, signed_headers
 
 T = TypeVar("T")
 Method = Literal["GET", "POST"]
@@ -20,6 +21,8 @@ Method = Literal["GET", "POST"]
 ROUNDS = 2
 # An endpoint with this prefix is the path of a Unix socket.
 SOCKET = "unix:"
+# With these codes, a read replica, a Unix socket or an earlier release refuses an operation.
+ELSEWHERE = ("NotAWriter", "NotFound")
 
 
 @dataclass(frozen=True)
@@ -28,6 +31,7 @@ class Attempt:
 
     method: Method
     url: str
+    headers: dict[str, str] = field(repr=False)
     body: bytes = field(repr=False)
     seconds: float
 
@@ -41,7 +45,7 @@ class Nodes:
     """The nodes of a cluster, and the one that gets the next call."""
 
     def __init__(
-        self, endpoints: str | Sequence[str], api_key: str, timeout: float, failback: float
+        self, endpoints: str | Sequence[str], key: str | AccessKey, timeout: float, failback: float
     ) -> None:
         listed = endpoints.split(",") if isinstance(endpoints, str) else endpoints
         self.endpoints = [_endpoint(one) for one in listed]
@@ -50,11 +54,11 @@ class Nodes:
             f"http://socket-{index}.invalid" if one.startswith(SOCKET) else one
             for index, one in enumerate(self.endpoints)
         ]
-        self._api_key = api_key.strip()
+        self._key = key if isinstance(key, AccessKey) else key.strip()
         if not self.endpoints:
             raise ValueError("give at least one endpoint")
         # An HTTP library would quote an invalid header value in its error.
-        if not re.fullmatch(r"[!-~]+", self._api_key):
+        if isinstance(self._key, str) and not re.fullmatch(r"[!-~]+", self._key):
             raise ValueError("the API key is empty or has an invalid character")
         if not timeout > 0:
             raise ValueError("the timeout must be positive")
@@ -70,9 +74,6 @@ class Nodes:
         pairs = zip(self._urls, self.endpoints, strict=True)
         return {url: one.removeprefix(SOCKET) for url, one in pairs if one.startswith(SOCKET)}
 
-    def headers(self) -> dict[str, str]:
-        return {"Authorization": f"Bearer {self._api_key}", "Content-Type": "application/json"}
-
     def ask(
         self,
         method: Method,
@@ -80,9 +81,14 @@ class Nodes:
         attempt: Callable[[], tuple[Json, float]],
         parse: Callable[[Json], T],
         deadline: float,
+        operation_headers: dict[str, str] | None = None,
     ) -> Steps[T]:
-        """Asks each node in turn. `attempt` returns the fields and the seconds that a node gets."""
+        """Asks each node in turn. `attempt` returns the fields and the seconds that a node gets.
+
+        A call with `operation_headers` also passes over the nodes that do not serve it.
+        """
         failures: dict[str, str] = {}
+        passed: dict[int, RefusedError] = {}
         has_expired = False
         first, count = self._first(), len(self.endpoints)
         for turn in range(ROUNDS * count):
@@ -91,7 +97,10 @@ class Nodes:
                 break
             index = (first + turn) % count
             endpoint, (fields, seconds) = self.endpoints[index], attempt()
-            response = yield _attempt(method, self._urls[index] + path, fields, min(seconds, left))
+            if index in passed:
+                continue
+            url, headers = self._urls[index] + path, operation_headers or {}
+            response = yield self._attempt(method, url, headers, fields, min(seconds, left))
             try:
                 answer = self._read(response, parse)
             except UnavailableError as failure:
@@ -99,15 +108,36 @@ class Nodes:
             except CursorExpiredError as failure:
                 # Another node may have kept more changes.
                 failures[endpoint], has_expired = str(failure), True
+            except RefusedError as refusal:
+                if operation_headers is None or refusal.code not in ELSEWHERE:
+                    raise
+                failures[endpoint], passed[index] = refusal.message, refusal
             else:
-                # A late answer of a later node must not undo a failback.
-                if index != first or index == 0:
+                # A late answer of a later node must not undo a failback, and an operation must not
+                # take checks away from a read replica.
+                if not passed and (index != first or index == 0):
                     self._current = index
                 return answer
+        if len(passed) == count:
+            raise passed[first]
         causes = "; ".join(f"{endpoint}: {cause}" for endpoint, cause in failures.items())
         if has_expired:
             raise CursorExpiredError(f"the cursor has expired: {causes}")
         raise UnavailableError(f"no Writ node answered: {causes or 'the deadline passed'}")
+
+    def _attempt(
+        self, method: Method, url: str, headers: dict[str, str], fields: Json, seconds: float
+    ) -> Attempt:
+        body = json.dumps(fields).encode() if method == "POST" else b""
+        if method == "GET":
+            given = sorted((name, value) for name, value in fields.items() if value is not None)
+            url = f"{url}?{urlencode(given, quote_via=quote)}"
+        if isinstance(self._key, str):
+            proof = {"authorization": f"Bearer {self._key}"}
+        else:
+            proof = signed_headers(self._key, method, url, body)
+        headers = {**headers, **proof, "content-type": "application/json"}
+        return Attempt(method, url, headers, body, seconds)
 
     def _read(self, response: Response, parse: Callable[[Json], T]) -> T:
         if isinstance(response, str):
@@ -129,7 +159,10 @@ class Nodes:
         raise UnavailableError(f"{status} {code}: {message}")
 
     def _redact(self, text: str) -> str:
-        return text.replace(self._api_key, "[API key]")
+        if isinstance(self._key, str):
+            return text.replace(self._key, "[API key]")
+        token = self._key.session_token
+        return text.replace(token, "[session token]") if token else text
 
     def _first(self) -> int:
         """Returns the node that answered last. One call per period starts at the first node."""
@@ -138,13 +171,6 @@ class Nodes:
                 return self._current
             self._failback_at = time.monotonic() + self._failback
             return 0
-
-
-def _attempt(method: Method, url: str, fields: Json, seconds: float) -> Attempt:
-    if method == "POST":
-        return Attempt(method, url, json.dumps(fields).encode(), seconds)
-    query = urlencode({name: value for name, value in fields.items() if value is not None})
-    return Attempt(method, f"{url}?{query}", b"", seconds)
 
 
 def _endpoint(text: str) -> str:

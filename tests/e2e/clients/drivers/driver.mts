@@ -13,13 +13,16 @@ const show = (value: unknown) => inspect(value, { depth: null }) + JSON.stringif
 
 function create({ endpoints, api_key, timeout_ms, failback_ms }: any) {
   const times = { timeoutMs: timeout_ms, failbackMs: failback_ms };
-  const client = new writ.Client({ endpoints, apiKey: api_key, ...times });
+  const { access_key_id: accessKeyId, secret_access_key: secretAccessKey } = api_key;
+  const signing = { accessKeyId, secretAccessKey, sessionToken: api_key.session_token ?? undefined };
+  const client = new writ.Client({ endpoints, apiKey: accessKeyId ? signing : api_key, ...times });
   return { client: clients.push(client) - 1, text: show(client) };
 }
 
 async function call({ client: index, name, fields }: any) {
   const client = clients[index];
   if (name === "batch") return { truthy: (await client.batch(fields.checks, fields)).map(Boolean) };
+  if (name === "call") return { answer: await client.call(fields.name, fields.fields, fields) };
   if (name === "cursor") return { answer: await client.cursor() };
   if (name === "changes") return { truthy: true, answer: await client.changes(fields) };
   if (name === "watch") return { answer: await watch(client, fields) };

@@ -36,6 +36,8 @@ clients = []
 
 
 def new(endpoints, api_key, timeout_ms, failback_ms, ca=None):
+    if isinstance(api_key, dict):
+        api_key = writ_client.AccessKey(**api_key)
     tls = ca and ssl.create_default_context(cadata=ca)
     seconds = {"timeout": timeout_ms / 1000, "failback": failback_ms / 1000}
     clients.append(KIND(endpoints, api_key, tls=tls, **seconds))
@@ -54,7 +56,7 @@ def call(client, name, fields):
         answer = asyncio.run_coroutine_threadsafe(answer, LOOP).result()
     if name == "batch":
         return {"truthy": [bool(one) for one in answer]}
-    if name == "cursor":
+    if name in ("cursor", "call"):
         return {"answer": answer}
     return {"truthy": bool(answer), "answer": dataclasses.asdict(answer)}
 

@@ -13,8 +13,8 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 use writ_client::{
-    Changes, Check, Client, ColumnType, Context, Dialect, Error, InvalidSetting, PlanRequest,
-    SignedRequest, Stage, Subject, Wait,
+    AccessKey, Changes, Check, Client, ColumnType, Context, Dialect, Error, InvalidSetting,
+    Operation, PlanRequest, SignedRequest, Stage, Subject, Wait,
     middleware::{Access, Route, WritLayer},
 };
 
@@ -51,9 +51,13 @@ async fn command(Path(name): Path<String>, body: String) -> String {
 }
 
 fn create(fields: &Value) -> Result<Value, InvalidSetting> {
-    let (endpoints, key): (Vec<String>, String) =
-        (get(fields, "endpoints"), get(fields, "api_key"));
-    let mut builder = Client::builder(endpoints, &key)
+    let (endpoints, key): (Vec<String>, _) = (get(fields, "endpoints"), &fields["api_key"]);
+    let builder = key.as_str().map(|key| Client::builder(&endpoints, key)).unwrap_or_else(|| {
+        let signing = AccessKey::new(text(&key["access_key_id"]), text(&key["secret_access_key"]));
+        let token = key["session_token"].as_str();
+        Client::signing(&endpoints, token.into_iter().fold(signing, AccessKey::session_token))
+    });
+    let mut builder = builder
         .timeout(Duration::from_millis(get(fields, "timeout_ms")))
         .failback(Duration::from_millis(get(fields, "failback_ms")));
     if let Some(ca) = fields["ca"].as_str() {
@@ -87,6 +91,11 @@ async fn call(client: Client, name: &str, fields: &Value) -> Result<Value, Error
         "wait" => {
             let outcome = client.wait(&wait(fields)).await?;
             return Ok(json!({"truthy": outcome.propagated, "answer": outcome}));
+        }
+        "call" => {
+            let mut operation = Operation::new(text(&fields["name"]), fields["fields"].clone());
+            operation.consistency_token = get(fields, "consistency_token");
+            return Ok(json!({"answer": client.call(&operation).await?}));
         }
         "cursor" => return Ok(json!({"answer": client.cursor().await?})),
         "changes" => {
