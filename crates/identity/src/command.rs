@@ -122,14 +122,9 @@ macro_rules! commands {
             }?;
             if let Outcome::Write { writes, reply: _ } = &mut outcome {
                 let action = format!("iam:{}", command.action());
-                // Who gives a role away needs a right to that as well.
-                let passes = matches!(
-                    command,
-                    Command::AddRoleToInstanceProfile(_) | Command::RegisterInstance(_)
-                );
-                let actions = [action.as_str(), "iam:PassRole"];
-                let actions = if passes { &actions[..] } else { &actions[..1] };
-                reliance::tell(identity, ctx, actions, writes)?;
+                let actions = [Some(action.as_str()), second_action(command, writes)];
+                let actions: Vec<&str> = actions.into_iter().flatten().collect();
+                reliance::tell(identity, ctx, &actions, writes)?;
                 crate::credentials::creator::record(identity, ctx, writes);
             }
             Ok(outcome)
@@ -566,4 +561,19 @@ queries! {
         => role_template::get;
     GetAccountProperties(account_property::GetProperties) -> Vec<(String, String)>
         => account_property::get;
+}
+
+/// Returns the action that a command demands besides its own.
+fn second_action(command: &Command, writes: &[crdt::Write]) -> Option<&'static str> {
+    if matches!(command, Command::AddRoleToInstanceProfile(_) | Command::RegisterInstance(_)) {
+        return Some("iam:PassRole");
+    }
+    let makes_secret = matches!(
+        command,
+        Command::CreateServiceSpecificCredential(_) | Command::ResetServiceSpecificCredential(_)
+    );
+    let is_key = |write: &crdt::Write| {
+        crate::credentials::api_key::is_operations_record(&write.key, write.value.as_deref())
+    };
+    (makes_secret && writes.iter().any(is_key)).then_some("iam:CreateAccessKey")
 }

@@ -3,16 +3,54 @@
 
 use std::{any::TypeId, marker::PhantomData};
 
-use bytes::Buf as _;
+use bytes::{Buf as _, BufMut as _, Bytes};
 use prost::Message;
 use tonic::{
     Status,
-    codec::{self, BufferSettings, DecodeBuf},
+    codec::{self, BufferSettings, DecodeBuf, EncodeBuf},
 };
 use tonic_prost::{ProstDecoder, ProstEncoder};
 use wire::v1::BatchCheckRequest;
 
 use crate::CHECKS_MAX;
+
+/// A codec that leaves messages encoded, so that one handler serves methods of every type.
+#[derive(Clone, Copy, Debug)]
+pub struct Encoded;
+
+impl codec::Codec for Encoded {
+    type Encode = Vec<u8>;
+    type Decode = Bytes;
+    type Encoder = Self;
+    type Decoder = Self;
+
+    fn encoder(&mut self) -> Self {
+        Self
+    }
+
+    fn decoder(&mut self) -> Self {
+        Self
+    }
+}
+
+impl codec::Encoder for Encoded {
+    type Item = Vec<u8>;
+    type Error = Status;
+
+    fn encode(&mut self, message: Vec<u8>, bytes: &mut EncodeBuf<'_>) -> Result<(), Status> {
+        bytes.put_slice(&message);
+        Ok(())
+    }
+}
+
+impl codec::Decoder for Encoded {
+    type Item = Bytes;
+    type Error = Status;
+
+    fn decode(&mut self, bytes: &mut DecodeBuf<'_>) -> Result<Option<Bytes>, Status> {
+        Ok(Some(bytes.copy_to_bytes(bytes.remaining())))
+    }
+}
 
 pub(crate) struct Codec<T, U>(PhantomData<(T, U)>);
 

@@ -6,10 +6,11 @@
 //! **Invariants.** An unknown or repeated field is an error. No error quotes more than the start
 //! of the input.
 
-use std::sync::LazyLock;
+use std::{collections::BTreeSet, fmt, sync::LazyLock};
 
 use prost::Message;
 use prost_reflect::{DescriptorPool, DynamicMessage, MessageDescriptor, SerializeOptions};
+use serde::de::{self, Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde_json::Value;
 use thiserror::Error;
 
@@ -37,11 +38,18 @@ pub fn descriptors() -> &'static DescriptorPool {
     &POOL
 }
 
+/// Returns the descriptors of a method's request and reply.
+pub fn messages_of(service: &str, name: &str) -> Option<(MessageDescriptor, MessageDescriptor)> {
+    let service = POOL.get_service_by_name(&format!("writ.v1.{service}"))?;
+    let method = service.methods().find(|method| method.name() == name)?;
+    Some((method.input(), method.output()))
+}
+
 /// Returns the descriptor of a top-level message of `wire::v1`.
 ///
 /// # Panics
 /// If `M` is another type.
-pub fn descriptor_of<M: Message>() -> MessageDescriptor {
+fn descriptor_of<M: Message>() -> MessageDescriptor {
     let name = std::any::type_name::<M>().rsplit("::").next().unwrap_or_default();
     POOL.get_message_by_name(&format!("writ.v1.{name}")).expect("the message is in `/proto`")
 }
@@ -64,11 +72,16 @@ pub fn from_protobuf(kind: MessageDescriptor, bytes: &[u8]) -> Result<Value, Jso
     message.serialize_with_options(serde_json::value::Serializer, &FORM).map_err(cause)
 }
 
-/// Converts a JSON text to an encoded message.
+/// Converts a JSON text to an encoded message. An empty text is a message without fields.
 ///
 /// # Errors
 /// When the text is not a message of that type. The error names the field.
 pub fn to_protobuf(kind: MessageDescriptor, text: &[u8]) -> Result<Vec<u8>, JsonError> {
+    let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(text).trim_ascii_end();
+    if text.is_empty() {
+        return Ok(Vec::new());
+    }
+    serde_json::from_slice::<DistinctFields>(text).map_err(cause)?;
     let mut reader = serde_json::Deserializer::from_slice(text);
     let mut track = serde_path_to_error::Track::new();
     let tracked = serde_path_to_error::Deserializer::new(&mut reader, &mut track);
@@ -78,10 +91,87 @@ pub fn to_protobuf(kind: MessageDescriptor, text: &[u8]) -> Result<Vec<u8>, Json
             path => cause(format_args!("`{path}`: {error}")),
         }
     })?;
-    reader.end().map_err(cause)?;
     Ok(message.encode_to_vec())
 }
 
 fn cause(error: impl ToString) -> JsonError {
     JsonError(error.to_string())
+}
+
+/// Any JSON value in which no object has a field twice. The mapping accepts two spellings of a
+/// field, and would keep the last value.
+struct DistinctFields;
+
+impl<'de> Deserialize<'de> for DistinctFields {
+    fn deserialize<D: Deserializer<'de>>(reader: D) -> Result<Self, D::Error> {
+        reader.deserialize_any(Self)
+    }
+}
+
+macro_rules! accept {
+    ($($method:ident($($kind:ty)?)),*) => {
+        $(fn $method<E: de::Error>(self $(, _: $kind)?) -> Result<Self, E> { Ok(self) })*
+    };
+}
+
+impl<'de> Visitor<'de> for DistinctFields {
+    type Value = Self;
+
+    fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("a JSON value")
+    }
+
+    accept!(visit_unit(), visit_bool(bool), visit_str(&str));
+    accept!(visit_i64(i64), visit_u64(u64), visit_f64(f64));
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Self, A::Error> {
+        while items.next_element::<Self>()?.is_some() {}
+        Ok(self)
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut fields: A) -> Result<Self, A::Error> {
+        let mut seen = BTreeSet::new();
+        while let Some((name, Self)) = fields.next_entry::<String, Self>()? {
+            if !seen.insert(name.replace('_', "").to_lowercase()) {
+                return Err(de::Error::custom(format_args!("the field `{name}` appears twice")));
+            }
+        }
+        Ok(self)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use expect_test::expect;
+
+    use super::*;
+
+    #[test]
+    fn a_request_is_read_exactly_or_refused_with_its_cause() {
+        let read = |text: &str| {
+            let kind = descriptor_of::<wire::v1::GrantRequest>();
+            let value = to_protobuf(kind.clone(), text.as_bytes())
+                .and_then(|bytes| from_protobuf(kind, &bytes));
+            value.map_or_else(|error| format!("{error}\n"), |value| format!("{value}\n"))
+        };
+        let texts = [
+            "",
+            "\u{feff}{\"subject\": {\"user\": \"ada\"}, \"duration_seconds\": 60}\r\n",
+            r#"{"durationSeconds": "60"}"#,
+            r#"{"duration_seconds": 60, "durationSeconds": 6000}"#,
+            r#"{"subject": {"user": "ada", "user": "bob"}}"#,
+            r#"{"subject": {"user": "ada", "role": "ci"}}"#,
+            r#"{"subject": {"usr": "ada"}}"#,
+            r#"{"duration_seconds": -1}"#,
+            r#"{"duration_seconds": 1.5}"#,
+            r#"{"duration_seconds": "1h"}"#,
+            r#"{"reason": 7}"#,
+            "[]",
+            "{} {}",
+        ];
+        expect![[""]].assert_eq(&texts.map(read).concat());
+        let long = format!(r#"{{"{}": 1}}"#, "x".repeat(10_000));
+        assert_eq!(read(&long).len(), CAUSE_CHARS_MAX + 1);
+        assert!(read(&"[".repeat(10_000)).contains("recursion limit"));
+    }
 }

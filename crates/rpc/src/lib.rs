@@ -3,7 +3,7 @@
 //! This crate generates only the services; the messages are in `wire`. [`tls`] configures
 //! connections and [`client`] opens them. [`peer`] reads a node's identity from its certificate.
 //! [`sigv4`] signs and verifies client calls. [`shares`] and [`bodies`] limit the resources that
-//! clients can use, on this and the node's other listeners.
+//! clients can use, on this and the node's other listeners. [`json`] has the messages' JSON form.
 //!
 //! **Invariants.** There is no plaintext port. A server is verified against the cluster's CA before
 //! a byte is sent to it. Every message and every buffered body is bounded.
@@ -12,7 +12,8 @@
 
 pub mod bodies;
 pub mod client;
-mod codec;
+pub mod codec;
+mod compat;
 pub mod json;
 pub mod node_tls;
 pub mod peer;

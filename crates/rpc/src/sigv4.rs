@@ -39,12 +39,6 @@ use crate::{
     peer::{address, has_certificate, sha256_hex},
     shares::Shares,
     tls::CONNECTION_CALLS_MAX,
-    v1::{
-        access_server, api_keys_server, authorization_server, backup_server, certificates_server,
-        change_feed_server, cluster_server, compliance_server, conflicts_server, console_server,
-        grants_server, instances_server, keys_server, membership_server, offboarding_server,
-        plans_server, propagation_server, reads_server, service_catalog_server, transfer_server,
-    },
 };
 
 /// The longest body that is read to verify a signature: one message and its frame, in bytes.
@@ -67,42 +61,6 @@ const BODIES: BodyLimits = BodyLimits {
 /// gRPC puts a flag and a length before each message.
 const FRAME_HEADER_BYTES: usize = 5;
 const SERVICE: &str = "writ";
-/// The services whose calls can be signed. All others are for nodes, with certificates.
-const SIGNED_SERVICES: &[&str] = &[
-    access_server::SERVICE_NAME,
-    api_keys_server::SERVICE_NAME,
-    instances_server::SERVICE_NAME,
-    grants_server::SERVICE_NAME,
-    authorization_server::SERVICE_NAME,
-    plans_server::SERVICE_NAME,
-    backup_server::SERVICE_NAME,
-    certificates_server::SERVICE_NAME,
-    change_feed_server::SERVICE_NAME,
-    cluster_server::SERVICE_NAME,
-    compliance_server::SERVICE_NAME,
-    conflicts_server::SERVICE_NAME,
-    console_server::SERVICE_NAME,
-    keys_server::SERVICE_NAME,
-    membership_server::SERVICE_NAME,
-    offboarding_server::SERVICE_NAME,
-    propagation_server::SERVICE_NAME,
-    reads_server::SERVICE_NAME,
-    service_catalog_server::SERVICE_NAME,
-    transfer_server::SERVICE_NAME,
-];
-
-/// The services that accept an API key.
-const BEARER_SERVICES: [&str; 5] = [
-    authorization_server::SERVICE_NAME,
-    change_feed_server::SERVICE_NAME,
-    plans_server::SERVICE_NAME,
-    propagation_server::SERVICE_NAME,
-    ENVOY_SERVICE,
-];
-/// The services that count checks, not calls, against a caller's rate limit.
-const CHECK_SERVICES: [&str; 3] =
-    [authorization_server::SERVICE_NAME, plans_server::SERVICE_NAME, ENVOY_SERVICE];
-const ENVOY_SERVICE: &str = "envoy.service.auth.v3.Authorization";
 
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
 type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
@@ -205,6 +163,22 @@ where
     }
 }
 
+/// The kind of a method, which decides its credentials and its rate limit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Method {
+    /// It takes only a node's certificate.
+    OfNodes,
+    /// It takes a signature.
+    SignedCall,
+    /// It takes a signature, or an API key that [`Credentials::admit_key`] accepts.
+    Call,
+    /// As `Call`, but its service counts checks instead of calls against the rate limit.
+    Check,
+    /// As `Check`, but it takes no signature.
+    GatewayCheck,
+}
+
 /// Knows access keys and the time.
 pub trait Credentials: Send + Sync + 'static {
     /// Who can call.
@@ -229,6 +203,19 @@ pub trait Credentials: Send + Sync + 'static {
         _key: &str,
     ) -> impl Future<Output = Result<Self::Caller, Status>> + Send {
         async { Err(Status::unauthenticated("this server accepts no API keys")) }
+    }
+
+    /// Returns the kind of the method at `path`. The default knows the methods of release 0.3.0.
+    fn method(&self, path: &str) -> Method {
+        crate::compat::method(path)
+    }
+
+    /// Decides whether the method at `path` accepts the caller's API key. By default it does.
+    ///
+    /// # Errors
+    /// `UNAUTHENTICATED`.
+    fn admit_key(&self, _caller: &Self::Caller, _path: &str) -> Result<(), Status> {
+        Ok(())
     }
 
     /// Counts a client's request against the rate limit of its address. By default there is none.
@@ -351,16 +338,22 @@ where
 
 impl<C: Credentials> VerifyLayer<C> {
     async fn verify(&self, head: &Request<()>, body: Body) -> Result<(C::Caller, Body), Status> {
-        let (caller, body) = match bearer_key(head.headers()) {
-            None => Box::pin(self.verify_signature(head, body)).await?,
-            Some(key) if is_among(&BEARER_SERVICES, head.uri().path()) => {
-                (self.credentials.authenticate_bearer(key).await?, body)
+        let (path, method) = (head.uri().path(), self.credentials.method(head.uri().path()));
+        let (caller, body) = match (bearer_key(head.headers()), method) {
+            (None, Method::OfNodes | Method::GatewayCheck) => {
+                return Err(Status::unauthenticated("this method requires a node certificate"));
             }
-            Some(_) => {
+            (None, _) => Box::pin(self.verify_signature(head, body)).await?,
+            (Some(_), Method::OfNodes | Method::SignedCall) => {
                 return Err(Status::unauthenticated("this method does not accept an API key"));
             }
+            (Some(key), _) => {
+                let caller = self.credentials.authenticate_bearer(key).await?;
+                self.credentials.admit_key(&caller, path)?;
+                (caller, body)
+            }
         };
-        if !is_among(&CHECK_SERVICES, head.uri().path()) {
+        if !matches!(method, Method::Check | Method::GatewayCheck) {
             self.credentials.admit_call(&caller)?;
         }
         Ok((caller, body))
@@ -374,9 +367,6 @@ impl<C: Credentials> VerifyLayer<C> {
         let path = request.uri().path();
         if path.ends_with("/StreamCheck") {
             return Err(Status::unauthenticated("a stream cannot be signed: use an API key"));
-        }
-        if !is_among(SIGNED_SERVICES, path) {
-            return Err(Status::unauthenticated("this method requires a node certificate"));
         }
         let address = address(request);
         let refused = |error: AuthError| Status::unauthenticated(error.to_string());
@@ -427,11 +417,6 @@ fn unread(error: BodyError) -> Status {
 pub fn bearer_key(headers: &http::HeaderMap) -> Option<&str> {
     let (scheme, key) = headers.get(AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
     scheme.eq_ignore_ascii_case("bearer").then(|| key.trim())
-}
-
-fn is_among(services: &[&str], path: &str) -> bool {
-    let service = path.strip_prefix('/').and_then(|path| path.split_once('/'));
-    service.is_some_and(|(service, _)| services.contains(&service))
 }
 
 /// Headers as SigV4 sees them. HTTP/2 carries the host as `:authority`; one that stands beside a

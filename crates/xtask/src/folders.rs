@@ -27,7 +27,8 @@ const ORDER: &[&str] = &[
 ];
 
 /// The modules of `api` that each serve one protocol.
-const PROTOCOLS: &[&str] = &["aws", "checks", "console", "gateways", "grpc", "ops", "scim"];
+const PROTOCOLS: &[&str] =
+    &["aws", "checks", "console", "gateways", "grpc", "operations", "ops", "scim"];
 /// The modules of `api` that protocols may use.
 const SHARED: &[&str] = &["edge", "listener"];
 /// The files of `api` that declare the protocols and route to them.

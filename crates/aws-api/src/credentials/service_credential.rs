@@ -31,8 +31,10 @@ use crate::{
 const SERVICE_CHARS_MAX: usize = 256;
 
 pub(crate) const ACTIONS: &[Action] = &[
-    Action::new("CreateServiceSpecificCredential", create)
-        .but("Writ itself accepts only those for `writ.amazonaws.com`, as API keys"),
+    Action::new("CreateServiceSpecificCredential", create).but(
+        "Writ itself accepts only those for `writ.amazonaws.com` and \
+              `writ-operations.amazonaws.com`, as API keys",
+    ),
     Action::new("ListServiceSpecificCredentials", list),
     Action::new("UpdateServiceSpecificCredential", update),
     Action::new("ResetServiceSpecificCredential", |p| {

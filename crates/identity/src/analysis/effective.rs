@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use model::{AccountId, Timestamp, UniqueId};
+use model::{AccountId, Arn, Timestamp, UniqueId};
 use policy::{
     Context, Document, Grant, Layers, Source, SourceLabel,
     analysis::{ANALYSIS_STEPS_MAX, Analyzer, Answer, Policies, Requests, Texts, may_allow},
@@ -15,7 +15,11 @@ use policy::{
 use serde_json::json;
 
 use super::subject::{Subject, scope};
-use crate::{Identity, state::entity::Entity};
+use crate::{
+    Accounts, EntityType, Error, Identity,
+    authz::{access::sample_context, check::resolve},
+    state::entity::Entity,
+};
 
 /// The services with actions that a wildcard covers only in some policies.
 const PRIVILEGED: [&str; 3] = ["*", "writ", "kubernetes"];
@@ -27,6 +31,8 @@ pub struct EffectiveAccess {
     pub can_act: bool,
     subject: Subject,
     requests: Requests,
+    /// The condition keys of each row's sample request.
+    sample: Context,
 }
 
 /// The part of a row's actions and resources that the principal may use.
@@ -54,7 +60,34 @@ impl EffectiveAccess {
             can_act: identity.can_authenticate(entity),
             subject: Subject::copy(identity, entity, now)?,
             requests: scope(identity, (account, now), &[], None),
+            sample: Context::new(),
         })
+    }
+
+    /// Returns the ARN and the access of the principal with this ARN or unique id. The access covers
+    /// requests with the `given` keys, and is `None` for the root user.
+    ///
+    /// # Errors
+    /// [`Error::NoSuchEntity`] unless the text names the account's root user, or a user or role.
+    pub fn named(
+        identity: &Identity,
+        accounts: &Accounts,
+        (account, now): (AccountId, Timestamp),
+        principal: &str,
+        given: &[(String, Vec<String>)],
+    ) -> Result<(Arn, Option<Self>), Error> {
+        let missing =
+            || Error::NoSuchEntity { noun: EntityType::Principal, name: principal.to_owned() };
+        let asked = resolve(identity, accounts, principal)
+            .filter(|asked| asked.session.is_none() && asked.caller.account == account);
+        let caller = asked.ok_or_else(missing)?.caller;
+        let Some(entity) = caller.entity() else { return Ok((caller.arn(identity), None)) };
+        let access = Self {
+            requests: scope(identity, (account, now), given, None),
+            sample: sample_context(identity, now, &caller, given),
+            ..Self::read(identity, (account, now), entity.id).ok_or_else(missing)?
+        };
+        Ok((caller.arn(identity), Some(access)))
     }
 
     /// Returns each `Allow` with its service. `search` is a part of a service's name in lower case,
@@ -64,7 +97,7 @@ impl EffectiveAccess {
         if is_action {
             self.requests.actions = Texts::only(search);
         }
-        let services = grants(&self.subject.layers, &Context::new()).into_iter();
+        let services = grants(&self.subject.layers, &self.sample).into_iter();
         let rows =
             services.flat_map(|(name, all)| all.into_iter().map(move |it| (name.clone(), it)));
         rows.filter(|(service, grant)| match is_action {

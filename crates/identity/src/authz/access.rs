@@ -182,15 +182,26 @@ pub fn what_can(
     let Some(layers) = layers(identity, &caller, now) else {
         return Ok(PrincipalAccess { arn, root: true, services: Vec::new() });
     };
-    let mut context = context_of(identity, now, &caller, None, given);
-    let node = NodeKeys { now, resource: "*", owner: caller.account };
-    node.insert(&mut context, identity, KeyGroups::ALL);
+    let context = sample_context(identity, now, &caller, given);
     let services = if caller.check_can_act(identity).is_ok() {
         grants(&layers, &context).into_iter().collect()
     } else {
         Vec::new()
     };
     Ok(PrincipalAccess { arn, root: false, services })
+}
+
+/// Returns the condition keys with which a principal's access is tried on examples.
+pub(crate) fn sample_context(
+    identity: &Identity,
+    now: Timestamp,
+    caller: &Caller,
+    given: &[(String, Vec<String>)],
+) -> ::policy::Context {
+    let mut context = context_of(identity, now, caller, None, given);
+    let node = NodeKeys { now, resource: "*", owner: caller.account };
+    node.insert(&mut context, identity, KeyGroups::ALL);
+    context
 }
 
 /// Lists the verdicts that a change of policies would change, by the principals' unique ids. It

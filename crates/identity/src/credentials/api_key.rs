@@ -1,14 +1,14 @@
 //! API keys: bearer credentials for Writ's own APIs.
 //!
-//! An API key is a service-specific credential for [`SERVICE`]. Its text is
-//! `writ_KEYID_USERID_SECRET`, so a node finds its record without a search.
+//! An API key is a service-specific credential for [`SERVICE`] or [`OPERATIONS_SERVICE`]. Its text
+//! is `writ_KEYID_USERID_SECRET`, so a node finds its record without a search.
 //!
 //! **Invariants.** Only a SHA-256 hash is stored. The secret has 260 random bits, so a slow hash
 //! would add nothing. A key that is inactive, expired or in conflict does not authenticate.
 
 use model::{AccountId, Credential, Entropy, Key, KeyRef, Secret, Timestamp, UniqueId};
 use sha2::{Digest as _, Sha256};
-use wire::v1;
+use wire::{Message as _, v1};
 
 use super::{access_key::Status, service_credential::credential};
 use crate::{
@@ -21,10 +21,15 @@ use crate::{
 
 /// The `ServiceName` of API keys in the IAM API.
 pub const SERVICE: &str = "writ.amazonaws.com";
+/// The `ServiceName` of API keys that can also call Writ's operations, such as `CreateGrant`.
+/// Policies and quotas treat it as [`SERVICE`].
+pub const OPERATIONS_SERVICE: &str = "writ-operations.amazonaws.com";
 /// The prefix that distinguishes their ids from those of other service-specific credentials.
 pub const ID_PREFIX: &str = "APIK";
 /// Nodes of a lower level cannot decode a transaction whose author used an API key.
 pub(crate) const FEATURE_LEVEL: u32 = 2;
+/// Nodes of a lower level would refuse a key for operations.
+pub(crate) const OPERATIONS_LEVEL: u32 = 4;
 
 const PREFIX: &str = "writ_";
 const SECRET_CHARS: usize = 52;
@@ -71,6 +76,23 @@ impl PresentedKey {
     }
 }
 
+/// Returns true if the caller's credential is an active API key that was created for operations.
+pub fn is_for_operations(identity: &Identity, caller: &Caller) -> bool {
+    of_caller(identity, caller).is_some_and(|record| record.service == OPERATIONS_SERVICE)
+}
+
+/// Returns true if a value of the slot `key` is the record of an API key for operations.
+pub(crate) fn is_operations_record(key: &[u8], value: Option<&[u8]>) -> bool {
+    let record = value.filter(|_| Key::tag_of(key) == Some(SERVICE_CREDENTIAL.tag()));
+    let record = record.and_then(|bytes| v1::ServiceCredential::decode(bytes).ok());
+    record.is_some_and(|record| record.service == OPERATIONS_SERVICE)
+}
+
+/// Returns the service that policies, quotas and listings see for a `ServiceName`.
+pub(super) fn general_service(name: &str) -> &str {
+    if name == OPERATIONS_SERVICE { SERVICE } else { name }
+}
+
 pub(super) fn generate(entropy: &Entropy, user: UniqueId, id: &str) -> Secret<String> {
     let secret = Secret::new(entropy.text("api-key", UniqueId::BASE32, SECRET_CHARS));
     Secret::new(format!("{PREFIX}{id}_{user}_{}", secret.expose()))
@@ -113,7 +135,8 @@ pub(crate) fn id_in_slot(key: &[u8]) -> Option<UniqueId> {
 fn active(identity: &Identity, user: Entity, id: UniqueId) -> Option<v1::ServiceCredential> {
     let credential = credential(user, id.as_str());
     let record = credential.shown(identity).ok()?;
-    (record.service == SERVICE && credential.status(identity) == Status::Active).then_some(record)
+    let is_key = general_service(&record.service) == SERVICE;
+    (is_key && credential.status(identity) == Status::Active).then_some(record)
 }
 
 fn version(record: &v1::ServiceCredential) -> Option<u64> {

@@ -16,7 +16,7 @@ use wire::v1;
 
 use crate::{
     Ctx, EntityType, Error, Identity, KeyRing, Listing, Outcome, Page, Principal, Quota, Reply,
-    authz::authorize::{Extra, demand, demand_named},
+    authz::authorize::{Extra, demand, demand_entity, demand_named},
     credentials::{
         access_key::Status,
         api_key,
@@ -64,7 +64,7 @@ impl Service {
     fn of(name: &str) -> Result<Self, Error> {
         [Self::CodeCommit, Self::Keyspaces, Self::Bedrock, Self::Logs, Self::Writ]
             .into_iter()
-            .find(|service| service.name() == name)
+            .find(|service| service.name() == api_key::general_service(name))
             .ok_or_else(|| Error::NoSuchEntity { noun: EntityType::Service, name: name.to_owned() })
     }
 
@@ -309,6 +309,20 @@ fn fresh_name(user: &str, owner: Entity, taken: &[&v1::ServiceCredential]) -> St
     }
 }
 
+/// A key for operations can do much of the work of an access key, so its secret needs the same
+/// permission. A policy that allows API keys for checks therefore allows no more than that.
+fn demand_for_secret(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    owner: Entity,
+    service: &str,
+) -> Result<(), Error> {
+    if service != api_key::OPERATIONS_SERVICE {
+        return Ok(());
+    }
+    demand_entity(identity, ctx, "iam:CreateAccessKey", owner, Extra::new())
+}
+
 pub(crate) fn create(
     identity: &Identity,
     ctx: &Ctx<'_>,
@@ -316,14 +330,15 @@ pub(crate) fn create(
 ) -> Result<Outcome, Error> {
     let action = "iam:CreateServiceSpecificCredential";
     let known = |value: String| ContextValue::Known(vec![value]);
-    let mut extra = vec![(SERVICE_KEY.to_owned(), known(service.clone()))];
+    let mut extra = vec![(SERVICE_KEY.to_owned(), known(api_key::general_service(service).into()))];
     if let Some(AgeDays { secs }) = age {
         let days = secs.div_ceil(SECS_PER_DAY);
         extra.push(("iam:ServiceSpecificCredentialAgeDays".to_owned(), known(days.to_string())));
     }
     demand_named(identity, ctx, action, user, extra)?;
     let owner = identity.must_find(ctx.caller.account, user)?;
-    let service = Service::of(service)?;
+    demand_for_secret(identity, ctx, owner, service)?;
+    let (service_name, service) = (service, Service::of(service)?);
     if age.is_some() && !service.has_api_keys() {
         return Err(Error::NoExpiry { service: service.name().to_owned() });
     }
@@ -331,7 +346,7 @@ pub(crate) fn create(
     let same: Vec<&v1::ServiceCredential> = all
         .iter()
         .flat_map(|(_, other)| other.may())
-        .filter(|other| other.service == service.name())
+        .filter(|other| api_key::general_service(&other.service) == service.name())
         .collect();
     identity.allow(Quota::ServiceCredentialsPerUser, same.len() + 1)?;
     let prefix = if service == Service::Writ { api_key::ID_PREFIX } else { "ACCA" };
@@ -340,7 +355,7 @@ pub(crate) fn create(
     let expires_ms = age.map_or(0, |AgeDays { secs }| ctx.now.plus_ms(secs * 1000).ms());
     let mut record = v1::ServiceCredential {
         created_ms: ctx.now.ms(),
-        service: service.name().to_owned(),
+        service: service_name.clone(),
         name,
         expires_ms,
         ..Default::default()
@@ -372,7 +387,7 @@ pub(crate) fn list(
             users.map(|id| Entity { account, id }).collect()
         }
     };
-    let service = service.as_deref().map(Service::of).transpose()?;
+    service.as_deref().map(Service::of).transpose()?;
     let of_owner = |owner: Entity| {
         let fold = fold(&identity.face(owner).name);
         let all = user_credential::all(identity, &SERVICE_CREDENTIAL, owner).into_iter();
@@ -383,7 +398,8 @@ pub(crate) fn list(
         })
     };
     let wanted = |(_, shown): &(String, ServiceCredential)| {
-        service.is_none_or(|service| shown.service == service.name())
+        let names = [&shown.service, api_key::general_service(&shown.service)];
+        service.as_deref().is_none_or(|service| names.contains(&service))
     };
     Ok(page.cut(owners.into_iter().flat_map(of_owner).filter(wanted)))
 }
@@ -404,7 +420,8 @@ fn permit(
     };
     // All concurrent versions of a credential have the same service.
     let record = owner.map(|owner| identity.read_of(&SERVICE_CREDENTIAL, owner, id));
-    let service = record.and_then(|record| Some(record.shown()?.service.clone()));
+    let service = record
+        .and_then(|record| Some(api_key::general_service(&record.shown()?.service).to_owned()));
     let key = service.map(|name| (SERVICE_KEY.to_owned(), ContextValue::Known(vec![name])));
     user::named_or_own_with(identity, ctx, action, user, Extra::from_iter(key))
 }
@@ -437,6 +454,7 @@ pub(crate) fn reset(
     let action = "iam:ResetServiceSpecificCredential";
     let owner = permit(identity, ctx, action, user.as_ref(), id)?;
     let mut record = credential(owner, id).kept(identity)?;
+    demand_for_secret(identity, ctx, owner, &record.service)?;
     let secret = renew_secret(ctx, owner, id, &mut record)?;
     let mut writes = Writes::new(owner.account);
     writes.put_of(&SERVICE_CREDENTIAL, owner.id, id, &record);

@@ -101,7 +101,7 @@ use crate::{
 
 /// The data format that this version supports. It grows by one with each release that adds fields
 /// or changes how they are read.
-pub const FEATURE_LEVEL: u32 = 3;
+pub const FEATURE_LEVEL: u32 = 4;
 
 /// The fields added after level 1, each with the level that introduced it.
 const SINCE: &[(u16, u32)] = &[
@@ -158,6 +158,8 @@ impl Features {
             SHORT_ARN_LEVEL
         } else if timed::is_grant_write(key, value.as_deref()) {
             timed::FEATURE_LEVEL
+        } else if api_key::is_operations_record(key, value.as_deref()) {
+            api_key::OPERATIONS_LEVEL
         } else {
             1
         };

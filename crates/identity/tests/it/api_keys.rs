@@ -2,7 +2,10 @@
 
 use identity::{
     Caller, Command, Features, Reply, ValidCaller,
-    credentials::{api_key::PresentedKey, key_feed},
+    credentials::{
+        api_key::{self, PresentedKey},
+        key_feed,
+    },
     reports::key_use::NoteKeyUse,
 };
 use model::{Credential, UniqueId};
@@ -119,6 +122,43 @@ fn a_recorded_use_needs_level_three_and_does_not_undo_a_revocation() {
 }
 
 #[test]
+fn only_a_key_that_was_created_for_operations_is_one_and_it_needs_level_four() {
+    let (mut history, key) = with_key();
+    let level = |history: &History| {
+        let writes = history.replicas[0].log.last().unwrap().writes.iter();
+        writes.map(|write| Features::default().level_of_write(write)).max()
+    };
+    assert!(level(&history) < Some(4));
+    let other = create(&mut history, "root", "writ-operations").unwrap();
+    assert_eq!(level(&history), Some(4));
+    let is_for_operations = |key: &String| {
+        let valid = verify(&history, key).unwrap();
+        api_key::is_for_operations(&history.replicas[0].identity, valid.caller())
+    };
+    assert_eq!([&key, &other].map(is_for_operations), [false, true]);
+    assert!(create(&mut history, "root", "writ").is_none(), "both kinds share the quota");
+    let listed = history.run("root ListServiceSpecificCredentials bob writ");
+    assert_eq!(listed.matches("Active").count(), 2, "{listed}");
+}
+
+#[test]
+fn the_secret_of_a_key_for_operations_needs_the_permission_for_an_access_key() {
+    let mut history = History::new();
+    history.run(
+        "root CreateUser bob
+         root CreateUser eve
+         root PutUserPolicy eve keys allow:iam:*ServiceSpecificCredential",
+    );
+    assert!(create(&mut history, "eve", "writ-operations").is_none());
+    history.run("root CreateServiceSpecificCredential bob writ-operations");
+    let reset = "eve ResetServiceSpecificCredential bob key1";
+    assert!(history.run(reset).contains("iam:CreateAccessKey"));
+    history.run("root PutUserPolicy eve more allow:iam:CreateAccessKey");
+    assert!(!history.run(reset).contains("iam:CreateAccessKey"));
+    assert!(create(&mut history, "eve", "writ-operations").is_some());
+}
+
+#[test]
 fn the_feed_names_each_created_and_deleted_access_key() {
     let mut history = History::new();
     history.run("root CreateUser bob\nroot CreateAccessKey bob\nroot CreateAccessKey bob");
@@ -148,6 +188,15 @@ fn with_key() -> (History, String) {
     let call = parse("CreateServiceSpecificCredential", &["bob", "writ", "1"], &[]);
     match history.call(0, "root", &call) {
         Ok(Reply::CreateServiceSpecificCredential(new)) => (history, new.secret.expose().clone()),
+        other => panic!("{other:?}"),
+    }
+}
+
+/// Creates a credential for bob. Returns its secret, or `None` if the call is refused.
+fn create(history: &mut History, caller: &str, service: &str) -> Option<String> {
+    let call = parse("CreateServiceSpecificCredential", &["bob", service], &[]);
+    match history.call(0, caller, &call).ok()? {
+        Reply::CreateServiceSpecificCredential(new) => Some(new.secret.expose().clone()),
         other => panic!("{other:?}"),
     }
 }

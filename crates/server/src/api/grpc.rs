@@ -6,39 +6,29 @@
 //!
 //! **Must not know:** how calls are signed.
 
-mod access;
-mod api_keys;
 mod audit_trail;
 mod authorization;
 mod backup;
-mod catalog;
 mod certificates;
 mod changes;
-mod cluster;
+mod compat;
 mod compliance;
-mod conflicts;
 mod console;
 mod credentials;
 pub(crate) mod discovery;
 mod events;
 mod ext_authz;
 mod forwarded;
-mod grants;
 mod health;
-mod iam_calls;
 mod in_time;
-mod instances;
 mod join;
-mod keys;
 mod listener;
 pub(crate) mod membership;
-mod offboarding;
+mod operations;
 mod peer;
 mod plans;
-mod propagation;
-mod reads;
 pub(crate) mod router;
-mod transfer;
+mod streams;
 
 use std::sync::Arc;
 
@@ -48,16 +38,14 @@ use rpc::{peer::fingerprint, sigv4::AuthenticatedBy};
 use tonic::{Code, Request, Response, Status};
 use tracing::Instrument as _;
 
+#[doc(hidden)]
+pub use self::compat::{Clusters, ReadCalls};
 pub use self::{
-    access::AccessQuestions,
     authorization::Authorizations,
-    cluster::Clusters,
-    conflicts::ConflictInbox,
     join::Joins,
     listener::{ADDRESS_CONNECTIONS_MAX, CONNECTIONS_MAX, incoming, of_somebody},
     peer::Peers,
-    propagation::Propagations,
-    reads::ReadCalls,
+    streams::{AccessQuestions, ConflictInbox, Propagations},
 };
 use super::edge::observation::Observation;
 pub use crate::service::call::Guard;
@@ -68,7 +56,7 @@ use crate::{
 
 type Reply<T> = Result<Response<T>, Status>;
 
-/// Serves a client's call with an operation of `service`.
+/// Serves a call that `operations` does not take, such as a stream.
 async fn serve<M, T, F>(
     guard: &Arc<Guard>,
     op: &'static str,

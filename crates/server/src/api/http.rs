@@ -11,9 +11,10 @@ use super::{
     aws::{self, AwsHttp},
     checks::{self, ChecksHttp},
     console::Console,
-    edge::request::not_found,
+    edge::{json_response::json_error, request::not_found},
     gateways::{GatewaysHttp, Protocol},
     listener::{Client, Handler},
+    operations::{OperationsHttp, Route},
     scim::ScimHttp,
 };
 use crate::{
@@ -32,20 +33,22 @@ pub(crate) struct Routes {
     pub(crate) console: Console,
     pub(crate) scim: ScimHttp,
     pub(crate) checks: ChecksHttp,
+    pub(crate) operations: OperationsHttp,
     pub(crate) gateways: GatewaysHttp,
 }
 
 /// The routes of the Unix socket: checks and gateways. The socket has no TLS and hides its clients'
-/// addresses, so it serves neither the AWS API nor the console.
+/// addresses, so it serves no other operation.
 pub(crate) struct CheckRoutes(pub(crate) Arc<Routes>);
 
 impl Handler for CheckRoutes {
     async fn handle(&self, client: Client, request: Request<Incoming>) -> Response<Full<Bytes>> {
         let path = request.uri().path();
-        if path.starts_with(checks::PREFIX) || Protocol::at(path).is_some() {
+        let is_check = path.starts_with(checks::PREFIX) && Route::at(path).is_none();
+        if is_check || Protocol::at(path).is_some() {
             return self.0.handle(client, request).await;
         }
-        checks::refuse(&not_found("This socket serves only checks: see /v1/openapi.json"))
+        json_error(&not_found("This socket serves only checks: see /v1/openapi.json"))
     }
 }
 
@@ -70,6 +73,9 @@ impl Handler for Routes {
         if let Some(protocol) = Protocol::at(request.uri().path()) {
             return Box::pin(self.gateways.handle(protocol, client, request)).await;
         }
+        if let Some(route) = Route::at(request.uri().path()) {
+            return Box::pin(self.operations.handle(route, client, request)).await;
+        }
         if request.uri().path().starts_with(checks::PREFIX) {
             return Box::pin(self.checks.handle(client, request)).await;
         }
@@ -89,7 +95,7 @@ async fn refuse(request: Request<Incoming>, throttled: Throttled) -> Response<Fu
     } else if path == "/" || path.starts_with("/~") {
         aws::throttled::refuse(&parts, throttled)
     } else {
-        checks::refuse(&throttled.into())
+        json_error(&throttled.into())
     }
 }
 

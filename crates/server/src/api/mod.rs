@@ -9,6 +9,7 @@ pub(crate) mod gateways;
 pub mod grpc;
 pub(crate) mod http;
 pub mod listener;
+pub(crate) mod operations;
 pub mod ops;
 pub(crate) mod scim;
 

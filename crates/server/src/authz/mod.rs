@@ -6,6 +6,7 @@ pub mod checker;
 pub mod checks;
 pub(crate) mod limits;
 pub mod policy_cache;
+pub(crate) mod statement_messages;
 
 use identity::{Caller, Ctx, RequestContext};
 use model::Timestamp;

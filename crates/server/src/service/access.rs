@@ -4,15 +4,18 @@
 //! **Invariants.** A caller asks about its own account. Answers quote policies, so each question
 //! needs an action of its own. Each answer comes with its consistency token.
 
+pub(crate) mod compare;
+pub(crate) mod differences;
+pub(crate) mod findings;
+pub(crate) mod questions;
+
 use identity::{
-    Holder, Listing, Page, PrincipalAccess, WhoCan,
+    Holder, Listing, Page, WhoCan,
     analysis::{
-        Account, Edit, EffectiveAccess, Effects, FindingKind, Findings, PRINCIPALS_MAX, Paths,
-        Preview, Reach, Share,
+        Account, Edit, Effects, FindingKind, Findings, PRINCIPALS_MAX, Paths, Preview, Reach,
     },
     authz::question::Ownership,
 };
-use model::UniqueId;
 
 use super::{Call, Error, analysis, call::Permission};
 use crate::authz::checker;
@@ -64,60 +67,6 @@ pub(crate) async fn who_can_with_paths(
     let mut reach = reach.ok_or_else(too_many_principals)?;
     let token = read_all(call, &mut reach.account, token).await?;
     Ok((holders, analysis::run(|analyzer| reach.answer(analyzer)).await?, token))
-}
-
-pub(crate) async fn what_can(
-    call: Call,
-    principal: &str,
-    context: &[(String, Vec<String>)],
-    token: &str,
-) -> Result<(PrincipalAccess, String), Error> {
-    call.authorize(&Permission::Account(GET_ACCESS), token).await?;
-    call.query(|node, ctx| {
-        let (identity, accounts) = (node.identity(), node.accounts());
-        // A principal of another account looks like one that does not exist.
-        if identity::principal_account(identity, accounts, principal) != Some(ctx.caller.account) {
-            let (noun, name) = (identity::EntityType::Principal, principal.to_owned());
-            return Err(identity::Error::NoSuchEntity { noun, name });
-        }
-        identity::what_can(identity, accounts, ctx.now, principal, context)
-    })
-    .await
-}
-
-/// One page of a principal's access.
-pub(crate) struct AccessRows {
-    pub(crate) rows: Vec<(String, policy::Grant, Share)>,
-    /// The matches on all pages.
-    pub(crate) total: usize,
-    pub(crate) can_act: bool,
-}
-
-/// Lists a principal's `Allow`s that match `search`, with the share of each that is left.
-pub(crate) async fn effective(
-    call: Call,
-    id: UniqueId,
-    search: &str,
-    (skip, count): (usize, usize),
-) -> Result<AccessRows, Error> {
-    call.authorize(&Permission::Account(GET_ACCESS), "").await?;
-    let read = call.query(|node, ctx| {
-        let (noun, name) = (identity::EntityType::Principal, id.to_string());
-        EffectiveAccess::read(node.identity(), (ctx.caller.account, ctx.now), id)
-            .ok_or(identity::Error::NoSuchEntity { noun, name })
-    });
-    let (mut access, search) = (read.await?.0, search.to_owned());
-    analysis::run(move |analyzer| {
-        let all = access.rows(&search);
-        let total = all.len();
-        let rows = all.into_iter().skip(skip).take(count).map(|(service, grant)| {
-            let share = access.plain_share(&service, &grant);
-            let share = share.unwrap_or_else(|| access.share(analyzer, &grant));
-            (service, grant, share)
-        });
-        AccessRows { rows: rows.collect(), total, can_act: access.can_act }
-    })
-    .await
 }
 
 pub(crate) async fn compare(

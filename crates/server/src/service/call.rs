@@ -51,6 +51,14 @@ pub(crate) struct Call {
     pub(super) guard: Arc<Guard>,
     pub(super) requester: Requester,
     pub(super) request_id: String,
+    pub(super) protocol: Protocol,
+}
+
+/// The listener of a call to one of Writ's own operations.
+#[derive(Clone, Copy)]
+pub(crate) enum Protocol {
+    Grpc,
+    Http,
 }
 
 /// The permission that a call needs. The operator, with the writer's certificate, needs no policy.
@@ -101,7 +109,8 @@ impl Operation {
 
 impl Call {
     pub(crate) fn new(guard: &Arc<Guard>, requester: Requester) -> Self {
-        Self { guard: Arc::clone(guard), requester, request_id: random::uuid() }
+        let (request_id, protocol) = (random::uuid(), Protocol::Grpc);
+        Self { guard: Arc::clone(guard), requester, request_id, protocol }
     }
 
     pub(crate) fn by(guard: &Arc<Guard>, caller: &Caller, request: &RequestContext) -> Self {
@@ -113,9 +122,13 @@ impl Call {
         Self { request_id: request_id.to_owned(), ..self }
     }
 
+    pub(crate) fn over(self, protocol: Protocol) -> Self {
+        Self { protocol, ..self }
+    }
+
     /// Returns another call by the same requester, with an id of its own.
     pub(crate) fn another(&self) -> Self {
-        Self::new(&self.guard, self.requester.clone())
+        Self::new(&self.guard, self.requester.clone()).over(self.protocol)
     }
 
     /// Records and authorizes a read, then awaits `body`.
@@ -158,7 +171,7 @@ impl Call {
         detached(async move {
             let mut begun = self.begin(operation, Effect::Change).await?;
             let result = match self.execute(command).await {
-                Ok(Err(refusal)) if begun.service == WRIT => Err(Error::for_grpc(&refusal)),
+                Ok(Err(refusal)) if begun.service == WRIT => Err(self.refused(&refusal)),
                 Ok(Err(refusal)) => Err(Error::for_http(&refusal, self.caller()?.1)),
                 Ok(Ok(written)) => Ok(written),
                 Err(error) => Err(error),
@@ -253,7 +266,7 @@ impl Call {
         }
         let action = action.to_owned();
         let command = Command::Issue(Box::new(Issue::Permission { action, resource }));
-        let written = self.execute(command).await?.map_err(|refusal| Error::for_grpc(&refusal))?;
+        let written = self.execute(command).await?.map_err(|refusal| self.refused(&refusal))?;
         let (Reply::Issued(authority), _) = written else {
             return Err(Error::internal("the node did not record the credential's issue"));
         };
@@ -267,6 +280,14 @@ impl Call {
             Requester::Own => {
                 Err(Error::unauthenticated("this call must be signed with an access key"))
             }
+        }
+    }
+
+    /// Converts the node's refusal. A replica names a writer's address for the call's protocol.
+    pub(super) fn refused(&self, refusal: &Refusal) -> Error {
+        match (self.protocol, &self.requester) {
+            (Protocol::Http, Requester::Caller(_, request)) => Error::for_http(refusal, request),
+            (Protocol::Grpc, _) | (_, Requester::Own) => Error::for_grpc(refusal),
         }
     }
 
@@ -308,6 +329,16 @@ struct Begun {
     recording: Option<Recording>,
 }
 
+impl Protocol {
+    /// Returns the name in audit records.
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Grpc => "gRPC",
+            Self::Http => "HTTP",
+        }
+    }
+}
+
 impl Permission {
     fn action(&self) -> Option<&str> {
         match self {
@@ -337,7 +368,7 @@ impl Guard {
     pub(crate) fn check_writer(&self) -> Result<(), Error> {
         match self.cluster.local.role {
             Role::Writer => Ok(()),
-            Role::Replica => Err(Error::precondition("only a writer answers this call")),
+            Role::Replica => Err(Error::not_a_writer("only a writer answers this call")),
         }
     }
 

@@ -3,6 +3,8 @@
 //! **Invariants.** A caller sees only its own account's conflicts. A watch is authorized again for
 //! every event, and a slow watcher learns how many events it missed.
 
+pub(crate) mod messages;
+
 use identity::{
     Command, ConflictEvent, ConflictId, Listing, Page,
     merge::conflict::{Choice, Conflict, Resolve},

@@ -82,6 +82,13 @@ impl Error {
         Self { kind: Kind::Precondition, ..Self::invalid(cause) }
     }
 
+    /// A read replica's refusal. Clients take its code as the sign to call another node.
+    pub(crate) fn not_a_writer(cause: impl ToString) -> Self {
+        // The status is 400, because a retry at this node would be refused again.
+        let api = ApiError { code: "NotAWriter", ..ApiError::invalid_input(cause.to_string()) };
+        Self { kind: Kind::Precondition, api }
+    }
+
     pub(crate) fn unavailable(cause: impl ToString) -> Self {
         ApiError::service_unavailable(cause.to_string()).into()
     }
@@ -112,8 +119,7 @@ impl Error {
             | Refusal::FeatureLevel => return Self::unavailable(message),
             Refusal::NotAWriter { writer } => {
                 message.extend(writer.iter().map(|writer| format!(": ask {}", address(writer))));
-                // The status is 400, because a retry at this node would be refused again.
-                ApiError { code: "NotAWriter", ..ApiError::invalid_input(message) }
+                return Self::not_a_writer(message);
             }
             Refusal::TooLarge => ApiError::limit_exceeded(message),
             Refusal::NoAccount(_) => ApiError::no_such_entity(message),

@@ -1,4 +1,5 @@
-//! Runs actions of the AWS API for the console and for gRPC, which need the result as JSON.
+//! Runs actions of the AWS API for the console and for Writ's own operations, which need the
+//! result as JSON.
 
 use std::sync::Arc;
 
@@ -7,7 +8,6 @@ use aws_api::{
     protocol::{encode_form, form::Form, json::Format},
 };
 use identity::credentials::login_profile;
-use model::Credential;
 use serde_json::Value;
 
 use super::{
@@ -36,10 +36,6 @@ pub(crate) async fn run(
     parameters: Parameters<'_>,
 ) -> Result<Called, Error> {
     let (caller, context) = call.caller()?;
-    // Otherwise a leaked key could create a successor that outlives its revocation.
-    if matches!(caller.credential, Credential::ApiKey { .. }) {
-        return Err(Error::denied("an API key cannot manage API keys or instances"));
-    }
     let request = dispatch::Request {
         caller: Some(caller.clone()),
         context: context.clone(),
@@ -83,6 +79,11 @@ pub(crate) async fn check_password(call: Call, user: &str, password: &str) -> Re
     call.query(|node, ctx| login_profile::check_for_new_user(node.identity(), ctx, user, password))
         .await
         .map(drop)
+}
+
+/// Returns a text member of a result, or nothing if it is absent.
+pub(super) fn text(value: &Value) -> String {
+    value.as_str().unwrap_or_default().to_owned()
 }
 
 pub(super) fn form(

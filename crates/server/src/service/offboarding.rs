@@ -31,7 +31,8 @@ pub(crate) async fn set_status(
 ) -> Result<v1::OffboardingReply, Error> {
     call.guard.check_writer()?;
     let command = command(user_name(&request.user)?);
-    let (_, consistency_token) = DirectoryCalls { call, protocol: "gRPC" }.change(command).await?;
+    let protocol = call.protocol.name();
+    let (_, consistency_token) = DirectoryCalls { call, protocol }.change(command).await?;
     Ok(v1::OffboardingReply { consistency_token })
 }
 

@@ -63,10 +63,21 @@ pub(crate) async fn begin(call: Call, request: &v1::WaitRequest) -> Result<Begun
     Ok(Begun { guard: call.guard, token, wait, names, writes, deadline: Instant::now() + timeout })
 }
 
-/// Returns the order of two tokens; `None` if they are concurrent.
-pub(crate) async fn compare(call: Call, one: &str, other: &str) -> Result<Option<Ordering>, Error> {
+/// Returns the causal order of two tokens.
+pub(crate) async fn compare(
+    call: Call,
+    v1::CompareTokensRequest { one, other }: v1::CompareTokensRequest,
+) -> Result<v1::CompareTokensReply, Error> {
+    use v1::compare_tokens_reply::Order;
     call.authorize(&WAIT, "").await?;
-    call.guard.cluster.core.peek(|node| node.tokens().compare(one, other))?.map_err(Error::invalid)
+    let order = call.guard.cluster.core.peek(|node| node.tokens().compare(&one, &other))?;
+    let order = match order.map_err(Error::invalid)? {
+        Some(Ordering::Equal) => Order::Equal,
+        Some(Ordering::Less) => Order::Before,
+        Some(Ordering::Greater) => Order::After,
+        None => Order::Concurrent,
+    };
+    Ok(v1::CompareTokensReply { order: order.into() })
 }
 
 /// Returns each member's progress towards a consistency token, without waiting. The result is

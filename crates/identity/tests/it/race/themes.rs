@@ -176,6 +176,7 @@ const CREDENTIALS: Theme = Theme {
     ],
     calls: &[
         "CreateServiceSpecificCredential {user} writ",
+        "CreateServiceSpecificCredential {user} writ-operations",
         "CreateServiceSpecificCredential adm writ; new!PutUserPolicy {user} i allow:s3:*",
         "ResetServiceSpecificCredential adm key15",
         "ResetServiceSpecificCredential adm key15; new!AttachUserPolicy {user} P",

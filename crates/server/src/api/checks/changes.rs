@@ -11,11 +11,12 @@ use serde_json::{Value, json};
 use tracing::Instrument as _;
 use wire::v1::{ChangeBatch, ChangeEvent};
 
-use super::{refuse, reply};
 use crate::{
     api::{
         edge::{
-            callers::Callers, json_response::json_response, observation::Observation,
+            callers::Callers,
+            json_response::{error_body, json_error, json_response},
+            observation::Observation,
             request::tokens,
         },
         listener::{Client, StreamedBody},
@@ -50,7 +51,7 @@ pub(super) async fn handle(
     let observation = Observation::http(OP, &parts.headers);
     let answer = answer(callers, client, parts).instrument(observation.span()).await;
     observation.finish(callers.metrics(), answer.as_ref().map_or_else(|it| it.code, |_| "ok"));
-    let mut response = answer.unwrap_or_else(|error| refuse(&error));
+    let mut response = answer.unwrap_or_else(|error| json_error(&error));
     let headers = response.headers_mut();
     headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
     if let Some(allowed) = headers.get_mut(header::ALLOW) {
@@ -133,8 +134,13 @@ fn event_stream(
         Some(match watch.next(limit, KEEP_ALIVE_EVERY).await {
             Ok(batch) => (messages(&batch, &before), Some((watch, batch.cursor))),
             Err(error) => {
-                let body = reply::error(&error.into());
-                ([b"event: error\ndata: ", body.trim_ascii_end(), b"\n\n"].concat().into(), None)
+                let body = error_body(&error.into());
+                (
+                    [b"event: error\ndata: ", body.as_bytes().trim_ascii_end(), b"\n\n"]
+                        .concat()
+                        .into(),
+                    None,
+                )
             }
         })
     });

@@ -19,7 +19,7 @@ use self::request::Call;
 use super::{
     edge::{
         callers::Callers,
-        json_response::json_response,
+        json_response::{json_error, json_response},
         observation::Observation,
         plan_messages,
         request::{check_post, not_found, tokens},
@@ -60,14 +60,14 @@ impl ChecksHttp {
                 return Box::pin(changes::handle(&self.callers, &client, &parts)).await;
             }
             "/v1/openapi.json" => return json_response(200, OPENAPI),
-            _ => return refuse(&not_found("No such path: see /v1/openapi.json")),
+            _ => return json_error(&not_found("No such path: see /v1/openapi.json")),
         };
         let observation = Observation::http(op, &parts.headers);
         let answer =
             self.answer(&client, &parts, body, op, parse).instrument(observation.span()).await;
         let code = answer.as_ref().map_or_else(|error| error.code, |_| "ok");
         observation.finish(self.callers.metrics(), code);
-        answer.map_or_else(|error| refuse(&error), |body| json_response(200, body))
+        answer.map_or_else(|error| json_error(&error), |body| json_response(200, body))
     }
 
     async fn answer(
@@ -101,8 +101,4 @@ impl ChecksHttp {
             }
         })
     }
-}
-
-pub(super) fn refuse(error: &ApiError) -> Response<Full<Bytes>> {
-    json_response(error.status, reply::error(error))
 }

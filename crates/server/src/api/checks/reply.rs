@@ -1,6 +1,5 @@
 //! Writes the replies of the JSON API. The field names follow the gRPC messages.
 
-use aws_api::ApiError;
 use serde::Serialize;
 use serde_json::{Value, json};
 use wire::v1;
@@ -57,10 +56,6 @@ pub(super) fn wait(outcome: &v1::WaitOutcome) -> Vec<u8> {
         "not_in_effect": fates,
     });
     encode(&reply)
-}
-
-pub(super) fn error(error: &ApiError) -> Vec<u8> {
-    encode(&json!({"error": {"code": error.code, "message": error.message}}))
 }
 
 impl Text {

@@ -2,7 +2,7 @@
 
 use identity::{
     PRINCIPALS_PER_PAGE_MAX, Page, WhoCan,
-    analysis::{FindingKind, Gaps, Share, Step},
+    analysis::{FindingKind, Gaps, Step},
     authz::question::Ownership,
     iam::{
         overview::{self, Order, Row, Standing},
@@ -17,8 +17,7 @@ use wire::v1;
 
 use super::views::{self, list};
 use crate::{
-    api::edge::check_messages,
-    authz::{check::Refusal, limits},
+    authz::{check::Refusal, limits, statement_messages},
     service::{Call, Error, access, error::Kind, grants, offboarding, overview as lists, waits},
 };
 
@@ -57,8 +56,15 @@ pub(super) async fn answer(
             list(&rivals, |(arn, id)| json!({ "arn": arn, "id": id.as_str() }))
         }
         Question::EffectiveAccess { id, search, skip, count } => {
-            limits::check_fields("", search, "", std::iter::empty()).map_err(Refusal::from)?;
-            effective(&access::effective(call, unique_id(id)?, search, (skip, count)).await?)
+            let request = v1::WhatCanRequest {
+                principal: unique_id(id)?.to_string(),
+                search: search.into(),
+                skip: skip.try_into().unwrap_or(u32::MAX),
+                max_items: count.try_into().unwrap_or(u32::MAX),
+                even_if_inactive: true,
+                ..Default::default()
+            };
+            effective(&access::questions::what_can(call, request).await?)
         }
         Question::WhoCan { action, resource, marker } => {
             limits::check_fields("", action, resource, std::iter::empty())
@@ -140,25 +146,23 @@ fn standing(Standing { in_conflict, is_quarantined, needs_id }: Standing) -> Val
     json!({ "in_conflict": in_conflict, "is_quarantined": is_quarantined, "needs_id": needs_id })
 }
 
-fn effective(access: &access::AccessRows) -> Value {
-    let rows = list(&access.rows, |(service, grant, share)| {
-        let share = match share {
-            Share::All => "all",
-            Share::Some => "some",
-            Share::Nothing => "nothing",
-            Share::Undecided => "undecided",
-        };
+fn effective(reply: &v1::WhatCanReply) -> Value {
+    let row = |service: &str, grant: &v1::AccessGrant| {
+        let share = grant.share().as_str_name().trim_start_matches("SHARE_").to_lowercase();
         json!({
             "service": service, "share": share,
             "actions": grant.actions, "not_action": grant.all_actions_but,
             "resources": grant.resources, "not_resource": grant.all_resources_but,
             "conditions": grant.condition_keys,
-            "statement": statement(&grant.statement),
-            "is_certain": grant.certain,
-            "denials": list(&grant.denials, statement),
+            "statement": grant.statement.as_ref().map(views::statement),
+            "is_certain": !grant.contested,
+            "denials": list(&grant.denials, views::statement),
         })
+    };
+    let rows = reply.services.iter().flat_map(|v1::ServiceAccess { service, grants }| {
+        grants.iter().map(|grant| row(service, grant))
     });
-    json!({ "rows": rows, "total": access.total, "can_act": access.can_act })
+    json!({ "rows": rows.collect::<Value>(), "total": reply.total, "can_act": !reply.inactive })
 }
 
 async fn progress(call: Call, token: &str, and_now: bool) -> Result<Value, Error> {
@@ -234,5 +238,5 @@ fn gaps(Gaps { undecided, is_cut_short, has_longer_paths }: &Gaps) -> Value {
 }
 
 fn statement(matched: &MatchedStatement) -> Value {
-    views::statement(&check_messages::statement(matched.clone()))
+    views::statement(&statement_messages::statement(matched.clone()))
 }

@@ -8,7 +8,7 @@ use identity::{
 use serde_json::{Value, json};
 use wire::v1;
 
-use crate::api::edge::differences;
+use crate::service::access::differences;
 
 /// The silence after which the console shows a node as unreachable.
 const SILENT_AFTER_MS: u64 = 5_000;

@@ -26,7 +26,7 @@ use crate::{
     authz::check::{Refusal, Requester},
     observability::metrics::Metrics,
     runtime::random,
-    service::{Call, call::Guard, dispatch::REACH_WITHIN},
+    service::{Call, call::Guard, dispatch::REACH_WITHIN, operations::Row},
 };
 
 /// Unauthenticated requests of one address that may wait for a consistency token.
@@ -177,6 +177,25 @@ impl Callers {
             Ok(caller) => Ok(Requester::Caller(Box::new(caller), context)),
             Err(error) => Err(if is_token_refused { error } else { unauthorized(error) }),
         }
+    }
+
+    /// Refuses an API key that the operation does not accept, and records that like a wrong key.
+    pub(crate) async fn check_key(
+        &self,
+        row: &Row,
+        requester: &Requester,
+        parts: &Parts,
+        action: Action<'_>,
+    ) -> Result<(), ApiError> {
+        let (Requester::Caller(caller, context), Some(key)) =
+            (requester, bearer_key(&parts.headers))
+        else {
+            return Ok(());
+        };
+        let Err(error) = row.admit(&self.guard, caller) else { return Ok(()) };
+        let (error, attempt) = (error.api, Attempt { action, context, request_id: None });
+        self.record_refusal(Credential::ApiKey(key).claim(), attempt, &error).await;
+        Err(unauthorized(error))
     }
 
     /// Starts a call that is not a check, and counts it against the requester's rate limit.

@@ -2,13 +2,13 @@
 
 use aws_api::sigv4::ClientRequest;
 use model::Secret;
-use policy::{Effect, MatchedStatement, SourceLabel, Verdict};
 use wire::v1;
 
 use super::explanation;
 use crate::authz::{
     check::{Answer, Check, Decided, Detail, Refusal, Subject},
     limits::{self, BadField},
+    statement_messages::{statement, verdict},
 };
 
 /// Converts the checks of one call with `convert`. An error names the invalid check.
@@ -124,33 +124,4 @@ pub(crate) fn reply(check: &Check, answer: Answer) -> v1::CheckReply {
     };
     reply.statements = statements.into_iter().map(statement).collect();
     reply
-}
-
-pub(crate) fn verdict(verdict: Verdict) -> v1::Verdict {
-    match verdict {
-        Verdict::Allow => v1::Verdict::Allow,
-        Verdict::ExplicitDeny { .. } => v1::Verdict::ExplicitDeny,
-        Verdict::ImplicitDeny { .. } => v1::Verdict::ImplicitDeny,
-    }
-}
-
-pub(crate) fn policy_name(label: SourceLabel) -> String {
-    match label {
-        SourceLabel::Managed { arn } => arn,
-        SourceLabel::Inline { owner_arn, name } => format!("{owner_arn}/inline/{name}"),
-        SourceLabel::Session => "session".to_owned(),
-        SourceLabel::Trust => "trust".to_owned(),
-        SourceLabel::Resource => "resource".to_owned(),
-        SourceLabel::Input { name } => name,
-    }
-}
-
-pub(crate) fn statement(statement: MatchedStatement) -> v1::Statement {
-    let MatchedStatement { label, sid, index, effect } = statement;
-    v1::Statement {
-        policy: policy_name(label),
-        sid: sid.unwrap_or_default(),
-        index: u32::try_from(index).unwrap_or(u32::MAX),
-        allows: effect == Effect::Allow,
-    }
 }

@@ -7,8 +7,8 @@ use policy::{
 };
 use wire::v1;
 
-use super::check_messages::{policy_name, statement};
 use crate::authz::check::Check;
+use crate::authz::statement_messages::{policy_name, statement};
 
 /// The message of an explanation, without the decision's statements.
 pub(super) fn message(

@@ -1,5 +1,6 @@
 //! HTTP responses with a JSON body.
 
+use aws_api::ApiError;
 use bytes::Bytes;
 use http::{HeaderValue, Response, StatusCode, header};
 use http_body_util::Full;
@@ -19,4 +20,13 @@ pub(crate) fn json_response(status: u16, body: impl Into<Bytes>) -> Response<Ful
         response.headers_mut().insert(name, HeaderValue::from_static(value));
     }
     response
+}
+
+/// Returns the refusal of a request under `/v1/`.
+pub(crate) fn json_error(error: &ApiError) -> Response<Full<Bytes>> {
+    json_response(error.status, error_body(error))
+}
+
+pub(crate) fn error_body(error: &ApiError) -> String {
+    serde_json::json!({"error": {"code": error.code, "message": error.message}}).to_string()
 }

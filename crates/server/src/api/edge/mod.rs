@@ -5,7 +5,6 @@
 
 pub(crate) mod callers;
 pub(crate) mod check_messages;
-pub(crate) mod differences;
 mod explanation;
 pub(crate) mod forwarded;
 pub(crate) mod json_response;

@@ -42,6 +42,12 @@ impl Observation {
         Self::start("http", op, if_exported(span)).continuing(headers)
     }
 
+    /// For the operations under `/v1/` that are not checks.
+    pub(crate) fn operation(op: &'static str, headers: &HeaderMap) -> Self {
+        let span = info_span!(target: "server::api::operations", "http", op, code = Empty);
+        Self::start("http", op, span).continuing(headers)
+    }
+
     pub(crate) fn scim(op: &'static str, headers: &HeaderMap) -> Self {
         let span = info_span!(target: "server::api::scim", "scim", op, code = Empty);
         Self::start("scim", op, span).continuing(headers)

@@ -153,17 +153,6 @@ async fn replies(
     Ok(checks.iter().zip(value).map(reply).collect())
 }
 
-/// Applies the limits of a check to a question of the `Access` service.
-pub(super) fn question_limits(
-    principal: &str,
-    action: &str,
-    resource: &str,
-    context: &[v1::ContextEntry],
-) -> Result<(), Refusal> {
-    let context = context.iter().map(|entry| (&entry.key, &entry.values));
-    Ok(limits::check_fields(principal, action, resource, context)?)
-}
-
 impl From<Refusal> for Status {
     fn from(refusal: Refusal) -> Self {
         status(refusal)

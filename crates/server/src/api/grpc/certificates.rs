@@ -1,4 +1,4 @@
-//! `Certificates` and `Renewal`: CA rotation for operators, and certificate renewal for nodes.
+//! `Renewal`: certificate renewal for nodes.
 //!
 //! **Invariants.** `Renew` needs no client certificate, so its message is small and has a deadline.
 //! Its reply is useless without the member's private key.
@@ -7,15 +7,12 @@ use std::{sync::Arc, time::Duration};
 
 use rpc::{
     peer,
-    v1::{
-        certificates_server::{Certificates, CertificatesServer},
-        renewal_server::{Renewal, RenewalServer},
-    },
+    v1::renewal_server::{Renewal, RenewalServer},
 };
 use tonic::{Request, Status};
 use wire::v1;
 
-use super::{Guard, Reply, counted, in_time::InTime, serve, status};
+use super::{Guard, Reply, counted, in_time::InTime, status};
 use crate::{
     cluster::certificates::{issue, rotation},
     crypto::kek::Keks,
@@ -34,40 +31,9 @@ pub(super) struct Service {
 }
 
 impl Service {
-    pub(super) fn for_operators(&self) -> CertificatesServer<Self> {
-        CertificatesServer::new(self.clone()).max_decoding_message_size(MESSAGE_BYTES_MAX)
-    }
-
     pub(super) fn for_nodes(&self) -> InTime<RenewalServer<Self>> {
         let server = RenewalServer::new(self.clone()).max_decoding_message_size(MESSAGE_BYTES_MAX);
         InTime::new(server, MESSAGE_WITHIN, AWAITED_MAX)
-    }
-}
-
-#[tonic::async_trait]
-impl Certificates for Service {
-    async fn get_certificate_status(
-        &self,
-        request: Request<v1::GetCertificateStatusRequest>,
-    ) -> Reply<v1::CertificateStatus> {
-        serve(&self.guard, "GetCertificateStatus", request, |call, _| {
-            certificates::status(call, self.kek.as_deref())
-        })
-        .await
-    }
-
-    async fn rotate_ca(&self, request: Request<v1::RotateCaRequest>) -> Reply<v1::RotateCaReply> {
-        serve(&self.guard, "RotateCa", request, |call, message| {
-            certificates::rotate(call, self.kek.clone(), message.delay_ms)
-        })
-        .await
-    }
-
-    async fn retire_ca(&self, request: Request<v1::RetireCaRequest>) -> Reply<v1::RetireCaReply> {
-        serve(&self.guard, "RetireCa", request, |call, message| {
-            certificates::retire(call, self.kek.clone(), message)
-        })
-        .await
     }
 }
 

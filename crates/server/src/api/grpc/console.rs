@@ -1,4 +1,4 @@
-//! `Console`: root links, and the browser requests that read replicas forward.
+//! `Console`: the browser requests that read replicas forward.
 //!
 //! **Invariants.** A forwarded request carries no identity: this writer checks its cookie as for
 //! any browser.
@@ -8,31 +8,17 @@ use std::sync::Arc;
 use tonic::{Request, Status};
 use wire::v1;
 
-use super::{Guard, Reply, counted, peer::key_limit, serve};
-use crate::{
-    api::edge::forwarded::ForwardedHandler, config::SigningKeySettings, service::admin::accounts,
-};
+use super::{Guard, Reply, counted, peer::key_limit};
+use crate::{api::edge::forwarded::ForwardedHandler, config::SigningKeySettings};
 
 pub(super) struct ConsoleCalls {
     pub(super) guard: Arc<Guard>,
     pub(super) console: Arc<dyn ForwardedHandler>,
-    /// The origin for links to the console.
-    pub(super) origin: String,
     pub(super) signing_keys: SigningKeySettings,
 }
 
 #[tonic::async_trait]
 impl rpc::v1::console_server::Console for ConsoleCalls {
-    async fn create_root_link(
-        &self,
-        request: Request<v1::CreateRootLinkRequest>,
-    ) -> Reply<v1::CreateRootLinkReply> {
-        serve(&self.guard, "CreateRootLink", request, |call, message| {
-            accounts::create_root_link(call, self.origin.clone(), message)
-        })
-        .await
-    }
-
     async fn forward(&self, request: Request<v1::ConsoleRequest>) -> Reply<v1::ConsoleResponse> {
         counted(&self.guard, "Forward", async {
             // A forwarding replica sees passwords and cookies, and states the client's address.

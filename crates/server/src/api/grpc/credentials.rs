@@ -1,14 +1,18 @@
-//! Connects the gRPC listener's verification layer to the record, span and metric of a refusal.
+//! Connects the gRPC listener's verification layer to the table of operations, and to the record,
+//! span and metric of a refusal.
 
 use std::net::IpAddr;
 
 use aws_api::{ApiError, sigv4::SignedRequest};
 use http::{Request, header::AUTHORIZATION};
 use identity::Caller;
-use rpc::sigv4::{Credentials, bearer_key};
+use rpc::sigv4::{Credentials, Method, bearer_key};
 use tonic::{Code, Status};
 
-use super::code_name;
+use super::{
+    code_name,
+    operations::{names, row_at},
+};
 use crate::{
     api::edge::{
         callers::{Attempt, Callers, Credential},
@@ -16,15 +20,36 @@ use crate::{
         request::context,
     },
     audit::record::{Action, Actor},
-    service::call::WRIT,
+    service::{
+        call::WRIT,
+        operations::{OPERATIONS, Serve},
+    },
 };
 
+const ENVOY_SERVICE: &str = "/envoy.service.auth.v3.Authorization/";
 /// The longest method name that a record repeats. The client chooses the name.
 const METHOD_BYTES_MAX: usize = 64;
 
 impl Credentials for Callers {
     /// The caller, and the region of its signature.
     type Caller = (Caller, String);
+
+    fn method(&self, path: &str) -> Method {
+        if let Some(row) = row_at(path) {
+            return if matches!(row.serve, Serve::Check) { Method::Check } else { Method::Call };
+        }
+        // A later release's method gets `UNIMPLEMENTED` once its signature is verified.
+        let is_of_clients = |(service, _)| OPERATIONS.iter().any(|row| row.service == service);
+        match names(path) {
+            Some(names) if is_of_clients(names) => Method::SignedCall,
+            _ if path.starts_with(ENVOY_SERVICE) => Method::GatewayCheck,
+            _ => Method::OfNodes,
+        }
+    }
+
+    fn admit_key(&self, (caller, _): &Self::Caller, path: &str) -> Result<(), Status> {
+        Ok(row_at(path).map_or(Ok(()), |row| row.admit(&self.guard, caller))?)
+    }
 
     fn admit_address(&self, address: IpAddr) -> Result<(), Status> {
         self.authenticator.admit_address(address)

@@ -1,54 +1,28 @@
-//! The services `Membership`, for operators, and `Member`, for nodes.
+//! The service `Member`, for nodes.
 
 use std::sync::Arc;
 
 use crdt::NodeId;
 use node::Role;
-use rpc::v1::{member_server::Member, membership_server::Membership};
+use rpc::v1::member_server::Member;
 use store::StoreHandle;
 use tonic::{Request, Status};
 use wire::v1;
 
-use super::{Guard, Reply, counted, peer::member, serve, status};
+use super::{Guard, Reply, counted, peer::member, status};
 use crate::{
     cluster::membership::{
         departure, location,
         unshared::{LISTED_BYTES_MAX, LISTED_MAX},
     },
     engine::starts,
-    service::admin::{profile, unshared},
 };
 
-#[derive(Clone)]
 pub(crate) struct MembershipCalls {
     pub(crate) guard: Arc<Guard>,
     pub(crate) store: StoreHandle,
     /// This node's advertised address.
     pub(crate) grpc_address: String,
-}
-
-#[tonic::async_trait]
-impl Membership for MembershipCalls {
-    async fn set_cluster_profile(
-        &self,
-        request: Request<v1::SetProfile>,
-    ) -> Reply<v1::SetClusterProfileReply> {
-        serve(&self.guard, "SetClusterProfile", request, profile::set).await
-    }
-
-    async fn resubmit_writes(
-        &self,
-        request: Request<v1::ResubmitWritesRequest>,
-    ) -> Reply<v1::ResubmitWritesReply> {
-        serve(&self.guard, "ResubmitWrites", request, unshared::resubmit).await
-    }
-
-    async fn list_unshared_writes(
-        &self,
-        request: Request<v1::ListUnsharedWritesRequest>,
-    ) -> Reply<v1::ListUnsharedWritesReply> {
-        serve(&self.guard, "ListUnsharedWrites", request, unshared::list).await
-    }
 }
 
 #[tonic::async_trait]

@@ -6,14 +6,11 @@ use rpc::{
     MESSAGE_BYTES_MAX,
     sigv4::VerifyLayer,
     v1::{
-        access_server::AccessServer, api_keys_server::ApiKeysServer,
-        authorization_server::AuthorizationServer, backup_server::BackupServer,
-        cluster_server::ClusterServer, compliance_server::ComplianceServer,
+        access_server::AccessServer, authorization_server::AuthorizationServer,
+        backup_server::BackupServer, compliance_server::ComplianceServer,
         conflicts_server::ConflictsServer, console_server::ConsoleServer,
-        instances_server::InstancesServer, member_server::MemberServer,
-        membership_server::MembershipServer, peer_server::PeerServer,
-        propagation_server::PropagationServer, reads_server::ReadsServer,
-        replication_server::ReplicationServer, transfer_server::TransferServer,
+        member_server::MemberServer, peer_server::PeerServer,
+        propagation_server::PropagationServer, replication_server::ReplicationServer,
     },
 };
 use tokio::net::TcpListener;
@@ -24,9 +21,9 @@ use tonic::{
 };
 
 use super::{
-    AccessQuestions, Authorizations, Clusters, ConflictInbox, Joins, Peers, Propagations,
-    ReadCalls, backup::Backups, compliance::ComplianceCalls, console::ConsoleCalls,
-    ext_authz::ExtAuthz, iam_calls::IamCalls, listener,
+    AccessQuestions, Authorizations, ConflictInbox, Joins, Peers, Propagations, backup::Backups,
+    compliance::ComplianceCalls, console::ConsoleCalls, ext_authz::ExtAuthz, listener,
+    operations::Operations,
 };
 use crate::{
     api::{
@@ -38,10 +35,9 @@ use crate::{
     },
     authz::checks::Checks,
     cluster::{backup, discovery::Discovery, raft_peers, streams::Streams},
-    crypto::{kek::Keks, server_certificate::ServerCertificate},
     observability::metrics::Listener,
     runtime::shutdown::Stop,
-    service::dispatch::Dispatcher,
+    service::operations::Resources,
 };
 
 /// The time that calls get to finish at shutdown.
@@ -55,19 +51,14 @@ pub(crate) struct Router {
     pub(crate) peer: Peers,
     pub(crate) membership: super::membership::MembershipCalls,
     pub(crate) callers: Arc<Callers>,
-    pub(crate) dispatcher: Arc<Dispatcher>,
+    pub(crate) resources: Arc<Resources>,
     pub(crate) checks: Arc<Checks>,
     pub(crate) proxies: Arc<dyn ProxyHandler>,
     pub(crate) trusted: Arc<Proxies>,
-    pub(crate) tls: Option<Arc<ServerCertificate>>,
     pub(crate) discovery: Option<Arc<Discovery>>,
-    pub(crate) kek: Option<Arc<Keks>>,
     pub(crate) backups: Option<backup::Source>,
     pub(crate) console: Arc<dyn ForwardedHandler>,
-    /// The origin for links to the console.
-    pub(crate) console_origin: String,
     pub(crate) lookups: Arc<dyn ForwardedHandler>,
-    pub(crate) controls: wire::v1::NodeControls,
 }
 
 /// Serves until shutdown.
@@ -77,17 +68,19 @@ pub(crate) async fn serve(
     connections_max: usize,
     stop: Stop,
 ) -> Result<(), Error> {
-    let Router { peer, callers, dispatcher, checks, proxies, tls, discovery, kek, .. } = router;
-    let Router { backups, console, console_origin: origin, lookups, controls, trusted, .. } =
-        router;
+    let Router { peer, callers, resources, checks, proxies, discovery, .. } = router;
+    let Router { backups, console, lookups, trusted, membership, .. } = router;
+    let kek = resources.keks.clone();
     let cluster = &callers.guard.cluster;
     let peers = raft_peers(cluster);
     let own = || Arc::clone(&callers.guard);
-    let access = AccessQuestions::new(own()).with_ownership(checks.configured_ownership());
-    let iam = IamCalls { guard: own(), dispatcher: dispatcher.clone() };
-    let compliance = ComplianceCalls { guard: own(), controls };
-    let console =
-        ConsoleCalls { guard: own(), console, origin, signing_keys: peer.settings.clone() };
+    let compliance = ComplianceCalls { guard: own(), controls: resources.controls.clone() };
+    let console = ConsoleCalls { guard: own(), console, signing_keys: peer.settings.clone() };
+    let guard = own();
+    let operations = tower::layer::layer_fn(move |others| {
+        let (guard, resources) = (guard.clone(), resources.clone());
+        Operations { guard, resources, others }
+    });
     let replication = ReplicationServer::new(Streams::new(Arc::clone(cluster), stop.clone()))
         .max_decoding_message_size(MESSAGE_BYTES_MAX)
         .max_encoding_message_size(MESSAGE_BYTES_MAX);
@@ -100,38 +93,28 @@ pub(crate) async fn serve(
         .layer(crate::observability::traces::grpc_layer())
         .layer(InterceptorLayer::new(move |call| super::forwarded::find_client(&trusted, call)))
         .layer(VerifyLayer::new(callers.clone()))
+        .layer(operations)
         .add_service(known(cluster.control.service(peers)))
         .add_service(known(replication))
-        .add_service(known(ApiKeysServer::new(iam.clone())))
-        .add_service(known(InstancesServer::new(iam.clone())))
-        .add_service(known(super::keys::server(own(), kek.clone())))
-        .add_service(known(super::grants::server(own())))
-        .add_service(known(super::offboarding::server(own())))
-        .add_service(known(super::catalog::server(own())))
         .add_service(known(super::changes::server(own())))
         .add_service(health.max_decoding_message_size(PUBLIC_BYTES_MAX))
         .add_service(current.max_decoding_message_size(PUBLIC_BYTES_MAX))
         .add_service(older.max_decoding_message_size(PUBLIC_BYTES_MAX))
-        .add_service(known(certificates.for_operators()))
         .add_service(certificates.for_nodes())
         .add_service(Joins::server(own(), kek, discovery.clone()))
         .add_service(super::discovery::server(discovery))
         .add_service(known(super::plans::server(own(), checks.clone())))
         .add_service(known(AuthorizationServer::new(Authorizations::new(own(), checks))))
         .add_service(known(ExtAuthz { guard: own(), proxies }))
-        .add_service(known(AccessServer::new(access)))
+        .add_service(known(AccessServer::new(AccessQuestions::new(own()))))
         .add_service(known(PropagationServer::new(Propagations::new(own()))))
-        .add_service(known(ClusterServer::new(Clusters::new(own(), tls))))
-        .add_service(known(TransferServer::new(iam)))
         .add_service(known(BackupServer::new(Backups { guard: own(), source: backups })))
         .add_service(known(super::audit_trail::server(own(), lookups, peer.settings.clone())))
-        .add_service(known(MemberServer::new(router.membership.clone())))
-        .add_service(known(MembershipServer::new(router.membership)))
+        .add_service(known(MemberServer::new(membership)))
         .add_service(known(PeerServer::new(peer)))
         .add_service(known(ComplianceServer::new(compliance)))
         .add_service(known(ConflictsServer::new(ConflictInbox::new(own()))))
-        .add_service(known(ConsoleServer::new(console)))
-        .add_service(known(ReadsServer::new(ReadCalls::new(own(), dispatcher))));
+        .add_service(known(ConsoleServer::new(console)));
     let open =
         cluster.core.metrics().connections.get_or_create_owned(&Listener { listener: "grpc" });
     let incoming = listener::admitted(listener, connections_max, cluster.tls().clone(), open);

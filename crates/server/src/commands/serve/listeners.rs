@@ -90,7 +90,8 @@ impl Listeners {
         let services =
             Services::start(tasks, started, federation, (config, self.host), limits, stop);
         let console = services.console(config, limits);
-        let router = services.grpc(config, console.clone(), self.transport.certificate.clone());
+        let resources = services.resources(config, &console, self.transport.certificate.clone());
+        let router = services.grpc(config, console.clone(), resources.clone());
         let grpc = router::serve(self.grpc, router, self.budget.grpc, stop.clone());
         tasks.spawn("gRPC listener", async { grpc.await.map_err(ServerError::Grpc) });
 
@@ -99,7 +100,7 @@ impl Listeners {
         }
         let connections = &services.started.metrics.connections;
         let open = |listener| connections.get_or_create_owned(&Listener { listener });
-        let routes = Arc::new(services.http(limits, console));
+        let routes = Arc::new(services.http(limits, console, resources));
         let (stopper, stop) = shutdown::pair();
         let unix = self.unix.map(|port| {
             let transport = Transport { certificate: None, proxies: Proxies::of(config) };

@@ -15,6 +15,7 @@ use crate::{
         grpc::{Peers, membership::MembershipCalls, router::Router},
         http::Routes,
         listener::{Limits, Proxies},
+        operations::OperationsHttp,
         scim::ScimHttp,
     },
     audit::{Audit, bucket::Bucket},
@@ -30,7 +31,9 @@ use crate::{
     crypto::{kek::Keks, server_certificate::ServerCertificate},
     observability::metrics::Metrics,
     runtime::{shutdown::Stop, supervisor::Supervisor},
-    service::{compliance::node_controls, dispatch::Dispatcher, sign_in::SignIn},
+    service::{
+        compliance::node_controls, dispatch::Dispatcher, operations::Resources, sign_in::SignIn,
+    },
     usage::{
         decision_log::{self, DecisionLog},
         key_uses::{self, KeyUses},
@@ -135,11 +138,28 @@ impl Services {
         Console::new(console, limits)
     }
 
+    /// `tls` is the certificate of the HTTP listener.
+    pub(super) fn resources(
+        &self,
+        config: &Config,
+        console: &Console,
+        tls: Option<Arc<ServerCertificate>>,
+    ) -> Arc<Resources> {
+        Arc::new(Resources {
+            dispatcher: self.dispatcher.clone(),
+            keks: self.started.kek.clone(),
+            tls,
+            ownership: self.checks.configured_ownership(),
+            controls: node_controls::configured(config),
+            console_origin: console.origin().to_owned(),
+        })
+    }
+
     pub(super) fn grpc(
         &self,
         config: &Config,
         console: Console,
-        tls: Option<Arc<ServerCertificate>>,
+        resources: Arc<Resources>,
     ) -> Router {
         let Started { cluster, kek, discovery, store, .. } = &self.started;
         let source = |kek| backup::Source { cluster: cluster.clone(), store: store.clone(), kek };
@@ -155,22 +175,23 @@ impl Services {
                 config.signing_keys.clone(),
             ),
             callers: self.callers.clone(),
-            dispatcher: self.dispatcher.clone(),
+            resources,
             checks: self.checks.clone(),
             proxies: self.proxies.clone(),
             trusted: Arc::new(Proxies::of(config)),
-            tls,
-            console_origin: console.origin().to_owned(),
             console: Arc::new(console),
             lookups: Arc::new(ForwardedLookups(self.callers.clone())),
-            controls: node_controls::configured(config),
             discovery: discovery.clone(),
             backups: kek.clone().map(source),
-            kek: kek.clone(),
         }
     }
 
-    pub(super) fn http(&self, limits: Limits, console: Console) -> Routes {
+    pub(super) fn http(
+        &self,
+        limits: Limits,
+        console: Console,
+        resources: Arc<Resources>,
+    ) -> Routes {
         let Self { callers, dispatcher, checks, .. } = self;
         let Started { cluster, audit, .. } = &self.started;
         let (core, authenticator) = (&cluster.core, &callers.authenticator);
@@ -184,6 +205,7 @@ impl Services {
                 limits,
             ),
             console,
+            operations: OperationsHttp { callers: callers.clone(), resources },
             scim: ScimHttp::new(callers.clone()),
             gateways: GatewaysHttp {
                 callers: callers.clone(),

@@ -61,7 +61,8 @@ pub(crate) async fn retire(
     kek: Option<Arc<Keks>>,
     request: v1::RetireCaRequest,
 ) -> Result<v1::RetireCaReply, Error> {
-    let parameters = json!({ "caFingerprint": request.ca_fingerprint, "force": request.force });
+    let fingerprint = format!("{:.128}", request.ca_fingerprint);
+    let parameters = json!({ "caFingerprint": fingerprint, "force": request.force });
     let operation = Operation::new(WRIT, "RetireCa", Permission::Cluster(ROTATE), parameters);
     call.change(operation, move |call| async move {
         writer_key(kek.as_deref())?;
@@ -93,7 +94,7 @@ pub(crate) async fn retire(
 /// Returns the key-encryption key, or refuses the call at a read replica.
 pub(crate) fn writer_key(kek: Option<&Keks>) -> Result<&Keks, Error> {
     kek.ok_or_else(|| {
-        Error::precondition("a read replica does not manage certificates: ask a writer")
+        Error::not_a_writer("a read replica does not manage certificates: ask a writer")
     })
 }
 

@@ -46,7 +46,7 @@ pub(crate) async fn rotate(
 }
 
 fn not_a_writer() -> Error {
-    Error::precondition("a read replica holds no keys: ask a writer")
+    Error::not_a_writer("a read replica holds no keys: ask a writer")
 }
 
 impl From<keys::Error> for Error {

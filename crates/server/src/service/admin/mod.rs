@@ -32,5 +32,5 @@ fn check_writer(cluster: &Cluster) -> Result<(), Error> {
     if cluster.local.role == Role::Writer {
         return Ok(());
     }
-    Err(Error::precondition("a read replica cannot change the cluster: ask a writer"))
+    Err(Error::not_a_writer("a read replica cannot change the cluster: ask a writer"))
 }

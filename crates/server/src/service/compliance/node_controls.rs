@@ -50,7 +50,7 @@ pub(crate) async fn list(
     call.authorize(&GET_STATUS, "").await?;
     let guard = &call.guard;
     if guard.cluster.local.role != Role::Writer {
-        return Err(Error::precondition("only a writer can ask the other nodes"));
+        return Err(Error::not_a_writer("only a writer can ask the other nodes"));
     }
     let members = guard.cluster.core.peek(|node| node.control().present().cloned().collect())?;
     Ok(v1::ListNodeControlsReply { members: ask_all(guard, configured, members).await })

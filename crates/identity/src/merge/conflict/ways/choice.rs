@@ -3,7 +3,7 @@
 use model::UniqueIdKind;
 
 use super::{CREATE_KEY, ConflictKind, Slot, Way, call};
-use crate::{Identity, iam::service_linked_role::is_linked, merge::creation};
+use crate::{Identity, credentials::api_key, iam::service_linked_role::is_linked, merge::creation};
 
 /// The way to have a value, `None` for a removal, in a slot.
 pub(in crate::merge::conflict) fn way(
@@ -57,9 +57,22 @@ pub(in crate::merge::conflict) fn way(
     };
     let rights = value.and_then(|_| of_creation(identity, slot)).or(rights);
     if let Some(actions) = rights {
+        if api_key::is_operations_record(&slot.key(), value) {
+            return Some(Way::Rights(of_operations_key(actions)));
+        }
         return Some(Way::Rights(actions));
     }
     call(identity, slot, value).map(|command| Way::Call(Box::new(command)))
+}
+
+/// Adds the action that the secret of an API key for operations needs.
+fn of_operations_key(actions: &[&str]) -> &'static [&'static str] {
+    match actions {
+        ["iam:ResetServiceSpecificCredential"] => {
+            &["iam:ResetServiceSpecificCredential", CREATE_KEY]
+        }
+        _ => &["iam:CreateServiceSpecificCredential", CREATE_KEY],
+    }
 }
 
 /// Returns the actions that a caller needs to keep a doubted creation.

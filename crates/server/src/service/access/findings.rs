@@ -1,20 +1,18 @@
-//! `Access.ListFindings`: decodes the question, and streams the findings in parts.
+//! `Access.ListFindings`: decodes the question, and encodes the findings.
 
 use identity::analysis::{Finding, FindingKind, Findings, UNUSED_DAYS_MAX};
 use wire::v1;
 
-use super::{Events, gaps, step};
-use crate::service::{Call, Error, access};
+use super::questions::{gaps, step};
+use crate::service::{Call, Error};
 
 /// The default of `unused_days`.
 const UNUSED_DAYS: u32 = 90;
-/// The most findings in one reply, which keeps it below the clients' size limit.
-const FINDINGS_PER_REPLY_MAX: usize = 100;
 
-pub(super) async fn list(
+pub(crate) async fn list(
     call: Call,
     v1::ListFindingsRequest { kinds, unused_days, consistency_token }: v1::ListFindingsRequest,
-) -> Result<Events<v1::ListFindingsReply>, Error> {
+) -> Result<v1::ListFindingsReply, Error> {
     if unused_days > UNUSED_DAYS_MAX {
         return Err(Error::invalid(format!(
             "`unused_days` is over its limit of {UNUSED_DAYS_MAX}"
@@ -32,23 +30,13 @@ pub(super) async fn list(
     let kinds = FindingKind::ALL.into_iter().filter(is_wanted).collect();
     let days = if unused_days == 0 { UNUSED_DAYS } else { unused_days };
     let (Findings { found, principals, gaps: missing }, consistency_token) =
-        access::findings(call, kinds, days, &consistency_token).await?;
-    Ok(Events::spawn(|replies| async move {
-        for part in found.chunks(FINDINGS_PER_REPLY_MAX) {
-            let findings = part.iter().cloned().map(finding).collect();
-            if replies
-                .send(Ok(v1::ListFindingsReply { findings, ..Default::default() }))
-                .await
-                .is_err()
-            {
-                return;
-            }
-        }
-        let (gaps, principals) = (Some(gaps(missing)), principals.try_into().unwrap_or(u32::MAX));
-        let last =
-            v1::ListFindingsReply { findings: Vec::new(), gaps, principals, consistency_token };
-        drop(replies.send(Ok(last)).await);
-    }))
+        super::findings(call, kinds, days, &consistency_token).await?;
+    Ok(v1::ListFindingsReply {
+        findings: found.into_iter().map(finding).collect(),
+        gaps: Some(gaps(missing)),
+        principals: principals.try_into().unwrap_or(u32::MAX),
+        consistency_token,
+    })
 }
 
 fn finding(finding: Finding) -> v1::AccessFinding {

@@ -7,15 +7,11 @@ use identity::{
 };
 use wire::v1::{self, compare_access_request::Change, policy_owner, version_change::To};
 
-use super::{page, pairs, question_limits};
-use crate::{
-    api::edge::differences,
-    service::{
-        Call, Error,
-        access::{self, Comparison},
-        conflicts,
-    },
+use super::{
+    Comparison, differences,
+    questions::{check_limits, page, pairs},
 };
+use crate::service::{Call, Error, conflicts};
 
 /// The most policies that an owner gets or loses in one question.
 const POLICIES_MAX: usize = 100;
@@ -24,7 +20,7 @@ const DIFFERENCES: usize = 100;
 /// The longest name or ARN, in bytes.
 const NAME_BYTES_MAX: usize = 2_048;
 
-pub(super) async fn differences(
+pub(crate) async fn differences(
     call: Call,
     message: v1::CompareAccessRequest,
 ) -> Result<v1::CompareAccessReply, Error> {
@@ -36,7 +32,7 @@ pub(super) async fn differences(
         consistency_token,
         max_differences,
     } = message;
-    question_limits("", "", "", &context)?;
+    check_limits("", "", "", &context)?;
     let differences_max = match usize::try_from(max_differences) {
         Ok(0) => DIFFERENCES,
         Ok(max @ ..=EXAMPLES_MAX) => max,
@@ -53,7 +49,7 @@ pub(super) async fn differences(
         page: page(max_items, marker)?,
         differences_max,
     };
-    let (effects, consistency_token) = access::compare(call, question, &consistency_token).await?;
+    let (effects, consistency_token) = super::compare(call, question, &consistency_token).await?;
     let entries = |PrincipalEffect { principal, effect }: &PrincipalEffect| {
         let own = |one| v1::AccessDifference { principal: principal.to_string(), ..one };
         differences::of(effect).into_iter().map(own).collect::<Vec<_>>()

@@ -1,4 +1,4 @@
-//! Converts the effect of a change to protobuf messages, for gRPC and the console.
+//! Converts the effect of a change to protobuf messages, for `CompareAccess` and the console.
 //!
 //! **Invariants.** An undecided direction is an entry that changes the verdict, so a client that
 //! ignores the `undecided` field does not take it for "no change".
@@ -10,7 +10,7 @@ use policy::{
 };
 use wire::v1;
 
-use super::check_messages::{statement, verdict};
+use crate::authz::statement_messages::{statement, verdict};
 
 /// Returns the gains and then the losses, without their principal.
 pub(crate) fn of(Effect { gained, lost }: &Effect) -> Vec<v1::AccessDifference> {

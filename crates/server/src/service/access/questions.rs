@@ -1,0 +1,182 @@
+//! `Access.WhoCan` and `Access.WhatCan`: decodes the questions, and encodes their answers.
+
+use identity::{
+    Holder, PRINCIPALS_PER_PAGE_MAX, Page, WhoCan,
+    analysis::{EffectiveAccess, Gaps, Path, Share, Step},
+    authz::question::Ownership,
+};
+use policy::analysis::Analyzer;
+use wire::v1;
+
+use super::GET_ACCESS;
+use crate::{
+    authz::{
+        check::Refusal,
+        limits,
+        statement_messages::{statement, verdict},
+    },
+    service::{Call, Error, access, analysis, call::Permission},
+};
+
+/// The longest marker, in bytes.
+const MARKER_BYTES_MAX: usize = 128;
+
+pub(crate) async fn who_can(
+    call: Call,
+    message: v1::WhoCanRequest,
+    ownership: Ownership,
+) -> Result<v1::WhoCanReply, Error> {
+    let v1::WhoCanRequest {
+        action,
+        resource,
+        context,
+        max_items,
+        marker,
+        consistency_token: token,
+        with_paths,
+    } = message;
+    check_limits("", &action, &resource, &context)?;
+    let (context, page) = (pairs(context), page(max_items, marker)?);
+    let question = WhoCan { action, resource, context, page };
+    let (listing, paths, gaps, consistency_token) = if with_paths {
+        let (listing, paths, token) =
+            access::who_can_with_paths(&call, &question, ownership, &token).await?;
+        (listing, paths.found, Some(gaps(paths.gaps)), token)
+    } else {
+        let (listing, token) = access::who_can(&call, &question, ownership, &token).await?;
+        (listing, Vec::new(), None, token)
+    };
+    let path = |Path { principal, unique_id, steps }| v1::AccessPath {
+        principal: principal.to_string(),
+        unique_id: unique_id.to_string(),
+        steps: steps.into_iter().map(step).collect(),
+    };
+    let holder = |Holder { arn, unique_id, statements }| v1::AccessHolder {
+        principal: arn.to_string(),
+        unique_id: unique_id.to_string(),
+        statements: statements.into_iter().map(statement).collect(),
+    };
+    Ok(v1::WhoCanReply {
+        holders: listing.items.into_iter().map(holder).collect(),
+        paths: paths.into_iter().map(path).collect(),
+        gaps,
+        marker: listing.next.unwrap_or_default(),
+        consistency_token,
+    })
+}
+
+/// Lists a principal's `Allow`s, each with the exact share that the principal's limits leave.
+pub(crate) async fn what_can(
+    call: Call,
+    request: v1::WhatCanRequest,
+) -> Result<v1::WhatCanReply, Error> {
+    let v1::WhatCanRequest { principal, context, consistency_token, search, .. } = &request;
+    check_limits(principal, search, "", context)?;
+    call.authorize(&Permission::Account(GET_ACCESS), consistency_token).await?;
+    let read = call.query(|node, ctx| {
+        let (identity, accounts, given) =
+            (node.identity(), node.accounts(), pairs(context.clone()));
+        EffectiveAccess::named(identity, accounts, (ctx.caller.account, ctx.now), principal, &given)
+    });
+    let ((arn, access), consistency_token) = read.await?;
+    let reply = match access {
+        None => v1::WhatCanReply { root: true, ..Default::default() },
+        Some(access) if !access.can_act && !request.even_if_inactive => {
+            v1::WhatCanReply { inactive: true, ..Default::default() }
+        }
+        Some(access) => analysis::run(move |analyzer| rows(access, analyzer, &request)).await?,
+    };
+    Ok(v1::WhatCanReply { principal: arn.to_string(), consistency_token, ..reply })
+}
+
+fn rows(
+    mut access: EffectiveAccess,
+    analyzer: &Analyzer,
+    request: &v1::WhatCanRequest,
+) -> v1::WhatCanReply {
+    let all = access.rows(&request.search);
+    let total = all.len().try_into().unwrap_or(u32::MAX);
+    let count = if request.max_items == 0 { usize::MAX } else { request.max_items as usize };
+    let mut services: Vec<v1::ServiceAccess> = Vec::new();
+    for (service, row) in all.into_iter().skip(request.skip as usize).take(count) {
+        let share = access.plain_share(&service, &row);
+        let share = share.unwrap_or_else(|| access.share(analyzer, &row));
+        match services.last_mut().filter(|last| last.service == service) {
+            Some(last) => last.grants.push(grant(row, share)),
+            None => services.push(v1::ServiceAccess { service, grants: vec![grant(row, share)] }),
+        }
+    }
+    v1::WhatCanReply { services, total, inactive: !access.can_act, ..Default::default() }
+}
+
+pub(super) fn check_limits(
+    principal: &str,
+    action: &str,
+    resource: &str,
+    context: &[v1::ContextEntry],
+) -> Result<(), Refusal> {
+    let context = context.iter().map(|entry| (&entry.key, &entry.values));
+    Ok(limits::check_fields(principal, action, resource, context)?)
+}
+
+pub(super) fn step(
+    Step { principal, action, resource, conditions, statements }: Step,
+) -> v1::AccessStep {
+    let statements = statements.into_iter().map(statement).collect();
+    v1::AccessStep { principal, action, resource, conditions, statements }
+}
+
+pub(super) fn gaps(Gaps { undecided, is_cut_short, has_longer_paths }: Gaps) -> v1::SearchGaps {
+    let each = |(principal, cause)| v1::UndecidedPrincipal { principal, cause };
+    let undecided = undecided.into_iter().map(each).collect();
+    v1::SearchGaps { undecided, cut_short: is_cut_short, longer_paths: has_longer_paths }
+}
+
+pub(super) fn pairs(context: Vec<v1::ContextEntry>) -> Vec<(String, Vec<String>)> {
+    context.into_iter().map(|entry| (entry.key, entry.values)).collect()
+}
+
+pub(super) fn page(max_items: u32, marker: String) -> Result<Page, Error> {
+    if marker.len() > MARKER_BYTES_MAX {
+        return Err(Error::invalid(format!(
+            "`marker` is over its limit of {MARKER_BYTES_MAX} bytes"
+        )));
+    }
+    let max_items = match max_items {
+        0 => PRINCIPALS_PER_PAGE_MAX,
+        max => usize::try_from(max).unwrap_or(usize::MAX),
+    };
+    Ok(Page { marker: Some(marker).filter(|marker| !marker.is_empty()), max_items })
+}
+
+fn grant(grant: policy::Grant, share: Share) -> v1::AccessGrant {
+    let policy::Grant {
+        actions,
+        all_actions_but,
+        resources,
+        all_resources_but,
+        condition_keys,
+        statement: source,
+        certain,
+        verdict: sample,
+        denials,
+    } = grant;
+    v1::AccessGrant {
+        actions,
+        all_actions_but,
+        resources,
+        all_resources_but,
+        condition_keys,
+        statement: Some(statement(source)),
+        contested: !certain,
+        verdict: verdict(sample).into(),
+        share: match share {
+            Share::All => v1::Share::All,
+            Share::Some => v1::Share::Some,
+            Share::Nothing => v1::Share::Nothing,
+            Share::Undecided => v1::Share::Undecided,
+        }
+        .into(),
+        denials: denials.into_iter().map(statement).collect(),
+    }
+}

@@ -1,0 +1,103 @@
+//! Writ's own operations. Each has one row in [`table::OPERATIONS`], from which the gRPC methods,
+//! the routes under `/v1/`, `proto/openapi.json` and the reference page follow.
+//!
+//! **Invariants.** A listener calls [`Row::admit`] before it runs a row. No row that returns a
+//! credential or a backup accepts an API key, so a leaked key cannot outlive its revocation.
+//!
+//! **Must not know:** HTTP, gRPC.
+
+#[cfg(test)]
+mod reference;
+mod table;
+
+use std::sync::Arc;
+
+use futures_util::future::BoxFuture;
+use identity::{Caller, credentials::api_key};
+use model::Credential;
+use wire::{Message, v1};
+
+pub(crate) use self::table::OPERATIONS;
+use super::{Call, Error, call::Guard, dispatch::Dispatcher};
+use crate::crypto::{kek::Keks, server_certificate::ServerCertificate};
+
+/// The description of one operation.
+pub(crate) struct Row {
+    /// The gRPC service, without its package.
+    pub(crate) service: &'static str,
+    /// The gRPC method. It is also the metrics' `op`, and the end of the HTTP route.
+    pub(crate) name: &'static str,
+    pub(crate) accepts: Accepts,
+    pub(crate) serve: Serve,
+    #[cfg(test)]
+    description: reference::Description,
+}
+
+/// The bearer credentials that an operation accepts. Each also accepts a SigV4 signature.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Accepts {
+    AnyKey,
+    /// Only an API key that was created for operations.
+    OperationsKey,
+    NoKey,
+}
+
+/// The way in which the listeners serve an operation.
+#[derive(Clone, Copy)]
+pub(crate) enum Serve {
+    /// Both listeners call the function.
+    Unary(Function),
+    /// The HTTP listener calls the function. A gRPC handler streams the same reply in parts.
+    Parts(Function),
+    /// Each listener has a handler of its own. The limit on checks applies, not that on calls.
+    Check,
+    /// Each listener that serves the stream has a handler of its own.
+    Stream,
+}
+
+/// Takes an encoded request and returns the encoded reply, so that the listeners compile once.
+pub(crate) type Function =
+    for<'a> fn(Call, &'a [u8], &'a Resources) -> BoxFuture<'a, Result<Vec<u8>, Error>>;
+
+/// The parts of the node that only some operations need.
+pub(crate) struct Resources {
+    pub(crate) dispatcher: Arc<Dispatcher>,
+    /// `None` at a read replica.
+    pub(crate) keks: Option<Arc<Keks>>,
+    /// The certificate of the HTTP listener.
+    pub(crate) tls: Option<Arc<ServerCertificate>>,
+    pub(crate) ownership: identity::authz::question::Ownership,
+    pub(crate) controls: v1::NodeControls,
+    /// The origin for links to the console.
+    pub(crate) console_origin: String,
+}
+
+impl Row {
+    pub(crate) fn named(name: &str) -> Option<&'static Self> {
+        OPERATIONS.iter().find(|row| row.name == name)
+    }
+
+    /// Refuses an API key that this operation does not accept.
+    pub(crate) fn admit(&self, guard: &Guard, caller: &Caller) -> Result<(), Error> {
+        if !matches!(caller.credential, Credential::ApiKey { .. }) {
+            return Ok(());
+        }
+        let is_for_operations =
+            |node: &node::Node| api_key::is_for_operations(node.identity(), caller);
+        match self.accepts {
+            Accepts::AnyKey => Ok(()),
+            Accepts::OperationsKey if guard.cluster.core.peek(is_for_operations)? => Ok(()),
+            Accepts::OperationsKey => Err(Error::unauthenticated(
+                "this method does not accept an API key for checks: create one with \
+                 `writ api-key create --operations`",
+            )),
+            Accepts::NoKey => Err(Error::unauthenticated(
+                "this method does not accept an API key: sign the call with SigV4",
+            )),
+        }
+    }
+}
+
+fn decode<M: Message + Default>(bytes: &[u8]) -> Result<M, Error> {
+    M::decode(bytes).map_err(Error::invalid)
+}
