@@ -4,13 +4,11 @@
 //!
 //! **Must not know:** what a node does with it.
 
-use http::{Request, Response};
+pub(crate) use cli_common::admin::{Caller, caller};
 use rpc::v1::{
     cluster_client::ClusterClient, console_client::ConsoleClient,
     propagation_client::PropagationClient,
 };
-use tonic::body::Body;
-use tower::{ServiceExt as _, util::BoxCloneService};
 use wire::v1::{self, compare_tokens_reply::Order};
 
 use crate::{
@@ -20,39 +18,12 @@ use crate::{
     session::{Prefer, Session, request},
 };
 
-type BoxError = Box<dyn std::error::Error + Send + Sync>;
-pub(crate) type Caller = BoxCloneService<Request<Body>, Response<Body>, BoxError>;
-
 async fn client(
     admin: &Admin,
     environment: &Environment,
     rather_not: Option<u32>,
 ) -> Result<ClusterClient<Caller>, Error> {
     caller(admin, environment, rather_not).await.map(ClusterClient::new)
-}
-
-/// Connects to any writer. It chooses `rather_not` only if there is no other.
-pub(crate) async fn caller(
-    admin: &Admin,
-    environment: &Environment,
-    rather_not: Option<u32>,
-) -> Result<Caller, Error> {
-    let Admin { common, as_node } = admin;
-    let caller = match (as_node, &common.endpoint) {
-        (Some(directory), Some(endpoint)) => {
-            BoxCloneService::new(node::connect(directory, endpoint).await?.map_err(Into::into))
-        }
-        (Some(_), None) => return Err(Error::Usage("--as-node needs --endpoint".to_owned())),
-        (None, _) => {
-            let session = Session::new(environment)?;
-            let session = match rather_not {
-                Some(node) => session.without(node),
-                None => session,
-            };
-            BoxCloneService::new(session.connect_any(common, Prefer::Writers).await?)
-        }
-    };
-    Ok(caller)
 }
 
 pub(crate) async fn token(

@@ -11,7 +11,6 @@ mod access;
 mod admin;
 mod api_key;
 mod arguments;
-mod backup;
 mod catalog;
 mod certificates;
 mod check;
@@ -19,11 +18,8 @@ mod command;
 mod compliance;
 mod conflicts;
 pub mod context;
-mod credentials;
 mod doctor;
 mod duration;
-mod environment;
-mod exit;
 mod export;
 mod grant;
 mod http_client;
@@ -33,36 +29,30 @@ mod join_token;
 mod keys;
 mod login;
 mod lookup;
-mod node;
 mod offboarding;
-mod options;
 mod plan;
 mod policy;
 mod profile;
 mod removal;
 mod service;
-mod session;
 mod status;
 mod table;
-pub mod text_file;
-pub mod toml_file;
 mod wait;
 mod watch;
 
 use std::{io::Write, pin::Pin};
 
-pub use backup::request_backup;
-pub use command::Command;
-pub use credentials::Credentials;
-pub use environment::Environment;
-pub use exit::{Error, Exit};
-pub use import::Dump;
-pub use options::{Admin, Common};
-pub use plan::{PlanArguments, plan};
+pub use cli_common::{Admin, Common, Environment, Error, Exit};
+// Released paths of items that `cli-common` holds.
 #[doc(hidden)]
-pub use profile::default_profile;
-pub use session::CALL_WITHIN;
-pub use status::{Known, known};
+pub use cli_common::{
+    Credentials, Known, default_profile, known, request_backup, session::CALL_WITHIN, text_file,
+    toml_file,
+};
+use cli_common::{exit, node, options, session};
+pub use command::Command;
+pub use import::Dump;
+pub use plan::{PlanArguments, plan};
 
 /// Where a command writes.
 pub struct Output<'a> {

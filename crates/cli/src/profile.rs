@@ -12,7 +12,7 @@ use crate::{
     Admin, Environment, Exit, Output,
     admin::{self, Caller},
     arguments::parse_account,
-    duration,
+    default_profile, duration,
     exit::Error,
     options::Format,
     session::{CALL_WITHIN, request},
@@ -63,11 +63,6 @@ pub struct Terms {
     /// The accounts for which replicas get those keys. No value means all.
     #[arg(long, value_delimiter = ',', num_args = 0..=1, value_parser = parse_account)]
     accounts: Option<Vec<AccountId>>,
-}
-
-/// Returns the production profile's default terms. The lease is half of a default wait's timeout.
-pub fn default_profile() -> Profile {
-    Profile { lease_ms: 5000, regions: vec!["us-east-1".to_owned()], ..Profile::default() }
 }
 
 pub(crate) async fn run(

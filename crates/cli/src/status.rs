@@ -12,7 +12,7 @@ use wire::v1::{
 };
 
 use crate::{
-    Common, Environment, Exit, Output, arguments,
+    Environment, Exit, Output, arguments,
     exit::Error,
     options::Format,
     session::{Prefer, Session, request},
@@ -33,45 +33,6 @@ pub(crate) async fn run(
     };
     output.result(&text)?;
     Ok(Exit::Ok)
-}
-
-/// What a cluster has, as one node knows it.
-#[derive(Clone, Debug)]
-pub struct Known {
-    /// The cluster's id.
-    pub cluster_id: String,
-    /// The nodes that were removed.
-    pub removed: Vec<u32>,
-    /// What each member has on its disk.
-    pub durable: Vec<VersionVector>,
-}
-
-/// Asks a writer what the members have.
-///
-/// # Errors
-/// When none answers, or it refuses.
-pub async fn known(common: &Common, environment: &Environment) -> Result<Known, Error> {
-    let session = Session::new(environment)?;
-    let connection = session.connect_any(common, Prefer::Writers).await?;
-    let reply = ClusterClient::new(connection).get_status(request(GetStatusRequest {})).await;
-    Ok(known_of(reply.map_err(Error::Refused)?.into_inner()))
-}
-
-fn known_of(reply: GetStatusReply) -> Known {
-    let GetStatusReply { cluster_id, nodes, next_node, .. } = reply;
-    let entries = nodes.iter().filter_map(|status| status.entry.as_ref());
-    let listed: std::collections::BTreeSet<u32> = entries.map(|entry| entry.node).collect();
-    let pruned = (1..next_node).filter(|node| !listed.contains(node));
-    let (mut removed, mut durable) = (Vec::from_iter(pruned), Vec::new());
-    for status in nodes {
-        let entry = status.entry.unwrap_or_default();
-        if entry.state() == NodeState::Removed {
-            removed.push(entry.node);
-        } else {
-            durable.extend(status.durable);
-        }
-    }
-    Known { cluster_id, removed, durable }
 }
 
 const STALLED: &str = "warning: the control plane is stalled, so names stay unconfirmed and the \

@@ -34,7 +34,11 @@ const TABLE: &[(&str, May)] = &[
     ("agent", May::Use(&["https", "model"])),
     ("store", May::Use(&["wire"])),
     ("rpc", May::Use(&["aws-api", "crdt", "identity", "model", "node", "policy", "wire"])),
-    ("cli", May::Use(&["aws-api", "https", "identity", "model", "policy", "rpc", "wire"])),
+    ("cli-common", May::Use(&["https", "model", "rpc", "wire"])),
+    (
+        "cli",
+        May::Use(&["aws-api", "cli-common", "https", "identity", "model", "policy", "rpc", "wire"]),
+    ),
     (
         "sim",
         May::Use(&["crdt", "identity", "model", "node", "policy", "replication", "store", "wire"]),

@@ -5,16 +5,15 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-use serde_json::{Value, json};
-use wire::v1::{NodeState, Role};
-
-use super::{
+use cli_common::context::{
     Context, ContextCredentials, ContextNode, ca_certificates, parse_address,
     store::{Store, failed},
 };
+use serde_json::{Value, json};
+use wire::v1::{NodeState, Role};
+
 use crate::{
-    Common, Environment, Exit, Output,
-    credentials::Credentials,
+    Common, Credentials, Environment, Exit, Output,
     exit::Error,
     options::Format,
     session::{self, Prefer, Session},

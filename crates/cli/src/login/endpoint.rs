@@ -8,11 +8,11 @@ use aws_api::{
     protocol::encode_form,
     sigv4::{HttpRequest, Scope, SigningCredentials, sign},
 };
+use cli_common::logins::{Grant, SavedLogin, now, refused};
 use model::{Arn, Secret};
-use reqwest::{RequestBuilder, Url};
+use reqwest::RequestBuilder;
 use serde_json::Value;
 
-use super::{cache::Grant, now, refused};
 use crate::{Error, http_client};
 
 const REDEEM: &str = "/console/cli/token";
@@ -23,15 +23,13 @@ pub(super) struct Endpoint {
     client: reqwest::Client,
 }
 
-/// Returns a URL's origin. A path such as `/console/` or `/~all/` is dropped.
-pub(super) fn parse_url(text: &str) -> Result<String, &'static str> {
-    let url = Url::parse(text).ok().filter(|url| matches!(url.scheme(), "http" | "https"));
-    Ok(url.ok_or("expected a URL such as https://iam.example.com")?.origin().ascii_serialization())
-}
-
 impl Endpoint {
     pub(super) fn new(url: &str, ca_file: Option<&Path>) -> Result<Self, Error> {
         Ok(Self { url: url.to_owned(), client: http_client::for_url(url, ca_file)? })
+    }
+
+    pub(super) fn of(saved: &SavedLogin) -> Result<Self, Error> {
+        Self::new(&saved.url, saved.ca_file.as_deref())
     }
 
     /// Fails before the user signs in if the URL is wrong or its certificate is not trusted.

@@ -4,23 +4,18 @@
 //! `credential-process` prints a secret, and it never prompts.
 
 mod browser;
-mod cache;
 mod endpoint;
 
 use std::{path::PathBuf, time::Duration};
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use clap::Args;
-use model::{Arn, Timestamp};
+use cli_common::logins::{Cache, SavedLogin, parse_url, refused};
+use model::Arn;
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
-pub(crate) use self::cache::credentials_for;
-use self::{
-    browser::Callback,
-    cache::{Cache, SavedLogin},
-    endpoint::{Endpoint, parse_url},
-};
+use self::{browser::Callback, endpoint::Endpoint};
 use crate::{Environment, Error, Exit, Output, context::store::failed, duration};
 
 /// `writ login`.
@@ -109,12 +104,12 @@ pub(crate) async fn logout(
     output: &mut Output<'_>,
 ) -> Result<Exit, Error> {
     let cache = Cache::new(environment)?;
-    let Some(saved) = cache.select(&cluster, environment)? else {
+    let Some(saved) = cache.select(cluster.url.as_deref(), environment)? else {
         output.result("not signed in\n")?;
         return Ok(Exit::Ok);
     };
     cache.remove(&saved.url)?;
-    let revoked = async { saved.endpoint()?.revoke(&saved.grant).await };
+    let revoked = async { Endpoint::of(&saved)?.revoke(&saved.grant).await };
     if !saved.has_expired()
         && let Err(error) = revoked.await
     {
@@ -134,10 +129,10 @@ pub(crate) async fn credential_process(
     environment: &Environment,
     output: &mut Output<'_>,
 ) -> Result<Exit, Error> {
-    let saved = Cache::new(environment)?.select(&cluster, environment)?;
+    let saved = Cache::new(environment)?.select(cluster.url.as_deref(), environment)?;
     let saved = saved.ok_or_else(|| refused("not signed in: run `writ login`"))?.unexpired()?;
     let grant = match role {
-        Some(role) => saved.endpoint()?.assume_role(&saved.grant, &role).await?,
+        Some(role) => Endpoint::of(&saved)?.assume_role(&saved.grant, &role).await?,
         None => saved.grant,
     };
     let document = json!({
@@ -188,12 +183,4 @@ fn random_token() -> Result<String, Error> {
 fn parse_role(text: &str) -> Result<Arn, &'static str> {
     let arn = text.parse().ok().filter(|arn: &Arn| arn.resource().starts_with("role/"));
     arn.ok_or("expected arn:aws:iam::ACCOUNT:role/NAME")
-}
-
-fn now() -> Timestamp {
-    Timestamp::from_secs(std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs())
-}
-
-fn refused(message: impl Into<String>) -> Error {
-    Error::Refused(tonic::Status::unauthenticated(message))
 }

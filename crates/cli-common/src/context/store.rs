@@ -14,12 +14,14 @@ use crate::{Environment, exit::Error, text_file};
 
 const NAME_CHARS_MAX: usize = 64;
 
-pub(crate) struct Store {
+/// The directory of the named contexts.
+pub struct Store {
     directory: PathBuf,
 }
 
 impl Store {
-    pub(crate) fn new(environment: &Environment) -> Result<Self, Error> {
+    /// Finds the directory through `XDG_CONFIG_HOME` or `HOME`.
+    pub fn new(environment: &Environment) -> Result<Self, Error> {
         let home = environment.get("HOME").map(|home| Path::new(home).join(".config"));
         let config = environment.get("XDG_CONFIG_HOME").map(PathBuf::from).or(home);
         let missing = || Error::Usage("named contexts need HOME or XDG_CONFIG_HOME".to_owned());
@@ -36,7 +38,7 @@ impl Store {
     }
 
     /// Returns the file for a valid name. The file may not exist.
-    pub(super) fn path(&self, name: &str) -> Result<PathBuf, Error> {
+    pub fn path(&self, name: &str) -> Result<PathBuf, Error> {
         let is_valid = name.len() <= NAME_CHARS_MAX
             && name.starts_with(|first: char| first.is_ascii_alphanumeric())
             && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
@@ -57,7 +59,8 @@ impl Store {
         Err(Error::Usage(format!("there is no context `{name}`; see `writ context list`")))
     }
 
-    pub(super) fn names(&self) -> Result<Vec<String>, Error> {
+    /// Returns the contexts' names, sorted.
+    pub fn names(&self) -> Result<Vec<String>, Error> {
         let directory = self.directory.join("contexts");
         let entries = match fs::read_dir(&directory) {
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
@@ -73,7 +76,8 @@ impl Store {
         Ok(names)
     }
 
-    pub(super) fn current(&self) -> Result<Option<String>, Error> {
+    /// Returns the current context's name.
+    pub fn current(&self) -> Result<Option<String>, Error> {
         let path = self.current_file();
         if !path.exists() {
             return Ok(None);
@@ -81,18 +85,21 @@ impl Store {
         Ok(Some(text_file::read(&path).map_err(failed("read", &path))?.trim().to_owned()))
     }
 
-    pub(super) fn set_current(&self, name: &str) -> Result<(), Error> {
+    /// Makes an existing context the current one.
+    pub fn set_current(&self, name: &str) -> Result<(), Error> {
         self.existing(name)?;
         let path = self.current_file();
         replace(&path, &format!("{name}\n")).map_err(failed("write", &path))
     }
 
-    pub(super) fn save(&self, name: &str, text: &str) -> Result<(), Error> {
+    /// Creates or replaces a context.
+    pub fn save(&self, name: &str, text: &str) -> Result<(), Error> {
         let path = self.path(name)?;
         replace(&path, text).map_err(failed("write", &path))
     }
 
-    pub(super) fn remove(&self, name: &str) -> Result<(), Error> {
+    /// Deletes a context. If it was the current one, no context is current afterwards.
+    pub fn remove(&self, name: &str) -> Result<(), Error> {
         let remove = |path: &Path| fs::remove_file(path).map_err(failed("remove", path));
         let is_current = self.current()?.as_deref() == Some(name);
         remove(&self.existing(name)?)?;
@@ -104,7 +111,8 @@ impl Store {
     }
 }
 
-pub(crate) fn replace(path: &Path, text: &str) -> io::Result<()> {
+/// Replaces a file atomically with one that only its owner can read.
+pub fn replace(path: &Path, text: &str) -> io::Result<()> {
     let directory = path.parent().ok_or(ErrorKind::InvalidInput)?;
     DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
     let mut file = tempfile::NamedTempFile::new_in(directory)?;
@@ -114,6 +122,7 @@ pub(crate) fn replace(path: &Path, text: &str) -> io::Result<()> {
     Ok(())
 }
 
-pub(crate) fn failed(verb: &str, path: &Path) -> impl FnOnce(io::Error) -> Error {
+/// Returns a function that adds the verb and the path to an I/O error.
+pub fn failed(verb: &str, path: &Path) -> impl FnOnce(io::Error) -> Error {
     move |error| Error::Usage(format!("cannot {verb} `{}`: {error}", path.display()))
 }

@@ -71,7 +71,7 @@ impl Error {
 }
 
 /// Whether another node, or the same one later, may answer.
-pub(crate) fn is_unavailable(status: &Status) -> bool {
+pub fn is_unavailable(status: &Status) -> bool {
     [Code::Unavailable, Code::DeadlineExceeded].contains(&status.code())
 }
 

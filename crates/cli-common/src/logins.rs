@@ -11,15 +11,11 @@ use std::{
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use model::{Secret, Timestamp};
+use reqwest::Url;
 use rustls::pki_types::{CertificateDer, pem::PemObject as _};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-use super::{
-    Cluster,
-    endpoint::{Endpoint, parse_url},
-    now, refused,
-};
 use crate::{
     Environment, Error,
     context::{
@@ -32,25 +28,34 @@ use crate::{
 
 /// Temporary credentials as a node issues them. It has no `Debug`, because it holds secrets.
 #[derive(Serialize, Deserialize)]
-pub(super) struct Grant {
-    pub(super) arn: String,
-    pub(super) access_key_id: String,
-    pub(super) secret_access_key: String,
-    pub(super) session_token: String,
+pub struct Grant {
+    /// The session's principal.
+    pub arn: String,
+    /// The temporary key's id.
+    pub access_key_id: String,
+    /// The temporary key's secret.
+    pub secret_access_key: String,
+    /// The session's token.
+    pub session_token: String,
     /// Seconds since 1970.
-    pub(super) expires: u32,
+    pub expires: u32,
     /// The cluster's CA certificate in base64. It only matches the login to a context.
-    pub(super) cluster_ca: String,
+    pub cluster_ca: String,
 }
 
+/// The content of one file.
 #[derive(Serialize, Deserialize)]
-pub(super) struct SavedLogin {
-    pub(super) url: String,
-    pub(super) ca_file: Option<PathBuf>,
-    pub(super) grant: Grant,
+pub struct SavedLogin {
+    /// The origin of the cluster's console.
+    pub url: String,
+    /// The file with the CAs of that URL, unless the system's CAs apply.
+    pub ca_file: Option<PathBuf>,
+    /// The credentials.
+    pub grant: Grant,
 }
 
-pub(super) struct Cache {
+/// The directory of the saved logins.
+pub struct Cache {
     directory: PathBuf,
 }
 
@@ -81,17 +86,20 @@ pub(crate) fn credentials_for(
 }
 
 impl Grant {
-    pub(super) fn expiry(&self) -> Timestamp {
+    /// Returns the time at which the credentials expire.
+    pub fn expiry(&self) -> Timestamp {
         Timestamp::from_secs(self.expires.into())
     }
 }
 
 impl SavedLogin {
-    pub(super) fn has_expired(&self) -> bool {
+    /// Compares the expiry with this machine's clock.
+    pub fn has_expired(&self) -> bool {
         self.grant.expiry() <= now()
     }
 
-    pub(super) fn unexpired(self) -> Result<Self, Error> {
+    /// Returns the login, or an error that asks for a new one.
+    pub fn unexpired(self) -> Result<Self, Error> {
         if self.has_expired() {
             return Err(refused(format!(
                 "the login has expired: run `writ login --url {}`",
@@ -100,26 +108,23 @@ impl SavedLogin {
         }
         Ok(self)
     }
-
-    pub(super) fn endpoint(&self) -> Result<Endpoint, Error> {
-        Endpoint::new(&self.url, self.ca_file.as_deref())
-    }
 }
 
 impl Cache {
-    pub(super) fn new(environment: &Environment) -> Result<Self, Error> {
+    /// Finds the directory through `XDG_CONFIG_HOME` or `HOME`.
+    pub fn new(environment: &Environment) -> Result<Self, Error> {
         let missing = |_| Error::Usage("a login needs HOME or XDG_CONFIG_HOME".to_owned());
         Ok(Self { directory: Store::new(environment).map_err(missing)?.logins() })
     }
 
     /// Finds the login of `--url`, else that of `AWS_ENDPOINT_URL`, else the only one. The variable
     /// may name another node or service, so it need not match.
-    pub(super) fn select(
+    pub fn select(
         &self,
-        cluster: &Cluster,
+        url: Option<&str>,
         environment: &Environment,
     ) -> Result<Option<SavedLogin>, Error> {
-        if let Some(url) = &cluster.url {
+        if let Some(url) = url {
             return self.read(url);
         }
         let url = environment.get("AWS_ENDPOINT_URL").and_then(|url| parse_url(url).ok());
@@ -129,7 +134,8 @@ impl Cache {
         }
     }
 
-    pub(super) fn only(&self) -> Result<Option<SavedLogin>, Error> {
+    /// Returns the only saved login. Several logins are an error.
+    pub fn only(&self) -> Result<Option<SavedLogin>, Error> {
         let mut all = self.all()?;
         if all.len() > 1 {
             let urls = all.iter().map(|saved| &*saved.url).collect::<Vec<_>>().join(", ");
@@ -138,17 +144,20 @@ impl Cache {
         Ok(all.pop())
     }
 
-    pub(super) fn read(&self, url: &str) -> Result<Option<SavedLogin>, Error> {
+    /// Returns the login of a URL.
+    pub fn read(&self, url: &str) -> Result<Option<SavedLogin>, Error> {
         read(&self.path(url))
     }
 
-    pub(super) fn save(&self, saved: &SavedLogin) -> Result<(), Error> {
+    /// Creates or replaces the login of its URL.
+    pub fn save(&self, saved: &SavedLogin) -> Result<(), Error> {
         let path = self.path(&saved.url);
         let text = serde_json::to_string_pretty(saved).map_err(std::io::Error::other);
         text.and_then(|text| replace(&path, &text)).map_err(failed("write", &path))
     }
 
-    pub(super) fn remove(&self, url: &str) -> Result<(), Error> {
+    /// Deletes the login of a URL.
+    pub fn remove(&self, url: &str) -> Result<(), Error> {
         let path = self.path(url);
         fs::remove_file(&path).map_err(failed("remove", &path))
     }
@@ -165,6 +174,22 @@ impl Cache {
     fn path(&self, url: &str) -> PathBuf {
         self.directory.join(format!("{:.32x}.json", Sha256::digest(url)))
     }
+}
+
+/// Returns a URL's origin. A path such as `/console/` or `/~all/` is dropped.
+pub fn parse_url(text: &str) -> Result<String, &'static str> {
+    let url = Url::parse(text).ok().filter(|url| matches!(url.scheme(), "http" | "https"));
+    Ok(url.ok_or("expected a URL such as https://iam.example.com")?.origin().ascii_serialization())
+}
+
+/// Returns the time, in whole seconds.
+pub fn now() -> Timestamp {
+    Timestamp::from_secs(std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs())
+}
+
+/// Returns the error for a login that is missing, expired or rejected.
+pub fn refused(message: impl Into<String>) -> Error {
+    Error::Refused(tonic::Status::unauthenticated(message))
 }
 
 /// Returns a CA's name. It holds the cluster's id, so it survives a rotation of the CA.

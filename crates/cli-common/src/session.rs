@@ -30,11 +30,11 @@ pub const CALL_WITHIN: Duration = Duration::from_secs(15);
 const ENDPOINT_DIALS: usize = 4;
 
 /// A connection whose calls are signed.
-pub(crate) type Connection = Signed<Channel>;
+pub type Connection = Signed<Channel>;
 
 /// Which nodes a command would rather ask.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Prefer {
+pub enum Prefer {
     /// Who accepts writes; replicas are not asked at all.
     Writers,
     /// Who serves checks from memory; writers if there is none.
@@ -42,7 +42,7 @@ pub(crate) enum Prefer {
 }
 
 /// The context and the credentials of this run.
-pub(crate) struct Session {
+pub struct Session {
     context: Context,
     credentials: Credentials,
     region: String,
@@ -50,11 +50,13 @@ pub(crate) struct Session {
 }
 
 impl Session {
-    pub(crate) fn new(environment: &Environment) -> Result<Self, Error> {
+    /// Loads the context that the environment selects, and finds credentials.
+    pub fn new(environment: &Environment) -> Result<Self, Error> {
         Self::with_context(Context::load(environment)?, environment)
     }
 
-    pub(crate) fn with_context(context: Context, environment: &Environment) -> Result<Self, Error> {
+    /// Finds credentials for the given context.
+    pub fn with_context(context: Context, environment: &Environment) -> Result<Self, Error> {
         let credentials = Credentials::find(environment, &context)?;
         let region = ["AWS_REGION", "AWS_DEFAULT_REGION"].map(|name| environment.get(name));
         let region = region.into_iter().flatten().next().unwrap_or("us-east-1").to_owned();
@@ -62,7 +64,7 @@ impl Session {
     }
 
     /// The addresses to ask, in order.
-    pub(crate) fn addresses(&self, common: &Common, prefer: Prefer) -> Vec<String> {
+    pub fn addresses(&self, common: &Common, prefer: Prefer) -> Vec<String> {
         match &common.endpoint {
             Some(endpoint) => vec![endpoint.trim_start_matches("https://").to_owned()],
             None => order(&self.context.endpoints, &self.context.nodes, prefer),
@@ -70,12 +72,12 @@ impl Session {
     }
 
     /// Whether the context's nodes are only a record of an earlier roster.
-    pub(crate) fn follows_roster(&self) -> bool {
+    pub fn follows_roster(&self) -> bool {
         !self.context.endpoints.is_empty()
     }
 
     /// Returns a session that connects to `node` only if it reaches no other writer.
-    pub(crate) fn without(mut self, node: u32) -> Self {
+    pub fn without(mut self, node: u32) -> Self {
         self.context.nodes.sort_by_key(|known| known.id == node);
         let last = self.context.nodes.last().filter(|known| known.id == node);
         self.context
@@ -85,11 +87,7 @@ impl Session {
     }
 
     /// Connects to the first suitable node that can be reached.
-    pub(crate) async fn connect_any(
-        &self,
-        common: &Common,
-        prefer: Prefer,
-    ) -> Result<Connection, Error> {
+    pub async fn connect_any(&self, common: &Common, prefer: Prefer) -> Result<Connection, Error> {
         let addresses = self.addresses(common, prefer);
         let must_identify = self.follows_roster() || self.avoided.is_some();
         if must_identify && prefer == Prefer::Writers && common.endpoint.is_none() {
@@ -155,7 +153,7 @@ impl Session {
     }
 
     /// Connects to one node.
-    pub(crate) async fn connect(&self, address: &str) -> Result<Connection, Error> {
+    pub async fn connect(&self, address: &str) -> Result<Connection, Error> {
         let target = Target {
             address: address.to_owned(),
             trust: Trust::Ca(self.context.ca_pem.clone()),
@@ -183,19 +181,20 @@ fn order(endpoints: &[String], nodes: &[ContextNode], prefer: Prefer) -> Vec<Str
 }
 
 /// Removes repeated addresses and keeps the order.
-pub(crate) fn unique<'a>(addresses: impl Iterator<Item = &'a String>) -> Vec<String> {
+pub fn unique<'a>(addresses: impl Iterator<Item = &'a String>) -> Vec<String> {
     let mut seen = BTreeSet::new();
     addresses.filter(|address| seen.insert(*address)).cloned().collect()
 }
 
-pub(crate) async fn get_status(connection: Connection) -> Result<GetStatusReply, Status> {
+/// Returns the node's view of the cluster.
+pub async fn get_status(connection: Connection) -> Result<GetStatusReply, Status> {
     let reply = ClusterClient::new(connection).get_status(request(GetStatusRequest {})).await?;
     Ok(reply.into_inner())
 }
 
 /// Repeats a call for up to a minute while the node's rate limit refuses it. A command that makes
 /// many calls would otherwise stop at the same point in every run.
-pub(crate) async fn unthrottled<T, F>(mut call: impl FnMut() -> F) -> Result<T, Error>
+pub async fn unthrottled<T, F>(mut call: impl FnMut() -> F) -> Result<T, Error>
 where
     F: Future<Output = Result<tonic::Response<T>, Status>>,
 {
@@ -211,7 +210,7 @@ where
 }
 
 /// A request that gives up after [`CALL_WITHIN`].
-pub(crate) fn request<T>(message: T) -> Request<T> {
+pub fn request<T>(message: T) -> Request<T> {
     let mut request = Request::new(message);
     request.set_timeout(CALL_WITHIN);
     request

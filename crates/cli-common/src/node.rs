@@ -29,7 +29,7 @@ pub(crate) async fn connect(directory: &Path, endpoint: &str) -> Result<Channel,
 }
 
 /// Reads a text file in a node's data directory.
-pub(crate) fn read(directory: &Path, name: &str) -> Result<String, Error> {
+pub fn read(directory: &Path, name: &str) -> Result<String, Error> {
     let path = directory.join(name);
     text_file::read(&path)
         .map_err(|error| Error::Usage(format!("cannot read `{}`: {error}", path.display())))

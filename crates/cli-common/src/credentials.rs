@@ -13,7 +13,7 @@ use std::{
 
 use model::Secret;
 
-use crate::{Environment, context::Context, exit::Error, login, text_file};
+use crate::{Environment, context::Context, exit::Error, logins, text_file};
 
 /// A key, and a session's token if it is a temporary one.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -31,7 +31,7 @@ impl Credentials {
     ///
     /// # Errors
     /// When there are none, or a profile that is named does not exist.
-    pub(crate) fn find(environment: &Environment, context: &Context) -> Result<Self, Error> {
+    pub fn find(environment: &Environment, context: &Context) -> Result<Self, Error> {
         let none = || {
             Error::Usage(
                 "no credentials: set AWS_ACCESS_KEY_ID or AWS_PROFILE, or run `writ login`".into(),
@@ -41,7 +41,7 @@ impl Credentials {
     }
 
     /// As [`Self::find`], but returns `None` if no credentials are set.
-    pub(crate) fn find_optional(
+    pub fn find_optional(
         environment: &Environment,
         context: &Context,
     ) -> Result<Option<Self>, Error> {
@@ -56,7 +56,7 @@ impl Credentials {
             };
             return found.ok_or_else(missing).map(Some);
         }
-        if let Some(found) = login::credentials_for(environment, context, None)? {
+        if let Some(found) = logins::credentials_for(environment, context, None)? {
             return Ok(Some(found));
         }
         if let Some(own) = &context.credentials {
@@ -145,7 +145,7 @@ fn from_login_profile(
     });
     let Some(command) = command else { return Ok(None) };
     let url = command.split_once("--url").map(|(_, url)| url.trim_matches([' ', '=', '"', '\'']));
-    login::credentials_for(environment, context, url)
+    logins::credentials_for(environment, context, url)
 }
 
 #[cfg(test)]

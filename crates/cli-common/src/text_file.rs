@@ -16,9 +16,12 @@ pub const FILE_BYTES_MAX: u64 = 16 << 20;
 
 /// The encoding in which a file was saved.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Encoding {
+pub enum Encoding {
+    /// UTF-8 without a byte order mark.
     Utf8,
+    /// UTF-8 with a byte order mark.
     Utf8WithBom,
+    /// UTF-16 in either byte order.
     Utf16,
 }
 
@@ -32,7 +35,7 @@ pub fn read(path: &Path) -> io::Result<String> {
 }
 
 /// As [`read`], with the caller's size limit. Also returns the file's encoding.
-pub(crate) fn read_up_to(path: &Path, bytes_max: u64) -> io::Result<(String, Encoding)> {
+pub fn read_up_to(path: &Path, bytes_max: u64) -> io::Result<(String, Encoding)> {
     let check_size = |length: u64| {
         if length <= bytes_max {
             return Ok(());
@@ -105,7 +108,7 @@ fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, String> {
 }
 
 /// Returns the number, from 1, of the line that holds the byte at `offset`.
-pub(crate) fn line_at(bytes: &[u8], offset: usize) -> usize {
+pub fn line_at(bytes: &[u8], offset: usize) -> usize {
     bytes.iter().take(offset).filter(|byte| **byte == b'\n').count() + 1
 }
 

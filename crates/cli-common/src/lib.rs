@@ -1,0 +1,27 @@
+//! The parts that the operator's commands in `cli` share with the commands and settings in
+//! `server`: text files, contexts, credentials, connections to nodes, and exit codes.
+//!
+//! **Must not know:** any single command, or how a node works.
+
+pub mod admin;
+mod backup;
+pub mod context;
+pub mod credentials;
+mod environment;
+pub mod exit;
+mod known;
+pub mod logins;
+pub mod node;
+pub mod options;
+mod profile;
+pub mod session;
+pub mod text_file;
+pub mod toml_file;
+
+pub use backup::request_backup;
+pub use credentials::Credentials;
+pub use environment::Environment;
+pub use exit::{Error, Exit};
+pub use known::{Known, known};
+pub use options::{Admin, Common};
+pub use profile::default_profile;
