@@ -14,6 +14,11 @@ use model::Secret;
 /// The largest file that [`read`] accepts.
 pub const FILE_BYTES_MAX: u64 = 16 << 20;
 
+/// The largest file that `writ import` accepts.
+///
+/// Dumps hold every version of each AWS managed policy in use, and PowerShell doubles their size.
+pub const DUMP_BYTES_MAX: u64 = 512 << 20;
+
 /// The encoding in which a file was saved.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Encoding {

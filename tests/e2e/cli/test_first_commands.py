@@ -2,11 +2,12 @@
 
 import json
 import re
+import subprocess
 
 import pytest
 from support.calls import allow
 from support.check_clients import make_user
-from support.cluster import eventually, free_base_port
+from support.cluster import binary, eventually, free_base_port
 
 
 @pytest.fixture(scope="module")
@@ -70,3 +71,17 @@ def test_a_second_dev_is_refused_and_changes_nothing(cluster, tmp_path):
         assert (done.returncode, done.stdout) == (1, "") and cause in done.stderr
     assert files() == before
     cluster.wait()
+
+
+@pytest.mark.parametrize("name", ["cut-short.json", "missing.json", ".", "-"])
+def test_dev_refuses_a_bad_import_as_writ_import_does_before_any_node_starts(tmp_path, name):
+    def run(*arguments):
+        options = {"input": "{", "capture_output": True, "text": True, "timeout": 60}
+        return subprocess.run([binary(), *arguments], cwd=tmp_path, check=False, **options)
+
+    (tmp_path / "cut-short.json").write_text('{"UserDetailList": [')
+    done = run("dev", "--base-port", str(free_base_port()), "--import", name)
+    assert (done.returncode, done.stdout) == (1, "")
+    assert done.stderr.startswith(f"writ: cannot import `{name}`: ")
+    assert done.stderr == run("import", name).stderr
+    assert not (tmp_path / "writ-dev").exists()

@@ -34,9 +34,6 @@ use crate::{
     text_file,
 };
 
-/// Dumps hold every version of each AWS managed policy in use, and PowerShell doubles their size.
-const FILE_BYTES_MAX: u64 = 512 << 20;
-
 /// `writ import`.
 #[derive(Clone, Debug, Args)]
 pub struct Arguments {
@@ -46,6 +43,9 @@ pub struct Arguments {
     /// Report the results without changing anything.
     #[arg(long)]
     dry_run: bool,
+    /// Only check that the file parses, without a cluster.
+    #[arg(long, conflicts_with = "dry_run")]
+    parse_only: bool,
     /// Overwrite existing entities that differ from the file. Affected users and roles are denied
     /// everything until their update succeeds.
     #[arg(long)]
@@ -90,7 +90,7 @@ impl Dump {
     pub fn read(path: &Path) -> Result<Self, Error> {
         let failed = |cause| Error::Usage(format!("cannot import `{}`: {cause}", path.display()));
         let source = if path == Path::new("-") { Path::new("/dev/stdin") } else { path };
-        let (text, _) = text_file::read_up_to(source, FILE_BYTES_MAX)
+        let (text, _) = text_file::read_up_to(source, text_file::DUMP_BYTES_MAX)
             .map_err(|error| failed(error.to_string()))?;
         let mut items = dump::parse(&text).map_err(failed)?;
         if let Some(item) = items.iter().find(|item| item.entity.arn.starts_with("arn:aws-")) {
@@ -128,6 +128,7 @@ impl Dump {
         let arguments = Arguments {
             file: PathBuf::new(),
             dry_run: false,
+            parse_only: false,
             update: false,
             map_account: Vec::new(),
             accept_changed_ids: false,
@@ -144,7 +145,16 @@ pub(crate) async fn run(
     environment: &Environment,
     output: &mut Output<'_>,
 ) -> Result<Exit, Error> {
-    import(Dump::read(&arguments.file)?, arguments, environment, output).await
+    let dump = Dump::read(&arguments.file)?;
+    if !arguments.parse_only {
+        return import(dump, arguments, environment, output).await;
+    }
+    let count = dump.0.len();
+    output.result(&match arguments.output {
+        Format::Table => format!("the file parses; entities: {count}\n"),
+        Format::Json => format!("{:#}\n", json!({ "entity_count": count })),
+    })?;
+    Ok(Exit::Ok)
 }
 
 async fn import(
@@ -156,6 +166,7 @@ async fn import(
     let Arguments {
         file: _,
         dry_run,
+        parse_only: _,
         update,
         map_account,
         accept_changed_ids,

@@ -6,7 +6,7 @@
 use std::{net::IpAddr, path::PathBuf, time::Duration};
 
 use aws_api::sigv4::{self, HttpRequest, Scope, SigningCredentials};
-use cli::{Credentials, text_file};
+use cli_common::{Credentials, text_file};
 use data_encoding::{BASE64, HEXLOWER};
 use model::Secret;
 use reqwest::{Client, Response, StatusCode, Url, header};

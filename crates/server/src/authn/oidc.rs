@@ -276,7 +276,8 @@ impl Verifier {
     async fn ask(&self, account: AccountId, issuer: &OidcProviderName) -> Result<Keys, KeysError> {
         if let Some(path) = self.files.get(issuer.as_str()) {
             let path = path.clone();
-            let read = tokio::task::spawn_blocking(move || cli::text_file::read(&path)).await;
+            let read =
+                tokio::task::spawn_blocking(move || cli_common::text_file::read(&path)).await;
             let read = read.unwrap_or_else(|error| Err(error.into()));
             let set = read.map_err(KeysError::File)?.into_bytes();
             return Keys::new(&set, KeySource::Configured);

@@ -38,7 +38,7 @@ pub enum Command {
         allow_stale: bool,
         /// Connection options.
         #[command(flatten)]
-        admin: cli::Admin,
+        admin: cli_common::Admin,
     },
     /// Check that a backup is complete and undamaged.
     Verify {
@@ -99,12 +99,12 @@ struct Saved {
 /// When an input is unusable, the cluster refuses, or the result cannot be written.
 pub async fn run(
     command: Command,
-    environment: &cli::Environment,
+    environment: &cli_common::Environment,
 ) -> Result<String, BackupCommandError> {
     execute(command, environment).await.map_err(BackupCommandError)
 }
 
-async fn execute(command: Command, environment: &cli::Environment) -> Result<String, Error> {
+async fn execute(command: Command, environment: &cli_common::Environment) -> Result<String, Error> {
     match command {
         Command::Create { file, allow_stale, admin } => {
             let request = wire::v1::CreateBackupRequest { allow_stale };

@@ -12,6 +12,7 @@ mod demo;
 mod layout;
 mod operator;
 pub mod partition;
+mod subcommand;
 pub(super) mod switch;
 
 use std::{path::PathBuf, time::Duration};
@@ -21,7 +22,7 @@ use model::{AccountId, Secret};
 use thiserror::Error;
 use tokio::signal::unix::{SignalKind, signal};
 
-use self::{child::Child, layout::Layout};
+use self::{child::Child, layout::Layout, subcommand::Dump};
 use crate::{
     config::{Config, ConfigError, Flags, Role},
     engine::data_dir::DataDirError,
@@ -111,7 +112,7 @@ pub enum DevError {
     Listen(String, std::io::Error),
     /// A file for `--import` is invalid, or the import stopped.
     #[error(transparent)]
-    Import(#[from] cli::Error),
+    Import(#[from] cli_common::Error),
     /// The file for `--config` is unusable.
     #[error(transparent)]
     Config(#[from] ConfigError),
@@ -151,8 +152,10 @@ pub(crate) struct Account {
 pub async fn run(arguments: DevArguments, mut show: impl FnMut(&str)) -> Result<(), DevError> {
     let mut interrupt = signal(SignalKind::interrupt()).map_err(DevError::Process)?;
     let mut terminate = signal(SignalKind::terminate()).map_err(DevError::Process)?;
-    let dumps = arguments.import.iter().map(|path| cli::Dump::read(path));
-    let dumps = dumps.collect::<Result<_, _>>()?;
+    let mut dumps = Vec::new();
+    for path in &arguments.import {
+        dumps.push(Dump::check(path).await?);
+    }
     Config::load(Flags { config: arguments.config.clone(), ..Flags::default() })?;
     let _lock = layout::lock(&arguments.data_dir)?;
     let layout = Layout::open(&arguments)?;
@@ -189,7 +192,7 @@ pub async fn run(arguments: DevArguments, mut show: impl FnMut(&str)) -> Result<
 async fn start(
     layout: &Layout,
     arguments: &DevArguments,
-    dumps: Vec<cli::Dump>,
+    dumps: Vec<Dump>,
     children: &mut Vec<Child>,
 ) -> Result<String, DevError> {
     let resumed = layout.resumed();
@@ -225,7 +228,7 @@ async fn start(
     };
     layout.save_context(&account)?;
     for dump in dumps {
-        operator::import(layout, dump).await?;
+        dump.import(layout).await?;
     }
     operator::wait_for_everyone(layout).await?;
     if needs_demo {

@@ -44,7 +44,7 @@ pub struct Arguments {
     output: Option<PathBuf>,
     /// The cluster to compare the directory with.
     #[command(flatten)]
-    common: cli::Common,
+    common: cli_common::Common,
 }
 
 /// Why nothing was written down.
@@ -58,7 +58,7 @@ pub enum RecoverError {
     Nothing(PathBuf),
     /// The cluster did not say what it has.
     #[error(transparent)]
-    Cluster(#[from] cli::Error),
+    Cluster(#[from] cli_common::Error),
     /// The directory is another cluster's.
     #[error("the directory is of cluster `{found}`, and `{asked}` was asked")]
     OtherCluster {
@@ -88,11 +88,12 @@ pub enum RecoverError {
 /// When the directory cannot be read, or the cluster does not say what it has.
 pub async fn run(
     arguments: &Arguments,
-    environment: &cli::Environment,
+    environment: &cli_common::Environment,
 ) -> Result<String, RecoverError> {
     let Arguments { data_dir, output, common } = arguments;
     let home = LocalNode::load(data_dir)?.ok_or_else(|| RecoverError::Nothing(data_dir.clone()))?;
-    let cli::Known { cluster_id, removed, durable } = cli::known(common, environment).await?;
+    let cli_common::Known { cluster_id, removed, durable } =
+        cli_common::known(common, environment).await?;
     if cluster_id != home.cluster_id {
         let (found, asked) = (home.cluster_id, cluster_id);
         return Err(RecoverError::OtherCluster { found, asked });

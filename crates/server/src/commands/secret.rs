@@ -41,7 +41,7 @@ pub fn create(path: &Path) -> io::Result<bool> {
 /// When the file is not a KEK file, or cannot be replaced.
 pub fn append(path: &Path) -> io::Result<String> {
     let path = path.canonicalize()?;
-    let old = Secret::new(cli::text_file::read(&path)?);
+    let old = Secret::new(cli_common::text_file::read(&path)?);
     let mut keys = kek::parse(old.expose()).map_err(io::Error::other)?;
     if keys.len() == kek::KEYS_MAX {
         return Err(io::Error::other(format!("it has the maximum of {} keys", kek::KEYS_MAX)));

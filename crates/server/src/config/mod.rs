@@ -384,7 +384,7 @@ impl Config {
     /// The effective configuration: flags and variables over the file over defaults.
     pub fn load(flags: Flags) -> Result<Self, ConfigError> {
         let text = match &flags.config {
-            Some(path) => cli::text_file::read(path)
+            Some(path) => cli_common::text_file::read(path)
                 .map_err(|error| ConfigError::Read(path.clone(), error))?,
             None => String::new(),
         };
@@ -397,7 +397,7 @@ impl Config {
 
     /// As [`Config::load`], with the file's text.
     pub fn effective(flags: Flags, file: &str) -> Result<Self, ConfigError> {
-        let mut config: Self = cli::toml_file::parse(file)
+        let mut config: Self = cli_common::toml_file::parse(file)
             .map_err(|cause| ConfigError::Parse(serde::de::Error::custom(cause)))?;
         config.overlay(flags);
         Ok(config)

@@ -33,7 +33,7 @@ pub struct ProfileSettings {
 
 impl Default for ProfileSettings {
     fn default() -> Self {
-        let v1::Profile { lease_ms, services, regions, .. } = cli::default_profile();
+        let v1::Profile { lease_ms, services, regions, .. } = cli_common::default_profile();
         Self { name: ProfileName::Compatible, lease_ms, services, regions, accounts: Vec::new() }
     }
 }

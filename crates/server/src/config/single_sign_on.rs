@@ -61,7 +61,7 @@ impl SingleSignOn {
     /// Reads the client secret, if the entry has one.
     pub(crate) fn client_secret(&self) -> std::io::Result<Option<Secret<String>>> {
         let Some(path) = &self.client_secret_file else { return Ok(None) };
-        let text = Secret::new(cli::text_file::read(path)?);
+        let text = Secret::new(cli_common::text_file::read(path)?);
         match text.expose().trim() {
             "" => Err(std::io::Error::other("the file is empty")),
             secret => Ok(Some(Secret::new(secret.to_owned()))),

@@ -69,7 +69,7 @@ impl Source {
     /// Returns at least one key, oldest first. Blocks.
     pub(crate) fn read(&self) -> Result<Vec<KeyEncryptionKey>, SourceError> {
         let text = match self {
-            Self::File(path) => cli::text_file::read(path).map(Secret::new),
+            Self::File(path) => cli_common::text_file::read(path).map(Secret::new),
             Self::Command(line) => command::output(line, command::FINISH_WITHIN),
         };
         let keys = text.map_err(|error| error.to_string()).and_then(|text| parse(text.expose()));

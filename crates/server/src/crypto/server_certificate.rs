@@ -113,7 +113,8 @@ fn load(chain: Vec<CertificateDer<'static>>, path: &Path) -> Result<Loaded, Cert
 }
 
 fn read(path: &Path) -> Result<String, CertificateError> {
-    let text = cli::text_file::read(path).map_err(|error| unusable(path, error.to_string()))?;
+    let text =
+        cli_common::text_file::read(path).map_err(|error| unusable(path, error.to_string()))?;
     Ok(model::pem::normalize(&text))
 }
 

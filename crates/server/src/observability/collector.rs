@@ -129,8 +129,8 @@ fn roots() -> Result<RootCertStore, TelemetryError> {
     let Some(setting) = Setting::otlp("CERTIFICATE") else { return Ok(https::system_roots()) };
     let path = &setting.value;
     let unreadable = |why: String| setting.invalid(format!("cannot read `{path}`: {why}"));
-    let text =
-        cli::text_file::read(path.as_ref()).map_err(|error| unreadable(error.to_string()))?;
+    let text = cli_common::text_file::read(path.as_ref())
+        .map_err(|error| unreadable(error.to_string()))?;
     https::roots(&text).map_err(|error| match error {
         BundleError::Empty => setting.invalid(format!("`{path}` holds no PEM certificate")),
         BundleError::Pem(_) | BundleError::Certificate(_) => unreadable(error.to_string()),

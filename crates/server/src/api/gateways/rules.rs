@@ -93,7 +93,7 @@ impl RouteRules {
 }
 
 fn read(path: &Path, gateways: GatewayFlags) -> Reading {
-    let text = cli::text_file::read(path).map(Secret::new);
+    let text = cli_common::text_file::read(path).map(Secret::new);
     let text = text.map_err(|error| format!("cannot read `{}`: {error}", path.display()))?;
     // A failed `generate > FILE` leaves an empty file.
     if text.expose().trim().is_empty() {

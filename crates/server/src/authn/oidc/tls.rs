@@ -56,7 +56,7 @@ impl Authorities {
             return Ok(Self { verifier: verifier(https::system_roots()), configured: Vec::new() });
         };
         let wrong = |error: &dyn std::fmt::Display| TrustError::CaFile(error.to_string());
-        let text = cli::text_file::read(path).map_err(|error| wrong(&error))?;
+        let text = cli_common::text_file::read(path).map_err(|error| wrong(&error))?;
         let roots = https::roots(&text).map_err(|error| wrong(&error))?;
         let configured = https::certificates(&text).flatten().collect();
         Ok(Self { verifier: verifier(roots), configured })

@@ -27,7 +27,7 @@ const WARN_EVERY: Duration = Duration::from_secs(30);
 pub fn discovery(config: &Config) -> Result<Option<Arc<Discovery>>, BootstrapError> {
     let Some(path) = &config.bootstrap.secret_file else { return Ok(None) };
     let unusable = |why| BootstrapError::SecretFile(path.display().to_string(), why);
-    let text = cli::text_file::read(path).map_err(|error| unusable(error.to_string()))?;
+    let text = cli_common::text_file::read(path).map_err(|error| unusable(error.to_string()))?;
     let text = Secret::new(text);
     let secret = text.expose().trim().as_bytes();
     if secret.len() < SECRET_BYTES_MIN {

@@ -15,8 +15,8 @@ use crate::cluster::backup::file::PartialFile;
 pub(super) async fn run(
     path: &Path,
     request: v1::CreateBackupRequest,
-    admin: &cli::Admin,
-    environment: &cli::Environment,
+    admin: &cli_common::Admin,
+    environment: &cli_common::Environment,
 ) -> Result<Header, Error> {
     // The default action of a signal would leave the partial file behind.
     let mut interrupt = signal(SignalKind::interrupt()).map_err(Error::Signal)?;
@@ -34,13 +34,13 @@ pub(super) async fn run(
 async fn download(
     file: &mut PartialFile,
     request: v1::CreateBackupRequest,
-    admin: &cli::Admin,
-    environment: &cli::Environment,
+    admin: &cli_common::Admin,
+    environment: &cli_common::Environment,
 ) -> Result<(), Error> {
     say("waiting for a writer to catch up and take a snapshot");
-    let mut stream = cli::request_backup(request, admin, environment).await?;
+    let mut stream = cli_common::request_backup(request, admin, environment).await?;
     let mut progress = Progress::start("downloading");
-    while let Some(reply) = stream.message().await.map_err(cli::Error::Refused)? {
+    while let Some(reply) = stream.message().await.map_err(cli_common::Error::Refused)? {
         let v1::CreateBackupReply { chunk, estimated_bytes, warnings } = reply;
         warnings.iter().for_each(|warning| say(&format!("warning: {warning}")));
         file.write(&chunk).await?;

@@ -17,15 +17,15 @@ pub struct BackupCommandError(pub(super) Error);
 
 impl BackupCommandError {
     /// Returns the exit status of the process.
-    pub fn exit(&self) -> cli::Exit {
-        if let Error::Cluster(error) = &self.0 { error.exit() } else { cli::Exit::Error }
+    pub fn exit(&self) -> cli_common::Exit {
+        if let Error::Cluster(error) = &self.0 { error.exit() } else { cli_common::Exit::Error }
     }
 }
 
 #[derive(Debug, Error)]
 pub(super) enum Error {
     #[error(transparent)]
-    Cluster(#[from] cli::Error),
+    Cluster(#[from] cli_common::Error),
     #[error(transparent)]
     Save(#[from] backup::Error),
     #[error(transparent)]

@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use super::{
     Account, DevError, Place,
     layout::{Layout, with_host_name},
-    operator,
+    operator, subcommand,
     switch::{Order, Switch},
 };
 use crate::{
@@ -76,7 +76,7 @@ pub(super) async fn load(layout: &Layout, root: &Account) -> Result<(), DevError
 
     data_dir::write(layout.directory(), SERVICE_FILE, company.service.to_string().as_bytes())?;
     let service = layout.directory().join(SERVICE_FILE).display().to_string();
-    operator::command(layout, &["service", "put", &service]).await?;
+    subcommand::run(layout, &["service", "put", &service]).await?;
     let users = company.users.iter().flat_map(|(user, groups)| {
         let join = move |group| call("AddUserToGroup", &[("UserName", user), ("GroupName", group)]);
         let groups = groups.iter().map(String::as_str);
@@ -87,7 +87,7 @@ pub(super) async fn load(layout: &Layout, root: &Account) -> Result<(), DevError
         client.send(Service::Iam, &call).await?;
     }
     for command in &company.commands {
-        operator::command(layout, &command.iter().map(String::as_str).collect::<Vec<_>>()).await?;
+        subcommand::run(layout, &command.iter().map(String::as_str).collect::<Vec<_>>()).await?;
     }
     add_member_account(layout, &client, &company).await?;
     for (user, call) in &company.activity {

@@ -13,7 +13,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use cli::context::{Context, ContextNode};
+use cli_common::context::{Context, ContextNode};
 use model::Secret;
 use serde_json::{Value, json};
 

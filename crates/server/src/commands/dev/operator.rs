@@ -84,34 +84,6 @@ pub(super) async fn create_account(
     })
 }
 
-/// Imports a file as the root user. The report lists failed entities, and the cluster still starts.
-pub(super) async fn import(layout: &Layout, dump: cli::Dump) -> Result<(), DevError> {
-    let mut output = cli::Output { out: &mut std::io::stderr(), progress: &mut std::io::stderr() };
-    dump.import(&environment(layout), &mut output).await?;
-    Ok(())
-}
-
-/// Runs a `writ` command as the root user, and discards its output.
-pub(super) async fn command(layout: &Layout, words: &[&str]) -> Result<(), DevError> {
-    #[derive(clap::Parser)]
-    #[command(no_binary_name = true)]
-    struct Line {
-        #[command(subcommand)]
-        command: cli::Command,
-    }
-    let failed = |why: String| DevError::Refused { doing: "cannot run a command", why };
-    let line =
-        <Line as clap::Parser>::try_parse_from(words).map_err(|it| failed(it.to_string()))?;
-    let mut output = cli::Output { out: &mut std::io::sink(), progress: &mut std::io::sink() };
-    cli::run_boxed(line.command, &environment(layout), &mut output).await?;
-    Ok(())
-}
-
-fn environment(layout: &Layout) -> cli::Environment {
-    let context = layout.context_file().display().to_string();
-    cli::Environment::of([("WRIT_CONTEXT_FILE", context.as_str())])
-}
-
 /// Returns a link that sets the root user's console password, unless the root user has one.
 pub(super) async fn root_link(
     layout: &Layout,

@@ -167,7 +167,8 @@ fn configure(account: &str, settings: &str) -> Result<(Config, Host, AccountId),
         account.parse().map_err(|_| wrong(&"the account must be 12 digits"))?;
     let mut config =
         Config::effective(Flags::default(), settings).map_err(|error| wrong(&error))?;
-    let given: toml::Table = cli::toml_file::parse(settings).map_err(|error| wrong(&error))?;
+    let given: toml::Table =
+        cli_common::toml_file::parse(settings).map_err(|error| wrong(&error))?;
     let is_set = |table: &str, key: &str| given.get(table).is_some_and(|it| it.get(key).is_some());
     if is_set("node", "role") && config.node.role != Role::Replica {
         return Err(wrong(&"an embedded node is a read replica: remove `node.role`"));
