@@ -43,7 +43,25 @@ const TABLE: &[(&str, May)] = &[
         "sim",
         May::Use(&["crdt", "identity", "model", "node", "policy", "replication", "store", "wire"]),
     ),
-    ("server", May::UseAnything),
+    (
+        "server",
+        May::Use(&[
+            "aws-api",
+            "cli-common",
+            "crdt",
+            "gateways",
+            "https",
+            "identity",
+            "model",
+            "node",
+            "policy",
+            "rpc",
+            "scim",
+            "store",
+            "web-console",
+            "wire",
+        ]),
+    ),
     ("writ", May::Use(&["agent", "cli", "server"])),
     ("bench", May::UseAnything),
     ("writ-client", May::Use(&[])),
@@ -150,6 +168,14 @@ mod tests {
         check_table("low: high", expect!["crate `low` may not use `high`"]);
         check_table("low: high(build)", expect!["crate `low` may not use `high`"]);
         check_table("top: low, high", expect![""]);
+    }
+
+    #[test]
+    fn server_and_cli_may_not_use_each_other() {
+        for (name, used) in [("server", "cli"), ("cli", "server"), ("cli-common", "cli")] {
+            let members = [(name.to_owned(), BTreeSet::from([used.to_owned()]))];
+            assert_eq!(compare(TABLE, &members), [format!("crate `{name}` may not use `{used}`")]);
+        }
     }
 
     #[test]
