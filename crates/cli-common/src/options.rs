@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
+use serde_json::Value;
 
 /// Options of every command that calls a node.
 #[derive(Clone, Debug, Default, Args)]
@@ -30,5 +31,16 @@ pub enum Format {
     /// Human-readable text.
     Table,
     /// Machine-readable JSON.
+    #[value(alias = "json-object")]
     Json,
+}
+
+impl Format {
+    /// Returns a command's result for standard output. `json` must return an object.
+    pub fn render(self, text: impl Into<String>, json: impl FnOnce() -> Value) -> String {
+        match self {
+            Self::Table => text.into(),
+            Self::Json => format!("{:#}\n", json()),
+        }
+    }
 }

@@ -5,16 +5,20 @@
 //! **Must not know:** what a node does with it.
 
 pub(crate) use cli_common::admin::{Caller, caller};
+use rpc::json::to_value;
 use rpc::v1::{
     cluster_client::ClusterClient, console_client::ConsoleClient,
     propagation_client::PropagationClient,
 };
+use serde_json::json;
 use wire::v1::{self, compare_tokens_reply::Order};
 
 use crate::{
     Admin, Common, Environment, Exit, Output, arguments, duration,
     exit::Error,
-    join_token, node, removal,
+    join_token, node,
+    options::Format,
+    removal,
     session::{Prefer, Session, request},
 };
 
@@ -31,16 +35,16 @@ pub(crate) async fn token(
     environment: &Environment,
     output: &mut Output<'_>,
 ) -> Result<Exit, Error> {
-    let (role, valid, admin) = match command {
-        arguments::Token::Create { role, valid, admin } => (role, valid, admin),
+    let (role, valid, format, admin) = match command {
+        arguments::Token::Create { role, valid, output, admin } => (role, valid, output, admin),
         arguments::Token::List { output: format, admin } => {
             return join_token::list(format, &admin, environment, output).await;
         }
         arguments::Token::Revoke { id, output: format, admin } => {
             return join_token::revoke(&id, format, &admin, environment, output).await;
         }
-        arguments::Token::Compare { one, other, common } => {
-            return compare(one, other, &common, environment, output).await;
+        arguments::Token::Compare { one, other, output: format, common } => {
+            return compare(one, other, format, &common, environment, output).await;
         }
     };
     let role = match role {
@@ -50,13 +54,15 @@ pub(crate) async fn token(
     let valid_ms = u64::from(duration::to_ms(valid));
     let message = v1::CreateJoinTokenRequest { role: role.into(), valid_ms };
     let reply = client(&admin, environment, None).await?.create_join_token(request(message)).await;
-    output.result(&format!("{}\n", reply.map_err(Error::Refused)?.into_inner().token))?;
+    let reply = reply.map_err(Error::Refused)?.into_inner();
+    output.show(format, format!("{}\n", reply.token), || to_value(&reply))?;
     Ok(Exit::Ok)
 }
 
 async fn compare(
     one: String,
     other: String,
+    format: Format,
     common: &Common,
     environment: &Environment,
     output: &mut Output<'_>,
@@ -64,13 +70,15 @@ async fn compare(
     let connection = Session::new(environment)?.connect_any(common, Prefer::Writers).await?;
     let message = v1::CompareTokensRequest { one, other };
     let reply = PropagationClient::new(connection).compare_tokens(request(message)).await;
-    output.result(match reply.map_err(Error::Refused)?.into_inner().order() {
+    let reply = reply.map_err(Error::Refused)?.into_inner();
+    let text = match reply.order() {
         Order::Equal => "equal\n",
         Order::Before => "before\n",
         Order::After => "after\n",
         Order::Concurrent => "concurrent\n",
         Order::Unspecified => "the node did not say\n",
-    })?;
+    };
+    output.show(format, text, || to_value(&reply))?;
     Ok(Exit::Ok)
 }
 
@@ -79,29 +87,31 @@ pub(crate) async fn account(
     environment: &Environment,
     output: &mut Output<'_>,
 ) -> Result<Exit, Error> {
-    let (account_id, admin) = match command {
-        arguments::Account::Create { account_id, admin } => (account_id, admin),
+    let (account_id, format, admin) = match command {
+        arguments::Account::Create { account_id, output, admin } => (account_id, output, admin),
         arguments::Account::List { output: format, common } => {
             return crate::lookup::accounts(format, &common, environment, output).await;
         }
-        arguments::Account::RootLink { account_id, reset_mfa, admin } => {
+        arguments::Account::RootLink { account_id, reset_mfa, output: format, admin } => {
             let message =
                 v1::CreateRootLinkRequest { account_id: account_id.to_string(), reset_mfa };
-            return root_link(message, &admin, environment, output).await;
+            return root_link(message, format, &admin, environment, output).await;
         }
     };
     let message = v1::CreateAccountRequest { account_id: account_id.to_string() };
     let reply = client(&admin, environment, None).await?.create_account(request(message)).await;
     let reply = reply.map_err(Error::Refused)?.into_inner();
-    output.result(&format!(
+    let text = format!(
         "AWS_ACCESS_KEY_ID={}\nAWS_SECRET_ACCESS_KEY={}\n",
         reply.access_key_id, reply.secret_access_key
-    ))?;
+    );
+    output.show(format, text, || to_value(&reply))?;
     Ok(Exit::Ok)
 }
 
 async fn root_link(
     message: v1::CreateRootLinkRequest,
+    format: Format,
     admin: &Admin,
     environment: &Environment,
     output: &mut Output<'_>,
@@ -109,7 +119,7 @@ async fn root_link(
     let mut client = ConsoleClient::new(caller(admin, environment, None).await?);
     let link =
         client.create_root_link(request(message)).await.map_err(Error::Refused)?.into_inner();
-    output.result(&format!("{}\n", link.url))?;
+    output.show(format, format!("{}\n", link.url), || to_value(&link))?;
     let expires = model::Timestamp::from_ms(link.expires_ms);
     output.progress(&format!("the link works once, until {expires}\n"))?;
     Ok(Exit::Ok)
@@ -121,14 +131,15 @@ pub(crate) async fn node(
     output: &mut Output<'_>,
 ) -> Result<Exit, Error> {
     match command {
-        arguments::Node::Remove { node, resubmit, discard, stopped, admin } => {
+        arguments::Node::Remove { node, resubmit, discard, stopped, output: format, admin } => {
             let message = v1::RemoveNodeRequest { node, discard, stopped };
             // A node does not remove itself.
-            removal::run(message, resubmit, caller(&admin, environment, Some(node)).await?, output)
-                .await
+            let caller = caller(&admin, environment, Some(node)).await?;
+            removal::run(message, resubmit, caller, format, output).await
         }
-        arguments::Node::Ca { data_dir } => {
-            output.result(&node::read(&data_dir, "ca.pem")?)?;
+        arguments::Node::Ca { data_dir, output: format } => {
+            let ca_pem = node::read(&data_dir, "ca.pem")?;
+            output.show(format, &ca_pem, || json!({ "ca_pem": ca_pem }))?;
             Ok(Exit::Ok)
         }
     }

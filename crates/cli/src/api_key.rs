@@ -1,17 +1,20 @@
 //! `writ api-key`: creates, lists and revokes bearer keys.
 //!
-//! **Invariants.** `create` prints only the key on standard output. No error repeats a key.
+//! **Invariants.** `create` prints only the key, or the JSON that holds it, on standard output.
+//! No error repeats a key.
 
 use std::time::Duration;
 
 use clap::Subcommand;
 use model::{Timestamp, UniqueId};
+use rpc::json::to_value;
 use rpc::v1::api_keys_client::ApiKeysClient;
 use serde_json::{Value, json};
 use wire::v1;
 
 use crate::{
     Common, Environment, Error, Exit, Output, arguments, duration,
+    list_format::ListFormat,
     options::Format,
     session::{Connection, Prefer, Session, request},
     table, wait,
@@ -36,6 +39,9 @@ pub enum Command {
         #[arg(long = "for", value_name = "DURATION", conflicts_with = "valid_days")]
         #[arg(value_parser = duration::parse_secs, allow_hyphen_values = true)]
         valid_seconds: Option<u64>,
+        /// The output format.
+        #[arg(short, long, default_value = "table")]
+        output: Format,
         /// Connection options.
         #[command(flatten)]
         common: Common,
@@ -47,7 +53,7 @@ pub enum Command {
         user: Option<String>,
         /// The output format.
         #[arg(short, long, default_value = "table")]
-        output: Format,
+        output: ListFormat,
         /// Connection options.
         #[command(flatten)]
         common: Common,
@@ -60,6 +66,9 @@ pub enum Command {
         /// The key's user. If omitted, the command lists all keys to find the user.
         #[arg(long, value_name = "NAME")]
         user: Option<String>,
+        /// The output format.
+        #[arg(short, long, default_value = "table")]
+        output: Format,
         /// Connection options.
         #[command(flatten)]
         common: Common,
@@ -76,7 +85,7 @@ pub(crate) async fn run(
         session.connect_any(common, Prefer::Writers).await.map(ApiKeysClient::new)
     };
     match command {
-        Command::Create { user, valid_days, valid_seconds, common } => {
+        Command::Create { user, valid_days, valid_seconds, output: format, common } => {
             // A node of an earlier release reads only the days.
             let days =
                 valid_seconds.map(|secs| secs.div_ceil(86_400).try_into().unwrap_or(u32::MAX));
@@ -84,7 +93,7 @@ pub(crate) async fn run(
             let message = request(v1::CreateApiKeyRequest { user, valid_days, valid_seconds });
             let reply = connect(&common).await?.create_api_key(message).await;
             let reply = reply.map_err(Error::Refused)?.into_inner();
-            output.result(&format!("{}\n", reply.secret))?;
+            output.show(format, format!("{}\n", reply.secret), || to_value(&reply))?;
             if let (Some(secs), Some(v1::ApiKey { created_ms, expires_ms: Some(ms), .. })) =
                 (valid_seconds, reply.key)
                 && ms.saturating_sub(created_ms) / 1000 > secs
@@ -100,12 +109,15 @@ pub(crate) async fn run(
         Command::List { user, output: format, common } => {
             let keys = list(&mut connect(&common).await?, user).await?;
             output.result(&match format {
-                Format::Table => to_table(keys),
-                Format::Json => format!("{:#}\n", keys.iter().map(to_json).collect::<Value>()),
+                ListFormat::Table => to_table(keys),
+                ListFormat::Json => format!("{:#}\n", keys.iter().map(to_json).collect::<Value>()),
+                ListFormat::JsonObject => {
+                    format!("{:#}\n", to_value(&v1::ListApiKeysReply { keys, marker: None }))
+                }
             })?;
             Ok(Exit::Ok)
         }
-        Command::Revoke { id, user, common } => {
+        Command::Revoke { id, user, output: format, common } => {
             let id = parse_id(&id)?;
             let mut client = connect(&common).await?;
             let user = match user {
@@ -114,7 +126,7 @@ pub(crate) async fn run(
             };
             let message = request(v1::RevokeApiKeyRequest { user, id: id.to_string() });
             let reply = client.revoke_api_key(message).await.map_err(Error::Refused)?.into_inner();
-            output.result(&format!("revoked {id}\n"))?;
+            output.show(format, format!("revoked {id}\n"), || to_value(&reply))?;
             propagate(reply.consistency_token, common, environment, output).await
         }
     }
@@ -132,6 +144,7 @@ pub(crate) async fn propagate(
         scope: "all".to_owned(),
         stage: arguments::Stage::Visible,
         timeout: PROPAGATE_WITHIN,
+        output: Format::Table,
         common,
     };
     let mut printed = Vec::new();

@@ -9,7 +9,7 @@ use std::{path::PathBuf, time::Duration};
 use clap::{Args, Subcommand, ValueEnum, builder::NonEmptyStringValueParser};
 use model::{AccountId, Constraint};
 
-use crate::{Admin, Common, duration, options::Format};
+use crate::{Admin, Common, duration, list_format::ListFormat, options::Format};
 
 /// `writ status` and `writ doctor`.
 #[derive(Clone, Debug, Args)]
@@ -54,6 +54,9 @@ pub struct Wait {
     /// How long to wait, such as 500ms, 10s or 5m.
     #[arg(long, default_value = "10s", value_parser = duration::parse)]
     pub timeout: Duration,
+    /// The output format.
+    #[arg(short, long, default_value = "table")]
+    pub output: Format,
     /// Connection options.
     #[command(flatten)]
     pub common: Common,
@@ -90,6 +93,9 @@ pub struct Check {
     /// The id of the account that owns the resource.
     #[arg(long, value_name = "ACCOUNT")]
     pub resource_account: Option<String>,
+    /// The output format.
+    #[arg(short, long, default_value = "table")]
+    pub output: Format,
     /// Connection options.
     #[command(flatten)]
     pub common: Common,
@@ -123,6 +129,9 @@ pub struct Lint {
     /// have the shape of AWS's service reference. Repeat it for several.
     #[arg(long, value_name = "FILE_OR_DIR")]
     pub catalog: Vec<PathBuf>,
+    /// The output format.
+    #[arg(short, long, default_value = "table")]
+    pub output: Format,
 }
 
 /// `writ policy diff`.
@@ -175,6 +184,7 @@ pub enum TestFormat {
     /// Human-readable text.
     Table,
     /// Machine-readable JSON.
+    #[value(alias = "json-object")]
     Json,
     /// JUnit XML.
     Junit,
@@ -208,7 +218,7 @@ pub enum Conflicts {
     List {
         /// The output format.
         #[arg(short, long, default_value = "table")]
-        output: Format,
+        output: ListFormat,
         /// Connection options.
         #[command(flatten)]
         common: Common,
@@ -237,12 +247,18 @@ pub enum Conflicts {
         /// Remove the conflicting item.
         #[arg(long)]
         remove: bool,
+        /// The output format.
+        #[arg(short, long, default_value = "table")]
+        output: Format,
         /// Connection options.
         #[command(flatten)]
         common: Common,
     },
     /// Print a line whenever a conflict opens or closes, until interrupted.
     Watch {
+        /// The output format.
+        #[arg(short, long, default_value = "table")]
+        output: Format,
         /// Connection options.
         #[command(flatten)]
         common: Common,
@@ -269,6 +285,9 @@ pub enum Token {
         /// How long the token is valid, such as 10m or 1h.
         #[arg(long, default_value = "1h", value_parser = duration::parse)]
         valid: Duration,
+        /// The output format.
+        #[arg(short, long, default_value = "table")]
+        output: Format,
         /// Connection and authentication options.
         #[command(flatten)]
         admin: Admin,
@@ -278,7 +297,7 @@ pub enum Token {
     List {
         /// The output format.
         #[arg(short, long, default_value = "table")]
-        output: Format,
+        output: ListFormat,
         /// Connection and authentication options.
         #[command(flatten)]
         admin: Admin,
@@ -301,6 +320,9 @@ pub enum Token {
         one: String,
         /// The token to compare it with.
         other: String,
+        /// The output format.
+        #[arg(short, long, default_value = "table")]
+        output: Format,
         /// Connection options.
         #[command(flatten)]
         common: Common,
@@ -315,6 +337,9 @@ pub enum Account {
         /// The 12-digit account id.
         #[arg(value_parser = parse_account)]
         account_id: AccountId,
+        /// The output format.
+        #[arg(short, long, default_value = "table")]
+        output: Format,
         /// Connection and authentication options.
         #[command(flatten)]
         admin: Admin,
@@ -336,6 +361,9 @@ pub enum Account {
         /// Also deactivate the root user's MFA devices when the link is used.
         #[arg(long)]
         reset_mfa: bool,
+        /// The output format.
+        #[arg(short, long, default_value = "table")]
+        output: Format,
         /// Connection and authentication options.
         #[command(flatten)]
         admin: Admin,
@@ -349,6 +377,9 @@ pub enum Node {
     Ca {
         /// The data directory of any node.
         data_dir: PathBuf,
+        /// The output format.
+        #[arg(short, long, default_value = "table")]
+        output: Format,
     },
     /// Remove a node from the cluster permanently.
     Remove {
@@ -364,6 +395,9 @@ pub enum Node {
         /// Confirm that this read replica does not run, so that waits stop naming it.
         #[arg(long)]
         stopped: bool,
+        /// The output format.
+        #[arg(short, long, default_value = "table")]
+        output: Format,
         /// Connection and authentication options.
         #[command(flatten)]
         admin: Admin,

@@ -4,6 +4,7 @@
 //!
 //! **Must not know:** how decisions are made.
 
+use rpc::json::to_value;
 use rpc::v1::authorization_client::AuthorizationClient;
 use wire::v1::{
     Change, CheckReply, CheckRequest, ContextEntry, Explanation, LayerOutcome, LayerStep, NearMiss,
@@ -25,7 +26,7 @@ pub(crate) async fn run(
     output: &mut Output<'_>,
 ) -> Result<Exit, Error> {
     let arguments::Check { principal, action, resource, context, token, .. } = arguments;
-    let arguments::Check { explain, verdict_only, common, .. } = arguments;
+    let arguments::Check { explain, verdict_only, output: format, common, .. } = arguments;
     let resource_policy = arguments.resource_policy.map(|path| {
         text_file::read(&path)
             .map_err(|error| Error::Usage(format!("cannot read `{}`: {error}", path.display())))
@@ -52,8 +53,9 @@ pub(crate) async fn run(
         request: None,
     };
     let reply = AuthorizationClient::new(connection).check(request(message)).await;
-    let (text, exit) = render(&reply.map_err(Error::Refused)?.into_inner());
-    output.result(&text)?;
+    let reply = reply.map_err(Error::Refused)?.into_inner();
+    let (text, exit) = render(&reply);
+    output.show(format, text, || to_value(&reply))?;
     Ok(exit)
 }
 

@@ -7,6 +7,7 @@ mod report;
 use std::time::Duration;
 
 use clap::{Subcommand, ValueEnum, builder::PossibleValuesParser};
+use rpc::json::to_value;
 use rpc::v1::compliance_client::ComplianceClient;
 use serde_json::{Value, json};
 use tonic::{Code, Request, Status};
@@ -15,7 +16,7 @@ use wire::v1;
 use self::report::Report;
 use crate::{
     Common, Environment, Error, Exit, Output, api_key,
-    options::Format,
+    list_format::ListFormat,
     session::{Connection, Prefer, Session, request},
     table,
 };
@@ -51,7 +52,7 @@ pub enum Command {
         dry_run: bool,
         /// The output format.
         #[arg(short, long, default_value = "table")]
-        output: Format,
+        output: ListFormat,
         /// Connection options.
         #[command(flatten)]
         common: Common,
@@ -64,6 +65,7 @@ pub enum ReportFormat {
     /// Human-readable text.
     Table,
     /// Machine-readable JSON.
+    #[value(alias = "json-object")]
     Json,
     /// A self-contained web page.
     Html,
@@ -97,15 +99,18 @@ pub(crate) async fn run(
             let mut message = Request::new(v1::ApplyCompliancePresetRequest { dry_run });
             message.set_timeout(APPLY_WITHIN);
             let reply = connect(&session, &common).await?.apply_compliance_preset(message).await;
-            let v1::ApplyCompliancePresetReply { changes, consistency_token: token } =
-                reply.map_err(refused)?.into_inner();
+            let reply = reply.map_err(refused)?.into_inner();
+            let v1::ApplyCompliancePresetReply { changes, consistency_token: token } = &reply;
             output.result(&match format {
-                Format::Table => to_table(&changes),
-                Format::Json => format!("{:#}\n", changes.iter().map(to_json).collect::<Value>()),
+                ListFormat::Table => to_table(changes),
+                ListFormat::Json => {
+                    format!("{:#}\n", changes.iter().map(to_json).collect::<Value>())
+                }
+                ListFormat::JsonObject => format!("{:#}\n", to_value(&reply)),
             })?;
             let mut exit = Exit::Ok;
             if !token.is_empty() {
-                exit = api_key::propagate(token, common, environment, output).await?;
+                exit = api_key::propagate(token.clone(), common, environment, output).await?;
             }
             Ok(if changes.iter().any(|it| it.status == "failed") { Exit::Error } else { exit })
         }

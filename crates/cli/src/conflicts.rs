@@ -7,6 +7,7 @@
 use std::fmt::Write as _;
 
 use model::Timestamp;
+use rpc::json::to_value;
 use rpc::v1::{access_client::AccessClient, conflicts_client::ConflictsClient};
 use wire::v1::{
     self, Conflict, ConflictEvent, ConflictSide, WayOut,
@@ -19,6 +20,7 @@ use crate::{
     access::compare,
     arguments::Conflicts,
     exit::{Error, is_unavailable},
+    list_format::ListFormat,
     options::Format,
     session::{Connection, Prefer, Session, request},
     table::plain,
@@ -36,10 +38,11 @@ pub(crate) async fn run(
 ) -> Result<Exit, Error> {
     match command {
         Conflicts::List { output: format, common } => {
-            let conflicts = list(client(&common, Prefer::Writers, environment).await?).await?;
+            let reply = list(client(&common, Prefer::Writers, environment).await?).await?;
             output.result(&match format {
-                Format::Json => json(&conflicts),
-                Format::Table => plain(&table(&conflicts)),
+                ListFormat::Json => json(&reply.conflicts),
+                ListFormat::JsonObject => format!("{:#}\n", to_value(&reply)),
+                ListFormat::Table => plain(&table(&reply.conflicts)),
             })?;
         }
         Conflicts::Show { id, output: format, common } => {
@@ -47,18 +50,19 @@ pub(crate) async fn run(
                 Session::new(environment)?.connect_any(&common, Prefer::Writers).await?;
             show(connection, id, format, output).await?;
         }
-        Conflicts::Resolve { id, keep, remove: _, common } => {
+        Conflicts::Resolve { id, keep, remove: _, output: format, common } => {
             let choice = keep.map_or_else(|| "remove".to_owned(), |side| side.to_string());
             let mut client = client(&common, Prefer::Writers, environment).await?;
             let consistency_token = String::new();
             let message = v1::ResolveConflictRequest { id, choice, consistency_token };
             let reply = client.resolve_conflict(request(message)).await.map_err(Error::Refused)?;
             output.progress("resolved; the change's consistency token:\n")?;
-            output.result(&format!("{}\n", reply.into_inner().consistency_token))?;
+            let reply = reply.into_inner();
+            output.show(format, format!("{}\n", reply.consistency_token), || to_value(&reply))?;
         }
-        Conflicts::Watch { common } => {
+        Conflicts::Watch { output: format, common } => {
             let client = client(&common, Prefer::Writers, environment).await?;
-            return watch(client, output).await;
+            return watch(client, format, output).await;
         }
     }
     Ok(Exit::Ok)
@@ -124,7 +128,7 @@ async fn show(
 }
 
 /// All pages.
-async fn list(mut client: ConflictsClient<Connection>) -> Result<Vec<Conflict>, Error> {
+async fn list(mut client: ConflictsClient<Connection>) -> Result<v1::ListConflictsReply, Error> {
     let mut conflicts = Vec::new();
     let (mut marker, mut consistency_token) = (String::new(), String::new());
     loop {
@@ -133,7 +137,7 @@ async fn list(mut client: ConflictsClient<Connection>) -> Result<Vec<Conflict>, 
         let page = reply.into_inner();
         conflicts.extend(page.conflicts);
         if page.marker.is_empty() {
-            return Ok(conflicts);
+            return Ok(v1::ListConflictsReply { conflicts, ..page });
         }
         (marker, consistency_token) = (page.marker, page.consistency_token);
     }
@@ -142,6 +146,7 @@ async fn list(mut client: ConflictsClient<Connection>) -> Result<Vec<Conflict>, 
 /// Until the node ends it.
 async fn watch(
     mut client: ConflictsClient<Connection>,
+    format: Format,
     output: &mut Output<'_>,
 ) -> Result<Exit, Error> {
     let request = tonic::Request::new(v1::WatchConflictsRequest {});
@@ -151,15 +156,20 @@ async fn watch(
         let Some(ConflictEvent { event }) = stream.message().await.map_err(lost)? else {
             return Err(Error::Unreachable("the node ended the watch".to_owned()));
         };
-        match event {
-            Some(Event::Listening(_)) => output.progress("watching\n")?,
-            Some(Event::Changed(changed)) => output.result(&line(&changed))?,
-            Some(Event::Missed(missed)) => {
-                output.result(&format!("missed up to {missed} events: list again\n"))?;
+        let text = match &event {
+            Some(Event::Listening(_)) => {
+                output.progress("watching\n")?;
+                continue;
             }
+            Some(Event::Changed(changed)) => line(changed),
+            Some(Event::Missed(missed)) => format!("missed up to {missed} events: list again\n"),
             // A newer node's event.
-            None => (),
-        }
+            None => continue,
+        };
+        output.result(&match format {
+            Format::Table => text,
+            Format::Json => format!("{}\n", to_value(&ConflictEvent { event })),
+        })?;
     }
 }
 

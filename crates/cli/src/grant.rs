@@ -2,6 +2,7 @@
 
 use clap::{Args, Subcommand};
 use model::Timestamp;
+use rpc::json::to_value;
 use rpc::v1::grants_client::GrantsClient;
 use serde_json::{Value, json};
 use wire::v1::{
@@ -13,6 +14,7 @@ use crate::{
     Common, Environment, Error, Exit, Output,
     api_key::propagate,
     duration,
+    list_format::ListFormat,
     options::Format,
     session::{Connection, Prefer, Session, request},
     table,
@@ -37,7 +39,7 @@ enum Command {
     List {
         /// The output format.
         #[arg(short, long, default_value = "table")]
-        output: Format,
+        output: ListFormat,
         #[command(flatten)]
         common: Common,
     },
@@ -169,10 +171,17 @@ fn sentence(v1::TimedGrant { holder, access, ends_ms, status, .. }: &v1::TimedGr
     format!("granted {access} to {holder} until {}\n", Timestamp::from_ms(*ends_ms))
 }
 
-fn render(grants: Vec<v1::TimedGrant>, format: Format) -> String {
-    if format == Format::Json {
-        return format!("{:#}\n", grants.iter().map(to_json).collect::<Value>());
+fn render(grants: Vec<v1::TimedGrant>, format: ListFormat) -> String {
+    match format {
+        ListFormat::Table => to_table(grants),
+        ListFormat::Json => format!("{:#}\n", grants.iter().map(to_json).collect::<Value>()),
+        ListFormat::JsonObject => {
+            format!("{:#}\n", to_value(&v1::ListGrantsReply { grants, marker: None }))
+        }
     }
+}
+
+fn to_table(grants: Vec<v1::TimedGrant>) -> String {
     let mut rows = vec![["HOLDER", "ACCESS", "ENDS", "STATUS", "BY", "REASON"].map(str::to_owned)];
     for v1::TimedGrant { holder, access, ends_ms, reason, granted_by, status } in grants {
         let ends = Timestamp::from_ms(ends_ms).to_string();

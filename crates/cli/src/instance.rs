@@ -1,11 +1,13 @@
 //! `writ instance`: registers, lists and revokes the machines that run `writ agent`.
 //!
-//! **Invariants.** `register` prints only the enrolment token on standard output.
+//! **Invariants.** `register` prints only the enrolment token, or the JSON that holds it, on
+//! standard output.
 
 use std::time::Duration;
 
 use clap::Subcommand;
 use model::Timestamp;
+use rpc::json::to_value;
 use rpc::v1::instances_client::InstancesClient;
 use serde_json::{Value, json};
 use wire::v1;
@@ -14,6 +16,7 @@ use crate::{
     Common, Environment, Error, Exit, Output,
     api_key::propagate,
     duration,
+    list_format::ListFormat,
     options::Format,
     session::{Connection, Prefer, Session, request},
     table,
@@ -33,6 +36,9 @@ pub enum Command {
         /// The time until an unused token expires, at most 720h.
         #[arg(long, value_name = "DURATION", default_value = "24h", value_parser = duration::parse)]
         valid_for: Duration,
+        /// The output format.
+        #[arg(short, long, default_value = "table")]
+        output: Format,
         /// Connection options.
         #[command(flatten)]
         common: Common,
@@ -41,7 +47,7 @@ pub enum Command {
     List {
         /// The output format.
         #[arg(short, long, default_value = "table")]
-        output: Format,
+        output: ListFormat,
         /// Connection options.
         #[command(flatten)]
         common: Common,
@@ -51,6 +57,9 @@ pub enum Command {
     Revoke {
         /// The instance's name or id.
         name: String,
+        /// The output format.
+        #[arg(short, long, default_value = "table")]
+        output: Format,
         /// Connection options.
         #[command(flatten)]
         common: Common,
@@ -68,36 +77,41 @@ pub(crate) async fn run(
     let session = Session::new(environment)?;
     let mut client = InstancesClient::new(session.connect_any(common, Prefer::Writers).await?);
     match command {
-        Command::Register { name, instance_profile, valid_for, common: _ } => {
+        Command::Register { name, instance_profile, valid_for, output: format, common: _ } => {
             let token_valid_s = Some(duration::to_ms(valid_for).div_ceil(1000));
             let message = v1::RegisterInstanceRequest { name, instance_profile, token_valid_s };
             let reply = client.register_instance(request(message)).await.map_err(Error::Refused)?;
-            output.result(&format!("{}\n", reply.get_ref().enrolment_token))?;
+            let reply = reply.into_inner();
+            output.show(format, format!("{}\n", reply.enrolment_token), || to_value(&reply))?;
             Ok(Exit::Ok)
         }
         Command::List { output: format, common: _ } => {
             let instances = list(&mut client).await?;
+            let values: Vec<Value> = instances.iter().map(to_json).collect();
             output.result(&match format {
-                Format::Table => to_table(&instances),
-                Format::Json => format!("{:#}\n", Value::Array(instances)),
+                ListFormat::Table => to_table(&values),
+                ListFormat::Json => format!("{:#}\n", Value::Array(values)),
+                ListFormat::JsonObject => {
+                    format!("{:#}\n", to_value(&v1::ListInstancesReply { instances, marker: None }))
+                }
             })?;
             Ok(Exit::Ok)
         }
-        Command::Revoke { name, common } => {
+        Command::Revoke { name, output: format, common } => {
             let message = request(v1::RevokeInstanceRequest { name: name.clone() });
             let reply = client.revoke_instance(message).await.map_err(Error::Refused)?.into_inner();
-            output.result(&format!("revoked {name}\n"))?;
+            output.show(format, format!("revoked {name}\n"), || to_value(&reply))?;
             propagate(reply.consistency_token, common, environment, output).await
         }
     }
 }
 
-async fn list(client: &mut InstancesClient<Connection>) -> Result<Vec<Value>, Error> {
+async fn list(client: &mut InstancesClient<Connection>) -> Result<Vec<v1::Instance>, Error> {
     let (mut instances, mut marker) = (Vec::new(), None);
     loop {
         let message = request(v1::ListInstancesRequest { marker });
         let page = client.list_instances(message).await.map_err(Error::Refused)?.into_inner();
-        instances.extend(page.instances.iter().map(to_json));
+        instances.extend(page.instances);
         marker = page.marker;
         if marker.is_none() {
             return Ok(instances);

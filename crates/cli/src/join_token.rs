@@ -3,28 +3,31 @@
 //! **Invariants.** Only a token's id leaves this process. No error repeats a token.
 
 use model::Timestamp;
+use rpc::json::to_value;
 use rpc::v1::offboarding_client::OffboardingClient;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use wire::v1;
 
 use crate::{
-    Admin, Environment, Error, Exit, Output, admin, options::Format, session::request, table,
+    Admin, Environment, Error, Exit, Output, admin, list_format::ListFormat, options::Format,
+    session::request, table,
 };
 
 pub(crate) async fn list(
-    format: Format,
+    format: ListFormat,
     admin: &Admin,
     environment: &Environment,
     output: &mut Output<'_>,
 ) -> Result<Exit, Error> {
     let mut client = OffboardingClient::new(admin::caller(admin, environment, None).await?);
     let reply = client.list_join_tokens(request(v1::ListJoinTokensRequest {})).await;
-    let tokens: Vec<Value> =
-        reply.map_err(Error::Refused)?.get_ref().tokens.iter().map(to_json).collect();
+    let reply = reply.map_err(Error::Refused)?.into_inner();
+    let tokens: Vec<Value> = reply.tokens.iter().map(to_json).collect();
     output.result(&match format {
-        Format::Table => to_table(&tokens),
-        Format::Json => format!("{:#}\n", Value::Array(tokens)),
+        ListFormat::Table => to_table(&tokens),
+        ListFormat::Json => format!("{:#}\n", Value::Array(tokens)),
+        ListFormat::JsonObject => format!("{:#}\n", to_value(&reply)),
     })?;
     Ok(Exit::Ok)
 }

@@ -27,6 +27,7 @@ mod import;
 mod instance;
 mod join_token;
 mod keys;
+mod list_format;
 mod login;
 mod lookup;
 mod offboarding;
@@ -52,7 +53,9 @@ pub use cli_common::{
 use cli_common::{exit, node, options, session};
 pub use command::Command;
 pub use import::Dump;
+use options::Format;
 pub use plan::{PlanArguments, plan};
+use serde_json::Value;
 
 /// Where a command writes.
 pub struct Output<'a> {
@@ -65,6 +68,16 @@ pub struct Output<'a> {
 impl Output<'_> {
     fn result(&mut self, text: &str) -> Result<(), Error> {
         self.out.write_all(text.as_bytes()).and_then(|()| self.out.flush()).map_err(Error::Output)
+    }
+
+    /// Prints a result as text, or as the object that `json` returns.
+    fn show(
+        &mut self,
+        format: Format,
+        text: impl Into<String>,
+        json: impl FnOnce() -> Value,
+    ) -> Result<(), Error> {
+        self.result(&format.render(text, json))
     }
 
     fn progress(&mut self, text: &str) -> Result<(), Error> {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use clap::{Args, builder::NonEmptyStringValueParser};
+use rpc::json::to_value;
 use rpc::v1::plans_client::PlansClient;
 use serde_json::Value;
 use tonic::Status;
@@ -14,6 +15,7 @@ use crate::{
     check::group,
     exit::Error,
     lookup,
+    options::Format,
     session::{Prefer, Session, request},
 };
 
@@ -50,11 +52,15 @@ pub struct PlanArguments {
     /// Evaluate a state that includes this consistency token's writes (repeatable).
     #[arg(long, value_parser = NonEmptyStringValueParser::new())]
     token: Vec<String>,
+    /// The output format.
+    #[arg(short, long, default_value = "table")]
+    output: Format,
     #[command(flatten)]
     common: Common,
 }
 
-/// Prints the plan's kind, its SQL, and its parameters as a JSON list, each on one line.
+/// Prints the plan's kind, its SQL, and its parameters as a JSON list, each on one line. With
+/// `-o json`, prints the node's reply.
 ///
 /// # Errors
 /// When the node refuses the plan or does not know the principal.
@@ -87,7 +93,8 @@ pub async fn plan(
         PlanKind::Conditional => "conditional",
         PlanKind::None | PlanKind::Unspecified => "none",
     };
-    output.result(&format!("{kind}\n{}\n{}\n", reply.sql, Value::from(reply.parameters)))?;
+    let text = format!("{kind}\n{}\n{}\n", reply.sql, Value::from(reply.parameters.as_slice()));
+    output.show(arguments.output, text, || to_value(&reply))?;
     Ok(Exit::Ok)
 }
 

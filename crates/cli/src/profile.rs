@@ -5,7 +5,7 @@ use std::time::Duration;
 use clap::{Args, Subcommand, ValueEnum};
 use model::AccountId;
 use rpc::v1::{cluster_client::ClusterClient, membership_client::MembershipClient};
-use serde_json::json;
+use serde_json::{Value, json};
 use wire::v1::{self, Profile};
 
 use crate::{
@@ -36,6 +36,9 @@ pub enum Command {
         name: Name,
         #[command(flatten)]
         terms: Terms,
+        /// The output format.
+        #[arg(short, long, default_value = "table")]
+        output: Format,
         #[command(flatten)]
         admin: Admin,
     },
@@ -77,14 +80,18 @@ pub(crate) async fn run(
     let current = status.map_err(Error::Refused)?.into_inner().profile;
     match command {
         Command::Show { output: format, .. } => {
-            output.result(&describe(current.as_ref(), format)).map(|()| Exit::Ok)
+            let (text, json) = describe(current.as_ref());
+            output.show(format, text, || json).map(|()| Exit::Ok)
         }
         Command::Set { name: Name::Compatible, terms, .. } if terms != Terms::default() => {
             Err(Error::Usage("only the profile `production` takes options".to_owned()))
         }
-        Command::Set { name: Name::Compatible, .. } => set(caller, None, output).await,
-        Command::Set { name: Name::Production, terms, .. } => {
-            set(caller, Some(terms.over(current.unwrap_or_else(default_profile))), output).await
+        Command::Set { name: Name::Compatible, output: format, .. } => {
+            set(caller, None, format, output).await
+        }
+        Command::Set { name: Name::Production, terms, output: format, .. } => {
+            set(caller, Some(terms.over(current.unwrap_or_else(default_profile))), format, output)
+                .await
         }
     }
 }
@@ -92,14 +99,16 @@ pub(crate) async fn run(
 async fn set(
     caller: Caller,
     profile: Option<Profile>,
+    format: Format,
     output: &mut Output<'_>,
 ) -> Result<Exit, Error> {
-    let text = describe(profile.as_ref(), Format::Table);
+    let (text, mut json) = describe(profile.as_ref());
     let mut message = request(v1::SetProfile { profile });
     message.set_timeout(3 * CALL_WITHIN);
     let reply = MembershipClient::new(caller).set_cluster_profile(message).await;
     let pending = reply.map_err(Error::Refused)?.into_inner().pending;
-    output.result(&text)?;
+    json["pending"] = pending.as_slice().into();
+    output.show(format, text, || json)?;
     for node in &pending {
         output.progress(&format!("node {node} has not applied the profile yet\n"))?;
     }
@@ -119,33 +128,27 @@ impl Terms {
     }
 }
 
-fn describe(profile: Option<&Profile>, format: Format) -> String {
+/// Returns the profile as text and as JSON.
+fn describe(profile: Option<&Profile>) -> (String, Value) {
     let Some(Profile { lease_ms, services, regions, accounts, epoch: _ }) = profile else {
-        return match format {
-            Format::Table => "profile: compatible\n".to_owned(),
-            Format::Json => format!("{:#}\n", json!({ "name": "compatible" })),
-        };
+        return ("profile: compatible\n".to_owned(), json!({ "name": "compatible" }));
     };
     let accounts: Vec<String> = accounts.iter().map(|id| format!("{id:012}")).collect();
     let list = |items: &[String], none: &str| {
         if items.is_empty() { none.to_owned() } else { items.join(",") }
     };
-    match format {
-        Format::Table => format!(
-            "profile: production\nlease: {lease_ms} ms\nservices: {}\nregions: {}\naccounts: {}\n",
-            list(services, "none"),
-            regions.join(","),
-            list(&accounts, "all"),
-        ),
-        Format::Json => {
-            let shown = json!({
-                "name": "production",
-                "lease_ms": lease_ms,
-                "services": services,
-                "regions": regions,
-                "accounts": accounts,
-            });
-            format!("{shown:#}\n")
-        }
-    }
+    let text = format!(
+        "profile: production\nlease: {lease_ms} ms\nservices: {}\nregions: {}\naccounts: {}\n",
+        list(services, "none"),
+        regions.join(","),
+        list(&accounts, "all"),
+    );
+    let json = json!({
+        "name": "production",
+        "lease_ms": lease_ms,
+        "services": services,
+        "regions": regions,
+        "accounts": accounts,
+    });
+    (text, json)
 }

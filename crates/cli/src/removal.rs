@@ -1,6 +1,7 @@
 //! `writ node remove`, and its list of the writes that the removal would lose.
 
 use model::Timestamp;
+use rpc::json::to_value;
 use rpc::v1::{cluster_client::ClusterClient, membership_client::MembershipClient};
 use tonic::Code;
 use wire::v1;
@@ -9,6 +10,7 @@ use crate::{
     Exit, Output,
     admin::Caller,
     exit::Error,
+    options::Format,
     session::{CALL_WITHIN, request},
 };
 
@@ -16,6 +18,7 @@ pub(crate) async fn run(
     message: v1::RemoveNodeRequest,
     resubmit: Option<String>,
     caller: Caller,
+    format: Format,
     output: &mut Output<'_>,
 ) -> Result<Exit, Error> {
     let node = message.node;
@@ -33,13 +36,13 @@ pub(crate) async fn run(
         Ok(reply) => reply.into_inner(),
         Err(refusal) => {
             if refusal.code() == Code::FailedPrecondition {
-                show_unshared(node, caller, output).await?;
+                show_unshared(node, caller, format, output).await?;
             }
             return Err(Error::Refused(refusal));
         }
     };
+    output.show(format, format!("node {node} is removed\n"), || to_value(&reply))?;
     let v1::RemoveNodeReply { not_drained, may_still_serve } = reply;
-    output.result(&format!("node {node} is removed\n"))?;
     if !not_drained.is_empty() {
         output.progress(&format!(
             "other nodes may lack its last acknowledged writes; run `writ recover` on its data \
@@ -55,7 +58,12 @@ pub(crate) async fn run(
     Ok(Exit::Ok)
 }
 
-async fn show_unshared(node: u32, caller: Caller, output: &mut Output<'_>) -> Result<(), Error> {
+async fn show_unshared(
+    node: u32,
+    caller: Caller,
+    format: Format,
+    output: &mut Output<'_>,
+) -> Result<(), Error> {
     let message = request(v1::ListUnsharedWritesRequest { node });
     let list = match MembershipClient::new(caller).list_unshared_writes(message).await {
         Ok(list) if list.get_ref().count > 0 => list.into_inner(),
@@ -64,7 +72,7 @@ async fn show_unshared(node: u32, caller: Caller, output: &mut Output<'_>) -> Re
         }
         Ok(_) | Err(_) => return Ok(()),
     };
-    let v1::ListUnsharedWritesReply { replica, count, id, writes } = list;
+    let v1::ListUnsharedWritesReply { replica, count, id, writes } = list.clone();
     let shown = writes.len();
     let mut lines = vec![format!("{shown} of {count} writes that only replica {replica} has:")];
     for v1::UnsharedWrite { revokes, at_ms, action, author, changes } in writes {
@@ -75,5 +83,7 @@ async fn show_unshared(node: u32, caller: Caller, output: &mut Output<'_>) -> Re
     lines.push("A compromised replica could forge this list. If it is right, run:".to_owned());
     lines.push(format!("  writ node remove {node} --resubmit {id}"));
     // A forged write must not hide itself with terminal escapes.
-    lines.iter().try_for_each(|line| output.result(&(line.replace(char::is_control, " ") + "\n")))
+    let text: String =
+        lines.iter().map(|line| line.replace(char::is_control, " ") + "\n").collect();
+    output.show(format, text, || to_value(&list))
 }

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Subcommand;
+use rpc::json::to_value;
 use rpc::v1::service_catalog_client::ServiceCatalogClient;
 use serde_json::{Value, json};
 use wire::v1;
@@ -11,6 +12,7 @@ use crate::{
     Common, Environment, Error, Exit, Output,
     api_key::propagate,
     catalog,
+    list_format::ListFormat,
     options::Format,
     session::{Prefer, Session, request},
     table,
@@ -24,6 +26,9 @@ pub enum Command {
     Put {
         /// A JSON file in the shape of AWS's service reference.
         file: PathBuf,
+        /// The output format.
+        #[arg(short, long, default_value = "table")]
+        output: Format,
         /// Connection options.
         #[command(flatten)]
         common: Common,
@@ -32,7 +37,7 @@ pub enum Command {
     List {
         /// The output format.
         #[arg(short, long, default_value = "table")]
-        output: Format,
+        output: ListFormat,
         /// Connection options.
         #[command(flatten)]
         common: Common,
@@ -49,6 +54,9 @@ pub enum Command {
     Delete {
         /// The service's prefix.
         name: String,
+        /// The output format.
+        #[arg(short, long, default_value = "table")]
+        output: Format,
         /// Connection options.
         #[command(flatten)]
         common: Common,
@@ -64,17 +72,17 @@ pub(crate) async fn run(
         let connection = Session::new(environment)?.connect_any(common, Prefer::Writers).await?;
         Ok::<_, Error>(ServiceCatalogClient::new(connection))
     };
-    let (reply, done, common) = match command {
-        Command::Put { file, common } => {
+    let (reply, done, format, common) = match command {
+        Command::Put { file, output: format, common } => {
             let service = catalog::read(&file)?;
             let message = request(v1::PutServiceRequest { document: service.to_json() });
             let done = format!("saved service {}\n", service.name());
-            (connect(&common).await?.put_service(message).await, done, common)
+            (connect(&common).await?.put_service(message).await, done, format, common)
         }
-        Command::Delete { name, common } => {
+        Command::Delete { name, output: format, common } => {
             let done = format!("deleted service {name}\n");
             let message = request(v1::ServiceRequest { name });
-            (connect(&common).await?.delete_service(message).await, done, common)
+            (connect(&common).await?.delete_service(message).await, done, format, common)
         }
         Command::Get { name, common } => {
             let message = request(v1::ServiceRequest { name });
@@ -87,20 +95,22 @@ pub(crate) async fn run(
         Command::List { output: format, common } => {
             let message = request(v1::ListServicesRequest {});
             let reply = connect(&common).await?.list_services(message).await;
-            let services = reply.map_err(Error::Refused)?.into_inner().services;
-            return output.result(&render(services, format)).map(|()| Exit::Ok);
+            let reply = reply.map_err(Error::Refused)?.into_inner();
+            return output.result(&render(&reply, format)).map(|()| Exit::Ok);
         }
     };
-    let token = reply.map_err(Error::Refused)?.into_inner().consistency_token;
-    output.result(&done)?;
-    propagate(token, common, environment, output).await
+    let reply = reply.map_err(Error::Refused)?.into_inner();
+    output.show(format, done, || to_value(&reply))?;
+    propagate(reply.consistency_token, common, environment, output).await
 }
 
-fn render(services: Vec<v1::ServiceSummary>, format: Format) -> String {
+fn render(reply: &v1::ListServicesReply, format: ListFormat) -> String {
     let mut rows =
         vec![["SERVICE", "ACTIONS", "RESOURCE TYPES", "CONDITION KEYS"].map(str::to_owned)];
     let mut objects = Vec::new();
-    for v1::ServiceSummary { name, actions, resource_types, condition_keys } in services {
+    for v1::ServiceSummary { name, actions, resource_types, condition_keys } in
+        reply.services.clone()
+    {
         objects.push(json!({
             "name": name,
             "actions": actions,
@@ -112,7 +122,8 @@ fn render(services: Vec<v1::ServiceSummary>, format: Format) -> String {
         rows.push([name, actions, resource_types, condition_keys]);
     }
     match format {
-        Format::Table => table::render(&rows),
-        Format::Json => format!("{:#}\n", Value::Array(objects)),
+        ListFormat::Table => table::render(&rows),
+        ListFormat::Json => format!("{:#}\n", Value::Array(objects)),
+        ListFormat::JsonObject => format!("{:#}\n", to_value(reply)),
     }
 }

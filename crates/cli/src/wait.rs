@@ -11,7 +11,9 @@ use std::{
     time::Duration,
 };
 
+use rpc::json::to_value;
 use rpc::v1::propagation_client::PropagationClient;
+use serde_json::{Value, json};
 use wire::v1::{
     NodeWait, Stage, WaitEvent, WaitOutcome, WaitRequest,
     survival::{Fate, fate::State},
@@ -22,15 +24,45 @@ use wire::v1::{
 use crate::{
     Environment, Exit, Output, arguments, duration,
     exit::{Error, is_unavailable},
+    options::Format,
     session::{CALL_WITHIN, Connection, Prefer, Session},
 };
 
 /// The start of each line about a removed replica that no lease stops.
 pub(crate) const SERVING: &str = "may still serve";
 
+/// The answers of one run, for `-o json`.
+#[derive(Default)]
+struct Answers {
+    /// One for each writer that answered.
+    outcomes: Vec<WaitOutcome>,
+    /// The reason for each writer that did not.
+    not_asked: Vec<String>,
+}
+
 pub(crate) async fn run(
     arguments: arguments::Wait,
     environment: &Environment,
+    output: &mut Output<'_>,
+) -> Result<Exit, Error> {
+    let mut answers = Answers::default();
+    if arguments.output == Format::Table {
+        return ask(arguments, environment, &mut answers, output).await;
+    }
+    let mut without_text = Output { out: &mut std::io::sink(), progress: &mut *output.progress };
+    let exit = ask(arguments, environment, &mut answers, &mut without_text).await?;
+    let report = json!({
+        "propagated": exit == Exit::Ok,
+        "outcomes": Value::from_iter(answers.outcomes.iter().map(to_value)),
+        "not_asked": answers.not_asked,
+    });
+    output.result(&format!("{report:#}\n")).map(|()| exit)
+}
+
+async fn ask(
+    arguments: arguments::Wait,
+    environment: &Environment,
+    answers: &mut Answers,
     output: &mut Output<'_>,
 ) -> Result<Exit, Error> {
     let session = Session::new(environment)?;
@@ -43,10 +75,11 @@ pub(crate) async fn run(
     if !arguments.token.is_empty() {
         let connection = session.connect_any(&arguments.common, Prefer::Writers).await?;
         let outcome = wait(connection, &message, output).await?;
+        answers.outcomes.push(outcome.clone());
         return conclude(&outcome, output);
     }
     let addresses = session.addresses(&arguments.common, Prefer::Writers);
-    everything(&session, Unasked::new(addresses), &message, output).await
+    everything(&session, Unasked::new(addresses), &message, answers, output).await
 }
 
 /// Has each writer wait for what it has itself: together that is everything.
@@ -54,6 +87,7 @@ async fn everything(
     session: &Session,
     mut unasked: Unasked,
     message: &WaitRequest,
+    answers: &mut Answers,
     output: &mut Output<'_>,
 ) -> Result<Exit, Error> {
     let mut exit = Exit::Ok;
@@ -91,6 +125,7 @@ async fn everything(
         if outcome.result() != WaitResult::Propagated && told.insert(render(&outcome).0) {
             exit = conclude(&outcome, output)?;
         }
+        answers.outcomes.push(outcome);
     }
     if unasked.answered.is_empty() {
         return Err(Error::Unreachable(silent.join("; ")));
@@ -110,6 +145,7 @@ async fn everything(
     if session.follows_roster() && !silent.is_empty() {
         output.progress("without --token, `writ wait` must reach every writer\n")?;
     }
+    answers.not_asked = silent;
     if exit == Exit::Ok {
         output.result("propagated\n")?;
         output.result(&uncovered.into_values().collect::<String>())?;

@@ -6,13 +6,15 @@ mod tests;
 
 use std::{
     io::{Write as _, stderr, stdout},
-    path::PathBuf,
+    path::{Path, PathBuf},
     process::ExitCode,
 };
 
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use clap_complete::Shell;
+use cli_common::options::Format;
 use mimalloc::MiMalloc;
+use serde_json::json;
 use server::{
     commands::{
         dev::{DevArguments, partition},
@@ -80,6 +82,9 @@ enum Command {
         /// The node's `--listen-ops` address.
         #[arg(long, default_value = "127.0.0.1:7402")]
         address: String,
+        /// The output format.
+        #[arg(short, long, default_value = "table")]
+        output: Format,
     },
     /// Create a random key-encryption key or bootstrap secret, unless the file exists.
     Secret {
@@ -88,6 +93,9 @@ enum Command {
         /// Add a key to an existing KEK file, for `writ keys rotate kek`.
         #[arg(long)]
         append: bool,
+        /// The output format.
+        #[arg(short, long, default_value = "table")]
+        output: Format,
     },
     /// Write the man pages.
     Man {
@@ -102,7 +110,11 @@ enum Command {
         shell: Shell,
     },
     /// Print the version, the commit and the highest supported feature level.
-    Version,
+    Version {
+        /// The output format.
+        #[arg(short, long, default_value = "table")]
+        output: Format,
+    },
 }
 
 #[derive(Subcommand)]
@@ -132,7 +144,7 @@ fn main() -> ExitCode {
         Err(error) => return fail(&format!("cannot start: {error}")),
     };
     match command {
-        Command::Version => show(&version()),
+        Command::Version { output } => show(&version(output)),
         Command::Server { flags: _, command: Some(ServerCommand::Config { flags }) } => {
             match Config::load(*flags) {
                 Ok(config) => show_config(config),
@@ -146,19 +158,12 @@ fn main() -> ExitCode {
             exit
         }
         Command::Completion { shell } => show(&completion(shell)),
-        Command::Health { address } => match runtime.block_on(health::run(&address)) {
-            Ok(()) => show("ok\n"),
+        Command::Health { address, output } => match runtime.block_on(health::run(&address)) {
+            Ok(()) => show(&output.render("ok\n", || json!({ "ready": true }))),
             Err(reason) => fail(&reason),
         },
-        Command::Secret { file, append: true } => match secret::append(&file) {
-            Ok(id) => show(&format!("added key {id} to {}\n", file.display())),
-            Err(error) => fail(&format!("cannot add a key to `{}`: {error}", file.display())),
-        },
-        Command::Secret { file, append: false } => match secret::create(&file) {
-            Ok(true) => show(&format!("created {}\n", file.display())),
-            Ok(false) => show(&format!("kept the existing {}\n", file.display())),
-            Err(error) => fail(&format!("cannot create `{}`: {error}", file.display())),
-        },
+        Command::Secret { file, append: true, output } => append_key(&file, output),
+        Command::Secret { file, append: false, output } => create_secret(&file, output),
         Command::Man { directory } => match std::fs::create_dir_all(&directory)
             .and_then(|()| clap_mangen::generate_to(Arguments::command(), &directory))
         {
@@ -189,9 +194,32 @@ fn show_config(config: Config) -> ExitCode {
     exit
 }
 
-fn version() -> String {
+fn create_secret(file: &Path, format: Format) -> ExitCode {
+    let name = file.display().to_string();
+    let (text, created) = match secret::create(file) {
+        Ok(true) => (format!("created {name}\n"), true),
+        Ok(false) => (format!("kept the existing {name}\n"), false),
+        Err(error) => return fail(&format!("cannot create `{name}`: {error}")),
+    };
+    show(&format.render(text, || json!({ "file": name, "created": created })))
+}
+
+fn append_key(file: &Path, format: Format) -> ExitCode {
+    let name = file.display().to_string();
+    match secret::append(file) {
+        Ok(id) => {
+            let text = format!("added key {id} to {name}\n");
+            show(&format.render(text, || json!({ "file": name, "key_id": id })))
+        }
+        Err(error) => fail(&format!("cannot add a key to `{name}`: {error}")),
+    }
+}
+
+fn version(format: Format) -> String {
     let (version, commit) = (env!("CARGO_PKG_VERSION"), env!("BUILD_COMMIT"));
-    format!("writ {version} (commit {commit}, feature level {})\n", server::FEATURE_LEVEL)
+    let level = server::FEATURE_LEVEL;
+    let text = format!("writ {version} (commit {commit}, feature level {level})\n");
+    format.render(text, || json!({ "version": version, "commit": commit, "feature_level": level }))
 }
 
 fn completion(shell: Shell) -> String {

@@ -39,7 +39,7 @@ const CLI: &str = "\
 fn version_extends_the_flag_with_the_commit_and_the_feature_level() {
     let start = format!("{} (commit ", Arguments::command().render_version().trim_end());
     let end = format!(", feature level {})\n", server::FEATURE_LEVEL);
-    let line = version();
+    let line = version(Format::Table);
     let commit = line.strip_prefix(&start).unwrap().strip_suffix(&end).unwrap();
     assert!(commit == "unknown" || u32::from_str_radix(commit, 16).is_ok(), "{line}");
 }

@@ -62,7 +62,7 @@ const TABLE: &[(&str, May)] = &[
             "wire",
         ]),
     ),
-    ("writ", May::Use(&["agent", "cli", "server"])),
+    ("writ", May::Use(&["agent", "cli", "cli-common", "server"])),
     ("bench", May::UseAnything),
     ("writ-client", May::Use(&[])),
     ("example-notes", May::Use(&["writ-client"])),

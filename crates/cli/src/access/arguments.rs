@@ -46,6 +46,9 @@ pub struct WhoCan {
     /// List only the principals that a check with the given context allows.
     #[arg(long)]
     pub direct: bool,
+    /// The output format.
+    #[arg(short, long, default_value = "table")]
+    pub output: Format,
     /// Connection options.
     #[command(flatten)]
     pub common: Common,
@@ -60,6 +63,9 @@ pub struct WhatCan {
     /// A condition key and its value (repeatable).
     #[arg(long = "context", value_name = "KEY=VALUE", value_parser = parse_pair)]
     pub context: Vec<(String, String)>,
+    /// The output format.
+    #[arg(short, long, default_value = "table")]
+    pub output: Format,
     /// Connection options.
     #[command(flatten)]
     pub common: Common,

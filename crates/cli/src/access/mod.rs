@@ -9,10 +9,11 @@ mod arguments;
 pub(crate) mod compare;
 mod findings;
 
+use rpc::json::to_value;
 use rpc::v1::access_client::AccessClient;
 use wire::v1::{
     AccessGrant, AccessHolder, AccessPath, AccessStep, SearchGaps, ServiceAccess, Verdict,
-    WhatCanReply, WhatCanRequest, WhoCanRequest,
+    WhatCanReply, WhatCanRequest, WhoCanReply, WhoCanRequest,
 };
 
 pub(crate) use self::arguments::Access;
@@ -21,6 +22,7 @@ use crate::{
     Common, Environment, Exit, Output, catalog,
     check::{group, place},
     exit::Error,
+    options::Format,
     session::{Connection, Prefer, Session, request},
     table::{line, plain},
 };
@@ -49,7 +51,7 @@ async fn client(
 }
 
 async fn who_can(
-    WhoCan { action, resource, context, direct, common }: WhoCan,
+    WhoCan { action, resource, context, direct, output: format, common }: WhoCan,
     environment: &Environment,
     output: &mut Output<'_>,
 ) -> Result<Exit, Error> {
@@ -61,22 +63,40 @@ async fn who_can(
     let (context, with_paths) = (group(context), !direct);
     let mut question =
         WhoCanRequest { action, resource, context, with_paths, ..Default::default() };
-    let mut missing = Vec::new();
+    let mut all = WhoCanReply::default();
     loop {
-        let reply = client.who_can(request(question.clone())).await.map_err(Error::Refused)?;
-        let reply = reply.into_inner();
-        let entries = reply.holders.iter().map(holder).chain(reply.paths.iter().map(path));
-        output.result(&plain(&entries.collect::<String>()))?;
-        missing.extend(reply.gaps.iter().flat_map(gaps));
-        if reply.marker.is_empty() {
-            if with_paths && reply.gaps.is_none() {
-                output
-                    .progress("this node's release does not search for conditions or chains\n")?;
-            }
-            return warn_of_gaps(missing, output);
+        let page = client.who_can(request(question.clone())).await.map_err(Error::Refused)?;
+        let page = page.into_inner();
+        if format == Format::Table {
+            let entries = page.holders.iter().map(holder).chain(page.paths.iter().map(path));
+            output.result(&plain(&entries.collect::<String>()))?;
+        }
+        add_page(&mut all, page);
+        if all.marker.is_empty() {
+            break;
         }
         // Later pages come from no older state.
-        (question.marker, question.consistency_token) = (reply.marker, reply.consistency_token);
+        question.marker.clone_from(&all.marker);
+        question.consistency_token.clone_from(&all.consistency_token);
+    }
+    output.show(format, "", || to_value(&all))?;
+    if with_paths && all.gaps.is_none() {
+        output.progress("this node's release does not search for conditions or chains\n")?;
+    }
+    warn_of_gaps(all.gaps.iter().flat_map(gaps).collect(), output)
+}
+
+fn add_page(all: &mut WhoCanReply, page: WhoCanReply) {
+    let WhoCanReply { holders, marker, consistency_token, paths, gaps } = page;
+    all.holders.extend(holders);
+    all.paths.extend(paths);
+    (all.marker, all.consistency_token) = (marker, consistency_token);
+    if let Some(SearchGaps { mut undecided, cut_short, longer_paths }) = gaps {
+        let known = all.gaps.get_or_insert_default();
+        undecided.retain(|one| !known.undecided.contains(one));
+        known.undecided.extend(undecided);
+        known.cut_short |= cut_short;
+        known.longer_paths |= longer_paths;
     }
 }
 
@@ -136,7 +156,7 @@ fn holder(AccessHolder { principal, unique_id, statements }: &AccessHolder) -> S
 }
 
 async fn what_can(
-    WhatCan { principal, context, common }: WhatCan,
+    WhatCan { principal, context, output: format, common }: WhatCan,
     environment: &Environment,
     output: &mut Output<'_>,
 ) -> Result<(), Error> {
@@ -146,7 +166,8 @@ async fn what_can(
     let consistency_token = String::new();
     let question = WhatCanRequest { principal, context: group(context), consistency_token };
     let reply = client.what_can(request(question)).await.map_err(Error::Refused)?;
-    output.result(&access(&reply.into_inner()))
+    let reply = reply.into_inner();
+    output.show(format, access(&reply), || to_value(&reply))
 }
 
 fn access(reply: &WhatCanReply) -> String {

@@ -15,6 +15,7 @@ use wire::v1::{NodeState, Role};
 use crate::{
     Common, Credentials, Environment, Exit, Output,
     exit::Error,
+    list_format::ListFormat,
     options::Format,
     session::{self, Prefer, Session},
     table, text_file,
@@ -30,17 +31,23 @@ pub enum Command {
     Use {
         /// The context's name.
         name: String,
+        /// The output format.
+        #[arg(short, long, default_value = "table")]
+        output: Format,
     },
     /// List the saved contexts.
     List {
         /// The output format.
         #[arg(short, long, default_value = "table")]
-        output: Format,
+        output: ListFormat,
     },
     /// Delete a context and the credentials saved in it.
     Remove {
         /// The context's name.
         name: String,
+        /// The output format.
+        #[arg(short, long, default_value = "table")]
+        output: Format,
     },
 }
 
@@ -62,6 +69,9 @@ pub struct Add {
     /// Also save the access key from the environment or AWS profile, readable only by you.
     #[arg(long)]
     pub save_credentials: bool,
+    /// The output format.
+    #[arg(short, long, default_value = "table")]
+    pub output: Format,
 }
 
 pub(crate) async fn run(
@@ -72,11 +82,15 @@ pub(crate) async fn run(
     let store = Store::new(environment)?;
     match command {
         Command::Add(arguments) => add(arguments, &store, environment, output).await?,
-        Command::Use { name } => select(&name, &store, output)?,
+        Command::Use { name, output: format } => {
+            let text = select(&name, &store, output)?;
+            output.show(format, text, || json!({ "name": name, "current": true }))?;
+        }
         Command::List { output: format } => output.result(&list(&store, format)?)?,
-        Command::Remove { name } => {
+        Command::Remove { name, output: format } => {
             store.remove(&name)?;
-            output.result(&format!("removed context `{name}`\n"))?;
+            let text = format!("removed context `{name}`\n");
+            output.show(format, text, || json!({ "name": name, "status": "removed" }))?;
         }
     }
     let mut variables = ["WRIT_CONTEXT_FILE", "WRIT_CONTEXT"].into_iter();
@@ -92,7 +106,8 @@ async fn add(
     environment: &Environment,
     output: &mut Output<'_>,
 ) -> Result<(), Error> {
-    let Add { name, endpoint: endpoints, ca_file, no_discover, save_credentials } = arguments;
+    let Add { name, endpoint: endpoints, ca_file, no_discover, save_credentials, output: format } =
+        arguments;
     let path = store.path(&name)?;
     let ca_pem = text_file::read(&ca_file).map_err(failed("read", &ca_file))?;
     let ca_pem = ca_certificates(&ca_pem)
@@ -115,8 +130,17 @@ async fn add(
     }
     let is_first = store.names()?.is_empty();
     store.save(&name, &context.to_toml())?;
-    output.result(&format!("saved context `{name}`: {}\n", addresses(&context).join(", ")))?;
-    if is_first { select(&name, store, output) } else { Ok(()) }
+    let endpoints = addresses(&context);
+    let mut text = format!("saved context `{name}`: {}\n", endpoints.join(", "));
+    if is_first {
+        text += &select(&name, store, output)?;
+    }
+    let is_current = store.current()?.as_ref() == Some(&name);
+    output.show(
+        format,
+        text,
+        || json!({ "name": name, "current": is_current, "endpoints": endpoints }),
+    )
 }
 
 /// Returns true if the new context has the saved CA, or a successor after a rotation. In that case
@@ -182,17 +206,17 @@ async fn discover(
     Ok(nodes.collect())
 }
 
-fn select(name: &str, store: &Store, output: &mut Output<'_>) -> Result<(), Error> {
+/// Makes a context the current one, and returns the text that says so.
+fn select(name: &str, store: &Store, output: &mut Output<'_>) -> Result<String, Error> {
     store.set_current(name)?;
-    output.result(&format!("the current context is `{name}`\n"))?;
     if let Some(path) = Context::unnamed(Some(store)) {
         let path = path.display();
         output.progress(&format!("to use `{path}` instead, name it in WRIT_CONTEXT_FILE\n"))?;
     }
-    Ok(())
+    Ok(format!("the current context is `{name}`\n"))
 }
 
-fn list(store: &Store, format: Format) -> Result<String, Error> {
+fn list(store: &Store, format: ListFormat) -> Result<String, Error> {
     let current = store.current()?;
     let mut rows = vec![["CURRENT", "NAME", "CREDENTIALS", "ENDPOINTS"].map(str::to_owned)];
     let mut values = Vec::new();
@@ -218,8 +242,9 @@ fn list(store: &Store, format: Format) -> Result<String, Error> {
         ]);
     }
     Ok(match format {
-        Format::Table => table::render(&rows),
-        Format::Json => format!("{:#}\n", Value::Array(values)),
+        ListFormat::Table => table::render(&rows),
+        ListFormat::Json => format!("{:#}\n", Value::Array(values)),
+        ListFormat::JsonObject => format!("{:#}\n", json!({ "contexts": values })),
     })
 }
 

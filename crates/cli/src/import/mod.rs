@@ -150,10 +150,8 @@ pub(crate) async fn run(
         return import(dump, arguments, environment, output).await;
     }
     let count = dump.0.len();
-    output.result(&match arguments.output {
-        Format::Table => format!("the file parses; entities: {count}\n"),
-        Format::Json => format!("{:#}\n", json!({ "entity_count": count })),
-    })?;
+    let text = format!("the file parses; entities: {count}\n");
+    output.show(arguments.output, text, || json!({ "entity_count": count }))?;
     Ok(Exit::Ok)
 }
 

@@ -16,7 +16,7 @@ use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
 use self::{browser::Callback, endpoint::Endpoint};
-use crate::{Environment, Error, Exit, Output, context::store::failed, duration};
+use crate::{Environment, Error, Exit, Output, context::store::failed, duration, options::Format};
 
 /// `writ login`.
 #[derive(Clone, Debug, Args)]
@@ -39,21 +39,24 @@ pub struct Login {
 /// `writ credential-process`.
 #[derive(Clone, Debug, Args)]
 pub struct CredentialProcess {
-    /// The cluster.
-    #[command(flatten)]
-    pub cluster: Cluster,
+    /// The URL of the login. The default is AWS_ENDPOINT_URL, or the URL of the only saved login.
+    #[arg(long, value_parser = parse_url)]
+    pub url: Option<String>,
     /// Assume this role, and print its credentials instead.
     #[arg(long, value_name = "ARN", value_parser = parse_role)]
     pub role: Option<Arn>,
 }
 
-/// Selects the cluster of a login.
+/// Selects the cluster of a login, and the output format.
 #[derive(Clone, Debug, Args)]
 pub struct Cluster {
     /// The URL of the cluster's console and AWS API. The default is AWS_ENDPOINT_URL, or the URL of
     /// the only saved login.
     #[arg(long, value_parser = parse_url)]
     pub url: Option<String>,
+    /// The output format.
+    #[arg(short, long, default_value = "table")]
+    pub output: Format,
 }
 
 pub(crate) async fn login(
@@ -94,7 +97,12 @@ pub(crate) async fn login(
     {
         output.progress(&format!("cannot revoke the previous login: {error}\n"))?;
     }
-    output.result(&format!("signed in as {} until {}\n", saved.grant.arn, saved.grant.expiry()))?;
+    let (arn, expires) = (&saved.grant.arn, saved.grant.expiry().to_string());
+    output.show(
+        arguments.cluster.output,
+        format!("signed in as {arn} until {expires}\n"),
+        || json!({ "url": saved.url, "arn": arn, "expires": expires }),
+    )?;
     Ok(Exit::Ok)
 }
 
@@ -105,7 +113,7 @@ pub(crate) async fn logout(
 ) -> Result<Exit, Error> {
     let cache = Cache::new(environment)?;
     let Some(saved) = cache.select(cluster.url.as_deref(), environment)? else {
-        output.result("not signed in\n")?;
+        output.show(cluster.output, "not signed in\n", || json!({ "signed_out_of": null }))?;
         return Ok(Exit::Ok);
     };
     cache.remove(&saved.url)?;
@@ -120,16 +128,17 @@ pub(crate) async fn logout(
         ))?;
         return Err(error);
     }
-    output.result(&format!("signed out of {}\n", saved.url))?;
+    let text = format!("signed out of {}\n", saved.url);
+    output.show(cluster.output, text, || json!({ "signed_out_of": saved.url }))?;
     Ok(Exit::Ok)
 }
 
 pub(crate) async fn credential_process(
-    CredentialProcess { cluster, role }: CredentialProcess,
+    CredentialProcess { url, role }: CredentialProcess,
     environment: &Environment,
     output: &mut Output<'_>,
 ) -> Result<Exit, Error> {
-    let saved = Cache::new(environment)?.select(cluster.url.as_deref(), environment)?;
+    let saved = Cache::new(environment)?.select(url.as_deref(), environment)?;
     let saved = saved.ok_or_else(|| refused("not signed in: run `writ login`"))?.unexpired()?;
     let grant = match role {
         Some(role) => Endpoint::of(&saved)?.assume_role(&saved.grant, &role).await?,

@@ -7,6 +7,7 @@
 use std::{fmt::Write as _, path::Path};
 
 use ::policy::{Finding, Position, Severity, Upload, lint_upload_with};
+use serde_json::{Value, json};
 
 use super::decode;
 use crate::{
@@ -17,13 +18,16 @@ use crate::{
 };
 
 pub(super) fn run(arguments: Lint, output: &mut Output<'_>) -> Result<Exit, Error> {
-    let Lint { file, kind, trust, catalog } = arguments;
+    let Lint { file, kind, trust, catalog, output: format } = arguments;
     let (text, encoding) = decode(&file)?;
     let mut findings = Vec::from_iter(encoding_error(encoding));
     let upload = if trust { Upload::Trust } else { upload(kind) };
     findings.extend(lint_upload_with(&text, upload, &crate::catalog::load(&catalog)?));
     let (text, exit) = render(&file, &findings);
-    output.result(&text)?;
+    output.show(format, text, || {
+        let findings = Value::from_iter(findings.iter().map(to_json));
+        json!({ "file": file.display().to_string(), "findings": findings })
+    })?;
     Ok(exit)
 }
 
@@ -68,6 +72,13 @@ fn render(file: &Path, findings: &[Finding]) -> (String, Exit) {
         }
     }
     (text, exit)
+}
+
+fn to_json(Finding { severity, code, message, position }: &Finding) -> Value {
+    json!({
+        "severity": severity.to_string(), "code": code, "message": message,
+        "line": position.map(|at| at.line), "column": position.map(|at| at.column),
+    })
 }
 
 #[cfg(test)]

@@ -10,12 +10,14 @@ mod progress;
 mod read;
 mod survivors;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
+use cli_common::options::Format;
 use identity::Identity;
 use model::Timestamp;
 use node::{ControlState, control::REGION_BYTES_MAX};
+use serde_json::{Value, json};
 use store::backup::Header;
 
 pub use self::error::BackupCommandError;
@@ -36,6 +38,9 @@ pub enum Command {
         /// cluster has no quorum.
         #[arg(long)]
         allow_stale: bool,
+        /// The output format.
+        #[arg(short, long, default_value = "table")]
+        output: Format,
         /// Connection options.
         #[command(flatten)]
         admin: cli_common::Admin,
@@ -47,6 +52,9 @@ pub enum Command {
         /// Also decrypt and load the backup with the key-encryption key in this file.
         #[arg(long)]
         kek_file: Option<PathBuf>,
+        /// The output format.
+        #[arg(short, long, default_value = "table")]
+        output: Format,
     },
     /// Prepare the first node of a new cluster from a backup.
     ///
@@ -54,6 +62,9 @@ pub enum Command {
     Restore {
         /// The backup.
         file: PathBuf,
+        /// The output format.
+        #[arg(short, long, default_value = "table")]
+        output: Format,
         /// The node to prepare.
         #[command(flatten)]
         target: Target,
@@ -66,6 +77,9 @@ pub enum Command {
         /// The data directories of all surviving writers and read replicas. Stop the nodes first.
         #[arg(required = true, value_name = "SURVIVOR_DIR")]
         survivors: Vec<PathBuf>,
+        /// The output format.
+        #[arg(short, long, default_value = "table")]
+        output: Format,
         /// The node to prepare.
         #[command(flatten)]
         target: Target,
@@ -106,38 +120,48 @@ pub async fn run(
 
 async fn execute(command: Command, environment: &cli_common::Environment) -> Result<String, Error> {
     match command {
-        Command::Create { file, allow_stale, admin } => {
+        Command::Create { file, allow_stale, output, admin } => {
             let request = wire::v1::CreateBackupRequest { allow_stale };
             let header = create::run(&file, request, &admin, environment).await?;
-            Ok(format!("{}saved as `{}`\n", describe(&header), file.display()))
+            let text = format!("{}saved as `{}`\n", describe(&header), file.display());
+            Ok(output.render(text, || json!({ "backup": to_json(&header, &file) })))
         }
-        Command::Verify { file, kek_file: None } => {
+        Command::Verify { file, kek_file: None, output } => {
             let (header, needed) = read::verify(&file)?;
-            let header = describe(&header);
-            Ok(format!(
-                "{header}it needs {needed}\n\
-                 the checksum is correct; add --kek-file to test the key too\n"
-            ))
+            let text = format!(
+                "{}it needs {needed}\n\
+                 the checksum is correct; add --kek-file to test the key too\n",
+                describe(&header)
+            );
+            let backup = to_json(&header, &file);
+            Ok(output
+                .render(text, || json!({ "backup": backup, "key_tested": false, "needs": needed })))
         }
-        Command::Verify { file, kek_file: Some(kek_file) } => {
+        Command::Verify { file, kek_file: Some(kek_file), output } => {
             let keks = Source::File(kek_file).read()?;
             let (header, saved) = read::load(&file, &keks)?;
             first_node::check_keys(&saved.control, &keks)?;
             saved.control.restored_node(&saved.identity.state().summary())?;
-            Ok(format!("{}it can be restored with this key\n", describe(&header)))
+            let text = format!("{}it can be restored with this key\n", describe(&header));
+            let backup = to_json(&header, &file);
+            Ok(output.render(text, || json!({ "backup": backup, "key_tested": true })))
         }
-        Command::Restore { file, target } => {
+        Command::Restore { file, output, target } => {
             first_node::check_vacant(&target.data_dir)?;
             let keks = Source::File(target.kek_file.clone()).read()?;
             let (header, saved) = read::load(&file, &keks)?;
-            Ok(describe(&header) + &first_node::create(saved, &keks, &target).await?)
+            let (text, mut json) = first_node::create(saved, &keks, &target).await?;
+            json["backup"] = to_json(&header, &file);
+            Ok(output.render(describe(&header) + &text, || json))
         }
-        Command::Rebuild { survivors, target } => {
+        Command::Rebuild { survivors, output, target } => {
             first_node::check_vacant(&target.data_dir)?;
             let keks = Source::File(target.kek_file.clone()).read()?;
             // The open stores keep the survivors from starting before the new node is complete.
             let survivors = survivors::open(&survivors)?;
-            first_node::create(survivors::merge(&survivors, &keks).await?, &keks, &target).await
+            let saved = survivors::merge(&survivors, &keks).await?;
+            let (text, json) = first_node::create(saved, &keks, &target).await?;
+            Ok(output.render(text, || json))
         }
     }
 }
@@ -145,6 +169,11 @@ async fn execute(command: Command, environment: &cli_common::Environment) -> Res
 fn describe(Header { created_ms, node, cluster_id }: &Header) -> String {
     let (created, cluster_id) = (Timestamp::from_ms(*created_ms), cluster_id.escape_debug());
     format!("backup of cluster {cluster_id}, made by node {node} at {created}\n")
+}
+
+fn to_json(Header { created_ms, node, cluster_id }: &Header, file: &Path) -> Value {
+    let file = file.display().to_string();
+    json!({ "file": file, "cluster_id": cluster_id, "node": node, "created_ms": created_ms })
 }
 
 fn ids(keks: &[KeyEncryptionKey]) -> String {

@@ -3,7 +3,9 @@
 use std::{net::Ipv4Addr, path::PathBuf};
 
 use clap::{Args, Subcommand};
+use cli_common::options::Format;
 use gateways::proxy::{ProxiedRequest, Refusal, Routed, Router, S3};
+use serde_json::{Value, json};
 use thiserror::Error;
 
 use crate::config::{Config, ConfigError, Flags, GatewayFlags};
@@ -31,6 +33,9 @@ pub struct Test {
     /// The node's configuration file.
     #[arg(long, env = "WRIT_CONFIG")]
     config: Option<PathBuf>,
+    /// The output format.
+    #[arg(short, long, default_value = "table")]
+    output: Format,
     #[command(flatten)]
     gateways: GatewayFlags,
 }
@@ -57,7 +62,7 @@ pub enum RouteError {
 /// # Errors
 /// When the configuration is unusable, or the rules refuse the request.
 pub fn run(Command::Test(test): Command) -> Result<String, RouteError> {
-    let Test { method, url, service, header, config, gateways } = test;
+    let Test { method, url, service, header, config, output, gateways } = test;
     let router = Config::load(Flags { config, gateways, ..Flags::default() })?.gateways.router();
     let mut services: Vec<_> = router.routes.iter().map(|it| it.rule().service.clone()).collect();
     services.extend((!router.s3_hosts.is_empty()).then(|| S3.to_owned()));
@@ -69,7 +74,8 @@ pub fn run(Command::Test(test): Command) -> Result<String, RouteError> {
         (None, [only]) => only.clone(),
         (Some(_) | None, _) => return Err(RouteError::Service(services)),
     };
-    Ok(describe(&router, &router.resolve(&service, &request(&method, &url, header))?))
+    let routed = router.resolve(&service, &request(&method, &url, header))?;
+    Ok(output.render(describe(&router, &routed), || to_json(&routed)))
 }
 
 fn parse_header(text: &str) -> Result<(String, String), &'static str> {
@@ -112,4 +118,10 @@ fn describe(router: &Router, Routed { rule, permissions, .. }: &Routed) -> Strin
         text += &format!("action:   {}\nresource: {}\n", permission.action, permission.resource);
     }
     text
+}
+
+/// `rule_index` counts from 0, and is null for the built-in rules of S3.
+fn to_json(Routed { rule, permissions, .. }: &Routed) -> Value {
+    let each = permissions.iter().map(|it| json!({ "action": it.action, "resource": it.resource }));
+    json!({ "rule_index": rule, "permissions": Value::from_iter(each) })
 }

@@ -13,6 +13,7 @@ use std::{
 
 use identity::{FEATURE_LEVEL, Identity};
 use node::{ControlState, RosterEntry, control::Replacement};
+use serde_json::{Value, json};
 use store::{Op, PIECE_BYTES, Store};
 use tokio::signal::unix::{SignalKind, signal};
 use wire::{
@@ -59,12 +60,12 @@ pub(super) fn check_keys<'a>(
     crate::crypto::kek::in_use(keks, control).ok_or_else(|| Error::WrongKey { held: ids(keks) })
 }
 
-/// Writes the directory, and returns instructions for the operator.
+/// Writes the directory, and returns instructions for the operator and their values as JSON.
 pub(super) async fn create(
     Saved { control, identity }: Saved,
     keks: &[KeyEncryptionKey],
     Target { data_dir, kek_file, region }: &Target,
-) -> Result<String, Error> {
+) -> Result<(String, Value), Error> {
     let kek = check_keys(&control, keks)?;
     let (local, control) = enroll(control, &identity, kek, region)?;
     // The rest is short. Finishing it despite a signal leaves no temporary directory behind.
@@ -92,13 +93,17 @@ pub(super) async fn create(
     published.map_err(io_error("create", data_dir))?;
     let (node, ca) = (local.node, data_dir.join("ca.pem"));
     let (data_dir, kek_file, ca) = (data_dir.display(), kek_file.display(), ca.display());
-    Ok(format!(
+    let text = format!(
         "prepared node {node}; next steps:\n\
          1. keep clients away from the old nodes\n\
          2. run `writ server --data-dir {data_dir} --kek-file {kek_file} --region {region}`\n\
          3. give gRPC clients and context files the new CA certificate, `{ca}`\n\
          4. join more nodes, with empty data directories\n"
-    ))
+    );
+    let json = json!({
+        "node": node, "region": region, "data_dir": data_dir.to_string(), "ca_file": ca.to_string(),
+    });
+    Ok((text, json))
 }
 
 /// Creates the new CA and the node's certificate, and makes the node the only member.

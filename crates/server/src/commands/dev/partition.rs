@@ -8,8 +8,10 @@ use std::{
 };
 
 use clap::Subcommand;
+use cli_common::options::Format;
 use futures_util::future::join_all;
 use serde::Deserialize;
+use serde_json::json;
 use thiserror::Error;
 use tokio::net::TcpStream;
 
@@ -34,6 +36,9 @@ pub enum Command {
         /// The running cluster's directory.
         #[arg(long, default_value = DEFAULT_DIRECTORY)]
         data_dir: PathBuf,
+        /// The output format.
+        #[arg(short, long, default_value = "table")]
+        output: Format,
     },
     /// End every cut in a running `writ dev`.
     ///
@@ -42,6 +47,9 @@ pub enum Command {
         /// The running cluster's directory.
         #[arg(long, default_value = DEFAULT_DIRECTORY)]
         data_dir: PathBuf,
+        /// The output format.
+        #[arg(short, long, default_value = "table")]
+        output: Format,
     },
 }
 
@@ -92,7 +100,7 @@ struct Node {
 /// When the cluster does not run, lacks the node, or does not confirm the change.
 pub async fn run(command: Command) -> Result<String, Error> {
     match command {
-        Command::Cut { node, data_dir } => {
+        Command::Cut { node, data_dir, output } => {
             let members = connect(&data_dir).await?;
             let target = members.iter().find(|member| member.number == node);
             let target = target.ok_or(Error::UnknownNode { node, count: members.len() })?;
@@ -104,11 +112,12 @@ pub async fn run(command: Command) -> Result<String, Error> {
                 }
             }
             send(members, order).await?;
-            Ok(format!("node {node} is cut off from the other nodes\n"))
+            let text = format!("node {node} is cut off from the other nodes\n");
+            Ok(output.render(text, || json!({ "node": node, "status": "cut" })))
         }
-        Command::Heal { data_dir } => {
+        Command::Heal { data_dir, output } => {
             send(connect(&data_dir).await?, Order::Heal).await?;
-            Ok("no node is cut off\n".to_owned())
+            Ok(output.render("no node is cut off\n", || json!({ "status": "healed" })))
         }
     }
 }
