@@ -15,6 +15,7 @@ use crate::{
     Environment, Exit, Output, arguments,
     exit::Error,
     lookup,
+    numbering::Numbering,
     session::{Prefer, Session, request},
     table::line,
     text_file,
@@ -93,14 +94,14 @@ fn render(reply: &CheckReply) -> (String, Exit) {
 /// Which statement, and where it stands.
 pub(crate) fn place(statement: &Statement, span: Option<&Span>) -> String {
     let Statement { policy, sid, index, allows: _ } = statement;
-    let name = if sid.is_empty() { String::new() } else { format!(" `{sid}`") };
+    let name = Numbering::FromOne.statement(*index as usize, Some(sid));
     let at = match span {
         None | Some(Span { start_line: 0, .. }) => String::new(),
         Some(Span { start_line, start_column, end_line: _, end_column: _ }) => {
             format!(", line {start_line} column {start_column}")
         }
     };
-    format!("statement {index}{name} of {policy}{at}")
+    format!("{name} of {policy}{at}")
 }
 
 /// Why: the chain, what would make it an allow, what is contested.
@@ -175,7 +176,7 @@ mod tests {
             statements: vec![statement],
             ..CheckReply::default()
         };
-        assert_eq!(render(&reply).0, "deny (explicit)\n  Deny: statement 2 `S` of arn:p\n");
+        assert_eq!(render(&reply).0, "deny (explicit)\n  Deny: statement 3 `S` of arn:p\n");
     }
 
     #[test]
@@ -215,7 +216,7 @@ mod tests {
             identity-based policy (2 attached): allows nothing of this\n\
             would be allowed if aws:MultiFactorAuthPresent were `true` (it is `false`) and \
             aws:PrincipalTag/a were absent (it is contested or unknown):\n  \
-            statement 1 of arn:p, line 3 column 5\n\
+            statement 2 of arn:p, line 3 column 5\n\
             contested or unknown: condition key aws:PrincipalTag/a\n\
             User: x is not authorized\n";
         assert_eq!(render(&reply).0, expected);

@@ -32,13 +32,13 @@ def test_who_can_what_can_and_what_would_change(cluster, tmp_path):
     who = ("who-can", "--action", "sqs:GetQueueUrl", "--resource", "*")
     holders = ask(cluster, *who)
     assert f"{user} (AIDA" in holders, holders
-    assert f"  by statement 0 of {policy}" in holders, holders
+    assert f"  by statement 1 of {policy}" in holders, holders
     assert ":root (" in holders, holders
     assert other not in holders, holders
 
     what = ask(cluster, "what-can", "--principal", user)
     assert "sqs\n  sqs:Get* on *\n" in what, what
-    assert f"    by statement 0 of {policy}" in what, what
+    assert f"    by statement 1 of {policy}" in what, what
 
     document = tmp_path / "after.json"
     document.write_text(allow("sqs:Send*"))
@@ -54,7 +54,7 @@ def test_who_can_what_can_and_what_would_change(cluster, tmp_path):
     assert changes.splitlines() == [
         f"{user}: sqs:GetExample on *: allow -> deny (implicit)",
         "  an example of sqs:Get* on *",
-        f"  allowed by statement 0 of {policy}",
+        f"  allowed by statement 1 of {policy}",
     ]
 
     missing = cluster.writ("access", "what-can", "--principal", f"{user}x")

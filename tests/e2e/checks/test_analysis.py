@@ -192,7 +192,7 @@ def test_who_can_shows_conditions_and_chains_of_roles(account):
     question = ("who-can", "--action", "shop:Refund", "--resource", order)
     text = account.access(*question).stdout
     assert (
-        f"through roles\n  1. sts:AssumeRole on {first}\n     by statement 0 of trust\n"
+        f"through roles\n  1. sts:AssumeRole on {first}\n     by statement 1 of trust\n"
         f"  2. as {first}: sts:AssumeRole on {second}\n"
     ) in text
     assert f"  3. as {second}: shop:Refund on {order}\n" in text

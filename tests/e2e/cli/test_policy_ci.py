@@ -131,7 +131,7 @@ context = { "shop:Sum" = 50 }
 """
     done = run_tests(REFUND + proofs, encoding="utf-16")
     assert done.returncode == 0, done.stdout + done.stderr
-    assert "not covered: statement 1 `List` at support.json:14\n" in done.stdout
+    assert "not covered: statement 2 `List` at support.json:14\n" in done.stdout
     assert done.stdout.endswith("4 passed, 0 failed; coverage: 1 of 3 statements (33 %)\n")
     assert run_tests(REFUND, "--min-coverage", "34").returncode == 1
 
@@ -217,3 +217,12 @@ expect = "{verdict}"
         "role/ci: iam:PassRole on * is allowed",
         f"role/ci: sts:AssumeRole on {dumps.arn('role/admin')} is allowed",
     ]
+
+
+def test_text_and_junit_count_statements_from_1_and_json_from_0(run_tests, diff, tmp_path):
+    wrong = REFUND.replace('"allow"', '"deny"')
+    assert "by statement 1 at support.json" in run_tests(wrong).stdout
+    assert "by statement 0 at" in run_tests(wrong, "-o", "json", "--junit", "out.xml").stdout
+    assert "by statement 1 at support.json" in (tmp_path / "out.xml").read_text()
+    old, new = policy(allow("shop:Get")), policy(allow("shop:*"))
+    assert "allowed by statement 1 at new.json" in diff(old, new).stdout

@@ -76,7 +76,7 @@ def test_an_explained_refusal_says_what_would_allow_it(cluster):
     assert "identity-based policy (1 attached): allows nothing of this" in explained.stdout
     wanted = "would be allowed if aws:MultiFactorAuthPresent were `true` (it is absent):"
     assert wanted in explained.stdout, explained.stdout
-    assert f"statement 0 of {arn}/inline/mfa, line 1 column 41" in explained.stdout, explained.stdout
+    assert f"statement 1 of {arn}/inline/mfa, line 1 column 41" in explained.stdout, explained.stdout
     assert "because no identity-based policy allows the s3:GetObject action" in explained.stdout
     # What the explanation says would allow does.
     mended = cluster.writ(*question, "--context", "aws:MultiFactorAuthPresent=true")
@@ -93,12 +93,12 @@ def test_a_check_at_the_replica_names_the_statement_that_decided(cluster):
     allowed = check(cluster, arn, "arn:aws:s3:::reports/2024")
     assert allowed.returncode == ALLOWED, allowed.stderr
     assert allowed.stdout.startswith("allow\n")
-    assert "Allow: statement 0 `Reports` of " in allowed.stdout
+    assert "Allow: statement 1 `Reports` of " in allowed.stdout
 
     denied = check(cluster, arn, "arn:aws:s3:::reports/secret/2024")
     assert denied.returncode == DENIED, denied.stderr
     assert denied.stdout.startswith("deny (explicit)\n")
-    assert "Deny: statement 1 `NotTheSecretOnes` of " in denied.stdout
+    assert "Deny: statement 2 `NotTheSecretOnes` of " in denied.stdout
 
     silent = check(cluster, arn, "arn:aws:s3:::elsewhere/x")
     assert silent.returncode == DENIED, silent.stderr

@@ -17,6 +17,7 @@ use super::{malformed, read};
 use crate::{
     Error, Exit, Output,
     arguments::{PolicyDiff, PolicyKind},
+    numbering::Numbering,
     options::Format,
     table::{line, plain},
 };
@@ -133,19 +134,20 @@ impl<'a> Side<'a> {
     }
 
     /// Returns the file and line of each statement.
-    fn places(&self) -> impl Fn(&MatchedStatement) -> String {
+    fn places(&self, numbering: Numbering) -> impl Fn(&MatchedStatement) -> String {
         let positions = self.document.statement_positions();
         move |MatchedStatement { index, sid, .. }| {
             let at = positions.get(*index).map_or(0, |(start, _)| start.line);
-            let sid = sid.as_ref().map(|sid| format!(" `{sid}`")).unwrap_or_default();
-            format!("statement {index}{sid} at {}:{at}", self.file.display())
+            let name = numbering.statement(*index, sid.as_deref());
+            format!("{name} at {}:{at}", self.file.display())
         }
     }
 }
 
 /// The first side allows the differences, and the second does not.
 fn describe(sign: char, listed: &Differences, sides: [&Side<'_>; 2]) -> String {
-    let ([allowing, refusing], mut text) = (sides.map(Side::places), String::new());
+    let ([allowing, refusing], mut text) =
+        (sides.map(|side| side.places(Numbering::FromOne)), String::new());
     for Difference {
         actions, resources, example, statement, needs_another_policy, refusal, ..
     } in &listed.found
@@ -170,7 +172,7 @@ fn describe(sign: char, listed: &Differences, sides: [&Side<'_>; 2]) -> String {
 }
 
 fn to_json(listed: &Differences, sides: [&Side<'_>; 2]) -> Value {
-    let [allowing, refusing] = sides.map(Side::places);
+    let [allowing, refusing] = sides.map(|side| side.places(Numbering::FromZero));
     let entry = |one: &Difference| {
         let example = &one.example;
         json!({

@@ -18,6 +18,7 @@ use self::{report::Report, run::Runner};
 use crate::{
     Error, Exit, Output,
     arguments::{PolicyTest, TestFormat},
+    numbering::Numbering,
     table::plain,
 };
 
@@ -31,13 +32,19 @@ pub(super) fn run(arguments: &PolicyTest, output: &mut Output<'_>) -> Result<Exi
             files.push(path.clone());
         }
     }
-    let mut runner = Runner::new(crate::catalog::load(catalog)?);
-    for path in &files {
-        runner.run(&file::read(path)?)?;
-    }
-    let report = Report { min_coverage: *min_coverage, ..runner.into_report() };
+    let run = |numbering| {
+        let mut runner = Runner::new(crate::catalog::load(catalog)?, numbering);
+        for path in &files {
+            runner.run(&file::read(path)?)?;
+        }
+        Ok::<_, Error>(Report { min_coverage: *min_coverage, ..runner.into_report() })
+    };
+    let is_json = *format == TestFormat::Json;
+    let report = run(if is_json { Numbering::FromZero } else { Numbering::FromOne })?;
     if let Some(path) = junit {
-        fs::write(path, report.to_junit())
+        // A report's messages hold the numbers, and people read the JUnit file.
+        let xml = if is_json { run(Numbering::FromOne)?.to_junit() } else { report.to_junit() };
+        fs::write(path, xml)
             .map_err(|error| Error::Usage(format!("cannot write `{}`: {error}", path.display())))?;
     }
     report

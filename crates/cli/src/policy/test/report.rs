@@ -6,7 +6,10 @@ use quick_xml::escape::escape;
 use serde_json::{Value, json};
 
 use super::file::TestFile;
-use crate::table::{line, plain};
+use crate::{
+    numbering::Numbering,
+    table::{line, plain},
+};
 
 #[derive(Default)]
 pub(super) struct Report {
@@ -15,6 +18,7 @@ pub(super) struct Report {
     pub(super) statements: BTreeMap<(String, usize), Statement>,
     pub(super) warnings: Vec<String>,
     pub(super) min_coverage: Option<u8>,
+    pub(super) numbering: Numbering,
 }
 
 /// One test or proof. It passed if it has no failure.
@@ -46,11 +50,11 @@ impl Case {
 }
 
 impl Statement {
-    pub(super) fn place(&self, (policy, index): &(String, usize)) -> String {
-        let sid = self.sid.as_ref().map(|sid| format!(" `{sid}`")).unwrap_or_default();
+    pub(super) fn place(&self, (policy, index): &(String, usize), numbering: Numbering) -> String {
+        let name = numbering.statement(*index, self.sid.as_deref());
         match self.line {
-            Some(line) => format!("statement {index}{sid} at {policy}:{line}"),
-            None => format!("statement {index}{sid} of {policy}"),
+            Some(line) => format!("{name} at {policy}:{line}"),
+            None => format!("{name} of {policy}"),
         }
     }
 }
@@ -141,7 +145,7 @@ impl Report {
 
     fn uncovered(&self) -> impl Iterator<Item = String> {
         let uncovered = self.statements.iter().filter(|(_, statement)| !statement.is_covered);
-        uncovered.map(|(key, statement)| statement.place(key))
+        uncovered.map(|(key, statement)| statement.place(key, self.numbering))
     }
 
     /// In percent, rounded down.

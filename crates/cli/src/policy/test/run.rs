@@ -21,7 +21,7 @@ use super::{
     report::{Case, Report, Statement},
     subject::{self, Subject},
 };
-use crate::{Error, catalog::action_faults};
+use crate::{Error, catalog::action_faults, numbering::Numbering};
 
 /// The most counterexamples that one failed proof lists.
 const FAILURES_MAX: usize = 10;
@@ -33,9 +33,10 @@ pub(super) struct Runner {
 }
 
 impl Runner {
-    pub(super) fn new(catalog: Catalog) -> Self {
+    pub(super) fn new(catalog: Catalog, numbering: Numbering) -> Self {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        Self { catalog, now: Timestamp::from_secs(now.as_secs()), report: Report::default() }
+        let report = Report { numbering, ..Report::default() };
+        Self { catalog, now: Timestamp::from_secs(now.as_secs()), report }
     }
 
     pub(super) fn into_report(self) -> Report {
@@ -201,7 +202,7 @@ impl Runner {
     fn place(&self, MatchedStatement { label, index, sid, .. }: &MatchedStatement) -> String {
         let key = (policy_name(label), *index);
         let line = self.report.statements.get(&key).and_then(|known| known.line);
-        Statement { sid: sid.clone(), line, is_covered: false }.place(&key)
+        Statement { sid: sid.clone(), line, is_covered: false }.place(&key, self.report.numbering)
     }
 
     /// Returns the verdict with its statements, or with the changes that would allow the request.
