@@ -13,6 +13,7 @@ mod constraint;
 mod entropy;
 pub mod instance;
 mod key;
+pub mod lifetime;
 pub mod limits;
 mod name;
 pub mod pem;
