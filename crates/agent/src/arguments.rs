@@ -45,7 +45,12 @@ pub struct Arguments {
     /// `container-token` in the state directory.
     #[arg(long, env = "WRIT_AGENT_CONTAINER_TOKEN_FILE", value_name = "FILE")]
     pub(crate) container_token_file: Option<PathBuf>,
-    /// The lifetime of credentials. The role's maximum session duration caps it.
+    /// The lifetime of credentials, from 15m to 12h. The default is 6h. The role's maximum session
+    /// duration caps it.
+    #[arg(long = "for", value_name = "DURATION", value_parser = parse_lifetime)]
+    #[arg(allow_hyphen_values = true)]
+    pub(crate) lifetime_secs: Option<u32>,
+    /// An older form of --for, which overrides it.
     #[arg(long, env = "WRIT_AGENT_DURATION_S", value_name = "SECONDS", default_value = "21600")]
     #[arg(value_parser = value_parser!(u32).range(900..=43_200))]
     pub(crate) duration_s: u32,
@@ -66,6 +71,11 @@ impl Arguments {
         let text = text.as_deref().map(str::trim).filter(|text| !text.is_empty());
         text.map(|text| EnrolmentToken::parse(text).ok_or(Error::MalformedToken)).transpose()
     }
+}
+
+fn parse_lifetime(text: &str) -> Result<u32, String> {
+    let secs = u32::try_from(model::lifetime::parse_secs(text)?).ok();
+    secs.filter(|secs| (900..=43_200).contains(secs)).ok_or("expected 15m to 12h".to_owned())
 }
 
 fn parse_endpoint(text: &str) -> Result<Url, &'static str> {

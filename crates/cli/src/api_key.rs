@@ -32,10 +32,11 @@ pub enum Command {
         /// The IAM user that the key authenticates.
         #[arg(long, value_name = "NAME")]
         user: String,
-        /// Let the key expire after this many days. By default it does not expire.
+        /// An older form of --for, in days.
         #[arg(long, value_name = "DAYS", value_parser = clap::value_parser!(u32).range(1..=36_600))]
         valid_days: Option<u32>,
-        /// Let the key expire after this time, such as 30m, 12h or 7d.
+        /// Let the key expire after this time, such as 30m, 12h or 7d. By default it does not
+        /// expire.
         #[arg(long = "for", value_name = "DURATION", conflicts_with = "valid_days")]
         #[arg(value_parser = duration::parse_secs, allow_hyphen_values = true)]
         valid_seconds: Option<u64>,

@@ -282,7 +282,12 @@ pub enum Token {
         /// The role of the joining node.
         #[arg(long, default_value = "writer")]
         role: Role,
-        /// How long the token is valid, such as 10m or 1h.
+        /// The time until an unused token expires, such as 10m or 2d. The default is 1h, and the
+        /// node caps it at 7d.
+        #[arg(long = "for", value_name = "DURATION", conflicts_with = "valid")]
+        #[arg(value_parser = duration::parse_secs, allow_hyphen_values = true)]
+        lifetime_secs: Option<u64>,
+        /// An older form of --for.
         #[arg(long, default_value = "1h", value_parser = duration::parse)]
         valid: Duration,
         /// The output format.

@@ -33,7 +33,12 @@ pub enum Command {
         /// The instance profile whose role the machine gets.
         #[arg(long, value_name = "PROFILE")]
         instance_profile: String,
-        /// The time until an unused token expires, at most 720h.
+        /// The time until an unused token expires, such as 30m or 7d. The default is 24h, and the
+        /// maximum is 30d.
+        #[arg(long = "for", value_name = "DURATION", conflicts_with = "valid_for")]
+        #[arg(value_parser = duration::parse_secs, allow_hyphen_values = true)]
+        lifetime_secs: Option<u64>,
+        /// An older form of --for.
         #[arg(long, value_name = "DURATION", default_value = "24h", value_parser = duration::parse)]
         valid_for: Duration,
         /// The output format.
@@ -77,8 +82,16 @@ pub(crate) async fn run(
     let session = Session::new(environment)?;
     let mut client = InstancesClient::new(session.connect_any(common, Prefer::Writers).await?);
     match command {
-        Command::Register { name, instance_profile, valid_for, output: format, common: _ } => {
-            let token_valid_s = Some(duration::to_ms(valid_for).div_ceil(1000));
+        Command::Register {
+            name,
+            instance_profile,
+            lifetime_secs,
+            valid_for,
+            output: format,
+            common: _,
+        } => {
+            let valid = lifetime_secs.map(|secs| secs.try_into().unwrap_or(u32::MAX));
+            let token_valid_s = valid.or(Some(duration::to_ms(valid_for).div_ceil(1000)));
             let message = v1::RegisterInstanceRequest { name, instance_profile, token_valid_s };
             let reply = client.register_instance(request(message)).await.map_err(Error::Refused)?;
             let reply = reply.into_inner();
