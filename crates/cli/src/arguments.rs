@@ -65,7 +65,7 @@ pub struct Wait {
 /// `writ check`.
 #[derive(Clone, Debug, Args)]
 pub struct Check {
-    /// The principal's ARN or unique id, or a user's name. A name requires iam:GetUser.
+    /// The principal's name, ARN or unique id. A name requires iam:GetUser and iam:GetRole.
     #[arg(long)]
     pub principal: String,
     /// The action, such as s3:GetObject.

@@ -14,7 +14,7 @@ use wire::v1::{
 use crate::{
     Environment, Exit, Output, arguments,
     exit::Error,
-    lookup,
+    names,
     numbering::Numbering,
     session::{Prefer, Session, request},
     table::line,
@@ -40,7 +40,7 @@ pub(crate) async fn run(
     let connection = session.connect_any(&common, Prefer::Replicas).await?;
     let consistency_token = token.join(",");
     let message = CheckRequest {
-        principal: lookup::principal(&connection, principal, &consistency_token).await?,
+        principal: names::principal(&connection, principal, &consistency_token, output).await?,
         action,
         resource,
         context: group(context),

@@ -15,6 +15,7 @@ use crate::{
     api_key::propagate,
     duration,
     list_format::ListFormat,
+    names,
     options::Format,
     session::{Connection, Prefer, Session, request},
     table,
@@ -67,8 +68,8 @@ struct Change {
     /// With --user: the group to join. With --policy: the group that gets the policy.
     #[arg(long, value_name = "NAME")]
     group: Option<String>,
-    /// The managed policy to attach.
-    #[arg(long, value_name = "ARN")]
+    /// The name or ARN of the managed policy to attach. A name requires iam:ListPolicies.
+    #[arg(long)]
     policy: Option<String>,
     /// The output format.
     #[arg(short, long, default_value = "table")]
@@ -89,30 +90,30 @@ struct Term {
 }
 
 pub(crate) async fn run(
-    Arguments { command, change, term }: Arguments,
+    Arguments { command, mut change, term }: Arguments,
     environment: &Environment,
     output: &mut Output<'_>,
 ) -> Result<Exit, Error> {
-    let connect = async |common: &Common| {
-        Session::new(environment)?.connect_any(common, Prefer::Writers).await.map(GrantsClient::new)
-    };
     let (reply, change) = match command {
         Some(Command::List { output: format, common }) => {
-            let grants = list(&mut connect(&common).await?).await?;
+            let connection =
+                Session::new(environment)?.connect_any(&common, Prefer::Writers).await?;
+            let grants = list(&mut GrantsClient::new(connection)).await?;
             return output.result(&render(grants, format)).map(|()| Exit::Ok);
         }
         None => {
             let term = term.ok_or_else(|| Error::Usage("a grant needs --for".to_owned()))?;
-            let message = request(change.request(term)?);
-            (connect(&change.common).await?.create_grant(message).await, change)
+            let mut client = change.connect(environment).await?;
+            (client.create_grant(request(change.request(term)?)).await, change)
         }
-        Some(Command::Extend { change, term }) => {
-            let message = request(change.request(term)?);
-            (connect(&change.common).await?.extend_grant(message).await, change)
+        Some(Command::Extend { mut change, term }) => {
+            let mut client = change.connect(environment).await?;
+            (client.extend_grant(request(change.request(term)?)).await, change)
         }
-        Some(Command::End(change)) => {
+        Some(Command::End(mut change)) => {
+            let mut client = change.connect(environment).await?;
             let message = request(v1::EndGrantRequest { subject: Some(change.subject()?) });
-            (connect(&change.common).await?.end_grant(message).await, change)
+            (client.end_grant(message).await, change)
         }
     };
     let v1::GrantReply { grant, consistency_token } = reply.map_err(Error::Refused)?.into_inner();
@@ -129,6 +130,18 @@ pub(crate) async fn run(
 }
 
 impl Change {
+    /// Checks the options, connects to a writer, and replaces the policy's name with its ARN.
+    async fn connect(
+        &mut self,
+        environment: &Environment,
+    ) -> Result<GrantsClient<Connection>, Error> {
+        self.subject()?;
+        let connection =
+            Session::new(environment)?.connect_any(&self.common, Prefer::Writers).await?;
+        names::policies(&connection, self.policy.iter_mut().collect()).await?;
+        Ok(GrantsClient::new(connection))
+    }
+
     fn subject(&self) -> Result<v1::GrantSubject, Error> {
         let Self { user, role, group, policy, .. } = self.clone();
         let (holder, access) = match (user, role, group, policy) {

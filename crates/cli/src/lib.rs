@@ -30,6 +30,7 @@ mod keys;
 mod list_format;
 mod login;
 mod lookup;
+mod names;
 mod numbering;
 mod offboarding;
 mod plan;

@@ -1,7 +1,7 @@
-//! Looks up users and accounts with the AWS API's read actions, over gRPC.
+//! Looks up accounts and entities with the AWS API's read actions, over gRPC.
 
 use aws_api::{Service, protocol::encode_form};
-use model::{Timestamp, UniqueId, UserName};
+use model::Timestamp;
 use rpc::v1::reads_client::ReadsClient;
 use serde_json::{Value, json};
 use tonic::{Code, Status};
@@ -13,25 +13,6 @@ use crate::{
     session::{Connection, Prefer, Session, request, unthrottled},
     table,
 };
-
-/// Replaces the name of a user of the caller's account with its unique id. Returns any other text
-/// as it is, so the node reports an unknown principal.
-pub(crate) async fn principal(
-    connection: &Connection,
-    text: String,
-    token: &str,
-) -> Result<String, Error> {
-    let is_id = text.parse::<UniqueId>().is_ok_and(|id| id.kind().is_some());
-    if is_id || text.parse::<UserName>().is_err() {
-        return Ok(text);
-    }
-    let parameters = [("Action", "GetUser"), ("UserName", text.as_str())];
-    match query(connection, Service::Iam, &parameters, token).await {
-        Ok(xml) => Ok(element(&xml, "UserId").map_or(text, str::to_owned)),
-        Err(Error::Refused(status)) if status.code() == Code::NotFound => Ok(text),
-        Err(error) => Err(error),
-    }
-}
 
 /// `writ account list`.
 pub(crate) async fn accounts(
@@ -74,7 +55,7 @@ fn account(listed: &Value) -> Value {
 }
 
 /// Returns the body of a successful reply.
-async fn query(
+pub(crate) async fn query(
     connection: &Connection,
     service: Service,
     parameters: &[(&str, &str)],
@@ -100,6 +81,7 @@ async fn query(
     Err(Error::Refused(Status::new(code, message.unwrap_or(&body))))
 }
 
-fn element<'a>(xml: &'a str, name: &str) -> Option<&'a str> {
+/// Returns the escaped text of the first element with this name.
+pub(crate) fn element<'a>(xml: &'a str, name: &str) -> Option<&'a str> {
     xml.split_once(&format!("<{name}>"))?.1.split('<').next()
 }

@@ -14,7 +14,7 @@ use crate::{
     arguments::parse_pair,
     check::group,
     exit::Error,
-    lookup,
+    names,
     options::Format,
     session::{Prefer, Session, request},
 };
@@ -22,7 +22,7 @@ use crate::{
 /// `writ plan`.
 #[derive(Clone, Debug, Args)]
 pub struct PlanArguments {
-    /// The principal's ARN or unique id, or a user's name. A name requires iam:GetUser.
+    /// The principal's name, ARN or unique id. A name requires iam:GetUser and iam:GetRole.
     #[arg(long)]
     principal: String,
     /// The action, such as shop:GetOrder.
@@ -74,7 +74,7 @@ pub async fn plan(
     let connection = Session::new(environment)?.connect_any(&common, Prefer::Replicas).await?;
     let consistency_token = arguments.token.join(",");
     let check = Some(CheckRequest {
-        principal: lookup::principal(&connection, principal, &consistency_token).await?,
+        principal: names::principal(&connection, principal, &consistency_token, output).await?,
         action,
         resource,
         context: group(arguments.context),

@@ -104,7 +104,8 @@ def test_bad_input_gets_an_error_that_names_the_cause(cluster, iam):
     fails(grant(cluster, *subject, "--for", "367d"), "366 days")
     fails(grant(cluster, *subject, "--for", "1h", "--reason", "a\x1b[2J"), "one line")
     fails(grant(cluster, "--user", "bea", "--group", "none", "--for", "1h"), "none")
-    fails(grant(cluster, "--user", "bea", "--policy", "Admin", "--for", "1h"), "policy ARN")
+    fails(grant(cluster, "--user", "bea", "--policy", "arn:Admin", "--for", "1h"), "policy ARN")
+    fails(grant(cluster, "--user", "bea", "--policy", "Admin", "--for", "1h"), "no managed policy")
     iam.add_user_to_group(GroupName="oncall", UserName="bea")
     fails(grant(cluster, *subject, "--for", "1h"), "permanent")
     assert listed(cluster, "bea") == []

@@ -57,7 +57,7 @@ pub struct WhoCan {
 /// `writ access what-can`.
 #[derive(Clone, Debug, Args)]
 pub struct WhatCan {
-    /// The ARN or unique id of a user, a role or the root user, or a user's name.
+    /// The name, ARN or unique id of a user or a role, or the root user's ARN.
     #[arg(long)]
     pub principal: String,
     /// A condition key and its value (repeatable).
@@ -74,7 +74,7 @@ pub struct WhatCan {
 /// `writ access compare`.
 #[derive(Clone, Debug, Args)]
 pub struct Compare {
-    /// The ARN of the managed policy whose versions to compare.
+    /// The name or ARN of the managed policy whose versions to compare.
     #[arg(long, requires = "after")]
     pub policy: Option<String>,
     /// The version to compare from. If omitted, the policy's default version.
@@ -95,10 +95,10 @@ pub struct Compare {
     /// The name or ARN of the role that would change.
     #[arg(long)]
     pub role: Option<String>,
-    /// The ARN of a policy that would be attached (repeatable).
+    /// The name or ARN of a policy that would be attached (repeatable).
     #[arg(long, requires = "owner", conflicts_with = "edit")]
     pub attach: Vec<String>,
-    /// The ARN of a policy that would be detached (repeatable).
+    /// The name or ARN of a policy that would be detached (repeatable).
     #[arg(long, requires = "owner", conflicts_with = "edit")]
     pub detach: Vec<String>,
     /// The name of an inline policy that would get the `--document`.
@@ -113,8 +113,8 @@ pub struct Compare {
     /// A group that the user would leave.
     #[arg(long, value_name = "GROUP", group = "edit")]
     pub leave: Option<String>,
-    /// The ARN of the policy that would become the permissions boundary.
-    #[arg(long, value_name = "ARN", group = "edit", requires = "owner")]
+    /// The name or ARN of the policy that would become the permissions boundary.
+    #[arg(long, value_name = "POLICY", group = "edit", requires = "owner")]
     pub boundary: Option<String>,
     /// The permissions boundary would be removed.
     #[arg(long, group = "edit", requires = "owner")]

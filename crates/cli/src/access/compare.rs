@@ -7,13 +7,14 @@ use wire::v1::{
     compare_access_request::Change, policy_owner::Owner, version_change::To,
 };
 
-use super::{arguments::Compare, client};
+use super::arguments::Compare;
 use crate::{
     Environment, Error, Exit, Output,
     check::{group, place},
+    names,
     options::Format,
     policy,
-    session::{Connection, request},
+    session::{Connection, Prefer, Session, request},
     table::{line, plain},
 };
 
@@ -31,13 +32,15 @@ pub(super) async fn run(
     environment: &Environment,
     output: &mut Output<'_>,
 ) -> Result<Exit, Error> {
-    let change = Some(change(&question)?);
+    let mut change = change(&question)?;
     let Compare { context, max, exit_code, output: format, common, .. } = question;
-    let context = group(context);
+    let connection = Session::new(environment)?.connect_any(&common, Prefer::Replicas).await?;
+    names::policies(&connection, policies_of(&mut change)).await?;
+    let (change, context) = (Some(change), group(context));
     let question =
         CompareAccessRequest { change, context, max_differences: max, ..Default::default() };
     let Compared { differences, own, principals } =
-        ask(client(&common, environment).await?, question).await?;
+        ask(AccessClient::new(connection), question).await?;
     let gains = || differences.iter().filter(|one| one.after() == Verdict::Allow);
     let exit = if exit_code && gains().any(|one| one.undecided.is_empty()) {
         Exit::Denied
@@ -146,6 +149,21 @@ fn word(verdict: Verdict) -> &'static str {
         Verdict::Allow => "allow",
         Verdict::ExplicitDeny => "deny (explicit)",
         Verdict::ImplicitDeny | Verdict::Unspecified => "deny (implicit)",
+    }
+}
+
+/// Returns the managed policies that a change names.
+fn policies_of(change: &mut Change) -> Vec<&mut String> {
+    match change {
+        Change::Version(v1::VersionChange { policy, .. }) => vec![policy],
+        Change::Boundary(v1::BoundaryChange { policy, .. }) => policy.iter_mut().collect(),
+        Change::Group(v1::GroupChange { attach, detach, .. })
+        | Change::Attachments(v1::AttachmentChange { attach, detach, .. }) => {
+            attach.iter_mut().chain(detach).collect()
+        }
+        Change::Resolution(_) | Change::Trust(_) | Change::Membership(_) | Change::Inline(_) => {
+            Vec::new()
+        }
     }
 }
 

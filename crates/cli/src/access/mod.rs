@@ -22,6 +22,7 @@ use crate::{
     Common, Environment, Exit, Output, catalog,
     check::{group, place},
     exit::Error,
+    names,
     options::Format,
     session::{Connection, Prefer, Session, request},
     table::{line, plain},
@@ -161,7 +162,7 @@ async fn what_can(
     output: &mut Output<'_>,
 ) -> Result<(), Error> {
     let connection = Session::new(environment)?.connect_any(&common, Prefer::Replicas).await?;
-    let principal = crate::lookup::principal(&connection, principal, "").await?;
+    let principal = names::principal(&connection, principal, "", output).await?;
     let mut client = AccessClient::new(connection);
     let consistency_token = String::new();
     let question = WhatCanRequest { principal, context: group(context), consistency_token };

@@ -9,7 +9,7 @@ use aws_api::{
     sigv4::{HttpRequest, Scope, SigningCredentials, sign},
 };
 use cli_common::logins::{Grant, SavedLogin, now, refused};
-use model::{Arn, Secret};
+use model::{RoleName, Secret};
 use reqwest::RequestBuilder;
 use serde_json::Value;
 
@@ -63,16 +63,40 @@ impl Endpoint {
         self.send(self.post("/console/cli/revoke", form)).await.map(drop)
     }
 
-    pub(super) async fn assume_role(&self, grant: &Grant, role: &Arn) -> Result<Grant, Error> {
+    /// Tries the path `/` first, which needs no other permission. An account has only one role of
+    /// a name, so that ARN cannot be another role's.
+    pub(super) async fn assume_named(
+        &self,
+        grant: &Grant,
+        name: &RoleName,
+    ) -> Result<Grant, Error> {
+        let account = grant.arn.split(':').nth(4).unwrap_or_default();
+        let guess = format!("arn:aws:iam::{account}:role/{name}");
+        let refusal = match self.assume_role(grant, &guess).await {
+            Err(refusal @ Error::Refused(_)) => refusal,
+            result => return result,
+        };
+        let name = name.to_string();
+        let form =
+            encode_form([("Action", "GetRole"), ("Version", "2010-05-08"), ("RoleName", &name)]);
+        let reply = self.send(self.signed(grant, "iam", form)).await.unwrap_or_default();
+        match reply["GetRoleResponse"]["GetRoleResult"]["Role"]["Arn"].as_str() {
+            Some(arn) if arn != guess => self.assume_role(grant, arn).await,
+            Some(_) => Err(refusal),
+            None => Err(refused(format!("{refusal}; if the role has a path, give its ARN"))),
+        }
+    }
+
+    pub(super) async fn assume_role(&self, grant: &Grant, arn: &str) -> Result<Grant, Error> {
         // A session name has at least two characters.
         let name = format!("{:_<2}", grant.arn.rsplit(['/', ':']).next().unwrap_or_default());
         let form = encode_form([
             ("Action", "AssumeRole"),
             ("Version", "2011-06-15"),
-            ("RoleArn", role.as_str()),
+            ("RoleArn", arn),
             ("RoleSessionName", &name),
         ]);
-        let reply = self.send(self.signed(grant, form)).await?;
+        let reply = self.send(self.signed(grant, "sts", form)).await?;
         let result = &reply["AssumeRoleResponse"]["AssumeRoleResult"];
         let text = |name: &str| result["Credentials"][name].as_str().map(str::to_owned);
         let read = || {
@@ -88,7 +112,7 @@ impl Endpoint {
         read().ok_or_else(|| self.not_writ())
     }
 
-    fn signed(&self, grant: &Grant, form: String) -> RequestBuilder {
+    fn signed(&self, grant: &Grant, service: &str, form: String) -> RequestBuilder {
         let host = self.url.rsplit('/').next().unwrap_or_default();
         let headers = &[("host".to_owned(), host.as_bytes().to_vec())];
         let request =
@@ -100,8 +124,7 @@ impl Endpoint {
             secret_access_key: &secret,
             session_token: Some(&token),
         };
-        let headers =
-            sign(&request, credentials, Scope { region: "us-east-1", service: "sts" }, now());
+        let headers = sign(&request, credentials, Scope { region: "us-east-1", service }, now());
         let headers = headers.expect("only a query string can fail to sign").into_iter();
         headers.fold(self.post("/", form), |request, (name, value)| request.header(name, value))
     }

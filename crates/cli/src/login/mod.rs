@@ -11,7 +11,7 @@ use std::{path::PathBuf, time::Duration};
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use clap::Args;
 use cli_common::logins::{Cache, SavedLogin, parse_url, refused};
-use model::Arn;
+use model::{Arn, RoleName};
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
@@ -42,9 +42,17 @@ pub struct CredentialProcess {
     /// The URL of the login. The default is AWS_ENDPOINT_URL, or the URL of the only saved login.
     #[arg(long, value_parser = parse_url)]
     pub url: Option<String>,
-    /// Assume this role, and print its credentials instead.
-    #[arg(long, value_name = "ARN", value_parser = parse_role)]
-    pub role: Option<Arn>,
+    /// The name or ARN of a role to assume, whose credentials the command prints instead. The name
+    /// of a role with a path requires iam:GetRole.
+    #[arg(long, value_parser = parse_role)]
+    role: Option<Role>,
+}
+
+#[derive(Clone, Debug)]
+enum Role {
+    Arn(Arn),
+    /// A role of the login's account.
+    Name(RoleName),
 }
 
 /// Selects the cluster of a login, and the output format.
@@ -141,7 +149,10 @@ pub(crate) async fn credential_process(
     let saved = Cache::new(environment)?.select(url.as_deref(), environment)?;
     let saved = saved.ok_or_else(|| refused("not signed in: run `writ login`"))?.unexpired()?;
     let grant = match role {
-        Some(role) => Endpoint::of(&saved)?.assume_role(&saved.grant, &role).await?,
+        Some(Role::Arn(arn)) => {
+            Endpoint::of(&saved)?.assume_role(&saved.grant, arn.as_str()).await?
+        }
+        Some(Role::Name(name)) => Endpoint::of(&saved)?.assume_named(&saved.grant, &name).await?,
         None => saved.grant,
     };
     let document = json!({
@@ -189,7 +200,8 @@ fn random_token() -> Result<String, Error> {
     Ok(URL_SAFE_NO_PAD.encode(bytes))
 }
 
-fn parse_role(text: &str) -> Result<Arn, &'static str> {
+fn parse_role(text: &str) -> Result<Role, &'static str> {
     let arn = text.parse().ok().filter(|arn: &Arn| arn.resource().starts_with("role/"));
-    arn.ok_or("expected arn:aws:iam::ACCOUNT:role/NAME")
+    let role = arn.map(Role::Arn).or_else(|| text.parse().ok().map(Role::Name));
+    role.ok_or("expected a name or arn:aws:iam::ACCOUNT:role/NAME")
 }
