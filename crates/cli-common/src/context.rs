@@ -90,7 +90,9 @@ pub fn parse_address(text: &str) -> Result<String, &'static str> {
     let is_valid = address.parse::<http::uri::Authority>().is_ok_and(|parts| {
         !parts.host().is_empty() && parts.port_u16().is_some() && !address.contains('@')
     });
-    is_valid.then(|| address.to_owned()).ok_or("expected the HOST:PORT of a gRPC listener")
+    is_valid
+        .then(|| address.to_owned())
+        .ok_or("expected the HOST:PORT of a gRPC listener, by default port 7401")
 }
 
 /// Normalizes and checks a CA bundle. TLS would skip a damaged one and report an unknown issuer.

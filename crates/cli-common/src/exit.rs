@@ -70,6 +70,21 @@ impl Error {
     }
 }
 
+/// Returns the text of one node's failure, without the prefix that speaks of all nodes.
+pub fn cause(error: &Error) -> String {
+    if let Error::Unreachable(cause) = error { cause.clone() } else { error.to_string() }
+}
+
+/// Combines the failures of all addresses. It is wrong usage only if every address is wrong.
+pub fn none_answered(failures: &[Error]) -> Error {
+    let text = failures.iter().map(cause).collect::<Vec<_>>().join("; ");
+    let is_usage = |failure: &Error| matches!(failure, Error::Usage(_));
+    if !failures.is_empty() && failures.iter().all(is_usage) {
+        return Error::Usage(text);
+    }
+    Error::Unreachable(text)
+}
+
 /// Whether another node, or the same one later, may answer.
 pub fn is_unavailable(status: &Status) -> bool {
     [Code::Unavailable, Code::DeadlineExceeded].contains(&status.code())

@@ -7,6 +7,7 @@ pub mod admin;
 mod backup;
 pub mod context;
 pub mod credentials;
+mod dial;
 mod environment;
 pub mod exit;
 mod known;

@@ -8,16 +8,20 @@
 use std::path::Path;
 
 use model::Secret;
-use rpc::client::{self, Identity, ServerName, Target, Trust};
+use rpc::client::{Identity, ServerName, Target, Trust};
 use tonic::transport::Channel;
 
-use crate::{exit::Error, text_file};
+use crate::{
+    dial::{authority, dial},
+    exit::Error,
+    text_file,
+};
 
 /// Connects to `endpoint` (`host:port`) as the node whose directory this is.
 pub(crate) async fn connect(directory: &Path, endpoint: &str) -> Result<Channel, Error> {
     let read = |name| read(directory, name);
     let target = Target {
-        address: endpoint.trim_start_matches("https://").to_owned(),
+        address: authority(endpoint),
         trust: Trust::Ca(read("ca.pem")?),
         name: ServerName::AnyNode,
         identity: Some(Identity {
@@ -25,7 +29,7 @@ pub(crate) async fn connect(directory: &Path, endpoint: &str) -> Result<Channel,
             key_pem: Secret::new(read("node.key")?),
         }),
     };
-    client::connect(&target).await.map_err(|error| Error::Unreachable(error.to_string()))
+    dial(&target, &[]).await
 }
 
 /// Reads a text file in a node's data directory.

@@ -9,6 +9,7 @@ use serde_json::Value;
 #[derive(Clone, Debug, Default, Args)]
 pub struct Common {
     /// Call the node at this gRPC address (`host:port`) instead of those in the context file.
+    /// `writ dev` prints it after `grpc`.
     #[arg(long)]
     pub endpoint: Option<String>,
 }

@@ -9,7 +9,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use rpc::{
-    client::{ServerName, Target, Trust, connect},
+    client::{ServerName, Target, Trust},
     sigv4::{Signed, Signer},
     v1::cluster_client::ClusterClient,
 };
@@ -20,7 +20,8 @@ use crate::{
     Common, Environment,
     context::{Context, ContextNode},
     credentials::Credentials,
-    exit::{Error, is_unavailable},
+    dial::{authority, dial},
+    exit::{Error, is_unavailable, none_answered},
 };
 
 /// How long a call may take that does not wait for anything.
@@ -66,7 +67,7 @@ impl Session {
     /// The addresses to ask, in order.
     pub fn addresses(&self, common: &Common, prefer: Prefer) -> Vec<String> {
         match &common.endpoint {
-            Some(endpoint) => vec![endpoint.trim_start_matches("https://").to_owned()],
+            Some(endpoint) => vec![authority(endpoint)],
             None => order(&self.context.endpoints, &self.context.nodes, prefer),
         }
     }
@@ -97,10 +98,10 @@ impl Session {
         for address in addresses {
             match self.connect(&address).await {
                 Ok(connection) => return Ok(connection),
-                Err(error) => failures.push(error.to_string()),
+                Err(error) => failures.push(error),
             }
         }
-        Err(Error::Unreachable(failures.join("; ")))
+        Err(none_answered(&failures))
     }
 
     /// Asks each address for its node's id and role, which change when a node is replaced. If no
@@ -113,8 +114,7 @@ impl Session {
             let dials = if self.context.endpoints.contains(&address) { ENDPOINT_DIALS } else { 1 };
             for _ in 0..dials {
                 let connected = self.connect(&address).await;
-                let Ok(connection) = connected.map_err(|error| failures.push(error.to_string()))
-                else {
+                let Ok(connection) = connected.map_err(|error| failures.push(error)) else {
                     break;
                 };
                 fallback.get_or_insert_with(|| connection.clone());
@@ -139,7 +139,7 @@ impl Session {
                 }
             }
         }
-        fallback.ok_or_else(|| Error::Unreachable(failures.join("; ")))
+        fallback.ok_or_else(|| none_answered(&failures))
     }
 
     fn is_replica(&self, address: &str) -> bool {
@@ -160,8 +160,8 @@ impl Session {
             name: ServerName::AnyNode,
             identity: None,
         };
-        let channel =
-            connect(&target).await.map_err(|error| Error::Unreachable(error.to_string()))?;
+        let known = self.addresses(&Common::default(), Prefer::Writers);
+        let channel = dial(&target, &known).await?;
         let Credentials { access_key_id, secret_access_key, session_token } =
             self.credentials.clone();
         let authority = address.to_owned();

@@ -23,7 +23,7 @@ use wire::v1::{
 
 use crate::{
     Environment, Exit, Output, arguments, duration,
-    exit::{Error, is_unavailable},
+    exit::{Error, cause, is_unavailable, none_answered},
     options::Format,
     session::{CALL_WITHIN, Connection, Prefer, Session},
 };
@@ -92,14 +92,14 @@ async fn everything(
 ) -> Result<Exit, Error> {
     let mut exit = Exit::Ok;
     let mut uncovered = BTreeMap::new();
-    let (mut silent, mut told) = (Vec::new(), BTreeSet::new());
+    let (mut failures, mut told) = (Vec::new(), BTreeSet::new());
     let mut message = message.clone();
     while let Some(address) = unasked.next() {
         // Whatever a writer has that cannot be asked, it is not known to be anywhere else.
         let connection = match session.connect(&address).await {
             Ok(connection) => connection,
             Err(error) => {
-                silent.push(error.to_string());
+                failures.push(error);
                 continue;
             }
         };
@@ -107,11 +107,11 @@ async fn everything(
             Ok(outcome) => outcome,
             // What the first one refuses is the caller's fault, unless it answers nobody.
             Err(Error::Refused(why)) if is_unavailable(&why) || !unasked.answered.is_empty() => {
-                silent.push(format!("{address}: {}", why.message()));
+                failures.push(Error::Unreachable(format!("{address}: {}", why.message())));
                 continue;
             }
             Err(Error::Unreachable(why)) => {
-                silent.push(format!("{address}: {why}"));
+                failures.push(Error::Unreachable(format!("{address}: {why}")));
                 continue;
             }
             Err(error) => return Err(error),
@@ -128,8 +128,9 @@ async fn everything(
         answers.outcomes.push(outcome);
     }
     if unasked.answered.is_empty() {
-        return Err(Error::Unreachable(silent.join("; ")));
+        return Err(none_answered(&failures));
     }
+    let mut silent: Vec<String> = failures.iter().map(cause).collect();
     // A saved address may have outlived its node. It hides no write if every writer has answered.
     if !unasked.roster.is_empty() && unasked.writers().count() == 0 {
         silent.clear();

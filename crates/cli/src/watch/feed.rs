@@ -13,7 +13,7 @@ use wire::v1::{ChangeBatch, WatchChangesRequest};
 use super::{backoff, note};
 use crate::{
     Output,
-    exit::Error,
+    exit::{Error, cause},
     session::{CALL_WITHIN, Session},
     table::plain,
 };
@@ -76,13 +76,16 @@ impl Feed {
             let (mut failures, mut expired) = (Vec::new(), 0);
             for _ in 0..self.addresses.len() {
                 let opened = timeout(CALL_WITHIN, self.open(after)).await;
-                match opened.unwrap_or_else(|_| Err(Status::unavailable("timed out"))) {
-                    Ok(batch) => return Ok(batch),
-                    Err(status) => {
-                        expired += usize::from(status.code() == Code::OutOfRange);
-                        failures.push(self.pass_over(&status)?);
-                    }
-                }
+                let is_only_try = !self.was_served && self.addresses.len() == 1;
+                let status = match opened {
+                    Ok(Ok(batch)) => return Ok(batch),
+                    Ok(Err(Error::Refused(status))) => status,
+                    Ok(Err(error)) if is_only_try => return Err(error),
+                    Ok(Err(error)) => Status::unavailable(cause(&error)),
+                    Err(_) => Status::unavailable("timed out"),
+                };
+                expired += usize::from(status.code() == Code::OutOfRange);
+                failures.push(self.pass_over(&status)?);
             }
             let failures = plain(&failures.join("; "));
             expired_rounds = if expired > 0 { expired_rounds + 1 } else { 0 };
@@ -107,14 +110,13 @@ impl Feed {
     }
 
     /// Opens a stream at the current node, and returns its first batch.
-    async fn open(&mut self, after: Option<&str>) -> Result<ChangeBatch, Status> {
+    async fn open(&mut self, after: Option<&str>) -> Result<ChangeBatch, Error> {
         let address = &self.addresses[self.current];
-        let connection = self.session.connect(address).await;
-        let connection = connection.map_err(|error| Status::unavailable(cause(error)))?;
+        let connection = self.session.connect(address).await?;
         let request = WatchChangesRequest { after: after.map(str::to_owned) };
-        let mut stream =
-            ChangeFeedClient::new(connection).watch_changes(request).await?.into_inner();
-        let batch = receive(&mut stream).await?;
+        let stream = ChangeFeedClient::new(connection).watch_changes(request).await;
+        let mut stream = stream.map_err(Error::Refused)?.into_inner();
+        let batch = receive(&mut stream).await.map_err(Error::Refused)?;
         (self.stream, self.was_served) = (Some(stream), true);
         self.new_address = Some(address.clone());
         Ok(batch)
@@ -143,9 +145,4 @@ impl Feed {
 
 async fn receive(stream: &mut Streaming<ChangeBatch>) -> Result<ChangeBatch, Status> {
     stream.message().await?.ok_or_else(|| Status::unavailable("the node ended the stream"))
-}
-
-/// Drops the prefix that speaks of all nodes.
-fn cause(error: Error) -> String {
-    if let Error::Unreachable(cause) = error { cause } else { error.to_string() }
 }
