@@ -155,6 +155,21 @@ def test_a_browser_signs_in_the_aws_cli(cluster, terminal, role, new_page):
     assert "run `writ login`" in terminal.writ("credential-process", status=1)
 
 
+def test_a_login_prints_json_and_assumes_roles_by_name(cluster, terminal, role):
+    add_user(cluster, "namer")
+    trust = cluster.iam(1).get_role(RoleName="deploy")["Role"]["AssumeRolePolicyDocument"]
+    cluster.iam(1).create_role(
+        RoleName="ops", Path="/a/", AssumeRolePolicyDocument=json.dumps(trust)
+    )
+    link = terminal.start("--no-browser", "-o", "json")
+    login = json.loads(terminal.finish(approve(signed_in(cluster, "namer"), **fields(link))))
+    assert login["arn"].endswith(":user/namer")
+    for name in ["deploy", "ops"]:
+        assert arn_of(cluster, terminal.credentials("--role", name)).endswith(f"/{name}/namer")
+    assert "give its ARN" in terminal.writ("credential-process", "--role", "absent", status=1)
+    assert json.loads(terminal.writ("logout", "-o", "json")) == {"signed_out_of": login["url"]}
+
+
 @pytest.mark.parametrize("way", ["logout", "signout", "reset", "disable"])
 def test_credentials_and_their_role_sessions_end_with_the_sign_in(cluster, terminal, role, way):
     add_user(cluster, way)

@@ -65,6 +65,14 @@ def start(cluster, relays, tmp_path):
     relays.cut = False
 
 
+def test_for_sets_the_lifetime_of_the_agents_credentials(cluster, start):
+    flags, env = ("--for", "20m"), {"WRIT_AGENT_DURATION_S": "3600"}
+    agent = start("--token", register(cluster, "brief"), *flags, env=env)
+    agent.credentials()
+    expires = datetime.fromisoformat(agent.get(ROLES + "web").json()["Expiration"])
+    assert expires.timestamp() == pytest.approx(time.time() + 1200, abs=120)
+
+
 def test_scripts_can_read_the_agents_documents_line_by_line(cluster, start):
     agent = start("--token", register(cluster, "lines"))
     agent.credentials()
@@ -187,6 +195,7 @@ def test_registration_needs_pass_role_and_a_role_that_trusts_the_instance(cluste
         ("register db-2 --instance-profile=none", "cannot be found"),
         ("register db-2 --instance-profile=empty", "has no role"),
         ("register db-2 --instance-profile=db --valid-for=721h", "2592000"),
+        ("register db-2 --instance-profile=db --for=31d", "2592000"),
         ("list", "iam:ListInstances"),
         ("revoke db-1", "iam:RevokeInstance"),
     ]:
