@@ -24,7 +24,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: restore
-          image: localhost/writ:0.3.0
+          image: localhost/writ:0.4.0
           args:
             - backup
             - restore
