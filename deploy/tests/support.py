@@ -17,7 +17,8 @@ ROOT = Path(__file__).resolve().parents[2]
 DEPLOY = ROOT / "deploy"
 CHART = DEPLOY / "helm/writ"
 VERSION = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
-RELEASE = "55342988"
+# The commit and the version of each release that has a chart, oldest first.
+RELEASES = {"55342988": "0.1.0", "5e397654": "0.3.0"}
 GIT = f"git -c safe.directory='{ROOT}' -C '{ROOT}'"
 LOGS = Path("/var/log")
 
@@ -68,9 +69,9 @@ def values_in(path: Path, title: str) -> str:
     return re.search(r"```yaml\n(.*?)```", path.read_text().split(f"# {title}\n")[1], re.DOTALL)[1]
 
 
-def unpack_released_chart(directory: Path) -> Path:
-    sh(f"{GIT} archive --prefix=released/ {RELEASE}:deploy/helm/writ | tar -xm", cwd=directory)
-    return directory / "released"
+def unpack_released_chart(release: str, directory: Path) -> Path:
+    sh(f"{GIT} archive --prefix={release}/ {release}:deploy/helm/writ | tar -xm", cwd=directory)
+    return directory / release
 
 
 def profile() -> str:

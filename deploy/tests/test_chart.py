@@ -8,7 +8,17 @@ from pathlib import Path
 
 import pytest
 import yaml
-from support import CHART, DEPLOY, GIT, RELEASE, ROOT, VERSION, sh, unpack_released_chart, values_in
+from support import (
+    CHART,
+    DEPLOY,
+    GIT,
+    RELEASES,
+    ROOT,
+    VERSION,
+    sh,
+    unpack_released_chart,
+    values_in,
+)
 
 pytestmark = pytest.mark.skipif(
     not shutil.which("helm"),
@@ -237,7 +247,13 @@ def test_no_kek_is_generated_for_existing_data(chart):
 
 
 @pytest.mark.parametrize(
-    "options", ["", "--set writers.service.type=LoadBalancer,replicas.leaseMs=60000"]
+    ("released", "options"),
+    [
+        *((release, "") for release in RELEASES),
+        # Later charts refuse these values for a new installation.
+        ("55342988", "--set writers.service.type=LoadBalancer,replicas.leaseMs=60000"),
+    ],
+    indirect=["released"],
 )
 def test_values_reused_from_the_release_change_only_the_version(chart, released, options):
     before = render(options, chart=released)
@@ -246,7 +262,7 @@ def test_values_reused_from_the_release_change_only_the_version(chart, released,
     after = render(f"--is-upgrade {options}", chart=chart)
     assert before.keys() == after.keys()
     for name, old in before.items():
-        spec = json.loads(json.dumps(old.get("spec")).replace("0.1.0", VERSION))
+        spec = json.loads(json.dumps(old.get("spec")).replace(RELEASES[released.name], VERSION))
         assert (after[name].get("spec"), after[name].get("data")) == (spec, old.get("data"))
 
 
@@ -270,11 +286,12 @@ def chart(tmp_path) -> Path:
     return shutil.copytree(CHART, tmp_path / "writ")
 
 
-@pytest.fixture
-def released(tmp_path) -> Path:
-    if not sh(f"{GIT} rev-parse --quiet --verify {RELEASE} || true"):
-        pytest.skip(f"this checkout lacks the commit {RELEASE}")
-    return unpack_released_chart(tmp_path)
+@pytest.fixture(params=RELEASES)
+def released(request, tmp_path) -> Path:
+    """A release's chart, in a directory with the name of its commit."""
+    if not sh(f"{GIT} rev-parse --quiet --verify {request.param} || true"):
+        pytest.skip(f"this checkout lacks the commit {request.param}")
+    return unpack_released_chart(request.param, tmp_path)
 
 
 def set_live(chart: Path, objects: dict[str, dict]) -> None:

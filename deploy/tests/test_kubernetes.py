@@ -20,6 +20,7 @@ from support import (
     CHART,
     DEPLOY,
     LOGS,
+    RELEASES,
     ROOT,
     VERSION,
     blocks,
@@ -41,6 +42,8 @@ DATA = "/var/lib/writ/data"
 DEPLOYMENT = ROOT / "docs/operate/deployment.md"
 DOMAIN = "writ.svc.cluster.local"
 WRITERS = [f"writ-writer-{number}.writ-peers.{DOMAIN}" for number in range(3)]
+# The release to upgrade from. `deploy/test` sets the variable.
+RELEASE = os.environ.get("WRIT_RELEASE") or list(RELEASES)[-1]
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -50,7 +53,7 @@ def kubernetes(sandbox, figures):
     import_program("localhost/pause:1", "busybox", "sleep", "inf")
     sh(f"docker tag localhost/writ:{VERSION} localhost/writ:next")
     import_program("localhost/shop:1", "busybox", "sh", "-c", "trap exit TERM; sleep inf & wait")
-    sh(f'{DEPLOY}/docker/build "$WRIT_RELEASED_BIN" localhost/writ:0.1.0')
+    sh(f'{DEPLOY}/docker/build "$WRIT_RELEASED_BIN" localhost/writ:{RELEASES[RELEASE]}')
     sh("docker save -o images.tar localhost/writ localhost/pause localhost/shop")
     docker.terminate()
     docker.wait()
@@ -318,23 +321,24 @@ def test_a_region_of_persistent_replicas_restarts_while_it_is_cut_off():
     assert ids(healthy(writers=3, replicas=5)) == ids(before)
 
 
-def test_an_upgrade_from_the_release_fails_no_call_and_keeps_the_profile_off(figures):
+def test_an_upgrade_from_the_release_fails_no_call_and_keeps_the_profile(figures):
+    replicas, kept = (1, "compatible") if RELEASE == "55342988" else (2, "production")
     sh(f"""
         kubectl delete namespace east west north south --ignore-not-found
         kubectl create namespace released
         kubectl config set-context --current --namespace released
-        helm install writ {unpack_released_chart(Path.home())} --wait
+        helm install writ {unpack_released_chart(RELEASE, Path.home())} --wait
     """)
     create_account("released")
-    before = settle(replicas=1)
+    before = settle(replicas=replicas)
     with load_on("released") as load:
         sh(f"helm upgrade writ {CHART} --reuse-values --wait --timeout 8m")
-        settle(replicas=1)
+        settle(replicas=replicas)
         assert images() == {f"localhost/writ:{VERSION}"}
-        assert profile() == "compatible"
+        assert profile() == kept
         sh(f"helm upgrade writ {CHART} --reset-values --wait --timeout 8m")
         assert settle()["cluster_id"] == before["cluster_id"]
-        assert profile() == "compatible"
+        assert profile() == kept
     figures["load during the upgrade"] = str(load)
     sh("writ profile set production")
     settle()

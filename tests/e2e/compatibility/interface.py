@@ -122,8 +122,13 @@ def _types(scope: str, messages, enums):
             yield f"proto {scope}.{enum.name} {value.name} = {value.number}"
     for message in messages:
         name = f"{scope}.{message.name}"
+        maps = {it.name: it.field for it in message.nested_type if it.options.map_entry}
         for field in message.field:
             yield f"proto {name} {_field_type(field)} {field.name} = {field.number}"
+            # A recording may name a map as its source does, instead of by its entries' type.
+            if entry := maps.get(_short(field.type_name)):
+                kind = f"map<{', '.join(map(_field_type, entry))}>"
+                yield f"proto {name} {kind} {field.name} = {field.number}"
         yield from _types(name, message.nested_type, message.enum_type)
 
 

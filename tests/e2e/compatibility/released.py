@@ -7,6 +7,7 @@ import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
+import requests
 from interface import output_of
 from support import locks
 from support.cluster import PORT_RANGE, PORTS_PER_CLUSTER, ROOT, Cluster, dev_cluster
@@ -16,6 +17,16 @@ RELEASES = sorted(path.parent.name for path in DIRECTORY.glob("*/interface.txt")
 # A data directory records the nodes' addresses, so it must start on the same ports every time.
 # These lie below the range that `free_base_port` uses.
 BASE_PORT = 19900
+
+
+def entries(release: str) -> list[str]:
+    """The lines of a release's interface."""
+    return (DIRECTORY / release / "interface.txt").read_text().splitlines()
+
+
+def expected(release: str) -> dict:
+    """A release's credentials and answers."""
+    return json.loads((DIRECTORY / release / "expected.json").read_text())
 
 
 @contextlib.contextmanager
@@ -43,6 +54,15 @@ def answer(client, call: str, parameters: dict) -> dict:
     return json.loads(json.dumps(reply, default=datetime.datetime.timestamp))
 
 
+def answer_as_recorded(client, call: str, parameters: dict, recorded: dict) -> dict:
+    """`answer`, without the last use of roles if the recording omits it: a test may use a role."""
+    current = answer(client, call, parameters)
+    if not any("RoleLastUsed" in role for role in recorded.get("RoleDetailList", ())):
+        for role in current.get("RoleDetailList", ()):
+            del role["RoleLastUsed"]
+    return current
+
+
 def decision(cluster: Cluster, number: int, principal: str, action: str) -> str:
     """One node's decision on an action, from the exit code of `writ check`."""
     request = ("--principal", principal, "--action", action, "--resource", "*")
@@ -63,3 +83,31 @@ def conflicts(cluster: Cluster, number: int) -> list[dict]:
         }
         for conflict in json.loads(text)
     ]
+
+
+def assert_http_answers(cluster: Cluster, api_keys: dict[str, str], calls: list) -> None:
+    """Sends each recorded call to every node."""
+    for number in cluster.numbers():
+        for key, path, body, status, recorded in calls:
+            headers = {"Authorization": f"Bearer {api_keys[key]}"}
+            method, url = "POST" if body else "GET", cluster.endpoint(number) + path
+            reply = requests.request(method, url, headers=headers, json=body, timeout=60)
+            assert reply.status_code == status, (number, path, reply.text)
+            assert recorded_part(reply.json(), recorded) == recorded, (number, path, body)
+
+
+def assert_command_output(cluster: Cluster, commands: list) -> None:
+    """Runs each recorded command. Its JSON may have gained members."""
+    for arguments, recorded in commands:
+        printed = json.loads(output_of(cluster, *arguments))
+        assert recorded_part(printed, recorded) == recorded, (arguments, printed)
+
+
+def recorded_part(current, recorded):
+    """Drops the members that the recording omits, such as addresses and consistency tokens."""
+    if isinstance(current, dict) and isinstance(recorded, dict):
+        kept = recorded.keys() & current.keys()
+        return {key: recorded_part(current[key], recorded[key]) for key in kept}
+    if isinstance(current, list) and isinstance(recorded, list) and len(current) == len(recorded):
+        return list(map(recorded_part, current, recorded))
+    return current

@@ -3,13 +3,13 @@
 The data tests of one release share a cluster. The tests that write come last.
 """
 
-import json
 import time
 from pathlib import Path
 
 import interface
 import pytest
 import released
+from client_interface import CLIENT_KINDS
 from support import http_routes, totp
 from support.calls import refusal
 from support.certificates import assert_clients_accept
@@ -20,7 +20,8 @@ def test_the_interface_contains_every_released_name_and_number(own_cluster):
     current = interface.entries(own_cluster, ROOT / "proto")
     assert released.RELEASES
     for release in released.RELEASES:
-        entries = (released.DIRECTORY / release / "interface.txt").read_text().splitlines()
+        # test_released_clients.py checks the entries of the client libraries.
+        entries = [it for it in released.entries(release) if not it.startswith(CLIENT_KINDS)]
         missing = [entry for entry in entries if entry not in current]
         assert not missing, f"removed or changed since {release}:\n" + "\n".join(missing)
 
@@ -40,7 +41,8 @@ def test_reads_of_released_data_return_the_recorded_answers(upgraded, expected):
         iam = upgraded.iam(number)
         for call, parameters, recorded in expected["reads"]:
             current = {**ADDED_MEMBERS.get(call, {}), **recorded}
-            assert released.answer(iam, call, parameters) == current, (number, call)
+            answer = released.answer_as_recorded(iam, call, parameters, recorded)
+            assert answer == current, (number, call)
     upgraded.assert_equal_digests()
 
 
@@ -131,7 +133,7 @@ def release_directory(request):
 
 @pytest.fixture(scope="module")
 def expected(release_directory):
-    return json.loads((release_directory / "expected.json").read_text())
+    return released.expected(release_directory.name)
 
 
 @pytest.fixture(scope="module")

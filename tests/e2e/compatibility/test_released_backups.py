@@ -3,12 +3,10 @@
 Each test runs on a release's data directory, and on the backup that the release made of it.
 """
 
-import json
 import shutil
 
 import pytest
 import released
-import requests
 from support.agents import Agent
 from support.calls import refusal
 from support.restored import Restored, succeeds
@@ -19,17 +17,17 @@ RECORDINGS = sorted(path.parent for path in released.DIRECTORY.glob("*/writ.back
 
 def test_the_backup_returns_the_recorded_answers(restored, expected):
     for call, parameters, recorded in expected["reads"]:
-        assert released.answer(restored.iam(1), call, parameters) == recorded, call
+        assert (
+            released.answer_as_recorded(restored.iam(1), call, parameters, recorded) == recorded
+        ), call
 
 
 def test_checks_and_scim_reads_return_the_recorded_answers(target, expected):
-    for number in target.numbers():
-        for key, path, body, status, recorded in expected["http"]:
-            headers = {"Authorization": f"Bearer {expected['api_keys'][key]}"}
-            method, url = "POST" if body else "GET", target.endpoint(number) + path
-            reply = requests.request(method, url, headers=headers, json=body, timeout=60)
-            assert reply.status_code == status, (number, path, reply.text)
-            assert recorded_part(reply.json(), recorded) == recorded, (number, path, body)
+    released.assert_http_answers(target, expected["api_keys"], expected["http"])
+
+
+def test_commands_print_the_recorded_json(target, expected):
+    released.assert_command_output(target, expected.get("commands", []))
 
 
 def test_only_an_active_key_of_an_enabled_user_authenticates(target, expected):
@@ -61,15 +59,6 @@ def test_the_enrolled_agent_gets_credentials_without_a_token(target, upgraded, e
     assert target.sts(1, *credentials).get_caller_identity()["Arn"] == expected["instance"]
 
 
-def recorded_part(current, recorded):
-    """Drops the members that the recording omits, such as addresses and consistency tokens."""
-    if isinstance(current, dict) and isinstance(recorded, dict):
-        return {key: recorded_part(current.get(key), value) for key, value in recorded.items()}
-    if isinstance(current, list) and isinstance(recorded, list) and len(current) == len(recorded):
-        return list(map(recorded_part, current, recorded))
-    return current
-
-
 @pytest.fixture(scope="module", params=RECORDINGS, ids=lambda path: path.name)
 def recording(request):
     return request.param
@@ -77,7 +66,7 @@ def recording(request):
 
 @pytest.fixture(scope="module")
 def expected(recording):
-    return json.loads((recording / "expected.json").read_text())
+    return released.expected(recording.name)
 
 
 @pytest.fixture(params=["upgraded", "restored"])

@@ -8,6 +8,7 @@ import contextlib
 import itertools
 import json
 import os
+import re
 import signal
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -29,8 +30,11 @@ from support.collector import Collector
 from support.sign_in import Client, add_user
 
 RELEASED = os.environ.get("WRIT_RELEASED_BIN")
-# This release has feature level 1, so the console and certificate renewal wait for the last node.
-RAISES_LEVEL = os.environ.get("WRIT_RELEASE") == "22b2128"
+# The feature level of each release. Only the latest ones print it in `writ version`.
+LEVELS = {"22b2128": 1, "55342988": 2, "5e397654": 3}
+RELEASED_LEVEL = LEVELS[os.environ.get("WRIT_RELEASE") or list(LEVELS)[-1]]
+# The console and certificate renewal need level 2. Short ARNs and grants need level 3.
+HAS_CONSOLE, HAS_GRANTS = RELEASED_LEVEL >= 2, RELEASED_LEVEL >= 3
 # Each running node completes this many rounds of load between two steps of the upgrade.
 ROUNDS_PER_STEP = 20
 LIFETIME = "writ_certificate_lifetime_seconds"
@@ -60,7 +64,7 @@ def test_a_rolling_upgrade_under_load_loses_nothing(collector, cluster, monkeypa
     sessions = Sessions(cluster, Credentials.of(key))
     add_user(cluster, "ada")
     browser = Client(cluster)
-    if not RAISES_LEVEL:
+    if HAS_CONSOLE:
         assert browser.sign_in("ada").status_code == 303
     load = Load(cluster)
     for number in cluster.numbers():
@@ -70,7 +74,7 @@ def test_a_rolling_upgrade_under_load_loses_nothing(collector, cluster, monkeypa
             upgrade(cluster, number, load)
             assert program(cluster, number) == binary()
             load.advance()
-        if not RAISES_LEVEL:
+        if HAS_CONSOLE:
             # Both versions accept a session from the release, and one from this build.
             later = Client(cluster)
             assert later.sign_in("ada").status_code == 303
@@ -90,6 +94,7 @@ def test_a_rolling_upgrade_under_load_loses_nothing(collector, cluster, monkeypa
             assert not load.deleted & users, f"node {reader} lost deletions"
             sts = cluster.sts(reader, key["AccessKeyId"], key["SecretAccessKey"])
             assert sts.get_caller_identity()["Arn"].endswith("/before")
+    await_current_level(cluster)
     eventually(lambda: Client(cluster).sign_in("ada").status_code == 303, START_SECONDS)
     sessions.add_and_use_all()
     eventually(lambda: collector.named("apply"), START_SECONDS, "traced transactions")
@@ -98,16 +103,18 @@ def test_a_rolling_upgrade_under_load_loses_nothing(collector, cluster, monkeypa
     print(f"every node has all {len(load.kept)} users and {len(load.deleted)} deletions")
 
 
-def test_a_short_arn_waits_for_the_last_upgraded_node(cluster):
+def test_a_short_arn_is_stored_only_if_every_node_supports_it(cluster):
+    names = (f"short-{serial}" for serial in itertools.count())
+
     def is_stored():
         text = allow("sqs:*").replace('"*"', '"arn:aws:sqs"')
         try:
-            return cluster.iam(1).create_policy(PolicyName="short", PolicyDocument=text)
+            return cluster.iam(1).create_policy(PolicyName=next(names), PolicyDocument=text)
         except ClientError:
             return False
 
     for number in cluster.numbers():
-        assert not is_stored()
+        assert bool(is_stored()) == HAS_GRANTS
         command = [str(binary()), *cluster.node_command(number)[1:]]
         cluster.kill(number)
         (cluster.directory / f"command-{number}.json").write_text(json.dumps(command))
@@ -115,7 +122,7 @@ def test_a_short_arn_waits_for_the_last_upgraded_node(cluster):
     eventually(is_stored, START_SECONDS)
 
 
-def test_no_node_of_the_release_ever_reads_a_grant(cluster):
+def test_a_grant_needs_level_3_and_a_node_below_the_clusters_level_refuses(cluster):
     iam = cluster.iam(1, prefix="~all")
     iam.create_group(GroupName="oncall")
     iam.put_group_policy(GroupName="oncall", PolicyName="p", PolicyDocument=allow("iam:*"))
@@ -131,15 +138,23 @@ def test_no_node_of_the_release_ever_reads_a_grant(cluster):
         (cluster.directory / f"command-{number}.json").write_text(json.dumps(command))
 
     for number in cluster.numbers():
-        refused = grant()
-        assert refused.returncode != 0 and (number == 1 or "upgrade" in refused.stderr), refused
+        done = grant()
+        if HAS_GRANTS:
+            assert done.returncode == 0, done
+            cluster.wait()
+            for reader in cluster.numbers():
+                of(cluster, "iam", reader, key).list_users()
+        else:
+            assert done.returncode != 0 and (number == 1 or "upgrade" in done.stderr), done
         run(number, binary())
         cluster.restart(number)
     eventually(lambda: grant().returncode == 0, START_SECONDS)
     for number in cluster.numbers():
         of(cluster, "iam", number, key).list_users()
 
-    # A node that goes back to the release has the grant on its disk.
+    if await_current_level(cluster) == RELEASED_LEVEL:
+        return
+    # A node that goes back to the release would ignore the data of the higher level.
     for number in 3, 4:
         run(number, Path(RELEASED).resolve())
         process = cluster.start_again(number)
@@ -147,6 +162,18 @@ def test_no_node_of_the_release_ever_reads_a_grant(cluster):
             eventually(lambda n=number, p=process: refuses(cluster, n, key, p), START_SECONDS)
         finally:
             process.kill()
+
+
+def await_current_level(cluster) -> int:
+    """Waits until every node knows that all have this build's feature level, and returns it."""
+    level = int(re.search(r"feature level (\d+)", cluster.writ("version").stdout)[1])
+
+    def levels():
+        views = map(cluster.status, cluster.numbers())
+        return {node["feature_level"] for view in views for node in view["nodes"]}
+
+    eventually(lambda: levels() == {level}, START_SECONDS, f"feature level {level}")
+    return level
 
 
 def refuses(cluster, number, key, process) -> bool:

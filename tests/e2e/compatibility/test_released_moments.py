@@ -1,0 +1,79 @@
+"""A release's sessions, grants and expiring keys work until they end, and not afterwards.
+
+A recording's `moments` are answers that depend on the date. For each, the nodes and the clients
+run with shifted clocks on a fresh copy of the data, and on the restored backup.
+"""
+
+import time
+from unittest import mock
+
+import pytest
+import released
+from support import programs
+from support.calls import of, refusal
+from support.change_feed import Consumer, Refused
+from support.client_requests import signing_clock
+from support.cluster import START_SECONDS, Credentials, eventually
+from support.restored import Restored, succeeds
+
+MOMENTS = [
+    (release, name)
+    for release in released.RELEASES
+    for name in released.expected(release).get("moments", ())
+]
+
+
+@pytest.mark.parametrize(("release", "name"), MOMENTS)
+def test_released_data_gives_the_recorded_answers_at_a_moment(release, name, tmp_path):
+    recording, expected = released.DIRECTORY / release, released.expected(release)
+    moment = expected["moments"][name]
+    offset = round(moment["time"] - time.time())
+    clock = {
+        "LD_PRELOAD": programs.libfaketime(),
+        "FAKETIME": f"{offset:+}",
+        "FAKETIME_DONT_FAKE_MONOTONIC": "1",
+        "NO_FAKE_STAT": "1",
+    }
+    with (
+        mock.patch.dict("os.environ", clock),
+        signing_clock(seconds=offset),
+        released.upgraded(recording, tmp_path) as upgraded,
+        Restored(upgraded, tmp_path / "restored") as restored,
+    ):
+        succeeds(restored.writ("backup", "restore", recording / "writ.backup", *restored.target))
+        restored.start()
+        for cluster in upgraded, restored:
+            assert_sessions(cluster, expected["sessions"], moment["callers"])
+            released.assert_http_answers(cluster, expected["api_keys"], moment["http"])
+            await_removal_of_ended_grants(cluster)
+            released.assert_command_output(cluster, moment["commands"])
+        if feed := moment.get("feed"):
+            key = expected["api_keys"]["active"]
+            assert_feed_resumes(Consumer(upgraded, key), feed)
+            with pytest.raises(Refused):
+                Consumer(restored, key).drain(feed["cursor"], 1)
+
+
+def assert_sessions(cluster, sessions: dict, callers: dict[str, str]):
+    for number in cluster.numbers():
+        for name, arn in callers.items():
+            sts = of(cluster, "sts", number, Credentials.of(sessions[name]))
+            if arn:
+                assert sts.get_caller_identity()["Arn"] == arn, (number, name)
+            else:
+                assert refusal(sts.get_caller_identity)[1] in (400, 403), (number, name)
+
+
+def await_removal_of_ended_grants(cluster):
+    def is_removed():
+        return '"ended"' not in succeeds(cluster.writ("grant", "list", "-o", "json"))
+
+    eventually(is_removed, START_SECONDS, "the Raft leader's removal of ended grants")
+
+
+def assert_feed_resumes(consumer: Consumer, feed: dict):
+    for number in consumer.cluster.numbers():
+        events, _ = consumer.drain(feed["cursor"], number)
+        assert "reset" not in {event["cause"] for event in events}, number
+        for recorded in feed["events"]:
+            assert recorded in [released.recorded_part(it, recorded) for it in events], number
