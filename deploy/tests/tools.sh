@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Installs the programs that deploy/check, deploy/test and deploy/sbom need. They source this file.
+# Installs the programs that the scripts in deploy/ need. They source this file.
 
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/writ-deploy
 pytest=${PYTEST:-.venv/bin/pytest}
@@ -41,11 +41,31 @@ from_cargo() {
     PATH=$cache/$1/bin:$PATH
 }
 
-check_licences() {
+# from_pypi NAME PACKAGE...: makes a Python environment in $cache/NAME.
+from_pypi() {
+    cached "$1" make_venv "${*:2}"
+}
+
+make_venv() {
+    local packages
+    read -ra packages <<<"$1"
+    python3 -m venv "$2" && "$2/bin/pip" install --disable-pip-version-check "${packages[@]}"
+}
+
+# need PROGRAM ADVICE: for a program that the scripts cannot install.
+need() {
+    command -v "$1" >/dev/null || die "$1 is missing: $2"
+}
+
+need_cargo_deny() {
     if ! command -v cargo-deny >/dev/null && command -v micromamba >/dev/null; then
         from_conda cargo-deny cargo-deny=0.19
     fi
     command -v cargo-deny >/dev/null || from_cargo cargo-deny 0.19.0
+}
+
+check_licences() {
+    need_cargo_deny
     cargo-deny --locked --workspace check --config deploy/deny.toml licenses sources
 }
 
@@ -58,6 +78,15 @@ from_debian() {
 
 need_helm() {
     command -v helm >/dev/null || from_conda helm kubernetes-helm=4
+}
+
+need_mdbook() {
+    from_conda mdbook mdbook=0.5 mdbook-mermaid=0.17
+}
+
+# actionlint runs shellcheck on each step's script.
+need_actionlint() {
+    from_conda actionlint actionlint=1.7 shellcheck
 }
 
 # conda-forge's Prometheus lacks promtool. Debian's package is only unpacked, which needs no root

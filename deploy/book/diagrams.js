@@ -1,0 +1,19 @@
+// Draws the Mermaid blocks of a page. Only a page with such a block loads Mermaid, which is large.
+// Without JavaScript, the block stays readable as text.
+(() => {
+  const blocks = [...document.querySelectorAll("code.language-mermaid")];
+  if (blocks.length === 0) return;
+  const script = document.createElement("script");
+  script.src = `${path_to_root}mermaid.min.js`;
+  script.onload = () => {
+    for (const block of blocks) {
+      const diagram = document.createElement("div");
+      diagram.className = "mermaid";
+      diagram.textContent = block.textContent;
+      block.closest("pre").replaceWith(diagram);
+    }
+    mermaid.initialize({ startOnLoad: false, theme: "neutral" });
+    mermaid.run();
+  };
+  document.head.append(script);
+})();
