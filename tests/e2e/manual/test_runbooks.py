@@ -18,6 +18,7 @@ from support.shell_blocks import paste
 SEEDS = "a.example.com:7401,b.example.com:7401,c.example.com:7401"
 AS_REPLICA = {"--kek-file kek": "--role replica"}
 OWN_CLUSTER = "operations: A cluster of your own"
+INSTALL = "deployment: Install from the archive"
 ALERTS = [name for name in SECTIONS if name.startswith("runbook: ")]
 
 
@@ -371,6 +372,10 @@ def cas(directory):
 
 # The sections and commands that no test runs, with the reasons.
 EXEMPT = {
+    **{
+        (INSTALL, step): "test_release.py runs it on a release's files."
+        for step in SECTIONS[INSTALL].steps
+    },
     (
         "keys: On Kubernetes",
         "kubectl -n writ create secret generic own-kek --from-file=kek --dry-run=client -o yaml"
