@@ -40,6 +40,10 @@ pub enum Command {
         #[arg(long = "for", value_name = "DURATION", conflicts_with = "valid_days")]
         #[arg(value_parser = duration::parse_secs, allow_hyphen_values = true)]
         valid_seconds: Option<u64>,
+        /// Let the key also call operations, such as grants and off-boarding, as far as its user's
+        /// policies allow. Requires iam:CreateAccessKey too.
+        #[arg(long)]
+        operations: bool,
         /// The output format.
         #[arg(short, long, default_value = "table")]
         output: Format,
@@ -86,14 +90,13 @@ pub(crate) async fn run(
         session.connect_any(common, Prefer::Writers).await.map(ApiKeysClient::new)
     };
     match command {
-        Command::Create { user, valid_days, valid_seconds, output: format, common } => {
+        Command::Create { user, valid_days, valid_seconds, operations, output: format, common } => {
             // A node of an earlier release reads only the days.
             let days =
                 valid_seconds.map(|secs| secs.div_ceil(86_400).try_into().unwrap_or(u32::MAX));
             let valid_days = valid_days.or(days);
-            let message = request(v1::CreateApiKeyRequest { user, valid_days, valid_seconds });
-            let reply = connect(&common).await?.create_api_key(message).await;
-            let reply = reply.map_err(Error::Refused)?.into_inner();
+            let message = v1::CreateApiKeyRequest { user, valid_days, valid_seconds, operations };
+            let reply = create(&mut connect(&common).await?, message).await?;
             output.show(format, format!("{}\n", reply.secret), || to_value(&reply))?;
             if let (Some(secs), Some(v1::ApiKey { created_ms, expires_ms: Some(ms), .. })) =
                 (valid_seconds, reply.key)
@@ -195,17 +198,40 @@ fn parse_id(text: &str) -> Result<UniqueId, Error> {
     })
 }
 
+/// A node of an earlier release ignores `operations`. This function deletes the key that it made.
+async fn create(
+    client: &mut ApiKeysClient<Connection>,
+    message: v1::CreateApiKeyRequest,
+) -> Result<v1::CreateApiKeyReply, Error> {
+    let operations = message.operations;
+    let reply = client.create_api_key(request(message)).await.map_err(Error::Refused)?.into_inner();
+    let Some(key) = reply.key.as_ref().filter(|key| operations && !key.operations) else {
+        return Ok(reply);
+    };
+    let revocation = v1::RevokeApiKeyRequest { user: key.user.clone(), id: key.id.clone() };
+    let rest = match client.revoke_api_key(request(revocation)).await {
+        Ok(_) => String::new(),
+        Err(_) => format!(", and revoke the key {}, which can only call checks", key.id),
+    };
+    let cause = format!("this node's version has no keys for operations: upgrade it{rest}");
+    Err(Error::Refused(tonic::Status::unimplemented(cause)))
+}
+
 fn to_table(keys: Vec<v1::ApiKey>) -> String {
     let mut rows = vec![["ID", "USER", "STATUS", "CREATED", "EXPIRES"].map(str::to_owned)];
-    for v1::ApiKey { id, user, status, created_ms, expires_ms } in keys {
+    for v1::ApiKey { id, user, status, created_ms, expires_ms, operations } in keys {
+        let status = if operations { format!("{status} (operations)") } else { status };
         rows.push([id, user, status, time(created_ms), expires_ms.map_or("never".into(), time)]);
     }
     table::render(&rows)
 }
 
-fn to_json(v1::ApiKey { id, user, status, created_ms, expires_ms }: &v1::ApiKey) -> Value {
-    let (created, expires) = (time(*created_ms), expires_ms.map(time));
-    json!({ "id": id, "user": user, "status": status, "created": created, "expires": expires })
+fn to_json(key: &v1::ApiKey) -> Value {
+    let v1::ApiKey { id, user, status, created_ms, expires_ms, operations } = key;
+    json!({
+        "id": id, "user": user, "status": status, "created": time(*created_ms),
+        "expires": expires_ms.map(time), "operations": operations,
+    })
 }
 
 fn time(ms: u64) -> String {

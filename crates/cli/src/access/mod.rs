@@ -12,7 +12,7 @@ mod findings;
 use rpc::json::to_value;
 use rpc::v1::access_client::AccessClient;
 use wire::v1::{
-    AccessGrant, AccessHolder, AccessPath, AccessStep, SearchGaps, ServiceAccess, Verdict,
+    AccessGrant, AccessHolder, AccessPath, AccessStep, SearchGaps, ServiceAccess, Share, Verdict,
     WhatCanReply, WhatCanRequest, WhoCanReply, WhoCanRequest,
 };
 
@@ -164,15 +164,14 @@ async fn what_can(
     let connection = Session::new(environment)?.connect_any(&common, Prefer::Replicas).await?;
     let principal = names::principal(&connection, principal, "", output).await?;
     let mut client = AccessClient::new(connection);
-    let consistency_token = String::new();
-    let question = WhatCanRequest { principal, context: group(context), consistency_token };
+    let question = WhatCanRequest { principal, context: group(context), ..Default::default() };
     let reply = client.what_can(request(question)).await.map_err(Error::Refused)?;
     let reply = reply.into_inner();
     output.show(format, access(&reply), || to_value(&reply))
 }
 
 fn access(reply: &WhatCanReply) -> String {
-    let WhatCanReply { principal, root, services, consistency_token: _ } = reply;
+    let WhatCanReply { principal, root, services, .. } = reply;
     let mut text = format!("{principal}\n");
     if *root {
         line(&mut text, format_args!("  everything: no policy limits root"));
@@ -192,11 +191,14 @@ fn grant(text: &mut String, grant: &AccessGrant) {
     };
     let actions = list(grant.all_actions_but, &grant.actions);
     let resources = list(grant.all_resources_but, &grant.resources);
-    let verdict = match (grant.contested, grant.verdict()) {
-        (true, _) => " (contested: allows nothing)",
-        (false, Verdict::Allow) => "",
-        (false, Verdict::ExplicitDeny) => " (denied)",
-        (false, Verdict::ImplicitDeny | Verdict::Unspecified) => " (not as things are)",
+    // A node of an earlier release sends only its verdict on a sample request.
+    let verdict = match (grant.share(), grant.verdict()) {
+        _ if grant.contested => " (contested: allows nothing)",
+        (Share::All, _) | (Share::Unspecified, Verdict::Allow) => "",
+        (Share::Some, _) => " (in part)",
+        (Share::Undecided, _) => " (undecided)",
+        (Share::Nothing | Share::Unspecified, Verdict::ExplicitDeny) => " (denied)",
+        (Share::Nothing | Share::Unspecified, _) => " (not as things are)",
     };
     line(text, format_args!("  {actions} on {resources}{verdict}"));
     if !grant.condition_keys.is_empty() {
