@@ -18,6 +18,7 @@ mod mutations;
 pub mod nouns;
 pub mod plant;
 pub mod purity;
+pub mod still_applies;
 mod unused;
 pub mod words;
 pub mod workspace;

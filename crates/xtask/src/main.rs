@@ -13,12 +13,14 @@ const USAGE: &str = "\
 usage: cargo xtask tidy           check crate edges, purity, files, words, nouns and links
        cargo xtask mutate [WORD]  inject the known bugs with WORD in their name or tests into a
                                   copy, and see whether the tests notice; takes some minutes
-       cargo xtask plant          make the copy that `jepsen/planted-bugs` builds";
+       cargo xtask plant          make the copy that `jepsen/planted-bugs` builds
+       cargo xtask still-applies  compile the mutations and planted bugs, and find their tests";
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     match arguments.iter().map(String::as_str).collect::<Vec<_>>().as_slice() {
-        ["tidy"] => tidy(),
+        ["tidy"] => report(xtask::tidy(&Workspace::here())),
+        ["still-applies"] => report(xtask::still_applies::check(&Workspace::here())),
         ["plant"] => plant(),
         ["mutate"] => mutate(""),
         ["mutate", word] => mutate(word),
@@ -27,8 +29,8 @@ fn main() -> ExitCode {
     }
 }
 
-fn tidy() -> ExitCode {
-    match xtask::tidy(&Workspace::here()) {
+fn report(findings: Result<Vec<String>, xtask::Error>) -> ExitCode {
+    match findings {
         Ok(findings) if findings.is_empty() => ExitCode::SUCCESS,
         Ok(findings) => say(&findings, ExitCode::from(1)),
         Err(error) => say(&[error.to_string()], ExitCode::from(2)),

@@ -36,7 +36,7 @@ pub struct Mutation {
 
 impl Mutation {
     /// The file's text with the change; `None` unless what is replaced stands there once.
-    fn applied(&self, text: &str) -> Option<String> {
+    pub(crate) fn applied(&self, text: &str) -> Option<String> {
         (text.matches(self.from).count() == 1).then(|| text.replace(self.from, self.to))
     }
 }
@@ -115,6 +115,8 @@ impl fmt::Display for Outcome {
 pub(crate) struct Copy {
     root: PathBuf,
     target: PathBuf,
+    /// The checkout's build directory.
+    shared_target: PathBuf,
 }
 
 impl Copy {
@@ -123,7 +125,8 @@ impl Copy {
         let target = std::env::var_os("CARGO_TARGET_DIR")
             .map_or_else(|| workspace.root().join("target"), |path| workspace.root().join(path));
         let below = target.join("mutate");
-        let copy = Self { root: below.join("tree"), target: below.join("target") };
+        let copy =
+            Self { root: below.join("tree"), target: below.join("target"), shared_target: target };
         if copy.root.exists() {
             fs::remove_dir_all(&copy.root).map_err(|source| fault(&copy.root, source))?;
         }
@@ -150,6 +153,18 @@ impl Copy {
     pub(crate) fn write(&self, path: &str, text: &str) -> Result<(), Error> {
         let path = self.root.join(path);
         fs::write(&path, text).map_err(|source| fault(&path, source))
+    }
+
+    /// Returns Cargo's errors if the copy does not compile.
+    pub(crate) fn compile_errors(&self) -> Result<Option<String>, Error> {
+        let program = cargo_program();
+        let mut command = Command::new(&program);
+        command.args(["check", "--workspace", "--offline", "--quiet", "--message-format=short"]);
+        command.current_dir(&self.root).env("CARGO_TARGET_DIR", &self.shared_target);
+        let output = command.output().map_err(|source| Error::Start { program, source })?;
+        let printed = String::from_utf8_lossy(&output.stderr);
+        let errors = printed.lines().filter(|line| line.contains("error"));
+        Ok((!output.status.success()).then(|| Vec::from_iter(errors).join("\n")))
     }
 
     fn test(&self, tests: &str) -> Result<Outcome, Error> {

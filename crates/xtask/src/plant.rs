@@ -212,7 +212,7 @@ pub fn run(workspace: &Workspace) -> Result<Vec<String>, Error> {
     Ok(BUGS.iter().map(|bug| [bug.name, bug.scenario, bug.checker].join(" ")).collect())
 }
 
-fn edited_files(workspace: &Workspace) -> Result<BTreeMap<&'static str, String>, Error> {
+pub(crate) fn edited_files(workspace: &Workspace) -> Result<BTreeMap<&'static str, String>, Error> {
     let mut files = BTreeMap::new();
     for bug in BUGS {
         let is_on =
