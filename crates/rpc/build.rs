@@ -7,7 +7,7 @@ use syn::{Item, TraitItem, parse_quote};
 
 fn main() -> Result<(), Box<dyn Error>> {
     let root = "../../proto";
-    println!("cargo:rerun-if-changed={root}");
+    println!("cargo:rerun-if-changed={root}/writ");
     let files = fs::read_dir(format!("{root}/writ/v1"))?.map(|entry| Ok(entry?.path()));
     let mut files = files.collect::<std::io::Result<Vec<_>>>()?;
     files.retain(|file| file.extension().is_some_and(|extension| extension == "proto"));

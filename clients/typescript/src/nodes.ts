@@ -170,8 +170,10 @@ export function isPlain(text: unknown): boolean {
 }
 
 function checkedKey(key: string | AccessKey): string | AccessKey {
-  if (!isObject(key)) {
-    if (typeof key === "string" && isPlain(key.trim())) return key.trim();
+  if (typeof key === "string" && isPlain(key.trim())) return key.trim();
+  // A program without types may pass an unset variable.
+  const isKey = [key].every(isObject);
+  if (typeof key === "string" || !isKey) {
     throw new TypeError("the API key is empty or has an invalid character");
   }
   const { accessKeyId, secretAccessKey, sessionToken, region } = key;

@@ -169,7 +169,22 @@ mod tests {
             "[]",
             "{} {}",
         ];
-        expect![[""]].assert_eq(&texts.map(read).concat());
+        expect![[r#"
+            {"duration_seconds":0,"reason":""}
+            {"duration_seconds":60,"reason":"","subject":{"user":"ada"}}
+            {"duration_seconds":60,"reason":""}
+            the field `durationSeconds` appears twice at line 1 column 49
+            the field `user` appears twice at line 1 column 42
+            `subject`: multiple fields provided for oneof 'holder' at line 1 column 41
+            `subject`: unrecognized field name 'usr' at line 1 column 18
+            `duration_seconds`: out of range integral type conversion attempted at line 1 column 23
+            `duration_seconds`: expected integer value at line 1 column 24
+            `duration_seconds`: invalid digit found in string at line 1 column 25
+            `reason`: invalid type: integer `7`, expected a string at line 1 column 12
+            invalid type: sequence, expected a map at line 1 column 0
+            trailing characters at line 1 column 4
+        "#]]
+        .assert_eq(&texts.map(read).concat());
         let long = format!(r#"{{"{}": 1}}"#, "x".repeat(10_000));
         assert_eq!(read(&long).len(), CAUSE_CHARS_MAX + 1);
         assert!(read(&"[".repeat(10_000)).contains("recursion limit"));

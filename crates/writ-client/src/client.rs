@@ -150,7 +150,8 @@ impl Client {
     ///
     /// ```no_run
     /// # async fn example(writ: writ_client::Client) -> Result<(), writ_client::Error> {
-    /// let disable = writ_client::Operation::new("DisableUser", serde_json::json!({"user": "bob"}));
+    /// let fields = serde_json::json!({"user": "bob"});
+    /// let disable = writ_client::Operation::new("DisableUser", fields);
     /// let token = &writ.call(&disable).await?["consistency_token"];
     /// # Ok(()) }
     /// ```

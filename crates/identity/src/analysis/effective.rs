@@ -64,8 +64,8 @@ impl EffectiveAccess {
         })
     }
 
-    /// Returns the ARN and the access of the principal with this ARN or unique id. The access covers
-    /// requests with the `given` keys, and is `None` for the root user.
+    /// Returns the ARN and the access of the principal with this ARN or unique id. The access
+    /// covers requests with the `given` keys, and is `None` for the root user.
     ///
     /// # Errors
     /// [`Error::NoSuchEntity`] unless the text names the account's root user, or a user or role.

@@ -194,6 +194,8 @@ fn with_key() -> (History, String) {
 
 /// Creates a credential for bob. Returns its secret, or `None` if the call is refused.
 fn create(history: &mut History, caller: &str, service: &str) -> Option<String> {
+    // Each step of a history has other entropy.
+    history.run("root GetUser bob");
     let call = parse("CreateServiceSpecificCredential", &["bob", service], &[]);
     match history.call(0, caller, &call).ok()? {
         Reply::CreateServiceSpecificCredential(new) => Some(new.secret.expose().clone()),

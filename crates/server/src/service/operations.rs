@@ -35,6 +35,7 @@ pub(crate) struct Row {
 
 /// The bearer credentials that an operation accepts. Each also accepts a SigV4 signature.
 #[derive(Clone, Copy, PartialEq, Eq)]
+#[expect(clippy::enum_variant_names, reason = "the table names the variants without their type")]
 pub(crate) enum Accepts {
     AnyKey,
     /// Only an API key that was created for operations.

@@ -193,9 +193,10 @@ impl Callers {
             return Ok(());
         };
         let Err(error) = row.admit(&self.guard, caller) else { return Ok(()) };
-        let (error, attempt) = (error.api, Attempt { action, context, request_id: None });
-        self.record_refusal(Credential::ApiKey(key).claim(), attempt, &error).await;
-        Err(unauthorized(error))
+        let recorded = ApiError { code: error.kind.name(), ..error.api.clone() };
+        let attempt = Attempt { action, context, request_id: None };
+        self.record_refusal(Credential::ApiKey(key).claim(), attempt, &recorded).await;
+        Err(unauthorized(error.api))
     }
 
     /// Starts a call that is not a check, and counts it against the requester's rate limit.

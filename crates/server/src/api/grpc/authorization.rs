@@ -14,10 +14,7 @@ use wire::v1;
 use super::{Guard, counted, requester, status};
 use crate::{
     api::edge::check_messages,
-    authz::{
-        checks::{CHECK, Check, Checks, Refusal, Requester, Served},
-        limits,
-    },
+    authz::checks::{CHECK, Check, Checks, Refusal, Requester, Served},
 };
 
 /// A stream decides up to this many waiting checks together.

@@ -21,7 +21,8 @@ use crate::{
 macro_rules! released {
     (
         |$this:ident, $call:ident, $request:ident|
-        $type:ident($guard:ident: $guard_type:ty $(, $field:ident: $field_type:ty)?): $service:ident {
+        $type:ident($guard:ident: $guard_type:ty $(, $field:ident: $field_type:ty)?):
+        $service:ident {
             $($method:ident: $name:ident($input:ident) -> $output:ident = $body:expr;)*
         }
         $($other:tt)*

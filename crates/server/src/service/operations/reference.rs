@@ -1,5 +1,5 @@
-//! Generates `proto/openapi.json` and the reference page from the table and the protos' descriptors,
-//! and checks the table against those descriptors.
+//! Generates `proto/openapi.json` and the reference page from the table and the protos'
+//! descriptors, and checks the table against those descriptors.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,6 @@ use prost_reflect::{FieldDescriptor, FileDescriptor, Kind, MessageDescriptor, Me
 use serde_json::{Map, Value, json};
 
 use super::{Accepts, OPERATIONS, Row, Serve};
-use crate::audit::record::Effect;
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 /// The paths and schemas of the operations whose JSON has tuned parsers.
@@ -19,11 +18,13 @@ const OF_NODES: &str = "AuditTrail Discovery Join Member Peer Raft Renewal Repli
 const PAGE_HEAD: &str = "\
 # Operations
 
-[Operations over HTTP](../integrate/operations-api.md) shows how to call these. The fields of each request and reply are in
-[`openapi.json`](../../proto/openapi.json), which every node serves at `/v1/openapi.json`. A test generates both files.
+[Operations over HTTP](../integrate/operations-api.md) shows how to call these. The fields of each
+request and reply are in [`openapi.json`](../../proto/openapi.json), which every node serves at
+`/v1/openapi.json`. A test generates both files.
 
-Each operation accepts a SigV4 signature. \"API key\" names the [keys](../integrate/api-keys.md) that it also accepts. \"Actions\" lists
-the actions that it may demand, apart from those of the IAM calls that it makes for the caller.
+Each operation accepts a SigV4 signature, except `StreamCheck`. \"API key\" names the
+[keys](../integrate/api-keys.md) that it also accepts. \"Actions\" lists the actions that it may
+demand, apart from those of the IAM calls that it makes for the caller.
 ";
 
 /// The parts of a row that only the generated files need.
@@ -32,6 +33,11 @@ pub(super) struct Description {
     pub(super) effect: Effect,
     pub(super) actions: &'static str,
     pub(super) route: Route,
+}
+
+pub(super) enum Effect {
+    Read,
+    Change,
 }
 
 pub(super) enum Route {

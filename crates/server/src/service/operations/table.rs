@@ -36,7 +36,7 @@ macro_rules! operations {
             #[cfg(test)]
             description: super::reference::Description {
                 messages: [stringify!($input), stringify!($output)],
-                effect: crate::audit::record::Effect::$effect,
+                effect: super::reference::Effect::$effect,
                 actions: $actions,
                 route: super::reference::route!($form($($argument)*)),
             },
@@ -50,7 +50,10 @@ macro_rules! serve {
     (check($route:literal), $($rest:tt)*) => { Serve::Check };
     (stream($route:literal), $($rest:tt)*) => { Serve::Stream };
     (grpc_only($kind:ident, $reason:literal), $($rest:tt)*) => { Serve::$kind };
-    (function($body:expr), $call:ident, $request:ident: $input:ident, $node:ident, $output:ident) => {
+    (
+        function($body:expr),
+        $call:ident, $request:ident: $input:ident, $node:ident, $output:ident
+    ) => {
         |$call, bytes, $node| {
             Box::pin(async move {
                 let $request: v1::$input = decode(bytes)?;
