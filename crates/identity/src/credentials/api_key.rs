@@ -22,7 +22,7 @@ use crate::{
 /// The `ServiceName` of API keys in the IAM API.
 pub const SERVICE: &str = "writ.amazonaws.com";
 /// The `ServiceName` of API keys that can also call Writ's operations, such as `CreateGrant`.
-/// Policies and quotas treat it as [`SERVICE`].
+/// Each rule for [`SERVICE`] covers it too.
 pub const OPERATIONS_SERVICE: &str = "writ-operations.amazonaws.com";
 /// The prefix that distinguishes their ids from those of other service-specific credentials.
 pub const ID_PREFIX: &str = "APIK";

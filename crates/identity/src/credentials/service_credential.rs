@@ -309,17 +309,21 @@ fn fresh_name(user: &str, owner: Entity, taken: &[&v1::ServiceCredential]) -> St
     }
 }
 
-/// A key for operations can do much of the work of an access key, so its secret needs the same
-/// permission. A policy that allows API keys for checks therefore allows no more than that.
+/// Authorizes a new secret for a key for operations, after `action` was allowed for Writ's general
+/// service name. A `Deny` on the key's own service name must hold too. The key can do much of an
+/// access key's work, so a policy that allows only keys for checks must not suffice.
 fn demand_for_secret(
     identity: &Identity,
     ctx: &Ctx<'_>,
-    owner: Entity,
-    service: &str,
+    (action, mut extra): (&str, Extra),
+    (owner, service): (Entity, &str),
 ) -> Result<(), Error> {
     if service != api_key::OPERATIONS_SERVICE {
         return Ok(());
     }
+    extra.retain(|(key, _)| key != SERVICE_KEY);
+    extra.push((SERVICE_KEY.to_owned(), ContextValue::Known(vec![service.to_owned()])));
+    demand_entity(identity, ctx, action, owner, extra)?;
     demand_entity(identity, ctx, "iam:CreateAccessKey", owner, Extra::new())
 }
 
@@ -335,9 +339,9 @@ pub(crate) fn create(
         let days = secs.div_ceil(SECS_PER_DAY);
         extra.push(("iam:ServiceSpecificCredentialAgeDays".to_owned(), known(days.to_string())));
     }
-    demand_named(identity, ctx, action, user, extra)?;
+    demand_named(identity, ctx, action, user, extra.clone())?;
     let owner = identity.must_find(ctx.caller.account, user)?;
-    demand_for_secret(identity, ctx, owner, service)?;
+    demand_for_secret(identity, ctx, (action, extra), (owner, service))?;
     let (service_name, service) = (service, Service::of(service)?);
     if age.is_some() && !service.has_api_keys() {
         return Err(Error::NoExpiry { service: service.name().to_owned() });
@@ -454,7 +458,7 @@ pub(crate) fn reset(
     let action = "iam:ResetServiceSpecificCredential";
     let owner = permit(identity, ctx, action, user.as_ref(), id)?;
     let mut record = credential(owner, id).kept(identity)?;
-    demand_for_secret(identity, ctx, owner, &record.service)?;
+    demand_for_secret(identity, ctx, (action, Extra::new()), (owner, &record.service))?;
     let secret = renew_secret(ctx, owner, id, &mut record)?;
     let mut writes = Writes::new(owner.account);
     writes.put_of(&SERVICE_CREDENTIAL, owner.id, id, &record);
