@@ -24,7 +24,7 @@ use crate::{
     service::{
         Error,
         call::{Protocol, WRIT},
-        operations::{Function, Resources, Row, Serve},
+        operations::{Effect, Function, Resources, Row, Serve},
     },
 };
 
@@ -81,7 +81,13 @@ impl OperationsHttp {
         let call = callers.admit(requester)?.over(Protocol::Http);
         let (input, output) = json::messages_of(row.service, row.name)
             .ok_or_else(|| Error::internal("the operation has no descriptor"))?;
-        let request = json::to_protobuf(input, &body.bytes).map_err(Error::invalid)?;
+        // An unset shell variable must not turn into a change with default values.
+        if row.effect == Effect::Change && body.bytes.trim_ascii().is_empty() {
+            return Err(ApiError::invalid_input("The body is empty: send a JSON object"));
+        }
+        let request = json::to_protobuf(input, &body.bytes).map_err(|cause| {
+            Error::invalid(format!("The body must be a request in JSON, as UTF-8: {cause}"))
+        })?;
         drop(body);
         let reply = function(call, &request, &self.resources).await?;
         Ok(json::from_protobuf(output, &reply).map_err(Error::internal)?.to_string())

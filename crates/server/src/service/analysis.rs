@@ -6,7 +6,7 @@
 use std::{sync::LazyLock, thread, time::Duration};
 
 use policy::analysis::Analyzer;
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::{Error, error::Kind};
 
@@ -23,13 +23,29 @@ static TURNS: LazyLock<Semaphore> = LazyLock::new(|| {
 pub(crate) async fn run<T: Send + 'static>(
     search: impl FnOnce(&Analyzer) -> T + Send + 'static,
 ) -> Result<T, Error> {
-    let Ok(Ok(turn)) = tokio::time::timeout(TURN_WITHIN, TURNS.acquire()).await else {
-        let busy = Error::unavailable("the node is busy with other policy analyses; try again");
-        return Err(Error { kind: Kind::Throttled, ..busy });
-    };
-    let task = tokio::task::spawn_blocking(move || {
-        let _turn = turn;
-        search(&Analyzer::new())
-    });
-    task.await.map_err(|_| Error::internal("the policy analysis stopped unexpectedly"))
+    Turn::wait().await?.run(search).await
+}
+
+/// The right to run one search.
+pub(super) struct Turn(SemaphorePermit<'static>);
+
+impl Turn {
+    pub(super) async fn wait() -> Result<Self, Error> {
+        let Ok(Ok(turn)) = tokio::time::timeout(TURN_WITHIN, TURNS.acquire()).await else {
+            let busy = Error::unavailable("the node is busy with other policy analyses; try again");
+            return Err(Error { kind: Kind::Throttled, ..busy });
+        };
+        Ok(Self(turn))
+    }
+
+    pub(super) async fn run<T: Send + 'static>(
+        self,
+        search: impl FnOnce(&Analyzer) -> T + Send + 'static,
+    ) -> Result<T, Error> {
+        let task = tokio::task::spawn_blocking(move || {
+            let _turn = self.0;
+            search(&Analyzer::new())
+        });
+        task.await.map_err(|_| Error::internal("the policy analysis stopped unexpectedly"))
+    }
 }

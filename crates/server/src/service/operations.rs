@@ -27,10 +27,17 @@ pub(crate) struct Row {
     pub(crate) service: &'static str,
     /// The gRPC method. It is also the metrics' `op`, and the end of the HTTP route.
     pub(crate) name: &'static str,
+    pub(crate) effect: Effect,
     pub(crate) accepts: Accepts,
     pub(crate) serve: Serve,
     #[cfg(test)]
     description: reference::Description,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Effect {
+    Read,
+    Change,
 }
 
 /// The bearer credentials that an operation accepts. Each also accepts a SigV4 signature.

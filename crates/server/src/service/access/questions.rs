@@ -1,11 +1,13 @@
 //! `Access.WhoCan` and `Access.WhatCan`: decodes the questions, and encodes their answers.
 
+use std::time::{Duration, Instant};
+
 use identity::{
     Holder, PRINCIPALS_PER_PAGE_MAX, Page, WhoCan,
     analysis::{EffectiveAccess, Gaps, Path, Share, Step},
     authz::question::Ownership,
 };
-use policy::analysis::Analyzer;
+use policy::analysis::ANALYSIS_STEPS_MAX;
 use wire::v1;
 
 use super::GET_ACCESS;
@@ -20,6 +22,10 @@ use crate::{
 
 /// The longest marker, in bytes.
 const MARKER_BYTES_MAX: usize = 128;
+/// The time after which a search for shares gives up its turn.
+const TURN: Duration = Duration::from_millis(250);
+/// The steps of all turns of one call.
+const SEARCH_STEPS_MAX: u64 = 4 * ANALYSIS_STEPS_MAX;
 
 pub(crate) async fn who_can(
     call: Call,
@@ -84,29 +90,60 @@ pub(crate) async fn what_can(
         Some(access) if !access.can_act && !request.even_if_inactive => {
             v1::WhatCanReply { inactive: true, ..Default::default() }
         }
-        Some(access) => analysis::run(move |analyzer| rows(access, analyzer, &request)).await?,
+        Some(access) => rows(access, request).await?,
     };
     Ok(v1::WhatCanReply { principal: arn.to_string(), consistency_token, ..reply })
 }
 
-fn rows(
+/// A row of the reply. It has no share while it needs a search.
+type Row = (String, policy::Grant, Option<Share>);
+
+async fn rows(
     mut access: EffectiveAccess,
-    analyzer: &Analyzer,
-    request: &v1::WhatCanRequest,
-) -> v1::WhatCanReply {
-    let all = access.rows(&request.search);
-    let total = all.len().try_into().unwrap_or(u32::MAX);
-    let count = if request.max_items == 0 { usize::MAX } else { request.max_items as usize };
+    request: v1::WhatCanRequest,
+) -> Result<v1::WhatCanReply, Error> {
+    let inactive = !access.can_act;
+    let listed = tokio::task::spawn_blocking(move || {
+        let all = access.rows(&request.search);
+        let total = all.len().try_into().unwrap_or(u32::MAX);
+        let count = if request.max_items == 0 { usize::MAX } else { request.max_items as usize };
+        let rows = all.into_iter().skip(request.skip as usize).take(count).map(|(service, row)| {
+            let share = access.plain_share(&service, &row);
+            (service, row, share)
+        });
+        (rows.collect(), total, access)
+    });
+    let (rows, total, access) = listed.await.map_err(Error::internal)?;
     let mut services: Vec<v1::ServiceAccess> = Vec::new();
-    for (service, row) in all.into_iter().skip(request.skip as usize).take(count) {
-        let share = access.plain_share(&service, &row);
-        let share = share.unwrap_or_else(|| access.share(analyzer, &row));
+    for (service, row, share) in search(access, rows).await? {
+        let grant = grant(row, share.unwrap_or(Share::Undecided));
         match services.last_mut().filter(|last| last.service == service) {
-            Some(last) => last.grants.push(grant(row, share)),
-            None => services.push(v1::ServiceAccess { service, grants: vec![grant(row, share)] }),
+            Some(last) => last.grants.push(grant),
+            None => services.push(v1::ServiceAccess { service, grants: vec![grant] }),
         }
     }
-    v1::WhatCanReply { services, total, inactive: !access.can_act, ..Default::default() }
+    Ok(v1::WhatCanReply { services, total, inactive, ..Default::default() })
+}
+
+/// Searches for the missing shares in short turns. So other callers get turns in between, and the
+/// search ends soon after its caller has left. At a busy node, the remaining rows get no share.
+async fn search(mut access: EffectiveAccess, mut rows: Vec<Row>) -> Result<Vec<Row>, Error> {
+    let mut steps = 0;
+    while steps < SEARCH_STEPS_MAX && rows.iter().any(|(.., share)| share.is_none()) {
+        let Ok(turn) = analysis::Turn::wait().await else { break };
+        let part = turn.run(move |analyzer| {
+            let end = Instant::now() + TURN;
+            for (_, row, share) in rows.iter_mut().filter(|(.., share)| share.is_none()) {
+                *share = Some(access.share(analyzer, row));
+                if Instant::now() >= end {
+                    break;
+                }
+            }
+            (access, rows, steps + analyzer.steps())
+        });
+        (access, rows, steps) = part.await?;
+    }
+    Ok(rows)
 }
 
 pub(super) fn check_limits(

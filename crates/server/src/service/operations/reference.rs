@@ -7,7 +7,7 @@ use expect_test::expect_file;
 use prost_reflect::{FieldDescriptor, FileDescriptor, Kind, MessageDescriptor, MethodDescriptor};
 use serde_json::{Map, Value, json};
 
-use super::{Accepts, OPERATIONS, Row, Serve};
+use super::{Accepts, Effect, OPERATIONS, Row, Serve};
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 /// The paths and schemas of the operations whose JSON has tuned parsers.
@@ -30,14 +30,8 @@ demand, apart from those of the IAM calls that it makes for the caller.
 /// The parts of a row that only the generated files need.
 pub(super) struct Description {
     pub(super) messages: [&'static str; 2],
-    pub(super) effect: Effect,
     pub(super) actions: &'static str,
     pub(super) route: Route,
-}
-
-pub(super) enum Effect {
-    Read,
-    Change,
 }
 
 pub(super) enum Route {
@@ -264,7 +258,7 @@ fn http_route(row: &Row) -> Result<String, &'static str> {
 }
 
 fn effect(row: &Row) -> &'static str {
-    match row.description.effect {
+    match row.effect {
         Effect::Read => "read",
         Effect::Change => "change",
     }

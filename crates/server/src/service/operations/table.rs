@@ -12,7 +12,7 @@
 use identity::Command::{DisableUser, EnableUser};
 use wire::{Message as _, v1};
 
-use super::{Accepts, Row, Serve, decode};
+use super::{Accepts, Effect, Row, Serve, decode};
 use crate::service::{
     access::{compare, findings, questions},
     admin::{accounts, certificates, join_tokens, keys, members, profile, unshared},
@@ -31,12 +31,12 @@ macro_rules! operations {
         pub(crate) static OPERATIONS: &[Row] = &[$(Row {
             service: stringify!($service),
             name: stringify!($name),
+            effect: Effect::$effect,
             accepts: Accepts::$accepts,
             serve: serve!($form($($argument)*), $call, $request: $input, $node, $output),
             #[cfg(test)]
             description: super::reference::Description {
                 messages: [stringify!($input), stringify!($output)],
-                effect: super::reference::Effect::$effect,
                 actions: $actions,
                 route: super::reference::route!($form($($argument)*)),
             },
