@@ -13,7 +13,7 @@ from support.deployment import HOSTS, Deployment
 from support.servers import Servers
 from support.shell_blocks import documented_ports  # noqa: F401
 
-# The slowest files, longest first, as `./test --durations=0` measures them.
+# The slowest files, longest first, as `./test all --durations=0` measures them.
 SLOWEST_FILES = [
     "test_terraform.py",
     "test_partition.py",

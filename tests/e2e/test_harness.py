@@ -55,6 +55,19 @@ def test_no_file_imports_a_test_file():
     assert files_with(r"(?m)^\s*(from [\w.]*|(from \S+ )?import (\([^)]*|.*))\btest_") == []
 
 
+def test_the_quick_tier_has_existing_files_from_every_folder():
+    quick = re.findall(r"(?m)^[a-z].*", (HERE / "quick.txt").read_text())
+    assert [name for name in quick if not (HERE / name).is_file()] == []
+    assert {(HERE / name).parent for name in quick} == {f.parent for f in HERE.rglob("test_*.py")}
+
+
+def test_every_file_with_tests_belongs_to_a_command():
+    """`./test all` collects the files named test_*.py. `tests/soak` must name any other."""
+    soak = HERE.with_name("soak").read_text()
+    others = [name for name in files_with(r"(?m)^def test_") if not name.startswith("test_")]
+    assert others and [name for name in others if name not in soak] == []
+
+
 def test_only_known_files_spawn_processes_without_the_log_check():
     """These files start clients, shells or other programs. A node needs `nodes.start`, or
     `nodes.watch` for its log."""

@@ -18,9 +18,7 @@ COMMANDS = {
 
 @pytest.fixture(params=COMMANDS)
 def language(request):
-    assert os.path.exists(COMMANDS[request.param][-1]), (
-        "run `cargo build --release -p writ -p example-notes`"
-    )
+    assert os.path.exists(COMMANDS[request.param][-1]), "run `cargo build --workspace`"
     return request.param
 
 

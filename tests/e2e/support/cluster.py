@@ -49,9 +49,14 @@ RESERVED_PORTS = contextlib.ExitStack()
 TOKEN_HEADER = "x-writ-consistency-token"
 
 def binary() -> Path:
-    """The program under test: the release build, or what WRIT_BIN names."""
+    """The program under test: the dev build, or the release build for a benchmark.
+
+    WRIT_BIN overrides both.
+    """
     target = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
-    return Path(os.environ.get("WRIT_BIN", target / "release" / "writ")).resolve()
+    is_benchmark = Path(sys.argv[0]).resolve().parent == ROOT / "tests/bench"
+    built = target / ("release" if is_benchmark else "debug") / "writ"
+    return Path(os.environ.get("WRIT_BIN", built)).resolve()
 
 PROPAGATED, NOT_PROPAGATED = 0, 3
 WRITER_NUMBERS = range(1, WRITERS + 1)
@@ -431,7 +436,7 @@ def dev_cluster(
 
 def start_dev(directory: Path, base_port: int, env=None, flags=()) -> tuple[subprocess.Popen, dict]:
     """Starts `writ dev`; returns it and the content of dev.json."""
-    assert binary().is_file(), f"{binary()} is missing: run `cargo build --release`"
+    assert binary().is_file(), f"{binary()} is missing: run `cargo build`, or set WRIT_BIN"
     command = [
         str(binary()), "dev",
         "--nodes", str(WRITERS), "--replicas", str(REPLICAS),

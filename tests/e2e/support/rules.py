@@ -7,6 +7,9 @@ import pytest
 
 from support import nodes
 
+# The tests fork only to start programs, and gRPC's fork handlers can crash a process that does so.
+os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "0"
+
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     """Deselects each `soak` test whose variable is unset."""
