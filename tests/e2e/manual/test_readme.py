@@ -21,3 +21,13 @@ def test_the_five_minute_tour_works_as_pasted(tmp_path):
         assert done.returncode == 0, done.stdout
         done = paste(tour[0] + blocks("docs/integrate/checks.md", "Your first check")[0], tmp_path)
         assert '"verdict":"implicit_deny"' in done.stdout
+
+
+def test_curl_and_an_api_key_call_operations_as_pasted(tmp_path):
+    page = "docs/integrate/operations-api.md"
+    steps = [blocks("README.md", "Five minutes")[0], *blocks(page, "Your first calls")]
+    with documented_dev(tmp_path):
+        done = paste("\n".join([*steps, *blocks(page, "Credentials")]), tmp_path)
+    assert done.returncode == 0, done.stdout
+    for shown in '"status":"active"', '"conflicts":[]', '"propagated":true', '"token":"writ-join-':
+        assert shown in done.stdout

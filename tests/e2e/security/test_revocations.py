@@ -26,6 +26,7 @@ from support.console_pages import policy, signed_in
 from support.entries import ROUTES, SERVICES, Entries, Jwt, UserHeader
 from support.federation import anonymous, attributes, provider
 from support.issuer import Issuer, encode
+from support.operations import create_key
 from support.peer import message
 from support.restored import succeeds
 from support.saml_idp import IdentityProvider
@@ -39,12 +40,13 @@ OF_PASSWORD = {"console", "switched role", "login"}
 CHAINED_SUBJECT = {"chained web identity", "delegate of a chain"}
 OF_SUBJECT = {"web identity", "saml"} | CHAINED_SUBJECT
 ASSUMED = {"role", "chained role", "scoped role", "switched role", "join token of role"}
+API_KEYS = {"api key", "operations key"}
 TOKENS = {"join token", "enrolment token"}
-OF_USER = OF_KEY | OF_PASSWORD | ASSUMED | TOKENS | {"api key", "jwt of user", "user header"}
+OF_USER = OF_KEY | OF_PASSWORD | ASSUMED | TOKENS | API_KEYS | {"jwt of user", "user header"}
 UNRELATED = {"other subject", "instance", "root link"}
 OF_GRANT = {"granted role", "chain of a granted role"}
 EVERY_KIND = OF_USER | OF_SUBJECT | OF_GRANT | UNRELATED | {"jwt of role"}
-LONG_TERM = {"access key", "api key", "user header"}
+LONG_TERM = API_KEYS | {"access key", "user header"}
 # No session key protects a provider's own tokens.
 JWTS = {"jwt of user", "jwt of role"}
 
@@ -57,6 +59,7 @@ ENDS = {
     "disable_and_enable": OF_USER - LONG_TERM,
     "delete_access_key": OF_KEY,
     "delete_api_key": {"api key"},
+    "revoke_operations_key": {"operations key"},
     "delete_password": OF_PASSWORD,
     "change_trust_policy": {"jwt of role"},
     "revoke_role_sessions": ASSUMED | OF_SUBJECT | {"other subject", "jwt of role"},
@@ -159,6 +162,8 @@ class Row:
         self.secrets["jwt of user"] = Jwt(ISSUER.token(sub=name, aud="users"))
         self.secrets["jwt of role"] = Jwt(ISSUER.token(sub="alice", aud=name))
         self.secrets["user header"] = UserHeader(name)
+        key = self.secrets["operations key"] = create_key(self.cluster, name)
+        self.operations_key_id = key.split("_")[1]
         self.others = {}
         self.start_sessions(self.create_role())
         self.delegate("delegate", self.key)
@@ -300,6 +305,9 @@ class Row:
     def delete_api_key(self):
         name = "ServiceSpecificCredentialId"
         self.iam.delete_service_specific_credential(**self.user, **{name: self.api_key[name]})
+
+    def revoke_operations_key(self):
+        self.writ("api-key", "revoke", self.operations_key_id, "--user", self.name)
 
     def delete_password(self):
         self.iam.delete_login_profile(**self.user)

@@ -57,7 +57,7 @@ class Entries:
         if not isinstance(secret, UserHeader):
             entries += [self.authorize]
         if not isinstance(secret, Jwt | UserHeader):
-            entries += [self.check, self.authzen, self.scim, self.grpc]
+            entries += [self.check, self.authzen, self.scim, self.grpc, self.operation]
         if isinstance(secret, Credentials):
             entries += [self.query, self.presigned, self.kubernetes]
         return {entry.__name__: entry(secret) for entry in entries}
@@ -83,6 +83,9 @@ class Entries:
 
     def scim(self, secret: Secret) -> bool:
         return self._call(secret, "GET", "/scim/v2/ServiceProviderConfig", b"")
+
+    def operation(self, secret: Secret) -> bool:
+        return self._call(secret, "POST", "/v1/ListGrants", b"{}")
 
     def grpc(self, secret: Secret) -> bool:
         method, empty = "/writ.v1.Authorization/Check", bytes(5)
@@ -156,6 +159,9 @@ class Entries:
 
 
 def _knows(reply: requests.Response) -> bool:
+    # The node says so only about a valid key.
+    if "does not accept an API key" in reply.text:
+        return True
     if reply.status_code == 401 or re.search(UNKNOWN, reply.text):
         return False
     is_denied = re.search("AccessDenied|is not authorized|Cannot call", reply.text)
