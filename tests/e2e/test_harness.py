@@ -62,10 +62,12 @@ def test_the_quick_tier_has_existing_files_from_every_folder():
 
 
 def test_every_file_with_tests_belongs_to_a_command():
-    """`./test all` collects the files named test_*.py. `tests/soak` must name any other."""
-    soak = HERE.with_name("soak").read_text()
+    """`./test all` collects the files named test_*.py. A long command must name any other."""
+    commands = (
+        HERE.with_name("soak").read_text() + (HERE.parents[1] / "CONTRIBUTING.md").read_text()
+    )
     others = [name for name in files_with(r"(?m)^def test_") if not name.startswith("test_")]
-    assert others and [name for name in others if name not in soak] == []
+    assert others and [name for name in others if name not in commands] == []
 
 
 def test_only_known_files_spawn_processes_without_the_log_check():
@@ -89,7 +91,8 @@ def test_only_known_files_spawn_processes_without_the_log_check():
 
 
 def test_only_one_file_installs_programs():
-    assert files_with(r'"(apt-get|micromamba|npm)"') == ["programs.py"]
+    """The other file installs nothing. It writes a broken npm, to test a failed release."""
+    assert files_with(r'"(apt-get|micromamba|npm)"') == ["programs.py", "test_release.py"]
 
 
 def test_an_undeclared_alarm_fails_and_a_skip_prints_its_reason(tmp_path):

@@ -25,7 +25,8 @@ SERIALS = itertools.count(770_000)
 # The values that differ between two equal calls.
 VOLATILE = re.compile(
     r"(\w*_ms|\w*[tT]oken|\w*[sS]ecret\w*|\w*(id|Id|ID)|url|free_bytes|\w*Date|eventTime|userAgent"
-    r"|protocol|tlsDetails|resumed|xml|nodes|members|keys|tokens|instances|conflicts|name)"
+    r"|protocol|tlsDetails|resumed|xml|nodes|members|keys|tokens|instances|conflicts|name"
+    r"|term|leader|control_plane_stalled)"
 )
 # The actions of the IAM calls that an operation makes for its caller.
 MADE_CALLS = {"Query": ["iam:GetUser"], "ResolveConflict": ["iam:TagUser", "iam:UntagUser"]}
@@ -67,19 +68,20 @@ def results(site):
     has the row's actions. Returns the statuses, the replies and the credential's audit records."""
     found, credentials = {}, {}
     # A CA rotation would change the replies of the other rows.
-    rows = sorted(ROWS.values(), key=lambda row: (row.name.endswith("Ca"), row.name))
-    for row, protocol in itertools.product(rows, ["grpc", "http"]):
-        user = caller(site, [])
-        attempt = functools.partial(call, site, row, protocol)
-        denied = {kind: attempt(user[kind]) for kind in accepted(row) if kind in kinds(row)}
+    for row in sorted(ROWS.values(), key=lambda row: (row.name.endswith("Ca"), row.name)):
+        users, denied = {protocol: caller(site, []) for protocol in ("grpc", "http")}, {}
         actions = row.entry["x-writ-actions"] + MADE_CALLS.get(row.name, [])
         document = {"PolicyName": "own", "PolicyDocument": policy({"Action": actions})}
-        site.local.put_user_policy(UserName=user["name"], **document)
-        if row.name == "CreateRootLink":
-            user["signature"] = site.cluster.administrator
-        for kind in kinds(row):
-            found[row.name, kind, protocol] = [attempt(user[kind]), denied.get(kind)]
-            credentials[row.name, kind, protocol] = user[kind]
+        for protocol, user in users.items():
+            for kind in set(accepted(row)) & set(kinds(row)):
+                denied[kind, protocol] = call(site, row, protocol, user[kind])
+            site.local.put_user_policy(UserName=user["name"], **document)
+            if row.name == "CreateRootLink":
+                user["signature"] = site.cluster.administrator
+        for kind, protocol in itertools.product(kinds(row), users):
+            key = row.name, kind, protocol
+            credentials[key] = users[protocol][kind]
+            found[key] = [call(site, row, protocol, credentials[key]), denied.get(key[1:])]
     records = trail.all_records(site.cluster, 1)
     for key, credential in credentials.items():
         key_id = credential.split("_")[1] if key[1] != "signature" else credential.access_key_id
