@@ -75,7 +75,7 @@ export class Client {
     return this.#read<Plan>("/v1/plan", request, (wait) => ({ ...request, ...wait }), isPlan);
   }
 
-  /** Waits for the token's writes to propagate. Test `propagated` in the outcome. */
+  /** Waits for the token's writes to propagate. Test `propagated` and `may_still_serve`. */
   async wait({ timeout_ms = 10_000, ...request }: WaitRequest): Promise<WaitOutcome> {
     if (!request.consistency_token) throw new TypeError("a wait needs a consistency token");
     const { shareMs, timeoutMs } = this.#nodes;

@@ -102,10 +102,11 @@ pub enum PlanKind {
 
 /// The result of a wait.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[must_use = "a wait can time out: test `propagated`"]
+#[must_use = "a wait can time out: test `propagated` and `may_still_serve`"]
 #[non_exhaustive]
 pub struct WaitOutcome {
-    /// True if the writes have propagated.
+    /// True if the writes have propagated. A revocation holds everywhere only if
+    /// `may_still_serve` is empty too.
     pub propagated: bool,
     /// The way in which the wait ended.
     pub result: WaitResult,
@@ -113,9 +114,9 @@ pub struct WaitOutcome {
     pub reason: String,
     /// The nodes that lack the writes.
     pub missing: Vec<NodeLag>,
-    /// The replicas that answer nothing until they have the writes.
+    /// The nodes that answer nothing until they have the writes.
     pub fenced: Vec<NodeLag>,
-    /// The removed replicas without a lease, which the wait does not cover.
+    /// The removed writers and replicas that may still answer. The wait does not cover them.
     #[serde(default)]
     pub may_still_serve: Vec<NodeLag>,
     /// The written fields that another write changed, or `None` if the node cannot tell.
@@ -126,7 +127,7 @@ pub struct WaitOutcome {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum WaitResult {
-    /// Every node in the scope has the writes.
+    /// Every member in the scope has the writes or is fenced. Removed nodes may still serve.
     Propagated,
     /// The time ran out.
     TimedOut,

@@ -1,6 +1,7 @@
 """Each library's requests, and its handling of replies that a healthy node never gives."""
 
 import itertools
+import socket
 import ssl
 import threading
 import time
@@ -14,6 +15,14 @@ from support.scripted_node import allow, refusal
 KEY = "writ_secret_of_the_service"
 CHECK = {"principal": "ada", "action": "shop:Read", "resource": "*"}
 UNUSED = "http://127.0.0.1:1"
+PROPAGATED = {
+    "propagated": True,
+    "result": "propagated",
+    "reason": "",
+    "missing": [],
+    "fenced": [],
+    "not_in_effect": None,
+}
 
 
 @pytest.fixture
@@ -45,6 +54,39 @@ def test_a_bad_reply_causes_a_failover_and_never_a_verdict(driver, scripted):
         failed = driver.client([bad.url], KEY).call("check", **CHECK)
         assert failed.get("error") == "unavailable" and bad.url in failed["text"], reply
         assert KEY not in failed["text"] + driver.log()
+
+
+def test_each_call_passes_a_closed_port_a_503_and_a_silent_node(driver, scripted, hang):
+    reply = {**allow()[1], **PROPAGATED, "results": [allow()[1]], "events": [], "cursor": "c"}
+    reply |= {"kind": "all", "tree": {"op": "true"}}
+    nodes = [scripted(script) for script in (lambda _: refusal(503), hang, lambda _: (200, reply))]
+    calls = {
+        "check": CHECK,
+        "batch": {"checks": [CHECK]},
+        "authorize": {"bearer_token": "token", "action": "shop:Read", "resource": "*"},
+        "plan": {**CHECK, "columns": {}},
+        "wait": {"consistency_token": "token", "timeout_ms": 1},
+        "cursor": {},
+        "changes": {"after": "c", "wait_ms": 0},
+        "call": {"name": "ListGrants", "fields": {}},
+    }
+    with socket.socket() as closed, ThreadPoolExecutor(len(calls)) as pool:
+        closed.bind(("127.0.0.1", 0))
+        urls = [f"http://127.0.0.1:{closed.getsockname()[1]}", *(node.url for node in nodes)]
+        writ = driver.client(urls, KEY, timeout_ms=6000, failback_ms=0)
+        replies = pool.map(lambda name: (name, writ.call(name, **calls[name])), calls)
+        assert {name: one for name, one in replies if "error" in one} == {}
+    assert all(len(node.requests) >= len(calls) for node in nodes)
+
+
+def test_a_wait_names_the_removed_nodes_that_may_still_serve(driver, scripted):
+    removed = [{"node": 3, "lag": 0, "why": "it has not confirmed its stop"}]
+    node = scripted(lambda _: (200, {**PROPAGATED, "may_still_serve": removed}))
+    reply = driver.client([node.url], KEY).call("wait", consistency_token="token", timeout_ms=1000)
+    assert reply["answer"]["may_still_serve"] == removed
+    # Only Python's outcome has a truth value, which would hide the list.
+    if driver.name.startswith("python"):
+        assert "node 3 may still serve" in driver.log()
 
 
 def test_a_batch_with_a_missing_result_is_an_outage(driver, scripted):
@@ -83,8 +125,7 @@ def test_one_deadline_covers_all_nodes(driver, scripted, hang):
 
 
 def test_a_wait_outlasts_the_timeout_of_a_check_and_survives_a_hung_node(driver, scripted, hang):
-    outcome = {"propagated": True, "result": "propagated", "reason": "", "not_in_effect": None}
-    hung, good = scripted(hang), scripted(lambda _: (200, {**outcome, "missing": [], "fenced": []}))
+    hung, good = scripted(hang), scripted(lambda _: (200, PROPAGATED))
     writ, start = driver.client([hung.url, good.url], KEY, timeout_ms=1600), time.monotonic()
     assert writ.outcome("wait", consistency_token="token", timeout_ms=1000) is True
     assert time.monotonic() - start > 1.7

@@ -17,6 +17,7 @@ from ._errors import TokenRefusedError
 from ._nodes import Nodes, Steps
 from ._replies import ChangeBatch, Decision, Json, Plan, WaitOutcome
 from ._requests import Check, PlanRequest, WaitOptions
+from ._watch import LOG
 
 T = TypeVar("T")
 # A node's limit for the tokens of one request.
@@ -64,7 +65,7 @@ class Calls:
             return body, left + share
 
         deadline = end + self.nodes.timeout
-        return self.nodes.ask("POST", "/v1/wait", attempt, _replies.wait_outcome, deadline)
+        return self.nodes.ask("POST", "/v1/wait", attempt, _logged_wait_outcome, deadline)
 
     def operation(
         self, name: str, fields: Json | None, token: str | None, timeout: float | None
@@ -143,6 +144,14 @@ class Calls:
                 del self._tokens[token]
             tokens = [batch.events[-1].token] if batch.events else earlier
             self._tokens.update(dict.fromkeys(tokens, batch.cursor))
+
+
+def _logged_wait_outcome(reply: Json) -> WaitOutcome:
+    """Warns of the nodes that a caller would miss if it tested only the outcome's truth value."""
+    outcome = _replies.wait_outcome(reply)
+    for one in outcome.may_still_serve:
+        LOG.warning("node %s may still serve after the wait: %s", one["node"], one["why"])
+    return outcome
 
 
 def _covering(

@@ -61,14 +61,20 @@ class Plan:
 
 @dataclass(frozen=True)
 class WaitOutcome:
-    """The result of a wait. It is truthy only if the writes have propagated."""
+    """The result of a wait. It is truthy only if the writes have propagated.
+
+    A revocation holds everywhere only if `may_still_serve` is empty too. The client logs a warning
+    for each node in that list.
+    """
 
     propagated: bool
     result: Literal["propagated", "timed_out", "unsatisfiable"]
     reason: str
     missing: tuple[Json, ...]
     fenced: tuple[Json, ...]
+    """The nodes that answer nothing until they have the writes."""
     may_still_serve: tuple[Json, ...]
+    """The removed writers and replicas that may still answer. The wait does not cover them."""
     not_in_effect: tuple[Json, ...] | None
 
     def __bool__(self) -> bool:
