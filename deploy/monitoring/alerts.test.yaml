@@ -525,3 +525,61 @@ tests:
             exp_annotations:
               summary: A node cannot use its configuration file.
               runbook: deploy/monitoring/runbook.md#writconfigreloadfailing
+
+  - interval: 1m
+    input_series:
+      - {series: 'writ_stale{job="writ-bad",instance="a"}', values: 1x9}
+      - {series: 'writ_stale{job="writ-good",instance="a"}', values: 1 0x8}
+    alert_rule_test:
+      - {alertname: WritChecksRefused, eval_time: 0m}
+      - alertname: WritChecksRefused
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: writ-bad, instance: a}
+            exp_annotations:
+              summary: The node refuses checks.
+              runbook: deploy/monitoring/runbook.md#writchecksrefused
+
+  - interval: 1m
+    input_series:
+      - {series: 'writ_serving_last_state{job="writ-bad",instance="a"}', values: 1x9}
+      - {series: 'writ_serving_last_state{job="writ-good",instance="a"}', values: 1 0x8}
+    alert_rule_test:
+      - {alertname: WritServingLastState, eval_time: 0m}
+      - alertname: WritServingLastState
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: writ-bad, instance: a}
+            exp_annotations:
+              summary: A static replica answers from its last state, and may miss revocations.
+              runbook: deploy/monitoring/runbook.md#writservinglaststate
+
+  - interval: 1m
+    input_series:
+      - {series: 'writ_emergency_remaining_seconds{job="writ-bad",instance="a"}', values: 0 120 60 0}
+      - {series: 'writ_emergency_remaining_seconds{job="writ-good",instance="a"}', values: 0x3}
+    alert_rule_test:
+      - {alertname: WritEmergencyServing, eval_time: 0m}
+      - alertname: WritEmergencyServing
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: writ-bad, instance: a}
+            exp_annotations:
+              summary: An operator has voided the revocation deadline on the node.
+              runbook: deploy/monitoring/runbook.md#writemergencyserving
+      - {alertname: WritEmergencyServing, eval_time: 3m}
+
+  - interval: 1m
+    input_series:
+      - {series: 'writ_removed_writers_unconfirmed{job="writ-bad",instance="a"}', values: 1x9}
+      - {series: 'writ_removed_writers_unconfirmed{job="writ-bad",instance="b"}', values: 0x9}
+      - {series: 'writ_removed_writers_unconfirmed{job="writ-good",instance="a"}', values: 1x3 0x5}
+    alert_rule_test:
+      - {alertname: WritRemovedWriterMayServe, eval_time: 4m}
+      - alertname: WritRemovedWriterMayServe
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: writ-bad}
+            exp_annotations:
+              summary: A removed writer may still allow revoked access.
+              runbook: deploy/monitoring/runbook.md#writremovedwritermayserve

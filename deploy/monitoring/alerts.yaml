@@ -51,6 +51,29 @@ groups:
           summary: A node has no news from this member.
           runbook: deploy/monitoring/runbook.md#writpeersilent
 
+      - alert: WritChecksRefused
+        expr: writ_stale == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The node refuses checks.
+          runbook: deploy/monitoring/runbook.md#writchecksrefused
+
+      - alert: WritServingLastState
+        expr: writ_serving_last_state == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: A static replica answers from its last state, and may miss revocations.
+          runbook: deploy/monitoring/runbook.md#writservinglaststate
+
+      - alert: WritEmergencyServing
+        expr: writ_emergency_remaining_seconds > 0
+        labels: {severity: critical}
+        annotations:
+          summary: An operator has voided the revocation deadline on the node.
+          runbook: deploy/monitoring/runbook.md#writemergencyserving
+
       - alert: WritStaleChecks
         expr: writ_staleness_seconds > 60
         for: 5m
@@ -247,6 +270,14 @@ groups:
         annotations:
           summary: A removed replica may still allow revoked access.
           runbook: deploy/monitoring/runbook.md#writremovedreplicamayserve
+
+      - alert: WritRemovedWriterMayServe
+        expr: max by (job) (writ_removed_writers_unconfirmed) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: A removed writer may still allow revoked access.
+          runbook: deploy/monitoring/runbook.md#writremovedwritermayserve
 
       - alert: WritReplicaUnreachable
         expr: max by (job, peer) (writ_replica_unreachable) == 1

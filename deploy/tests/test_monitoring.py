@@ -38,6 +38,17 @@ def test_every_alert_names_its_runbook_entry():
         assert rule["annotations"]["runbook"] == f"deploy/monitoring/runbook.md#{name.lower()}"
 
 
+@pytest.mark.parametrize("file", ["alerts.yaml", "dashboard.json"])
+def test_refused_checks_and_nodes_that_may_allow_revoked_access_are_shown(file):
+    assert set(re.findall(r"\bwrit_\w+", (MONITORING / file).read_text())) >= {
+        "writ_stale",
+        "writ_serving_last_state",
+        "writ_emergency_remaining_seconds",
+        "writ_removed_writers_unconfirmed",
+        "writ_removed_replicas_unconfirmed",
+    }
+
+
 @pytest.mark.parametrize("file", ["alerts.yaml", "dashboard.json", "runbook.md"])
 def test_every_metric_is_in_the_reference(file):
     rows = re.findall(
