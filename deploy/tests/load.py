@@ -35,6 +35,7 @@ class Load:
         self.failures: list[str] = []
         self.slowest_seconds = 0.0
         self.stop = threading.Event()
+        self.repeated: list[Callable[[], None]] = [self.write, self.read, self.check]
         setup = boto3.client("iam", endpoint_url=f"{write_url}/~all/")
         self.arn = setup.create_user(UserName=self.name)["User"]["Arn"]
         setup.put_user_policy(UserName=self.name, PolicyName="p", PolicyDocument=json.dumps(POLICY))
@@ -43,7 +44,7 @@ class Load:
         self.stop.clear()
         self.threads = [
             threading.Thread(target=self._repeat, args=[call], name=call.__name__, daemon=True)
-            for call in (self.write, self.read, self.check)
+            for call in self.repeated
         ]
         for thread in self.threads:
             thread.start()

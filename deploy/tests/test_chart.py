@@ -25,6 +25,7 @@ pytestmark = pytest.mark.skipif(
     reason="install micromamba, or run `conda install -c conda-forge kubernetes-helm`",
 )
 EVERYTHING = f"-f '{DEPLOY}/tests/values.yaml'"
+STATIC = "replicas.static=true,replicas.storage.enabled=true"
 
 
 @pytest.mark.parametrize("options", ["", EVERYTHING], ids=["defaults", "everything"])
@@ -120,6 +121,16 @@ def test_the_longest_release_name_gives_valid_object_names(options):
         ("profile.services={s3,iam}", "cannot list iam"),
         ("profile.services={a,b,c,d,e,f},profile.regions={x,y,z}", "more than 16 pairs"),
         ("auditDelivery.url=https://s3.example.com/audit", "needs auditDelivery.existingSecret"),
+        ("profile.deadline=writers", "profile.deadline"),
+        ("profile.staticFor=forever", "profile.staticFor"),
+        ("profile.deadline=all,profile.name=compatible", "need profile.name=production"),
+        ("profile.staticFor=12h,profile.name=compatible", "need profile.name=production"),
+        ("profile.deadline=all,writers.count=2", "either of two writers"),
+        ("profile.staticFor=12h,replicas.static=true", "needs replicas.storage.enabled"),
+        (STATIC, "needs profile.staticFor"),
+        (f"{STATIC},profile.staticFor=off", "needs profile.staticFor"),
+        (f"{STATIC},profile.staticFor=12h,replicas.leaseMs=500", "only one of"),
+        (f"{STATIC},profile.staticFor=12h,replicas.autoscaling.enabled=true", "only one of"),
     ],
 )
 def test_bad_values_are_refused(values, message):
@@ -135,6 +146,8 @@ def test_bad_values_are_refused(values, message):
         "replicas.leaseMs=60000,replicas.evictAfterSeconds=0",
         "writers.service.type=LoadBalancer,tls.allowPlaintext=true",
         "writers.service.type=LoadBalancer,extraEnv[0].name=WRIT_TLS_CERT",
+        f"{STATIC},profile.staticFor=unlimited",
+        f"{STATIC},writers.count=0,seeds={{a:1}},bootstrap.existingSecret=b",
     ],
 )
 def test_values_next_to_bad_ones_are_accepted(values):
@@ -157,6 +170,19 @@ def test_the_production_values_limit_replicas_and_deliver_the_audit_trail():
         file = Path(environment(objects[name])["WRIT_AUDIT_DELIVERY_CREDENTIALS_FILE"])
         mounts = pod(objects[name])["containers"][0]["volumeMounts"]
         assert str(file.parent) in [mount["mountPath"] for mount in mounts]
+
+
+def test_each_choice_for_outages_reaches_only_its_nodes():
+    assert not re.search("DEADLINE|STATIC", str(render()))
+    objects = render(documented(CHART / "README.md", "A deadline for all"))
+    assert environment(objects["StatefulSet/writ-writer"])["WRIT_PROFILE_DEADLINE"] == "all"
+    assert objects["Service/writ-peers"]["spec"]["publishNotReadyAddresses"]
+    objects = render(documented(CHART / "README.md", "Static replicas"))
+    writer, replica = (
+        environment(objects[f"StatefulSet/writ-{it}"]) for it in ("writer", "replica")
+    )
+    assert (writer["WRIT_PROFILE_STATIC_FOR"], replica["WRIT_CHECKS_STATIC"]) == ("12h", "true")
+    assert "WRIT_CHECKS_STATIC" not in writer
 
 
 def test_the_optional_values_reach_their_objects():
@@ -228,6 +254,15 @@ def test_the_step_that_loses_the_quorum_needs_confirmed_removals(chart, counts):
         render(last, chart=chart)
     set_live(chart, render(f"{last},writers.removedDownTo={counts[-1]}", chart=chart))
     render(last, chart=chart)
+
+
+def test_a_deadline_for_all_needs_a_majority_during_the_restarts_of_a_scale_down(chart):
+    options = "--is-upgrade --set profile.deadline=all,writers.count="
+    for count in 5, 4:
+        set_live(chart, render(f"{options}{count}", chart=chart))
+    with pytest.raises(AssertionError, match="could lose the quorum"):
+        render(f"{options}3", chart=chart)
+    render(f"{options}3,writers.removedDownTo=3", chart=chart)
 
 
 def test_an_upgrade_cannot_rename_the_writers(chart):

@@ -44,6 +44,7 @@ DOMAIN = "writ.svc.cluster.local"
 WRITERS = [f"writ-writer-{number}.writ-peers.{DOMAIN}" for number in range(3)]
 # The release to upgrade from. `deploy/test` sets the variable.
 RELEASE = os.environ.get("WRIT_RELEASE") or list(RELEASES)[-1]
+OUTAGE_SECONDS = 300
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -123,6 +124,33 @@ def test_a_replica_that_is_cut_off_past_its_eviction_allows_nothing_revoked():
     settle()
 
 
+def test_no_check_fails_while_two_writers_are_down_for_five_minutes(figures):
+    before = settle()
+    leader = leader_pod(before)
+    follower, survivor = sorted({writer.split(".")[0] for writer in WRITERS} - {leader})
+    stayer, leaver, load = User("writ", "stayer"), User("writ", "leaver"), load_on("writ")
+    replicas = [pod["status"]["podIP"] for pod in replica_pods()]
+
+    def http_check():
+        assert stayer.check_at(f"writ-read.{DOMAIN}") == "allowed"
+
+    load.repeated = [load.read, load.check, http_check]
+    with load:
+        with lost(leader, follower):
+            end = time.monotonic() + OUTAGE_SECONDS
+            while time.monotonic() < end:
+                assert not load.failures, "\n".join(load.failures)
+                # The Service would hide one replica that refuses.
+                assert {leaver.check_at(address) for address in replicas} == {"allowed"}
+                time.sleep(1)
+            iam = boto3.client("iam", endpoint_url=f"http://{survivor}.writ-peers.{DOMAIN}:7400")
+            iam.delete_user_policy(UserName=leaver.name, PolicyName="read")
+            for address in replicas:
+                leaver.await_answer(address, "denied", seconds=5)
+        assert ids(settle()) == ids(before)
+    figures["load while two writers were down"] = str(load)
+
+
 def test_checks_go_on_while_the_replicas_are_drained(load):
     before = ids(settle())
     with load:
@@ -181,6 +209,7 @@ def test_a_writer_that_loses_its_volume_joins_as_a_new_member(load):
         after = settle()
     assert after["cluster_id"] == before["cluster_id"]
     assert len(ids(after) - ids(before)) == 1
+    assert "may still serve" not in sh("writ wait 2>&1")
     assert_nothing_lost(load)
 
 
@@ -229,6 +258,7 @@ def test_a_writer_is_removed_as_the_readme_says(load):
     upgrade("writers.count=4,writers.removedDownTo=4")
     sh("kubectl delete pvc data-writ-writer-4")
     settle(writers=4)
+    assert "may still serve" not in sh("writ wait 2>&1")
     assert_nothing_lost(load)
 
 
@@ -305,31 +335,20 @@ def test_a_region_of_persistent_replicas_restarts_while_it_is_cut_off():
     before = healthy(writers=3, replicas=5)
     user = User("east", "traveller")
     assert user.check_at("writ-read.south.svc.cluster.local") == "allowed"
-
-    def answers(expected: str):
-        assert (
-            user.check_at("writ-replica-0.writ-replica-peers.south.svc.cluster.local") == expected
-        )
-
+    replica = "writ-replica-0.writ-replica-peers.south.svc.cluster.local"
     # Pod addresses rise, so the range holds this region's pods and their successors.
     first = min(ip_address(pod["status"]["podIP"]) for pod in pods())
     with cut_off(*(f"-m iprange --{end}-range {first}-10.244.0.254" for end in ("src", "dst"))):
         sh("kubectl delete pod writ-replica-0")
-        eventually(lambda: answers("unavailable"))
-    eventually(lambda: answers("allowed"))
+        user.await_answer(replica, "unavailable")
+    user.await_answer(replica, "allowed")
     await_pods(2)
     assert ids(healthy(writers=3, replicas=5)) == ids(before)
 
 
 def test_an_upgrade_from_the_release_fails_no_call_and_keeps_the_profile(figures):
     replicas, kept = (1, "compatible") if RELEASE == "55342988" else (2, "production")
-    sh(f"""
-        kubectl delete namespace east west north south --ignore-not-found
-        kubectl create namespace released
-        kubectl config set-context --current --namespace released
-        helm install writ {unpack_released_chart(RELEASE, Path.home())} --wait
-    """)
-    create_account("released")
+    install_alone("released", unpack_released_chart(RELEASE, Path.home()))
     before = settle(replicas=replicas)
     with load_on("released") as load:
         sh(f"helm upgrade writ {CHART} --reuse-values --wait --timeout 8m")
@@ -344,6 +363,50 @@ def test_an_upgrade_from_the_release_fails_no_call_and_keeps_the_profile(figures
     settle()
     assert profile() == "production"
     assert_nothing_lost(load)
+
+
+def test_a_cluster_with_a_deadline_for_all_rolls_stops_and_returns():
+    install_alone("deadline", CHART, values_in(CHART / "README.md", "A deadline for all"))
+    settle()
+    with load_on("deadline"):
+        upgrade("image.tag=next")
+        before = settle()
+    user = User("deadline", "ada")
+    survivor = "writ-writer-0.writ-peers.deadline.svc.cluster.local"
+    with lost("writ-writer-1", "writ-writer-2"):
+        user.await_answer(survivor, "unavailable")
+        sh("kubectl wait --for=condition=Ready=false pod/writ-writer-0")
+        emergency = blocks(CHART / "README.md", "An emergency")[0]
+        sh(emergency.replace("-n writ", "-n deadline"))
+        user.await_answer("writ.deadline.svc.cluster.local", "allowed")
+        sh(f"kubectl exec writ-writer-0 -- writ node serve-stale --end --data-dir {DATA}")
+        user.await_answer(survivor, "unavailable")
+        # All writers get new addresses, and must find each other while none is ready.
+        sh("kubectl delete pod writ-writer-0")
+    assert ids(settle()) == ids(before)
+    user.await_answer("writ-read.deadline.svc.cluster.local", "allowed")
+
+
+def test_static_replicas_restart_without_any_writer_and_scale_down():
+    install_alone("static", CHART, values_in(CHART / "README.md", "Static replicas"))
+    before = settle()
+    user = User("static", "ada")
+    sh("""
+        kubectl scale statefulset/writ-writer --replicas=0
+        kubectl wait --for=delete pod -l app.kubernetes.io/component=writer --timeout=2m
+        kubectl delete pod writ-replica-0 writ-replica-1
+    """)
+    await_pods(2)
+    user.await_answer("writ-read.static.svc.cluster.local", "allowed")
+    sh("kubectl scale statefulset/writ-writer --replicas=3")
+    assert ids(settle()) == ids(before)
+
+    upgrade("replicas.count=1")
+    await_pods(4)
+    (last,) = (it for it in before["nodes"] if it["grpc_address"].startswith("writ-replica-1."))
+    sh(f"kubectl delete pvc data-writ-replica-1; writ node remove {last['node']} --stopped")
+    settle(replicas=1)
+    assert "may still serve" not in sh("writ wait 2>&1")
 
 
 class User:
@@ -380,6 +443,12 @@ class User:
                 raise
             return "unavailable"
 
+    def await_answer(self, host: str, expected: str, seconds: float = 120) -> None:
+        def check() -> None:
+            assert self.check_at(host) == expected
+
+        eventually(check, seconds)
+
 
 @contextlib.contextmanager
 def cut_off(*matches: str) -> Iterator[None]:
@@ -391,6 +460,41 @@ def cut_off(*matches: str) -> Iterator[None]:
     finally:
         for match in matches:
             sh(f"iptables -D FORWARD {match} -j DROP")
+
+
+@contextlib.contextmanager
+def lost(*names: str) -> Iterator[None]:
+    """Ends pods as the loss of their machines would: in silence, and without a successor."""
+
+    def states() -> list[dict]:
+        return [pod["status"] for pod in pods() if pod["metadata"]["name"] in names]
+
+    def are_pending() -> None:
+        assert [state["phase"] for state in states()] == ["Pending"] * len(names)
+
+    addresses = ",".join(state["podIP"] for state in states())
+    sh("kubectl cordon sandbox")
+    try:
+        with cut_off(f"-s {addresses}", f"-d {addresses}"):
+            sh(f"kubectl delete pod {' '.join(names)} --grace-period=1")
+            eventually(are_pending)
+            yield
+            are_pending()
+    finally:
+        sh("kubectl uncordon sandbox")
+
+
+def install_alone(namespace: str, chart: Path, values: str = "") -> None:
+    """Deletes the other releases first, because the node has no CPU for the requests of more."""
+    (Path.home() / "values.yaml").write_text(values)
+    if releases := json.loads(sh("helm list --all-namespaces -o json")):
+        sh(f"kubectl delete namespace {' '.join(each['namespace'] for each in releases)}")
+    sh(f"""
+        kubectl create namespace {namespace}
+        kubectl config set-context --current --namespace {namespace}
+        helm install writ {chart} -f values.yaml --wait
+    """)
+    create_account(namespace)
 
 
 def load_on(namespace: str) -> Load:

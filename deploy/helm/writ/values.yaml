@@ -28,6 +28,11 @@ profile:
   name: production
   # A cut-off replica stops serving after this time: 500 to 60000.
   leaseMs: 5000
+  # replicas, or all: then every node stops one lease after it loses the majority of the writers.
+  # See docs/operate/outages.md.
+  deadline: replicas
+  # How long replicas with `static` serve their last state, such as 12h, or unlimited.
+  staticFor: ""
   # Replicas verify signatures for these services, such as s3, and ask a writer about all others.
   services: []
   # The SigV4 regions of those signatures. Defaults to us-east-1.
@@ -124,10 +129,13 @@ replicas:
   storage: {enabled: false, size: 20Gi, className: ""}
   autoscaling: {enabled: false, min: 2, max: 10, cpuPercent: 70}
   # The writers remove a replica that has been silent this long: at least 10, or 0 for never.
+  # They keep a static replica until profile.staticFor has passed too.
   evictAfterSeconds: 60
   # The replicas' own serving lease: 500 to 60000, or 0 for none. It can only shorten the profile's.
   # See docs/integrate/consistency.md.
   leaseMs: 0
+  # Without writers, the replicas serve their last state for profile.staticFor. Needs storage.enabled.
+  static: false
   resources:
     requests: {cpu: 250m, memory: 1Gi}
   spread: {zones: ScheduleAnyway, hosts: ScheduleAnyway}

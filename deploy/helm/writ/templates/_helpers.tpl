@@ -53,6 +53,10 @@ imagePullPolicy: {{ .Values.image.pullPolicy }}
 {{- if or .Values.replicas.autoscaling.enabled (int .Values.replicas.count) }}true{{ end -}}
 {{- end }}
 
+{{- define "writ.hasDeadlineForAll" -}}
+{{- if eq (toString (.Values.profile).deadline) "all" }}true{{ end -}}
+{{- end }}
+
 {{/* The DNS domain of the replicas' pods. */}}
 {{- define "writ.replicaPeers" -}}
 {{ include "writ.name" . }}-replica-peers.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}

@@ -170,6 +170,10 @@ WRIT_KEK_COMMAND: {{ quote $values.kek.command }}
 {{- if eq (toString ($values.profile).name) "production" }}
 WRIT_PROFILE_NAME: production
 WRIT_PROFILE_LEASE_MS: {{ quote $values.profile.leaseMs }}
+{{- if include "writ.hasDeadlineForAll" (first .) }}
+WRIT_PROFILE_DEADLINE: all
+{{- end }}
+WRIT_PROFILE_STATIC_FOR: {{ quote $values.profile.staticFor }}
 WRIT_PROFILE_SERVICES: {{ join "," $values.profile.services | quote }}
 WRIT_PROFILE_REGIONS: {{ join "," $values.profile.regions | quote }}
 WRIT_PROFILE_ACCOUNTS: {{ join "," $values.profile.accounts | quote }}
@@ -177,6 +181,8 @@ WRIT_PROFILE_ACCOUNTS: {{ join "," $values.profile.accounts | quote }}
 {{- if ($values.ingress).enabled }}
 WRIT_CONSOLE_URL: "https://{{ $values.ingress.host }}"
 {{- end }}
+{{- else if $values.replicas.static }}
+WRIT_CHECKS_STATIC: "true"
 {{- end }}
 {{- if ($values.auditDelivery).url }}
 WRIT_AUDIT_DELIVERY_URL: {{ quote $values.auditDelivery.url }}

@@ -23,7 +23,15 @@ remove its member, so the StatefulSet records the highest count until the operat
 
 {{- /* At most five writers vote, and each stopped writer may be one of them. */ -}}
 {{- $members := int (include "writ.members" .) -}}
-{{- if gt (sub $members $count) (div (sub (min $members 5) 1) 2) -}}
+{{- $spare := div (sub (min $members 5) 1) 2 -}}
+{{- if include "writ.hasDeadlineForAll" . -}}
+{{- if and (eq $count 2) (not .Values.seeds) -}}
+{{- fail "with profile.deadline=all, a restart of either of two writers stops every node: run three" -}}
+{{- end -}}
+{{- /* A new count restarts each remaining writer, and checks need a majority meanwhile. */ -}}
+{{- $spare = max 0 (sub $spare 1) -}}
+{{- end -}}
+{{- if gt (sub $members $count) $spare -}}
 {{- fail (printf "writers.count=%d could lose the quorum of %d writers: first run `writ node remove` for each pod numbered %d or higher, then set writers.removedDownTo=%d" $count $members $count $count) -}}
 {{- end -}}
 

@@ -21,6 +21,26 @@
 {{- end -}}
 {{- end -}}
 
+{{- $hasStaticFor := ne ((.Values.profile).staticFor | default "off") "off" -}}
+{{- if and (or $hasStaticFor (include "writ.hasDeadlineForAll" .)) (ne (toString .Values.profile.name) "production") -}}
+{{- fail "profile.deadline and profile.staticFor need profile.name=production" -}}
+{{- end -}}
+{{- if .Values.replicas.static -}}
+{{- if not (.Values.replicas.storage).enabled -}}
+{{- fail "replicas.static needs replicas.storage.enabled, so that the last state outlasts the pod" -}}
+{{- end -}}
+{{- if .Values.replicas.leaseMs -}}
+{{- fail "set only one of replicas.static and replicas.leaseMs" -}}
+{{- end -}}
+{{- if .Values.replicas.autoscaling.enabled -}}
+{{- fail "set only one of replicas.static and replicas.autoscaling.enabled: after a scale-down, waits would time out until you remove the stopped replicas" -}}
+{{- end -}}
+{{- /* Only a release that may found the cluster sets its profile. */ -}}
+{{- if and .Release.IsInstall (int .Values.writers.count) (not $hasStaticFor) -}}
+{{- fail "replicas.static needs profile.staticFor, such as 12h" -}}
+{{- end -}}
+{{- end -}}
+
 {{- if and .Values.kek.command .Values.kek.existingSecret -}}
 {{- fail "set only one of kek.command and kek.existingSecret" -}}
 {{- end -}}
