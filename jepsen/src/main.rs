@@ -28,8 +28,8 @@ use clap::{Args, Parser, value_parser};
 
 use crate::{
     checkers::Validity,
-    run::Plan,
-    scenarios::{SCENARIOS, Scenario},
+    run::{Plan, TradeOff},
+    scenarios::{PROFILE, SCENARIOS, Scenario},
 };
 
 /// Tests a real Writ cluster under injected faults.
@@ -83,6 +83,9 @@ struct RunArgs {
     /// Test the checkers `work` and `removals`: their workloads avoid the races that they look for
     #[arg(long)]
     control: bool,
+    /// Replace the scenario's leases by the production profile with this choice for outages
+    #[arg(long)]
+    trade_off: Option<TradeOff>,
 }
 
 fn main() -> ExitCode {
@@ -129,6 +132,8 @@ async fn run_scenarios(arguments: &RunArgs) -> Result<ExitCode> {
     let version = system::run(&binary, &["--version"]).await?.trim().to_owned();
     let has = async |command| system::run(&binary, &[command, "--help"]).await.is_ok();
     let (has_grants, has_feed) = (has("grant").await, has("watch").await);
+    let has_standing_checks = has("profile").await;
+    check_trade_off(arguments, &binary).await?;
     let _output = sandbox::SudoOutput::before_creating(&out);
     let mut supervisor = sandbox::Supervisor::new()?;
     let mut worst = Validity::Valid;
@@ -151,12 +156,14 @@ async fn run_scenarios(arguments: &RunArgs) -> Result<ExitCode> {
             seed,
             namespaces,
             faults: scenario.faults().collect(),
-            freshness: scenario.freshness,
+            freshness: arguments.trade_off.map_or(scenario.freshness, |_| PROFILE),
             has_grants,
             has_feed,
             has_work: scenario.has_work,
             has_removals: scenario.has_removals,
             is_control: arguments.control,
+            has_standing_checks,
+            trade_off: arguments.trade_off,
         };
         say(&format!("{}: {plan}", scenario.name));
         let out = if arguments.all { out.join(scenario.name) } else { out.clone() };
@@ -167,6 +174,24 @@ async fn run_scenarios(arguments: &RunArgs) -> Result<ExitCode> {
         say(&format!("overall: {worst}"));
     }
     Ok(worst.exit_code())
+}
+
+async fn check_trade_off(arguments: &RunArgs, binary: &Path) -> Result<()> {
+    let flag = match arguments.trade_off {
+        None => return Ok(()),
+        Some(TradeOff::Default) => "--profile-name",
+        Some(TradeOff::Deadline) => "--profile-deadline",
+        Some(TradeOff::Static) => {
+            ensure!(arguments.nodes > 4, "a static and a leased replica need --nodes 5 or more");
+            "--profile-static-for"
+        }
+    };
+    let help = system::run(binary, &["server", "--help"]).await?;
+    ensure!(
+        help.contains(flag),
+        "this trade-off needs `writ server {flag}`, which {binary:?} lacks"
+    );
+    Ok(())
 }
 
 fn check(directory: &Path) -> Result<Validity> {

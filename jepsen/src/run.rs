@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     client::{Failure, Reply, Request},
     cluster::Cluster,
-    history::{Fault, Function, Host, Recorder, Status, Value},
+    history::{Fault, Function, Host, Recorder, Status, Value, name},
     nemeses,
     sandbox::Job,
     stalls,
@@ -22,7 +22,7 @@ use crate::{
 };
 
 /// The parameters of a run, saved as `plan.json`.
-#[derive(Default, Serialize, Deserialize)]
+#[derive(Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Plan {
     pub(crate) scenario: String,
     pub(crate) version: String,
@@ -50,6 +50,23 @@ pub(crate) struct Plan {
     /// Whether those two workloads avoid the races that they test.
     #[serde(default)]
     pub(crate) is_control: bool,
+    /// Whether clients make standing checks. They do if the binary has `writ profile`.
+    #[serde(default)]
+    pub(crate) has_standing_checks: bool,
+    #[serde(default)]
+    pub(crate) trade_off: Option<TradeOff>,
+}
+
+/// An operator's choice between fresh answers and available ones, under the production profile.
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum TradeOff {
+    /// Every node needs a majority of the writers
+    Deadline,
+    /// Writers always serve, and a replica needs one of them
+    Default,
+    /// Like the default, but the last replica serves without a writer
+    Static,
 }
 
 /// The setting that stops a cut-off replica from answering.
@@ -80,13 +97,29 @@ impl Plan {
     pub(crate) fn hosts(&self) -> RangeInclusive<Host> {
         1..=self.writers.saturating_add(self.replicas)
     }
+
+    /// The first spare host is a writer too.
+    pub(crate) fn is_writer(&self, host: Host) -> bool {
+        host <= self.writers || host - 1 == *self.hosts().end()
+    }
+
+    pub(crate) fn is_static(&self, host: Host) -> bool {
+        self.trade_off == Some(TradeOff::Static) && host == *self.hosts().end()
+    }
+
+    /// The time for which a node may serve without enough writers, if a fault can outlast it.
+    pub(crate) fn limit_ms(&self, host: Host) -> Option<u64> {
+        let is_bound = !self.is_writer(host) || self.trade_off == Some(TradeOff::Deadline);
+        self.freshness.limit_ms().filter(|_| is_bound && !self.is_static(host))
+    }
 }
 
 impl fmt::Display for Plan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { version, writers, replicas, seed, .. } = self;
         let network = if self.namespaces { "network namespaces" } else { "loopback with a proxy" };
-        write!(f, "{version}, {writers} writers, {replicas} replicas, {network}, seed {seed}")
+        write!(f, "{version}, {writers} writers, {replicas} replicas, {network}, seed {seed}")?;
+        self.trade_off.map_or(Ok(()), |choice| write!(f, ", trade-off {}", name(choice)))
     }
 }
 
@@ -100,11 +133,12 @@ pub(crate) struct Run<'a> {
 
 pub(crate) async fn run(job: &Job, cluster: &Cluster<'_>) -> Result<()> {
     cluster.form().await?;
-    let recorder = Recorder::create(&job.out)?.into();
+    let recorder = Recorder::create(&job.out, &job.plan)?.into();
     let run = Run { plan: &job.plan, cluster, recorder, serial: Cell::new(0) };
     fastrand::seed(!job.plan.seed);
     tokio::select! {
         never = stalls::record(&run.recorder) => match never {},
+        never = stalls::record_overloads(&run.recorder) => match never {},
         outcome = Box::pin(apply_load_and_faults(&run)) => outcome,
     }
 }

@@ -18,6 +18,7 @@ pub(crate) struct Scenario {
 }
 
 const LEASES: Freshness = Freshness::LeaseMs(3000);
+pub(crate) const PROFILE: Freshness = Freshness::ProfileLeaseMs(5000);
 
 pub(crate) const SCENARIOS: &[Scenario] = &[
     Scenario::new("steady", "No faults", &[]),
@@ -92,6 +93,24 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
     Scenario::new("staleness", "A replica with a staleness limit is cut off", &[&[IsolateReplica]])
         .with(Freshness::MaxStalenessMs(3000)),
     Scenario::new(
+        "leader",
+        "The Raft leader is killed, paused or cut off",
+        &[&[KillLeader], &[PauseLeader], &[DropLeader]],
+    )
+    .with(PROFILE),
+    Scenario::new(
+        "majority",
+        "Most or all writers are down for longer than a lease, and a replica restarts",
+        &[&[KillMajority], &[KillWriters, RestartReplica]],
+    )
+    .with(PROFILE),
+    Scenario::new(
+        "removed-writer",
+        "A writer is cut off, alone or with a replica, is removed, and keeps running",
+        &[&[DropLeader, RemoveLiveWriter], &[DropRegion, RemoveLiveWriter]],
+    )
+    .with(PROFILE),
+    Scenario::new(
         "operator",
         "Rotate, back up, move, replace, evict and stop all, with the production profile",
         &[
@@ -107,7 +126,7 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
             &[StopAll],
         ],
     )
-    .with(Freshness::ProfileLeaseMs(5000)),
+    .with(PROFILE),
     Scenario::new("mixed", "Every fault but operator steps, some overlapping, with leases", MIXED)
         .with(LEASES)
         .with_work()
@@ -119,6 +138,8 @@ const MIXED: &[&[Fault]] = &[
     &[DropHalves, PowerLossOne],
     &[DropOne, AddNode],
     &[DropOne, RemoveNode],
+    &[DropLeader, RemoveLiveWriter],
+    &[DropRegion, RemoveLiveWriter],
     &[DropRing],
     &[DropBridge, KillOne],
     &[DropOneWay],
@@ -130,7 +151,10 @@ const MIXED: &[&[Fault]] = &[
     &[IsolateReplica, ClockJump],
     &[Delay, Pause],
     &[PacketLoss],
+    &[KillLeader],
+    &[PauseLeader],
     &[KillMajority],
+    &[KillWriters, RestartReplica],
     &[KillAll],
     &[PowerLossAll],
     &[FullDisk],

@@ -2,11 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use super::{Excuse, Verdict, state::may_be_lost};
-use crate::history::{Fault, Function::*, History, Op};
-
-/// Allows for a message that reached the replica's socket before the cut and was read after it.
-pub(crate) const FRESHNESS_GRACE_MS: u64 = 500;
+use super::{Excuse, Verdict, rule, state::may_be_lost};
+use crate::history::{Function::*, History, Op};
 
 /// The credentials that end with their user, whenever it obtained them.
 const END_WITH_USER: [&str; 6] =
@@ -18,7 +15,8 @@ pub(super) fn revocation<'h>(history: &'h History, verdict: &mut Verdict<'h>) {
             history.ok_on(Check, &revoke.value.key).filter(|check| check.start > revoke.end)
         {
             let message = "a node allowed access after the wait for its revocation had succeeded";
-            verdict.require(!check.is_true(), &[revoke, check], message);
+            let excuse = || Excuse::if_named(history, revoke, check);
+            verdict.require_or_excuse(!check.is_true(), excuse, &[revoke, check], message);
         }
     }
     let mut was_allowed: BTreeMap<&str, bool> = BTreeMap::new();
@@ -94,15 +92,25 @@ pub(super) fn offboarding<'h>(history: &'h History, verdict: &mut Verdict<'h>) {
     }
 }
 
+/// A node without the writers that it needs refuses in time, and never understates its age.
 pub(super) fn freshness<'h>(history: &'h History, verdict: &mut Verdict<'h>) {
-    let limit_ms = history.plan.freshness.limit_ms().unwrap_or_default();
-    let message = format!("a replica answered more than {limit_ms} ms after it was cut off");
-    for cut in history.windows.iter().filter(|window| window.fault == Fault::IsolateReplica) {
-        let deadline = cut.injected.saturating_add((limit_ms + FRESHNESS_GRACE_MS) * 1_000_000);
-        for op in history.between(deadline, cut.heal) {
-            if matches!(op.f, Check | Read) && cut.nodes.contains(&op.node) && op.end < cut.heal {
-                verdict.require(!op.is_ok(), &[op], &message);
-            }
+    let plan = &history.plan;
+    let limit_ms = plan.freshness.limit_ms().unwrap_or_default();
+    let late = format!("a node answered more than {limit_ms} ms after it lost its writers");
+    let is_judged = |op: &&Op| {
+        (op.f.is_write() || matches!(op.f, Check | Read | Obtain | Use | UseSession | Probe))
+            && plan.hosts().contains(&op.node)
+            && (plan.limit_ms(op.node).is_some() || plan.is_static(op.node))
+            && !rule::is_down(history, op.node, op.start, op.end)
+    };
+    for op in history.ops.iter().filter(is_judged) {
+        let may_prove = |age_ms: u64| rule::may_prove(history, op.node, age_ms, op.start, op.end);
+        if rule::must_refuse(history, op.node, op.start, op.end) {
+            verdict.require(!op.is_ok(), &[op], &late);
+        } else if let Some(age_ms) = op.value.staleness_ms
+            && !may_prove(age_ms.min(limit_ms))
+        {
+            verdict.require(may_prove(age_ms), &[op], "a node understated its staleness");
         }
     }
 }

@@ -4,6 +4,8 @@ use std::fmt;
 
 use serde::Serialize;
 
+use crate::history::{History, Op};
+
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Excuse {
@@ -13,6 +15,16 @@ pub(crate) enum Excuse {
     StrandedReplica,
     /// A fault targeted the writer's process, disk or membership.
     StoppedWriter,
+    /// The same for a replica.
+    StoppedReplica,
+    /// Faults kept the node from the writers that it needs to serve.
+    TooFewWriters,
+    /// A jump of the node's clock ended its lease until the next probe.
+    ClockJump,
+    /// The machine was too busy for the node to renew its lease.
+    OverloadedMachine,
+    /// The wait said that this node may still serve.
+    NamedByWait,
     /// The harness was too slow to use a connection before the node closed it.
     StalledHarness,
     /// The node's clock was slow by more than the time since the grant's end.
@@ -23,12 +35,28 @@ pub(crate) enum Excuse {
     ListedAgain,
 }
 
+impl Excuse {
+    /// A wait promises nothing about a node that it names, until the cluster has recovered.
+    pub(super) fn if_named(history: &History, wait: &Op, read: &Op) -> Option<Self> {
+        let is_named = wait.value.may_still_serve.contains(&read.node)
+            && !wait.value.fenced.contains(&read.node);
+        let has_recovered =
+            history.windows.iter().any(|window| (wait.end..read.start).contains(&window.healed));
+        (is_named && !has_recovered).then_some(Self::NamedByWait)
+    }
+}
+
 impl fmt::Display for Excuse {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::DestroyedDisk => "destroyed disks",
             Self::StrandedReplica => "stranded replicas",
             Self::StoppedWriter => "stopped writers",
+            Self::StoppedReplica => "stopped replicas",
+            Self::TooFewWriters => "too few writers",
+            Self::ClockJump => "clock jumps",
+            Self::OverloadedMachine => "an overloaded machine",
+            Self::NamedByWait => "`may still serve`",
             Self::StalledHarness => "stalls of the harness",
             Self::SlowClock => "slow clocks",
             Self::FastClock => "fast clocks",

@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::{Excuse, Verdict};
-use crate::history::{Fault, Function, Function::*, History, Op, name};
+use crate::history::{Fault, Function, Function::*, History, MS, Op, name};
 
-const MS: u64 = 1_000_000;
 /// libfaketime reads a node's offset once in each whole second, so a change can come this late.
 const CLOCK_CACHE: u64 = 2000 * MS;
 /// Covers the rounding of a reported end to the history's clock.
@@ -102,7 +101,7 @@ fn clock_offsets<'h>(history: &'h History, op: &'h Op) -> impl Iterator<Item = i
 /// Whether the node heard from no other node between the grant's end and its answer.
 fn was_cut_off(history: &History, probe: &Op, end: u64) -> bool {
     history.windows.iter().any(|cut| {
-        (CUTS.contains(&cut.fault) || cut.fault == Fault::IsolateReplica)
+        cut.fault.isolates_targets()
             && cut.nodes == [probe.node]
             && cut.injected < end
             && probe.end < cut.heal

@@ -4,12 +4,14 @@
 //! operation may or may not have happened. A checker that found no case to examine says `unknown`.
 
 mod access;
+mod availability;
 mod control;
 mod excuse;
 mod feed;
 mod grants;
 mod liveness;
 mod removals;
+pub(crate) mod rule;
 mod state;
 #[cfg(test)]
 mod tests;
@@ -18,12 +20,12 @@ mod work;
 
 use std::{collections::BTreeMap, fmt, process::ExitCode};
 
-use self::excuse::Excuse;
 pub(crate) use self::{
-    access::FRESHNESS_GRACE_MS,
+    availability::{LAPSE_MS_MAX, judge_checks},
+    excuse::Excuse,
     liveness::{OPS_PER_FAULT_MIN, SUCCESSES_PER_FAULT_MIN},
 };
-use crate::history::{History, Op};
+use crate::history::{Fault, History, Op};
 
 /// The number of anomalies per checker that a report shows.
 const EXAMPLES_MAX: usize = 20;
@@ -49,10 +51,10 @@ const CHECKERS: &[Checker] = &[
     checker("offboarding", "A disabled user keeps no access", access::offboarding),
     checker("grants", "No node allows after a grant's end", grants::grants),
     checker("feed", "A consumer sees every change, and causes first", feed::feed),
-    checker("freshness", "A cut-off replica stops answering in time", access::freshness),
+    checker("freshness", "A cut-off node stops answering in time", access::freshness),
     checker("names", "A confirmed name has one owner", control::names),
     checker("linearizable", "Changes through Raft are linearizable", control::linearizable),
-    checker("availability", "Running writers accept writes", liveness::availability),
+    checker("availability", "A node that may serve does serve", availability::availability),
     checker("recovery", "The cluster recovers from every fault", liveness::recovery),
     checker("coverage", "The faults took effect under load", liveness::coverage),
 ];
@@ -77,7 +79,13 @@ pub(crate) fn check(history: &History) -> Vec<(&'static Checker, Verdict<'_>)> {
         (checker.check)(history, &mut verdict);
         (checker, verdict)
     };
-    applicable.map(run).collect()
+    // Other faults give `freshness` a case only with some targets and trade-offs.
+    let plans_expiry = [Fault::IsolateReplica, Fault::KillWriters]
+        .iter()
+        .any(|fault| history.plan.faults.contains(fault));
+    let mut verdicts: Vec<_> = applicable.map(run).collect();
+    verdicts.retain(|(it, verdict)| it.name != "freshness" || plans_expiry || verdict.examined > 0);
+    verdicts
 }
 
 pub(crate) fn overall(verdicts: &Verdicts<'_>) -> Validity {

@@ -41,14 +41,18 @@ fn an_empty_history_proves_nothing() {
 
 fn parse(lines: &str) -> History {
     let mut events: Vec<Value> = Vec::new();
+    let (faults, freshness) = ([Fault::Pause].into(), Freshness::LeaseMs(3000));
+    let mut plan = json!(Plan { writers: 3, replicas: 1, faults, freshness, ..Plan::default() });
     for line in lines.lines() {
         let words: Vec<&str> = line.split_whitespace().collect();
+        if words[0] == "plan" {
+            set_fields(&mut plan, &words[1..]);
+            continue;
+        }
         let (start, end) = words[0].split_once('-').unwrap();
         let nodes: Vec<u32> = words[1].chars().filter_map(|digit| digit.to_digit(10)).collect();
         let mut value = json!({});
-        for (name, text) in words[4..].iter().map(|word| word.split_once('=').unwrap()) {
-            value[name] = serde_json::from_str(text).unwrap_or(json!(text));
-        }
+        set_fields(&mut value, &words[4..]);
         let event = |time: &str,
                      status: &str,
                      process: Value,
@@ -81,11 +85,15 @@ fn parse(lines: &str) -> History {
         }
     }
     events.sort_by_key(|event| event["time"].as_u64());
-    let (faults, freshness) = ([Fault::Pause].into(), Freshness::LeaseMs(3000));
-    let mut history =
-        History::new(Plan { writers: 3, replicas: 1, faults, freshness, ..Plan::default() });
+    let mut history = History::new(serde_json::from_value(plan).unwrap());
     for event in events {
         history.push(serde_json::from_value(event).unwrap()).unwrap();
     }
     history
+}
+
+fn set_fields(object: &mut Value, words: &[&str]) {
+    for (name, text) in words.iter().map(|word| word.split_once('=').unwrap()) {
+        object[name] = serde_json::from_str(text).unwrap_or(json!(text));
+    }
 }

@@ -16,17 +16,23 @@ pub(super) fn waits<'h>(history: &'h History, verdict: &mut Verdict<'h>) {
         }
         let message = "a node lacked a write after the wait for it had succeeded";
         for read in later {
+            let named = || Excuse::if_named(history, wait, read);
             if wait.waits_for_every_node() {
-                verdict.require(read.is_true(), &[wait, read], message);
+                verdict.require_or_excuse(read.is_true(), named, &[wait, read], message);
             } else if wait.value.prefix == format!("region:n{}", read.node) {
                 verdict.require_or_excuse(
                     read.is_true(),
-                    || excuse_for_loss(history, wait, read),
+                    || named().or_else(|| excuse_for_loss(history, wait, read)),
                     &[wait, read],
                     message,
                 );
             }
         }
+    }
+    // A static replica that is down may restart and serve, so no later read is needed.
+    let fences_static = |op: &&Op| op.value.fenced.iter().any(|host| history.plan.is_static(*host));
+    for wait in history.ops.iter().filter(fences_static) {
+        verdict.require(false, &[wait], "a wait reported a static replica as fenced");
     }
     for read in history.ok(Read).filter(|read| read.value.prefix == "latest") {
         for add in history.ok_on(Add, &read.value.key).filter(|add| add.end < read.start) {

@@ -122,9 +122,22 @@ impl Reply {
 
     /// Reads a Boolean field of a JSON reply.
     pub(crate) fn flag(&self, name: &str) -> Result<bool, Failure> {
-        let body: serde_json::Value =
-            serde_json::from_str(&self.success()?.body).unwrap_or_default();
-        body[name].as_bool().ok_or_else(|| Failure::indeterminate(format!("no field `{name}`")))
+        let flag = self.success()?.field(name).as_bool();
+        flag.ok_or_else(|| Failure::indeterminate(format!("no field `{name}`")))
+    }
+
+    /// Returns null unless the reply is JSON and has this field.
+    pub(crate) fn field(&self, name: &str) -> serde_json::Value {
+        serde_json::from_str::<serde_json::Value>(&self.body).unwrap_or_default()[name].clone()
+    }
+
+    /// The node ids that a wait lists in a field of its JSON, or in the header of that name.
+    pub(crate) fn node_ids(&self, name: &str) -> Vec<u64> {
+        if let Some(nodes) = self.field(name).as_array() {
+            return nodes.iter().filter_map(|node| node["node"].as_u64()).collect();
+        }
+        let header = self.header(&format!("x-writ-{}", name.replace('_', "-")));
+        header.split(',').filter_map(|id| id.parse().ok()).collect()
     }
 
     /// Returns true for a success, and false for the error `code`.

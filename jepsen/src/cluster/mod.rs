@@ -21,7 +21,7 @@ use self::{disk::Disk, network::Network};
 use crate::{
     client::{Client, Failure, Reply, Request, sigv4::AccessKey},
     history::{Fault, Host},
-    run::Freshness,
+    run::{Freshness, Plan, TradeOff},
     sandbox::Job,
     system::{self, retry},
 };
@@ -58,7 +58,8 @@ impl<'a> Cluster<'a> {
                 disk.format().await?;
             }
             let in_rotation = plan.hosts().contains(&host).into();
-            let node = Node { host, role, disk, in_rotation, process: None.into() };
+            let (is_watched, process) = (false.into(), None.into());
+            let node = Node { host, role, disk, in_rotation, is_watched, process };
             node.set_clock(0)?;
             nodes.push(node);
         }
@@ -154,22 +155,9 @@ impl<'a> Cluster<'a> {
                 ["Groups", "Policies"].map(|it| format!("--quotas={it}PerAccount=100000000")),
             );
         }
-        command.args(match plan.freshness {
-            Freshness::Unbounded | Freshness::ProfileLeaseMs(_) => None,
-            Freshness::LeaseMs(ms) => {
-                (node.role == Role::Replica).then(|| format!("--checks-lease-ms={ms}"))
-            }
-            Freshness::MaxStalenessMs(ms) => {
-                (node.role == Role::Replica).then(|| format!("--checks-max-staleness-ms={ms}"))
-            }
-        });
-        if node.role == Role::Writer {
-            if let Freshness::ProfileLeaseMs(ms) = plan.freshness {
-                command.args(["--profile-name=production", &format!("--profile-lease-ms={ms}")]);
-            }
-            if plan.faults.contains(&Fault::EvictReplica) {
-                command.arg(format!("--cluster-evict-replicas-after-s={EVICT_AFTER_S}"));
-            }
+        command.args(freshness_flags(plan, node));
+        if node.role == Role::Writer && plan.faults.contains(&Fault::EvictReplica) {
+            command.arg(format!("--cluster-evict-replicas-after-s={EVICT_AFTER_S}"));
         }
         if plan.faults.contains(&Fault::ClockJump) {
             command.env("LD_PRELOAD", libfaketime()?);
@@ -229,6 +217,21 @@ impl<'a> Cluster<'a> {
             .lines()
             .filter(|line| line.split([' ', '{']).take(1).any(|name| names.contains(&name)));
         Ok(series.filter_map(|line| line.rsplit(' ').next()?.parse::<f64>().ok()).sum())
+    }
+
+    /// The first of these writers that calls itself the Raft leader.
+    pub(crate) async fn leader_among(&self, writers: &[Host]) -> Option<Host> {
+        let leads = writers.iter().map(async |host| {
+            let leader = self.metrics(*host, &["writ_raft_leader"]).await.ok()?;
+            (self.node(*host).id()? == leader as u64).then_some(*host)
+        });
+        futures_util::future::join_all(leads).await.into_iter().flatten().next()
+    }
+
+    /// The hosts of these node ids. A node whose data is gone has no host.
+    pub(crate) fn hosts_of(&self, ids: &[u64]) -> Vec<Host> {
+        let find = |id: &u64| self.nodes.iter().find(|node| node.id() == Some(*id));
+        ids.iter().filter_map(find).map(|node| node.host).collect()
     }
 
     /// Waits until every node is ready and every writer votes. Fails at once if a node has exited.
@@ -346,6 +349,30 @@ pub(crate) fn libfaketime() -> Result<String> {
         .into_iter()
         .find(|path| Path::new(path).exists())
         .context("clock jumps need libfaketime; install the package faketime")
+}
+
+fn freshness_flags(plan: &Plan, node: &Node) -> Vec<String> {
+    match (plan.freshness, node.role) {
+        (Freshness::LeaseMs(ms), Role::Replica) => vec![format!("--checks-lease-ms={ms}")],
+        (Freshness::MaxStalenessMs(ms), Role::Replica) => {
+            vec![format!("--checks-max-staleness-ms={ms}")]
+        }
+        (Freshness::ProfileLeaseMs(ms), Role::Writer) => {
+            let choice = match plan.trade_off {
+                Some(TradeOff::Deadline) => Some("--profile-deadline=all"),
+                Some(TradeOff::Static) => Some("--profile-static-for=12h"),
+                Some(TradeOff::Default) | None => None,
+            };
+            let lease = format!("--profile-lease-ms={ms}");
+            ["--profile-name=production", &lease]
+                .into_iter()
+                .chain(choice)
+                .map(Into::into)
+                .collect()
+        }
+        _ if plan.is_static(node.host) => vec!["--checks-static=true".to_owned()],
+        _ => Vec::new(),
+    }
 }
 
 fn is_refused_token(error: &str) -> bool {

@@ -20,8 +20,10 @@ pub(crate) struct Node {
     pub(crate) role: Role,
     pub(crate) disk: Disk,
     /// Whether clients call this node. They keep calling a crashed or partitioned node. They avoid
-    /// a removed or rolled-back node, because Writ makes no promise about its replies.
+    /// a removed or rolled-back node, because Writ makes no promise about its writes.
     pub(crate) in_rotation: Cell<bool>,
+    /// Whether clients keep reading at this node after its removal, to test the waits.
+    pub(crate) is_watched: Cell<bool>,
     pub(super) process: RefCell<Option<Child>>,
 }
 
@@ -32,6 +34,12 @@ impl Node {
         let child = process.as_mut()?;
         child.try_wait().ok()?;
         system::pid(child)
+    }
+
+    /// The id that Writ gave the node whose data is on this host.
+    pub(crate) fn id(&self) -> Option<u64> {
+        let file = std::fs::read_to_string(format!("{}/node.toml", self.disk.data())).ok()?;
+        file.lines().find_map(|line| line.strip_prefix("node = ")?.parse().ok())
     }
 
     pub(crate) fn is_running(&self) -> bool {

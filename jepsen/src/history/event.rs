@@ -7,7 +7,10 @@ use super::Fault;
 /// A host, counted from 1. It keeps its number when Writ gives its node a new id.
 pub(crate) type Host = u8;
 
-#[derive(Debug, Serialize, Deserialize)]
+/// The user whose access no call revokes.
+pub(crate) const STANDING: &str = "standing";
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Event {
     pub(crate) index: u64,
     #[serde(rename = "type")]
@@ -123,6 +126,8 @@ pub(crate) enum Function {
     Rejoin,
     /// The harness ran late for the past `duration_ms`.
     Stall,
+    /// The machine's tasks waited for a CPU or a disk for most of the past `duration_ms`.
+    Overload,
     /// The cluster did not recover, for the reason in `text`.
     Stuck,
     /// The run reached its end.
@@ -130,9 +135,10 @@ pub(crate) enum Function {
 }
 
 impl Function {
-    /// Whether the call counts as load during a fault. Consumers poll even an idle cluster.
-    pub(crate) fn is_load(self) -> bool {
-        !matches!(self, Self::Poll | Self::FinalPoll)
+    /// Whether a call on `key` counts as load during a fault. Polls and standing checks go on even
+    /// in an idle cluster.
+    pub(crate) fn is_load(self, key: &str) -> bool {
+        !matches!(self, Self::Poll | Self::FinalPoll) && key != STANDING
     }
 
     /// Whether a success shows that the node wrote. A `Withdraw` may have found nothing.
@@ -175,6 +181,18 @@ pub(crate) struct Value {
     pub(crate) ends_ms: u64,
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) listed: Vec<String>,
+    /// The links on which a fault lets nothing through, by sender and receiver.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) cut: Vec<(Host, Host)>,
+    /// The age of its state that a node reported with a check.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) staleness_ms: Option<u64>,
+    /// The hosts whose nodes a wait reported as fenced.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) fenced: Vec<Host>,
+    /// The hosts whose nodes a wait named as not covered.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) may_still_serve: Vec<Host>,
 }
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {

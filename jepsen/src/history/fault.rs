@@ -15,13 +15,19 @@ pub(crate) enum Fault {
     ResetRing,
     ResetBridge,
     IsolateReplica,
+    DropLeader,
+    DropRegion,
     Delay,
     PacketLoss,
     KillOne,
+    KillLeader,
     KillMajority,
+    KillWriters,
     KillAll,
     Pause,
+    PauseLeader,
     Restart,
+    RestartReplica,
     ClockJump,
     PowerLossOne,
     PowerLossAll,
@@ -33,6 +39,7 @@ pub(crate) enum Fault {
     StaleReplica,
     AddNode,
     RemoveNode,
+    RemoveLiveWriter,
     RotateKek,
     RotateData,
     RotateSession,
@@ -62,31 +69,55 @@ impl Fault {
         use Fault::*;
         match self {
             DropHalves | DropOne | DropRing | DropBridge | DropOneWay | ResetHalves | ResetOne
-            | ResetRing | ResetBridge | IsolateReplica | Delay | PacketLoss => Layer::Network,
-            KillOne | KillMajority | KillAll | Pause | Restart | StopAll | MoveOne | MoveAll => {
-                Layer::Process
-            }
+            | ResetRing | ResetBridge | IsolateReplica | DropLeader | DropRegion | Delay
+            | PacketLoss => Layer::Network,
+            KillOne | KillLeader | KillMajority | KillWriters | KillAll | Pause | PauseLeader
+            | Restart | RestartReplica | StopAll | MoveOne | MoveAll => Layer::Process,
             ClockJump => Layer::Clock,
             PowerLossOne | PowerLossAll | FullDisk | FsyncError | BitFlip | DiskLoss
             | StaleWriter | StaleReplica => Layer::Disk,
-            AddNode | RemoveNode | ReplaceWriter | EvictReplica => Layer::Membership,
+            AddNode | RemoveNode | RemoveLiveWriter | ReplaceWriter | EvictReplica => {
+                Layer::Membership
+            }
             BackUp => Layer::Backup,
             RotateKek | RotateData | RotateSession | RotateCa => Layer::Keys,
         }
     }
 
-    /// Whether the target may refuse writes until the fault is healed.
+    /// Whether the target may refuse calls until the fault is healed.
     pub(crate) fn stops_target(self) -> bool {
         !matches!(self.layer(), Layer::Network | Layer::Clock | Layer::Keys | Layer::Backup)
+    }
+
+    /// Whether the target certainly sends nothing while the fault is in force.
+    pub(crate) fn halts_target(self) -> bool {
+        self.layer() == Layer::Process && self != Self::RestartReplica
+            || matches!(self, Self::PowerLossOne | Self::PowerLossAll | Self::DiskLoss)
+    }
+
+    /// Whether the targets hear from no other node.
+    pub(crate) fn isolates_targets(self) -> bool {
+        use Fault::*;
+        matches!(self, DropOne | DropOneWay | ResetOne | IsolateReplica | DropLeader | DropRegion)
+    }
+
+    pub(crate) fn aims_at_leader(self) -> bool {
+        matches!(self, Self::DropLeader | Self::KillLeader | Self::PauseLeader)
+    }
+
+    /// Whether the fault always lasts longer than a lease or a staleness limit.
+    pub(crate) fn outlasts_limit(self) -> bool {
+        use Fault::*;
+        self.aims_at_leader()
+            || matches!(self, IsolateReplica | DropHalves | DropRegion | KillMajority | KillWriters)
+            || matches!(self, EvictReplica | RemoveLiveWriter)
     }
 
     /// Whether the target's synced data is gone afterwards.
     pub(crate) fn destroys_data(self) -> bool {
         use Fault::*;
-        matches!(
-            self,
-            BitFlip | DiskLoss | StaleWriter | StaleReplica | AddNode | RemoveNode | ReplaceWriter
-        )
+        matches!(self, BitFlip | DiskLoss | StaleWriter | StaleReplica)
+            || matches!(self, AddNode | RemoveNode | RemoveLiveWriter | ReplaceWriter)
     }
 
     pub(crate) fn needs_loop_device(self) -> bool {

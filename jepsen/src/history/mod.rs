@@ -15,7 +15,7 @@ use std::{
 use anyhow::{Context as _, Result, ensure};
 
 pub(crate) use self::{
-    event::{Event, Function, Host, Process, Status, Value, name},
+    event::{Event, Function, Host, Process, STANDING, Status, Value, name},
     fault::{Fault, Layer},
     recorder::Recorder,
 };
@@ -23,6 +23,8 @@ use crate::run::Plan;
 
 /// The time of an event that the history lacks.
 pub(crate) const NEVER: u64 = u64::MAX;
+/// A millisecond on the history's clock.
+pub(crate) const MS: u64 = 1_000_000;
 
 /// An invocation and its completion.
 #[derive(Debug)]
@@ -55,6 +57,14 @@ impl Op {
             && self.value.after.is_empty()
     }
 
+    pub(crate) fn is_standing(&self) -> bool {
+        self.f == Function::Check && self.value.key == STANDING
+    }
+
+    pub(crate) fn is_load(&self) -> bool {
+        self.f.is_load(&self.value.key)
+    }
+
     pub(crate) fn is_wait(&self) -> bool {
         !matches!(self.value.prefix.as_str(), "" | "latest")
     }
@@ -76,11 +86,23 @@ pub(crate) struct Window {
     pub(crate) injected: u64,
     pub(crate) heal: u64,
     pub(crate) healed: u64,
+    cut: Vec<(Host, Host)>,
 }
 
 impl Window {
     pub(crate) fn overlaps(&self, start: u64, end: u64) -> bool {
         self.inject <= end && start <= self.healed
+    }
+
+    /// Whether the fault was certainly in force for the whole span.
+    pub(crate) fn covers(&self, start: u64, end: u64) -> bool {
+        self.injected <= start && end < self.heal
+    }
+
+    /// Whether the fault prevents a round trip between two hosts.
+    pub(crate) fn cuts(&self, one: Host, other: Host) -> bool {
+        self.fault.isolates_targets() && self.nodes.contains(&one) != self.nodes.contains(&other)
+            || self.cut.iter().any(|link| [(one, other), (other, one)].contains(link))
     }
 }
 
@@ -98,6 +120,7 @@ pub(crate) struct History {
     /// Each restart of a stranded replica, with its time.
     rejoins: Vec<(Host, u64)>,
     stalls: Vec<Range<u64>>,
+    overloads: Vec<Range<u64>>,
     by_key: HashMap<String, Vec<usize>>,
     pending: BTreeMap<Process, usize>,
 }
@@ -189,21 +212,24 @@ impl History {
 
     /// The part of a span of time in which the harness ran late.
     pub(crate) fn stalled_ns(&self, start: u64, end: u64) -> u64 {
-        let overlap =
-            |stall: &Range<u64>| stall.end.min(end).saturating_sub(stall.start.max(start));
-        self.stalls.iter().map(overlap).fold(0, u64::saturating_add)
+        overlap_ns(&self.stalls, start, end)
+    }
+
+    /// The part of a span of time in which the machine was overloaded.
+    pub(crate) fn overloaded_ns(&self, start: u64, end: u64) -> u64 {
+        overlap_ns(&self.overloads, start, end)
     }
 
     fn push_nemesis(&mut self, f: Function, value: Value, time: u64) -> Result<()> {
-        let Value { fault, nodes, text, result, duration_ms, .. } = value;
+        let Value { fault, nodes, text, result, duration_ms, cut, .. } = value;
+        let past = time.saturating_sub(duration_ms.saturating_mul(MS))..time;
         let latest = self.windows.iter_mut().rev().find(|window| Some(window.fault) == fault);
         match (f, fault, latest) {
             (Function::Finish, ..) => self.finished = true,
             (Function::Stuck, ..) => self.stuck = Some(text),
             (Function::Rejoin, ..) => self.rejoins.extend(nodes.iter().map(|host| (*host, time))),
-            (Function::Stall, ..) => {
-                self.stalls.push(time.saturating_sub(duration_ms.saturating_mul(1_000_000))..time);
-            }
+            (Function::Stall, ..) => self.stalls.push(past),
+            (Function::Overload, ..) => self.overloads.push(past),
             (Function::Inject, Some(fault), _) => self.windows.push(Window {
                 fault,
                 nodes,
@@ -213,6 +239,7 @@ impl History {
                 injected: NEVER,
                 heal: NEVER,
                 healed: NEVER,
+                cut,
             }),
             (Function::Injected, _, Some(window)) => {
                 (window.injected, window.detail) = (time, text)
@@ -226,4 +253,9 @@ impl History {
         }
         Ok(())
     }
+}
+
+fn overlap_ns(periods: &[Range<u64>], start: u64, end: u64) -> u64 {
+    let overlap = |period: &Range<u64>| period.end.min(end).saturating_sub(period.start.max(start));
+    periods.iter().map(overlap).fold(0, u64::saturating_add)
 }

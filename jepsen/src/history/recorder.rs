@@ -11,7 +11,8 @@ use std::{
 
 use serde_json::Value as Json;
 
-use super::{Event, Function, Host, Process, Status, Value};
+use super::{Event, Function, History, Host, Process, Status, Value};
+use crate::run::Plan;
 
 pub(crate) struct Recorder {
     pub(crate) start: Instant,
@@ -23,10 +24,12 @@ pub(crate) struct Recorder {
     idle: Vec<Process>,
     /// The number of operations of the load that clients have begun.
     pub(crate) invoked: usize,
+    /// The nemesis's events so far, without the clients' operations.
+    pub(crate) faults: History,
 }
 
 impl Recorder {
-    pub(crate) fn create(directory: &Path) -> io::Result<Self> {
+    pub(crate) fn create(directory: &Path, plan: &Plan) -> io::Result<Self> {
         Ok(Self {
             start: Instant::now(),
             json: BufWriter::new(File::create(directory.join("history.jsonl"))?),
@@ -36,6 +39,7 @@ impl Recorder {
             next_process: 0,
             idle: Vec::new(),
             invoked: 0,
+            faults: History::new(plan.clone()),
         })
     }
 
@@ -45,7 +49,7 @@ impl Recorder {
             self.next_process += 1;
             Process::Client(self.next_process - 1)
         });
-        self.invoked += usize::from(f.is_load());
+        self.invoked += usize::from(f.is_load(&value.key));
         let status = Status::Invoke;
         self.append(Event { index: 0, status, process, f, value, time: 0, node, error: None })
     }
@@ -59,7 +63,14 @@ impl Recorder {
 
     pub(crate) fn nemesis(&mut self, f: Function, value: Value) {
         let (status, process) = (Status::Info, Process::Nemesis);
-        self.append(Event { index: 0, status, process, f, value, time: 0, node: 0, error: None });
+        let event = Event { index: 0, status, process, f, value, time: 0, node: 0, error: None };
+        let event = self.append(event);
+        self.faults.push(event).expect("the nemesis records a fault's injection first");
+    }
+
+    /// Reads the history's clock.
+    pub(crate) fn now(&self) -> u64 {
+        self.start.elapsed().as_nanos() as u64
     }
 
     /// Converts a true time since 1970 to the history's clock, and rounds it up.
@@ -80,8 +91,7 @@ impl Recorder {
     }
 
     fn append(&mut self, event: Event) -> Event {
-        let time = self.start.elapsed().as_nanos() as u64;
-        let event = Event { index: self.next_index, time, ..event };
+        let event = Event { index: self.next_index, time: self.now(), ..event };
         self.next_index += 1;
         if let Err(error) = self.write(&event) {
             self.failure = Some(error);

@@ -15,6 +15,8 @@ pub(super) enum Action {
     Network(Links),
     Kill,
     Terminate,
+    /// The target is killed, and starts again while the earlier faults of the step hold.
+    Bounce,
     /// The targets stop, and start again at new addresses with the new seed list.
     Move,
     BackUp,
@@ -59,20 +61,16 @@ pub(super) fn choose(
     // With the writers first, each half gets a writer.
     let by_role = [writers.clone(), replicas.clone()].concat();
     let spare = plan.hosts().end() + 1;
-    let isolate = |host: Host, shape: Shape, damage| {
-        let mut hosts: Vec<Host> = plan.hosts().collect();
-        if plan.faults.contains(&Fault::AddNode) {
-            hosts.extend([spare, spare + 1]);
-        }
-        hosts.sort_by_key(|other| *other != host);
-        (Action::Network(shape.links(&hosts, damage)), vec![host])
-    };
+    let isolate = |host: Host, shape: Shape, damage| cut_off(plan, vec![host], shape, damage);
     let split = |hosts: &[Host], shape: Shape, damage| {
         (Action::Network(shape.links(hosts, damage)), hosts.to_vec())
     };
     match fault {
         Fault::DropHalves => split(&by_role, Shape::Halves, Damage::Drop),
-        Fault::DropOne => isolate(order[0], Shape::One, Damage::Drop),
+        Fault::DropOne | Fault::DropLeader => isolate(order[0], Shape::One, Damage::Drop),
+        Fault::DropRegion => {
+            cut_off(plan, vec![writers[0], replicas[0]], Shape::Pair, Damage::Drop)
+        }
         Fault::DropRing => split(order, Shape::Ring, Damage::Drop),
         Fault::DropBridge => split(order, Shape::Bridge, Damage::Drop),
         Fault::DropOneWay => isolate(order[0], Shape::OneWay, Damage::Drop),
@@ -85,11 +83,13 @@ pub(super) fn choose(
             split(order, Shape::All, Damage::Delay(Duration::from_millis(rng.u64(20..=150))))
         }
         Fault::PacketLoss => split(order, Shape::All, Damage::LossPercent(rng.u8(10..=40))),
-        Fault::KillOne => (Action::Kill, first),
+        Fault::KillOne | Fault::KillLeader => (Action::Kill, first),
         Fault::KillMajority => (Action::Kill, writers[..=writers.len() / 2].to_vec()),
+        Fault::KillWriters => (Action::Kill, writers),
         Fault::KillAll => (Action::Kill, all),
-        Fault::Pause => (Action::Pause, first),
+        Fault::Pause | Fault::PauseLeader => (Action::Pause, first),
         Fault::Restart => (Action::Terminate, first),
+        Fault::RestartReplica => (Action::Bounce, vec![*plan.hosts().end()]),
         Fault::ClockJump => {
             // A node refuses signatures that are more than 15 minutes from its clock.
             let offset_s = rng.i64(60..=600) * if rng.bool() { 1 } else { -1 };
@@ -111,9 +111,19 @@ pub(super) fn choose(
         Fault::MoveOne => (Action::Move, first),
         Fault::MoveAll => (Action::Move, all),
         Fault::StopAll => (Action::Terminate, all),
-        Fault::ReplaceWriter => (Action::Remove { via: writers[1] }, writer),
+        Fault::ReplaceWriter | Fault::RemoveLiveWriter => {
+            (Action::Remove { via: writers[1] }, writer)
+        }
         Fault::EvictReplica => (Action::Evict { via: writers[0] }, vec![replicas[0]]),
         Fault::AddNode => (Action::Add { via: writers[1] }, vec![spare + rng.u8(..2)]),
         Fault::RemoveNode => (Action::Remove { via: writers[1] }, first),
     }
+}
+
+/// Separates the targets from the other hosts, including the spare ones.
+fn cut_off(plan: &Plan, targets: Vec<Host>, shape: Shape, damage: Damage) -> (Action, Vec<Host>) {
+    let spares = if plan.faults.contains(&Fault::AddNode) { 2 } else { 0 };
+    let mut hosts: Vec<Host> = (1..=plan.hosts().end() + spares).collect();
+    hosts.sort_by_key(|host| !targets.contains(host));
+    (Action::Network(shape.links(&hosts, damage)), targets)
 }

@@ -10,10 +10,13 @@ use tokio::{process::Child, time::timeout};
 use super::{action::Action, operator, partition, rotation::Rotation, storage};
 use crate::{
     client::Request,
-    cluster::{Node, Role, network::Links},
+    cluster::{
+        Node, Role,
+        network::{Damage, Links},
+    },
     history::{Fault, Function, Host, Value},
     run::{Run, Stuck},
-    system::{poll, retry},
+    system::{PATIENCE, poll, retry},
     workloads::{Call, dump},
 };
 
@@ -62,7 +65,8 @@ impl<'a> Injection<'a> {
 
     /// Ends the fault, and returns whether it had taken effect.
     pub(super) async fn end(&mut self) -> Result<bool> {
-        let took_effect = poll(EVIDENCE_WITHIN, async || self.has_effect().await).await;
+        let evidence = async || self.has_effect().await && self.has_moved_leader().await;
+        let took_effect = poll(EVIDENCE_WITHIN, evidence).await;
         self.inspect_damaged_node().await.map_err(Stuck::wrap)?;
         self.record(Function::Heal, Some(took_effect));
         self.heal().await?;
@@ -87,10 +91,12 @@ impl<'a> Injection<'a> {
 
     pub(super) fn record(&self, f: Function, result: Option<bool>) {
         let (fault, nodes, text) = (Some(self.fault), self.targets.clone(), self.detail.clone());
-        self.run
-            .recorder
-            .borrow_mut()
-            .nemesis(f, Value { fault, nodes, text, result, ..Value::default() });
+        let mut value = Value { fault, nodes, text, result, ..Value::default() };
+        if let Action::Network(links) = &self.action {
+            let cut = links.iter().filter(|(_, it)| matches!(it, Damage::Drop | Damage::Reset));
+            value.cut = cut.map(|(link, _)| *link).collect();
+        }
+        self.run.recorder.borrow_mut().nemesis(f, value);
     }
 
     async fn inject(&mut self) -> Result<()> {
@@ -102,6 +108,13 @@ impl<'a> Injection<'a> {
                 cluster.network.set(links.clone()).await?;
             }
             Action::Kill => self.kill().await?,
+            Action::Bounce => {
+                self.kill().await?;
+                self.restart()?;
+                if self.run.plan.is_static(node.host) {
+                    poll(PATIENCE, async || cluster.is_ready(node.host).await).await;
+                }
+            }
             Action::Terminate | Action::Move => {
                 let stops = self.nodes().map(|node| node.stop(Signal::TERM));
                 try_join_all(stops).await.map_err(Stuck::wrap)?;
@@ -152,6 +165,7 @@ impl<'a> Injection<'a> {
             Action::Kill | Action::Terminate | Action::Move | Action::DiskLoss => {
                 probe().await.is_err()
             }
+            Action::Bounce => probe().await.is_ok(),
             Action::BackUp => !self.detail.is_empty(),
             Action::Pause => timeout(Duration::from_millis(500), probe()).await.is_err(),
             Action::Clock { offset_s } => {
@@ -176,6 +190,13 @@ impl<'a> Injection<'a> {
                 matches!(cluster.member_id(*via, node.host).await, Ok(None))
             }
         }
+    }
+
+    /// A fault that aims at the leader holds until the other writers have elected a new one.
+    async fn has_moved_leader(&self) -> bool {
+        let mut others = self.run.cluster.writers();
+        others.retain(|host| !self.targets.contains(host));
+        !self.fault.aims_at_leader() || self.run.cluster.leader_among(&others).await.is_some()
     }
 
     /// Tests a node that restarted from altered files, before healing wipes them.
@@ -230,6 +251,7 @@ impl<'a> Injection<'a> {
                 self.kill().await?;
                 node.disk.wipe().await?;
                 node.in_rotation.set(true);
+                node.is_watched.set(false);
                 self.restart()?;
             }
             Action::Move => {
@@ -239,7 +261,11 @@ impl<'a> Injection<'a> {
                 cluster.write_context().await?;
                 self.restart()?;
             }
-            Action::Add { .. } | Action::Rotate(_) | Action::BackUp | Action::Evict { .. } => {}
+            Action::Bounce
+            | Action::Add { .. }
+            | Action::Rotate(_)
+            | Action::BackUp
+            | Action::Evict { .. } => {}
         }
         Ok(())
     }
@@ -257,6 +283,7 @@ impl<'a> Injection<'a> {
     async fn remove(&self, via: Host) -> Result<()> {
         let (cluster, node) = (self.run.cluster, self.target());
         node.in_rotation.set(false);
+        node.is_watched.set(self.fault == Fault::RemoveLiveWriter);
         let attempt = async || {
             if let Some(id) = cluster.member_id(via, node.host).await? {
                 operator::remove(self.run, via, id).await?;

@@ -12,7 +12,7 @@ mod storage;
 
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 use fastrand::Rng;
 use futures_util::{
     FutureExt as _,
@@ -22,8 +22,11 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use self::injection::Injection;
 use crate::{
-    checkers::{FRESHNESS_GRACE_MS, OPS_PER_FAULT_MIN, SUCCESSES_PER_FAULT_MIN},
-    history::{Fault, Function, Host},
+    checkers::{
+        LAPSE_MS_MAX, OPS_PER_FAULT_MIN, SUCCESSES_PER_FAULT_MIN,
+        rule::{self, FRESHNESS_GRACE_MS, RECONNECT_MS},
+    },
+    history::{Fault, Function, History, Host, NEVER},
     run::{Freshness, Run, Stuck},
     scenarios::Scenario,
     system::{PATIENCE, poll, retry},
@@ -108,14 +111,20 @@ impl<'a> Nemesis<'a> {
         progress: &Progress,
     ) -> Result<(Vec<Injection<'a>>, bool)> {
         let (run, mut active) = (self.run, Vec::new());
+        let order = &self.aim(faults, order).await.map_err(Stuck::wrap)?;
         for fault in faults {
             let (action, targets) = action::choose(*fault, run.plan, order, &mut self.rng);
             active.push(Injection::start(run, *fault, action, targets).await?);
+            let injected = Instant::now();
             progress.enter(Phase::Holding);
             let leavers = if active.len() == 1 { &mut leavers[..] } else { &mut [] };
             self.hold(&active, leavers, grants).await;
-            if matches!(fault, Fault::IsolateReplica | Fault::EvictReplica) {
-                self.outlast_freshness(active[0].targets[0]).await?;
+            if fault.outlasts_limit() {
+                self.revoke_past(&active[0], *fault).await.map_err(Stuck::wrap)?;
+                self.outlast_limit(injected).await;
+            }
+            if run.plan.has_standing_checks {
+                join_all(run.plan.hosts().map(|host| self.await_answer(host))).await;
             }
         }
         progress.enter(Phase::Healing);
@@ -129,7 +138,25 @@ impl<'a> Nemesis<'a> {
         tokio::try_join!(run.cluster.await_ready(), run.converge()).map_err(Stuck::wrap)?;
         active.iter().for_each(|injection| injection.record(Function::Healed, None));
         progress.enter(Phase::Recovered);
+        if faults.iter().any(|fault| fault.destroys_data()) {
+            operator::confirm_stops(run).await.map_err(Stuck::wrap)?;
+        }
         Ok((active, took_effect))
+    }
+
+    /// Moves the node that the faults need to the front of the order.
+    async fn aim(&self, faults: &[Fault], order: &[Host]) -> Result<Vec<Host>> {
+        let (cluster, mut order) = (self.run.cluster, order.to_vec());
+        if faults[0].aims_at_leader() {
+            let find =
+                async || cluster.leader_among(&cluster.writers()).await.context("none leads");
+            let leader = retry("a Raft leader", find).await?;
+            order.sort_by_key(|host| *host != leader);
+        } else if faults.contains(&Fault::EvictReplica) {
+            // The leader does not evict a replica that may still serve.
+            order.sort_by_key(|host| self.run.plan.is_static(*host));
+        }
+        Ok(order)
     }
 
     async fn hold(
@@ -160,22 +187,62 @@ impl<'a> Nemesis<'a> {
         // The fault stays until these writes return. A writer that blocks until the network heals
         // therefore times out.
         let probe = async |host| Call::add(&run.unique("probe")).send(run, host).await;
-        join_all(live.into_iter().cycle().take(SUCCESSES_PER_FAULT_MIN).map(probe)).await;
+        let serves =
+            |host: &Host| self.ask(|faults, now| rule::can_keep_serving(faults, *host, now));
+        join_all(live.into_iter().filter(serves).cycle().take(SUCCESSES_PER_FAULT_MIN).map(probe))
+            .await;
         poll(PATIENCE, async || invoked() >= enough).await;
     }
 
-    /// Keeps a replica cut off past its limit. With leases, a revocation must complete meanwhile.
-    async fn outlast_freshness(&self, replica: Host) -> Result<()> {
-        let freshness = self.run.plan.freshness;
-        let limit = Duration::from_millis(freshness.limit_ms().unwrap_or(0) + FRESHNESS_GRACE_MS);
-        let expired = Instant::now() + limit;
-        if let Freshness::LeaseMs(_) | Freshness::ProfileLeaseMs(_) = freshness {
-            let revoke = async || self.workloads.revocation_round().await;
-            retry("a revocation past a cut-off replica", revoke).await.map_err(Stuck::wrap)?;
+    /// Revokes access through `/~all/` while nodes are cut off. That must succeed if a wait can
+    /// fence or name each of them. Otherwise one attempt gives the wait a chance to be wrong.
+    async fn revoke_past(&self, cut: &Injection<'_>, latest: Fault) -> Result<()> {
+        let plan = self.run.plan;
+        let has_leases =
+            matches!(plan.freshness, Freshness::LeaseMs(_) | Freshness::ProfileLeaseMs(_));
+        if !has_leases || !cut.fault.isolates_targets() {
+            return Ok(());
         }
-        sleep_until(expired).await;
-        let _ = self.workloads.recheck(replica).await;
+        let is_removed = latest == Fault::RemoveLiveWriter;
+        let revoke = async || self.workloads.revocation_round().await;
+        if cut.targets.iter().all(|host| plan.limit_ms(*host).is_some())
+            || is_removed && cut.targets.len() == 1
+        {
+            retry("a revocation past a cut-off node", revoke).await?;
+        } else if is_removed || latest == Fault::IsolateReplica {
+            let _ = revoke().await;
+        }
         Ok(())
+    }
+
+    /// Holds the faults until the rule leaves no doubt about any node, and then asks each.
+    async fn outlast_limit(&self, injected: Instant) {
+        let run = self.run;
+        let Some(limit_ms) = run.plan.freshness.limit_ms() else { return };
+        sleep_until(injected + Duration::from_millis(limit_ms + FRESHNESS_GRACE_MS)).await;
+        let since_recovery = self.ask(|faults, now| {
+            let last = faults.windows.iter().rfind(|window| window.healed != NEVER);
+            last.map_or(Duration::MAX, |window| Duration::from_nanos(now - window.healed))
+        });
+        sleep(Duration::from_millis(RECONNECT_MS + limit_ms / 2).saturating_sub(since_recovery))
+            .await;
+        let runs = |host: &Host| !self.ask(|faults, now| rule::is_down(faults, *host, now, now));
+        join_all(run.plan.hosts().filter(runs).map(|host| self.workloads.recheck(host))).await;
+    }
+
+    /// Holds the faults until a node that must serve has answered, or no overload can excuse it.
+    async fn await_answer(&self, host: Host) {
+        let is_settled = async || {
+            self.ask(|faults, now| rule::may_refuse(faults, host, now, now)).is_some()
+                || self.workloads.check_standing(host).await.is_ok()
+        };
+        poll(Duration::from_millis(LAPSE_MS_MAX + 2000), is_settled).await;
+    }
+
+    /// Answers a question about the faults so far, at the present time.
+    fn ask<T>(&self, question: impl FnOnce(&History, u64) -> T) -> T {
+        let recorder = self.run.recorder.borrow();
+        question(&recorder.faults, recorder.now())
     }
 }
 

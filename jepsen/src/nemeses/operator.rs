@@ -3,6 +3,7 @@
 use anyhow::{Result, ensure};
 
 use crate::{
+    client::Request,
     cluster::{Node, Role},
     history::Host,
     run::Run,
@@ -33,6 +34,22 @@ pub(super) async fn remove(run: &Run<'_>, via: Host, id: u64) -> Result<()> {
         }
         outcome => outcome.map(drop),
     }
+}
+
+/// Confirms the stop of each removed node that waits still name, if its data is gone.
+pub(super) async fn confirm_stops(run: &Run<'_>) -> Result<()> {
+    let cluster = run.cluster;
+    let confirm = async || {
+        let mut read = Request::iam("ListAccountAliases", &[]);
+        "/~propagated/".clone_into(&mut read.path);
+        for id in run.send(1, &read).await?.node_ids("may_still_serve") {
+            if cluster.hosts_of(&[id]).is_empty() {
+                cluster.operate(1, &["node", "remove", &id.to_string(), "--stopped"]).await?;
+            }
+        }
+        Ok(())
+    };
+    retry("the confirmation of a stop", confirm).await
 }
 
 /// Waits until an empty writer has joined, and removes its predecessor if its log asks for that.

@@ -9,6 +9,8 @@ use crate::{
 pub(super) enum Shape {
     /// The first host has no links.
     One,
+    /// The first two hosts reach only each other.
+    Pair,
     /// Hosts at even positions cannot reach those at odd positions.
     Halves,
     /// Like `Halves`, but the last host reaches both sides.
@@ -27,6 +29,7 @@ impl Shape {
         let pairs = (0..=last).flat_map(|from| (0..=last).map(move |to| (from, to)));
         let affected = pairs.filter(|(from, to)| from != to).filter(|&(from, to)| match self {
             Self::One => from == 0 || to == 0,
+            Self::Pair => (from < 2) != (to < 2),
             Self::Halves => from % 2 != to % 2,
             Self::Bridge => from % 2 != to % 2 && from != last && to != last,
             Self::Ring => from.abs_diff(to) != 1 && from.abs_diff(to) != last,
@@ -57,6 +60,7 @@ mod tests {
     fn each_shape_cuts_its_links() {
         let cut = |shape: Shape| describe(&shape.links(&[1, 2, 3, 4, 5], Damage::Drop));
         assert_eq!(cut(Shape::One), "1-2 1-3 1-4 1-5");
+        assert_eq!(cut(Shape::Pair), "1-3 1-4 1-5 2-3 2-4 2-5");
         assert_eq!(cut(Shape::Halves), "1-2 1-4 2-3 2-5 3-4 4-5");
         assert_eq!(cut(Shape::Bridge), "1-2 1-4 2-3 3-4");
         assert_eq!(cut(Shape::Ring), "1-3 1-4 2-4 2-5 3-5");

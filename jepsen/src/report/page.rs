@@ -56,6 +56,7 @@ impl Page<'_> {
             (statistics.acknowledged_writes, "acknowledged writes"),
             (statistics.waits, "waits"),
             (statistics.checks, "checks"),
+            (statistics.refused_checks, "refused checks"),
             (statistics.faults.values().sum(), "faults"),
         ] {
             writeln!(f, "<li><strong>{count}</strong>{label}")?;
@@ -144,6 +145,9 @@ pub(super) fn describe(op: &Op) -> String {
     words.push(format!("→ {}", name(op.status)));
     words.extend(value.result.map(|result| result.to_string()));
     words.extend((!value.keys.is_empty()).then(|| format!("{} users", value.keys.len())));
+    words.extend(value.staleness_ms.map(|age_ms| format!("(staleness {age_ms} ms)")));
+    words.extend(value.fenced.iter().map(|host| format!("(n{host} is fenced)")));
+    words.extend(value.may_still_serve.iter().map(|host| format!("(n{host} may still serve)")));
     words.extend(op.error.clone());
     words.retain(|word| !word.is_empty());
     words.join(" ")

@@ -15,6 +15,10 @@ pub(super) struct Statistics {
     pub(super) waits: usize,
     /// Answered authorization checks.
     pub(super) checks: usize,
+    /// Checks that got an error or no reply.
+    pub(super) refused_checks: usize,
+    /// The greatest age that a node reported with a check.
+    staleness_ms_max: Option<u64>,
     /// The faults that took effect.
     pub(super) faults: BTreeMap<Fault, usize>,
     pub(super) outcomes: BTreeMap<Function, Outcomes>,
@@ -76,6 +80,8 @@ impl Statistics {
             acknowledged_writes: count(|op| op.f.is_write()),
             waits: count(|op| op.is_wait() && op.value.result != Some(false)),
             checks: count(|op| matches!(op.f, Function::Check | Function::FinalCheck)),
+            refused_checks: outcomes.get(&Function::Check).map_or(0, |it| it.fail + it.info),
+            staleness_ms_max: history.ops.iter().filter_map(|op| op.value.staleness_ms).max(),
             faults,
             outcomes,
             ok_per_s_during_faults: (successes * 1_000_000_000).checked_div(faulty_ns),

@@ -1,4 +1,4 @@
-//! Draws faults, availability, throughput, latency and propagation delay on one time axis, as SVG.
+//! Draws the faults and the cluster's responses to them on one time axis, as SVG.
 
 use std::{
     collections::BTreeSet,
@@ -7,8 +7,8 @@ use std::{
 
 use super::escape;
 use crate::{
-    checkers::Verdicts,
-    history::{Function, History, Op, name},
+    checkers::{Excuse, Verdicts, judge_checks},
+    history::{Function, History, Host, MS, Op, name},
 };
 
 const LEFT: f64 = 120.0;
@@ -19,12 +19,15 @@ const BUCKETS_MAX: u64 = 240;
 const OPS_PER_BUCKET: u64 = 100;
 /// The labels of the logarithmic axis, from the bottom.
 const DECADES: [&str; 7] = ["0.1 ms", "1 ms", "10 ms", "100 ms", "1 s", "10 s", "100 s"];
+/// The CSS classes of the nodes' lines.
+const COLORS: [&str; 7] = ["network", "membership", "keys", "first", "second", "process", "disk"];
 
 /// A line's label and CSS class, and its height from 0 to 1 for a bucket of operations.
 type Series<'a> = (&'a str, &'a str, &'a dyn Fn(&[Op]) -> Option<f64>);
 
 pub(super) fn draw(history: &History, verdicts: &Verdicts<'_>) -> Result<String, fmt::Error> {
-    let count = (history.ops.len() as u64 / OPS_PER_BUCKET).clamp(20, BUCKETS_MAX);
+    let seconds = history.end / (1000 * MS);
+    let count = (history.ops.len() as u64 / OPS_PER_BUCKET).max(seconds).clamp(20, BUCKETS_MAX);
     let bucket_ns = history.end.div_ceil(count).max(1);
     let starts = (0..history.end.div_ceil(bucket_ns).max(1)).map(|bucket| bucket * bucket_ns);
     let buckets =
@@ -33,6 +36,10 @@ pub(super) fn draw(history: &History, verdicts: &Verdicts<'_>) -> Result<String,
     chart.anomalies(verdicts)?;
     chart.faults()?;
     chart.availability()?;
+    if history.plan.has_standing_checks {
+        chart.refusals()?;
+        chart.staleness()?;
+    }
     chart.throughput()?;
     let write = |op: &Op| op.is_local() && op.f == Function::Add;
     let check = |op: &Op| op.f == Function::Check;
@@ -134,10 +141,8 @@ impl Chart<'_> {
             ("no calls", "band"),
         ];
         self.heading("Availability (calls that need one node)", &legend)?;
-        let plan = &self.history.plan;
-        for host in plan.hosts() {
-            let role = if host <= plan.writers { "writer" } else { "replica" };
-            self.label(&format!("{role} n{host}"), self.y + ROW / 2.0)?;
+        for host in self.history.plan.hosts() {
+            self.label_host(host)?;
             for (bucket, ops) in (0_u64..).zip(self.buckets.clone()) {
                 let calls = ops.iter().filter(|op| op.node == host && op.is_local());
                 let (all, ok) = (calls.clone().count(), calls.filter(|op| op.is_ok()).count());
@@ -158,6 +163,61 @@ impl Chart<'_> {
             self.y += ROW;
         }
         Ok(())
+    }
+
+    fn refusals(&mut self) -> fmt::Result {
+        let legend @ [answered, stopped, by_rule, overloaded, wrong] = [
+            ("answered", "up"),
+            ("node stopped", "down"),
+            ("refused by the rule", "network"),
+            ("refused under overload", "unknown"),
+            ("refused wrongly", "invalid"),
+        ];
+        self.heading("Refused checks", &legend)?;
+        let outcome = |(check, excuse): &(&Op, Option<Excuse>)| match excuse {
+            None if check.is_ok() => answered,
+            None => wrong,
+            Some(Excuse::TooFewWriters | Excuse::ClockJump) => by_rule,
+            Some(Excuse::OverloadedMachine | Excuse::StalledHarness) => overloaded,
+            Some(_) => stopped,
+        };
+        let checks = judge_checks(self.history);
+        for host in self.history.plan.hosts() {
+            self.label_host(host)?;
+            self.bar((0, self.history.end), ROW - 2.0, "band", "")?;
+            let own: Vec<_> = checks.iter().filter(|(check, _)| check.node == host).collect();
+            let mut series: Vec<_> = own.chunk_by(|a, b| outcome(a) == outcome(b)).collect();
+            // In a long run, a short refusal must not vanish under its neighbours.
+            series.sort_by_key(|equal| legend.iter().position(|it| *it == outcome(equal[0])));
+            for equal in series {
+                let ((label, class), count) = (outcome(equal[0]), equal.len());
+                let span = (equal[0].0.start, equal[count - 1].0.end);
+                self.bar(span, ROW - 2.0, class, &format!("{count} checks: {label}"))?;
+            }
+            self.y += ROW;
+        }
+        Ok(())
+    }
+
+    fn staleness(&mut self) -> fmt::Result {
+        let (plan, labels) = (&self.history.plan, &DECADES[2..]);
+        let height = |age_ms: u64| (age_ms as f64 / 10.0).log10() / (labels.len() - 1) as f64;
+        let line = |host: Host| {
+            move |ops: &[Op]| {
+                let own = ops.iter().filter(|op| op.node == host);
+                own.filter_map(|op| op.value.staleness_ms).max().map(height)
+            }
+        };
+        let lines: Vec<_> = plan.hosts().map(|host| (format!("n{host}"), line(host))).collect();
+        let limit = |_: &[Op]| plan.freshness.limit_ms().map(height);
+        let mut series: Vec<Series<'_>> = Vec::new();
+        for ((label, line), class) in lines.iter().zip(COLORS.iter().cycle()) {
+            series.push((label, class, line));
+        }
+        if plan.freshness.limit_ms().is_some() {
+            series.push(("lease or limit", "invalid limit", &limit));
+        }
+        self.plot("Staleness in answered checks", labels, &series)
     }
 
     fn throughput(&mut self) -> fmt::Result {
@@ -227,6 +287,13 @@ impl Chart<'_> {
         }
         self.y = y + 9.0;
         write!(self.svg, "</text>")
+    }
+
+    fn label_host(&mut self, host: Host) -> fmt::Result {
+        let plan = &self.history.plan;
+        let kind = if plan.is_static(host) { "static " } else { "" };
+        let role = if plan.is_writer(host) { "writer" } else { "replica" };
+        self.label(&format!("{kind}{role} n{host}"), self.y + ROW / 2.0)
     }
 
     fn label(&mut self, text: &str, y: f64) -> fmt::Result {

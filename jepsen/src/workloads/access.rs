@@ -128,8 +128,12 @@ impl Workloads<'_> {
                 self.run.send(1, &request).await?;
             }
         }
-        if let Freshness::ProfileLeaseMs(_) = self.run.plan.freshness {
-            self.api_key = Some(self.create_api_key().await?);
+        if self.run.plan.has_standing_checks {
+            let api_key = self.create_api_key().await?;
+            self.prepare_standing(&api_key).await?;
+            if let Freshness::ProfileLeaseMs(_) = self.run.plan.freshness {
+                self.api_key = Some(api_key);
+            }
         }
         self.run.converge().await?;
         let probe = self.run.cluster.send(1, &http_check("absent")).await?;

@@ -4,6 +4,7 @@ use serde_json::json;
 
 use crate::{
     client::{Failure, REFUSALS, Reply, Request, sigv4::AccessKey},
+    cluster::Node,
     history::{Function, Host, Status, Value},
     run::Run,
 };
@@ -83,11 +84,15 @@ impl Call {
         run: &Run<'_>,
         host: Host,
     ) -> Result<(Done, Reply), Failure> {
-        if !run.cluster.node(host).in_rotation.get() {
+        if !self.goes_to(run.cluster.node(host)) {
             return Err(Failure { status: Status::Fail, reason: "out of rotation".to_owned() });
         }
         let perform = async |value: &mut Value| {
             let reply = run.cluster.send(host, &self.request).await?;
+            if !value.prefix.is_empty() {
+                [value.fenced, value.may_still_serve] = ["fenced", "may_still_serve"]
+                    .map(|name| run.cluster.hosts_of(&reply.node_ids(name)));
+            }
             self.interpret(&reply, value).map(|()| reply)
         };
         let (value, reply) =
@@ -98,8 +103,15 @@ impl Call {
 
     /// Sends the call to all nodes at once, and fails unless each answers.
     pub(super) async fn send_to_all(&self, run: &Run<'_>) -> Result<Vec<Done>, Failure> {
-        let calls = run.cluster.hosts().into_iter().map(|host| self.send(run, host));
+        let nodes = run.cluster.nodes.iter().filter(|node| self.goes_to(node));
+        let calls = nodes.map(|node| self.send(run, node.host));
         futures_util::future::join_all(calls).await.into_iter().collect()
+    }
+
+    fn goes_to(&self, node: &Node) -> bool {
+        let is_plain = self.value.prefix.is_empty() && self.value.after.is_empty();
+        let reads = is_plain && matches!(self.f, Function::Check | Function::Read);
+        node.in_rotation.get() || node.is_watched.get() && reads
     }
 
     fn interpret(&self, reply: &Reply, value: &mut Value) -> Result<(), Failure> {
@@ -108,6 +120,7 @@ impl Call {
             value.result = Some(reply.true_unless("NoSuchEntity")?);
         } else if matches!(self.f, Check | FinalCheck | Use) {
             value.result = Some(super::access::is_allowed(&self.request, reply)?);
+            value.staleness_ms = reply.field("staleness_ms").as_u64();
         } else if self.f == Inspect && value.by.is_empty() {
             let exists = reply.true_unless("NoSuchEntity")?;
             value.result = Some(exists && reply.body.contains(&value.text));

@@ -99,8 +99,11 @@ impl Workloads<'_> {
         limit: u32,
         wait_ms: u32,
     ) -> Result<bool, Failure> {
-        let (host, mut position) = (self.any_host(), consumer.position.lock().await);
-        let is_lost = self.run.cluster.hosts().iter().all(|it| position.expired_at.contains(it));
+        let (mut position, mut untried) =
+            (consumer.position.lock().await, self.run.cluster.hosts());
+        untried.retain(|host| !position.expired_at.contains(host));
+        let is_lost = untried.is_empty();
+        let host = fastrand::choice(untried).unwrap_or_else(|| self.any_host());
         let perform = async |value: &mut Value| {
             let (limit, wait_ms) = (limit.to_string(), wait_ms.to_string());
             let mut parameters = vec![("limit", limit.as_str()), ("wait_ms", &wait_ms)];

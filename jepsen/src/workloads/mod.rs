@@ -8,6 +8,7 @@ mod grants;
 mod offboarding;
 mod register;
 mod removals;
+mod standing;
 mod step;
 mod users;
 mod work;
@@ -69,6 +70,7 @@ pub(crate) struct Workloads<'a> {
     has_check_api: bool,
     /// Authenticates checks under the production profile.
     api_key: Option<String>,
+    standing: Option<Call>,
     last_added: RefCell<String>,
     last_awaited: RefCell<String>,
     last_revoked: RefCell<Option<Call>>,
@@ -90,6 +92,7 @@ impl<'a> Workloads<'a> {
             stopped: watch::Sender::new(false),
             has_check_api: false,
             api_key: None,
+            standing: None,
             last_added: "absent".to_owned().into(),
             last_awaited: "absent".to_owned().into(),
             last_revoked: RefCell::default(),
@@ -121,7 +124,7 @@ impl<'a> Workloads<'a> {
             let next = Cell::new(Instant::now());
             join_all((0..clients).map(|client| self.client(workload, client, period, &next))).await
         }));
-        tokio::join!(rounds, self.consume());
+        tokio::join!(rounds, self.consume(), self.keep_checking());
     }
 
     pub(crate) fn stop(&self) {

@@ -93,12 +93,13 @@ impl Subject {
         Call::new(f, &self.name, Request::iam(&action, &parameters)).text(&name(self.method))
     }
 
-    fn check(&self, f: Function, key: &AccessKey) -> Call {
-        let request = match (self.method, self.method.noun()) {
+    fn check(&self, f: Function, key: &AccessKey, api_key: Option<&String>) -> Call {
+        let mut request = match (self.method, self.method.noun()) {
             (Method::AccessKey, _) => Request::iam("GetUser", &[]).signed_with(key),
             (_, "Role") => check_principal(&format!("role/{}", self.name)),
             _ => check_principal(&format!("user/{}", self.name)),
         };
+        request.api_key = api_key.filter(|_| request.key.is_none()).cloned();
         Call::new(f, &self.name, request)
     }
 }
@@ -132,8 +133,9 @@ impl Workloads<'_> {
         let run = self.run;
         let grant = subject.call(Function::Grant, &AccessKey::default());
         let key = grant.exchange(run, subject.granter).await?.1.access_key();
-        let check = subject.check(Function::Check, &key);
-        self.final_calls.borrow_mut().push(subject.check(Function::FinalCheck, &key));
+        let [check, last] = [Function::Check, Function::FinalCheck]
+            .map(|f| subject.check(f, &key, self.api_key.as_ref()));
+        self.final_calls.borrow_mut().push(last);
         // This check shows that the grant works, and fills the cache that must forget it.
         let _ = check.send(run, subject.granter).await;
         for prefix in subject.prefixes {

@@ -1,4 +1,4 @@
-"""Five short `jepsen` scenarios against the real binary, and the clean-up after Ctrl-C."""
+"""Six short `jepsen` scenarios against the real binary, and the clean-up after Ctrl-C."""
 
 import contextlib
 import json
@@ -55,6 +55,17 @@ def test_power_loss(disks, tmp_path):
 
 def test_leases_without_namespaces(tmp_path):
     assert_valid(tmp_path, "leases", "--loopback")
+
+
+def test_replicas_outlive_the_writers(tmp_path):
+    assert_valid(tmp_path, "majority", "--loopback", "--trade-off=static")
+    events = map(json.loads, (tmp_path / "history.jsonl").read_text().splitlines())
+    past_lease = {it["node"] for it in events if it["value"].get("staleness_ms", 0) > 5000}
+    # The leased replica answered beside the last writer, and so did the static one.
+    assert past_lease >= {4, 5}
+    report = (tmp_path / "report.html").read_text()
+    assert "checks: refused by the rule" in report
+    assert "Staleness in answered checks" in report
 
 
 def test_ctrl_c_leaves_no_process_mount_or_loop_device(disks, tmp_path):
