@@ -19,6 +19,8 @@ SLOWEST_FILES = [
     "test_terraform_strict.py",
     "test_partition.py",
     "test_jepsen.py",
+    "test_outage_table.py",
+    "test_removed_writers.py",
     "test_console_routes.py",
     "test_runbooks.py",
     "test_documents_example.py",

@@ -1,8 +1,8 @@
 //! Connections to the cluster's nodes, with signed calls.
 //!
 //! **Invariants.** A node is verified by the context's CA before anything is sent. A node that
-//! cannot be reached is passed over for the next; a command's own call is repeated only if the
-//! node refused it for its rate limit.
+//! cannot be reached, or does not serve, is passed over for the next. A command's own call is
+//! repeated only if the node refused it for its rate limit.
 //!
 //! **Must not know:** what is called.
 
@@ -14,6 +14,9 @@ use rpc::{
     v1::cluster_client::ClusterClient,
 };
 use tonic::{Request, Status, transport::Channel};
+use tonic_health::pb::{
+    HealthCheckRequest, health_check_response::ServingStatus, health_client::HealthClient,
+};
 use wire::v1::{GetStatusReply, GetStatusRequest, NodeState, Role, RosterEntry};
 
 use crate::{
@@ -26,6 +29,9 @@ use crate::{
 
 /// How long a call may take that does not wait for anything.
 pub const CALL_WITHIN: Duration = Duration::from_secs(15);
+
+/// The time in which a node must say that it serves, while there are others to try.
+const HEALTH_WITHIN: Duration = Duration::from_secs(2);
 
 /// Connections to try at one endpoint. A load balancer may pick another node for each.
 const ENDPOINT_DIALS: usize = 4;
@@ -72,6 +78,11 @@ impl Session {
         }
     }
 
+    /// Returns the nodes that the context lists.
+    pub fn known_nodes(&self) -> &[ContextNode] {
+        &self.context.nodes
+    }
+
     /// Whether the context's nodes are only a record of an earlier roster.
     pub fn follows_roster(&self) -> bool {
         !self.context.endpoints.is_empty()
@@ -87,21 +98,27 @@ impl Session {
         Self { avoided: Some(node), ..self }
     }
 
-    /// Connects to the first suitable node that can be reached.
+    /// Connects to the first suitable node that serves. If none does, it returns the first
+    /// connection, so that the command shows that node's refusal.
     pub async fn connect_any(&self, common: &Common, prefer: Prefer) -> Result<Connection, Error> {
         let addresses = self.addresses(common, prefer);
         let must_identify = self.follows_roster() || self.avoided.is_some();
         if must_identify && prefer == Prefer::Writers && common.endpoint.is_none() {
             return self.find_writer(addresses).await;
         }
-        let mut failures = Vec::new();
-        for address in addresses {
-            match self.connect(&address).await {
-                Ok(connection) => return Ok(connection),
+        let (mut fallback, mut failures) = (None, Vec::new());
+        for address in &addresses {
+            match self.connect(address).await {
+                Ok(connection) => {
+                    if addresses.len() == 1 || serves(connection.clone()).await {
+                        return Ok(connection);
+                    }
+                    fallback.get_or_insert(connection);
+                }
                 Err(error) => failures.push(error),
             }
         }
-        Err(none_answered(&failures))
+        fallback.ok_or_else(|| none_answered(&failures))
     }
 
     /// Asks each address for its node's id and role, which change when a node is replaced. If no
@@ -168,6 +185,17 @@ impl Session {
         let region = self.region.clone();
         let signer = Signer { access_key_id, secret_access_key, session_token, region, authority };
         Ok(Signed::new(channel, signer))
+    }
+}
+
+/// Asks a node's health service. The call is signed, so it also fails at a read replica that has
+/// no writer to verify the signature. Another refusal is left for the command's own call to show.
+async fn serves(connection: Connection) -> bool {
+    let mut health = HealthClient::new(connection);
+    match tokio::time::timeout(HEALTH_WITHIN, health.check(HealthCheckRequest::default())).await {
+        Ok(Ok(reply)) => reply.get_ref().status() == ServingStatus::Serving,
+        Ok(Err(refusal)) => !is_unavailable(&refusal),
+        Err(_) => false,
     }
 }
 

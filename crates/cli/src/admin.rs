@@ -141,6 +141,9 @@ pub(crate) async fn node(
             let caller = caller(&admin, environment, Some(node)).await?;
             removal::run(message, resubmit, caller, format, output).await
         }
+        arguments::Node::ServeStale(arguments) => {
+            crate::emergency::run(arguments, environment, output).await
+        }
         arguments::Node::Ca { data_dir, output: format } => {
             let ca_pem = node::read(&data_dir, "ca.pem")?;
             output.show(format, &ca_pem, || json!({ "ca_pem": ca_pem }))?;

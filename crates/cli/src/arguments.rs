@@ -438,7 +438,7 @@ pub enum Node {
         /// Lose the node's writes that only read replicas have.
         #[arg(long)]
         discard: bool,
-        /// Confirm that this read replica does not run, so that waits stop naming it.
+        /// Confirm that this node does not run, so that waits stop naming it.
         #[arg(long)]
         stopped: bool,
         /// The output format.
@@ -448,6 +448,9 @@ pub enum Node {
         #[command(flatten)]
         admin: Admin,
     },
+    /// In an emergency, make one node serve its last state for a stated time. This voids the
+    /// deadline for revocations there. Run it on that node's machine; it needs no other node.
+    ServeStale(crate::emergency::ServeStale),
 }
 
 fn parse_scope(text: &str) -> Result<String, String> {

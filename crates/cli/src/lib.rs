@@ -20,6 +20,7 @@ mod conflicts;
 pub mod context;
 mod doctor;
 mod duration;
+mod emergency;
 mod export;
 mod grant;
 mod http_client;

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
+use cli_common::{Deadline, StaticFor};
 use model::AccountId;
 use rpc::v1::{cluster_client::ClusterClient, membership_client::MembershipClient};
 use serde_json::{Value, json};
@@ -54,9 +55,16 @@ pub enum Name {
 
 #[derive(Clone, Debug, Default, PartialEq, Args)]
 pub struct Terms {
-    /// The time after which a cut-off replica stops serving. It is 5s at first.
+    /// The time after which a cut-off node stops serving. It is 5s at first.
     #[arg(long, value_parser = duration::parse)]
     lease: Option<Duration>,
+    /// The nodes that the lease stops when they are cut off. It is `replicas` at first.
+    #[arg(long)]
+    deadline: Option<Deadline>,
+    /// How long replicas with `checks.static` serve their last state: a duration such as 12h,
+    /// `unlimited`, or `off`, as at first.
+    #[arg(long, value_name = "LIMIT")]
+    static_for: Option<StaticFor>,
     /// The services, such as `s3`, for which replicas get signing keys. No value means none.
     #[arg(long, value_delimiter = ',', num_args = 0..=1)]
     services: Option<Vec<String>>,
@@ -77,7 +85,8 @@ pub(crate) async fn run(
     let caller = admin::caller(admin, environment, None).await?;
     let mut cluster = ClusterClient::new(caller.clone());
     let status = cluster.get_status(request(v1::GetStatusRequest {})).await;
-    let current = status.map_err(Error::Refused)?.into_inner().profile;
+    let v1::GetStatusReply { profile: current, nodes, .. } =
+        status.map_err(Error::Refused)?.into_inner();
     match command {
         Command::Show { output: format, .. } => {
             let (text, json) = describe(current.as_ref());
@@ -90,10 +99,22 @@ pub(crate) async fn run(
             set(caller, None, format, output).await
         }
         Command::Set { name: Name::Production, terms, output: format, .. } => {
-            set(caller, Some(terms.over(current.unwrap_or_else(default_profile))), format, output)
-                .await
+            let profile = terms.over(current.unwrap_or_else(default_profile));
+            // A writer of an earlier release would ignore these terms, and report success.
+            if (profile.deadline_for_all || profile.static_ms > 0) && has_older_member(&nodes) {
+                let why = "upgrade every node before you set --deadline all or --static-for";
+                return Err(Error::Refused(tonic::Status::failed_precondition(why)));
+            }
+            set(caller, Some(profile), format, output).await
         }
     }
+}
+
+fn has_older_member(nodes: &[v1::NodeStatus]) -> bool {
+    /// The feature level that has a deadline for all nodes, and static replicas.
+    const LEVEL: u32 = 4;
+    let mut entries = nodes.iter().filter_map(|node| node.entry.as_ref());
+    entries.any(|it| it.state() != v1::NodeState::Removed && it.feature_level < LEVEL)
 }
 
 async fn set(
@@ -124,28 +145,40 @@ impl Terms {
             regions: self.regions.unwrap_or(current.regions),
             accounts: accounts.unwrap_or(current.accounts),
             epoch: 0,
+            deadline_for_all: self
+                .deadline
+                .map_or(current.deadline_for_all, |it| it == Deadline::All),
+            static_ms: self.static_for.map_or(current.static_ms, StaticFor::ms),
         }
     }
 }
 
 /// Returns the profile as text and as JSON.
 fn describe(profile: Option<&Profile>) -> (String, Value) {
-    let Some(Profile { lease_ms, services, regions, accounts, epoch: _ }) = profile else {
+    let Some(Profile {
+        lease_ms, services, regions, accounts, deadline_for_all, static_ms, ..
+    }) = profile
+    else {
         return ("profile: compatible\n".to_owned(), json!({ "name": "compatible" }));
     };
     let accounts: Vec<String> = accounts.iter().map(|id| format!("{id:012}")).collect();
     let list = |items: &[String], none: &str| {
         if items.is_empty() { none.to_owned() } else { items.join(",") }
     };
-    let text = format!(
+    let mut text = format!(
         "profile: production\nlease: {lease_ms} ms\nservices: {}\nregions: {}\naccounts: {}\n",
         list(services, "none"),
         regions.join(","),
         list(&accounts, "all"),
     );
+    let static_for = StaticFor::from_ms(*static_ms);
+    text.extend(deadline_for_all.then_some("deadline: all\n"));
+    text.extend((*static_ms > 0).then(|| format!("static for: {static_for}\n")));
     let json = json!({
         "name": "production",
         "lease_ms": lease_ms,
+        "deadline": if *deadline_for_all { Deadline::All } else { Deadline::Replicas },
+        "static_for": static_for,
         "services": services,
         "regions": regions,
         "accounts": accounts,

@@ -28,7 +28,7 @@ use crate::{
     session::{CALL_WITHIN, Connection, Prefer, Session},
 };
 
-/// The start of each line about a removed replica that no lease stops.
+/// The start of each line about a removed node that no lease stops.
 pub(crate) const SERVING: &str = "may still serve";
 
 /// The answers of one run, for `-o json`.
@@ -262,7 +262,7 @@ fn node_text(node: &NodeWait) -> String {
     format!("node {}: {}", node.node, node.why)
 }
 
-/// Returns a line for each replica that may lack the writes after a successful wait.
+/// Returns a line for each node that may lack the writes after a successful wait.
 fn uncovered_lines(outcome: &WaitOutcome) -> impl Iterator<Item = (u32, String)> {
     let kinds = [("fenced", &outcome.fenced), (SERVING, &outcome.may_still_serve)];
     kinds.into_iter().flat_map(|(kind, nodes)| {
@@ -275,7 +275,7 @@ fn render(outcome: &WaitOutcome) -> (String, Exit) {
     (text + &remarks(outcome), exit)
 }
 
-/// Returns the lines about fenced and removed replicas, and about writes that are not in effect.
+/// Returns the lines about fenced and removed nodes, and about writes that are not in effect.
 pub(crate) fn remarks(outcome: &WaitOutcome) -> String {
     let mut text: String = uncovered_lines(outcome).map(|(_, line)| line).collect();
     for fate in outcome.survival.iter().flat_map(|survival| &survival.fates) {

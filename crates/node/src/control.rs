@@ -46,6 +46,7 @@ pub use join::{
     JOIN_TOKEN_ID_BYTES, JOIN_TOKEN_REVOCATION_LEVEL, JOIN_TOKENS_MAX, JoinToken, TokenHash,
 };
 pub use keys::{KEY_ROTATION_LEVEL, OLD_SESSION_KEYS_MAX, Rotation, SESSION_KEY_KEPT_MS, key_ids};
+pub use lease::OUTAGE_LEVEL;
 pub use name::{NAMES_MAX, claim_message};
 pub use profile::PROFILE_LEVEL;
 pub use proposal::{ProposalRefusal, may_propose};
@@ -76,8 +77,12 @@ pub struct ControlState {
     feature_level: u32,
     leases: Arc<BTreeMap<NodeId, v1::Lease>>,
     profile: Option<v1::Profile>,
-    /// The removed read replicas that are not known to have stopped.
+    /// The removed nodes that are not known to have stopped.
     departing: BTreeSet<NodeId>,
+    /// The removed writers that are known to have stopped.
+    stopped_writers: BTreeSet<NodeId>,
+    /// The epoch of the last change of the active writers.
+    writers_epoch: u64,
 }
 
 /// An account.

@@ -1,19 +1,23 @@
-//! The staleness bound and the serving lease, as the node that holds them enforces them.
+//! The freshness rule: whether a node's state is recent enough to answer from.
 //!
-//! **Invariants.** A replica enforces the shortest of the leases in its settings, the profile and
-//! its own terms. It shortens a lease before waits may rely on that. It lengthens one only when it
-//! has every write for which a wait could have reported it as fenced.
+//! `docs/design/leases.md` explains the rule. Every listener asks [`Node::check_freshness`].
+//!
+//! **Invariants.** A node enforces at least the terms that Raft has recorded for it, except in an
+//! emergency. A writer renews a replica's lease only while it has its own.
 //!
 //! **Must not know:** how freshness is proven, how a refusal reaches the client.
 
-use crdt::NodeId;
+mod others;
+mod terms;
+
 use model::Timestamp;
+use replication::{Echoes, Witnesses};
 use thiserror::Error;
-use wire::v1;
 
 use crate::{
-    Node, Role,
-    control::lease::{LEASE_LEVEL, limit_ms},
+    Effect, Node, Role,
+    control::{OUTAGE_LEVEL, lease::limit_ms},
+    roster,
 };
 
 /// The age of a missing proof: above every limit, and below the value for no limit.
@@ -28,6 +32,18 @@ pub struct FreshnessLimits {
     pub lease_ms: u64,
 }
 
+/// The inputs of the rule that only this node knows.
+#[derive(Debug, Default)]
+pub(crate) struct Local {
+    limits: FreshnessLimits,
+    /// Whether the replica's settings ask for static stability.
+    wants_static: bool,
+    /// The last time at which an earlier process of this node was level with a writer.
+    last_level: Option<Timestamp>,
+    is_catching_up: bool,
+    emergency_until: Timestamp,
+}
+
 /// The reason that a node is too stale to answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum Stale {
@@ -37,133 +53,205 @@ pub enum Stale {
              (checks.max_staleness_ms)"
     )]
     Bound(u64),
-    /// The node has not renewed its lease of this duration.
+    /// The replica has not renewed its lease of this duration.
     #[error(
-        "this replica has no serving lease: it has not caught up with half of the writers in the \
-         last {0} ms (checks.lease_ms)"
+        "this replica has no serving lease: it has not caught up with the writers in the last \
+         {0} ms (checks.lease_ms)"
     )]
     NoLease(u64),
+    /// The node has not renewed its lease of this duration, which needs a majority.
+    #[error(
+        "this node has no serving lease: it has not caught up with a majority of the writers in \
+         the last {0} ms (the profile's deadline for all)"
+    )]
+    NoMajority(u64),
+    /// The static replica's state is older than this limit.
+    #[error(
+        "this static replica is stale: it has not caught up with a writer in the last {0} ms (the \
+         profile's limit for static replicas)"
+    )]
+    StaticLimit(u64),
+    /// The node has restarted, and lacks writes of a writer that it can reach.
+    #[error("this node has restarted, and is catching up with the writers")]
+    CatchingUp,
 }
 
 impl Node {
     /// Sets the limits at start-up, before the first control state arrives.
     pub fn set_freshness_limits(&mut self, limits: FreshnessLimits) {
         let lease_ms = if self.role == Role::Replica { limits.lease_ms } else { 0 };
-        self.limits = FreshnessLimits { lease_ms, ..limits };
+        self.freshness.limits = FreshnessLimits { lease_ms, ..limits };
         self.apply_limits();
     }
 
+    /// Asks for static stability, at start-up. `last_level` is the last time at which an earlier
+    /// process of this replica was level with a writer.
+    pub fn set_static(&mut self, last_level: Option<Timestamp>) {
+        self.freshness.wants_static = self.role == Role::Replica;
+        self.freshness.last_level = last_level;
+    }
+
+    /// Makes a restarted node refuse clients until [`crate::Input::CaughtUp`].
+    pub fn set_restarted(&mut self) {
+        self.freshness.is_catching_up = true;
+    }
+
     /// Sets the reading of a clock that never jumps. The caller reads it after it has received the
-    /// inputs that it passes next. Without it, no wait reports a replica as fenced.
+    /// inputs that it passes next. Without it, no wait reports a node as fenced.
     pub fn set_monotonic_ms(&mut self, monotonic_ms: u64) {
         self.replication.set_monotonic_ms(monotonic_ms);
     }
 
-    /// Returns the staleness that a check reports: the age of the freshness proof if the node has
-    /// a limit, and otherwise [`Self::staleness_ms`].
+    /// Returns the staleness that a check reports, [`Self::reported_staleness_ms`].
     ///
     /// # Errors
-    /// When the node is past a limit.
+    /// When the node is past a limit, and not in an emergency.
     pub fn check_freshness(&self, now: Timestamp) -> Result<u64, Stale> {
-        if self.bound_ms().is_none() {
-            return Ok(self.staleness_ms(now));
+        self.check_fresh_to_serve(now)?;
+        if self.role == Role::Writer && self.emergency_left_ms(now) == 0 {
+            self.check_bound(now)?;
         }
-        let proof = self.replication.freshness();
-        let age_ms = proof.map_or(UNPROVEN_MS, |proof| now.ms().saturating_sub(proof.at_ms));
-        let lease_ms = self.enforced_lease_ms();
-        let has_lease = age_ms < lease_ms;
-        if !has_lease {
-            return Err(Stale::NoLease(lease_ms));
-        }
-        if age_ms > limit_ms(self.limits.max_staleness_ms) {
-            return Err(Stale::Bound(self.limits.max_staleness_ms));
-        }
-        Ok(age_ms)
+        Ok(self.reported_staleness_ms(now))
     }
 
-    /// Whether [`Self::check_freshness`] applies to all requests. At a writer it applies only to
-    /// checks, because writers stay available in any partition.
+    /// Applies the limits that cover all requests. A writer's staleness bound covers only checks.
+    ///
+    /// # Errors
+    /// When the node is past such a limit, and not in an emergency.
+    pub fn check_fresh_to_serve(&self, now: Timestamp) -> Result<(), Stale> {
+        if self.emergency_left_ms(now) > 0 {
+            return Ok(());
+        }
+        self.check_lease(now)?;
+        if self.freshness.is_catching_up {
+            return Err(Stale::CatchingUp);
+        }
+        match self.static_limit_ms() {
+            Some(limit_ms) if self.level_age_ms(now) > limit_ms => {
+                Err(Stale::StaticLimit(limit_ms))
+            }
+            _ if self.role == Role::Replica => self.check_bound(now),
+            _ => Ok(()),
+        }
+    }
+
+    /// Whether a limit covers all requests at this node.
     pub fn needs_freshness_to_serve(&self) -> bool {
-        self.role == Role::Replica && self.bound_ms().is_some()
+        self.enforced_lease_ms() < u64::MAX
+            || self.role == Role::Replica && self.bound_ms().is_some()
     }
 
-    /// Whether this replica is configured with a lease, and Raft could record it but has none yet.
-    pub fn is_lease_unrecorded(&self) -> bool {
-        self.wanted_lease_ms() > 0
-            && self.control.feature_level() >= LEASE_LEVEL
-            && self.control.lease(self.me).promised_ms == 0
-    }
-
-    /// Returns the next step from the recorded terms to the configured lease, if one is due.
-    pub fn lease_to_propose(&self) -> Option<v1::Lease> {
-        let own = self.control.node(self.me)?;
-        if self.fence.is_some() || self.control.feature_level() < LEASE_LEVEL {
-            return None;
-        }
-        let wanted_ms = self.wanted_lease_ms();
-        let (node, epoch) = (self.me.0, self.control.epoch());
-        let terms = v1::Lease { node, epoch, ..self.control.lease(self.me) };
-        if limit_ms(wanted_ms) < limit_ms(terms.enforced_ms) {
-            return Some(v1::Lease { enforced_ms: wanted_ms, ..terms });
-        }
-        if terms.promised_ms != wanted_ms {
-            return Some(v1::Lease { promised_ms: wanted_ms, ..terms });
-        }
-        // A wait relies on the earlier promise only for writes that each writer had before it
-        // learned of the current one.
-        let has_caught_up = self.replication.freshness()?.epoch >= own.epoch;
-        (terms.enforced_ms != wanted_ms && has_caught_up)
-            .then_some(v1::Lease { enforced_ms: wanted_ms, ..terms })
-    }
-
-    /// Returns each departing replica that can renew its lease nowhere, with the time after which
-    /// that lease has certainly expired.
-    pub fn ending_leases(&self) -> impl Iterator<Item = (NodeId, u64)> {
-        self.control.departing().filter_map(|entry| {
-            Some((entry.node, self.replication.last_lease_ms(entry.node, entry.epoch)?))
+    /// Returns the age that half of the writers have proven, if the node has a limit. Without a
+    /// limit or such a proof, it returns [`Self::staleness_ms`].
+    pub fn reported_staleness_ms(&self, now: Timestamp) -> u64 {
+        let proven = self.bound_ms().and_then(|_| self.age_ms(Witnesses::Half, now));
+        proven.unwrap_or_else(|| {
+            let static_ms = self.static_limit_ms().map_or(0, |_| self.level_age_ms(now));
+            self.staleness_ms(now).max(static_ms)
         })
     }
 
-    /// Returns each replica that may serve without the current control state. With it comes the
-    /// time after which its lease has certainly expired, if there is such a time.
-    pub fn replicas_behind(&self) -> impl Iterator<Item = (NodeId, Option<u64>)> {
-        let epoch = self.control.epoch();
-        let replicas = self.control.present().filter(|entry| entry.role == Role::Replica);
-        let all = replicas.chain(self.control.departing()).map(|entry| entry.node);
-        all.filter(move |node| self.replication.progress_of(*node).epoch < epoch)
-            .map(move |node| (node, self.replication.last_lease_ms(node, epoch)))
+    /// Returns the time since a replica with a limit was level with a writer.
+    pub fn level_age_ms(&self, now: Timestamp) -> u64 {
+        let saved = || self.freshness.last_level.map_or(UNPROVEN_MS, |at| now.since_ms(at));
+        self.age_ms(Witnesses::One, now).unwrap_or_else(|| saved().max(self.since_start_ms(now)))
     }
 
-    /// Returns the members that are not known to apply the profile of roster `epoch`.
-    pub fn lacking_profile(&self, epoch: u64) -> impl Iterator<Item = NodeId> {
-        let longest_ms = self.control.profile().map_or(u64::MAX, |profile| profile.lease_ms);
-        let lacking = self.control.present().filter(move |entry| {
-            let lease_ms = limit_ms(self.control.lease(entry.node).promised_ms);
-            self.replication.progress_of(entry.node).epoch < epoch
-                || entry.role == Role::Replica && lease_ms > longest_ms
-        });
-        lacking.map(|entry| entry.node)
+    /// Whether this static replica answers although the profile's lease would have ended.
+    pub fn serves_last_state(&self, now: Timestamp) -> bool {
+        let lease_ms = self.control.profile().map_or(u64::MAX, |profile| profile.lease_ms);
+        self.static_limit_ms().is_some()
+            && self.level_age_ms(now) >= lease_ms
+            && self.check_freshness(now).is_ok()
+    }
+
+    /// Returns the time for which this node still ignores its limits.
+    pub fn emergency_left_ms(&self, now: Timestamp) -> u64 {
+        self.freshness.emergency_until.since_ms(now)
+    }
+
+    pub(crate) fn caught_up(&mut self) -> Vec<Effect> {
+        self.freshness.is_catching_up = false;
+        Vec::new()
+    }
+
+    pub(crate) fn serve_stale(&mut self, until: Timestamp) -> Vec<Effect> {
+        self.freshness.emergency_until = until;
+        Vec::new()
+    }
+
+    /// Returns the peers whose leases this writer renews. An emergency adds none.
+    pub(crate) fn echoes(&self, now: Timestamp) -> Echoes {
+        if self.fence.is_some() || self.freshness.is_catching_up {
+            Echoes::None
+        } else if self.check_lease(now).is_err() {
+            Echoes::Writers
+        } else {
+            Echoes::All
+        }
     }
 
     /// Passes the current limits and leases to replication.
     pub(crate) fn apply_limits(&mut self) {
-        self.replication.set_freshness_bound(self.bound_ms());
-        self.replication.set_leases(crate::roster::leases(&self.control));
-        self.replication.set_stopped(self.control.stopped().map(|entry| entry.node).collect());
+        let control = &self.control;
+        // A writer needs proofs before its lease starts, and for `ControlState::can_change_writers`.
+        let probes =
+            self.role == Role::Writer && (self.wants_majority() || control.has_majority_leases());
+        self.replication.set_freshness_bound(self.bound_ms().or(probes.then_some(u64::MAX)));
+        self.replication.set_renewals(roster::renewals(control, self.me));
+        self.replication.set_leases(roster::leases(control));
+        let replicas = control.stopped().map(|entry| entry.node);
+        self.replication.set_stopped(replicas.chain(control.stopped_writers().clone()).collect());
     }
 
+    fn check_lease(&self, now: Timestamp) -> Result<(), Stale> {
+        let (lease_ms, witnesses) = (self.enforced_lease_ms(), self.lease_witnesses());
+        let age_ms = self.age_ms(witnesses, now).unwrap_or(UNPROVEN_MS);
+        let has_lease = age_ms < lease_ms;
+        if has_lease {
+            Ok(())
+        } else if witnesses == Witnesses::Majority {
+            Err(Stale::NoMajority(lease_ms))
+        } else {
+            Err(Stale::NoLease(lease_ms))
+        }
+    }
+
+    fn check_bound(&self, now: Timestamp) -> Result<(), Stale> {
+        let bound_ms = self.freshness.limits.max_staleness_ms;
+        let age_ms = self.age_ms(Witnesses::Half, now).unwrap_or(UNPROVEN_MS);
+        if age_ms > limit_ms(bound_ms) { Err(Stale::Bound(bound_ms)) } else { Ok(()) }
+    }
+
+    fn age_ms(&self, witnesses: Witnesses, now: Timestamp) -> Option<u64> {
+        Some(now.ms().saturating_sub(self.replication.proof_by(witnesses)?.at_ms))
+    }
+
+    fn lease_witnesses(&self) -> Witnesses {
+        if self.control.lease(self.me).enforced_majority {
+            Witnesses::Majority
+        } else if self.control.feature_level() >= OUTAGE_LEVEL {
+            Witnesses::One
+        } else {
+            // The waits of earlier releases rely on this.
+            Witnesses::Half
+        }
+    }
+
+    /// A replica also applies the lease that it wants. A writer's lease starts with Raft's record.
     fn enforced_lease_ms(&self) -> u64 {
-        limit_ms(self.wanted_lease_ms()).min(limit_ms(self.control.lease(self.me).enforced_ms))
+        let wanted_ms = if self.role == Role::Replica { self.wanted_lease_ms() } else { 0 };
+        limit_ms(wanted_ms).min(limit_ms(self.control.lease(self.me).enforced_ms))
     }
 
-    fn wanted_lease_ms(&self) -> u64 {
-        let profile = self.control.profile().filter(|_| self.role == Role::Replica);
-        let own_ms = self.limits.lease_ms;
-        profile.map_or(own_ms, |profile| profile.lease_ms.min(limit_ms(own_ms)))
+    fn static_limit_ms(&self) -> Option<u64> {
+        let profile = self.control.profile().filter(|_| self.freshness.wants_static)?;
+        (profile.static_ms > 0).then_some(profile.static_ms)
     }
 
     fn bound_ms(&self) -> Option<u64> {
-        let bound_ms = self.enforced_lease_ms().min(limit_ms(self.limits.max_staleness_ms));
-        (bound_ms < u64::MAX).then_some(bound_ms)
+        let bound_ms =
+            self.enforced_lease_ms().min(limit_ms(self.freshness.limits.max_staleness_ms));
+        (bound_ms < u64::MAX).then_some(bound_ms).or_else(|| self.static_limit_ms())
     }
 }

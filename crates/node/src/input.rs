@@ -179,6 +179,13 @@ pub enum Input {
     },
     /// A status report needs the progress of all members ([`crate::Node::is_surveyed`]).
     Survey,
+    /// A restarted node has the writes of every writer that it can reach.
+    CaughtUp,
+    /// The operator suspends this node's freshness limits.
+    ServeStale {
+        /// The end of the emergency. A past time ends it at once.
+        until: Timestamp,
+    },
     /// Time has passed.
     Tick,
 }

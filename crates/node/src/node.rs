@@ -21,12 +21,12 @@ use wire::{
 };
 
 use crate::{
-    Answer, Effect, Execute, Fence, FreshnessLimits, Input, Received, Refusal,
+    Answer, Effect, Execute, Fence, Input, Received, Refusal,
     checkpoint::Checkpoints,
     control::{ControlState, Role},
     durable::Durable,
     feed::Recorder,
-    frame,
+    frame, freshness,
     joining::Newcomer,
     kept::KeptCopy,
     repair::Answering,
@@ -40,7 +40,7 @@ pub struct Node {
     pub(crate) cluster_id: String,
     pub(crate) role: Role,
     pub(crate) features: Features,
-    pub(crate) limits: FreshnessLimits,
+    pub(crate) freshness: freshness::Local,
     pub(crate) identity: Identity,
     pub(crate) replication: Replication<Transaction>,
     pub(crate) control: ControlState,
@@ -100,7 +100,7 @@ impl Node {
             cluster_id,
             role,
             features: Features::default(),
-            limits: FreshnessLimits::default(),
+            freshness: freshness::Local::default(),
             identity,
             control: ControlState::default(),
             keys: KeyRing::default(),
@@ -187,6 +187,8 @@ impl Node {
                 Vec::new()
             }
             Input::LevelTold => return self.level_told(),
+            Input::CaughtUp => return self.caught_up(),
+            Input::ServeStale { until } => return self.serve_stale(until),
             Input::Leave { epoch } => return self.leave(epoch),
             Input::Removed { by } => return self.removed(by),
             Input::Snapshots { newest, in_all, first_lsn, log_bytes_max } => {
@@ -379,6 +381,7 @@ impl Node {
                     self.hlc = self.hlc.observe(Hlc::from_bits(heartbeat.hlc), now.ms());
                 }
                 self.replication.set_hlc(self.hlc.to_bits());
+                self.replication.set_echoes(self.echoes(now));
                 self.replication.frame(now.ms(), peer, session, frame)
             }
             Ok(None) => Vec::new(),

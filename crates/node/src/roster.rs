@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crdt::NodeId;
-use replication::{Lease, Leases, Member, MemberState, Roster};
+use replication::{Lease, Leases, Member, MemberState, Renewals, Roster};
 
 use crate::control::{ControlState, NodeState, Role};
 
@@ -37,6 +37,21 @@ pub(crate) fn leases(control: &ControlState) -> Leases {
         (NodeId(terms.node), Lease { duration_ms: terms.promised_ms, epoch: terms.epoch })
     });
     let writers = control.roster().values().filter(|entry| entry.role == Role::Writer);
+    let writers = writers.filter(|entry| !control.stopped_writers().contains(&entry.node));
     let writer_epochs = writers.map(|entry| (entry.node, entry.epoch)).collect();
     Leases { replicas: replicas.collect(), writer_epochs }
+}
+
+pub(crate) fn renewals(control: &ControlState, me: NodeId) -> Renewals {
+    let mut renewals = Renewals::default();
+    renewals.writers_epoch = control.writers_epoch();
+    renewals.enforces_majority = control.lease(me).enforced_majority;
+    let writers = control.departing().filter(|entry| entry.role == Role::Writer);
+    renewals.departing_writers = writers.map(|entry| (entry.node, entry.epoch)).collect();
+    for entry in control.present().chain(control.departing()) {
+        let terms = control.lease(entry.node);
+        renewals.by_majority.extend(terms.promised_majority.then_some(entry.node));
+        renewals.static_replicas.extend(terms.is_static.then_some(entry.node));
+    }
+    renewals
 }

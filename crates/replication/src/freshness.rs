@@ -27,7 +27,35 @@ pub(crate) struct Freshness {
     every_ms: Option<u64>,
     pending: BTreeMap<NodeId, VecDeque<(Proof, VersionVector)>>,
     proven: BTreeMap<NodeId, Proof>,
-    quorum: Option<Proof>,
+    by_one: Option<Proof>,
+    by_half: Option<Proof>,
+    by_majority: Option<Proof>,
+    echoes: Echoes,
+}
+
+/// The active writers that must confirm a proof. A writer counts itself as always fresh.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Witnesses {
+    /// Any one.
+    One,
+    /// At least half, and therefore a member of every majority.
+    Half,
+    /// More than half, each of which knew the current set of writers.
+    Majority,
+}
+
+/// The peers whose probes a writer answers.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Echoes {
+    /// Every peer.
+    #[default]
+    All,
+    /// The other writers.
+    Writers,
+    /// No peer.
+    None,
 }
 
 /// A node has every write that certain writers had at some moment.
@@ -49,12 +77,36 @@ impl<P> Replication<P> {
     /// Probes often enough to prove this bound; `None` stops the probes.
     pub fn set_freshness_bound(&mut self, bound_ms: Option<u64>) {
         self.freshness.every_ms = bound_ms.map(|bound_ms| (bound_ms / 4).clamp(1, PROBE_MS_MAX));
+        // Without probes, nothing would end the endless proof of a writer that was alone.
+        self.freshness.by_majority.take_if(|_| bound_ms.is_none());
     }
 
     /// Returns the newest proof that covers at least half of the active writers, and therefore a
     /// member of every majority. A writer counts itself as always fresh.
     pub fn freshness(&self) -> Option<Proof> {
-        self.freshness.quorum
+        self.freshness.by_half
+    }
+
+    /// Returns the newest proof that these witnesses have confirmed.
+    pub fn proof_by(&self, witnesses: Witnesses) -> Option<Proof> {
+        match witnesses {
+            Witnesses::One => self.freshness.by_one,
+            Witnesses::Half => self.freshness.by_half,
+            Witnesses::Majority => self.freshness.by_majority,
+        }
+    }
+
+    /// Chooses the peers whose next probes this node answers.
+    pub fn set_echoes(&mut self, echoes: Echoes) {
+        self.freshness.echoes = echoes;
+    }
+
+    pub(crate) fn echoes_to(&self, peer: NodeId) -> bool {
+        match self.freshness.echoes {
+            Echoes::All => true,
+            Echoes::Writers => self.roster.is_origin(peer),
+            Echoes::None => false,
+        }
     }
 
     pub(crate) fn probe(&mut self) {
@@ -89,18 +141,30 @@ impl<P> Replication<P> {
                 self.freshness.proven.insert(*writer, proof);
             }
         }
-        self.freshness.quorum = self.quorum_proof();
+        self.combine_proofs();
     }
 
-    fn quorum_proof(&self) -> Option<Proof> {
+    fn combine_proofs(&mut self) {
         let own = Proof { at_ms: u64::MAX, epoch: self.roster.epoch };
         let proof = |writer| {
             if writer == self.me { Some(own) } else { self.freshness.proven.get(&writer).copied() }
         };
         let mut proofs: Vec<Proof> = self.active_writers().filter_map(proof).collect();
         proofs.sort_by_key(|proof| std::cmp::Reverse(proof.at_ms));
-        let quorum = proofs.get(..self.active_writers().count().div_ceil(2))?;
-        let epoch = quorum.iter().map(|proof| proof.epoch).min()?;
-        Some(Proof { at_ms: quorum.last()?.at_ms, epoch })
+        let writers = self.active_writers().count();
+        self.freshness.by_one = newest(&proofs, 1);
+        self.freshness.by_half = newest(&proofs, writers.div_ceil(2));
+        proofs.retain(|proof| proof.epoch >= self.renewals.writers_epoch);
+        // A lease outlives a change of the writers, or each change would refuse checks for a moment.
+        let earlier = self.freshness.by_majority.filter(|_| self.renewals.enforces_majority);
+        let earlier = earlier.map(|proof| Proof { at_ms: proof.at_ms.min(self.now_ms), ..proof });
+        self.freshness.by_majority = newest(&proofs, writers / 2 + 1).or(earlier);
     }
+}
+
+/// Combines the first `count` of the proofs, which are sorted from the newest to the oldest.
+fn newest(proofs: &[Proof], count: usize) -> Option<Proof> {
+    let proofs = proofs.get(..count)?;
+    let epoch = proofs.iter().map(|proof| proof.epoch).min()?;
+    Some(Proof { at_ms: proofs.last()?.at_ms, epoch })
 }

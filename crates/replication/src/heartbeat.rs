@@ -39,6 +39,7 @@ impl<P> Replication<P> {
             mut wanted,
             checkpoints,
         } = heartbeat;
+        let echoes = self.echoes_to(peer);
         let Some(stream) = self.streams.get_mut(&peer) else { return };
         let lsn = self.log.applied_lsn();
         if waits && !stream.is_awaited && lsn > self.log.durable_lsn() {
@@ -52,7 +53,7 @@ impl<P> Replication<P> {
         let wants_more = wanted.iter().flatten().any(|node| !stream.wants(*node));
         stream.wanted = wanted;
         self.index.heard(peer, stream);
-        let is_probed = std::mem::replace(&mut stream.probe_ms, probe_ms) < probe_ms;
+        let is_probed = echoes && std::mem::replace(&mut stream.probe_ms, probe_ms) < probe_ms;
         let is_echo = std::mem::replace(&mut stream.echo_ms, echo_ms) < echo_ms;
         for (_, progress) in progress.iter().filter(|(node, _)| *node == peer) {
             if self.exceeds_own_log(progress) {

@@ -1,17 +1,17 @@
-//! Decides when a wait may report a read replica as fenced.
+//! Decides when a wait may report a node as fenced.
 //!
-//! A leased replica serves only while its freshness proof is younger than its lease. Once every
-//! active writer has a write, every new proof includes that write. One lease later, the replica has
-//! the write or has stopped serving.
+//! A leased node serves only while its freshness proof is younger than its lease. Once enough
+//! writers have a write, every new proof includes that write. One lease later, the node has the
+//! write or has stopped serving.
 //!
 //! **Invariants.** The lease is timed on a monotonic clock, because a forward jump would end a wait
 //! early. A replica that could renew its lease from removed writers alone is never reported.
 //!
 //! **Must not know:** how the cluster agrees on the terms of a lease.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use crdt::VersionVector;
+use crdt::{VersionVector, dominates};
 
 use crate::{Member, MemberState, NodeId, Replication, Scope, Stage, WaitRequest};
 
@@ -21,19 +21,42 @@ const DRIFT_PARTS: u64 = 50;
 /// The serving leases that belong to a roster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Leases {
-    /// The read replicas that have one, including removed ones that may not have stopped.
+    /// The nodes that have one, including removed ones that may not have stopped.
     pub replicas: BTreeMap<NodeId, Lease>,
-    /// For each current or removed writer, the epoch in which its entry last changed.
+    /// For each writer that is not known to have stopped, the epoch in which its entry last changed.
     pub writer_epochs: BTreeMap<NodeId, u64>,
 }
 
-/// A read replica's promise to stop serving.
+/// A node's promise to stop serving.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Lease {
-    /// The replica never serves with a freshness proof of this age.
+    /// The node never serves with a freshness proof of this age.
     pub duration_ms: u64,
-    /// The replica's roster has at least this epoch.
+    /// The node's roster has at least this epoch.
     pub epoch: u64,
+}
+
+/// The writers at which the nodes of a roster can renew their leases.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Renewals {
+    /// The epoch of the last change of the active writers.
+    pub writers_epoch: u64,
+    /// The removed writers that may still renew leases, each with the epoch of its removal.
+    pub departing_writers: BTreeMap<NodeId, u64>,
+    /// The nodes that have promised to renew only with a majority of the writers.
+    pub by_majority: BTreeSet<NodeId>,
+    /// Whether this node's own terms need a majority.
+    pub enforces_majority: bool,
+    /// The replicas that serve their last state instead of holding a lease.
+    pub static_replicas: BTreeSet<NodeId>,
+}
+
+/// The monotonic times since which the active writers have a wait's token.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Fencing {
+    all_ms: Option<u64>,
+    majority_ms: Option<u64>,
 }
 
 impl<P> Replication<P> {
@@ -42,16 +65,37 @@ impl<P> Replication<P> {
         self.leases = leases;
     }
 
-    /// Sets the removed replicas that are known to have stopped.
+    /// Sets the renewals of the next roster. Call it before [`Self::set_leases`].
+    pub fn set_renewals(&mut self, renewals: Renewals) {
+        if renewals.writers_epoch != self.renewals.writers_epoch
+            || renewals.departing_writers != self.renewals.departing_writers
+        {
+            let followers = self.followers().map(|node| (node, self.monotonic_ms));
+            self.followed_until_ms = followers.collect();
+            self.waits.restart_fencing();
+        }
+        self.renewals = renewals;
+    }
+
+    /// Returns the replicas that may hold a lease from a removed writer.
+    pub fn followers(&self) -> impl Iterator<Item = NodeId> {
+        self.leases.replicas.keys().copied().filter(|node| {
+            let until_ms = self.followed_until_ms.get(node);
+            self.removed_writer_of(*node).is_some()
+                || until_ms.is_some_and(|ms| self.lease_left_ms(*node, *ms) > Some(0))
+        })
+    }
+
+    /// Sets the removed nodes that are known to have stopped.
     pub fn set_stopped(&mut self, stopped: Vec<NodeId>) {
         self.stopped = stopped;
     }
 
-    /// Returns the time within which a replica stops serving if it was removed in `epoch`, or lacks
-    /// that epoch. It is `None` while a writer may still renew its lease.
+    /// Returns the time within which a node stops serving if it was removed in `epoch`, or lacks
+    /// that epoch. It is `None` while writers may still renew its lease.
     pub fn last_lease_ms(&self, node: NodeId, epoch: u64) -> Option<u64> {
-        let is_known = self.active_writers().all(|writer| self.progress_of(writer).epoch >= epoch);
-        self.lease_left_ms(node, self.monotonic_ms).filter(|_| is_known)
+        let knows = |writer| self.progress_of(writer).epoch >= epoch;
+        self.fenced_in_ms(node, self.advance_fencing(Fencing::default(), knows))
     }
 
     /// Whether a former member has stopped. The roster omits only such replicas.
@@ -59,7 +103,8 @@ impl<P> Replication<P> {
         self.stopped.contains(&node) || !self.roster.members.contains_key(&node)
     }
 
-    /// Returns the removed replicas whose leases a wait must outlast.
+    /// Returns the removed nodes whose leases a wait must outlast. It cannot outlast those of
+    /// [`Self::followers`], so its caller names these.
     pub(crate) fn departing(&self, request: &WaitRequest) -> Vec<NodeId> {
         let is_in_scope = |member: &Member| match &request.scope {
             Scope::All | Scope::Serving => true,
@@ -72,7 +117,8 @@ impl<P> Replication<P> {
                 && is_in_scope(member)
         };
         let leased = self.leases.replicas.keys().copied();
-        leased.filter(|node| self.roster.members.get(node).is_some_and(is_departing)).collect()
+        let removed = leased.filter(|node| self.roster.members.get(node).is_some_and(is_departing));
+        removed.filter(|node| self.removed_writer_of(*node).is_none()).collect()
     }
 
     /// Sets the reading of a clock that never jumps. Waits time leases with it.
@@ -89,20 +135,72 @@ impl<P> Replication<P> {
         self.roster.members.get(&node).map_or(MemberState::Removed, |member| member.state)
     }
 
-    /// Returns the writes that every later lease renewal includes; `None` without leases.
-    pub(crate) fn lease_floor(&self) -> Option<VersionVector> {
-        if self.leases.replicas.is_empty() || self.newer_roster().is_some() {
-            return None;
+    /// Whether there are leases, and the roster is new enough to tell the writers that renew them.
+    pub(crate) fn can_fence(&self) -> bool {
+        !self.leases.replicas.is_empty() && self.newer_roster().is_none()
+    }
+
+    /// Starts a wait's timers for which enough writers have its token.
+    pub(crate) fn fencing_for(&self, fencing: Fencing, request: &WaitRequest) -> Fencing {
+        if !request.accepts_fenced() || fencing.all_ms.is_some() {
+            return fencing;
         }
-        let durable = self.active_writers().map(|writer| self.progress_of(writer).durable);
-        Some(crdt::meet(&durable.collect::<Vec<_>>()))
+        let nothing = VersionVector::new();
+        self.advance_fencing(fencing, |writer| {
+            let known = self.progress.get(&writer).map_or(&nothing, |it| &it.durable);
+            dominates(if writer == self.me { self.log.durable() } else { known }, &request.token)
+        })
+    }
+
+    fn advance_fencing(&self, fencing: Fencing, has: impl Fn(NodeId) -> bool) -> Fencing {
+        let writers = self.active_writers().count();
+        let copies = self.active_writers().filter(|writer| has(*writer)).count();
+        let is_majority = 2 * copies > writers && !self.renewals.by_majority.is_empty();
+        Fencing {
+            all_ms: fencing.all_ms.or((copies == writers).then_some(self.monotonic_ms)),
+            majority_ms: fencing.majority_ms.or(is_majority.then_some(self.monotonic_ms)),
+        }
+    }
+
+    /// Returns the time until `node` is fenced, if its timer runs.
+    pub(crate) fn fenced_in_ms(&self, node: NodeId, fencing: Fencing) -> Option<u64> {
+        let majority_ms = fencing.majority_ms.filter(|_| self.renewals.by_majority.contains(&node));
+        self.lease_left_ms(node, majority_ms.or(fencing.all_ms)?)
+    }
+
+    /// Explains why no wait fences a replica, as the end of a sentence.
+    pub(crate) fn why_unfenced(&self, node: NodeId) -> String {
+        match self.removed_writer_of(node) {
+            Some(writer) => format!(", and it may follow the removed writer {writer}"),
+            None if self.renewals.static_replicas.contains(&node) => {
+                ", and as a static replica it may serve its last state".to_owned()
+            }
+            None => String::new(),
+        }
+    }
+
+    /// Returns a removed writer that could renew the lease of `node` by itself.
+    fn removed_writer_of(&self, node: NodeId) -> Option<NodeId> {
+        let is_unknown = |removal: u64| self.known_epoch(node).is_some_and(|epoch| epoch < removal);
+        let mut writers = self.renewals.departing_writers.iter();
+        let (writer, _) = writers.find(|(_, removal)| is_unknown(**removal))?;
+        (!self.renewals.by_majority.contains(&node)).then_some(*writer)
+    }
+
+    /// Returns the least epoch that the roster of a leased node can have.
+    fn known_epoch(&self, node: NodeId) -> Option<u64> {
+        let reported = self.progress.get(&node).map_or(0, |known| known.epoch);
+        let reported = if node == self.me { self.roster.epoch } else { reported };
+        Some(self.leases.replicas.get(&node)?.epoch.max(reported))
     }
 
     /// Returns the time until every lease that `node` renewed before `since_ms` has expired.
-    pub(crate) fn lease_left_ms(&self, node: NodeId, since_ms: u64) -> Option<u64> {
-        let Lease { duration_ms, epoch } = *self.leases.replicas.get(&node)?;
-        let epoch = self.progress.get(&node).map_or(epoch, |known| known.epoch.max(epoch));
-        if self.removed_writers_can_renew(epoch) {
+    fn lease_left_ms(&self, node: NodeId, since_ms: u64) -> Option<u64> {
+        let duration_ms = self.leases.replicas.get(&node)?.duration_ms;
+        if self.removed_writer_of(node).is_some()
+            || !self.renewals.by_majority.contains(&node)
+                && self.removed_writers_can_renew(self.known_epoch(node)?)
+        {
             return None;
         }
         let wait_ms = duration_ms.saturating_add(duration_ms / DRIFT_PARTS);
@@ -110,6 +208,7 @@ impl<P> Replication<P> {
     }
 
     /// Whether removed writers can be half of the active writers in a roster of `epoch` or later.
+    /// Below feature level 4, half of the writers renew a lease, and no writer is departing.
     fn removed_writers_can_renew(&self, epoch: u64) -> bool {
         let (mut removed, mut unchanged) = (0, 0);
         for (writer, changed) in &self.leases.writer_epochs {

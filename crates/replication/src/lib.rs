@@ -53,12 +53,12 @@ pub use frame::{
     AskKept, Compare, Digest, Fetch, Frame, Heartbeat, Hello, Item, Kept, Part, Piece, Progress,
     Snapshot, Subscribe,
 };
-pub use freshness::Proof;
+pub use freshness::{Echoes, Proof, Witnesses};
 pub use heartbeat::{
     HEARTBEAT_ALONG_MS, HEARTBEAT_AWAITED_MS, HEARTBEAT_COALESCE_MS, HEARTBEAT_IDLE_MS,
 };
 pub use kept::{KEPT_BYTES_MAX, KEPT_PIECE_BYTES_MAX, Taken};
-pub use lease::{Lease, Leases};
+pub use lease::{Lease, Leases, Renewals};
 pub use log::{RECENT_BYTES_MAX, RECENT_ITEMS_MAX};
 pub use repair::Mended;
 pub use replication::{Effect, PeerStatus, ReplayError, Replication};

@@ -19,7 +19,7 @@ use crate::{
     freshness::Freshness,
     gap::Gaps,
     kept::Keeping,
-    lease::Leases,
+    lease::{Leases, Renewals},
     log::Log,
     repair::Repair,
     settled::Settled,
@@ -40,7 +40,10 @@ pub struct Replication<P> {
     pub(crate) origins: Vec<NodeId>,
     pub(crate) freshness: Freshness,
     pub(crate) leases: Leases,
-    /// The removed replicas of the roster that are known to have stopped.
+    pub(crate) renewals: Renewals,
+    /// The replicas that could follow a removed writer at a change of the writers, and its time.
+    pub(crate) followed_until_ms: BTreeMap<NodeId, u64>,
+    /// The removed nodes of the roster that are known to have stopped.
     pub(crate) stopped: Vec<NodeId>,
     pub(crate) monotonic_ms: u64,
     /// Until this time, a replica asks for the other replicas' progress.
@@ -260,6 +263,8 @@ impl<P> Replication<P> {
             origins: Vec::new(),
             freshness: Freshness::default(),
             leases: Leases::default(),
+            renewals: Renewals::default(),
+            followed_until_ms: BTreeMap::new(),
             stopped: Vec::new(),
             monotonic_ms: 0,
             survey_until_ms: 0,

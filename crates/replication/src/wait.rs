@@ -6,7 +6,7 @@
 //! settled by and the newest. Therefore
 //! - who is *removed* during a wait stays in it: it counts if it is known to have been there; if
 //!   the scope cannot be had without it the wait ends, as one that cannot be;
-//! - a removed replica with a lease belongs to every wait until that lease has expired;
+//! - a removed node with a lease belongs to every wait until that lease has expired;
 //! - who *joins* during a wait, or begins to serve, belongs to it from then on;
 //! - a quorum is one of the writers that were asked for, and one of those that there are.
 //!
@@ -19,7 +19,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crdt::{VersionVector, dominates, lag};
 
-use crate::{Effect, MemberState, NodeId, Progress, Replication, Scope, scope::Group};
+use crate::{
+    Effect, MemberState, NodeId, Progress, Replication, Scope, lease::Fencing, scope::Group,
+};
 
 /// Waits at a time, at most.
 pub const WAITS_MAX: usize = 10_000;
@@ -66,7 +68,7 @@ pub enum Outcome {
     Propagated,
     /// Each node of the scope has the change, or refuses requests until it has it.
     PropagatedWithFenced {
-        /// The read replicas that are not known to have the change. Their leases have expired.
+        /// The nodes that are not known to have the change. Their leases have expired.
         fenced: Vec<NodeWait>,
     },
     /// The deadline passed.
@@ -127,8 +129,7 @@ struct Wait {
     shown: Vec<NodeWait>,
     shown_ms: u64,
     looked_ms: u64,
-    /// The monotonic time since which every lease renewal includes the token.
-    fencing_since_ms: Option<u64>,
+    fencing: Fencing,
     /// The deadline, or the earlier time at which the lease of a missing node expires.
     due_ms: u64,
 }
@@ -141,17 +142,18 @@ impl Wait {
         let shown = found.ok().and_then(|at| sorted.get(at)).unwrap_or(last);
         shown.node == node && !shown.reached
     }
-
-    fn can_start_fencing(&self, lease_floor: Option<&VersionVector>) -> bool {
-        self.fencing_since_ms.is_none()
-            && self.request.accepts_fenced()
-            && lease_floor.is_some_and(|floor| dominates(floor, &self.request.token))
-    }
 }
 
 impl Waits {
     pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
+    }
+
+    /// Discards the timers, and has the next tick start them again.
+    pub(crate) fn restart_fencing(&mut self) {
+        for wait in self.0.values_mut() {
+            (wait.fencing, wait.due_ms) = (Fencing::default(), 0);
+        }
     }
 
     pub(crate) fn first_due_ms(&self) -> Option<u64> {
@@ -199,7 +201,7 @@ impl<P> Replication<P> {
             due_ms: request.deadline_ms,
             request,
             settled: None,
-            fencing_since_ms: None,
+            fencing: Fencing::default(),
             shown: Vec::new(),
             shown_ms: now_ms,
             looked_ms: now_ms,
@@ -244,9 +246,12 @@ impl<P> Replication<P> {
         if self.waits.is_empty() {
             return;
         }
-        // Only a writer's progress raises the floor.
+        // Only a writer's progress starts a timer.
         let has_writer = nodes.iter().any(|node| self.roster.is_origin(*node));
-        let floor = has_writer.then(|| self.lease_floor()).flatten();
+        let can_fence = has_writer && self.can_fence();
+        let starts_timer = |wait: &Wait| {
+            can_fence && self.fencing_for(wait.fencing, &wait.request) != wait.fencing
+        };
         let own = self.own_progress();
         let progress_of =
             |node: NodeId| if node == self.me { Some(&own) } else { self.progress.get(&node) };
@@ -258,11 +263,7 @@ impl<P> Replication<P> {
             nodes.iter().any(|node| wait.is_missing(*node) && is_there(*node))
                 && (!is_large || missing().rev().all(is_there))
         };
-        let came = self
-            .waits
-            .0
-            .iter()
-            .filter(|(_, wait)| came(wait) || wait.can_start_fencing(floor.as_ref()));
+        let came = self.waits.0.iter().filter(|(_, wait)| came(wait) || starts_timer(wait));
         for ticket in came.map(|(ticket, _)| *ticket).collect::<Vec<_>>() {
             self.check_wait(ticket);
         }
@@ -295,11 +296,10 @@ impl<P> Replication<P> {
 
     fn check_wait(&mut self, ticket: u64) {
         self.settle(ticket);
-        let floor = self.lease_floor();
-        if let Some(wait) = self.waits.0.get_mut(&ticket)
-            && wait.can_start_fencing(floor.as_ref())
-        {
-            wait.fencing_since_ms = Some(self.monotonic_ms);
+        let timed = self.waits.0.get(&ticket).filter(|_| self.can_fence());
+        let fencing = timed.map(|wait| self.fencing_for(wait.fencing, &wait.request));
+        if let Some((wait, fencing)) = self.waits.0.get_mut(&ticket).zip(fencing) {
+            wait.fencing = fencing;
         }
         let Some(wait) = self.waits.0.get(&ticket) else { return };
         let late = self.now_ms >= wait.request.deadline_ms;
@@ -309,7 +309,8 @@ impl<P> Replication<P> {
             Standing::Never(reason) => Outcome::Unsatisfiable { reason },
             Standing::NotYet { missing, .. } if late => Outcome::TimedOut { missing },
             Standing::NotYet { nodes, missing } => {
-                let left = missing.iter().filter_map(|node| self.fenced_in_ms(node.node, wait));
+                let left =
+                    missing.iter().filter_map(|node| self.fenced_in_ms(node.node, wait.fencing));
                 let expiries = left.filter(|ms| *ms > 0).map(|ms| self.now_ms.saturating_add(ms));
                 let due_ms = expiries.fold(wait.request.deadline_ms, u64::min);
                 return self.report(ticket, nodes, due_ms);
@@ -317,10 +318,6 @@ impl<P> Replication<P> {
         };
         self.waits.0.remove(&ticket);
         self.out.push(Effect::WaitOutcome { ticket, outcome });
-    }
-
-    fn fenced_in_ms(&self, node: NodeId, wait: &Wait) -> Option<u64> {
-        self.lease_left_ms(node, wait.fencing_since_ms?)
     }
 
     fn report(&mut self, ticket: u64, nodes: Vec<NodeWait>, due_ms: u64) {
@@ -400,7 +397,7 @@ impl<P> Replication<P> {
         let nodes: Vec<_> = everybody.iter().map(|node| self.node_wait(*node, request)).collect();
         let is_fenced = |NodeWait { node, reached, .. }: &NodeWait| {
             let has_stopped = || request.accepts_fenced() && self.has_stopped(*node);
-            !reached && (self.fenced_in_ms(*node, wait) == Some(0) || has_stopped())
+            !reached && (self.fenced_in_ms(*node, wait.fencing) == Some(0) || has_stopped())
         };
         let reached: BTreeSet<NodeId> = nodes
             .iter()
@@ -498,6 +495,6 @@ impl<P> Replication<P> {
         };
         let joining = if joining { "joining, " } else { "" };
         let removed = if removed { "removed, " } else { "" };
-        format!("{joining}{removed}{link}{lag} transactions behind")
+        format!("{joining}{removed}{link}{lag} transactions behind{}", self.why_unfenced(node))
     }
 }

@@ -16,13 +16,18 @@ pub(crate) struct Authority {
     newest: ControlState,
     versions: Vec<ControlState>,
     certificates: u64,
+    has_profile: bool,
 }
 
 impl Authority {
     /// A cluster of one writer, the node with the id 1.
-    pub(crate) fn new(release: Release) -> Self {
-        let mut authority =
-            Self { newest: ControlState::default(), versions: Vec::new(), certificates: 0 };
+    pub(crate) fn new(release: Release, has_profile: bool) -> Self {
+        let mut authority = Self {
+            newest: ControlState::default(),
+            versions: Vec::new(),
+            certificates: 0,
+            has_profile,
+        };
         let data_key = v1::DataKey { id: 1, nonce: Vec::new(), sealed_key: Vec::new() };
         let key_ring =
             v1::KeyRing { data_keys: vec![data_key], token_mac_key: vec![7; 32], current: 1 };
@@ -47,7 +52,7 @@ impl Authority {
             region: format!("r{}", self.certificates % 2),
             grpc_address: format!("host{}:1", self.certificates),
             certificate: format!("{:064x}", self.certificates),
-            feature_level: release.features().level,
+            feature_level: release.features_in(self.has_profile).level,
             ..v1::RosterEntry::default()
         }
     }
@@ -86,6 +91,14 @@ impl Authority {
         self.propose(Command::SetLease(lease));
     }
 
+    pub(crate) fn set_profile(&mut self, profile: v1::Profile) {
+        self.propose(Command::SetProfile(v1::SetProfile { profile: Some(profile) }));
+    }
+
+    pub(crate) fn note_stopped(&mut self, node: NodeId) {
+        self.propose(Command::NoteStopped(v1::NoteStopped { node: node.0 }));
+    }
+
     pub(crate) fn claim(&mut self, claim: v1::ClaimNames) {
         self.propose(Command::ClaimNames(claim));
     }
@@ -98,7 +111,7 @@ impl Authority {
             node: node.0,
             grpc_address: entry.grpc_address.clone(),
             aws_address: entry.aws_address.clone(),
-            feature_level: release.features().level,
+            feature_level: release.features_in(self.has_profile).level,
         }));
         matches!(reply, Some(Reply::Done(_)))
     }

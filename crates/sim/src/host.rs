@@ -64,18 +64,27 @@ pub struct Host {
     pub(crate) joining: Joining,
     /// What it would have called stable as the leader, but for names.
     pub(crate) waiting: VersionVector,
+    /// The times at which the leases of removed nodes end, as this host has timed them.
+    pub(crate) lease_ends: BTreeMap<NodeId, u64>,
+    has_profile: bool,
     ahead_ms: u64,
     shown_ms: u64,
     shown_at_ms: u64,
 }
 
 impl Host {
-    pub(crate) fn new(id: NodeId, role: Role, release: Release, ahead_ms: u64) -> Self {
+    pub(crate) fn new(
+        id: NodeId,
+        role: Role,
+        release: Release,
+        has_profile: bool,
+        ahead_ms: u64,
+    ) -> Self {
         Self {
             id,
             role,
             release,
-            told_level: release.features().level,
+            told_level: release.features_in(has_profile).level,
             is_newcomer: false,
             node: None,
             disk: Disk::new(),
@@ -93,10 +102,16 @@ impl Host {
             slow_until_ms: 0,
             joining: Joining::default(),
             waiting: VersionVector::new(),
+            lease_ends: BTreeMap::new(),
+            has_profile,
             ahead_ms,
             shown_ms: 0,
             shown_at_ms: 0,
         }
+    }
+
+    pub(crate) fn features(&self) -> identity::Features {
+        self.release.features_in(self.has_profile)
     }
 
     /// What the node would be if it started from its disk.
@@ -105,7 +120,7 @@ impl Host {
     /// When its disk is not a log.
     pub fn replayed(&self) -> Result<Node, ReplayError> {
         let mut node = Node::new(self.id, CLUSTER.to_owned(), self.role);
-        node.set_features(self.release.features());
+        node.set_features(self.features());
         node.set_told_level(self.told_level);
         if self.is_newcomer {
             node.set_newcomer();
@@ -146,6 +161,7 @@ impl Host {
         self.node = None;
         self.unsynced.clear();
         self.held.clear();
+        self.lease_ends.clear();
         self.streams.clear();
         self.joining = Joining::default();
         self.waiting = VersionVector::new();

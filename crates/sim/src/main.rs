@@ -22,7 +22,7 @@ use clap::Parser;
 use mimalloc::MiMalloc;
 use serde::Serialize;
 use sim::{
-    Counts, History, Plan, Violation,
+    Choice, Counts, History, Plan, Violation,
     fleet::{self, Work},
     run, run_told, shrink,
 };
@@ -50,6 +50,9 @@ struct Arguments {
     #[arg(long, value_delimiter = ',')]
     #[arg(conflicts_with_all = ["seed", "seeds", "from", "plan", "json"])]
     fleet: Vec<usize>,
+    /// Run the seeds under the production profile, with this choice for outages.
+    #[arg(long, conflicts_with_all = ["plan", "fleet"])]
+    choice: Option<Choice>,
     /// Number of simulations to run in parallel.
     #[arg(long, default_value_t = 1)]
     jobs: u64,
@@ -81,7 +84,7 @@ struct Failure {
 
 /// What is run.
 enum Runs {
-    Seeds { from: u64, count: usize },
+    Seeds { from: u64, count: usize, choice: Option<Choice> },
     Plans { file: PathBuf, plans: Vec<Plan> },
 }
 
@@ -90,7 +93,8 @@ impl Runs {
         let Some(file) = arguments.plan.clone() else {
             let (from, count) =
                 arguments.seed.map_or((arguments.from, arguments.seeds), |seed| (seed, 1));
-            return Ok(Self::Seeds { from, count: usize::try_from(count).unwrap_or(usize::MAX) });
+            let count = usize::try_from(count).unwrap_or(usize::MAX);
+            return Ok(Self::Seeds { from, count, choice: arguments.choice });
         };
         let failed = |error: &dyn std::fmt::Display| format!("`{}`: {error}", file.display());
         let text = std::fs::read_to_string(&file).map_err(|error| failed(&error))?;
@@ -107,14 +111,20 @@ impl Runs {
 
     fn plan(&self, run: usize) -> Plan {
         match self {
-            Self::Seeds { from, .. } => Plan::of(from.wrapping_add(run as u64)),
+            Self::Seeds { from, choice, .. } => {
+                let seed = from.wrapping_add(run as u64);
+                choice.map_or_else(|| Plan::of(seed), |choice| Plan::with_choice(seed, choice))
+            }
             Self::Plans { plans, .. } => plans[run].clone(),
         }
     }
 
     fn replay(&self, run: usize) -> String {
         let what = match self {
-            Self::Seeds { from, .. } => format!("--seed {}", from.wrapping_add(run as u64)),
+            Self::Seeds { from, choice, .. } => {
+                let choice = choice.map(|choice| format!(" --choice {choice:?}").to_lowercase());
+                format!("--seed {}{}", from.wrapping_add(run as u64), choice.unwrap_or_default())
+            }
             Self::Plans { file, .. } => format!("--plan {}", file.display()),
         };
         format!("cargo run --release -p sim -- {what}")

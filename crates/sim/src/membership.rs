@@ -76,6 +76,8 @@ impl World {
             self.leave_if_stranded(at);
             self.propose_names(at, ClaimScope::Of(self.hosts[at].id));
             if leader == at {
+                self.set_profile();
+                self.note_stops(at);
                 self.activate(at);
                 self.advance_barrier(at);
                 if self.rng.percent(30) {
@@ -93,7 +95,7 @@ impl World {
     /// else. It may never hear what came of it.
     fn announce(&mut self, at: usize) {
         let host = &mut self.hosts[at];
-        let level = host.release.features().level;
+        let level = host.features().level;
         let own = host.node.as_ref().and_then(|node| node.control().node(host.id));
         if own.is_none_or(|own| own.feature_level == level && host.told_level == level) {
             return;
@@ -119,7 +121,7 @@ impl World {
         }
     }
 
-    /// Proposes a replica's next lease terms. The proposal may arrive after a restart.
+    /// Proposes a node's next lease terms. The proposal may arrive after a restart.
     fn propose_lease(&mut self, at: usize) {
         if let Some(lease) = self.hosts[at].node.as_ref().and_then(Node::lease_to_propose) {
             let after_ms = if self.rng.percent(20) { self.rng.below(3_000) } else { 1 };
@@ -131,7 +133,7 @@ impl World {
     pub(crate) fn upgrade_outdated(&mut self) {
         let level = self.authority.newest().feature_level();
         for at in 0..self.hosts.len() {
-            if self.hosts[at].release.features().level < level {
+            if self.hosts[at].features().level < level {
                 self.install(at, Release::Newer, 1);
             }
         }

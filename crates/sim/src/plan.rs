@@ -9,7 +9,7 @@ use std::{fmt, str::FromStr};
 
 use serde::{Deserialize, Serialize};
 
-use crate::{load::Call, release::Release, rng::Rng};
+use crate::{Choice, load::Call, release::Release, rng::Rng};
 
 /// The day that clocks differ by at most, in milliseconds.
 pub const DAY_MS: u64 = 86_400_000;
@@ -152,6 +152,11 @@ pub enum Step {
     Destroy {
         /// Which.
         at: usize,
+    },
+    /// The operator chooses the production profile's terms.
+    Choose {
+        /// The terms.
+        choice: Choice,
     },
 }
 

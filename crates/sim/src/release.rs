@@ -7,6 +7,7 @@
 //! **Must not know:** which host runs which.
 
 use identity::Features;
+use node::control::PROFILE_LEVEL;
 use serde::{Deserialize, Serialize};
 
 /// The tag of permissions boundaries; tags are for ever.
@@ -29,5 +30,14 @@ impl Release {
             Self::Newer => 2,
         };
         Features { level, since: &[(BOUNDARY, 2)] }
+    }
+
+    /// As [`Self::features`]. A run with the production profile needs the newest feature levels.
+    pub(crate) fn features_in(self, has_profile: bool) -> Features {
+        match self {
+            _ if !has_profile => self.features(),
+            Self::Older => Features { level: PROFILE_LEVEL, ..Features::default() },
+            Self::Newer => Features::default(),
+        }
     }
 }

@@ -8,11 +8,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crdt::{Dot, NodeId};
-use node::{ControlState, Effect, FreshnessLimits, Input, Node, Role, Scope, Stage};
+use node::{ControlState, Effect, Input, Node, Role, Scope, Stage};
 use wire::v1;
 
 use crate::{
-    Counts,
+    Choice, Counts,
     authority::Authority,
     fact::{Fact, View, Violation, Wait},
     fleet::Meter,
@@ -59,7 +59,10 @@ pub struct World {
     events: BTreeMap<(u64, u64), Event>,
     decided: u64,
     /// Draws the lease for each start of a host; `None` in a cluster without leases.
-    lease_rng: Option<Rng>,
+    pub(crate) lease_rng: Option<Rng>,
+    /// Whether the plan sets the production profile at some time.
+    pub(crate) has_profile: bool,
+    pub(crate) choice: Option<Choice>,
     pub(crate) hosts: Vec<Host>,
     pub(crate) authority: Authority,
     pub(crate) network: Network,
@@ -79,6 +82,7 @@ pub struct World {
 impl World {
     /// The cluster of a plan, before anything has happened.
     pub fn new(plan: &Plan) -> Self {
+        let has_profile = plan.steps.iter().any(|(_, step)| matches!(step, Step::Choose { .. }));
         let mut world = Self {
             rng: Rng::new(plan.seed ^ 0x5349_4D55_4C41_5445),
             setting: plan.setting.clone(),
@@ -87,8 +91,10 @@ impl World {
             events: BTreeMap::new(),
             decided: 0,
             lease_rng: plan.setting.leases.then(|| Rng::new(plan.seed)),
+            has_profile,
+            choice: None,
             hosts: Vec::new(),
-            authority: Authority::new(plan.setting.release),
+            authority: Authority::new(plan.setting.release, has_profile),
             network: Network::default(),
             tickets: 0,
             waits: BTreeMap::new(),
@@ -294,6 +300,7 @@ impl World {
             Step::Join { writer, release } => {
                 self.join(if writer { Role::Writer } else { Role::Replica }, release);
             }
+            Step::Choose { choice } => self.choice = Some(choice),
             Step::Remove { at } => self.remove(at % count),
             Step::Destroy { at } => self.destroy(at % count),
         }
@@ -307,7 +314,7 @@ impl World {
     pub(crate) fn add_host(&mut self, id: NodeId, role: Role, release: Release) {
         let ahead_ms = self.rng.below(2 * crate::plan::DAY_MS);
         let at = self.hosts.len();
-        let mut host = Host::new(id, role, release, ahead_ms);
+        let mut host = Host::new(id, role, release, self.has_profile, ahead_ms);
         host.version = self.authority.count() - 1;
         self.hosts.push(host);
         self.later(0, Event::Start { at });
@@ -317,16 +324,15 @@ impl World {
 
     fn start(&mut self, at: usize) {
         let now_ms = self.now_ms;
-        let host = &mut self.hosts[at];
-        if host.node.is_some() || host.retired {
+        if self.hosts[at].node.is_some() || self.hosts[at].retired {
             return;
         }
-        // A lease must outlast a probe's round trip and a flush.
-        let shortest_ms = 500 + 4 * (self.setting.delay_ms.1 + self.setting.flush_ms.1);
-        let factor = self.lease_rng.as_mut().map_or(0, |rng| [0, 1, 1, 1, 3][rng.index(5)]);
-        let limits = FreshnessLimits { max_staleness_ms: 0, lease_ms: factor * shortest_ms };
-        if let Err(why) = host.start(now_ms, limits) {
+        let (limits, is_static) = self.draw_limits();
+        if let Err(why) = self.hosts[at].start(now_ms, limits) {
             return self.tell(&Fact::Unusable { at, why: &why });
+        }
+        if let Some(node) = self.hosts[at].node.as_mut().filter(|_| is_static) {
+            node.set_static(None);
         }
         self.tell(&Fact::Started { at });
         self.tell_control(at, self.hosts[at].version);

@@ -1,6 +1,6 @@
 //! Whole clusters under every fault: a few seeds, of which the program runs thousands.
 
-use sim::{Counts, Plan, run};
+use sim::{Choice, Counts, Plan, run};
 
 /// Plans that failed once.
 const PLANS: &str = include_str!("../plans");
@@ -22,6 +22,19 @@ fn every_seed_keeps_every_promise() {
     assert!(joined > 10 && removed > 3 && barriers > 90 && claims > 300, "{total:?}");
     let Counts { snapshots, trims, joins, mended, .. } = total;
     assert!(snapshots > 200 && trims > 100 && joins > 5 && mended > 5, "{total:?}");
+}
+
+#[test]
+fn no_choice_for_outages_lets_a_wait_hide_a_node_that_serves() {
+    for choice in [Choice::Deadline, Choice::Default, Choice::Static] {
+        let mut total = Counts::default();
+        for seed in 1..=15 {
+            let done = run(&Plan::with_choice(seed, choice));
+            assert_eq!(done.outcome, Ok(()), "seed {seed} of {choice:?}");
+            total += done.counts;
+        }
+        assert!(total.fenced > 0 && total.removed > 5, "{choice:?}: {total:?}");
+    }
 }
 
 #[test]

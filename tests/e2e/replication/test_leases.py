@@ -8,20 +8,17 @@ import signal
 
 import pytest
 from botocore.exceptions import ClientError
-from support import network, nodes
+from support import network
 from support.cluster import (
     START_SECONDS,
     Credentials,
-    answers_200,
-    binary,
     eventually,
     metric_at,
     token_of,
 )
-from support.deployment import ACCOUNT, OPS_PORT, Deployment
+from support.deployment import ACCOUNT
+from support.regions import OPS, REPLICA, Regions
 
-REPLICA = 4
-OPS = f"127.0.0.1:{OPS_PORT}"
 LEASE = ("--checks-lease-ms", "2000")
 BOUND = ("--checks-max-staleness-ms", "2000")
 ALLOWED, NOT_PROPAGATED, DENIED = 0, 3, 4
@@ -32,29 +29,16 @@ DOCUMENT = {
 }
 
 
-class Site(Deployment):
-    """Three writers and a read replica."""
+class Site(Regions):
+    """Three writers and a read replica, without a profile."""
 
     replica = None
-
-    def numbers(self):
-        return [1, 2, 3]
 
     def start_replica(self, *flags, **environment):
         if self.replica:
             self.replica.kill()
             self.replica.wait()
-        command = self.host(REPLICA).command(
-            binary(), "server", "--role", "replica", "--data-dir", self.data_dir(REPLICA),
-            "--listen-aws", self.aws(REPLICA), "--listen-grpc", self.grpc(REPLICA),
-            "--listen-ops", OPS, *flags,
-        )  # fmt: skip
-        self.log(REPLICA).unlink(missing_ok=True)
-        self.replica = nodes.start(command, self.log(REPLICA), {"WRIT_LOG": "info", **environment})
-        self.processes.append(self.replica)
-
-    def is_ready(self, number=REPLICA):
-        return self.host(number).call(lambda: answers_200(f"http://{OPS}/readyz"))
+        self.replica = super().start_replica(*flags, **environment)
 
     def check(self, number=REPLICA):
         return self.writ(

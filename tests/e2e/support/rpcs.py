@@ -24,7 +24,7 @@ REFUSED = {
     "Console": "CreateRootLink Forward",
     "Offboarding": "DisableUser EnableUser ListCreatedCredentials RevokeRoleSessions "
     "ListJoinTokens RevokeJoinToken",
-    "Member": "ReportStop ReadTransactions",
+    "Member": "ReportStop ReadTransactions ServeStale",
     "Membership": "SetClusterProfile ListUnsharedWrites ResubmitWrites",
     "Peer": "Leave",
     "Plans": "Plan",

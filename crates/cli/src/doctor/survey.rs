@@ -18,8 +18,8 @@ use wire::v1::{
 };
 
 use crate::{
-    Common,
-    exit::Error,
+    Common, Exit,
+    exit::{Error, cause},
     session::{Connection, Prefer, Session, get_status, request},
 };
 
@@ -81,6 +81,11 @@ pub(super) async fn collect(session: Session, common: &Common) -> Result<Survey,
         let missing =
             survey.members.values().filter(|entry| !survey.views.contains_key(&entry.node));
         addresses = missing.map(|entry| entry.grpc_address.clone()).collect();
+        // A node that refuses for lack of writers cannot list them.
+        if survey.is_outage() && survey.failures.values().any(|it| matches!(it, Error::Refused(_)))
+        {
+            addresses.extend(session.known_nodes().iter().map(|node| node.grpc.clone()));
+        }
         addresses.retain(|address| !tried.contains(address));
     }
     survey.views.retain(|node, _| survey.members.contains_key(node));
@@ -89,6 +94,9 @@ pub(super) async fn collect(session: Session, common: &Common) -> Result<Survey,
         if let Some((address, by)) = survey.far_clocks.first_key_value() {
             let text = format!("{address} refuses the call, and its clock is {by}");
             return Err(Error::Refused(Status::unauthenticated(text)));
+        }
+        if survey.is_outage() {
+            return Err(outage(&session, &survey.failures));
         }
         let refusal_first = |error: &Error| !matches!(error, Error::Refused(_));
         let error = survey.failures.into_values().min_by_key(refusal_first);
@@ -100,7 +108,29 @@ pub(super) async fn collect(session: Session, common: &Common) -> Result<Survey,
     Ok(survey)
 }
 
+/// Names each node that gave no view of the cluster, with its own failure.
+fn outage(session: &Session, failures: &BTreeMap<String, Error>) -> Error {
+    let lines = failures.iter().map(|(address, error)| {
+        let known = session.known_nodes().iter().find(|node| node.grpc == *address);
+        let name = known.map(|node| format!("{} {} at ", node.role, node.id)).unwrap_or_default();
+        format!("\n  {name}{address}: {}", cause(error))
+    });
+    Error::Unreachable(format!(
+        "each is down or refuses calls{}\nfix: start or reconnect the writers. Until then, `writ \
+         node serve-stale` at a running node brings its checks back",
+        lines.collect::<String>()
+    ))
+}
+
 impl Survey {
+    /// Whether every address so far is down, or has a node that does not serve.
+    fn is_outage(&self) -> bool {
+        let is_unavailable = |error: &Error| error.exit() == Exit::Unavailable;
+        self.views.is_empty()
+            && !self.failures.is_empty()
+            && self.failures.values().all(is_unavailable)
+    }
+
     /// Returns each other member's id with its view of `node`.
     pub(super) fn views_of(&self, node: u32) -> impl Iterator<Item = (u32, &NodeStatus)> {
         self.views.values().filter(move |view| view.node != node).filter_map(move |view| {

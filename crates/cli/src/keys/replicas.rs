@@ -14,8 +14,8 @@ use crate::{Exit, admin::Caller, exit::Error, session::request};
 /// The time that a replica without a lease gets to confirm.
 const CONFIRM_WITHIN: Duration = Duration::from_secs(3);
 
-/// Returns the replicas that may still accept the sessions. Only a lease that outlasts `deadline`
-/// is a failure: without a lease, the cluster promises nothing for a cut-off replica.
+/// Returns the nodes that may still accept the sessions. A removed writer is a failure, and so is a
+/// lease that outlasts `deadline`. Without a lease, the cluster promises nothing for a replica.
 pub(super) async fn outlast(
     mut client: KeysClient<Caller>,
     deadline: Instant,
@@ -25,7 +25,7 @@ pub(super) async fn outlast(
         let status = client.get_key_status(request(v1::GetKeyStatusRequest {})).await;
         let mut behind = status.map_err(Error::Refused)?.into_inner().replicas_behind;
         let now = Instant::now();
-        for ReplicaBehind { node, stops_within_ms } in &behind {
+        for ReplicaBehind { node, stops_within_ms, .. } in &behind {
             if let Some(end) =
                 stops_within_ms.and_then(|ms| now.checked_add(Duration::from_millis(ms)))
             {
@@ -35,7 +35,8 @@ pub(super) async fn outlast(
         behind.retain(|it| lease_ends.get(&it.node).is_none_or(|end| now < *end));
         let has_lease = behind.iter().any(|it| lease_ends.contains_key(&it.node));
         if behind.is_empty() || now >= deadline || (!has_lease && now >= patience) {
-            return Ok((behind, if has_lease { Exit::NotPropagated } else { Exit::Ok }));
+            let fails = has_lease || behind.iter().any(|it| it.is_removed_writer);
+            return Ok((behind, if fails { Exit::NotPropagated } else { Exit::Ok }));
         }
         tokio::time::sleep(POLL_EVERY).await;
     }

@@ -12,7 +12,11 @@ pub(super) fn to_text(status: &v1::GetKeyStatusReply) -> String {
         let rotated = key.rotated_ms.map_or("never".to_owned(), time);
         rows.push([name(key), key.current.clone(), rotated, progress(key)]);
     }
-    let revoked = status.keys.iter().filter_map(revocation).map(|(_, text)| format!("\n{text}\n"));
+    let revoked = status
+        .keys
+        .iter()
+        .filter_map(|key| revocation(status, key))
+        .map(|(_, text)| format!("\n{text}\n"));
     let replicas = accepting_replicas(status)
         .map(|node| format!("Read replica {node} may accept them until it reconnects.\n"));
     table::render(&rows) + &revoked.chain(replicas).collect::<String>() + &old_kek_advice(status)
@@ -22,7 +26,7 @@ pub(super) fn to_json(status: &v1::GetKeyStatusReply) -> Value {
     let mut report = json!({
         "removable_kek": Some(&status.removable_kek).filter(|id| !id.is_empty()),
         "exposed_to_old_kek": status.exposed_to_old_kek,
-        "sessions_revoked": status.keys.iter().find_map(revocation).map(|(word, _)| word),
+        "sessions_revoked": status.keys.iter().find_map(|key| revocation(status, key)).map(|(word, _)| word),
         "replicas_may_accept": Vec::from_iter(accepting_replicas(status)),
     });
     for key in &status.keys {
@@ -74,12 +78,24 @@ fn awaited(key: &v1::KeyStatus) -> String {
 /// Returns the read replicas that may still accept revoked sessions.
 fn accepting_replicas(status: &v1::GetKeyStatusReply) -> impl Iterator<Item = u32> {
     let is_revoking = status.keys.iter().any(|key| key.revokes_sessions);
-    status.replicas_behind.iter().map(|replica| replica.node).filter(move |_| is_revoking)
+    status
+        .replicas_behind
+        .iter()
+        .filter(|it| !it.is_removed_writer)
+        .map(|replica| replica.node)
+        .filter(move |_| is_revoking)
 }
 
 /// Says where a revocation of all sessions is in force, as a word for JSON and as a sentence.
-fn revocation(key: &v1::KeyStatus) -> Option<(&'static str, String)> {
-    let nodes = awaited(key);
+fn revocation(
+    status: &v1::GetKeyStatusReply,
+    key: &v1::KeyStatus,
+) -> Option<(&'static str, String)> {
+    let removed = status.replicas_behind.iter().filter(|it| it.is_removed_writer);
+    let removed: Vec<_> = removed.map(|it| format!("the removed writer {}", it.node)).collect();
+    let mut nodes = [vec![awaited(key)], removed.clone()].concat();
+    nodes.retain(|text| !text.is_empty());
+    let nodes = nodes.join(", ");
     key.revokes_sessions.then(|| match key.phase() {
         Phase::Distributing => (
             "nowhere",
@@ -88,13 +104,13 @@ fn revocation(key: &v1::KeyStatus) -> Option<(&'static str, String)> {
                  every writer: reconnect or remove {nodes}."
             ),
         ),
-        Phase::Switching => (
+        Phase::Idle | Phase::Reencrypting | Phase::Expiring if removed.is_empty() => {
+            ("all_writers", "Every writer refuses earlier sessions.".to_owned())
+        }
+        Phase::Switching | Phase::Idle | Phase::Reencrypting | Phase::Expiring => (
             "confirmed_writers",
             format!("Earlier sessions are revoked, but {nodes} may still accept them."),
         ),
-        Phase::Idle | Phase::Reencrypting | Phase::Expiring => {
-            ("all_writers", "Every writer refuses earlier sessions.".to_owned())
-        }
     })
 }
 

@@ -67,6 +67,8 @@ impl ControlState {
             leases,
             profile,
             departing,
+            stopped_writers,
+            writers_epoch,
         } = self;
         v1::ControlState {
             cluster_id: cluster_id.clone(),
@@ -106,6 +108,8 @@ impl ControlState {
             feature_level: *feature_level,
             leases: leases.values().copied().collect(),
             profile: profile.clone(),
+            stopped_writers: stopped_writers.iter().map(|node| node.0).collect(),
+            writers_epoch: *writers_epoch,
             departing: departing.iter().map(|node| node.0).collect(),
         }
     }
@@ -181,6 +185,8 @@ impl ControlState {
             barrier: barrier::from_message(message.barrier.as_ref()).ok_or(Field("barrier"))?,
             feature_level: message.feature_level,
             profile: message.profile.clone(),
+            stopped_writers: message.stopped_writers.iter().copied().map(NodeId).collect(),
+            writers_epoch: message.writers_epoch,
             departing: message.departing.iter().copied().map(NodeId).collect(),
             leases: Arc::new(leases.collect()),
         })

@@ -1,17 +1,17 @@
-//! The end of a read replica's entry: removed, then known to have stopped, then pruned.
+//! The end of a node's entry: removed, then known to have stopped, then pruned.
 //!
-//! A replica that is cut off does not learn of its removal. It is *departing* until it confirms its
+//! A node that is cut off does not learn of its removal. It is *departing* until it confirms its
 //! stop, its lease has expired, or an operator vouches for it.
 //!
-//! **Invariants.** A departing replica keeps its entry and its lease. A writer's entry is never
+//! **Invariants.** A departing node keeps its entry and its lease. A writer's entry is never
 //! pruned, because its transactions and version vectors name it.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use crdt::NodeId;
 use wire::v1::{self, ControlRefusal};
 
-use super::{Applied, ControlState, NodeState, Role, RosterEntry, done};
+use super::{Applied, ControlState, NodeState, OUTAGE_LEVEL, Role, RosterEntry, done};
 
 /// The feature level from which the control plane tracks and prunes removed replicas.
 pub const DEPARTURE_LEVEL: u32 = 3;
@@ -30,12 +30,12 @@ impl ControlState {
         NodeId(self.next_node)
     }
 
-    /// Returns the removed replicas that are not known to have stopped.
+    /// Returns the removed nodes that are not known to have stopped.
     pub fn departing(&self) -> impl Iterator<Item = &RosterEntry> {
         self.departing.iter().filter_map(|node| self.node(*node))
     }
 
-    /// Returns the departing replicas that no lease stops.
+    /// Returns the departing nodes that have no lease.
     pub fn may_still_serve(&self) -> impl Iterator<Item = &RosterEntry> {
         self.departing().filter(|entry| self.lease(entry.node).promised_ms == 0)
     }
@@ -56,13 +56,35 @@ impl ControlState {
         })
     }
 
+    /// Whether a removed node's stop can be recorded, and is not recorded yet.
+    pub fn awaits_stop_of(&self, node: NodeId) -> bool {
+        // A writer that was removed below feature level 4 is not departing, but can block fencing.
+        let is_writer = self.was_writer(node) && self.tracks_departure_of(node);
+        self.departing.contains(&node)
+            || is_writer && self.is_removed(node) && !self.stopped_writers.contains(&node)
+    }
+
+    pub(crate) fn stopped_writers(&self) -> &BTreeSet<NodeId> {
+        &self.stopped_writers
+    }
+
+    pub(super) fn tracks_departure_of(&self, node: NodeId) -> bool {
+        self.feature_level() >= if self.was_writer(node) { OUTAGE_LEVEL } else { DEPARTURE_LEVEL }
+    }
+
+    fn was_writer(&self, node: NodeId) -> bool {
+        self.node(node).is_some_and(|entry| entry.role == Role::Writer)
+    }
+
     pub(super) fn note_stopped(&mut self, node: NodeId) -> Applied {
-        let is_writer = self.node(node).is_some_and(|entry| entry.role == Role::Writer);
-        if self.feature_level() < DEPARTURE_LEVEL || is_writer {
+        if !self.tracks_departure_of(node) {
             return Err(ControlRefusal::Malformed);
         }
         self.remove_node(&v1::RemoveNode { node: node.0, epoch: 0 })?;
         self.departing.remove(&node);
+        if self.was_writer(node) {
+            self.stopped_writers.insert(node);
+        }
         Arc::make_mut(&mut self.leases).remove(&node);
         let mut epochs: Vec<u64> = self.stopped().map(|entry| entry.epoch).collect();
         epochs.sort_unstable();
@@ -167,6 +189,38 @@ mod tests {
         assert!(replies.iter().all(|reply| *reply == Err(ControlRefusal::Malformed)));
     }
 
+    #[test]
+    fn a_removed_writer_may_serve_until_its_stop_is_recorded() {
+        for (level, departing) in [(DEPARTURE_LEVEL, 0), (OUTAGE_LEVEL, 1)] {
+            let mut state = cluster(level);
+            let writer = join_as(&mut state, "writer");
+            state.apply(&command(&format!("remove {writer}")));
+            assert_eq!(state.may_still_serve().count(), departing);
+            assert_eq!(state.note_stopped(writer).is_ok(), level == OUTAGE_LEVEL);
+            assert!(!state.awaits_stop_of(writer) && state.node(writer).is_some());
+            assert_eq!(ControlState::decode(&state.encode()), Ok(state));
+        }
+    }
+
+    #[test]
+    fn under_a_deadline_for_all_a_majority_catches_up_between_two_changes_of_the_writers() {
+        let mut state = cluster(OUTAGE_LEVEL);
+        let profile = v1::Profile { lease_ms: 900, deadline_for_all: true, ..Default::default() };
+        assert!(cluster(DEPARTURE_LEVEL).set_profile(Some(&profile)).is_err());
+        state.set_profile(Some(&profile)).unwrap();
+        let second = join_as(&mut state, "writer");
+        assert!(state.lease(second).promised_majority);
+        let removal = v1::RemoveNode { node: second.0, epoch: 0 };
+        for node in [1, 2] {
+            assert_eq!(state.remove_node(&removal), Err(ControlRefusal::RosterChanged));
+            let (epoch, synced_epoch) = (state.epoch(), state.writers_epoch());
+            let terms = v1::Lease { node, epoch, synced_epoch, ..state.lease(NodeId(node)) };
+            state.set_lease(&terms).unwrap();
+        }
+        state.remove_node(&removal).unwrap();
+        assert_eq!((state.departing().count(), state.may_still_serve().count()), (1, 0));
+    }
+
     fn cluster(level: u32) -> ControlState {
         let mut state = ControlState::default();
         state.apply(&command("init c"));
@@ -175,10 +229,14 @@ mod tests {
     }
 
     fn join(state: &mut ControlState) -> NodeId {
-        let node = state.next_node();
-        let add = format!("add a {} replica 1 3", 1 + node.0 % 9);
+        join_as(state, "replica")
+    }
+
+    fn join_as(state: &mut ControlState, role: &str) -> NodeId {
+        let (node, token) = (state.next_node(), format!("token a {role} 100"));
+        let add = format!("add a {} {role} 1 {OUTAGE_LEVEL}", 1 + node.0 % 9);
         for (step, line) in
-            ["token a replica 100", &add, &format!("activate {node}")].iter().enumerate()
+            [&token, &add, &format!("activate {node}")].iter().enumerate()
         {
             let request_id = format!("{:015}{step}", node.0).into();
             state.apply(&v1::ControlCommand { request_id, ..command(line) });

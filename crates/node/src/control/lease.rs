@@ -1,8 +1,9 @@
-//! The terms of read replicas' serving leases.
+//! The terms of the nodes' serving leases.
 //!
-//! **Invariants.** Waits never rely on a shorter lease than the replica enforces. A replica changes
-//! its terms only after it has applied the previous ones, and its control state survives restarts.
-//! Each change advances the roster epoch.
+//! **Invariants.** Waits never rely on stricter terms than the node enforces. A node changes its
+//! terms only after it has applied the previous ones, and its control state survives restarts.
+//! Each change advances the roster epoch. While a lease needs a majority, the active writers change
+//! only after a majority of them has caught up under the previous change.
 //!
 //! **Must not know:** how a lease is renewed.
 
@@ -11,10 +12,13 @@ use std::sync::Arc;
 use crdt::NodeId;
 use wire::v1::{self, ControlRefusal};
 
-use super::{Applied, ControlState, Role};
+use super::{Applied, ControlState, Role, RosterEntry};
 
 /// The feature level from which Raft records leases.
 pub(crate) const LEASE_LEVEL: u32 = 2;
+/// The feature level from which one writer renews a lease, removed writers are tracked, and the
+/// profile can choose a deadline for all nodes or static replicas.
+pub const OUTAGE_LEVEL: u32 = 4;
 
 /// Returns a duration that can be compared: 0, which means no limit, becomes the longest.
 pub(crate) fn limit_ms(duration_ms: u64) -> u64 {
@@ -30,18 +34,57 @@ impl ControlState {
     pub(super) fn set_lease(&mut self, lease: &v1::Lease) -> Applied {
         let node = NodeId(lease.node);
         let entry = self.node(node).ok_or(ControlRefusal::NodeUnknown)?;
-        if self.feature_level() < LEASE_LEVEL || entry.role != Role::Replica {
+        let is_writer = entry.role == Role::Writer;
+        let is_new =
+            is_writer || lease.enforced_majority || lease.is_static || lease.synced_epoch > 0;
+        if self.feature_level() < if is_new { OUTAGE_LEVEL } else { LEASE_LEVEL } {
             return Err(ControlRefusal::Malformed);
         }
         if !(entry.epoch..=self.epoch).contains(&lease.epoch) {
             return Err(ControlRefusal::RosterChanged);
         }
         let enforced_ms = limit_ms(lease.enforced_ms).max(limit_ms(self.lease(node).enforced_ms));
-        if limit_ms(lease.promised_ms) < enforced_ms {
+        let has_majority = lease.enforced_majority && self.lease(node).enforced_majority;
+        if limit_ms(lease.promised_ms) < enforced_ms || lease.promised_majority && !has_majority {
             return Err(ControlRefusal::Malformed);
         }
         let reply = self.keep_node(node)?;
         Arc::make_mut(&mut self.leases).insert(node, *lease);
         Ok(reply)
+    }
+
+    /// Returns the epoch of the last change of the active writers.
+    pub(crate) fn writers_epoch(&self) -> u64 {
+        self.writers_epoch
+    }
+
+    pub(crate) fn has_majority_leases(&self) -> bool {
+        self.leases.values().any(|lease| lease.enforced_majority)
+    }
+
+    /// Whether a writer can become active or be removed. Two changes in a row could otherwise give
+    /// a majority that lacks a write for which a wait has fenced a node.
+    pub fn can_change_writers(&self) -> bool {
+        let is_synced = |it: &&RosterEntry| self.lease(it.node).synced_epoch >= self.writers_epoch;
+        !self.has_majority_leases()
+            || 2 * self.writers().filter(is_synced).count() > self.writers().count()
+    }
+
+    /// Gives a node that starts to serve a lease that needs a majority, if writers can be fenced.
+    /// The node may have caught up with a fenced writer alone.
+    pub(super) fn start_majority_lease(&mut self, node: NodeId) {
+        let wanted = self.profile().filter(|it| it.deadline_for_all).map(|it| it.lease_ms);
+        let held = self.writers().map(|writer| self.lease(writer.node).enforced_ms);
+        let Some(lease_ms) = wanted.or(held.filter(|ms| *ms > 0).max()) else { return };
+        let terms = v1::Lease {
+            node: node.0,
+            promised_ms: lease_ms,
+            enforced_ms: lease_ms,
+            epoch: self.epoch,
+            promised_majority: true,
+            enforced_majority: true,
+            ..v1::Lease::default()
+        };
+        Arc::make_mut(&mut self.leases).insert(node, terms);
     }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use wire::v1::{self, ControlRefusal};
 
-use super::{Applied, ControlState, Role, RosterEntry, done};
+use super::{Applied, ControlState, OUTAGE_LEVEL, Role, RosterEntry, done};
 
 /// The feature level from which the control plane holds a profile.
 pub const PROFILE_LEVEL: u32 = 3;
@@ -17,8 +17,14 @@ impl ControlState {
         self.profile.as_ref()
     }
 
+    /// Whether every member's release knows these terms.
+    pub fn supports_profile(&self, profile: Option<&v1::Profile>) -> bool {
+        let is_new = profile.is_some_and(|it| it.deadline_for_all || it.static_ms > 0);
+        self.feature_level() >= if is_new { OUTAGE_LEVEL } else { PROFILE_LEVEL }
+    }
+
     pub(super) fn set_profile(&mut self, profile: Option<&v1::Profile>) -> Applied {
-        if self.feature_level() < PROFILE_LEVEL || profile.is_some_and(|it| it.lease_ms == 0) {
+        if !self.supports_profile(profile) || profile.is_some_and(|it| it.lease_ms == 0) {
             return Err(ControlRefusal::Malformed);
         }
         // Heartbeats carry the epoch, and so show which members have the change.
@@ -33,7 +39,8 @@ impl ControlState {
             && entry.role == Role::Replica
         {
             let (node, epoch) = (entry.node.0, entry.epoch);
-            let terms = v1::Lease { node, promised_ms: lease_ms, enforced_ms: lease_ms, epoch };
+            let (promised_ms, enforced_ms) = (lease_ms, lease_ms);
+            let terms = v1::Lease { node, promised_ms, enforced_ms, epoch, ..v1::Lease::default() };
             Arc::make_mut(&mut self.leases).insert(entry.node, terms);
         }
     }

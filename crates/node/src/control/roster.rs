@@ -11,7 +11,7 @@ use std::sync::Arc;
 use crdt::NodeId;
 use wire::v1::{self, ControlRefusal};
 
-use super::{Applied, ControlState, done};
+use super::{Applied, ControlState, OUTAGE_LEVEL, done};
 
 /// An address, at most, in bytes.
 pub const ADDRESS_BYTES_MAX: usize = 255;
@@ -79,6 +79,7 @@ impl ControlState {
             && Arc::ptr_eq(&self.leases, &other.leases)
             && (self.epoch, self.feature_level) == (other.epoch, other.feature_level)
             && (&self.departing, &self.profile) == (&other.departing, &other.profile)
+            && self.stopped_writers == other.stopped_writers
     }
 
     /// The writers that are serving.
@@ -170,7 +171,27 @@ impl ControlState {
     }
 
     pub(super) fn activate_node(&mut self, node: NodeId) -> Applied {
-        self.change(node, |entry| entry.state = NodeState::Active)
+        let was_joining = self.node(node).is_some_and(|entry| entry.state == NodeState::Joining);
+        self.set_state(node, NodeState::Active)?;
+        if was_joining {
+            self.start_majority_lease(node);
+        }
+        done()
+    }
+
+    fn set_state(&mut self, node: NodeId, state: NodeState) -> Applied {
+        let changes_writers = self.node(node).is_some_and(|entry| {
+            entry.role == Role::Writer
+                && (entry.state == NodeState::Active) != (state == NodeState::Active)
+        });
+        if changes_writers && !self.can_change_writers() {
+            return Err(ControlRefusal::RosterChanged);
+        }
+        self.change(node, |entry| entry.state = state)?;
+        if changes_writers && self.feature_level() >= OUTAGE_LEVEL {
+            self.writers_epoch = self.epoch;
+        }
+        done()
     }
 
     pub(super) fn update_node(&mut self, update: &v1::UpdateNode) -> Applied {
@@ -201,11 +222,9 @@ impl ControlState {
         if self.roster.contains_key(&node) && last_writer {
             return Err(ControlRefusal::LastWriter);
         }
-        let serves = |entry: &RosterEntry| entry.state == NodeState::Active;
-        let replica = self.node(node).filter(|entry| entry.role == Role::Replica);
-        let may_serve = replica.is_some_and(serves);
-        self.change(node, |entry| entry.state = NodeState::Removed)?;
-        if may_serve && self.feature_level() >= super::DEPARTURE_LEVEL {
+        let may_serve = self.node(node).is_some_and(|entry| entry.state == NodeState::Active);
+        self.set_state(node, NodeState::Removed)?;
+        if may_serve && self.tracks_departure_of(node) {
             self.departing.insert(node);
         } else {
             Arc::make_mut(&mut self.leases).remove(&node);

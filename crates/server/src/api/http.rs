@@ -2,6 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use aws_api::ApiError;
 use bytes::Bytes;
 use http::{HeaderValue, Method, Request, Response, StatusCode, header};
 use http_body_util::{BodyExt as _, Full};
@@ -17,12 +18,9 @@ use super::{
     operations::{OperationsHttp, Route},
     scim::ScimHttp,
 };
-use crate::{
-    authn::rate_limits::{RateLimits, Throttled},
-    runtime::random,
-};
+use crate::{authn::rate_limits::RateLimits, runtime::random};
 
-/// The time for which the node discards a throttled request's body.
+/// The time for which the node discards a refused request's body.
 const DISCARD_WITHIN: Duration = Duration::from_secs(1);
 
 /// The handlers that share the listener.
@@ -56,7 +54,7 @@ impl Handler for Routes {
     // Each branch is boxed, so that a request allocates only the future that it needs.
     async fn handle(&self, client: Client, request: Request<Incoming>) -> Response<Full<Bytes>> {
         if let Err(throttled) = self.rate_limits.admit_address(client.address.ip()) {
-            return refuse(request, throttled).await;
+            return refuse(request, &throttled.into(), &throttled.for_query_api()).await;
         }
         if Console::serves(request.uri().path()) {
             return Box::pin(self.console.handle(client, request)).await;
@@ -83,19 +81,36 @@ impl Handler for Routes {
     }
 }
 
-/// Refuses a request in a form that its client retries.
-async fn refuse(request: Request<Incoming>, throttled: Throttled) -> Response<Full<Bytes>> {
+/// Answers every request until the node runs, so that clients try another node at once.
+pub(crate) struct Starting;
+
+impl Handler for Starting {
+    async fn handle(&self, _: Client, request: Request<Incoming>) -> Response<Full<Bytes>> {
+        let why = "this node is starting: it reads its data directory, or waits for its cluster";
+        let error = ApiError::service_unavailable(why.to_owned());
+        let mut response = refuse(request, &error, &error).await;
+        response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
+        response
+    }
+}
+
+/// Refuses a request in a form that its client retries. The Query API gets `for_query`.
+async fn refuse(
+    request: Request<Incoming>,
+    error: &ApiError,
+    for_query: &ApiError,
+) -> Response<Full<Bytes>> {
     let (parts, mut body) = request.into_parts();
     // An unread body would reset the connection, and the client could miss the reply.
     let discard = async { while let Some(Ok(_)) = body.frame().await {} };
     let _ = Box::pin(tokio::time::timeout(DISCARD_WITHIN, discard)).await;
     let path = parts.uri.path();
     if aws::analyzer::is_for_analyzer(path, &parts.headers) {
-        aws::analyzer::refuse(&throttled.into(), &random::uuid())
+        aws::analyzer::refuse(error, &random::uuid())
     } else if path == "/" || path.starts_with("/~") {
-        aws::throttled::refuse(&parts, throttled)
+        aws::throttled::refuse(&parts, for_query)
     } else {
-        json_error(&throttled.into())
+        json_error(error)
     }
 }
 

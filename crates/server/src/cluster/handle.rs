@@ -22,7 +22,7 @@ use rpc::{
     node_tls::{Credentials, NodeTls},
     peer::Fingerprint,
 };
-use tokio::sync::watch;
+use tokio::sync::{Mutex, Notify, watch};
 use wire::v1::{ControlCommand, Profile};
 
 use super::{
@@ -64,6 +64,11 @@ pub struct Cluster {
     pub(super) saved_credentials: watch::Sender<Arc<Credentials>>,
     /// Set once this node knows that limited replicas get signing keys for `s3`.
     s3_keys_shared: AtomicBool,
+    /// Ends the dialers' pauses, because a writer without a stream has called.
+    pub(crate) redial: Notify,
+    /// Orders the changes of an emergency.
+    pub(super) emergency_turn: Mutex<()>,
+    pub(super) emergency_changed: Notify,
     pub(super) leaving: Leaving,
     pub(super) peer_reported: PeerReported,
     pub(super) read_barrier: ReadBarrier,
@@ -87,6 +92,9 @@ impl Cluster {
             leaving: Leaving::new(data_dir.to_owned(), local.leaving),
             local,
             keks: None,
+            redial: Notify::new(),
+            emergency_turn: Mutex::default(),
+            emergency_changed: Notify::new(),
             writers: WriterClient::default(),
             s3_keys_shared: AtomicBool::new(false),
             peer_reported: PeerReported::default(),

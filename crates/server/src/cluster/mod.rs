@@ -5,6 +5,7 @@ pub mod bootstrap;
 pub(crate) mod certificates;
 pub mod control;
 pub mod discovery;
+pub(crate) mod freshness;
 pub mod gc_barrier;
 mod handle;
 pub(crate) mod keys;

@@ -106,7 +106,7 @@ async fn dial(cluster: Arc<Cluster>, peer: NodeId, address: String) {
     let mut pause = PAUSE_FIRST;
     let mut outage = Outage::since(Instant::now());
     loop {
-        let started = Instant::now();
+        let (started, called) = (Instant::now(), cluster.redial.notified());
         match stream_to(&cluster, peer, &dialer).await {
             Ok(()) => {
                 tracing::info!(peer = peer.0, "the stream ended");
@@ -125,7 +125,8 @@ async fn dial(cluster: Arc<Cluster>, peer: NodeId, address: String) {
             }
         }
         pause = if started.elapsed() > GOOD_AFTER { PAUSE_FIRST } else { pause };
-        tokio::time::sleep(scattered(pause, random::bytes())).await;
+        let called = futures_util::future::join(called, tokio::time::sleep(PAUSE_FIRST));
+        let _either = tokio::time::timeout(scattered(pause, random::bytes()), called).await;
         pause = (pause * 2).min(PAUSE_MAX);
     }
 }

@@ -1,7 +1,7 @@
 //! `writ server`: starts a node's tasks in order, waits, and stops them in the reverse order.
 //!
-//! **Invariants.** The node binds its ports before it creates any file. Clients and peers get no
-//! answer before the log is replayed. If the store or Raft fails, or a task ends early or panics,
+//! **Invariants.** The node binds its ports before it creates any file. It refuses clients and
+//! peers until the log is replayed. If the store or Raft fails, or a task ends early or panics,
 //! the process exits with an error.
 
 mod background;
@@ -50,6 +50,7 @@ use crate::{
         data_dir::{self, LocalNode, reset},
         feed::Saved,
         handle::{self, Core},
+        last_contact,
         snapshots::{self, Preloaded},
         starts,
     },
@@ -149,11 +150,11 @@ async fn open(
         replay_with_changes(&config, ready, ahead)
     };
     if !exists {
-        return opened.await;
+        return listeners.refuse_grpc_during(opened).await;
     }
     let runtime = tokio::runtime::Handle::current();
     let opened = tokio::task::spawn_blocking(move || runtime.block_on(opened));
-    opened.await.map_err(ServerError::Task)?
+    listeners.refuse_grpc_during(opened).await.map_err(ServerError::Task)?
 }
 
 async fn serve(
@@ -238,7 +239,14 @@ async fn serve(
 /// Gives a replayed node its settings, and records a writer's start.
 fn prepare_node(node: &mut Node, config: &Config) -> Result<(), ServerError> {
     node.set_freshness_limits(config.checks.freshness_limits());
-    node.set_last_contact(crate::engine::last_contact::load(&config.data_dir));
+    node.set_last_contact(last_contact::load(&config.data_dir));
+    if config.checks.is_static {
+        node.set_static(last_contact::load_level(&config.data_dir));
+    }
+    // A joining node has a stricter rule of its own.
+    if !node.is_newcomer() {
+        node.set_restarted();
+    }
     if config.node.role == Role::Writer {
         let seq = node.vector().get(&node.id());
         starts::record(&config.data_dir, seq, clock::wall()).map_err(BootstrapError::Home)?;

@@ -64,6 +64,10 @@ pub(super) fn broken_rule(config: &Config) -> Option<&'static str> {
         "`cluster.certificate_lifetime_s` is from 10 to 7776000 (90 days)"
     } else if cluster.leave_on_stop && (config.node.role == Role::Writer || seeds.is_empty()) {
         "`cluster.leave_on_stop` is for read replicas with `bootstrap.seeds`"
+    } else if config.checks.is_static
+        && (config.node.role == Role::Writer || cluster.leave_on_stop || config.checks.lease_ms > 0)
+    {
+        "`checks.static` is for read replicas without `cluster.leave_on_stop` and `checks.lease_ms`"
     } else if seeds.is_empty() != secret_file.is_none() {
         "`bootstrap.seeds` and `bootstrap.secret_file` need each other"
     } else if !seeds.is_empty() && (config.init || !config.join.addresses.is_empty()) {

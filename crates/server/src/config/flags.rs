@@ -141,6 +141,10 @@ pub struct Flags {
     /// replica stops serving after this time, and waits report it as fenced. Writers ignore it.
     #[arg(long, env = "WRIT_CHECKS_LEASE_MS")]
     pub checks_lease_ms: Option<u64>,
+    /// Make this read replica serve its last state without any writer, also after a restart, for
+    /// as long as the production profile permits. Waits never report it as fenced.
+    #[arg(long, env = "WRIT_CHECKS_STATIC", num_args = 0..=1, default_missing_value = "true")]
+    pub checks_static: Option<bool>,
     /// Give a check by name the verdict of a signed request. Another account's resource, a KMS key
     /// and a role then need a resource policy that allows the action.
     #[arg(long, env = "WRIT_CHECKS_RESOURCE_OWNERSHIP")]
@@ -257,6 +261,7 @@ impl Config {
         set(&mut self.checks.prepared_bytes_max, flags.checks_prepared_bytes_max);
         set(&mut self.checks.max_staleness_ms, flags.checks_max_staleness_ms);
         set(&mut self.checks.lease_ms, flags.checks_lease_ms);
+        set(&mut self.checks.is_static, flags.checks_static);
         self.checks.resource_ownership |= flags.checks_resource_ownership;
         let web_identity = &mut self.web_identity;
         if !flags.web_identity_key_files.is_empty() {

@@ -189,6 +189,9 @@ pub struct Checks {
     pub max_staleness_ms: u64,
     /// The duration of a read replica's serving lease; 0 means no lease.
     pub lease_ms: u64,
+    /// Whether this read replica serves its last state for as long as the profile permits.
+    #[serde(rename = "static")]
+    pub is_static: bool,
     /// If true, a check by name applies the rules of resource ownership, as a signed request does.
     pub resource_ownership: bool,
 }
@@ -199,6 +202,7 @@ impl Default for Checks {
             prepared_bytes_max: 256 << 20,
             max_staleness_ms: 0,
             lease_ms: 0,
+            is_static: false,
             resource_ownership: false,
         }
     }

@@ -456,6 +456,8 @@ impl Core {
             | Input::Removed { .. }
             | Input::Resubmit { .. }
             | Input::Survey
+            | Input::CaughtUp
+            | Input::ServeStale { .. }
             | Input::Tick => None,
         };
         self.send(Message::Input { input, room }).await

@@ -4,7 +4,7 @@ pub(crate) mod signals;
 
 use std::{os::unix::fs::MetadataExt as _, path::Path};
 
-use node::{DigestState, NodeStatus};
+use node::{DigestState, NodeState, NodeStatus, RosterEntry};
 use wire::{
     transaction::encode_vector,
     v1::{self, CertificateReport, DiskReport, GetNodeReportReply},
@@ -26,9 +26,15 @@ pub(crate) async fn cluster(call: Call) -> Result<v1::GetStatusReply, Error> {
     let nodes = core.peek(|node| node.status(core.now()))?;
     let raft = cluster.control.metrics();
     let rules = cluster.rules();
+    let (may_still_serve, may_follow_removed) = core.peek(|node| {
+        let members = node.followers().filter(|entry| entry.state != NodeState::Removed);
+        let removed = node.may_still_serve().map(RosterEntry::to_message);
+        (removed.collect(), members.map(|entry| entry.node.0).collect())
+    })?;
     Ok(v1::GetStatusReply {
         profile: rules.0.profile().cloned(),
-        may_still_serve: rules.0.may_still_serve().map(node::RosterEntry::to_message).collect(),
+        may_still_serve,
+        may_follow_removed,
         next_node: rules.0.next_node().0,
         cluster_id: cluster.local.cluster_id.clone(),
         node: cluster.local.node,
@@ -67,6 +73,7 @@ pub(crate) async fn node(
         voters: cluster.control.metrics().voters,
         writer,
         withholding_conflicts: Some(withholding),
+        emergency_left_ms: cluster.core.peek(|node| node.emergency_left_ms(cluster.core.now()))?,
     })
 }
 

@@ -14,7 +14,7 @@ use identity::{
     merge::conflict::{Fate, Survival, Written},
 };
 use model::AccountId;
-use node::{Node, NodeState, NodeWait, Stage, WaitOutcome};
+use node::{Node, NodeState, NodeWait, Role, RosterEntry, Stage, WaitOutcome};
 use wire::v1::{self, wait_outcome::Result as WireResult};
 
 use super::{
@@ -35,7 +35,7 @@ const TIMEOUT_MAX: Duration = Duration::from_secs(3600);
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// Lost names that an outcome tells, at most.
 const LOST_SHOWN_MAX: usize = 20;
-/// The most removed replicas that an outcome names.
+/// The most removed nodes that an outcome names.
 const REMOVED_SHOWN_MAX: usize = 100;
 
 /// Starts a wait. Without a token, the wait covers this node's whole state.
@@ -80,8 +80,8 @@ pub(crate) async fn compare(
     Ok(v1::CompareTokensReply { order: order.into() })
 }
 
-/// Returns each member's progress towards a consistency token, without waiting. The result is
-/// empty if the token is invalid.
+/// Returns the progress towards a consistency token of each node that may serve, also if it was
+/// removed. It does not wait. The result is empty if the token is invalid.
 pub(crate) async fn progress(call: Call, token: &str) -> Result<Vec<v1::NodeWait>, Error> {
     call.authorize(&WAIT, "").await?;
     call.guard.cluster.survey().await?;
@@ -89,11 +89,16 @@ pub(crate) async fn progress(call: Call, token: &str) -> Result<Vec<v1::NodeWait
     let read = core.read(|node| {
         let Ok(written) = node.open_token(token) else { return Vec::new() };
         let members = node.status(core.now()).into_iter();
+        let is_departing = |id| node.control().departing().any(|entry| entry.node == id);
         members
-            .filter(|member| member.entry.state != NodeState::Removed)
+            .filter(|it| it.entry.state != NodeState::Removed || is_departing(it.entry.node))
             .map(|member| {
                 let lag = crdt::lag(&written, &member.visible);
-                let why = format!("last heard {} s ago", member.heard_ms / 1000);
+                let why = if member.entry.state == NodeState::Removed {
+                    "removed, and not known to have stopped".to_owned()
+                } else {
+                    format!("last heard {} s ago", member.heard_ms / 1000)
+                };
                 v1::NodeWait { node: member.entry.node.0, reached: lag == 0, lag, why }
             })
             .collect()
@@ -269,12 +274,17 @@ async fn end<F: Future>(
     }
 }
 
-/// Returns the removed replicas that no wait can cover.
+/// Returns the removed nodes that no wait can cover.
 pub(crate) fn may_still_serve(node: &Node) -> Vec<v1::NodeWait> {
-    let replicas = node.control().may_still_serve().take(REMOVED_SHOWN_MAX);
-    let named = replicas.map(|entry| v1::NodeWait {
+    let why = |entry: &RosterEntry| match (entry.role, node.control().lease(entry.node).promised_ms)
+    {
+        (Role::Writer, _) => "this writer was removed, and has not confirmed its stop",
+        (Role::Replica, 0) => "it was removed without a lease, and has not confirmed its stop",
+        (Role::Replica, _) => "it was removed, and may renew its lease at a removed writer",
+    };
+    let named = node.may_still_serve().take(REMOVED_SHOWN_MAX).map(|entry| v1::NodeWait {
         node: entry.node.0,
-        why: "it was removed without a lease, and has not confirmed its stop".to_owned(),
+        why: why(entry).to_owned(),
         ..Default::default()
     });
     named.collect()

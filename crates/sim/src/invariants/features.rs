@@ -27,7 +27,7 @@ impl Invariant for Features {
         if let Fact::Handled { at } = fact
             && let Some(host) = view.hosts.get(*at).filter(|_| view.is_present(*at))
             && host.node.as_ref().is_some_and(node::Node::serves)
-            && host.release.features().level < level
+            && host.features().level < level
         {
             return Err(format!("host {at} serves, and does not know level {level}"));
         }
@@ -36,7 +36,7 @@ impl Invariant for Features {
         if transaction.dot.actor != host.id {
             return Ok(());
         }
-        let known = host.release.features();
+        let known = host.features();
         let needed = transaction.writes.iter().map(|write| known.level_of(&write.key)).max();
         let mut members = view.control.present();
         let lacks = members.find(|entry| Some(entry.feature_level) < needed);

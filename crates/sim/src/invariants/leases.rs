@@ -1,29 +1,69 @@
-//! A replica that a wait reported as fenced never serves without the change (P6).
+//! A node never serves without a change after a wait has reported it as fenced (P6). Under the
+//! production profile, the same holds for each node that a wait for all nodes did not name.
 //!
 //! **Must not know:** how a lease is renewed or timed.
 
 use std::collections::BTreeMap;
 
 use crdt::{Dot, NodeId, VersionVector, advance, dominates};
+use node::{Scope, Stage, control::OUTAGE_LEVEL};
 
 use super::Invariant;
-use crate::fact::{Fact, View};
+use crate::fact::{Fact, View, Wait};
 
-/// The writes for which each node was reported as fenced.
 #[derive(Default)]
-pub(super) struct Leases(BTreeMap<NodeId, VersionVector>);
+pub(super) struct Leases {
+    /// The writes without which each node must not serve.
+    needed: BTreeMap<NodeId, VersionVector>,
+    /// The first id that was free when a wait covered all nodes, and that wait's writes.
+    needed_by_later: Vec<(NodeId, VersionVector)>,
+    /// The nodes that were removed before the feature level that tracks writers; `None` until then.
+    untracked: Option<Vec<NodeId>>,
+}
+
+impl Leases {
+    fn require(&mut self, node: NodeId, token: &VersionVector) {
+        for (origin, seq) in &token.dots {
+            advance(self.needed.entry(node).or_default(), Dot::new(*origin, *seq));
+        }
+    }
+
+    /// Requires the writes of a successful wait at every node that the wait claims to cover.
+    fn require_everywhere(&mut self, view: View<'_>, wait: &Wait) {
+        let Some(asked) = &view.hosts[wait.at].node else { return };
+        let Some(mut excused) = self.untracked.clone() else { return };
+        if wait.stage != Stage::Visible || !matches!(wait.scope, Scope::All | Scope::Serving) {
+            return;
+        }
+        excused.extend(asked.may_still_serve().map(|entry| entry.node));
+        for host in view.hosts.iter().filter(|host| !excused.contains(&host.id)) {
+            self.require(host.id, &wait.token);
+        }
+        self.needed_by_later.push((view.control.next_node(), wait.token.clone()));
+    }
+}
 
 impl Invariant for Leases {
     fn name(&self) -> &'static str {
-        "a fenced replica does not serve without the change"
+        "a fenced node does not serve without the change"
     }
 
     fn see(&mut self, view: View<'_>, fact: &Fact<'_>) -> Result<(), String> {
+        if self.untracked.is_none() && view.control.feature_level() >= OUTAGE_LEVEL {
+            let ids = view.hosts.iter().map(|host| host.id);
+            self.untracked = Some(ids.filter(|id| view.control.is_removed(*id)).collect());
+        }
         if let Fact::WaitEnded { wait, outcome, .. } = fact {
             for fenced in outcome.fenced() {
-                for (origin, seq) in &wait.token.dots {
-                    advance(self.0.entry(fenced.node).or_default(), Dot::new(*origin, *seq));
-                }
+                self.require(fenced.node, &wait.token);
+            }
+            if outcome.is_success() {
+                self.require_everywhere(view, wait);
+            }
+        } else if let Fact::Started { at } = fact {
+            let id = view.hosts[*at].id;
+            for (_, token) in self.needed_by_later.clone().iter().filter(|(from, _)| *from <= id) {
+                self.require(id, token);
             }
         } else if let Fact::Healed { .. } = fact {
             let refusing = view.present().find(|(_, host)| !host.answers_checks(view.now_ms));
@@ -32,7 +72,7 @@ impl Invariant for Leases {
             return Ok(());
         }
         for host in view.hosts {
-            if let Some((needed, node)) = self.0.get(&host.id).zip(host.node.as_ref())
+            if let Some((needed, node)) = self.needed.get(&host.id).zip(host.node.as_ref())
                 && !dominates(node.vector(), needed)
                 && host.answers_checks(view.now_ms)
             {

@@ -10,7 +10,9 @@ use super::{CHECK_LINKS, Check, Finding, Level, Survey, is_up, is_writer, list};
 const HEARD_WITHIN_MS: u64 = 5_000;
 
 pub(super) fn run(survey: &Survey) -> impl Iterator<Item = Finding> {
-    [islands, inbound, writes, removed, kek, profile].into_iter().flat_map(|check| check(survey))
+    [islands, inbound, writes, removed, kek, profile, emergency]
+        .into_iter()
+        .flat_map(|check| check(survey))
 }
 
 /// Finds groups of running writers that exchange no writes.
@@ -84,10 +86,27 @@ fn removed(survey: &Survey) -> Vec<Finding> {
     for entry in survey.newest_view().iter().flat_map(|view| &view.may_still_serve) {
         let detail =
             format!("removed, but it may still allow revoked access at {}", entry.grpc_address);
-        let action = "stop the replica, then run `writ node remove ID --stopped`";
+        let action = "stop the node, then run `writ node remove ID --stopped`";
         check.add(Level::Problem, Some(entry.node), detail, action);
     }
-    check.or_pass("no removed replica is known to serve".to_owned())
+    for node in survey.newest_view().iter().flat_map(|view| &view.may_follow_removed) {
+        let detail = "it may follow a removed writer, and then allow revoked access".to_owned();
+        let action = "reconnect the replica, or stop that writer and confirm its stop";
+        check.add(Level::Problem, Some(*node), detail, action);
+    }
+    check.or_pass("no removed node is known to serve".to_owned())
+}
+
+/// Has no line unless a node is in an emergency.
+fn emergency(survey: &Survey) -> Vec<Finding> {
+    let mut check = Check::new("emergency");
+    for (node, report) in survey.reported().filter(|(_, it)| it.reply.emergency_left_ms > 0) {
+        let minutes = report.reply.emergency_left_ms.div_ceil(60_000);
+        let detail = format!("it has no deadline for revocations for {minutes} min more");
+        let action = "after the outage, run `writ node serve-stale --end` at the node";
+        check.add(Level::Problem, Some(node), detail, action);
+    }
+    check.findings
 }
 
 fn kek(survey: &Survey) -> Vec<Finding> {

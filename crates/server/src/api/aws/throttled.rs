@@ -1,21 +1,21 @@
-//! Refuses an AWS call whose address is over its rate limit, without reading the body or the state.
+//! Refuses an AWS call without reading the body or the state, as for an address over its rate limit.
 
-use aws_api::Service;
+use aws_api::{ApiError, Service};
 use bytes::Bytes;
 use http::{HeaderValue, Response, StatusCode, header, request::Parts};
 use http_body_util::Full;
 
 use super::{REQUEST_ID, TARGET, reply_format};
-use crate::{authn::rate_limits::Throttled, runtime::random};
+use crate::runtime::random;
 
-pub(in crate::api) fn refuse(parts: &Parts, throttled: Throttled) -> Response<Full<Bytes>> {
+pub(in crate::api) fn refuse(parts: &Parts, error: &ApiError) -> Response<Full<Bytes>> {
     // The service selects the protocol: CloudTrail's errors have the shape of Organizations'.
     let service =
         if parts.headers.contains_key(TARGET) { Service::Organizations } else { Service::Iam };
     let (format, request_id) = (reply_format(parts), random::uuid());
-    let body = format.error_response(service, &throttled.for_query_api(), &request_id);
+    let body = format.error_response(service, error, &request_id);
     let mut response = Response::new(Full::from(body));
-    *response.status_mut() = StatusCode::BAD_REQUEST;
+    *response.status_mut() = StatusCode::from_u16(error.status).unwrap_or(StatusCode::BAD_REQUEST);
     let headers = response.headers_mut();
     headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(format.content_type(service)));
     if let Ok(request_id) = HeaderValue::try_from(request_id) {

@@ -11,11 +11,13 @@ use wire::v1;
 
 use super::{Guard, Reply, counted, peer::member, status};
 use crate::{
+    authz::check::Requester,
     cluster::membership::{
         departure, location,
         unshared::{LISTED_BYTES_MAX, LISTED_MAX},
     },
     engine::starts,
+    service::{Call, admin::emergency},
 };
 
 pub(crate) struct MembershipCalls {
@@ -50,10 +52,25 @@ impl Member for MembershipCalls {
             let node = node.filter(|node| rules.0.is_removed(*node));
             let node =
                 node.ok_or_else(|| Status::permission_denied("the caller is not removed"))?;
-            if rules.0.departing().any(|entry| entry.node == node) {
+            if rules.0.awaits_stop_of(node) {
                 departure::note_stopped(cluster, node.0).await.map_err(status)?;
             }
             Ok(v1::ReportStopReply {})
+        })
+        .await
+    }
+
+    async fn serve_stale(
+        &self,
+        request: Request<v1::ServeStaleRequest>,
+    ) -> Reply<v1::ServeStaleReply> {
+        counted(&self.guard, "ServeStale", async {
+            if member(&self.guard, &request)?.node.0 != self.guard.cluster.local.node {
+                let why = "this call needs the called node's own certificate: check --endpoint";
+                return Err(Status::permission_denied(why));
+            }
+            let call = Call::new(&self.guard, Requester::Own);
+            emergency::serve_stale(call, request.into_inner()).await.map_err(status)
         })
         .await
     }

@@ -174,8 +174,13 @@ impl Peers {
     }
 
     fn latest(&self, request: &Request<v1::LatestRequest>) -> Result<v1::LatestReply, Status> {
-        self.check_member(request)?;
-        self.guard.cluster.core.peek(latest).map_err(status)?.map_err(Status::unavailable)
+        let (cluster, caller) = (&self.guard.cluster, self.check_member(request)?);
+        // A restarted writer asks this first, and then waits for this node to dial it.
+        let is_connected = || cluster.core.peek(|node| node.is_connected(caller.node));
+        if caller.role == Role::Writer && is_connected() == Ok(false) {
+            cluster.redial.notify_waiters();
+        }
+        cluster.core.peek(latest).map_err(status)?.map_err(Status::unavailable)
     }
 
     fn members(&self, request: &Request<v1::MembersRequest>) -> Result<v1::MembersReply, Status> {

@@ -6,6 +6,7 @@ use std::{
     net::SocketAddr,
     os::unix::fs::{FileTypeExt as _, PermissionsExt as _},
     path::{Path, PathBuf},
+    sync::Arc,
     time::Duration,
 };
 
@@ -47,6 +48,14 @@ impl Port for TcpListener {
             tracing::debug!(%error, "a connection is gone before it is served");
         }
         Ok((stream, address))
+    }
+}
+
+impl<P: Port> Port for Arc<P> {
+    type Stream = P::Stream;
+
+    async fn next(&self, stall: Duration) -> io::Result<(P::Stream, SocketAddr)> {
+        P::next(self, stall).await
     }
 }
 

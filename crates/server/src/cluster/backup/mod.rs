@@ -119,7 +119,8 @@ impl Source {
     }
 
     fn check_serving(&self) -> Result<(), Error> {
-        if self.cluster.serves()? { Ok(()) } else { Err(Error::NotServing) }
+        // The last writer has no lease under a deadline for all, and its data is needed most.
+        if self.cluster.core.peek(node::Node::serves)? { Ok(()) } else { Err(Error::NotServing) }
     }
 }
 

@@ -31,8 +31,11 @@ pub(crate) async fn read(core: &Core, keks: &Keks) -> Result<v1::GetKeyStatusRep
         control.ca_key().filter(|key| !control.is_under_current_kek(key)).map(|_| "ca"),
     ];
     let removable = kek.replaced.last().filter(|_| kek.next.is_none() && !kek.switching);
-    let behind =
-        |(node, stops_within_ms): (NodeId, _)| v1::ReplicaBehind { node: node.0, stops_within_ms };
+    let behind = |(node, stops_within_ms): (NodeId, _)| v1::ReplicaBehind {
+        node: node.0,
+        stops_within_ms,
+        is_removed_writer: control.node(node).is_some_and(|it| it.role == node::Role::Writer),
+    };
     Ok(v1::GetKeyStatusReply {
         replicas_behind: core.peek(|node| node.replicas_behind().map(behind).collect())?,
         keys: vec![kek_status(&control, kek, keks.in_use(&control)?.id()), data, session],

@@ -71,6 +71,11 @@ fn is_joining(entry: &node::RosterEntry) -> bool {
 async fn look(cluster: &Arc<Cluster>, joining: &mut Joining) -> Result<(), Stopping> {
     let ready = cluster.core.peek(|node| joining.caught_up(cluster.core.now(), node))?;
     for node in ready {
+        let rules = cluster.rules();
+        let is_writer = rules.0.node(node).is_some_and(|entry| entry.role == node::Role::Writer);
+        if is_writer && !rules.0.can_change_writers() {
+            continue;
+        }
         let command = Command::ActivateNode(v1::ActivateNode { node: node.0 });
         match control::propose(&cluster.control, command).await {
             Ok(_) => tracing::info!(node = node.0, "a node has joined"),

@@ -1,6 +1,6 @@
-//! Establishes that removed read replicas have stopped, and prunes their entries.
+//! Establishes that removed nodes have stopped, and prunes the entries of read replicas.
 //!
-//! **Invariants.** A replica reports its stop only after it has stopped answering. The leader times
+//! **Invariants.** A node reports its stop only after it has stopped answering. The leader times
 //! a lease on the monotonic clock, from the moment at which no writer can renew it.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
@@ -20,7 +20,7 @@ const REPORT_AGAIN_AFTER: Duration = Duration::from_millis(200);
 /// The least age of a pruned record. A proposer retries for [`control::PROPOSE_WITHIN`].
 const PRUNE_AFTER: Duration = Duration::from_secs(300);
 
-/// Removes a replica that is known to have stopped.
+/// Removes a node that is known to have stopped.
 pub(crate) async fn note_stopped(cluster: &Cluster, node: u32) -> Result<(), CommandError> {
     let command = if cluster.rules().0.feature_level() >= DEPARTURE_LEVEL {
         Command::NoteStopped(v1::NoteStopped { node })
@@ -30,11 +30,11 @@ pub(crate) async fn note_stopped(cluster: &Cluster, node: u32) -> Result<(), Com
     control::propose(&cluster.control, command).await.map(drop)
 }
 
-/// Tells a writer that this replica is fenced. Returns false if it is not, or if none confirms.
+/// Tells a writer that this node is fenced. Returns false if it is not, or if none confirms.
 pub(crate) async fn report_stop(cluster: &Cluster) -> bool {
     let report = async {
         cluster.core.until(|node| node.fenced().is_some()).await.ok()?;
-        // A replica can apply its removal before the writers do, and they refuse until then.
+        // A node can apply its removal before the writers do, and they refuse until then.
         loop {
             for (_, channel) in cluster.writers.active_channels(cluster) {
                 if MemberClient::new(channel).report_stop(v1::ReportStopRequest {}).await.is_ok() {
@@ -47,7 +47,7 @@ pub(crate) async fn report_stop(cluster: &Cluster) -> bool {
     timeout(cluster.control.call_timeout(), report).await == Ok(Some(()))
 }
 
-/// While this node leads, records each removed replica whose lease has expired as stopped.
+/// While this node leads, records each removed node whose lease has expired as stopped.
 pub(crate) async fn expire(cluster: Arc<Cluster>) {
     let mut ends = BTreeMap::new();
     loop {

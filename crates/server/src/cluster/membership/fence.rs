@@ -24,7 +24,6 @@ use crate::{
         membership::{departure, peer_reported},
         writer_client::{Writer, WriterClient},
     },
-    config::Role,
     engine::{data_dir, handle::Core},
     runtime::shutdown::Stop,
 };
@@ -91,7 +90,11 @@ fn strangers(node: &Node, cluster: &Cluster) -> Vec<Writer> {
     strangers.map(|status| (status.entry.node, status.entry.grpc_address)).collect()
 }
 
-async fn says_removed(cluster: &Cluster, connections: &WriterClient, member: &Writer) -> bool {
+pub(in crate::cluster) async fn says_removed(
+    cluster: &Cluster,
+    connections: &WriterClient,
+    member: &Writer,
+) -> bool {
     let within = cluster.control.call_timeout();
     let question = |mut member: PeerClient<Channel>| async move {
         let answer = timeout(within, member.standing(StandingRequest {})).await;
@@ -100,7 +103,7 @@ async fn says_removed(cluster: &Cluster, connections: &WriterClient, member: &Wr
     connections.ask_one(cluster, member, question).await.is_ok_and(|reply| reply.removed)
 }
 
-/// Writes a fence to the data directory when there is one.
+/// Writes a fence to the data directory when there is one, and then reports the stop to a writer.
 ///
 /// # Errors
 /// When it cannot be written: the node must not go on as if it could forget.
@@ -109,8 +112,7 @@ pub async fn remember(
     data_dir: PathBuf,
     mut stop: Stop,
 ) -> Result<(), MembershipError> {
-    let is_saved = save_next(&cluster.core, data_dir, stop.clone()).await?;
-    if is_saved && cluster.local.role == Role::Replica {
+    if save_next(&cluster.core, data_dir, stop.clone()).await? {
         let report = async {
             while !departure::report_stop(&cluster).await {
                 tokio::time::sleep(ASK_BESIDE_MOST_EVERY).await;

@@ -1,4 +1,4 @@
-//! Records a read replica's `checks.lease_ms` in Raft, so that waits can rely on it.
+//! Records a node's serving lease in Raft, so that waits can rely on it.
 //!
 //! **Must not know:** which steps change a lease safely ([`Node::lease_to_propose`]).
 
@@ -18,7 +18,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(200);
 /// The pause after a failed proposal.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
-/// Keeps the recorded terms equal to the setting, until told to stop.
+/// Keeps the recorded terms equal to the wanted ones, until told to stop.
 pub async fn record(cluster: Arc<Cluster>, mut stop: Stop) {
     tokio::select! {
         () = stop.stopped() => {}

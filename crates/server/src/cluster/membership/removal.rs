@@ -89,9 +89,10 @@ fn is_evictable(cluster: &Cluster, own: &Node, status: &NodeStatus) -> bool {
     match entry.role {
         Role::Writer => unshared::holder(cluster, own, entry.node).is_none(),
         Role::Replica => {
-            own.control().profile().is_none()
-                || entry.state == NodeState::Joining
-                || (1..*heard_ms).contains(&own.control().lease(entry.node).promised_ms)
+            let Some(profile) = own.control().profile() else { return true };
+            let terms = own.control().lease(entry.node);
+            let limit_ms = if terms.is_static { profile.static_ms } else { terms.promised_ms };
+            entry.state == NodeState::Joining || (1..*heard_ms).contains(&limit_ms)
         }
     }
 }

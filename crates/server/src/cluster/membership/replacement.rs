@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use node::{Fence, Input, NodeState, Role};
+use node::{Fence, Input, NodeState, Role, RosterEntry};
 use rpc::{
     client::{ServerName, Target, connect},
     v1::peer_client::PeerClient,
@@ -64,7 +64,9 @@ pub async fn retire_predecessor(
         tracing::warn!(node, address, "removed a member: an empty node has taken its address");
     }
     let rules = cluster.rules();
-    let evicted = rules.0.may_still_serve().find(|entry| entry.grpc_address == address);
+    // A writer that has lost its address may still renew leases over its open streams.
+    let is_replaced = |it: &&RosterEntry| it.role == Role::Replica && it.grpc_address == address;
+    let evicted = rules.0.may_still_serve().find(is_replaced);
     if let Some(entry) = evicted {
         departure::note_stopped(cluster, entry.node.0).await.map_err(|error| error.to_string())?;
     }
@@ -156,7 +158,7 @@ pub async fn watch_seeds(
     }
     fence::save(cluster.data_dir.clone(), Fence::Removed.to_string()).await?;
     let writer = cluster.rules().0.writers().next().map(|entry| entry.node);
-    if let Some(by) = writer.filter(|_| cluster.local.role == crate::config::Role::Replica)
+    if let Some(by) = writer
         && cluster.core.input(Input::Removed { by }).await.is_ok()
     {
         departure::report_stop(&cluster).await;

@@ -87,10 +87,23 @@ pub(super) fn spawn(
     let every = Duration::from_secs(config.snapshots.check_every_s);
     let scrubbed = scrub::scrub(cluster.core.clone(), store.clone(), every, stop.clone());
     tasks.spawn("scrub", done(scrubbed));
-    let contact = last_contact::record(cluster.core.clone(), config.data_dir.clone(), stop.clone());
-    tasks.spawn("last contact", done(contact));
+    spawn_last_contact(&mut tasks, cluster, config, stop);
     tasks.spawn("old stores", until(stop.clone(), last_copy::release(cluster.clone())));
     tasks
+}
+
+fn spawn_last_contact(
+    tasks: &mut Supervisor<ServerError>,
+    cluster: &Cluster,
+    config: &Config,
+    stop: &Stop,
+) {
+    let (core, data_dir) = (cluster.core.clone(), config.data_dir.clone());
+    if config.checks.is_static {
+        let level = last_contact::record_level(core.clone(), data_dir.clone(), stop.clone());
+        tasks.spawn("last level", done(level));
+    }
+    tasks.spawn("last contact", done(last_contact::record(core, data_dir, stop.clone())));
 }
 
 fn spawn_moves_and_departures(

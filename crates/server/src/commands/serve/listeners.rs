@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use futures_util::future::{FutureExt as _, OptionFuture, join};
 use tokio::{
     net::TcpListener,
-    task::{JoinError, JoinHandle},
+    task::{JoinError, JoinHandle, JoinSet},
 };
 
 use super::{
@@ -17,15 +17,15 @@ use super::{
 use crate::{
     api::{
         grpc::router,
-        http::CheckRoutes,
-        listener::{self, Limits, Proxies, Transport, UnixPort},
+        http::{CheckRoutes, Starting},
+        listener::{self, Handler, Limits, Proxies, Transport, UnixPort},
     },
     authn::federation::Federation,
     authz::checks::Checks,
     config::Config,
     crypto::server_certificate::ServerCertificate,
     engine::handle::Core,
-    observability::metrics::Listener,
+    observability::metrics::{Listener, Metrics},
     runtime::{
         descriptors::{self, Budget},
         shutdown::{self, Stop, Stopper},
@@ -37,12 +37,43 @@ use crate::{
 const GRACE: Duration = Duration::from_secs(3);
 
 pub(super) struct Listeners {
-    aws: Option<TcpListener>,
-    unix: Option<UnixPort>,
+    http: HttpPorts,
     grpc: TcpListener,
     budget: Budget,
-    transport: Transport,
+    /// The task that answers HTTP requests until the node runs. Dropping the set cancels it.
+    starting: (Stopper, JoinSet<()>),
     pub(super) host: Host,
+}
+
+struct HttpPorts {
+    aws: Option<Arc<TcpListener>>,
+    unix: Option<Arc<UnixPort>>,
+    certificate: Option<Arc<ServerCertificate>>,
+    limits: Limits,
+}
+
+impl HttpPorts {
+    /// Serves the port and the socket, each with its handler.
+    fn serve<A: Handler, U: Handler>(
+        &self,
+        (for_aws, for_unix): (Arc<A>, Arc<U>),
+        config: &Config,
+        metrics: &Metrics,
+        stop: Stop,
+    ) -> impl Future<Output = ()> + use<A, U> {
+        let open = |listener| metrics.connections.get_or_create_owned(&Listener { listener });
+        let (over, limits) =
+            (|certificate| Transport { certificate, proxies: Proxies::of(config) }, self.limits);
+        let unix = self.unix.clone().map(|port| {
+            let limits = Limits { address_connections_max: limits.connections_max, ..limits };
+            listener::serve_port(over(None), port, for_unix, limits, open("unix"), stop.clone())
+        });
+        let aws = self.aws.clone().map(|port| {
+            let transport = over(self.certificate.clone());
+            listener::serve_port(transport, port, for_aws, limits, open("aws"), stop)
+        });
+        join(OptionFuture::from(aws), OptionFuture::from(unix)).map(drop)
+    }
 }
 
 impl Listeners {
@@ -55,8 +86,7 @@ impl Listeners {
         tracing::info!(open_files = limit, caps = ?budget, "set the connection caps");
         let files = config.tls.cert.as_ref().zip(config.tls.key.as_ref());
         let certificate = files.map(|(cert, key)| ServerCertificate::open(cert, key).map(Arc::new));
-        let proxies = Proxies::of(config);
-        let transport = Transport { certificate: certificate.transpose()?, proxies };
+        let certificate = certificate.transpose()?;
         let bind = async |address| {
             TcpListener::bind(address).await.map_err(|error| ServerError::Listen(address, error))
         };
@@ -69,7 +99,25 @@ impl Listeners {
         });
         let unix = unix.transpose()?;
         let probes = Probes::start(ops, http_limits(config, budget.ops), host);
-        Ok((Self { aws, unix, grpc, budget, transport, host }, probes))
+        // The port and the socket share the HTTP listener's descriptors.
+        let limits = http_limits(config, budget.aws / (1 + usize::from(unix.is_some())));
+        let http =
+            HttpPorts { aws: aws.map(Arc::new), unix: unix.map(Arc::new), certificate, limits };
+        let ((stopper, stop), mut task) = (shutdown::pair(), JoinSet::new());
+        task.spawn(http.serve((Starting.into(), Starting.into()), config, &probes.metrics, stop));
+        Ok((Self { http, grpc, budget, starting: (stopper, task), host }, probes))
+    }
+
+    /// Closes each gRPC connection until `opening` ends. A client sees that as `UNAVAILABLE`.
+    pub(super) async fn refuse_grpc_during<T>(&self, opening: impl Future<Output = T>) -> T {
+        let mut opening = std::pin::pin!(opening);
+        loop {
+            tokio::select! {
+                biased;
+                opened = &mut opening => return opened,
+                Ok(_connection) = self.grpc.accept() => {}
+            }
+        }
     }
 
     /// Returns a second handle on the gRPC port, for use before the node runs.
@@ -85,34 +133,25 @@ impl Listeners {
         config: &Config,
         stop: &Stop,
     ) -> Clients {
-        // The port and the socket share the HTTP listener's descriptors.
-        let limits = http_limits(config, self.budget.aws / (1 + usize::from(self.unix.is_some())));
+        let limits = self.http.limits;
         let services =
             Services::start(tasks, started, federation, (config, self.host), limits, stop);
         let console = services.console(config, limits);
-        let resources = services.resources(config, &console, self.transport.certificate.clone());
+        let resources = services.resources(config, &console, self.http.certificate.clone());
         let router = services.grpc(config, console.clone(), resources.clone());
         let grpc = router::serve(self.grpc, router, self.budget.grpc, stop.clone());
         tasks.spawn("gRPC listener", async { grpc.await.map_err(ServerError::Grpc) });
 
-        if let Some(certificate) = self.transport.certificate.clone() {
+        if let Some(certificate) = self.http.certificate.clone() {
             tasks.spawn("TLS certificate", done(certificate.watch(stop.clone())));
         }
-        let connections = &services.started.metrics.connections;
-        let open = |listener| connections.get_or_create_owned(&Listener { listener });
         let routes = Arc::new(services.http(console, resources));
-        let (stopper, stop) = shutdown::pair();
-        let unix = self.unix.map(|port| {
-            let transport = Transport { certificate: None, proxies: Proxies::of(config) };
-            let limits = Limits { address_connections_max: limits.connections_max, ..limits };
-            let routes = Arc::new(CheckRoutes(routes.clone()));
-            listener::serve_port(transport, port, routes, limits, open("unix"), stop.clone())
-        });
-        let aws = self.aws.map(|port| {
-            listener::serve_over(self.transport, port, routes, limits, open("aws"), stop)
-        });
-        let both = join(OptionFuture::from(aws), OptionFuture::from(unix));
-        Clients { checks: services.checks.clone(), stopper, task: tokio::spawn(both.map(drop)) }
+        let handlers = (routes.clone(), Arc::new(CheckRoutes(routes)));
+        let ((stopper, stop), (started, starting)) = (shutdown::pair(), self.starting);
+        started.stop();
+        let served = self.http.serve(handlers, config, &services.started.metrics, stop);
+        let task = tokio::spawn(join(served, starting.join_all()).map(drop));
+        Clients { checks: services.checks.clone(), stopper, task }
     }
 }
 

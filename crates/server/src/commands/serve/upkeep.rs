@@ -1,5 +1,5 @@
-//! Starts the tasks that watch for faults, tidy the audit trail, remove ended grants and apply the
-//! compliance preset.
+//! Starts the tasks that watch for faults, catch up after a restart, tidy the audit trail, remove
+//! ended grants and apply the compliance preset.
 
 use std::sync::Arc;
 
@@ -8,7 +8,10 @@ use futures_util::{FutureExt as _, future::BoxFuture};
 use super::ServerError;
 use crate::{
     audit::{Audit, retired::RetiredTrails},
-    cluster::Cluster,
+    cluster::{
+        Cluster,
+        freshness::{self, emergency, restart},
+    },
     config::Config,
     runtime::{shutdown::Stop, supervisor::Supervisor},
     service::{call::Guard, compliance::schedule, grants, status::signals},
@@ -32,6 +35,11 @@ pub(super) fn spawn(
             Ok(())
         });
     };
+    if !cluster.local.is_newcomer {
+        spawn("catch-up", restart::catch_up(cluster.clone()).map(drop).boxed());
+    }
+    spawn("emergency", emergency::watch(cluster.clone()).map(drop).boxed());
+    spawn("freshness log", freshness::log_changes(cluster.clone()).boxed());
     spawn("KEK source", signals::watch_kek(cluster.clone()).boxed());
     spawn("replica probes", signals::probe_replicas(cluster.clone()).boxed());
     let guard = Arc::new(Guard::new(cluster.clone(), audit.clone(), Arc::default()));

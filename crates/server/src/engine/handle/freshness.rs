@@ -19,15 +19,12 @@ impl Core {
     /// Checks that the node may authenticate and answer a client. Call it under the read lock.
     ///
     /// # Errors
-    /// When the node does not serve, or is a read replica that fails [`Self::check_freshness`].
+    /// When the node does not serve, or fails [`Node::check_fresh_to_serve`].
     pub fn check_serving(&self, node: &Node) -> Result<(), NoAnswer> {
         if !node.serves() {
             return Err(NoAnswer::NotServing);
         }
-        if node.needs_freshness_to_serve() {
-            self.check_freshness(node)?;
-        }
-        Ok(())
+        Ok(node.check_fresh_to_serve(self.now())?)
     }
 
     /// Holds an answer until `lsn` is durable, and returns the milliseconds that this took. It ends

@@ -14,6 +14,9 @@ pub(crate) struct Signals {
     pub(crate) kek_missing: Count,
     pub(crate) profile_missing: Count,
     pub(crate) may_still_serve: Count,
+    pub(crate) removed_writers: Count,
+    pub(crate) emergency: Seconds,
+    pub(crate) last_state: Count,
     pub(crate) unreachable: Family<Peer, Count>,
     pub(crate) writers_heard: Count,
     pub(crate) replica_only: Count,
@@ -30,6 +33,11 @@ impl Signals {
         add(r, "profile_missing", "1: the production profile is off", &self.profile_missing);
         let help = "Removed replicas that may still serve";
         add(r, "removed_replicas_unconfirmed", help, &self.may_still_serve);
+        let help = "Removed writers that may still serve";
+        add(r, "removed_writers_unconfirmed", help, &self.removed_writers);
+        let help = "The time for which the node serves without a deadline";
+        add(r, "emergency_remaining_seconds", help, &self.emergency);
+        add(r, "serving_last_state", "1: a static replica has no writer", &self.last_state);
         add(r, "replica_unreachable", "1: the leader cannot connect", &self.unreachable);
         add(r, "writers_heard", "Writers with recent news", &self.writers_heard);
         let help = "Transactions of silent writers that only replicas have";

@@ -33,7 +33,7 @@ const TOKEN_VALID_MS_MAX: u64 = 7 * 24 * 3_600_000;
 const DRAINS_MAX: usize = 5;
 /// How long the voters may take to go on without a node that was removed.
 const GO_ON_WITHIN: Duration = Duration::from_secs(5);
-/// How long a connected replica may take to report that it has stopped.
+/// How long a connected node may take to report that it has stopped.
 const REPORT_WITHIN: Duration = Duration::from_secs(3);
 pub(super) const REMOVE_NODE: &str = "writ:RemoveNode";
 const CREATE_TOKEN: &str = "writ:CreateJoinToken";
@@ -123,7 +123,7 @@ async fn join_token(
     Ok(v1::CreateJoinTokenReply { token: format!("{TOKEN_PREFIX}{secret}.{fingerprint}") })
 }
 
-/// Returns true if the removed node is a replica that has no lease and reports no stop in time.
+/// Returns true if the removed node has no lease that stops it, and reports no stop in time.
 async fn may_still_serve(
     cluster: &Cluster,
     request: v1::RemoveNodeRequest,
@@ -132,12 +132,14 @@ async fn may_still_serve(
     let (core, node) = (&cluster.core, NodeId(request.node));
     let applied = core.until(|own| own.control().is_removed(node));
     tokio::time::timeout(GO_ON_WITHIN, applied).await.unwrap_or(Ok(()))?;
-    let is_departing = core.peek(|own| own.control().departing().any(|it| it.node == node))?;
-    if request.stopped && is_departing {
+    let is_awaited = |own: &Node| own.control().awaits_stop_of(node);
+    if request.stopped && core.peek(is_awaited)? {
         departure::note_stopped(cluster, node.0).await?;
+        let applied = core.until(|own| !is_awaited(own));
+        tokio::time::timeout(GO_ON_WITHIN, applied).await.unwrap_or(Ok(()))?;
         return Ok(false);
     }
-    let stopped = core.until(|own| own.control().may_still_serve().all(|it| it.node != node));
+    let stopped = core.until(|own| own.may_still_serve().all(|it| it.node != node));
     Ok(tokio::time::timeout(patience, stopped).await.is_err())
 }
 
@@ -163,6 +165,7 @@ async fn remove(cluster: &Cluster, request: v1::RemoveNodeRequest) -> Result<Str
     for _ in 0..DRAINS_MAX {
         let voters = removal::agree_without(cluster, node)?;
         voters.map_err(Error::precondition)?;
+        writers_settled(cluster, NodeId(node)).await?;
         let drained = drain::drain(cluster, NodeId(node)).await?;
         if drained.is_err() && !request.discard {
             unshared::check(cluster, NodeId(node)).await.map_err(Error::precondition)?;
@@ -186,6 +189,15 @@ async fn remove(cluster: &Cluster, request: v1::RemoveNodeRequest) -> Result<Str
         }
     }
     Err(CommandError::Refused(ControlRefusal::RosterChanged).into())
+}
+
+/// Before a writer's removal, waits until the control plane accepts another change of the writers.
+async fn writers_settled(cluster: &Cluster, node: NodeId) -> Result<(), Error> {
+    let settled = cluster.core.until(|own| {
+        own.control().can_change_writers() || own.control().writers().all(|it| it.node != node)
+    });
+    let why = "a majority of the writers must first catch up after the last change of the writers";
+    Ok(tokio::time::timeout(GO_ON_WITHIN, settled).await.map_err(|_| Error::unavailable(why))??)
 }
 
 /// Waits until the voters can agree without a node that was removed: before, it must not be

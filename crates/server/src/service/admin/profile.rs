@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use node::{Node, control::PROFILE_LEVEL};
+use node::Node;
 use serde_json::json;
 use tokio::time::timeout;
 use wire::v1::{self, control_command::Command};
@@ -25,12 +25,14 @@ pub(crate) async fn set(
     let parameters = match &request.profile {
         None => json!({ "name": "compatible" }),
         Some(_) if fault.is_some() => json!({ "name": "production" }),
-        Some(v1::Profile { lease_ms, services, regions, accounts, epoch: _ }) => json!({
+        Some(profile) => json!({
             "name": "production",
-            "leaseMs": lease_ms,
-            "services": services,
-            "regions": regions,
-            "accounts": Vec::from_iter(accounts.iter().map(|id| format!("{id:012}"))),
+            "leaseMs": profile.lease_ms,
+            "deadlineForAll": profile.deadline_for_all,
+            "staticFor": cli_common::StaticFor::from_ms(profile.static_ms).to_string(),
+            "services": profile.services,
+            "regions": profile.regions,
+            "accounts": Vec::from_iter(profile.accounts.iter().map(|id| format!("{id:012}"))),
         }),
     };
     let body = move |call: Call| async move {
@@ -46,8 +48,8 @@ async fn switch(
 ) -> Result<v1::SetClusterProfileReply, Error> {
     check_writer(cluster)?;
     let (core, before) = (&cluster.core, cluster.rules());
-    if before.0.feature_level() < PROFILE_LEVEL {
-        return Err(Error::precondition("upgrade every node before you set a profile"));
+    if !before.0.supports_profile(request.profile.as_ref()) {
+        return Err(Error::precondition("upgrade every node before you set a profile like this"));
     }
     let terms = |profile: &v1::Profile| v1::Profile { epoch: 0, ..profile.clone() };
     let wanted = request.profile.as_ref().map(terms);

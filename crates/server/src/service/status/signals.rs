@@ -34,7 +34,12 @@ pub(crate) fn refresh_gauges(cluster: &Cluster) {
         let control = node.control();
         let is_known = !control.cluster_id().is_empty();
         gauges.profile_missing.set(u64::from(is_known && control.profile().is_none()));
-        gauges.may_still_serve.set(control.may_still_serve().count() as u64);
+        let removed = |role| node.may_still_serve().filter(|it| it.role == role).count() as u64;
+        gauges.may_still_serve.set(removed(Role::Replica));
+        gauges.removed_writers.set(removed(Role::Writer));
+        let now = cluster.core.now();
+        gauges.emergency.set(Duration::from_millis(node.emergency_left_ms(now)).as_secs_f64());
+        gauges.last_state.set(node.serves_last_state(now).into());
         gauges.withholding.set(node.identity().withholding_conflicts());
         let (heard, silent) = writers(cluster, node);
         gauges.writers_heard.set(heard.len() as u64);

@@ -1,0 +1,91 @@
+//! The steps from a node's recorded lease to the one that its settings and the profile ask for.
+//!
+//! **Invariants.** A node tightens its terms before waits may rely on that. It loosens them only
+//! when it has every write for which a wait could have reported it as fenced.
+
+use replication::Witnesses;
+use wire::v1;
+
+use crate::{
+    Node, NodeState, Role,
+    control::lease::{LEASE_LEVEL, limit_ms},
+};
+
+impl Node {
+    /// Whether this replica is configured with a lease, and Raft could record it but has none yet.
+    pub fn is_lease_unrecorded(&self) -> bool {
+        self.role == Role::Replica
+            && self.wanted_lease_ms() > 0
+            && self.control.feature_level() >= LEASE_LEVEL
+            && self.control.lease(self.me).promised_ms == 0
+    }
+
+    /// Whether this replica asks for static stability, and the profile does not permit it.
+    pub fn is_static_refused(&self) -> bool {
+        self.freshness.wants_static && self.control.profile().is_some_and(|it| it.static_ms == 0)
+    }
+
+    /// Returns the next step from the recorded terms to the wanted ones, if one is due.
+    pub fn lease_to_propose(&self) -> Option<v1::Lease> {
+        let own = self.control.node(self.me)?;
+        // Under a deadline for all, a joining node gets its terms with its activation.
+        let is_early = own.state == NodeState::Joining && self.wants_majority();
+        if self.fence.is_some() || self.control.feature_level() < LEASE_LEVEL || is_early {
+            return None;
+        }
+        let (node, epoch) = (self.me.0, self.control.epoch());
+        let recorded = v1::Lease { node, epoch, ..self.control.lease(self.me) };
+        let mut next = self.next_terms(recorded, own.epoch);
+        let writers_epoch = self.control.writers_epoch();
+        if (own.role, own.state) == (Role::Writer, NodeState::Active)
+            && self.control.has_majority_leases()
+            && self.has_proof_since(Witnesses::Majority, writers_epoch)
+        {
+            next.synced_epoch = writers_epoch;
+        }
+        (next != recorded).then_some(next)
+    }
+
+    fn next_terms(&self, terms: v1::Lease, own_epoch: u64) -> v1::Lease {
+        let (wanted_ms, majority) = (self.wanted_lease_ms(), self.wants_majority());
+        let is_shorter = limit_ms(wanted_ms) < limit_ms(terms.enforced_ms);
+        let tightened = v1::Lease {
+            enforced_ms: if is_shorter { wanted_ms } else { terms.enforced_ms },
+            enforced_majority: terms.enforced_majority || majority,
+            ..terms
+        };
+        if tightened != terms {
+            // Without a first proof, the new terms would refuse checks for a moment.
+            let is_ready = !majority || self.has_proof_since(Witnesses::Majority, 0);
+            return if is_ready { tightened } else { terms };
+        }
+        let is_static = self.static_limit_ms().is_some();
+        let promised =
+            v1::Lease { promised_ms: wanted_ms, promised_majority: majority, is_static, ..terms };
+        // A wait relies on the earlier promise only for writes that the witnesses had before they
+        // learned of the current one.
+        if promised != terms || !self.has_proof_since(self.lease_witnesses(), own_epoch) {
+            return promised;
+        }
+        v1::Lease { enforced_ms: wanted_ms, enforced_majority: majority, ..terms }
+    }
+
+    fn has_proof_since(&self, witnesses: Witnesses, epoch: u64) -> bool {
+        self.replication.proof_by(witnesses).is_some_and(|proof| proof.epoch >= epoch)
+    }
+
+    pub(super) fn wanted_lease_ms(&self) -> u64 {
+        let own_ms = self.freshness.limits.lease_ms;
+        match self.control.profile() {
+            None => own_ms,
+            Some(_) if self.static_limit_ms().is_some() => 0,
+            Some(profile) if self.role == Role::Writer && !profile.deadline_for_all => 0,
+            Some(profile) => profile.lease_ms.min(limit_ms(own_ms)),
+        }
+    }
+
+    pub(super) fn wants_majority(&self) -> bool {
+        self.control.profile().is_some_and(|profile| profile.deadline_for_all)
+            && self.static_limit_ms().is_none()
+    }
+}

@@ -1,0 +1,126 @@
+//! Runs under the production profile, with one of the operator's choices for outages.
+//!
+//! In these runs the older release has feature level 3, and the newer one has the current level.
+
+use std::collections::BTreeMap;
+
+use clap::ValueEnum;
+use node::{FreshnessLimits, Role};
+use serde::{Deserialize, Serialize};
+use wire::v1;
+
+use crate::{
+    Plan,
+    load::Call,
+    plan::{Setting, Step, Steps},
+    rng::Rng,
+    world::World,
+};
+
+/// The trade-off between a revocation's deadline and the availability of checks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]
+#[non_exhaustive]
+pub enum Choice {
+    /// Every node has a lease that needs a majority of the writers.
+    Deadline,
+    /// Replicas have leases that any writer renews.
+    Default,
+    /// Most replicas serve their last state.
+    Static,
+}
+
+impl Plan {
+    /// The plan of a seed under the production profile. It adds cuts of writers with replicas,
+    /// removals of the nodes that are cut off, and a short switch to another choice.
+    pub fn with_choice(seed: u64, choice: Choice) -> Self {
+        let (mut plan, mut rng) = (Self::of(seed), Rng::new(seed ^ 0x004F_5554_4147_4553));
+        let length_ms = plan.steps.last().map_or(0, |(at_ms, _)| *at_ms) + 1;
+        plan.setting.writers += 1;
+        plan.setting.replicas = plan.setting.replicas.max(1);
+        plan.steps.insert(0, (0, Step::Choose { choice }));
+        // The first cut overlaps the seed's other faults. The others get time to end a lease.
+        for at_ms in [rng.below(length_ms), length_ms, length_ms + 9_000] {
+            plan.steps.extend(lost_region(&mut rng, &plan.setting, at_ms));
+        }
+        if rng.percent(40) {
+            let other = Choice::value_variants()[rng.index(3)];
+            let at_ms = rng.below(length_ms + 15_000);
+            plan.steps.push((at_ms, Step::Choose { choice: other }));
+            plan.steps.push((at_ms + rng.below(6_000), Step::Choose { choice }));
+        }
+        plan.steps.sort_by_key(|(at_ms, _)| *at_ms);
+        plan
+    }
+}
+
+/// Cuts off a writer, a replica or both, may remove them, and writes and waits on the other side.
+fn lost_region(rng: &mut Rng, setting: &Setting, mended_ms: u64) -> Steps {
+    let writer = rng.index(setting.writers);
+    let replica = setting.writers + rng.index(setting.replicas);
+    let at = (writer + 1 + rng.index(setting.writers - 1)) % setting.writers;
+    let lost = [vec![writer], vec![replica], vec![writer, replica], vec![writer, replica]];
+    let (lost, cut_ms) = (&lost[rng.index(lost.len())], mended_ms + 3_000);
+    let sides = lost.iter().map(|host| 1 << host).sum();
+    let mut steps = vec![(mended_ms, Step::Mend), (cut_ms, Step::Split { sides })];
+    for host in lost {
+        let removal = (cut_ms + rng.below(1_500), Step::Remove { at: *host });
+        steps.extend(rng.percent(if *host == writer { 50 } else { 20 }).then_some(removal));
+    }
+    if rng.percent(20) {
+        steps.push((cut_ms + rng.below(4_000), Step::Destroy { at: writer }));
+    }
+    for _ in 0..12 {
+        let at_ms = cut_ms + rng.below(3_000);
+        steps.push((at_ms, Step::Call { at, call: Call::some(rng) }));
+        steps.push((at_ms + 70, Step::Wait { at, random: rng.number(), for_ms: 6_000 }));
+    }
+    steps
+}
+
+impl World {
+    /// Returns the shortest lease that outlasts a probe's round trip and a flush.
+    fn shortest_lease_ms(&self) -> u64 {
+        500 + 4 * (self.setting.delay_ms.1 + self.setting.flush_ms.1)
+    }
+
+    /// Draws the settings for a start of a host, and whether it asks for static stability.
+    pub(crate) fn draw_limits(&mut self) -> (FreshnessLimits, bool) {
+        let factor = self.lease_rng.as_mut().map_or(0, |rng| [0, 1, 1, 1, 3][rng.index(5)]);
+        let is_static = self.has_profile && self.rng.percent(70);
+        let lease_ms = if is_static { 0 } else { factor * self.shortest_lease_ms() };
+        (FreshnessLimits { max_staleness_ms: 0, lease_ms }, is_static)
+    }
+
+    /// Sets the chosen profile, or the part of it that the cluster's feature level has.
+    pub(crate) fn set_profile(&mut self) {
+        let Some(choice) = self.choice else { return };
+        let plain = v1::Profile { lease_ms: 2 * self.shortest_lease_ms(), ..Default::default() };
+        let chosen = v1::Profile {
+            deadline_for_all: choice == Choice::Deadline,
+            static_ms: if choice == Choice::Static { u64::MAX } else { 0 },
+            ..plain.clone()
+        };
+        let control = self.authority.newest();
+        let profile = if control.supports_profile(Some(&chosen)) { chosen } else { plain };
+        let current = control.profile().map(|it| v1::Profile { epoch: 0, ..it.clone() });
+        if current.as_ref() != Some(&profile) {
+            self.authority.set_profile(profile);
+        }
+    }
+
+    /// Records stops as the server's leader does: after a lease, a node's own report, or an
+    /// operator's confirmation that the machine is gone.
+    pub(crate) fn note_stops(&mut self, leader: usize) {
+        let (now_ms, host) = (self.now_ms, &mut self.hosts[leader]);
+        let Some(node) = host.node.as_ref().filter(|_| host.role == Role::Writer) else { return };
+        let end = |(id, ms)| (id, *host.lease_ends.get(&id).unwrap_or(&(now_ms + ms)));
+        let ends: BTreeMap<_, _> = node.ending_leases().map(end).collect();
+        host.lease_ends.clone_from(&ends);
+        for host in &self.hosts {
+            let has_stopped = host.retired || ends.get(&host.id).is_some_and(|ms| *ms <= now_ms);
+            if has_stopped && self.authority.newest().awaits_stop_of(host.id) {
+                self.authority.note_stopped(host.id);
+            }
+        }
+    }
+}

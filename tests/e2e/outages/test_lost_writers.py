@@ -1,0 +1,171 @@
+"""Checks and signals while writers are down, and nodes that start at such a time."""
+
+import json
+import signal
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+
+import pytest
+import requests
+from botocore.exceptions import ClientError
+from support import clients
+from support.check_clients import make_api_key, make_user
+from support.cluster import START_SECONDS, answers_200, eventually, metric_at
+from support.seeds import one_cluster, seeded
+from support.servers import ACCOUNT
+
+CHECK = {"principal": f"arn:aws:iam::{ACCOUNT}:user/eve", "action": "s3:GetObject", "resource": "*"}
+CHECK_FLAGS = [f"--{name}={value}" for name, value in CHECK.items()]
+
+
+class Site:
+    """Writers and one replica under the production profile. The context lists all of them."""
+
+    def __init__(self, servers, count, *profile, replica_flags=()):
+        self.writers, self.flags = seeded(servers, count)
+        for writer in self.writers:
+            writer.start("--profile-name=production", "--profile-lease-ms=3000", *profile)
+        one_cluster(self.writers)
+        first = self.writers[0].create_account()
+        self.replica = servers.add("--role=replica", *self.flags, *replica_flags).start().ready()
+        make_user(first.iam(), "eve", {"Action": "s3:*"})
+        self.key = make_api_key(first.iam("~all/"), "app")[0]
+        lines = [f"ca_pem = {json.dumps((first.data_dir / 'ca.pem').read_text())}"]
+        for node in servers.nodes:
+            entry = 'id = {node}\nrole = "{role}"\nregion = "local"'.format(**node.identity())
+            lines += ["[[nodes]]", entry, f'grpc = "{node.grpc}"']
+        (servers.directory / "context.toml").write_text("\n".join(lines))
+
+    def check(self, node):
+        """Returns the reply's body, or nothing while the port is closed."""
+        url, key = f"http://{node.aws}/v1/check", {"Authorization": f"Bearer {self.key}"}
+        with suppress(requests.ConnectionError):
+            reply = requests.post(url, json=CHECK, headers=key, timeout=8)
+            assert reply.status_code in (200, 503), reply.text
+            return reply.json()
+        return {}
+
+    def refuses(self, node, why):
+        eventually(lambda: why in str(self.check(node).get("error")), START_SECONDS, why)
+
+    def allows_at_age(self, node, age_ms):
+        def is_old():
+            reply = self.check(node)
+            assert reply.get("allowed"), reply
+            return reply["staleness_ms"] > age_ms
+
+        eventually(is_old, START_SECONDS, "an old answer")
+
+
+def test_a_replica_answers_while_one_writer_runs(servers):
+    site = Site(servers, 3)
+    for writer in site.writers[:2]:
+        writer.kill()
+    site.allows_at_age(site.replica, 4000)
+    site.replica.kill()
+    assert site.replica.start().ready().writ("check", *CHECK_FLAGS).startswith("allow")
+
+
+def test_the_cli_leaves_a_node_that_refuses(servers):
+    site = Site(servers, 3, replica_flags=["--checks-max-staleness-ms=2000"])
+    for writer in site.writers[:2]:
+        writer.kill()
+    site.refuses(site.replica, "is stale")
+    assert servers.writ("check", *CHECK_FLAGS).stdout.startswith("allow")
+
+
+def test_the_log_and_the_doctor_explain_the_loss_of_all_writers(servers):
+    site = Site(servers, 3)
+    for writer in site.writers:
+        writer.kill()
+    site.refuses(site.replica, "no serving lease")
+    for flags in [], ["--endpoint", site.replica.grpc]:
+        done = servers.writ("doctor", *flags)
+        assert done.returncode == 7 and all(f"writer {n} at " in done.stderr for n in "123")
+    site.replica.logs("this node refuses checks")
+
+
+def test_a_replica_that_cannot_join_refuses_at_once(servers):
+    site = Site(servers, 1)
+    site.writers[0].kill()
+    empty = servers.add("--role=replica", *site.flags).start()
+    site.refuses(empty, "is starting")
+    with pytest.raises(ClientError, match=r"ServiceUnavailable.*is starting"):
+        empty.iam().list_users()
+    site.writers[0].start()
+    assert site.check(empty.ready())["allowed"]
+
+
+def test_a_restarted_writer_allows_nothing_that_a_reachable_writer_revoked(servers):
+    site = Site(servers, 3)
+    first, second, last = sorted(site.writers, key=lambda node: node.identity()["node"])
+    last.kill()
+    iam = first.iam()
+    with ThreadPoolExecutor(8) as pool:
+        list(pool.map(lambda number: iam.create_user(UserName=f"u{number}"), range(300)))
+    first.iam("~quorum/").delete_user_policy(UserName="eve", PolicyName="own")
+    last.start()
+
+    def denies():
+        is_ready, reply = answers_200(f"http://{last.ops}/readyz"), site.check(last)
+        assert not reply.get("allowed") and ("allowed" in reply or not is_ready), reply
+        return "allowed" in reply
+
+    eventually(denies, START_SECONDS, "a denial")
+    first.kill()
+    second.process.send_signal(signal.SIGSTOP)
+    last.kill()
+    last.start().ready().iam().create_user(UserName="alone")
+
+
+def test_a_static_replica_keeps_its_age_and_its_limit_across_a_restart(servers):
+    site = Site(servers, 1, "--profile-static-for=15s", replica_flags=["--checks-static"])
+    replica, (writer,) = site.replica, site.writers
+    assert "static for: 15s" in writer.writ("profile", "set", "production")
+    writer.kill()
+    site.allows_at_age(replica, 4000)
+    assert metric_at(replica.ops, "writ_serving_last_state") == 1
+    replica.stop()
+    assert site.check(replica.start().ready())["staleness_ms"] > 4000
+    site.refuses(replica, "static replica is stale")
+    replica.stop()
+    replica.start()
+    assert "allowed" not in eventually(lambda: site.check(replica), START_SECONDS)
+    site.refuses(replica, "static replica is stale")
+
+
+def test_an_emergency_brings_checks_back_without_a_writer(servers):
+    site = Site(servers, 1)
+    replica, (writer,) = site.replica, site.writers
+
+    def serve_stale(*flags, directory=replica.data_dir):
+        at = "--data-dir", directory, "--endpoint", replica.grpc
+        return servers.writ("node", "serve-stale", *at, *flags)
+
+    writer.kill()
+    site.refuses(replica, "no serving lease")
+    hour = "--for=1h", "--reason=flood"
+    assert "own certificate" in serve_stale(*hour, directory=writer.data_dir).stderr
+    assert "at most 7 days" in serve_stale("--for=8d", "--reason=flood").stderr
+    assert "voids the deadline" in serve_stale(*hour).stderr
+    site.allows_at_age(replica, 3000)
+    replica.kill()
+    assert site.check(replica.start().ready())["allowed"]
+    assert 3000 < metric_at(replica.ops, "writ_emergency_remaining_seconds") <= 3600
+    replica.logs("emergency: this node serves without a deadline")
+    assert serve_stale("--end").returncode == 0 and "error" in site.check(replica)
+    assert serve_stale("--for=1s", "--reason=short").returncode == 0
+    site.refuses(replica, "no serving lease")
+
+    serve_stale(*hour)
+    writer.start().ready()
+    eventually(lambda: "serve-stale --end" in servers.writ("doctor").stdout, START_SECONDS)
+    root = {name.lower(): value for name, value in servers.env.items() if name.startswith("AWS_")}
+    trail = clients.client("cloudtrail", endpoint_url=f"http://{writer.aws}", **root)
+    named = [{"AttributeKey": "EventName", "AttributeValue": "ServeStale"}]
+
+    def reasons():
+        events = trail.lookup_events(LookupAttributes=named)["Events"]
+        return [json.loads(one["CloudTrailEvent"])["requestParameters"]["reason"] for one in events]
+
+    eventually(lambda: sorted(reasons()) == ["", "flood", "flood", "short"], START_SECONDS)
