@@ -11,7 +11,7 @@ use http_body_util::Full;
 use hyper::body::Incoming;
 use tracing::Instrument as _;
 
-use super::{AwsHttp, Client, REQUEST_ID, TOKEN, path_until};
+use super::{AwsHttp, Client, REQUEST_ID, TOKEN, prefix::path_until};
 use crate::{
     api::edge::{
         callers::{Attempt, Credential},
