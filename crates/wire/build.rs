@@ -23,6 +23,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         ".writ.v1.DayKeys",
         ".writ.v1.DeriveSigningKeyReply",
         ".writ.v1.DeriveSigningKeyRequest",
+        ".writ.v1.ForwardStsRequest",
         ".writ.v1.JoinRequest",
         ".writ.v1.KeyRing",
         ".writ.v1.RegisterInstanceReply",

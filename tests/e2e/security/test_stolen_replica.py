@@ -12,6 +12,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from support.aged_account import report
+from support.check_clients import make_user
 from support.client_requests import (
     REPLICA,
     authorize,
@@ -24,6 +25,7 @@ from support.cluster import WRITER_NUMBERS, Credentials, dev_cluster, eventually
 from support.peer import U64_MAX, Peer, message, raft, random_fields, schema, vector
 from support.rpcs import DENIED, REFUSED, REQUESTS, derive, key_request, rpcs
 from support.sign_in import Client
+from support.statements import policy, trusts
 from support.trail import validate
 
 # Every RPC must be in one of these two tables. An open RPC needs a test of its own below.
@@ -32,6 +34,7 @@ OPEN = {
     "Member": "Locate ListStarts",
     "Raft": "Propose",
     "AuditTrail": "ForwardLookup",
+    "Sts": "Forward",
     "Replication": "Stream",
     "Join": "Join",
     "Renewal": "Renew",  # Tested in test_certificates.py.
@@ -287,6 +290,39 @@ def test_a_replica_cannot_mint_a_session(cluster, peer):
         cluster.sts(1, session.access_key_id, "chosen", token).get_caller_identity()
 
 
+@pytest.fixture(scope="module")
+def key(cluster):
+    return make_user(cluster.iam(1, prefix="~node:1,2,3"), "client", {"Action": "*"})[1]
+
+
+def test_a_forwarded_call_needs_its_client_and_gains_nothing_by_claims(cluster, peer, writers, key):
+    def forward(body, service="sts", key=key, seen=None):
+        form = {"Content-Type": "application/x-www-form-urlencoded", "Host": "writ"}
+        signed = sign(key, "http://writ/", service, method="POST", data=body, headers=form)
+        headers = [{"name": name, "value": it.encode()} for name, it in signed["headers"].items()]
+        request = {"method": "POST", "target": "/", "headers": headers, "body": body.encode()}
+        request |= {"source_ip": "10.0.0.1", "secure": True}
+        reply = peer.call(cluster.grpc(1), "Sts/Forward", {"request": request, "seen": seen})
+        return getattr(reply, "status", reply)
+
+    session = "Action=GetSessionToken&Version=2011-06-15"
+    assert forward(session) == 200
+    assert forward(session, key=Credentials(key.access_key_id, "wrong")) == 403
+    assert forward(session, "s3") != 200
+    assert forward("Action=CreateUser&Version=2010-05-08&UserName=x", "iam") == "INVALID_ARGUMENT"
+    # The writer may lack a revocation that the replica has.
+    assert forward(session, seen=vector({2: U64_MAX})) == "UNAVAILABLE"
+    for name, condition, status in [
+        ("open", {}, 200),
+        ("office", {"IpAddress": {"aws:SourceIp": "10.0.0.1"}}, 403),
+        ("tls", {"Bool": {"aws:SecureTransport": "true"}}, 403),
+    ]:
+        trust = policy(trusts({"AWS": cluster.account_id}, Condition=condition))
+        arn = writers[1].create_role(RoleName=name, AssumeRolePolicyDocument=trust)["Role"]["Arn"]
+        call = f"Action=AssumeRole&Version=2011-06-15&RoleSessionName=ab&RoleArn={arn}"
+        assert forward(call) == status, name
+
+
 def test_usage_reports_create_no_entity(cluster, peer):
     account, address = int(cluster.account_id), cluster.grpc(1)
     key = {"account": account, "access_key_id": "AKIA" + "A" * 16, "service": "s3"}
@@ -356,5 +392,5 @@ def test_a_replica_cannot_flood_raft_and_its_removal_ends_its_access(cluster, st
     assert "RESOURCE_EXHAUSTED" in map(move, range(100))
     assert cluster.writ("node", "remove", REPLICA, "--endpoint", cluster.grpc(1)).returncode == 0
     eventually(lambda: stolen.call(cluster.grpc(1), "Peer/Standing", {}).removed, 30, "the removal")
-    for rpc in rpcs({name: OPEN[name] for name in ("Peer", "Raft", "Replication")}):
+    for rpc in rpcs({name: OPEN[name] for name in ("Peer", "Raft", "Replication", "Sts")}):
         assert rpc == "Peer/Standing" or stolen.call(cluster.grpc(1), rpc, {}) in DENIED, rpc

@@ -64,7 +64,7 @@ pub(crate) const ACTIONS: &[Action] = &[
         let decode = DecodeAuthorizationMessage { message: message? };
         Ok(Call::Query(Query::DecodeAuthorizationMessage(decode)))
     })
-    .but("returns policy names and statement positions, not policy text; writers only"),
+    .but("returns policy names and statement positions, not policy text"),
 ];
 
 /// Reads `DurationSeconds`.

@@ -7,9 +7,11 @@
 //! **Must not know:** what an action does.
 
 pub(super) mod analyzer;
+mod forward;
 pub(crate) mod forward_lookup;
 mod prefix;
 mod strict;
+mod sts;
 pub(super) mod throttled;
 mod trail;
 
@@ -47,17 +49,21 @@ use super::{
     listener::{Client, Handler, Limits},
 };
 use crate::{
-    audit::{Audit, record::Action},
+    audit::{
+        Audit,
+        record::{Action, Forwarder},
+    },
     authn::{
         outbound_federation::{self, Page},
         sigv4::Authenticator,
     },
     cluster::read_barrier,
+    config::Role,
     engine::handle::Core,
     runtime::random,
     service::{
         call::Guard,
-        dispatch::{self, Answer, Dispatcher, REACH_WITHIN, Until},
+        dispatch::{self, Answer, Dispatcher, Mode, REACH_WITHIN, Route, Until},
     },
 };
 
@@ -91,10 +97,22 @@ enum Signer {
     Nobody,
 }
 
+/// A request that the node has read, but has not authenticated.
+struct Received<'a> {
+    parts: &'a Parts,
+    context: RequestContext,
+    body: &'a [u8],
+    until: Until,
+    signer: Signer,
+    form: Form,
+    forwarder: Option<Forwarder>,
+}
+
 /// The node that answered a call.
 enum Served {
     Here(Answer),
-    BySequencer(Response<Full<Bytes>>),
+    /// The action under which this node counts the call, and the other node's response.
+    Elsewhere(&'static str, Response<Full<Bytes>>),
 }
 
 /// The listener's handler.
@@ -152,53 +170,50 @@ impl AwsHttp {
         client: Client,
         (parts, body): (&Parts, Incoming),
         request_id: &str,
-    ) -> Served {
-        let read = async {
-            let (until, signer) = check_head(parts, body.size_hint().exact())?;
-            let (body, mut share) = self.read(&client, &signer, body).await?;
-            let sequencer = match strict::is_strict(parts.uri.path()) {
-                true => strict::other_sequencer(&self.dispatcher.guard.cluster)?,
-                false => None,
-            };
-            if sequencer.is_some() && share.is_none() {
-                // Only the sequencer authenticates the request.
-                share = Some(self.unsigned_slot(client.address.ip())?);
-            }
-            Ok(((until, signer), body, share, sequencer))
-        };
-        let (head, body, share, sequencer) = match read.await {
-            Ok(read) => read,
-            Err(error) => {
-                return Served::Here(self.refuse(parts, (Service::Iam, error), request_id).await);
-            }
-        };
-        let (context, bytes) = (request_context(&client, parts, ""), body.bytes.clone());
-        let Some(sequencer) = sequencer else {
-            let held = (body, share, client);
-            return Served::Here(self.run((parts, context, &bytes), head, request_id, held).await);
-        };
+    ) -> Result<Served, (Service, ApiError)> {
+        let early = |error| (Service::Iam, error);
+        let (until, signer) = check_head(parts, body.size_hint().exact()).map_err(early)?;
+        let (held, share) = self.read(&client, &signer, body).await.map_err(early)?;
+        let (context, body) = (request_context(&client, parts, ""), &held.bytes.clone());
+        let form = read_form(parts, body)?;
+        let service = form.service().unwrap_or(Service::Iam);
+        let wrong = |error| (service, error);
+        let received = Received { parts, context, body, until, signer, form, forwarder: None };
         let cluster = &self.dispatcher.guard.cluster;
-        match Box::pin(strict::forward(cluster, sequencer, (parts, &context, &bytes))).await {
-            Ok(response) => Served::BySequencer(response),
-            Err(refusal) => Served::Here(self.refuse(parts, refusal, request_id).await),
+        let sequencer = match strict::is_strict(parts.uri.path()) {
+            true => strict::other_sequencer(cluster).map_err(wrong)?,
+            false => None,
+        };
+        let needs_writer = cluster.local.role == Role::Replica && sts::needs_writer(&received.form);
+        if sequencer.is_none() && !needs_writer {
+            return Ok(Served::Here(self.run(received, request_id, (held, share, client)).await));
         }
+        // Only the other node authenticates the request.
+        let share = share.map_or_else(|| self.unsigned_slot(client.address.ip()), Ok);
+        let _share = share.map_err(wrong)?;
+        Ok(if let Some(sequencer) = sequencer {
+            let response = Box::pin(strict::forward(cluster, sequencer, &received)).await;
+            Served::Elsewhere("ForwardStrict", response.map_err(wrong)?)
+        } else {
+            let response = Box::pin(sts::forward(cluster, &received)).await;
+            Served::Elsewhere("ForwardSts", response.map_err(|error| wrong(error.api))?)
+        })
     }
 
     /// Authenticates and runs a call at this node. It keeps `held` until the call ends.
     async fn run(
         &self,
-        (parts, context, body): (&Parts, RequestContext, &[u8]),
-        head: (Until, Signer),
+        received: Received<'_>,
         request_id: &str,
         held: impl Send + 'static,
     ) -> Answer {
-        match self.authenticated(context, parts, head, body, request_id).await {
-            Ok(request) if strict::is_strict(parts.uri.path()) => {
-                dispatch::call_strictly(&self.dispatcher, request, held).await
-            }
-            Ok(request) => dispatch::call(&self.dispatcher, request, held).await,
-            Err(refusal) => self.refuse(parts, refusal, request_id).await,
-        }
+        let Received { parts, forwarder, .. } = received;
+        let mode = if strict::is_strict(parts.uri.path()) { Mode::Strict } else { Mode::AsAsked };
+        let request = match self.authenticated(received, request_id).await {
+            Ok(request) => request,
+            Err(refusal) => return self.refuse(parts, refusal, request_id).await,
+        };
+        dispatch::call_by(Route { mode, forwarder }, &self.dispatcher, request, held).await
     }
 
     async fn refuse(
@@ -241,13 +256,10 @@ impl AwsHttp {
 
     async fn authenticated(
         &self,
-        mut context: RequestContext,
-        parts: &Parts,
-        (until, signer): (Until, Signer),
-        body: &[u8],
+        received: Received<'_>,
         request_id: &str,
     ) -> Result<dispatch::Request, (Service, ApiError)> {
-        let form = read_form(parts, body)?;
+        let Received { parts, mut context, body, until, signer, form, forwarder } = received;
         let service = form.service().unwrap_or(Service::Iam);
         let wrong = |error| (service, error);
         let token = tokens(parts);
@@ -258,7 +270,7 @@ impl AwsHttp {
                 let signed = head.with_body(body).map_err(|error| wrong(error.into()))?;
                 check_scope(signed.scope().service, &form).map_err(|error| wrong(error.into()))?;
                 signed.scope().region.clone_into(&mut context.region);
-                let (action, request_id) = (Action::Form(&form), Some(request_id));
+                let (action, request_id) = (Action::aws(&form, forwarder), Some(request_id));
                 let attempt = Attempt { action, context: &context, request_id };
                 let missing = match token.as_deref() {
                     Some(token) if self.core.reached(token, Duration::ZERO).await.is_err() => {
@@ -332,13 +344,15 @@ impl Handler for AwsHttp {
         }
         let (parts, body) = request.into_parts();
         let served = self.answer(client, (&parts, body), &request_id);
-        match served.instrument(observation.span()).await {
-            Served::Here(answer) => self.respond(answer, request_id, observation, &parts),
-            Served::BySequencer(response) => {
-                observation.with_action("ForwardStrict").finish(self.core.metrics(), "ok");
-                response
+        let answer = match served.instrument(observation.span()).await {
+            Ok(Served::Here(answer)) => answer,
+            Ok(Served::Elsewhere(action, response)) => {
+                observation.with_action(action).finish(self.core.metrics(), "ok");
+                return response;
             }
-        }
+            Err(refusal) => self.refuse(&parts, refusal, &request_id).await,
+        };
+        self.respond(answer, request_id, observation, &parts)
     }
 }
 

@@ -30,6 +30,7 @@ mod plans;
 pub(crate) mod router;
 mod sequencer;
 mod streams;
+mod sts;
 
 use std::sync::Arc;
 

@@ -3,11 +3,14 @@
 //! **Invariants.** A call that names no account of this cluster is in no trail. A record holds a
 //! refused credential's id, never its secret.
 
+use std::net::IpAddr;
+
 use aws_api::{
     ApiError, Service,
     audit::event::{Asked, Event, Who},
     protocol::form::Form,
 };
+use crdt::NodeId;
 use identity::{
     Caller, RequestContext,
     credentials::api_key::PresentedKey,
@@ -49,6 +52,8 @@ pub(crate) enum Actor<'a> {
 pub(crate) enum Action<'a> {
     /// A call of the AWS API.
     Form(&'a Form),
+    /// A call of the AWS API that came through a read replica.
+    Forwarded(&'a Form, Forwarder),
     Named {
         service: &'a str,
         name: &'a str,
@@ -61,6 +66,15 @@ pub(crate) enum Action<'a> {
         error: Option<&'a ApiError>,
         details: Vec<(&'a str, String)>,
     },
+}
+
+/// The read replica that passed a call on.
+#[derive(Clone, Copy)]
+pub(crate) struct Forwarder {
+    /// The node that TLS authenticated.
+    pub(crate) node: NodeId,
+    /// The client's address, as the replica states it.
+    pub(crate) client: Option<IpAddr>,
 }
 
 /// Decides whether the start of a record must reach the disk before the call continues.
@@ -113,9 +127,14 @@ impl Record<'_> {
         let Some((account, who)) = found else { return Ok(None) };
         let (event_id, region, at) = (&random::uuid(), &audit.names.region, clock::wall());
         let asked = Asked { event_id, request_id, account, region, who: &who, request, at };
+        let of_form =
+            |form: &Form| Event::of_form(&asked, form.service().unwrap_or(Service::Iam), form);
         let (mut event, details) = match action {
-            Action::Form(form) => {
-                (Event::of_form(&asked, form.service().unwrap_or(Service::Iam), form), Vec::new())
+            Action::Form(form) => (of_form(form), Vec::new()),
+            Action::Forwarded(form, Forwarder { node, client }) => {
+                let mut event = of_form(form);
+                event.add("forwardedBy", node.0);
+                (event, Vec::from_iter(client.map(|client| ("forwardedFor", client.to_string()))))
             }
             Action::Named { service, name, parameters, protocol } => {
                 let protocol = protocol.map(|protocol| ("protocol", protocol.to_owned()));
@@ -134,6 +153,11 @@ impl Record<'_> {
 }
 
 impl<'a> Action<'a> {
+    /// Returns a call of the AWS API.
+    pub(crate) fn aws(form: &'a Form, forwarder: Option<Forwarder>) -> Self {
+        forwarder.map_or(Self::Form(form), |forwarder| Self::Forwarded(form, forwarder))
+    }
+
     /// Returns an action whose parameters the node has not read.
     pub(crate) fn unread(service: &'a str, name: &'a str, protocol: &'a str) -> Self {
         Self::Named { service, name, parameters: Value::Null, protocol: Some(protocol) }

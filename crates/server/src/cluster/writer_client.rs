@@ -197,7 +197,7 @@ impl WriterClient {
 }
 
 /// Starts the attempts in order, each when an earlier one has failed or [`HEDGE_AFTER`] has passed.
-async fn first_success<T, E>(
+pub(crate) async fn first_success<T, E>(
     attempts: Vec<impl Future<Output = Result<T, E>>>,
 ) -> Result<T, Vec<E>> {
     let (mut waiting, mut running) = (attempts.into_iter(), FuturesUnordered::new());

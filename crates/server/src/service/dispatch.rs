@@ -38,7 +38,11 @@ use super::{
     call::{Guard, Written, with_ctx},
 };
 use crate::{
-    audit::{self, Audit, call::Outcome},
+    audit::{
+        self, Audit,
+        call::Outcome,
+        record::{Action, Forwarder, Record},
+    },
     authn::{
         federation::{self, Federation},
         instance::UsedProofs,
@@ -114,10 +118,18 @@ pub struct Until {
 }
 
 /// Whether a call came through `/~strict/`, which replaces its [`Until`].
-#[derive(Clone, Copy)]
-enum Mode {
+#[derive(Clone, Copy, Default)]
+pub(crate) enum Mode {
+    #[default]
     AsAsked,
     Strict,
+}
+
+/// The way by which a call reached this node.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Route {
+    pub(crate) mode: Mode,
+    pub(crate) forwarder: Option<Forwarder>,
 }
 
 /// What a call comes to.
@@ -176,13 +188,14 @@ pub async fn call(
     run(dispatcher, request, held).await.0
 }
 
-/// As [`call`], for a call through `/~strict/` that is at the sequencer or at a read replica.
-pub(crate) async fn call_strictly(
+/// As [`call`], for any route. Only the sequencer and read replicas run strict calls.
+pub(crate) async fn call_by(
+    route: Route,
     dispatcher: &Arc<Dispatcher>,
     request: Request,
     held: impl Send + 'static,
 ) -> Answer {
-    run_in(Mode::Strict, dispatcher, request, Box::new(held)).await.0
+    run_in(route, dispatcher, request, Box::new(held)).await.0
 }
 
 /// As [`call`], and also returns the error that the answer encodes.
@@ -191,11 +204,11 @@ pub(super) async fn run(
     request: Request,
     held: impl Send + 'static,
 ) -> (Answer, Option<ApiError>) {
-    run_in(Mode::AsAsked, dispatcher, request, Box::new(held)).await
+    run_in(Route::default(), dispatcher, request, Box::new(held)).await
 }
 
 async fn run_in(
-    mode: Mode,
+    route: Route,
     dispatcher: &Arc<Dispatcher>,
     request: Request,
     held: Box<dyn Send>,
@@ -203,7 +216,7 @@ async fn run_in(
     let service = request.form.service().unwrap_or(Service::Iam);
     let (request_id, format) = (request.request_id.clone(), request.format);
     let carried_out =
-        tokio::spawn(recorded(mode, Arc::clone(dispatcher), request, held).in_current_span());
+        tokio::spawn(recorded(route, Arc::clone(dispatcher), request, held).in_current_span());
     match carried_out.await {
         Ok(answer) => answer,
         Err(_) => {
@@ -214,7 +227,7 @@ async fn run_in(
 }
 
 async fn recorded(
-    mode: Mode,
+    route: Route,
     dispatcher: Arc<Dispatcher>,
     request: Request,
     _held: Box<dyn Send>,
@@ -233,16 +246,17 @@ async fn recorded(
     let Request { context, form, .. } = &request;
     let audited = audit::call::Request { caller, context, request_id: &request_id, form };
     let (begun, parsed) = if let Ok(Call::Instance(proof)) = parsed {
-        Box::pin(instance::admit(dispatcher, &audited, proof)).await
+        Box::pin(instance::admit(dispatcher, &audited, route.forwarder, proof)).await
     } else {
         let (record, effect) = audited.record(parsed.as_ref().ok());
+        let record = Record { action: Action::aws(form, route.forwarder), ..record };
         (guard.begin(record, effect).await, parsed)
     };
     let (recording, parsed) = match begun {
         Ok(recording) => (recording, parsed),
         Err(error) => (None, Err(error.api)),
     };
-    let result = match (parsed, mode) {
+    let result = match (parsed, route.mode) {
         (Ok(parsed), Mode::AsAsked) => carry_out(dispatcher, Box::new(request), parsed).await,
         (Ok(parsed), Mode::Strict) => {
             Box::pin(strict::carry_out(dispatcher, Box::new(request), parsed)).await
@@ -548,8 +562,9 @@ mod tests {
         fn size<F>(_: impl FnOnce(Arc<Dispatcher>, Request) -> F) -> usize {
             size_of::<F>()
         }
-        let size =
-            size(|dispatcher, request| recorded(Mode::Strict, dispatcher, request, Box::new(())));
+        let size = size(|dispatcher, request| {
+            recorded(Route::default(), dispatcher, request, Box::new(()))
+        });
         assert!(size <= 6 << 10, "{size}");
     }
 }

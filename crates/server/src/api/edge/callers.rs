@@ -119,7 +119,8 @@ impl Callers {
         let Attempt { action, context: request, request_id } = attempt;
         // Every AWS call has a record. Otherwise a node's own failure is left out, because the
         // checks at a stale replica would use up the limit on unauthenticated records.
-        if error.fault == Fault::Sender || matches!(action, Action::Form(_)) {
+        if error.fault == Fault::Sender || matches!(action, Action::Form(_) | Action::Forwarded(..))
+        {
             let request_id = &request_id.map_or_else(random::uuid, str::to_owned);
             self.guard.record_refusal(Record { actor, action, request, request_id }, error).await;
         }

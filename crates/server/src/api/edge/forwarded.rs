@@ -1,13 +1,16 @@
 //! Requests that arrive over gRPC for another protocol: the HTTP requests that a read replica
 //! forwards to a writer, and Envoy's checks. `commands/serve` gives the gRPC listener the handlers.
 
+use crdt::NodeId;
 use gateways::proxy::{ProxiedRequest, Reply};
 use http::{HeaderMap, request::Parts};
 use identity::RequestContext;
+use rpc::shares::Share;
 use wire::v1;
 
 use super::request::context;
 use crate::{
+    audit::record::Forwarder,
     authz::check::{Refusal, Requester},
     service::Error,
 };
@@ -18,6 +21,18 @@ pub(crate) trait ForwardedHandler: Send + Sync {
     async fn serve_forwarded(
         &self,
         request: v1::ConsoleRequest,
+    ) -> Result<v1::ConsoleResponse, Error>;
+}
+
+/// Serves the AWS calls that other nodes forward: writers' strict calls, and replicas' STS calls.
+#[tonic::async_trait]
+pub(crate) trait AwsHandler: ForwardedHandler {
+    /// Keeps `share` until the call ends. An error means that the call did not run.
+    async fn serve_sts(
+        &self,
+        request: v1::ConsoleRequest,
+        forwarder: Forwarder,
+        share: Share<NodeId>,
     ) -> Result<v1::ConsoleResponse, Error>;
 }
 
@@ -43,6 +58,11 @@ pub(crate) fn encode(head: &Parts, context: &RequestContext, body: &[u8]) -> v1:
         source_ip: context.source_ip.map(|ip| ip.to_string()).unwrap_or_default(),
         secure: context.secure_transport,
     }
+}
+
+/// Removes a limited replica's claims about its client, which must not satisfy a policy condition.
+pub(crate) fn drop_client_claims(request: &mut v1::ConsoleRequest) {
+    (request.source_ip, request.secure) = (String::new(), false);
 }
 
 /// Runs at the writer. The context has no region.

@@ -14,7 +14,11 @@ use super::{
     Guard, counted,
     peer::{key_limit, member},
 };
-use crate::{api::edge::forwarded::ForwardedHandler, audit::Audit, config::SigningKeySettings};
+use crate::{
+    api::edge::forwarded::{ForwardedHandler, drop_client_claims},
+    audit::Audit,
+    config::SigningKeySettings,
+};
 
 pub(super) fn server(
     guard: Arc<Guard>,
@@ -67,8 +71,7 @@ impl AuditTrail for Service {
             let is_limited = key_limit(&self.guard, &self.signing_keys, &request)?.is_some();
             let mut request = request.into_inner();
             if is_limited {
-                // Its claims about the client must not satisfy a policy condition.
-                (request.source_ip, request.secure) = (String::new(), false);
+                drop_client_claims(&mut request);
             }
             self.guard.check_writer()?;
             self.audit()?;

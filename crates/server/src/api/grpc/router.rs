@@ -30,7 +30,7 @@ use crate::{
     api::{
         edge::{
             callers::Callers,
-            forwarded::{ForwardedHandler, ProxyHandler},
+            forwarded::{AwsHandler, ForwardedHandler, ProxyHandler},
         },
         listener::Proxies,
     },
@@ -60,7 +60,7 @@ pub(crate) struct Router {
     pub(crate) backups: Option<backup::Source>,
     pub(crate) console: Arc<dyn ForwardedHandler>,
     pub(crate) lookups: Arc<dyn ForwardedHandler>,
-    pub(crate) aws: Arc<dyn ForwardedHandler>,
+    pub(crate) aws: Arc<dyn AwsHandler>,
 }
 
 /// Serves until shutdown.
@@ -113,6 +113,7 @@ pub(crate) async fn serve(
         .add_service(known(BackupServer::new(Backups { guard: own(), source: backups })))
         .add_service(known(super::audit_trail::server(own(), lookups, peer.settings.clone())))
         .add_service(known(MemberServer::new(membership)))
+        .add_service(known(super::sts::server(own(), aws.clone(), peer.settings.clone())))
         .add_service(known(SequencerServer::new(SequencerCalls { guard: own(), aws })))
         .add_service(known(PeerServer::new(peer)))
         .add_service(known(ComplianceServer::new(compliance)))

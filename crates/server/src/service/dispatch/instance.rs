@@ -14,7 +14,7 @@ use super::{Dispatcher, Done, Error, REACH_WITHIN, Refused, Request, write};
 use crate::{
     audit::{
         self, Recording,
-        record::{Actor, Effect, Record},
+        record::{Action, Actor, Effect, Forwarder, Record},
     },
     authn::{self, federation},
     engine::handle::NotReached,
@@ -25,6 +25,7 @@ use crate::{
 pub(super) async fn admit(
     dispatcher: &Dispatcher,
     request: &audit::call::Request<'_>,
+    forwarder: Option<Forwarder>,
     proof: Box<InstanceProof>,
 ) -> (Result<Option<Recording>, Error>, Result<Call, ApiError>) {
     let (who, admitted) = match authenticate(dispatcher, &proof).await {
@@ -35,7 +36,9 @@ pub(super) async fn admit(
     let enrols = admitted.is_ok() && proof.request.enrolment_secret.is_some();
     let effect = if enrols { Effect::Change } else { Effect::Read };
     let actor = Actor::Outsider(proof.request.account, who);
-    let begun = dispatcher.guard.begin(Record { actor, ..request.record(None).0 }, effect).await;
+    let action = Action::aws(request.form, forwarder);
+    let record = Record { actor, action, ..request.record(None).0 };
+    let begun = dispatcher.guard.begin(record, effect).await;
     (begun, admitted.map(|()| Call::Instance(proof)))
 }
 
