@@ -1,7 +1,7 @@
 //! Embeds a read replica, and answers one check for each line of its input.
 //!
 //! Run `example-embedded ACCOUNT SETTINGS_FILE`. A line is `PRINCIPAL ACTION RESOURCE`, with an
-//! optional consistency token. An API key can stand for the principal.
+//! optional consistency token. An API key or a JWT can stand for the principal.
 
 use std::{
     error::Error,
@@ -45,7 +45,7 @@ async fn answer(replica: &Replica, line: &str) -> String {
     else {
         return "error: give a principal, an action and a resource".to_owned();
     };
-    let check = if subject.starts_with("writ_") {
+    let check = if subject.starts_with("writ_") || subject.starts_with("eyJ") {
         Check::of_bearer(*subject, *action, *resource)
     } else {
         Check::of(*subject, *action, *resource)

@@ -10,6 +10,7 @@ import pytest
 from support import nodes
 from support.check_clients import make_api_key, make_user, policy
 from support.cluster import COMMAND_SECONDS, START_SECONDS, binary, eventually, token_of
+from support.issuer import Host
 from support.servers import ACCOUNT
 
 ALL = policy({"Action": "shop:*"})
@@ -65,6 +66,23 @@ def start(servers, writer):
             return application
 
         yield start
+
+
+def test_a_providers_keys_survive_a_restart_of_the_application(writer, start, tmp_path, request):
+    host, iam = Host(tmp_path), writer.iam()
+    request.addfinalizer(host.stop)
+    made = iam.create_open_id_connect_provider(Url=host.issuer.url, ClientIDList=["web"])
+    make_user(iam, "ada", {"Action": "shop:*"})
+    settings = (
+        f'web_identity = {{ ca_file = "{host.ca_file}", private_addresses = true }}\n'
+        f'gateways.tokens = [{{ provider = "{made["OpenIDConnectProviderArn"]}", '
+        'audience = "web", services = ["shop"], name_claim = "sub" }]'
+    )
+    for _ in range(2):
+        application = start(settings).ready()
+        assert application.ask(host.issuer.token(sub="ada")) == "allow"
+        application.end()
+        host.pages.clear()
 
 
 def test_a_wait_for_all_nodes_covers_the_application(writer, start):

@@ -18,7 +18,7 @@ from support.gateways import (
     open_site,
     send,
 )
-from support.issuer import Host, Issuer, encode
+from support.issuer import Host, Issuer, Keys, encode
 from support.servers import ACCOUNT
 
 ORDER = "arn:aws:shop:::order/1"
@@ -271,12 +271,31 @@ def test_a_known_token_follows_the_user_the_provider_and_the_rules(tmp_path):
 def test_a_replica_needs_neither_a_writer_nor_the_provider_once_it_has_the_keys(tmp_path):
     with open_shop(tmp_path) as site:
         assert authorize(site, site.token())["allowed"]
+        pages, withdrawn = dict(site.host.pages), site.token()
+
+        def restart(pages):
+            site.replica.kill()
+            site.host.pages = pages
+            site.replica.start().ready()
+
         site.host.pages.clear()
         site.writer.kill()
         assert authorize(site, site.token(jti="another"))["allowed"]
-        site.replica.kill()
-        site.replica.start().ready()
+        restart({})
+        assert authorize(site, site.token())["allowed"]
+
+        # The provider replaces its keys while the node is down, and then fails again.
+        site.host.issuer.keys = Keys()
         body = {"bearer_token": site.token(), "action": "shop:GetOrder", "resource": ORDER}
+        restart(pages | {"/keys": site.host.issuer.keys.set()})
+        eventually(lambda: site.post("/v1/authorize", body).ok, START_SECONDS, "the new keys")
+        assert "signature" in cause(site, withdrawn)
+        restart({})
+        assert "signature" in cause(site, withdrawn) and authorize(site, site.token())["allowed"]
+
+        (file,) = (site.replica.data_dir / "provider-keys").iterdir()
+        file.write_bytes(file.read_bytes()[:-9])
+        restart({})
         outage = site.post("/v1/authorize", body)
         assert (outage.status_code, "provider's keys" in outage.text) == (503, True)
 

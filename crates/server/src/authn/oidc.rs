@@ -11,12 +11,13 @@ pub(crate) mod bearer;
 pub(crate) mod code_flow;
 mod fetch;
 mod jwt;
+mod saved;
 mod tls;
 
 use std::{
     collections::BTreeMap,
-    path::PathBuf,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    path::{Path, PathBuf},
+    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
     time::{Duration, Instant},
 };
 
@@ -37,18 +38,23 @@ pub use self::tls::TrustError;
 use self::{
     fetch::{Addresses, Fetcher, HttpsUrl},
     jwt::{Jwt, KeySet, KeySetError, parse_keys},
+    saved::{KeyFiles, SavedKeys},
 };
-use crate::{authn::refusal::NoSession, config::WebIdentity, engine::handle::Core};
+use crate::{authn::refusal::NoSession, config::WebIdentity, engine::handle::Core, runtime::clock};
 
 /// How long keys are good before they are asked for again.
 const KEYS_GOOD_FOR: Duration = Duration::from_secs(900);
-/// How much longer they are while the issuer is asked, or cannot be.
+/// The default of `web_identity.keep_keys_s`.
+const KEEP_KEYS_FOR: Duration = Duration::from_secs(7 * 86_400);
+/// How long old keys outlast their key file, or an answer from a host without a trusted CA.
 const KEYS_KEPT_FOR: Duration = Duration::from_secs(4 * 3600);
 /// How long after an issuer was asked it may be asked again, for a key that it did not have or
 /// after it failed.
 const ASK_AGAIN_AFTER: Duration = Duration::from_secs(10);
 /// How long a call waits for its turn to ask.
 const TURN_WITHIN: Duration = Duration::from_secs(5);
+/// The same after a restart, when the call can use the saved keys instead.
+const RESTORED_TURN_WITHIN: Duration = Duration::from_secs(1);
 /// Issuers whose keys are kept, of all accounts together.
 const ISSUERS_MAX: usize = 1_000;
 /// Issuers that are asked at a time.
@@ -88,12 +94,18 @@ struct Keys {
     source: KeySource,
     /// From then on others are asked for.
     old: Instant,
+    /// How long after `old` they serve, while the node cannot get others.
+    kept_for: Duration,
 }
 
 impl Keys {
-    fn new(set: &[u8], source: KeySource) -> Result<Self, KeysError> {
+    fn new(set: &[u8], source: KeySource, kept_for: Duration) -> Result<Self, KeysError> {
         let keys = Arc::new(parse_keys(set)?);
-        Ok(Self { keys, source, old: Instant::now() + KEYS_GOOD_FOR })
+        Ok(Self { keys, source, old: Instant::now() + KEYS_GOOD_FOR, kept_for })
+    }
+
+    fn are_kept(&self, now: Instant) -> bool {
+        now.checked_duration_since(self.old).is_none_or(|overdue| overdue < self.kept_for)
     }
 
     /// Whether they are the issuer's, whatever a provider's thumbprints say.
@@ -119,16 +131,19 @@ struct Known {
     keys: Option<Keys>,
     /// When it was last asked: the beginning, then the end.
     asked: Option<Instant>,
+    /// True while the keys are from the data directory, and the issuer has had no chance to
+    /// withdraw them.
+    is_restored: bool,
 }
 
 impl Known {
-    /// Goes on with others, unless those that there are were the issuer's for certain, and these
-    /// may be of somebody who answers in its place.
-    fn renew(&mut self, others: Keys, now: Instant) {
-        let better = |keys: &Keys| keys.are_vouched_for() && now < keys.old + KEYS_KEPT_FOR;
-        if others.are_vouched_for() || !self.keys.as_ref().is_some_and(better) {
-            self.keys = Some(others);
-        }
+    /// Returns false if the current keys are certainly the issuer's, and `others` may be from an
+    /// impostor.
+    fn accepts(&self, others: &Keys, now: Instant) -> bool {
+        let better = |keys: &Keys| {
+            keys.are_vouched_for() && keys.are_kept(now) && now < keys.old + KEYS_KEPT_FOR
+        };
+        others.are_vouched_for() || !self.keys.as_ref().is_some_and(better)
     }
 }
 
@@ -139,8 +154,13 @@ impl Issuer {
 
     /// The keys that are good.
     fn keys(&self, now: Instant) -> Option<Keys> {
-        let kept_for = if self.was_asked(now) { KEYS_KEPT_FOR } else { Duration::ZERO };
-        self.known().keys.clone().filter(|keys| now < keys.old + kept_for)
+        self.kept_keys(now).filter(|keys| now < keys.old || self.was_asked(now))
+    }
+
+    /// Returns the keys that may serve, even if their renewal is due.
+    fn kept_keys(&self, now: Instant) -> Option<Keys> {
+        let known = self.known();
+        known.keys.clone().filter(|keys| !known.is_restored && keys.are_kept(now))
     }
 
     /// Whether it was asked so lately that it is not to be asked again.
@@ -153,6 +173,11 @@ impl Issuer {
 pub struct Verifier {
     fetcher: Fetcher,
     files: BTreeMap<String, PathBuf>,
+    keep_keys_for: Duration,
+    /// Identifies the settings under which the node trusts issuers' hosts.
+    trust: String,
+    /// Empty for a verifier without a data directory.
+    saved: OnceLock<Arc<Mutex<KeyFiles>>>,
     issuers: Mutex<Issuers>,
     asks: Semaphore,
     /// What each account has of them.
@@ -205,11 +230,30 @@ impl Verifier {
         Ok(Self {
             fetcher: Fetcher::new(config.ca_file.as_deref(), addresses)?,
             files: config.files().collect(),
+            keep_keys_for: config.keep_keys_s.map_or(KEEP_KEYS_FOR, Duration::from_secs),
+            trust: saved::trust(config),
+            saved: OnceLock::new(),
             issuers: Mutex::default(),
             asks: Semaphore::new(ASKS_MAX),
             account_asks: Shares::new(ASKS_PER_ACCOUNT_MAX),
             sign_ins: Shares::new(SIGN_INS_PER_ACCOUNT_MAX),
         })
+    }
+
+    /// Loads the keys in the data directory, and saves the results of later fetches there. Blocks.
+    pub(crate) fn restore(&self, data_dir: &Path) {
+        let files = KeyFiles::new(data_dir, self.trust.clone());
+        files.load(|SavedKeys { account, issuer, fetched, vouchers, set }| {
+            // Keys that seem to be from the future have an unknown age.
+            let age = Duration::from_millis(clock::wall().ms().checked_sub(fetched.ms())?);
+            let keys = Keys::new(&set, KeySource::Hosts(vouchers), self.keep_keys_for).ok()?;
+            let keys = Keys { old: keys.old.checked_sub(age)?, ..keys };
+            (keys.are_kept(Instant::now()) && !self.files.contains_key(&issuer)).then(|| {
+                *self.issuers().entry(account, &issuer).known() =
+                    Known { keys: Some(keys), asked: None, is_restored: true };
+            })
+        });
+        self.saved.get_or_init(|| Arc::new(Mutex::new(files)));
     }
 
     /// Verifies that the issuer that a call's token names signed it.
@@ -244,43 +288,88 @@ impl Verifier {
         if let Some(Ok(source)) = entry.keys(Instant::now()).map(verify) {
             return Ok(source);
         }
-        let turn = timeout(TURN_WITHIN, entry.asking.lock()).await;
-        let _turn = turn.map_err(|_| TokenRefusal::Unreachable)?;
-        // Whoever had the turn before may have asked.
-        if !entry.was_asked(Instant::now()) {
+        let limit = if entry.known().is_restored { RESTORED_TURN_WITHIN } else { TURN_WITHIN };
+        let turn = timeout(limit, entry.asking.lock()).await;
+        // The call that had the turn before may have asked.
+        if turn.is_ok() && !entry.was_asked(Instant::now()) {
             self.renew(account, issuer, &entry).await;
         }
-        let keys = entry.keys(Instant::now()).ok_or(TokenRefusal::Unreachable)?;
-        verify(keys).map_err(|cause| TokenRefusal::Unverified { cause })
+        entry.known().is_restored = false;
+        let keys = entry.kept_keys(Instant::now()).ok_or(TokenRefusal::Unreachable)?;
+        verify(keys).map_err(|cause| match turn {
+            Ok(_) => TokenRefusal::Unverified { cause },
+            // The running fetch may still bring the token's key.
+            Err(_) => TokenRefusal::Unreachable,
+        })
     }
 
     fn issuer(&self, account: AccountId, issuer: &OidcProviderName) -> Arc<Issuer> {
-        self.issuers.lock().unwrap_or_else(PoisonError::into_inner).entry(account, issuer.as_str())
+        self.issuers().entry(account, issuer.as_str())
+    }
+
+    fn issuers(&self) -> MutexGuard<'_, Issuers> {
+        self.issuers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     async fn renew(&self, account: AccountId, issuer: &OidcProviderName, entry: &Issuer) {
         let before = entry.known().asked.replace(Instant::now());
         let asked = self.ask(account, issuer).await;
-        let mut known = entry.known();
-        known.asked = Some(Instant::now());
+        entry.known().asked = Some(Instant::now());
         match asked {
-            Ok(keys) => known.renew(keys, Instant::now()),
-            // Nobody was asked, and there is nothing to go on with.
-            Err(KeysError::Busy) if known.keys.is_none() => known.asked = before,
+            Ok((keys, set)) if entry.known().accepts(&keys, Instant::now()) => {
+                // INVARIANT: the file changes first, so a crash brings back no refused key.
+                self.save(account, issuer, &keys.source, set).await;
+                entry.known().keys = Some(keys);
+            }
+            Ok(_) => {}
+            // The node asked nobody, and has no keys to go on with.
+            Err(KeysError::Busy) if entry.known().keys.is_none() => entry.known().asked = before,
             Err(error) => {
                 tracing::warn!(%issuer, %error, "cannot get the keys of an identity provider");
             }
         }
+        entry.known().is_restored = false;
     }
 
-    async fn ask(&self, account: AccountId, issuer: &OidcProviderName) -> Result<Keys, KeysError> {
+    async fn save(
+        &self,
+        account: AccountId,
+        issuer: &OidcProviderName,
+        source: &KeySource,
+        set: Vec<u8>,
+    ) {
+        let (Some(files), KeySource::Hosts(vouchers)) = (self.saved.get().cloned(), source.clone())
+        else {
+            return;
+        };
+        let issuer = issuer.as_str().to_owned();
+        let keys = SavedKeys { account, issuer, fetched: clock::wall(), vouchers, set };
+        let cached: Vec<_> = self.issuers().0.keys().cloned().collect();
+        let saved = tokio::task::spawn_blocking(move || {
+            let files = files.lock().unwrap_or_else(PoisonError::into_inner);
+            files.save(&keys);
+            if cached.len() >= ISSUERS_MAX {
+                files.keep_only(&cached);
+            }
+        });
+        // The panic hook stops the node.
+        let _panicked = saved.await;
+    }
+
+    /// Returns an issuer's current keys, and the key set from which they come.
+    async fn ask(
+        &self,
+        account: AccountId,
+        issuer: &OidcProviderName,
+    ) -> Result<(Keys, Vec<u8>), KeysError> {
         if let Some(path) = self.files.get(issuer.as_str()) {
             let path = path.clone();
             let read =
                 tokio::task::spawn_blocking(move || cli_common::text_file::read(&path)).await;
             let read = read.unwrap_or_else(|error| Err(error.into()));
             let set = read.map_err(KeysError::File)?.into_bytes();
-            return Keys::new(&set, KeySource::Configured);
+            let kept_for = self.keep_keys_for.min(KEYS_KEPT_FOR);
+            return Ok((Keys::new(&set, KeySource::Configured, kept_for)?, set));
         }
         let _share = self.account_asks.take_for(account).ok_or(KeysError::Busy)?;
         let turn = timeout(TURN_WITHIN, self.asks.acquire()).await;
@@ -296,7 +385,8 @@ impl Verifier {
         }
         let jwks = HttpsUrl::parse(&jwks_uri).ok_or(KeysError::Url("jwks_uri"))?;
         let set = self.fetcher.get(&jwks).await.map_err(KeysError::FetchKeys)?;
-        Keys::new(&set.bytes, KeySource::Hosts([document.voucher, set.voucher]))
+        let source = KeySource::Hosts([document.voucher, set.voucher]);
+        Ok((Keys::new(&set.bytes, source, self.keep_keys_for)?, set.bytes))
     }
 }
 
@@ -364,7 +454,7 @@ mod tests {
         std::fs::remove_file(&path).unwrap();
         let old = Instant::now();
         *entry.known() =
-            Known { keys: entry.keys(old).map(|keys| Keys { old, ..keys }), asked: None };
+            Known { keys: entry.keys(old).map(|keys| Keys { old, ..keys }), ..Known::default() };
         assert!(entry.keys(old).is_none());
         assert_eq!(find(&after).await, Ok(KeySource::Configured));
         entry.known().asked = Some(old + KEYS_KEPT_FOR);
@@ -376,19 +466,50 @@ mod tests {
     fn who_answers_in_an_issuers_place_does_not_take_its_keys_away() {
         let keys = |voucher: Voucher| {
             let source = KeySource::Hosts([Voucher::Authority, voucher]);
-            Keys::new(br#"{"keys":[]}"#, source).unwrap()
+            Keys::new(br#"{"keys":[]}"#, source, KEEP_KEYS_FOR).unwrap()
         };
         let (own, other) = (keys(Voucher::Authority), keys(Voucher::Certificates(Vec::new())));
         let (later, late) = (own.old, own.old + KEYS_KEPT_FOR);
         let after = |first: &Keys, then: &Keys, now| {
-            let mut known = Known { keys: Some(first.clone()), asked: None };
-            known.renew(then.clone(), now);
-            known.keys.unwrap().source
+            let known = Known { keys: Some(first.clone()), ..Known::default() };
+            let kept = if known.accepts(then, now) { then } else { first };
+            kept.source.clone()
         };
         assert_eq!(after(&own, &other, later), own.source);
         assert_eq!(after(&own, &other, late), other.source);
         assert_eq!(after(&other, &other, later), other.source);
         assert_eq!(after(&other, &own, later), own.source);
+    }
+
+    #[test]
+    fn saved_keys_keep_their_age_and_need_the_same_settings() {
+        let (usual, (account, _)) = (WebIdentity::default, accounts());
+        let is_restored = |age_hours: i64, config: WebIdentity| {
+            let (directory, issuer) = (tempfile::tempdir().unwrap(), "idp.example.com");
+            let fetched = clock::wall().ms().saturating_add_signed(-age_hours * 3_600_000);
+            let vouchers =
+                [Voucher::Authority, Voucher::Certificates(vec!["a".repeat(40).parse().unwrap()])];
+            KeyFiles::new(directory.path(), saved::trust(&usual())).save(&SavedKeys {
+                account,
+                issuer: issuer.to_owned(),
+                fetched: model::Timestamp::from_ms(fetched),
+                vouchers: vouchers.clone(),
+                set: br#"{"keys":[]}"#.to_vec(),
+            });
+            let verifier = Verifier::new(&config).unwrap();
+            verifier.restore(directory.path());
+            let keys = verifier.issuers().entry(account, issuer).known().keys.clone();
+            keys.inspect(|keys| assert_eq!(keys.source, KeySource::Hosts(vouchers))).is_some()
+        };
+        assert_eq!(
+            [-1, 0, 168, 169].map(|it| is_restored(it, usual())),
+            [false, true, true, false]
+        );
+        assert!(is_restored(10_000, WebIdentity { keep_keys_s: Some(u64::MAX), ..usual() }));
+        assert!(!is_restored(1, WebIdentity { keep_keys_s: Some(0), ..usual() }));
+        assert!(!is_restored(0, WebIdentity { private_addresses: true, ..usual() }));
+        let key_files = vec!["https://idp.example.com=keys.json".to_owned()];
+        assert!(!is_restored(0, WebIdentity { key_files, ..usual() }));
     }
 
     #[test]

@@ -161,6 +161,10 @@ pub struct Flags {
     /// Connect provider can then make nodes send requests to those addresses.
     #[arg(long, env = "WRIT_WEB_IDENTITY_PRIVATE_ADDRESSES")]
     pub web_identity_private_addresses: bool,
+    /// While an issuer is unreachable, keep using its keys for this many seconds after their
+    /// renewal was due. Defaults to seven days.
+    #[arg(long, env = "WRIT_WEB_IDENTITY_KEEP_KEYS_S")]
+    pub web_identity_keep_keys_s: Option<u64>,
     /// A URL that the node accepts as the recipient of SAML assertions, besides AWS's sign-in URLs.
     #[arg(long, env = "WRIT_WEB_IDENTITY_SAML_ENDPOINT")]
     pub web_identity_saml_endpoint: Option<String>,
@@ -269,6 +273,7 @@ impl Config {
         }
         web_identity.ca_file = flags.web_identity_ca_file.or(web_identity.ca_file.take());
         web_identity.private_addresses |= flags.web_identity_private_addresses;
+        web_identity.keep_keys_s = flags.web_identity_keep_keys_s.or(web_identity.keep_keys_s);
         let saml_endpoint = flags.web_identity_saml_endpoint;
         web_identity.saml_endpoint = saml_endpoint.or(web_identity.saml_endpoint.take());
         self.audit.overlay(&flags.audit);

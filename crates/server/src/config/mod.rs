@@ -227,6 +227,8 @@ pub struct WebIdentity {
     /// create an OpenID Connect provider, and whoever answers as its host, then has nodes send
     /// requests there.
     pub private_addresses: bool,
+    /// How long the node keeps using the keys of an unreachable issuer; seven days if `None`.
+    pub keep_keys_s: Option<u64>,
     /// Where SAML providers may send assertions, and whom these may be for, besides AWS's sign-in.
     pub saml_endpoint: Option<String>,
     /// The URL below which this cluster's accounts are issuers of tokens themselves: services

@@ -23,7 +23,7 @@ use node::Node;
 use quick_cache::{Weighter, sync::Cache};
 use sha2::{Digest as _, Sha256};
 
-use super::{KEYS_KEPT_FOR, Verifier, jwt::Jwt};
+use super::{Verifier, jwt::Jwt};
 use crate::{config::TokenRule, engine::handle::Core, runtime::shutdown::Stop};
 
 /// The limit of `AssumeRoleWithWebIdentity`.
@@ -142,8 +142,7 @@ impl BearerTokens {
         if !self.is_registered(rule) {
             return Err(TokenRefusal::NoProvider { issuer: format!("https://{}", rule.issuer) });
         }
-        let kept = self.verifier.issuer(rule.account, &rule.issuer).known().keys.clone();
-        let kept = kept.filter(|keys| Instant::now() < keys.old + KEYS_KEPT_FOR);
+        let kept = self.verifier.issuer(rule.account, &rule.issuer).kept_keys(Instant::now());
         match kept.filter(|keys| jwt.check_signature(&keys.keys).is_ok()) {
             Some(keys) => Ok(keys.source),
             None => self.verifier.find_key(rule.account, &rule.issuer, jwt).await,
@@ -156,7 +155,7 @@ impl BearerTokens {
         }
         let (entry, now) = (self.verifier.issuer(rule.account, &rule.issuer), Instant::now());
         let Ok(_turn) = entry.asking.try_lock() else { return };
-        let is_good = entry.known().keys.as_ref().is_some_and(|keys| now < keys.old);
+        let is_good = entry.kept_keys(now).is_some_and(|keys| now < keys.old);
         if !is_good && !entry.was_asked(now) {
             self.verifier.renew(rule.account, &rule.issuer, &entry).await;
         }

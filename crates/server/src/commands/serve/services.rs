@@ -98,6 +98,7 @@ impl Services {
                 done(day_keys::prefetch(authenticator.clone(), keys_max, stop.clone())),
             );
         }
+        federation.verifier.restore(&config.data_dir);
         let tokens = Arc::new(BearerTokens::new(cluster.core.clone(), federation.verifier.clone()));
         let dispatcher =
             Arc::new(Dispatcher::new(cluster.clone(), audit.clone(), services.clone(), federation));
