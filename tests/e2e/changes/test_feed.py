@@ -342,6 +342,26 @@ def test_journal_survives_a_crash_and_its_loss_is_a_reset(cluster, iam, feed):
     assert brief(feed.drain(start, REPLICA)[0]) == [("reset", "", "root")]
 
 
+def test_a_busy_account_leaves_a_quiet_one_its_changes(cluster, iam, feed, member):
+    their_iam, theirs = member
+    restart_with(cluster, REPLICA, "--changes-bytes-max", "8192")
+    cluster.wait()
+    busy, quiet = feed.cursor(), theirs.cursor()
+    their_iam.create_group(GroupName="kept")
+    iam.create_user(UserName="busy")
+    for number in range(150):
+        iam.tag_user(UserName="busy", Tags=[{"Key": "n", "Value": str(number)}])
+    cluster.wait()
+
+    def check():
+        assert brief(theirs.drain(quiet, REPLICA)[0]) == [("call", "CreateGroup", "group/kept")]
+        assert feed.get(REPLICA, after=busy).status_code == 410
+
+    check()
+    restart_with(cluster, REPLICA)
+    check()
+
+
 def test_limits_staleness_and_shutdown(cluster, iam, feed):
     limits = ["--changes-keep-s", "1", "--changes-consumers-max", "4"]
     restart_with(cluster, REPLICA, *limits, "--checks-max-staleness-ms", "1500")

@@ -1,9 +1,12 @@
 //! The recent changes at one node, and the rule that selects those after a cursor.
 //!
-//! **Invariants.** The journal holds every entry after its floor, up to its head. A read returns
-//! all of an entry's events or none of them.
+//! **Invariants.** The journal holds every event of an account after both the common floor and
+//! that account's floor, up to its head. A read returns all of an entry's events or none of them.
 
-use std::{collections::VecDeque, sync::Arc};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::Arc,
+};
 
 use crdt::{Dot, NodeId, advance, covers, dominates};
 use identity::feed::{CALL, EXPIRY, root_arn};
@@ -18,13 +21,18 @@ use crate::Tokens;
 const DECODED_MAX: usize = 1024;
 /// The memory that an entry needs besides its encoded form.
 const ENTRY_BYTES: u64 = 80;
+/// A full journal frees this fraction of its size at once, because a trim passes the kept entries.
+const TRIM_DIVISOR: u64 = 64;
 
 /// The events of one log record, encoded.
 #[derive(Clone, Debug)]
 pub struct Entry {
     lsn: u64,
-    /// `None` if several accounts have events in it.
-    account: Option<AccountId>,
+    /// The account of the first event, whose share of the journal holds the entry. `None` if an
+    /// event is for all accounts.
+    owner: Option<AccountId>,
+    /// True if other accounts have events in it too.
+    is_shared: bool,
     bytes: Arc<[u8]>,
 }
 
@@ -32,10 +40,14 @@ pub struct Entry {
 #[derive(Debug, Default)]
 pub struct Journal {
     floor: Mark,
+    /// The last dropped entry of each account. It matters only above the common floor.
+    account_floors: BTreeMap<AccountId, Mark>,
     head: Mark,
     /// Each entry, with the time from which its age counts.
     entries: VecDeque<(Entry, Timestamp)>,
     bytes: u64,
+    /// The part of `bytes` that each owner has.
+    shares: BTreeMap<Option<AccountId>, u64>,
 }
 
 /// The result of one read.
@@ -77,14 +89,20 @@ impl Entry {
 
     /// Returns the only account with events in this entry, or `None` if there may be several.
     pub fn account(&self) -> Option<AccountId> {
-        self.account
+        self.owner.filter(|_| !self.is_shared)
+    }
+
+    /// Returns the state after the log record.
+    pub fn mark(&self) -> Mark {
+        self.decode().0
     }
 
     fn with_bytes(message: &v1::ChangeEntry, bytes: Arc<[u8]>) -> Self {
         let first = message.changes.first().and_then(|change| change.account);
-        let only = first.filter(|_| message.changes.iter().all(|change| change.account == first));
+        let owner = first.filter(|_| message.changes.iter().all(|change| change.account.is_some()));
+        let is_shared = message.changes.iter().any(|change| change.account != first);
         let lsn = message.mark.as_ref().map_or(0, |mark| mark.lsn);
-        Self { lsn, account: only.and_then(AccountId::from_number), bytes }
+        Self { lsn, owner: owner.and_then(AccountId::from_number), is_shared, bytes }
     }
 
     fn decode(&self) -> (Mark, v1::ChangeEntry) {
@@ -108,7 +126,7 @@ impl Journal {
         Self { head: floor.clone(), floor, ..Self::default() }
     }
 
-    /// Returns the state before the oldest entry.
+    /// Returns the common floor: the journal has no entry up to this state.
     pub fn floor(&self) -> &Mark {
         &self.floor
     }
@@ -125,29 +143,44 @@ impl Journal {
 
     /// Adds all entries between the current head and `head`.
     pub fn extend(&mut self, entries: Vec<Entry>, head: Mark, now: Timestamp) {
-        self.bytes += entries.iter().map(Entry::size).sum::<u64>();
+        for entry in &entries {
+            self.bytes += entry.size();
+            *self.shares.entry(entry.owner).or_default() += entry.size();
+        }
         self.entries.extend(entries.into_iter().map(|entry| (entry, now)));
         self.head = head;
     }
 
-    /// Drops the entries that were added before `oldest`, and then those over `bytes_max`.
+    /// Drops the entries that were added before `oldest`. If the rest exceed `bytes_max`, the
+    /// largest accounts lose their oldest entries.
     pub fn trim(&mut self, oldest: Timestamp, bytes_max: u64) {
-        let mut last = None;
-        while let Some((entry, _)) =
-            self.entries.pop_front_if(|(_, added)| *added < oldest || self.bytes > bytes_max)
-        {
-            self.bytes -= entry.size();
-            last = Some(entry);
+        self.trim_front(|(_, added)| *added < oldest);
+        if self.bytes > bytes_max {
+            self.trim_shares(self.fair_share(bytes_max - bytes_max / TRIM_DIVISOR));
         }
-        if let Some(last) = last {
-            self.floor = last.decode().0;
+    }
+
+    /// Notes that the journal may lack an account's events up to `floor`.
+    pub fn raise_floor(&mut self, account: AccountId, floor: Mark) {
+        if self.account_floors.get(&account).is_none_or(|known| known.lsn < floor.lsn) {
+            self.account_floors.insert(account, floor);
         }
+    }
+
+    /// Returns the floors of the accounts that lost an entry after a log record.
+    pub fn floors_after(&self, lsn: u64) -> impl Iterator<Item = (AccountId, &Mark)> {
+        let floors = self.account_floors.iter().map(|(account, floor)| (*account, floor));
+        floors.filter(move |(_, floor)| floor.lsn > lsn)
     }
 
     /// Returns the entries after a log record.
     pub fn after(&self, lsn: u64) -> impl Iterator<Item = &Entry> {
-        let start = self.entries.partition_point(|(entry, _)| entry.lsn <= lsn);
-        self.entries.range(start..).map(|(entry, _)| entry)
+        self.dated_after(lsn).map(|(entry, _)| entry)
+    }
+
+    /// As [`Self::after`], with the time from which each entry's age counts.
+    pub fn dated_after(&self, lsn: u64) -> impl Iterator<Item = &(Entry, Timestamp)> {
+        self.entries.range(self.entries.partition_point(|(entry, _)| entry.lsn <= lsn)..)
     }
 
     /// Returns the next events up to the state `upto`, and moves the cursor past them. There are
@@ -164,8 +197,9 @@ impl Journal {
         limit: usize,
         tokens: &Tokens,
     ) -> Result<Page, Expired> {
-        // The floor may be a repair.
-        if !cursor.includes(&self.floor) || cursor.stops_short_of(&self.floor) {
+        // A floor may be a repair.
+        let lacks = |floor: &Mark| !cursor.includes(floor) || cursor.stops_short_of(floor);
+        if lacks(&self.floor) || self.account_floors.get(&cursor.account()).is_some_and(lacks) {
             return Err(Expired);
         }
         let (account, mut page) = (cursor.account(), Page::default());
@@ -176,7 +210,7 @@ impl Journal {
         };
         let own = self.entries.range(start..).map(|(entry, _)| entry);
         let own = own.take_while(|entry| entry.lsn <= upto.lsn);
-        let own = own.filter(|entry| entry.account.is_none_or(|only| only == account));
+        let own = own.filter(|entry| entry.account().is_none_or(|only| only == account));
         let mut reached = None;
         for (count, entry) in own.enumerate() {
             let (mark, entry) = entry.decode();
@@ -197,6 +231,69 @@ impl Journal {
         }
         cursor.advance(upto.clone());
         Ok(Page { is_complete: true, ..page })
+    }
+
+    /// Drops the oldest entries of each owner with more than `share_max`.
+    fn trim_shares(&mut self, share_max: u64) {
+        let mut owners_over = self.shares.values().filter(|share| **share > share_max).count();
+        let (mut kept, mut last_dropped, mut common) = (Vec::new(), BTreeMap::new(), None);
+        while let Some((entry, added)) = self.entries.pop_front_if(|_| owners_over > 0) {
+            if self.shares.get(&entry.owner).is_none_or(|share| *share <= share_max) {
+                kept.push((entry, added));
+                continue;
+            }
+            owners_over -= usize::from(self.release(&entry) <= share_max);
+            match entry.owner {
+                None => common = Some(entry),
+                Some(_) if entry.is_shared => {
+                    let accounts = entry.decode().1.changes.into_iter();
+                    let accounts = accounts.filter_map(|it| AccountId::from_number(it.account?));
+                    last_dropped.extend(accounts.map(|account| (account, entry.clone())));
+                }
+                Some(owner) => _ = last_dropped.insert(owner, entry),
+            }
+        }
+        kept.into_iter().rev().for_each(|entry| self.entries.push_front(entry));
+        for (account, entry) in last_dropped {
+            self.raise_floor(account, entry.mark());
+        }
+        if let Some(common) = common {
+            self.trim_front(|(entry, _)| entry.lsn <= common.lsn);
+            self.floor = common.mark();
+        }
+    }
+
+    /// Drops the oldest entries of all accounts, and raises the common floor.
+    fn trim_front(&mut self, is_dropped: impl Fn(&(Entry, Timestamp)) -> bool) {
+        let mut last = None;
+        while let Some((entry, _)) = self.entries.pop_front_if(|first| is_dropped(first)) {
+            self.release(&entry);
+            last = Some(entry);
+        }
+        if let Some(last) = last {
+            self.floor = last.mark();
+        }
+    }
+
+    /// Returns the greatest limit on each owner's share with which the journal fits in `room`.
+    fn fair_share(&self, mut room: u64) -> u64 {
+        let mut shares: Vec<u64> = self.shares.values().copied().collect();
+        shares.sort_unstable();
+        for (share, owners) in shares.iter().zip((1..=shares.len() as u64).rev()) {
+            if *share > room / owners {
+                return room / owners;
+            }
+            room -= share;
+        }
+        u64::MAX
+    }
+
+    /// Subtracts a dropped entry's size, and returns the rest of its owner's share.
+    fn release(&mut self, entry: &Entry) -> u64 {
+        let share = self.shares.entry(entry.owner).or_default();
+        *share -= entry.size();
+        self.bytes -= entry.size();
+        *share
     }
 }
 

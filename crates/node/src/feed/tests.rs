@@ -12,6 +12,9 @@ use crate::Tokens;
 
 const OWN: u64 = 1;
 const OTHER: u64 = 2;
+const THIRD: u64 = 3;
+/// Stands for every account.
+const ALL: u64 = 0;
 const WRITERS: usize = 3;
 
 #[test]
@@ -102,6 +105,44 @@ fn a_cursor_expires_exactly_when_an_entry_after_it_is_dropped() {
     journal.trim(Timestamp::default(), journal.bytes() - 1);
     let counts = cursors.iter_mut().map(|it| read(&journal, it, 9).map(|ids| ids.len()));
     assert_eq!(counts.collect::<Vec<_>>(), [Err(Expired), Ok(2), Ok(1), Ok(0)]);
+}
+
+#[test]
+fn a_busy_account_drops_only_its_own_entries() {
+    for busy in [&[(CALL, "b", OTHER)][..], &[(CALL, "b", OTHER), (RESET, "b", THIRD)]] {
+        let mut journal = journal(1);
+        append(&mut journal, Some(Dot::new(NodeId(1), 1)), &[(CALL, "own", OWN)]);
+        append(&mut journal, Some(Dot::new(NodeId(1), 2)), &[(RESET, "all", ALL)]);
+        for seq in 3..500 {
+            append(&mut journal, Some(Dot::new(NodeId(1), seq)), busy);
+            journal.trim(Timestamp::default(), 4096);
+        }
+        assert!((3800..=4096).contains(&journal.bytes()));
+        assert_eq!(read(&journal, &mut start(), 9).unwrap(), ["own", "all"]);
+    }
+}
+
+#[test]
+fn after_any_trim_a_cursor_gets_every_event_or_expires() {
+    for seed in 0..100 {
+        let (mut whole, mut trimmed, mut random) = (journal(1), journal(1), Random(seed));
+        let mut cursors = vec![start()];
+        for seq in 1..60 {
+            let (id, count) = (seq.to_string(), 1 + random.below(2));
+            let event = |_| (CALL, &*id, [OWN, OTHER, OTHER, OTHER, THIRD, ALL][random.below(6)]);
+            let events: Vec<_> = (0..count).map(event).collect();
+            for journal in [&mut whole, &mut trimmed] {
+                append(journal, Some(Dot::new(NodeId(1), seq)), &events);
+            }
+            trimmed.trim(Timestamp::default(), 80 * seed);
+            assert!(trimmed.bytes() <= 80 * seed, "seed {seed}");
+            cursors.push(Cursor::new(account(), whole.head().clone(), Timestamp::default(), 0));
+        }
+        for cursor in cursors {
+            let [all, got] = [&whole, &trimmed].map(|it| read(it, &mut cursor.clone(), 999));
+            assert!(got == all || got == Err(Expired) && all != Ok(Vec::new()), "seed {seed}");
+        }
+    }
 }
 
 #[test]
@@ -239,7 +280,7 @@ fn append(journal: &mut Journal, dot: Option<Dot>, events: &[(&str, &str, u64)])
     dot.into_iter().for_each(|dot| advance(&mut head.vector, dot));
     let change = |&(cause, id, account): &(&str, &str, u64)| v1::AddressedChange {
         event: Some(v1::ChangeEvent { id: id.into(), cause: cause.into(), ..Default::default() }),
-        account: Some(account),
+        account: Some(account).filter(|account| *account != ALL),
         except: None,
         entity: "entity".to_owned(),
     };

@@ -132,7 +132,7 @@ impl Feed {
     fn save(&self, flush: Flush) {
         let Some(files) = &self.files else { return };
         let mut files = files.lock().unwrap_or_else(PoisonError::into_inner);
-        let unsaved = self.read(|journal| files.unsaved(journal));
+        let unsaved = self.read(|journal| files.unsaved(journal, self.settings.bytes_max));
         let saved = files.save(unsaved, flush, self.settings.bytes_max, clock::wall());
         let was_failing = self.metrics.journal_failing.set(u64::from(saved.is_err())) > 0;
         if let Err(error) = saved
