@@ -1,11 +1,14 @@
 """A client over its rate limit is refused, and other clients are not."""
 
 import http.client
+import re
 
 import botocore.exceptions
 import grpc
 import pytest
 import requests
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+from support import agents
 from support.check_clients import Grpc, Http, make_api_key, make_user
 from support.cluster import eventually
 
@@ -68,6 +71,27 @@ def test_a_throttled_address_affects_neither_other_addresses_nor_replication(clu
         first_refused(lambda _, call=call: code(call) == "Throttling")
     assert status_from("127.0.0.2") == 401
     cluster.iam(1, prefix="~all").create_user(UserName="replicated")
+
+
+def test_an_account_is_throttled_only_while_another_uses_the_node(cluster, limit):
+    created = cluster.writ("account", "create", "222222222222", "--endpoint", cluster.grpc(1))
+    key = dict(re.findall(r"(AWS_\w+)=(\S+)", created.stdout))
+    limit(1, "ACCOUNT_CALLS")
+    busy = cluster.iam(1)
+    agents.create_profile(busy, "web")
+    machine = agents.register(cluster, "machine"), Ed25519PrivateKey.generate()
+    assert {code(busy.list_groups) for _ in range(4 * BURST)} == {None}
+
+    quiet = cluster.iam(1, key["AWS_ACCESS_KEY_ID"], key["AWS_SECRET_ACCESS_KEY"])
+    assert code(quiet.list_groups) is None
+    assert first_refused(lambda _: code(busy.list_groups) == "Throttling") >= BURST
+    assert cluster.metric(1, 'writ_throttled_total{limit="account_calls"}') == 1
+
+    def sign_in():
+        return requests.post(cluster.endpoint(1), agents.proof(*machine, agents.ENROL), timeout=60)
+
+    assert first_refused(lambda _: "Throttling" in sign_in().text) >= BURST
+    assert code(quiet.list_groups) is None
 
 
 @pytest.fixture

@@ -22,7 +22,7 @@ use std::{
 };
 
 use aws_api::{
-    ApiError, Fault, Service,
+    ApiError, Call, Fault, Service,
     protocol::{form::Form, json::Format},
     sigv4::{API_SERVICES, AuthError, SignedHead},
 };
@@ -213,7 +213,16 @@ impl AwsHttp {
             Ok(request) => request,
             Err(refusal) => return self.refuse(parts, refusal, request_id).await,
         };
-        dispatch::call_by(Route { mode, forwarder }, &self.dispatcher, request, held).await
+        let (limits, account) = (&self.callers.authenticator.rate_limits, signs_in_to(&request));
+        if let Some(Err(throttled)) = account.map(|account| limits.admit_sign_in(account)) {
+            return self.refuse(parts, (Service::Sts, throttled.for_query_api()), request_id).await;
+        }
+        let route = Route { mode, forwarder };
+        let answer = dispatch::call_by(route, &self.dispatcher, request, held).await;
+        if let Some(account) = account.filter(|_| answer.status == 200) {
+            limits.count_sign_in(account);
+        }
+        answer
     }
 
     async fn refuse(
@@ -425,6 +434,18 @@ fn read_form(parts: &Parts, body: &[u8]) -> Result<Form, (Service, ApiError)> {
             let query = parts.uri.query().unwrap_or_default();
             Form::read(content_type, query, body).map_err(|error| (Service::Iam, error))
         }
+    }
+}
+
+/// Returns the account in which an unsigned call asks for a session.
+fn signs_in_to(request: &dispatch::Request) -> Option<AccountId> {
+    if request.caller.is_some() {
+        return None;
+    }
+    match aws_api::parse(Service::Sts, &request.form).ok()? {
+        Call::Federated(call) => call.role_arn().account().parse().ok(),
+        Call::Instance(proof) => Some(proof.request.account),
+        Call::Command(_) | Call::Query(_) => None,
     }
 }
 

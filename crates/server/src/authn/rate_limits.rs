@@ -1,7 +1,9 @@
-//! The rate limits of one node, per client address and per caller.
+//! The rate limits of one node, per client address, per caller and per account.
 //!
-//! **Invariants.** Only an authenticated request counts against a caller, so a forged one cannot
-//! use up that caller's rate. All keys and sessions of a principal share one rate.
+//! **Invariants.** Only an authenticated request counts against a caller or an account, so a forged
+//! one cannot use up their rates. All keys and sessions of a principal share one rate.
+
+mod accounts;
 
 use std::{hash::Hash, net::IpAddr, time::Instant};
 
@@ -12,6 +14,7 @@ use prometheus_client::metrics::counter::Counter;
 use thiserror::Error;
 use tonic::Status;
 
+use self::accounts::AccountRates;
 use crate::{
     config::RateLimitSettings,
     observability::metrics::{self, Metrics},
@@ -52,12 +55,14 @@ pub(crate) struct RateLimits {
     requests: Limit<IpAddr>,
     calls: Limit<PrincipalKey>,
     checks: Limit<PrincipalKey>,
+    accounts: AccountRates,
 }
 
 impl RateLimits {
     pub(crate) fn new(settings: &RateLimitSettings, metrics: &Metrics) -> Self {
         let RateLimitSettings {
             caller_calls_per_s,
+            account_calls_per_s,
             caller_checks_per_s,
             address_requests_per_s,
             burst_s,
@@ -66,6 +71,10 @@ impl RateLimits {
             requests: Limit::new("address_requests", address_requests_per_s, burst_s, metrics),
             calls: Limit::new("caller_calls", caller_calls_per_s, burst_s, metrics),
             checks: Limit::new("caller_checks", caller_checks_per_s, burst_s, metrics),
+            accounts: AccountRates::new(
+                Limit::new("account_calls", account_calls_per_s, burst_s, metrics),
+                burst_s,
+            ),
         }
     }
 
@@ -75,10 +84,21 @@ impl RateLimits {
     }
 
     pub(crate) fn admit_call(&self, caller: &Caller) -> Result<(), Throttled> {
-        self.calls.take(&principal_key(caller), 1)
+        self.calls.take(&principal_key(caller), 1)?;
+        self.accounts.admit_call(principal_key(caller), Instant::now())
+    }
+
+    /// Admits an unsigned call for a session. It counts only once it has succeeded.
+    pub(crate) fn admit_sign_in(&self, account: AccountId) -> Result<(), Throttled> {
+        self.accounts.admit_sign_in(account, Instant::now())
+    }
+
+    pub(crate) fn count_sign_in(&self, account: AccountId) {
+        self.accounts.count_sign_in(account, Instant::now());
     }
 
     pub(crate) fn admit_checks(&self, caller: &Caller, count: usize) -> Result<(), Throttled> {
+        self.accounts.note_use(caller.account, Instant::now());
         self.checks.take(&principal_key(caller), u32::try_from(count.max(1)).unwrap_or(u32::MAX))
     }
 }
@@ -96,7 +116,11 @@ impl<K: Clone + Eq + Hash> Limit<K> {
     }
 
     fn take(&self, key: &K, count: u32) -> Result<(), Throttled> {
-        if self.buckets.take(key, count, Instant::now()) {
+        self.admit_if(self.buckets.take(key, count, Instant::now()))
+    }
+
+    fn admit_if(&self, has_token: bool) -> Result<(), Throttled> {
+        if has_token {
             return Ok(());
         }
         self.refused.inc();

@@ -9,6 +9,8 @@ use serde::{Deserialize, Serialize};
 pub struct RateLimitSettings {
     /// API calls per second of one principal.
     pub caller_calls_per_s: u32,
+    /// API calls per second of one account, while another account uses the node.
+    pub account_calls_per_s: u32,
     /// Authorization checks per second that one principal requests.
     pub caller_checks_per_s: u32,
     /// Requests per second from one client address.
@@ -21,6 +23,7 @@ impl Default for RateLimitSettings {
     fn default() -> Self {
         Self {
             caller_calls_per_s: 50_000,
+            account_calls_per_s: 1_000,
             caller_checks_per_s: 5_000_000,
             address_requests_per_s: 200_000,
             burst_s: 5,
@@ -34,6 +37,10 @@ pub struct RateLimitFlags {
     /// API calls per second that this node accepts from one user or role. 0 is no limit.
     #[arg(long, env = "WRIT_RATE_LIMITS_CALLER_CALLS_PER_S")]
     pub rate_limits_caller_calls_per_s: Option<u32>,
+    /// API calls per second that this node accepts from one account, if another account has used
+    /// the node in the last minute. 0 is no limit.
+    #[arg(long, env = "WRIT_RATE_LIMITS_ACCOUNT_CALLS_PER_S")]
+    pub rate_limits_account_calls_per_s: Option<u32>,
     /// Authorization checks per second that one user or role may request. 0 is no limit.
     #[arg(long, env = "WRIT_RATE_LIMITS_CALLER_CHECKS_PER_S")]
     pub rate_limits_caller_checks_per_s: Option<u32>,
@@ -49,6 +56,7 @@ impl RateLimitSettings {
     pub(super) fn overlay(&mut self, flags: &RateLimitFlags) {
         for (rate, flag) in [
             (&mut self.caller_calls_per_s, flags.rate_limits_caller_calls_per_s),
+            (&mut self.account_calls_per_s, flags.rate_limits_account_calls_per_s),
             (&mut self.caller_checks_per_s, flags.rate_limits_caller_checks_per_s),
             (&mut self.address_requests_per_s, flags.rate_limits_address_requests_per_s),
         ] {

@@ -39,6 +39,15 @@ impl<K: Clone + Eq + Hash> TokenBuckets<K> {
     /// Takes `count` tokens if the bucket has at least one. A batch that is larger than the bucket
     /// therefore passes, and leaves a debt.
     pub(crate) fn take(&self, key: &K, count: u32, now: Instant) -> bool {
+        self.take_within(self.burst_ns, key, count, now)
+    }
+
+    /// Takes a token for a call that has already run, even if that leaves a debt.
+    pub(crate) fn charge(&self, key: &K, now: Instant) {
+        self.take_within(u64::MAX, key, 1, now);
+    }
+
+    fn take_within(&self, burst_ns: u64, key: &K, count: u32, now: Instant) -> bool {
         let Some(token_ns) = SECOND_NS.checked_div(self.per_second.into()) else { return true };
         let now_ns = u64::try_from((now - self.started).as_nanos()).unwrap_or(u64::MAX);
         let full_at_ns = self.full_at_ns.get(key).unwrap_or_else(|| {
@@ -47,7 +56,7 @@ impl<K: Clone + Eq + Hash> TokenBuckets<K> {
             bucket
         });
         let take = |full_at_ns: u64| {
-            (full_at_ns.saturating_sub(now_ns) <= self.burst_ns.saturating_sub(token_ns))
+            (full_at_ns.saturating_sub(now_ns) <= burst_ns.saturating_sub(token_ns))
                 .then(|| full_at_ns.max(now_ns).saturating_add(token_ns * u64::from(count)))
         };
         full_at_ns.fetch_update(Relaxed, Relaxed, take).is_ok()
