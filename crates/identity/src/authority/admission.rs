@@ -6,7 +6,7 @@
 use crdt::covers;
 use wire::{Message as _, v1};
 
-use super::{Authority, Record, issue::write_record};
+use super::{Authority, issue::write_record};
 use crate::{Ctx, Error, Identity, state::Writes};
 
 /// The verdict on a node's join.
@@ -24,19 +24,16 @@ impl Admission {
     /// Judges the reply of [`crate::Issue::Join`].
     pub fn of(identity: &Identity, stored: &[u8]) -> Self {
         let v1::Admission { token, join } = v1::Admission::decode(stored).unwrap_or_default();
-        let Some(Authority { seen, record: Some(Record { dot, key, .. }), .. }) =
-            Authority::decode(&join)
-        else {
+        let Some(Authority { seen, record: Some(record), .. }) = Authority::decode(&join) else {
             return Self::Confirmed;
         };
         // A doubt about the token's issue reaches the join only if the join had seen it.
         let issue = Authority::decode(&token).and_then(|token| token.record);
-        let unseen = issue.filter(|issue| !covers(&seen, &issue.dot)).map(|issue| issue.key);
-        let is_doubted =
-            unseen.iter().chain([&key]).any(|key| identity.doubts().view(key).is_some());
+        let unseen = issue.filter(|issue| !covers(&seen, &issue.dot));
+        let is_doubted = unseen.iter().chain([&record]).any(|it| !it.is_undoubted(identity));
         if is_doubted && !Authority::admits(identity, &token) {
             Self::Revoked
-        } else if identity.doubts().is_stable(&dot) {
+        } else if identity.doubts().is_stable(&record.dot) {
             Self::Confirmed
         } else {
             Self::Open

@@ -9,7 +9,12 @@
 use model::{Credential, KeyRef, Timestamp, UniqueId, UniqueIdKind, instance::SessionRequest};
 use wire::v1;
 
-use super::{Authority, FEATURE_LEVEL, Record, admission, rely_on_rights, revocation::RETAIN_MS};
+use super::{
+    Authority, FEATURE_LEVEL, Record, admission,
+    pruned::{self, PRUNED_MAX},
+    rely_on_rights,
+    revocation::RETAIN_MS,
+};
 use crate::{
     Caller, Ctx, Error, Identity, Outcome, Query, Reply,
     authz::authorize::{Extra, demand},
@@ -31,9 +36,6 @@ use crate::{
         web_identity::{self, AssumeRoleWithWebIdentity, VerifiedToken},
     },
 };
-
-/// The expired records that one issue removes.
-const PRUNED_MAX: usize = 32;
 
 /// A request for a credential. For the unsigned kinds, the caller is a node in the role's account.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -195,7 +197,7 @@ fn credentials_in(reply: &Reply) -> Option<&Credentials> {
     })
 }
 
-/// Writes the tombstone, and overwrites doubted ones whose credentials expired long ago.
+/// Writes the tombstone, and prunes doubted ones whose credentials expired long ago.
 pub(super) fn write_record(
     identity: &Identity,
     ctx: &Ctx<'_>,
@@ -204,16 +206,14 @@ pub(super) fn write_record(
 ) {
     let root = UniqueId::root(record.account);
     let all = ISSUED.key(record.account, root);
-    for (key, siblings) in identity.state().range(&all).take(PRUNED_MAX) {
-        let Ok(KeyRef { qualifier, .. }) = KeyRef::from_bytes(&key) else { continue };
-        let issued_ms = qualifier.split(' ').next().and_then(|ms| ms.parse().ok());
-        if issued_ms.is_none_or(|ms| ctx.now.ms().saturating_sub(ms) <= RETAIN_MS) {
-            break;
-        }
-        if siblings.iter().any(|sibling| identity.doubter(&key, &sibling.dot).is_some()) {
-            writes.remove_of(&ISSUED, root, qualifier);
-        }
-    }
+    let expired = identity.state().range(&all).take(PRUNED_MAX).map_while(|(key, _)| {
+        let issued_ms = KeyRef::from_bytes(&key).ok()?.qualifier.split(' ').next()?.parse().ok()?;
+        (ctx.now.ms().saturating_sub(issued_ms) > RETAIN_MS).then_some((key, issued_ms))
+    });
+    let is_doubted = |key: &[u8]| {
+        identity.state().get(key).iter().any(|side| identity.doubter(key, &side.dot).is_some())
+    };
+    pruned::prune(writes, identity, expired.filter(|(key, _)| is_doubted(key)));
     writes.remove_of(&ISSUED, root, &record.qualifier());
 }
 

@@ -14,6 +14,7 @@ mod admission;
 pub(crate) mod grant;
 mod issue;
 mod needs;
+pub(crate) mod pruned;
 pub(crate) mod revocation;
 
 use crdt::{Dot, NodeId, VersionVector, covers};
@@ -226,8 +227,8 @@ impl Authority {
 
     /// Returns true if the credential is valid without a second look at its grant.
     pub(crate) fn is_sound(&self, identity: &Identity) -> bool {
-        self.record.as_ref().is_none_or(|Record { dot, key, .. }| {
-            covers(identity.state().vector(), dot) && identity.doubts().view(key).is_none()
+        self.record.as_ref().is_none_or(|record @ Record { dot, .. }| {
+            covers(identity.state().vector(), dot) && record.is_undoubted(identity)
         })
     }
 
@@ -239,7 +240,9 @@ impl Authority {
 
     /// Returns true if a removal that raced the issue may have ended a grant that it needed.
     fn lost_grant(&self, identity: &Identity) -> bool {
-        let is_missed = |record: &Record| identity.doubts().has_missed_removal(&record.key);
+        let is_missed = |record: &Record| {
+            identity.doubts().has_missed_removal(&record.key) || record.may_be_pruned(identity)
+        };
         self.needs.ends().is_some() && self.record.as_ref().is_some_and(is_missed)
     }
 
@@ -286,6 +289,16 @@ impl Record {
         let record = Self { dot, account, issued, key: Box::default() };
         let key = ISSUED.key_of(account, UniqueId::root(account), &record.qualifier());
         Self { key, ..record }
+    }
+
+    fn is_undoubted(&self, identity: &Identity) -> bool {
+        let Self { key, .. } = self;
+        identity.doubts().view(key).is_none() && !self.may_be_pruned(identity)
+    }
+
+    /// Returns true if a writer has pruned a doubted issue that is no older than this one.
+    fn may_be_pruned(&self, identity: &Identity) -> bool {
+        pruned::Summary::of(identity, &self.key).is_some_and(|it| self.issued.ms() <= it.latest_ms)
     }
 
     /// The time comes first, so that the oldest records sort first.

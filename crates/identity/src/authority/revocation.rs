@@ -6,12 +6,15 @@
 //! **Invariants.** A mark ends each credential whose issuing node had not seen it. A clock decides
 //! only for a token that has no version vector, or that counts as issued earlier than it was.
 
-use crdt::covers;
-use model::{AccountId, KeyRef, RoleName, Timestamp, UniqueId, UniqueIdKind};
+use crdt::{covers, dominates};
+use model::{AccountId, RoleName, Timestamp, UniqueId, UniqueIdKind};
 use sha2::{Digest as _, Sha256};
 use wire::{Message as _, v1};
 
-use super::Authority;
+use super::{
+    Authority,
+    pruned::{self, Summary},
+};
 use crate::{
     Caller, Ctx, Error, Identity, Outcome, Reply, Session,
     authz::authorize::demand_named,
@@ -29,8 +32,6 @@ use crate::{
 const ACTION: &str = "iam:PutRolePolicy";
 /// No derived credential lasts longer. An unused enrolment token can last this long.
 pub(super) const RETAIN_MS: u64 = 30 * 86_400_000;
-/// The expired marks that one transaction removes.
-const PRUNED_MAX: usize = 32;
 /// The subject of a chain that an earlier release began. The mark of every subject ends it.
 pub(super) const ANY_SUBJECT: &str = "*";
 
@@ -60,7 +61,7 @@ pub(crate) fn revoke_role_sessions(
     Ok(Outcome::Write { writes, reply: Reply::Done })
 }
 
-/// Writes a mark, whose qualifier begins with a unique id, and removes some expired ones.
+/// Writes a mark, whose qualifier begins with a unique id, and prunes some expired ones.
 pub(crate) fn mark(
     writes: &mut Writes,
     identity: &Identity,
@@ -69,22 +70,24 @@ pub(crate) fn mark(
 ) {
     let (account, root) = (writes.account(), UniqueId::root(writes.account()));
     let latest = |sides| read::<v1::Number, _>(sides).may().map(|at| at.number).max();
-    // Pruning only among similar ids keeps a mass deactivation fast.
-    let similar = field.key_of(account, root, qualifier.get(..5).unwrap_or_default());
-    let expired = identity.slots(&similar).filter(|(_, sides)| {
-        latest(sides).is_some_and(|at| now.ms().saturating_sub(at) > RETAIN_MS)
-    });
-    for (key, _) in expired.take(PRUNED_MAX) {
-        if let Ok(key) = KeyRef::from_bytes(&key) {
-            writes.remove_of(field, root, key.qualifier);
-        }
-    }
+    let similar = field.key_of(account, root, pruned::similar(qualifier));
+    pruned::prune_older(writes, identity, &similar, now.ms().saturating_sub(RETAIN_MS));
     let before = latest(identity.slot(&field.key_of(account, root, qualifier)));
     let number = before.unwrap_or_default().max(now.ms());
     writes.put_of(field, root, qualifier, &v1::Number { number });
 }
 
 impl Session {
+    /// Returns true if a pruned mark or sign-out of this slot's scope may have ended this session.
+    pub(crate) fn is_ended_by_pruned(&self, identity: &Identity, key: &[u8]) -> bool {
+        Summary::of(identity, key).is_some_and(|Summary { written, latest_ms }| {
+            let is_older = self.issued.ms() <= latest_ms;
+            self.authority.as_ref().map_or(is_older, |own| {
+                !dominates(&own.seen, &written) || self.delegation.is_some() && is_older
+            })
+        })
+    }
+
     /// Returns true if a mark ends this session.
     pub(crate) fn is_ended_by(&self, identity: &Identity, key: &[u8]) -> bool {
         let sides = identity.slot(key).iter();
@@ -105,6 +108,9 @@ pub(super) fn ends_role_session(identity: &Identity, caller: &Caller) -> bool {
     let Some(session) = &caller.session else { return false };
     caller.chain().filter(|entity| entity.id.kind() == Some(UniqueIdKind::Role)).any(|role| {
         let whole_role = key(&SESSIONS_REVOKED, role.account, role.id.as_str());
+        if session.is_ended_by_pruned(identity, &whole_role) {
+            return true;
+        }
         // The key is also the prefix of the role's subjects. Most roles have no mark at all.
         identity.state().range(&whole_role).next().is_some()
             && (session.is_ended_by(identity, &whole_role)
@@ -131,9 +137,10 @@ pub(crate) fn ends_old_approval(identity: &Identity, approval: &v1::DelegationAp
     let is_chained = approval.provider.is_empty() && !approval.session_name.is_empty();
     let has_later_mark = |account: &AccountId| {
         let marks = key(&SESSIONS_REVOKED, *account, "");
-        identity.slots(&marks).any(|(_, sides)| {
-            read::<v1::Number, _>(sides).may().any(|at| approval.issued_ms <= at.number)
-        })
+        pruned::has_role_mark(identity, *account, approval.issued_ms)
+            || identity.slots(&marks).any(|(_, sides)| {
+                read::<v1::Number, _>(sides).may().any(|at| approval.issued_ms <= at.number)
+            })
     };
     approval.authority.is_empty()
         && is_chained
@@ -142,13 +149,17 @@ pub(crate) fn ends_old_approval(identity: &Identity, approval: &v1::DelegationAp
 
 /// Returns true if a mark ends a credential that is not a session.
 pub(super) fn ends_token(identity: &Identity, authority: &Authority) -> bool {
-    let keys = authority.origin.iter().flat_map(|entity| {
+    let mut keys = authority.origin.iter().flat_map(|entity| {
         let of = |field| key(field, entity.account, entity.id.as_str());
         let subject = subject_keys(identity, *entity, &authority.subject);
         [of(&SESSIONS_ENDED), of(&SESSIONS_REVOKED)].into_iter().chain(subject)
     });
-    let mut sides = keys.flat_map(|key| identity.slot(&key));
-    sides.any(|side| side.value.is_some() && !covers(&authority.seen, &side.dot))
+    keys.any(|key| {
+        let mut sides = identity.slot(&key).iter();
+        sides.any(|side| side.value.is_some() && !covers(&authority.seen, &side.dot))
+            || Summary::of(identity, &key)
+                .is_some_and(|it| !dominates(&authority.seen, &it.written))
+    })
 }
 
 /// Returns the hashes of the federated subjects behind a caller, separated by spaces. A delegate

@@ -10,9 +10,10 @@ use sha2::{Digest as _, Sha256};
 use wire::{Message as _, v1};
 
 pub(super) use super::cookie::seal;
-use super::{Limits, Purpose, cookie::unseal, fingerprint, prune, refusal};
+use super::{Limits, Purpose, cookie::unseal, fingerprint, refusal};
 use crate::{
     Caller, Ctx, Error, Identity, KeyRing, Outcome, Password, Reply, Session,
+    authority::pruned::prune_older,
     credentials::{credential::read_claims, mfa_device, password, password_policy::Rules},
     merge::reliance::{SIGNED_IN, SIGNED_IN_BY_PASSWORD, SIGNED_IN_WITHOUT_MFA},
     open_claims,
@@ -264,6 +265,9 @@ impl ConsoleSession {
     /// of the login profile that was concurrent with an equal, doubted one.
     pub(crate) fn missed_sign_out(&self, identity: &Identity, session: &Session) -> bool {
         let Entity { account, id } = self.owner;
+        if session.is_ended_by_pruned(identity, &SIGN_OUT.key(account, id)) {
+            return true;
+        }
         session.authority.as_ref().is_some_and(|own| {
             session.is_ended_by(identity, &SIGN_OUT.key_of(account, id, &self.everywhere))
                 || own.saw_only_doubted(identity, &LOGIN_PROFILE.key(account, id))
@@ -330,7 +334,8 @@ pub(crate) fn sign_out(
         SignOut::Everywhere => &session.everywhere,
     };
     let mut writes = Writes::new(session.owner.account);
-    prune(&mut writes, identity, (&SIGN_OUT, SIGN_OUT_RETAIN_MS), session.owner, ctx.now);
+    let all = SIGN_OUT.key(session.owner.account, session.owner.id);
+    prune_older(&mut writes, identity, &all, ctx.now.ms().saturating_sub(SIGN_OUT_RETAIN_MS));
     // The caller's generation is at least the stored one, so the value grows with any clock.
     let number = ctx.now.ms().max(session.generation.saturating_add(1));
     writes.put_of(&SIGN_OUT, session.owner.id, qualifier, &v1::Number { number });

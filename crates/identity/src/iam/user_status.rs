@@ -63,6 +63,7 @@ impl Caller {
                     let mark = revocation::key(&SESSIONS_ENDED, user.account, user.id.as_str());
                     identity.slot(&mark).iter().any(|side| side.value.is_some())
                         && (session.is_ended_by(identity, &mark) || !identity.may_exist(user))
+                        || session.is_ended_by_pruned(identity, &mark)
                 })
         })
     }

@@ -13,7 +13,7 @@ use crate::{
     state::{
         entity::Entity,
         field::{
-            ACCESS_KEY, AWS_POLICY, ISSUED, RELIED_ON, SERVICE_ACCESS, SESSIONS_REVOKED,
+            ACCESS_KEY, AWS_POLICY, ISSUED, PRUNED, RELIED_ON, SERVICE_ACCESS, SESSIONS_REVOKED,
             SIGN_IN_FAILURES,
         },
     },
@@ -102,7 +102,7 @@ impl Changes {
                 self.last_shared = self.now;
             }
         }
-        if Key::tag_of(key) == Some(SESSIONS_REVOKED.tag()) {
+        if [SESSIONS_REVOKED.tag(), PRUNED.tag()].map(Some).contains(&Key::tag_of(key)) {
             self.note(ENDED_SESSIONS);
         }
         if Key::tag_of(key) == Some(AWS_POLICY.tag())

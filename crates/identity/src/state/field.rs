@@ -74,6 +74,7 @@
 //! | 166 | directory attribute | user, group | its name | shown, no more |
 //! | 210 | record of an issue | root user | time and dot | the node decides the grant again |
 //! | 211 | end of a role's sessions | root user | role's id, subject | each side ends some |
+//! | 212 | summary of pruned records | user, role, root user | scope | each side ends some |
 //! | 230 | description of a service | root user | its prefix | the union of all sides |
 //!
 //! Entities are users, groups, roles, instance profiles, server certificates, virtual MFA devices,
@@ -129,6 +130,7 @@ const SINCE: &[(u16, u32)] = &[
     (CREATORS.tag(), 3),
     (SERVICE_DESCRIPTION.tag(), 3),
     // Level 4.
+    (PRUNED.tag(), crate::authority::pruned::FEATURE_LEVEL),
     (EXTERNAL_ID.tag(), profile::FEATURE_LEVEL),
     (DIRECTORY_NAME.tag(), profile::FEATURE_LEVEL),
     (DIRECTORY_ATTRIBUTE.tag(), profile::FEATURE_LEVEL),
@@ -309,12 +311,13 @@ pub(crate) const DIRECTORY_ATTRIBUTE: Field<v1::Text> = Field::new(166);
 pub(crate) const ISSUED: Field<v1::Edge> = Field::new(210);
 /// In milliseconds since 1970.
 pub(crate) const SESSIONS_REVOKED: Field<v1::Number> = Field::new(211);
+pub(crate) const PRUNED: Field<v1::Pruned> = Field::new(212);
 /// Compact JSON in the shape of AWS's service reference.
 pub(crate) const SERVICE_DESCRIPTION: Field<v1::Text> = Field::new(230);
 
 /// The fields that a deletion leaves to garbage collection. A busy entity can have more sign-outs
 /// and used proofs than one transaction can remove.
-pub(super) const KEPT_AT_DELETION: [u16; 7] = [
+pub(super) const KEPT_AT_DELETION: [u16; 8] = [
     NAME.tag(),
     PATH.tag(),
     TAG.tag(),
@@ -322,6 +325,7 @@ pub(super) const KEPT_AT_DELETION: [u16; 7] = [
     DEFAULT_VERSION.tag(),
     SIGN_OUT.tag(),
     USED_PROOF.tag(),
+    PRUNED.tag(),
 ];
 
 #[cfg(test)]
@@ -418,7 +422,7 @@ mod tests {
 
     #[test]
     fn tags_of_derived_authority_never_change() {
-        assert_eq!([ISSUED.tag(), SESSIONS_REVOKED.tag()], [210, 211]);
+        assert_eq!([ISSUED.tag(), SESSIONS_REVOKED.tag(), PRUNED.tag()], [210, 211, 212]);
     }
 
     #[test]

@@ -478,6 +478,7 @@ fn is_contested(key: &KeyRef<'_>, siblings: &[Sibling<Meta>]) -> bool {
         LAST_SIGN_IN.tag(),
         SESSIONS_ENDED.tag(),
         SESSIONS_REVOKED.tag(),
+        super::field::PRUNED.tag(),
         super::field::SERVICE_DESCRIPTION.tag(),
     ];
     differ(siblings) && !facts.contains(&key.tag)

@@ -213,6 +213,23 @@ fn a_session_that_skipped_mfa_through_a_doubted_deactivation_grants_nothing() {
 }
 
 #[test]
+fn a_sign_out_outlasts_a_clock_that_is_ahead() {
+    for call in ["ConsoleLogout here", "ConsoleLogout everywhere"] {
+        let mut history = with_ann();
+        let ended = sign_in(&mut history, 0);
+        let own = open(&history, 0, &ended).unwrap();
+        run(&mut history, 0, &own, call).unwrap();
+        let later = sign_in(&mut history, 0);
+        history.clock_error_secs = 2 * 86_400;
+        let other = signed_in(&mut history, 0);
+        run(&mut history, 0, &other, "ConsoleLogout here").unwrap();
+        history.clock_error_secs = 0;
+        history.run("collect");
+        assert_eq!([ended, later].map(|it| open(&history, 1, &it).is_some()), [false, true]);
+    }
+}
+
+#[test]
 fn sign_outs_do_not_enlarge_a_deletion_or_outlive_it() {
     let [once, thrice] = [1, 3].map(|count| {
         let mut history = with_ann();

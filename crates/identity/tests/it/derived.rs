@@ -2,6 +2,7 @@
 
 mod causes;
 mod chains;
+mod clocks;
 mod creations;
 mod tokens;
 
@@ -269,7 +270,8 @@ fn only_a_doubted_issue_leaves_a_slot_and_a_later_issue_removes_it() {
     assert_eq!(slots(&mut history), before + 1);
     history.skip(60);
     must(&mut history, "open late eve AssumeRole ops");
-    assert_eq!(slots(&mut history), before);
+    assert_eq!(slots(&mut history), before + 1, "the account's summary takes its place");
+    assert_eq!(history.replicas[0].kept().slots, []);
 }
 
 #[test]

@@ -79,6 +79,8 @@ pub(crate) struct History {
     pub(crate) made_keys: Vec<String>,
     /// Sessions that were kept, by name.
     pub(crate) opened: BTreeMap<String, Caller>,
+    /// The error of the clock of the node that takes the next step.
+    pub(crate) clock_error_secs: i64,
     steps: u64,
 }
 
@@ -120,6 +122,7 @@ impl History {
             },
             made_keys: Vec::new(),
             opened: BTreeMap::new(),
+            clock_error_secs: 0,
             steps: 0,
         }
     }
@@ -134,7 +137,7 @@ impl History {
     }
 
     pub(crate) fn now(&self) -> Timestamp {
-        Timestamp::from_secs(BEGIN_SECS + self.steps)
+        Timestamp::from_secs((BEGIN_SECS + self.steps).saturating_add_signed(self.clock_error_secs))
     }
 
     /// Lets time pass.

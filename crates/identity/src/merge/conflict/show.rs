@@ -32,8 +32,9 @@ use crate::{
         entity::Entity,
         field::{
             ACCESS_KEY, ACCOUNT_ACCESS, CREATORS, ISSUED, KEY_USE, LAST_SIGN_IN, MEMBERS_REPLACED,
-            MFA_COUNTER, NAME, RELIED_ON, SERVICE_ACCESS, SERVICE_DESCRIPTION, SESSIONS_ENDED,
-            SESSIONS_REVOKED, SIGN_IN_FAILURES, SIGN_OUT, USED_PASSWORD, USED_PROOF,
+            MFA_COUNTER, NAME, PRUNED, RELIED_ON, SERVICE_ACCESS, SERVICE_DESCRIPTION,
+            SESSIONS_ENDED, SESSIONS_REVOKED, SIGN_IN_FAILURES, SIGN_OUT, USED_PASSWORD,
+            USED_PROOF,
         },
     },
 };
@@ -366,6 +367,7 @@ fn record_name(key: &[u8]) -> Option<String> {
         (SESSIONS_ENDED.tag(), "end of a user's sessions"),
         (SESSIONS_REVOKED.tag(), "end of a role's sessions"),
         (SIGN_OUT.tag(), "sign-out"),
+        (PRUNED.tag(), "summary of expired revocations"),
         (SERVICE_DESCRIPTION.tag(), "description of a service"),
         (KEY_USE.tag(), "last use"),
         (SERVICE_ACCESS.tag(), "last use of a service"),
