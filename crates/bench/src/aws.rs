@@ -36,6 +36,11 @@ impl Aws {
         Self { path, ..self }
     }
 
+    /// Signs later calls with another key.
+    pub(crate) fn with_key(self, key: &Key) -> Self {
+        Self { key: key.clone(), ..self }
+    }
+
     /// One call with parameters that need no escaping, or are escaped. Returns the reply's token.
     pub(crate) async fn call(&mut self, action: &str, parameters: &str) -> Result<String, Error> {
         let body = format!("Action={action}&Version=2010-05-08&{parameters}");

@@ -12,6 +12,7 @@ use std::{path::Path, time::Duration};
 use wire::v1::CheckRequest;
 
 use self::client::{Client, Load, Prepared, Protocol, Target};
+pub(crate) use self::data::escape;
 use crate::{
     Setting,
     aws::Aws,

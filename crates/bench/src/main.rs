@@ -38,6 +38,7 @@ mod relay;
 mod replay;
 mod report;
 mod scale;
+mod sessions;
 mod sets;
 mod steal;
 mod workload;
@@ -81,6 +82,8 @@ enum Benchmark {
     CatchUp,
     /// A node joining from a snapshot, because its peers' logs are truncated.
     Bootstrap,
+    /// The memory that sessions take while a writer is down.
+    Sessions,
     /// Creating, verifying and restoring a backup.
     Backup,
     /// Cost of one policy decision, compiled and interpreted (no cluster).
@@ -123,7 +126,7 @@ struct Arguments {
     #[arg(long, default_value_t = 100_000)]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=20_000_000))]
     users: u64,
-    /// Number of transactions that the node misses in `catch-up`.
+    /// Number of transactions that the node misses in `catch-up`, and of sessions in `sessions`.
     #[arg(long, default_value_t = 100_000)]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=5_000_000))]
     transactions: u64,
@@ -215,6 +218,7 @@ async fn run(arguments: Arguments) -> Result<String, Error> {
         Benchmark::Bootstrap => {
             return print(&catch_up::bootstrap(&setting, entities).await?, json);
         }
+        Benchmark::Sessions => return print(&sessions::run(&setting, transactions).await?, json),
         Benchmark::Backup => return print(&catch_up::backup::run(&setting, users).await?, json),
         Benchmark::Writes => {
             let mut cluster = setting.start(Shape { replicas: 0, ..THREE_AND_ONE }).await?;

@@ -96,6 +96,6 @@ fn document(policy: usize) -> String {
 }
 
 /// As a form's value.
-pub(super) fn escape(text: &str) -> String {
+pub(crate) fn escape(text: &str) -> String {
     text.bytes().map(|byte| format!("%{byte:02X}")).collect()
 }

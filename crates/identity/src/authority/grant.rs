@@ -81,7 +81,7 @@ impl Authority {
             && decide(identity, v1::Grant { at_ms: now.ms(), ..grant }, None).is_some()
     }
 
-    fn grant(&self) -> Option<v1::Grant> {
+    pub(super) fn grant(&self) -> Option<v1::Grant> {
         v1::Grant::decode(self.grant.expose().as_slice()).ok()
     }
 

@@ -3,11 +3,11 @@
 //! The transaction writes only tombstones. Garbage collection drops them once they are stable, so
 //! an issue leaves nothing behind unless it is doubted.
 //!
-//! **Invariants.** The transaction depends on everything that the grant read. Only a node can vouch
-//! for a token, an assertion or an instance's signature.
+//! **Invariants.** The transaction depends on everything that the grant read, or it is brief. Only
+//! a node can vouch for a token, an assertion or an instance's signature.
 
 use model::{Credential, KeyRef, Timestamp, UniqueId, UniqueIdKind, instance::SessionRequest};
-use wire::v1;
+use wire::{Message as _, v1};
 
 use super::{
     Authority, FEATURE_LEVEL, Record, admission,
@@ -16,13 +16,13 @@ use super::{
     revocation::RETAIN_MS,
 };
 use crate::{
-    Caller, Ctx, Error, Identity, Outcome, Query, Reply,
+    Caller, Ctx, Error, Identity, Outcome, Query, Quota, Reply,
     authz::authorize::{Extra, demand},
     credentials::{credential::read_claims, first_key, instance},
     merge::{
         footprint,
         preconditions::NO_NEW_MFA,
-        reliance::{IS_FREE, ROLE_IN, SIGNED_IN_WITHOUT_MFA},
+        reliance::{BRIEF_ISSUE, IS_FREE, ROLE_IN, SIGNED_IN_WITHOUT_MFA},
     },
     open_claims,
     state::{
@@ -36,6 +36,9 @@ use crate::{
         web_identity::{self, AssumeRoleWithWebIdentity, VerifiedToken},
     },
 };
+
+/// The feature level from which an issue can be brief.
+const BRIEF_LEVEL: u32 = 4;
 
 /// A request for a credential. For the unsigned kinds, the caller is a node in the role's account.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -114,6 +117,25 @@ pub(crate) fn issue(identity: &Identity, ctx: &Ctx<'_>, issue: &Issue) -> Result
     Ok(Outcome::written(writes, reply))
 }
 
+/// Makes the issue of a new session brief if the node has a backlog. A brief issue is doubted more
+/// often, so any node must be able to decide the request again from the token.
+pub(crate) fn abridge(identity: &Identity, mut claims: v1::SessionClaims) -> v1::SessionClaims {
+    if identity.feature_level() < BRIEF_LEVEL || !identity.doubts().has_backlog() {
+        return claims;
+    }
+    let Some(mut authority) = Authority::decode(&claims.authority) else { return claims };
+    let Some(kind) = authority.grant().and_then(|grant| grant.kind) else { return claims };
+    // INVARIANT: a brief issue drops the call's other writes, such as the use of an MFA code.
+    let uses_code = matches!(kind, v1::grant::Kind::Role(role) if role.mfa.is_some());
+    let keeps_grant = claims.encoded_len() <= Quota::SessionTokenSize.max() / 2;
+    if let Some(record) = &mut authority.record {
+        // Only a tombstone can show that a missed removal took a grant with an end.
+        record.is_brief = keeps_grant && !uses_code && authority.needs.ends().is_none();
+    }
+    claims.authority = authority.encode();
+    claims
+}
+
 /// Adds the record of a session that this call has just issued.
 pub(crate) fn record_session(
     identity: &Identity,
@@ -130,6 +152,10 @@ pub(crate) fn record_session(
     };
     if record.account != ctx.caller.account {
         return Err(Error::InvalidClientTokenId);
+    }
+    if record.is_brief {
+        writes.remove_of(&RELIED_ON, UniqueId::root(record.account), BRIEF_ISSUE);
+        return Ok(());
     }
     write_record(identity, ctx, record, writes);
     rely_on_rights(writes, session.chain());

@@ -27,7 +27,7 @@ use wire::{
 
 pub use self::{admission::Admission, issue::Issue};
 pub(crate) use self::{
-    issue::{issue, record_session, record_sign_in},
+    issue::{abridge, issue, record_session, record_sign_in},
     needs::Needs,
 };
 use crate::{
@@ -73,6 +73,8 @@ struct Record {
     issued: Timestamp,
     /// The slot of the transaction's tombstone.
     key: Box<[u8]>,
+    /// True if the transaction has no tombstone of its own, and names no dependency.
+    is_brief: bool,
 }
 
 impl Authority {
@@ -82,9 +84,10 @@ impl Authority {
             v1::Authority::decode(bytes).ok()?;
         let seen = decode_vector(&seen?);
         let record = match record {
-            Some(v1::IssueRecord { node, account, issued_ms }) => {
+            Some(v1::IssueRecord { node, account, issued_ms, is_brief }) => {
                 let account = AccountId::from_number(account)?;
-                Some(Record::new(&seen, NodeId(node), account, Timestamp::from_ms(issued_ms)))
+                let issued = Timestamp::from_ms(issued_ms);
+                Some(Record { is_brief, ..Record::new(&seen, NodeId(node), account, issued) })
             }
             None => None,
         };
@@ -205,6 +208,7 @@ impl Authority {
             node: record.dot.actor.0,
             account: record.account.number(),
             issued_ms: record.issued.ms(),
+            is_brief: record.is_brief,
         });
         let assumer =
             |one: &Entity| v1::Assumer { account: one.account.number(), id: one.id.to_string() };
@@ -232,6 +236,25 @@ impl Authority {
         })
     }
 
+    /// Returns true if it is sound, and a later doubt would reach the writes that name its issue.
+    pub(crate) fn is_traced(&self, identity: &Identity) -> bool {
+        let is_traced = |it: &Record| !it.is_brief || identity.doubts().is_stable(&it.dot);
+        self.record.as_ref().is_none_or(is_traced) && self.is_sound(identity)
+    }
+
+    /// Returns true if a session is sound or its grant holds. A running command cannot depend on a
+    /// brief issue. It depends on the second decision, or else on the absence of any change.
+    fn admits_session(&self, identity: &Identity, session: &Caller) -> bool {
+        let holds = || grant::holds(identity, self, Some(session));
+        if !self.is_sound(identity) {
+            return holds();
+        }
+        if footprint::is_collecting() && !self.is_traced(identity) && !holds() {
+            footprint::note(|footprint| footprint.needs_no_change = true);
+        }
+        true
+    }
+
     /// Returns true if the issuing node had seen some values of a slot, and all those are doubted.
     pub(crate) fn saw_only_doubted(&self, identity: &Identity, key: &[u8]) -> bool {
         let seen = || identity.slot(key).iter().filter(|side| covers(&self.seen, &side.dot));
@@ -249,7 +272,7 @@ impl Authority {
     /// Makes the running command depend on the issue of a session that it decides for again.
     fn note_use(&self, identity: &Identity) {
         let Some(Record { dot, .. }) = &self.record else { return };
-        if self.is_sound(identity) && !identity.doubts().is_stable(dot) {
+        if self.is_traced(identity) && !identity.doubts().is_stable(dot) {
             footprint::note(|footprint| _ = footprint.sources.insert((dot.actor, dot.counter)));
         }
     }
@@ -286,13 +309,16 @@ impl Authority {
 impl Record {
     fn new(seen: &VersionVector, node: NodeId, account: AccountId, issued: Timestamp) -> Self {
         let dot = Dot::new(node, seen.get(&node).saturating_add(1));
-        let record = Self { dot, account, issued, key: Box::default() };
+        let record = Self { dot, account, issued, key: Box::default(), is_brief: false };
         let key = ISSUED.key_of(account, UniqueId::root(account), &record.qualifier());
         Self { key, ..record }
     }
 
     fn is_undoubted(&self, identity: &Identity) -> bool {
-        let Self { key, .. } = self;
+        let Self { dot, key, is_brief, .. } = self;
+        if *is_brief {
+            return identity.doubts().is_unraced(dot);
+        }
         identity.doubts().view(key).is_none() && !self.may_be_pruned(identity)
     }
 
@@ -322,10 +348,8 @@ impl Caller {
     /// Returns false if a revocation ended the caller's session or a grant that it needs, or raced
     /// its issue.
     pub(crate) fn has_authority(&self, identity: &Identity) -> bool {
-        let holds = |own: &Authority| {
-            own.needs.are_stored(identity)
-                && (own.is_sound(identity) || grant::holds(identity, own, Some(self)))
-        };
+        let holds =
+            |own: &Authority| own.needs.are_stored(identity) && own.admits_session(identity, self);
         !revocation::ends_role_session(identity, self) && self.authority().is_none_or(holds)
     }
 }

@@ -14,6 +14,7 @@
 //!
 //! **Must not know:** the meaning of a call.
 
+mod brief;
 mod by_id;
 mod change;
 mod documents;
@@ -50,9 +51,10 @@ use crdt::{
 use model::{AccountId, Key, KeyRef, UniqueId, UniqueIdKind};
 use wire::transaction::{Meta, Transaction};
 
-pub(super) use self::change::relied_on_rights;
 pub use self::keep::{UnstableSnapshot, UnstableSnapshotError};
+pub(super) use self::{brief::is_brief_issue, change::relied_on_rights};
 use self::{
+    brief::{BriefIssues, anything},
     by_id::ById,
     change::Change,
     keys::Keys,
@@ -104,6 +106,7 @@ pub(crate) struct Doubts {
     /// needs nothing that these overwrote.
     settled: VersionVector,
     watches: Watches,
+    brief: BriefIssues,
     newly: newly::NewlyDoubted,
 }
 
@@ -157,7 +160,7 @@ impl Unsettled {
 
     /// Whether it may have taken a right that rests on an entity or access key.
     fn may_take(&self, id: UniqueId) -> bool {
-        self.changes.contains(&(id, Change::MayTake))
+        self.changes.contains(&(id, Change::MayTake)) || id == anything() && self.is_change()
     }
 
     /// Returns true if `marker` stands for a group's members, and this transaction and the one with
@@ -227,9 +230,23 @@ impl Doubts {
         transaction: &Transaction,
         meta: &Arc<Meta>,
     ) -> BTreeSet<Box<[u8]>> {
+        self.newly = newly::NewlyDoubted::default();
+        if matches!(&*transaction.writes, [only] if is_brief_issue(only)) {
+            self.learn_brief_issue(transaction.dot, &transaction.deps);
+            return BTreeSet::new();
+        }
+        self.learn_writes(state, index, transaction, meta)
+    }
+
+    fn learn_writes(
+        &mut self,
+        state: &State<Meta>,
+        index: &Index,
+        transaction: &Transaction,
+        meta: &Arc<Meta>,
+    ) -> BTreeSet<Box<[u8]>> {
         let Transaction { dot, deps, meta: _, writes } = transaction;
         let mut stale = BTreeSet::new();
-        self.newly.0.clear();
         let (mut changes, mut made, mut crowded) = (Vec::new(), None, Vec::new());
         let (mut renamed, mut taken) = (Vec::new(), Vec::new());
         let keys = || writes.iter().map(|write| &*write.key);
@@ -338,6 +355,9 @@ impl Doubts {
     fn put(&mut self, dot: Name, transaction: Unsettled) {
         transaction.rests().for_each(|id| self.resting.insert(id, dot));
         transaction.changes.iter().for_each(|(id, _)| self.changing.insert(*id, dot));
+        if transaction.is_change() {
+            self.changing.insert(anything(), dot);
+        }
         self.unsettled.insert(dot, Arc::new(transaction));
     }
 
@@ -369,6 +389,10 @@ impl Doubts {
                     doubters.push(Cause::of(dot, &other.meta));
                 }
             }
+            // Each cause of a new doubt about an earlier change has a concurrent part.
+            if id == anything() {
+                continue;
+            }
             for dot in self.changing.of_node(id, node, 0..=heard).rev() {
                 let Some(other) = self.unsettled.get(&dot) else { continue };
                 let is_bound = binds(id, other.account(), rests);
@@ -391,10 +415,14 @@ impl Doubts {
         (dot, account): (Dot, Option<AccountId>),
         deps: &VersionVector,
         meta: &Arc<Meta>,
-        changes: Vec<(UniqueId, Change)>,
+        mut changes: Vec<(UniqueId, Change)>,
         stale: &mut BTreeSet<Box<[u8]>>,
     ) {
         let doubter = Cause::of(name(&dot), meta);
+        if self.changing.has(anything(), name(&dot)) {
+            changes.push((anything(), Change::MayTake));
+            self.newly.has_brief_issue = self.brief.doubt_beyond(deps);
+        }
         for (id, _) in changes.into_iter().filter(|(_, change)| *change == Change::MayTake) {
             let on = if id == whole() { self.resting.roots().collect() } else { vec![id] };
             let by_node = |on| self.resting.nodes(on).map(move |node| (on, node));
@@ -420,7 +448,7 @@ impl Doubts {
         while let Some(dot) = names.pop() {
             let Self { past, unsettled, newly, watches, .. } = self;
             let Some(transaction) = unsettled.get_mut(&dot).map(Arc::make_mut) else { continue };
-            newly.0.extend(transaction.doubters.is_empty().then_some(dot));
+            newly.dots.extend(transaction.doubters.is_empty().then_some(dot));
             if !doubter.add_to(&mut transaction.doubters) {
                 continue;
             }
@@ -507,6 +535,7 @@ impl Doubts {
             };
             for (dot, transaction) in unsettled.extract_if(upto, is_settled) {
                 watches.troubled.remove(&dot);
+                changing.remove(anything(), dot);
                 transaction.rests().for_each(|id| resting.remove(id, dot));
                 transaction.changes.iter().for_each(|(id, _)| changing.remove(*id, dot));
             }

@@ -45,6 +45,8 @@ pub(crate) struct Footprint {
     pub(super) issues: bool,
     /// True if a trust policy allowed it.
     pub(super) is_trusted: bool,
+    /// True if it relied on a brief issue whose request the node would not grant again.
+    pub(crate) needs_no_change: bool,
     /// True if it relied on something that a record cannot express.
     pub(crate) is_incomplete: bool,
 }

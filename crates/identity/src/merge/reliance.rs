@@ -22,7 +22,7 @@ use crdt::Write;
 use model::{Arn, Credential, KeyRef, UniqueId, UniqueIdKind};
 use policy::{Layers, rests_on_resource};
 
-use super::{copies, footprint, preconditions::NO_NEW_MFA, record};
+use super::{copies, doubt::is_brief_issue, footprint, preconditions::NO_NEW_MFA, record};
 use crate::{
     Ctx, Error, Identity, Outcome,
     authz::{
@@ -79,6 +79,10 @@ pub(crate) const SIGNED_IN_WITHOUT_MFA: &str = "no mfa of ";
 pub(crate) const SIGNED_IN: &str = "signed in ";
 /// Precedes the qualifier of an issue's record: the call used the credential of that issue.
 pub(crate) const ISSUED_AS: &str = "issued as ";
+/// The only write of a brief issue.
+pub(crate) const BRIEF_ISSUE: &str = "brief issue";
+/// Any concurrent change doubts the call.
+pub(crate) const NO_CHANGE: &str = "no change";
 
 /// What can be called otherwise, or moved: all else keeps its name and path.
 const RENAMED: [UniqueIdKind; 3] =
@@ -116,6 +120,14 @@ pub(crate) fn follow(
     let (outcome, mut footprint) = footprint::collect(command);
     let mut outcome = outcome?;
     if let Outcome::Write { writes, reply: _ } = &mut outcome {
+        if writes.iter().any(is_brief_issue) {
+            writes.retain(is_brief_issue);
+            return Ok(outcome);
+        }
+        if footprint.needs_no_change && !writes.is_empty() {
+            let author = Entity { account: ctx.caller.account, id: ctx.caller.unique_id() };
+            add(writes, vec![said(author, NO_CHANGE)]);
+        }
         if !record::seal(identity, ctx, &mut footprint, writes) {
             let actions: Vec<&str> = footprint.actions.iter().map(String::as_str).collect();
             let described = descriptions(identity, ctx, &actions, writes, |_| true)?;
@@ -165,7 +177,7 @@ fn qualify(
     let sign_in = ctx.caller.console().into_iter().flat_map(|console| console.relied_on());
     relied.extend(sign_in.map(|part| said(author, &part)));
     // A doubt reaches this write through its session's issue only if that issue counts here.
-    if ctx.caller.authority().is_some_and(|own| !own.is_sound(identity)) {
+    if ctx.caller.authority().is_some_and(|own| !own.is_traced(identity)) {
         let owner = ctx.caller.console().and_then(|console| console.owner_without_mfa());
         relied.extend(owner.map(|owner| said(author, &format!("{NO_NEW_MFA}{owner}"))));
     }

@@ -127,6 +127,11 @@ impl Changes {
         }
     }
 
+    /// Notes that a brief issue may have become doubted.
+    pub(crate) fn note_brief_issue(&mut self) {
+        self.note(ENDED_SESSIONS);
+    }
+
     /// The last moment at which an access key may have changed.
     pub(crate) fn access_key_position(&self) -> u64 {
         self.access_keys.back().map_or(self.since, |(moment, _)| *moment)

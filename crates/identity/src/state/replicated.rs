@@ -174,6 +174,9 @@ impl Identity {
         let Meta { hlc, call } = &*transaction.meta;
         let meta = Arc::new(Meta { hlc: *hlc, call: self.calls.shared(call) });
         let stale = self.doubts.learn(&self.state, &self.index, transaction, &meta);
+        if self.doubts.has_doubted_brief_issue() {
+            self.changes.note_brief_issue();
+        }
         self.leave_out(&stale, &mut renamed);
         let Self { state, index, undecided, changes, .. } = self;
         let followers = Followers { index, undecided, changes, renamed: &mut renamed };
@@ -277,6 +280,7 @@ impl Identity {
         let stale = self.doubts.viewed_by_either(&theirs);
         self.leave_out(&stale, &mut renamed);
         self.doubts = theirs;
+        self.changes.note_brief_issue();
         self.doubts.watch_all(&self.state);
         self.view_again(stale, &mut renamed);
         self.keep_up_names(renamed);
@@ -389,6 +393,12 @@ impl Identity {
     /// it must issue them with [`crate::Command::Issue`].
     pub fn set_node(&mut self, node: NodeId) {
         self.node = Some(node);
+    }
+
+    /// Sets the number of unsettled transactions from which issues are brief. Tests lower it.
+    #[doc(hidden)]
+    pub fn set_backlog_max(&mut self, transactions: usize) {
+        self.doubts.set_backlog_max(transactions);
     }
 
     /// The organization; `None` before the control plane has told of its first account.

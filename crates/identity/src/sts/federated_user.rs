@@ -111,6 +111,7 @@ pub(crate) fn token(
         authority: Authority::permitted(identity, ctx, &actions, arn.as_str(), &extra).encode(),
         ..v1::SessionClaims::default()
     };
+    let claims = crate::authority::abridge(identity, claims);
     Ok(FederatedUser {
         credentials: issue(ctx, account, long_duration(ctx, *duration), claims, *token_bytes_min)?,
         arn,

@@ -20,7 +20,7 @@ use wire::v1;
 use crate::{
     Authority, Caller, Ctx, EntityType, Error, Identity, KeyRing, Outcome, Principal, Quota, Reply,
     Session,
-    authority::{Needs, drop_grant, record_session},
+    authority::{Needs, abridge, drop_grant, record_session},
     authz::authorize::{Extra, denied, find_arn},
     credentials::credential::{fresh_secret, seal_claims},
     iam::{policy::PolicyArn, role::max_session_duration, tag::Tag},
@@ -449,6 +449,7 @@ impl RoleSession<'_> {
             assumed_by: given_to,
             ..more
         };
+        let claims = abridge(identity, claims);
         let packed = |chars| chars * 100 / Quota::SessionPolicySize.max();
         let role_name = identity.face(role).name;
         Ok(AssumedRole {

@@ -1,5 +1,6 @@
 //! Derived authority: sessions whose issue races a revocation, and the marks that end sessions.
 
+mod brief;
 mod causes;
 mod chains;
 mod clocks;

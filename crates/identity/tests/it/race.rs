@@ -314,6 +314,18 @@ fn no_race_during_the_rise_to_level_4_widens() {
     }
 }
 
+#[test]
+fn no_race_with_brief_issues_widens() {
+    let mut world = World::new();
+    world.base.set_backlog_max(0);
+    let asked = std::env::var("WRIT_RACES").map_or(0, |text| text.parse::<u64>().unwrap());
+    let themes = ["sessions", "federation", "subjects", "console", "granted-sessions"];
+    for (seed, theme) in (0..(asked / 10).max(100)).zip(themes.into_iter().cycle()) {
+        let (_, plan) = plan_of(seed, Some(theme));
+        assert!(run(&world, &plan).0.widened == 0, "{}", failure(&world, &plan));
+    }
+}
+
 fn at_level_3(mut plan: Plan, nodes: &str) -> Plan {
     plan.setup.push(format!("{LAGGING}{nodes}"));
     plan

@@ -22,9 +22,9 @@ use super::{
 use crate::{
     credentials::api_key,
     merge::reliance::{
-        EXISTS, IS_FREE, IS_THERE, ISSUED_AS, ITS_PASSWORD, NOT_REPLACED, PASSWORD_RULES,
-        RIGHTS_IN, ROLE_IN, SAYS, SIGNED_IN, SIGNED_IN_BY_PASSWORD, SIGNED_IN_WITHOUT_MFA, STAYS,
-        TAGS_OF, THE_WHOLE, WAS_MADE, WHAT_WAS_CLEARED,
+        EXISTS, IS_FREE, IS_THERE, ISSUED_AS, ITS_PASSWORD, NO_CHANGE, NOT_REPLACED,
+        PASSWORD_RULES, RIGHTS_IN, ROLE_IN, SAYS, SIGNED_IN, SIGNED_IN_BY_PASSWORD,
+        SIGNED_IN_WITHOUT_MFA, STAYS, TAGS_OF, THE_WHOLE, WAS_MADE, WHAT_WAS_CLEARED,
     },
     organizations::organization::whole,
     state::field::{
@@ -172,6 +172,7 @@ fn stands_for((account, id): (AccountId, UniqueId), part: &str) -> Option<Unique
     }
     match part {
         THE_WHOLE => Some(id),
+        NO_CHANGE => Some(super::brief::anything()),
         EXISTS => existence(id),
         ITS_PASSWORD => password(id),
         PASSWORD_RULES => password_rules(id),
@@ -213,6 +214,11 @@ pub(super) fn declared(id: UniqueId, part: &str) -> Option<(UniqueId, Change)> {
 /// Returns the marker of an item that a removal did not find.
 pub(super) fn missed(item: &str) -> Option<UniqueId> {
     hashed('J', item)
+}
+
+/// Returns true for the marker of an issue.
+pub(super) fn is_issue(id: UniqueId) -> bool {
+    id.as_str().starts_with('I')
 }
 
 /// Returns true for the marker of a missed removal.

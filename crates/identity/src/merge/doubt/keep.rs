@@ -45,6 +45,7 @@ pub struct UnstableSnapshot {
     unsettled: Vec<(Name, Arc<Unsettled>)>,
     stable: VersionVector,
     settled: VersionVector,
+    brief_issues: Vec<v1::BriefIssues>,
 }
 
 impl UnstableSnapshot {
@@ -62,7 +63,7 @@ impl UnstableSnapshot {
 
     /// Messages that, merged, are the whole; metas come before whatever names them.
     fn messages(&self) -> impl Iterator<Item = v1::Doubts> {
-        let Self { slots, unsettled, stable, settled } = self;
+        let Self { slots, unsettled, stable, settled, brief_issues } = self;
         let blank = v1::Doubts::default;
         let known = |(dot, meta): (Name, &Meta)| v1::KnownMeta {
             dot: Some(dot_of(&dot)),
@@ -76,7 +77,7 @@ impl UnstableSnapshot {
         (metas.map(move |metas| v1::Doubts { metas, ..blank() }))
             .chain(slots.map(move |slots| v1::Doubts { slots, ..blank() }))
             .chain(unsettled.map(move |unsettled| v1::Doubts { unsettled, ..blank() }))
-            .chain([v1::Doubts { settled, stable, ..blank() }])
+            .chain([v1::Doubts { settled, stable, brief_issues: brief_issues.clone(), ..blank() }])
     }
 
     /// Of all transactions that are named, by ascending dot.
@@ -200,6 +201,7 @@ impl Doubts {
             unsettled: unsettled.iter().map(|(dot, one)| (*dot, Arc::clone(one))).collect(),
             stable: stable.clone(),
             settled: settled.clone(),
+            brief_issues: self.brief.to_messages(),
         }
     }
 
@@ -210,11 +212,14 @@ impl Doubts {
     pub(crate) fn from_bytes(bytes: &[u8]) -> Result<Self, UnstableSnapshotError> {
         let (mut doubts, mut known) = (Self::default(), Known::default());
         for message in doubts_in(bytes) {
-            let v1::Doubts { metas, slots, unsettled, settled, stable } =
+            let v1::Doubts { metas, slots, unsettled, settled, stable, brief_issues } =
                 message.map_err(|_| UnstableSnapshotError("doubts"))?;
             metas.into_iter().try_for_each(|meta| known.read(meta))?;
             slots.into_iter().try_for_each(|slot| doubts.restore_slot(&known, slot))?;
             unsettled.into_iter().try_for_each(|one| doubts.restore(&known, one))?;
+            for runs in brief_issues {
+                doubts.brief.restore(runs).ok_or(UnstableSnapshotError("brief_issues"))?;
+            }
             if let Some(settled) = settled {
                 doubts.settled = decode_vector(&settled);
             }
@@ -311,6 +316,7 @@ impl Doubts {
     /// applied is concurrent with all that only the other has.
     pub(crate) fn join(&mut self, other: &Self, states: [&State<Meta>; 2]) -> BTreeSet<Box<[u8]>> {
         let [ours, theirs] = states.map(State::vector);
+        self.join_brief_issues(other, [ours, theirs]);
         for (node, seq) in &other.settled.dots {
             advance(&mut self.settled, Dot::new(*node, *seq));
         }

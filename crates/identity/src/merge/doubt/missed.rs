@@ -83,7 +83,7 @@ impl Doubts {
                 continue;
             }
             if self.past.doubt(&slot, &Dot::new(giver.0, giver.1), &cause) {
-                self.newly.0.push(giver);
+                self.newly.dots.push(giver);
                 stale.insert(slot);
             }
             self.add_rival(giver, removal, stale);

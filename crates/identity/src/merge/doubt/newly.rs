@@ -1,4 +1,4 @@
-//! The transactions that became doubted by the last one, for the change feed.
+//! The transactions that became doubted by the last one, for the change feed and for caches.
 
 use std::fmt;
 
@@ -8,7 +8,10 @@ use wire::transaction::Meta;
 use super::Doubts;
 
 #[derive(Clone, Default)]
-pub(super) struct NewlyDoubted(pub(super) Vec<Name>);
+pub(super) struct NewlyDoubted {
+    pub(super) dots: Vec<Name>,
+    pub(super) has_brief_issue: bool,
+}
 
 /// Blank, because the order of arrival is no part of a state.
 impl fmt::Debug for NewlyDoubted {
@@ -22,6 +25,6 @@ impl Doubts {
     pub(crate) fn newly_doubted(&self) -> impl Iterator<Item = (Dot, &Meta)> {
         let with_meta =
             |dot: &Name| Some((Dot::new(dot.0, dot.1), &*self.unsettled.get(dot)?.meta));
-        self.newly.0.iter().filter_map(with_meta)
+        self.newly.dots.iter().filter_map(with_meta)
     }
 }

@@ -128,8 +128,8 @@ fn origin_in(key: &[u8]) -> Option<UniqueId> {
 fn markers_of_origin(identity: &Identity, caller: &Caller, id: UniqueId) -> Vec<UniqueId> {
     let is_provider =
         matches!(id.kind(), Some(UniqueIdKind::OidcProvider | UniqueIdKind::SamlProvider));
-    let is_sound = caller.authority().is_some_and(|own| own.is_sound(identity));
-    if is_provider && is_sound {
+    let is_traced = caller.authority().is_some_and(|own| own.is_traced(identity));
+    if is_provider && is_traced {
         // The provider's settings decided only the issue.
         standing::existence(id).into_iter().collect()
     } else {
