@@ -28,6 +28,10 @@ def test_every_signal_names_a_removed_writer_and_its_replica_until_they_stop(tmp
         done = site.writ(1, "user", "disable", "ada")
         assert done.returncode == 3 and "but not yet on every node" in done.stdout
         assert re.findall(r"may still serve: node (\d)", done.stdout) == ["3", "4"]
+        with pytest.raises(ClientError, match="NoSuchEntity") as absent:
+            site.host(1).call(lambda: site.client(1, prefix="/~all/").delete_user(UserName="bob"))
+        headers = absent.value.response["ResponseMetadata"]["HTTPHeaders"]
+        assert headers["x-writ-may-still-serve"] == "3,4"
         done = site.writ(1, "keys", "rotate", "session", "--revoke-sessions")
         assert done.returncode == 3 and "the removed writer 3 may still accept" in done.stdout
 

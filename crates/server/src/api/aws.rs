@@ -386,7 +386,10 @@ impl AwsHttp {
         let contested = (!contested.is_empty()).then(|| (CONTESTED, contested.join(",")));
         let fenced: Vec<String> = fenced.iter().map(ToString::to_string).collect();
         let fenced = (!fenced.is_empty()).then(|| (FENCED, fenced.join(",")));
-        let removed = (has_prefix && status == 200).then(|| self.may_still_serve()).flatten();
+        // With a prefix, "not found" and "already exists" also speak for other nodes.
+        let removed = (has_prefix && matches!(status, 200 | 404 | 409))
+            .then(|| self.may_still_serve())
+            .flatten();
         let always = [(REQUEST_ID, request_id), (TOKEN, token)];
         for (name, value) in always.into_iter().chain(contested).chain(fenced).chain(removed) {
             if let Ok(value) = HeaderValue::try_from(value) {
