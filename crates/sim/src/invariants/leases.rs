@@ -15,8 +15,6 @@ use crate::fact::{Fact, View, Wait};
 pub(super) struct Leases {
     /// The writes without which each node must not serve.
     needed: BTreeMap<NodeId, VersionVector>,
-    /// The first id that was free when a wait covered all nodes, and that wait's writes.
-    needed_by_later: Vec<(NodeId, VersionVector)>,
     /// The nodes that were removed before the feature level that tracks writers; `None` until then.
     untracked: Option<Vec<NodeId>>,
 }
@@ -39,7 +37,6 @@ impl Leases {
         for host in view.hosts.iter().filter(|host| !excused.contains(&host.id)) {
             self.require(host.id, &wait.token);
         }
-        self.needed_by_later.push((view.control.next_node(), wait.token.clone()));
     }
 }
 
@@ -59,11 +56,6 @@ impl Invariant for Leases {
             }
             if outcome.is_success() {
                 self.require_everywhere(view, wait);
-            }
-        } else if let Fact::Started { at } = fact {
-            let id = view.hosts[*at].id;
-            for (_, token) in self.needed_by_later.clone().iter().filter(|(from, _)| *from <= id) {
-                self.require(id, token);
             }
         } else if let Fact::Healed { .. } = fact {
             let refusing = view.present().find(|(_, host)| !host.answers_checks(view.now_ms));

@@ -27,6 +27,9 @@ pub(super) struct Names {
     given_up: BTreeSet<(NameKey, UniqueId)>,
     /// What each host had when it was last asked for those.
     asked: BTreeMap<usize, VersionVector>,
+    /// Each host's start, log position and control version at its last check. Its state changes
+    /// only with these, and most inputs are heartbeats.
+    checked: BTreeMap<usize, (u64, u64, usize)>,
     seen: Option<Arc<identity::Names>>,
 }
 
@@ -43,7 +46,10 @@ impl Invariant for Names {
         if let Fact::Handled { at } = fact {
             if let Some(node) = &view.hosts[*at].node {
                 self.note_given_up(*at, node.identity());
-                at_most_one_uses(*at, node.identity())?;
+                let state = (view.hosts[*at].run, node.applied_lsn(), view.hosts[*at].version);
+                if self.checked.insert(*at, state) != Some(state) {
+                    at_most_one_uses(*at, node.identity())?;
+                }
             }
             self.decided(view)?;
         }
