@@ -147,6 +147,7 @@ def test_bad_values_are_refused(values, message):
         "writers.service.type=LoadBalancer,tls.allowPlaintext=true",
         "writers.service.type=LoadBalancer,extraEnv[0].name=WRIT_TLS_CERT",
         f"{STATIC},profile.staticFor=unlimited",
+        f"{STATIC},profile.staticFor=1h30m",
         f"{STATIC},writers.count=0,seeds={{a:1}},bootstrap.existingSecret=b",
     ],
 )
