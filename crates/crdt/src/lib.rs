@@ -23,6 +23,7 @@ mod frozen;
 mod gone;
 mod hlc;
 mod past;
+mod removed;
 mod repair;
 mod restore;
 mod rewind;

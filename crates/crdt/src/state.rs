@@ -1,6 +1,6 @@
 //! The map, how transactions change it, and how two states join.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 
 use crdts::{CmRDT, CvRDT};
 use thiserror::Error;
@@ -12,6 +12,7 @@ use crate::{
     digest::{bucket, slot_hash},
     dominates,
     frozen::{Frozen, Slot},
+    removed::{self, Removed},
     slots::{Sides, Slots},
 };
 
@@ -59,8 +60,7 @@ pub struct State<M> {
     vector: VersionVector,
     slots: Slots<M>,
     digest: Digest,
-    /// The keys of the slots that say nothing but that something was removed.
-    removed: BTreeSet<Box<[u8]>>,
+    removed: Removed,
     /// The number of the last barrier that was collected by, 0 for none.
     collected: u64,
     /// The state as it was at some moment, while somebody copies that.
@@ -71,7 +71,7 @@ pub struct State<M> {
 #[derive(Debug, Default)]
 struct Follows {
     digest: Digest,
-    removed: BTreeSet<Box<[u8]>>,
+    removed: Removed,
     /// Of the slot that is being hashed; kept for its memory.
     bytes: Vec<u8>,
 }
@@ -81,7 +81,7 @@ impl Follows {
     fn add<M>(&mut self, key: &[u8], siblings: &[Sibling<M>]) {
         self.digest.add(bucket(key), slot_hash(&mut self.bytes, key, siblings));
         if is_removed(siblings) {
-            self.removed.insert(key.into());
+            self.removed.insert(key);
         }
     }
 }
@@ -103,7 +103,7 @@ impl<M> Default for State<M> {
             vector: VersionVector::new(),
             slots: Slots::default(),
             digest: Digest::default(),
-            removed: BTreeSet::new(),
+            removed: Removed::default(),
             collected: 0,
             frozen: None,
         }
@@ -301,12 +301,17 @@ impl<M> State<M> {
         }
         let Barrier { number, stable, cut: _ } = barrier;
         self.collected = *number;
-        let removed = self.removed.iter().filter(|key| are_covered(self.get(key), stable));
-        for key in removed.cloned().collect::<Vec<_>>() {
-            match fate(&key) {
-                Fate::Keep => {}
-                Fate::Forget => self.change(&key, &mut observe, Sides::clear),
-                Fate::ForgetAll { prefix } => self.forget_all(&prefix, barrier, &mut observe),
+        for start in self.removed.starts() {
+            let slots = self.range(&start).take_while(|(key, _)| *removed::start(key) == *start);
+            let due = slots.filter(|(_, sides)| is_removed(sides) && are_covered(sides, stable));
+            let due: Vec<_> = due.map(|(key, _)| key).collect();
+            // Neighbours share a list, and a removal moves the entries behind it.
+            for key in due.into_iter().rev() {
+                match fate(&key) {
+                    Fate::Keep => {}
+                    Fate::Forget => self.change(&key, &mut observe, Sides::clear),
+                    Fate::ForgetAll { prefix } => self.forget_all(&prefix, barrier, &mut observe),
+                }
             }
         }
         true
@@ -367,8 +372,8 @@ impl<M> State<M> {
                 observe(Moment::After, key, siblings);
             }
             match (was_removed, is_removed_now) {
-                (false, true) => drop(removed.insert(key.into())),
-                (true, false) => drop(removed.remove(key)),
+                (false, true) => removed.insert(key),
+                (true, false) => removed.remove(key),
                 (false, false) | (true, true) => {}
             }
         })

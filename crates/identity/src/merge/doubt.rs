@@ -114,9 +114,9 @@ pub(crate) struct Doubts {
 struct Unsettled {
     keys: Keys,
     /// What its author's right rests on.
-    rests: Vec<UniqueId>,
+    rests: Box<[UniqueId]>,
     /// Where it changed what somebody's right rests on.
-    changes: Vec<(UniqueId, Change)>,
+    changes: Box<[(UniqueId, Change)]>,
     /// Whose right rests on what this one gave.
     leads: Vec<Name>,
     /// As [`crdt::Cause::add_to`] keeps them.
@@ -294,12 +294,10 @@ impl Doubts {
         // Who gives a name up relies on whoever did before: who takes it next needs only the last.
         rests.extend(changes.iter().map(|(id, _)| *id).filter(change::is_given_up));
         let (doubters, relied) = self.causes_against(&rests, transaction);
-        // While a member is offline, the node keeps this list for every transaction.
-        rests.shrink_to_fit();
         let unsettled = Unsettled {
             keys: Keys::new(keys()),
-            rests,
-            changes: changes.clone(),
+            rests: rests.as_slice().into(),
+            changes: changes.as_slice().into(),
             leads: Vec::new(),
             doubters: Vec::new(),
             rivals: Vec::new(),

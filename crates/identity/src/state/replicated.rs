@@ -246,7 +246,7 @@ impl Identity {
         state.collect(barrier, fate, |moment, key, siblings| {
             let siblings = doubts.view(key).map_or(siblings, Vec::as_slice);
             followers.follow(moment, key, siblings);
-            forgotten.push(Box::<[u8]>::from(key));
+            forgotten.extend(doubts.remembers(key).then(|| Box::<[u8]>::from(key)));
         });
         for key in forgotten {
             doubts.forget(&key);

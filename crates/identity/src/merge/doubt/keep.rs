@@ -290,8 +290,8 @@ impl Doubts {
         let deps = deps?.into_iter().map(|(node, seq)| Dot::new(node, seq)).collect();
         let transaction = Unsettled {
             keys: Keys::new(keys.iter().map(Vec::as_slice)),
-            rests,
-            changes,
+            rests: rests.into(),
+            changes: changes.into(),
             leads: leads
                 .into_iter()
                 .map(|dot| read_name(Some(dot)))
@@ -444,8 +444,8 @@ mod tests {
         for seq in 1..=5_000 {
             let transaction = Unsettled {
                 keys: Keys::new([&[7; 40][..]].into_iter()),
-                rests: vec![principal],
-                changes: Vec::new(),
+                rests: [principal].into(),
+                changes: Box::default(),
                 leads: Vec::new(),
                 doubters: Vec::new(),
                 rivals: Vec::new(),

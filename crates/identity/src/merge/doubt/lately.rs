@@ -46,6 +46,11 @@ impl Doubts {
         change::exclusive(scope, value).is_some_and(|id| self.changing.of(id).next().is_some())
     }
 
+    /// Returns true if a slot has a view or any metadata.
+    pub(crate) fn remembers(&self, key: &[u8]) -> bool {
+        self.past.overwritten(key).is_some() || self.views.get(key).is_some()
+    }
+
     /// What was overwritten in a slot and is not forgotten.
     pub(crate) fn gone(&self, key: &[u8]) -> impl Iterator<Item = &Sibling<Meta>> + use<'_> {
         self.past.gone(key)
