@@ -26,8 +26,8 @@ const RUNNING: usize = 2;
 pub(crate) struct SessionsReport {
     sessions: u64,
     seconds: f64,
-    /// For each running writer, its peak resident size less its size before the first session.
-    added_bytes: Vec<f64>,
+    /// For each running writer, the growth of its resident size by the end, and at its peak.
+    added_bytes: Vec<[f64; 2]>,
 }
 
 pub(crate) async fn run(setting: &Setting, sessions: u64) -> Result<SessionsReport, Error> {
@@ -56,7 +56,7 @@ async fn measure(cluster: &mut Cluster, sessions: u64) -> Result<SessionsReport,
     let (seconds, mut added_bytes) = (begin.elapsed().as_secs_f64(), Vec::new());
     for (node, before) in nodes.iter().zip(before) {
         ops::until(&node.ops(), "writ_transactions_unstable", |it| it >= sessions as f64).await?;
-        added_bytes.push(node.peak_bytes()? - before);
+        added_bytes.push([node.resident_bytes()? - before, node.peak_bytes()? - before]);
     }
     Ok(SessionsReport { sessions, seconds, added_bytes })
 }
@@ -86,8 +86,8 @@ impl fmt::Display for SessionsReport {
         let Self { sessions, seconds, added_bytes } = self;
         writeln!(f, "{sessions} sessions of {USERS} users in {seconds:.0} s, with a writer down")?;
         for (node, bytes) in (1..).zip(added_bytes) {
-            let (megabytes, each) = (bytes / 1e6, bytes / *sessions as f64);
-            writeln!(f, "writer {node} grew by {megabytes:.0} MB, {each:.0} bytes per session")?;
+            let [end, peak] = bytes.map(|bytes| bytes / 1e6);
+            writeln!(f, "writer {node} grew by {end:.0} MB, and by {peak:.0} MB at its peak")?;
         }
         Ok(())
     }

@@ -23,8 +23,8 @@ use crate::{
     },
 };
 
-/// The unsettled transactions from which a writer makes brief issues. They take about 12 MB.
-const BACKLOG_MAX: usize = 8_192;
+/// The unsettled transactions from which a writer makes brief issues. They take about 20 MB.
+const BACKLOG_MAX: usize = 4_096;
 /// The runs of one writer. A node drops the oldest.
 const RUNS_MAX: usize = 16_384;
 /// The fields whose writes cannot refuse a request for a session.
