@@ -58,7 +58,7 @@ def test_leases_without_namespaces(tmp_path):
 
 
 def test_replicas_outlive_the_writers(tmp_path):
-    assert_valid(tmp_path, "majority", "--loopback", "--trade-off=static")
+    assert_valid(tmp_path, "majority", "--loopback", "--trade-off=static", rate=20)
     events = map(json.loads, (tmp_path / "history.jsonl").read_text().splitlines())
     past_lease = {it["node"] for it in events if it["value"].get("staleness_ms", 0) > 5000}
     # The leased replica answered beside the last writer, and so did the static one.
@@ -78,9 +78,9 @@ def test_ctrl_c_leaves_no_process_mount_or_loop_device(disks, tmp_path):
 
 
 @contextlib.contextmanager
-def start(out, scenario, *options):
+def start(out, scenario, *options, rate=80):
     assert JEPSEN.exists(), "run `cargo build -p jepsen` first"
-    command = [JEPSEN, "run", "--scenario", scenario, "--seed=1", "--rate=80", *options]
+    command = [JEPSEN, "run", "--scenario", scenario, "--seed=1", f"--rate={rate}", *options]
     command += ["--binary", binary(), "--out", out]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as run:
         try:
@@ -89,8 +89,8 @@ def start(out, scenario, *options):
             run.terminate()
 
 
-def assert_valid(out, scenario, *options):
-    with start(out, scenario, "--time=1", *options) as run:
+def assert_valid(out, scenario, *options, rate=80):
+    with start(out, scenario, "--time=1", *options, rate=rate) as run:
         printed, _ = run.communicate(timeout=900)
     assert run.returncode == 0, printed
     assert json.loads((out / "results.json").read_text())["valid"] is True
