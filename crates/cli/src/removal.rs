@@ -21,7 +21,7 @@ pub(crate) async fn run(
     format: Format,
     output: &mut Output<'_>,
 ) -> Result<Exit, Error> {
-    let node = message.node;
+    let v1::RemoveNodeRequest { node, stopped, .. } = message;
     if let Some(id) = resubmit {
         let list = request(v1::ResubmitWritesRequest { node, id });
         MembershipClient::new(caller.clone())
@@ -49,9 +49,12 @@ pub(crate) async fn run(
              directory to find them: {not_drained}\n"
         ))?;
     }
-    if may_still_serve {
+    if may_still_serve && stopped {
+        output
+            .progress("its stop is not recorded yet: upgrade every node, and run this again\n")?;
+    } else if may_still_serve {
         output.progress(&format!(
-            "it has no lease and may still serve: stop it, then run \
+            "no lease stops it, so it may still serve: stop it, then run \
              `writ node remove {node} --stopped`\n"
         ))?;
     }

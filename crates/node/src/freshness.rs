@@ -42,6 +42,8 @@ pub(crate) struct Local {
     last_level: Option<Timestamp>,
     is_catching_up: bool,
     emergency_until: Timestamp,
+    /// True from the start of an emergency until the caller reports its end.
+    withholds_promise: bool,
 }
 
 /// The reason that a node is too stale to answer.
@@ -141,10 +143,13 @@ impl Node {
             || self.role == Role::Replica && self.bound_ms().is_some()
     }
 
-    /// Returns the age that half of the writers have proven, if the node has a limit. Without a
-    /// limit or such a proof, it returns [`Self::staleness_ms`].
+    /// Returns the age that half of the writers have proven, or a majority if the lease needs one.
+    /// Without a limit or such a proof, it returns [`Self::staleness_ms`].
     pub fn reported_staleness_ms(&self, now: Timestamp) -> u64 {
-        let proven = self.bound_ms().and_then(|_| self.age_ms(Witnesses::Half, now));
+        let proven = self.bound_ms().and_then(|_| {
+            let is_majority = self.lease_witnesses() == Witnesses::Majority;
+            self.age_ms(if is_majority { Witnesses::Majority } else { Witnesses::Half }, now)
+        });
         proven.unwrap_or_else(|| {
             let static_ms = self.static_limit_ms().map_or(0, |_| self.level_age_ms(now));
             self.staleness_ms(now).max(static_ms)
@@ -175,8 +180,9 @@ impl Node {
         Vec::new()
     }
 
-    pub(crate) fn serve_stale(&mut self, until: Timestamp) -> Vec<Effect> {
+    pub(crate) fn serve_stale(&mut self, now: Timestamp, until: Timestamp) -> Vec<Effect> {
         self.freshness.emergency_until = until;
+        self.freshness.withholds_promise = until > now;
         Vec::new()
     }
 
@@ -194,7 +200,7 @@ impl Node {
     /// Passes the current limits and leases to replication.
     pub(crate) fn apply_limits(&mut self) {
         let control = &self.control;
-        // A writer needs proofs before its lease starts, and for `ControlState::can_change_writers`.
+        // A writer needs proofs before its lease starts, and before the writers can change.
         let probes =
             self.role == Role::Writer && (self.wants_majority() || control.has_majority_leases());
         self.replication.set_freshness_bound(self.bound_ms().or(probes.then_some(u64::MAX)));

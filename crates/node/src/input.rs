@@ -183,7 +183,8 @@ pub enum Input {
     CaughtUp,
     /// The operator suspends this node's freshness limits.
     ServeStale {
-        /// The end of the emergency. A past time ends it at once.
+        /// The end of the emergency. A past time ends it at once, and lets the node promise its
+        /// lease again.
         until: Timestamp,
     },
     /// Time has passed.

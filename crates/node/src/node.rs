@@ -188,7 +188,7 @@ impl Node {
             }
             Input::LevelTold => return self.level_told(),
             Input::CaughtUp => return self.caught_up(),
-            Input::ServeStale { until } => return self.serve_stale(until),
+            Input::ServeStale { until } => return self.serve_stale(now, until),
             Input::Leave { epoch } => return self.leave(epoch),
             Input::Removed { by } => return self.removed(by),
             Input::Snapshots { newest, in_all, first_lsn, log_bytes_max } => {
@@ -224,7 +224,16 @@ impl Node {
             Input::Survey => self.replication.survey(now_ms),
             Input::Tick => self.replication.tick(now_ms),
         };
-        let mut out: Vec<_> = joined.into_iter().chain(self.perform(now, effects)).collect();
+        joined.into_iter().chain(self.conclude(now, effects)).collect()
+    }
+
+    /// Carries out replication's effects, and adds those that the new state causes.
+    fn conclude(
+        &mut self,
+        now: Timestamp,
+        effects: Vec<replication::Effect<Transaction>>,
+    ) -> Vec<Effect> {
+        let mut out = self.perform(now, effects);
         let digest = self.probe_digest();
         out.extend(self.perform(now, digest));
         out.extend(self.durable_answers());

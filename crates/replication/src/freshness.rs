@@ -155,7 +155,7 @@ impl<P> Replication<P> {
         self.freshness.by_one = newest(&proofs, 1);
         self.freshness.by_half = newest(&proofs, writers.div_ceil(2));
         proofs.retain(|proof| proof.epoch >= self.renewals.writers_epoch);
-        // A lease outlives a change of the writers, or each change would refuse checks for a moment.
+        // A lease outlives a change of the writers, or each change would briefly refuse checks.
         let earlier = self.freshness.by_majority.filter(|_| self.renewals.enforces_majority);
         let earlier = earlier.map(|proof| Proof { at_ms: proof.at_ms.min(self.now_ms), ..proof });
         self.freshness.by_majority = newest(&proofs, writers / 2 + 1).or(earlier);

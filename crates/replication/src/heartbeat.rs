@@ -129,7 +129,7 @@ impl<P> Replication<P> {
             }
             if node != self.me && self.roster.members.contains_key(&node) {
                 let heard_ms = silent_ms.get(&node).map(|ms| self.now_ms.saturating_sub(*ms));
-                let is_tracked = self.tracks(node);
+                let is_tracked = self.tracks(node) && self.progress.contains_key(&node);
                 let link = self.links.entry(node).or_default();
                 link.heard_ms = link.heard_ms.max(heard_ms);
                 let known = self.progress.entry(node).or_default();
@@ -140,7 +140,8 @@ impl<P> Replication<P> {
                     known.merge(&progress)
                 };
                 if is_news {
-                    // Progress that arrives only on request may be old, and is no sign of life.
+                    // The first report after a start may be old, and so may one that arrives only
+                    // on request. Neither is a sign of life.
                     if is_tracked {
                         link.heard_ms = Some(self.now_ms);
                     }

@@ -23,7 +23,7 @@ const DRIFT_PARTS: u64 = 50;
 pub struct Leases {
     /// The nodes that have one, including removed ones that may not have stopped.
     pub replicas: BTreeMap<NodeId, Lease>,
-    /// For each writer that is not known to have stopped, the epoch in which its entry last changed.
+    /// For each writer that is not known to have stopped, the epoch of its entry's last change.
     pub writer_epochs: BTreeMap<NodeId, u64>,
 }
 
@@ -208,7 +208,7 @@ impl<P> Replication<P> {
     }
 
     /// Whether removed writers can be half of the active writers in a roster of `epoch` or later.
-    /// Below feature level 4, half of the writers renew a lease, and no writer is departing.
+    /// Below feature level 4, half of the writers renew a lease.
     fn removed_writers_can_renew(&self, epoch: u64) -> bool {
         let (mut removed, mut unchanged) = (0, 0);
         for (writer, changed) in &self.leases.writer_epochs {

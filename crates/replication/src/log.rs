@@ -48,12 +48,20 @@ pub(crate) struct Log {
     restored_lsn: u64,
 }
 
+/// The log keeps one for each record while a member is away, so its fields leave no padding.
 #[derive(Clone, Copy, Debug)]
 struct Record {
-    /// The transaction's; none for a note of this node's own.
-    dot: Option<Dot>,
-    bytes: usize,
+    origin: NodeId,
+    /// The transaction's sequence number; 0 for a note of this node's own.
+    seq: u64,
+    bytes: u32,
     hash: u64,
+}
+
+impl Record {
+    fn dot(&self) -> Option<Dot> {
+        (self.seq > 0).then(|| Dot::new(self.origin, self.seq))
+    }
 }
 
 #[derive(Debug)]
@@ -122,7 +130,7 @@ impl Log {
                 let before = lsn.saturating_sub(self.base_lsn.saturating_add(1));
                 let record = usize::try_from(before).ok().and_then(|at| self.kept.get_mut(at));
                 if let Some(record) = record {
-                    record.dot = None;
+                    record.seq = 0;
                 }
             }
         }
@@ -164,7 +172,7 @@ impl Log {
             }
         }
         let mut seen = self.base.clone();
-        for dot in self.kept.iter().filter_map(|record| record.dot) {
+        for dot in self.kept.iter().filter_map(Record::dot) {
             if seen.get(&dot.actor).checked_add(1) != Some(dot.counter) {
                 return Err(Some(dot));
             }
@@ -186,7 +194,9 @@ impl Log {
 
     fn push(&mut self, dot: Option<Dot>, bytes: Arc<[u8]>) {
         let hash = hash(&bytes);
-        self.kept.push_back(Record { dot, bytes: bytes.len(), hash });
+        let Dot { actor: origin, counter: seq } = dot.unwrap_or(Dot::new(NodeId(0), 0));
+        let length = u32::try_from(bytes.len()).unwrap_or(u32::MAX);
+        self.kept.push_back(Record { origin, seq, bytes: length, hash });
         self.kept_bytes += bytes.len() as u64;
         let lsn = self.applied_lsn();
         if let Some(dot) = dot {
@@ -226,11 +236,11 @@ impl Log {
     /// Forgets where the durable records up to `lsn` stand: they are not kept any more.
     pub(crate) fn trim(&mut self, lsn: u64) {
         while self.base_lsn < lsn.min(self.durable_lsn)
-            && let Some(Record { dot, bytes, hash: _ }) = self.kept.pop_front()
+            && let Some(record) = self.kept.pop_front()
         {
-            self.kept_bytes -= bytes as u64;
+            self.kept_bytes -= u64::from(record.bytes);
             self.base_lsn += 1;
-            if let Some(dot) = dot {
+            if let Some(dot) = record.dot() {
                 advance(&mut self.base, dot);
                 if let Some(lsns) = self.lsns.get_mut(&dot.actor) {
                     lsns.pop_front();
@@ -277,7 +287,7 @@ impl Log {
     pub(crate) fn bytes_behind(&self, lsn: u64) -> u64 {
         let from = lsn.saturating_sub(self.base_lsn);
         let from = usize::try_from(from).unwrap_or(usize::MAX).min(self.kept.len());
-        self.kept.range(from..).map(|record| record.bytes as u64).sum()
+        self.kept.range(from..).map(|record| u64::from(record.bytes)).sum()
     }
 
     /// The first lsn up to which the records that are kept have at least so many bytes, or
@@ -286,7 +296,7 @@ impl Log {
         let (mut left, lsns) = (bytes, self.base_lsn..lsn_max);
         let records = lsns.zip(&self.kept).take_while(|(_, record)| {
             let goes = left > 0;
-            left = left.saturating_sub(record.bytes as u64);
+            left = left.saturating_sub(u64::from(record.bytes));
             goes
         });
         self.base_lsn + records.count() as u64
@@ -297,7 +307,7 @@ impl Log {
         let lsns = self.base_lsn.saturating_add(1)..=lsn_max;
         let covered = lsns
             .zip(&self.kept)
-            .take_while(|(_, record)| record.dot.is_none_or(|dot| covers(by, &dot)));
+            .take_while(|(_, record)| record.dot().is_none_or(|dot| covers(by, &dot)));
         covered.last().map_or(self.base_lsn, |(lsn, _)| lsn)
     }
 
@@ -336,7 +346,7 @@ impl Log {
         let skipped = usize::try_from(from - self.base_lsn - 1).ok()?;
         (from..=self.durable_lsn)
             .zip(self.kept.iter().skip(skipped))
-            .filter_map(|(lsn, record)| Some((lsn, record.dot?)))
+            .filter_map(|(lsn, record)| Some((lsn, record.dot()?)))
             .find(|(_, dot)| !exclude.contains(&dot.actor) && !covers(have, dot))
     }
 

@@ -33,7 +33,10 @@ fn no_choice_for_outages_lets_a_wait_hide_a_node_that_serves() {
             assert_eq!(done.outcome, Ok(()), "seed {seed} of {choice:?}");
             total += done.counts;
         }
-        assert!((total.fenced > 0 || choice == Choice::Static) && total.removed > 2, "{choice:?}: {total:?}");
+        assert!(
+            (total.fenced > 0 || choice == Choice::Static) && total.removed > 2,
+            "{choice:?}: {total:?}"
+        );
     }
 }
 

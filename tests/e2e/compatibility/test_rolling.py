@@ -27,6 +27,7 @@ from support.cluster import (
     eventually,
 )
 from support.collector import Collector
+from support.regions import LEASE_SECONDS, REPLICA, regions
 from support.sign_in import Client, add_user
 
 RELEASED = os.environ.get("WRIT_RELEASED_BIN")
@@ -162,6 +163,42 @@ def test_a_grant_needs_level_3_and_a_node_below_the_clusters_level_refuses(clust
             eventually(lambda n=number, p=process: refuses(cluster, n, key, p), START_SECONDS)
         finally:
             process.kill()
+
+
+@pytest.mark.skipif(RELEASED_LEVEL < 3, reason="the release has no production profile")
+def test_waits_stay_true_while_the_rule_for_leases_changes(tmp_path):
+    with contextlib.ExitStack() as stack:
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setenv("WRIT_BIN", RELEASED)
+            site = stack.enter_context(regions(tmp_path))
+        site.kill(REPLICA)
+        site.start_replica()
+        for number in 3, 2:
+            site.kill(number)
+            site.start_node(number)
+
+        def levels():
+            nodes = json.loads(site.expect_writ(1, "status", "-o", "json"))["nodes"]
+            return [node["feature_level"] > RELEASED_LEVEL for node in nodes]
+
+        eventually(lambda: levels() == [False, True, True, True], START_SECONDS)
+        assert "upgrade" in site.writ(1, "profile", "set", "production", "--deadline=all").stderr
+        eventually(site.is_ready, START_SECONDS)
+        site.cut_region()
+        site.until_done(1, "node", "remove", "3")
+        # The released writer 1 fences the upgraded replica, so writer 3 must not renew its lease.
+        old, new = (("--endpoint", site.grpc(number)) for number in (1, 2))
+        assert "fenced: node 4" in site.expect_writ(1, "user", "disable", "eve", *old)
+        assert site.verdict(REPLICA, "eve") == "refuses"
+        assert "may still serve: node 3" in site.writ(2, "wait", "--scope=quorum", *new).stdout
+        site.kill(1)
+        site.start_node(1)
+        eventually(lambda: all(levels()), START_SECONDS)
+        done = site.writ(1, "user", "disable", "ada", f"--timeout={LEASE_SECONDS}s")
+        assert done.returncode == 3 and "may still serve: node 3" in done.stdout
+        site.network.heal()
+        site.until_done(1, "user", "disable", "ada")
+        assert "allows" not in [site.verdict(number) for number in (1, 2, 3, REPLICA)]
 
 
 def await_current_level(cluster) -> int:

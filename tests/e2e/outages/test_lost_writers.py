@@ -64,6 +64,7 @@ def test_a_replica_answers_while_one_writer_runs(servers):
     site.allows_at_age(site.replica, 4000)
     site.replica.kill()
     assert site.replica.start().ready().writ("check", *CHECK_FLAGS).startswith("allow")
+    assert site.check(site.replica)["staleness_ms"] > 4000
 
 
 def test_the_cli_leaves_a_node_that_refuses(servers):
@@ -160,6 +161,7 @@ def test_an_emergency_brings_checks_back_without_a_writer(servers):
     serve_stale(*hour)
     writer.start().ready()
     eventually(lambda: "serve-stale --end" in servers.writ("doctor").stdout, START_SECONDS)
+    replica.logs("promised_ms=0")
     root = {name.lower(): value for name, value in servers.env.items() if name.startswith("AWS_")}
     trail = clients.client("cloudtrail", endpoint_url=f"http://{writer.aws}", **root)
     named = [{"AttributeKey": "EventName", "AttributeValue": "ServeStale"}]
@@ -169,3 +171,6 @@ def test_an_emergency_brings_checks_back_without_a_writer(servers):
         return [json.loads(one["CloudTrailEvent"])["requestParameters"]["reason"] for one in events]
 
     eventually(lambda: sorted(reasons()) == ["", "flood", "flood", "short"], START_SECONDS)
+    replica.kill()
+    done = servers.writ("user", "disable", "eve", "--timeout=4s")
+    assert done.returncode == 3 and "fenced" not in done.stdout

@@ -50,7 +50,7 @@ def test_a_deadline_for_all_stops_a_cut_off_writer_and_needs_no_confirmation(tmp
         with pytest.raises(ClientError, match=r"ServiceUnavailable.*majority of the writers"):
             site.host(3).call(site.client(3, "sts").get_session_token)
         as_node = "--as-node", site.data_dir(3), "--endpoint", site.grpc(3)
-        site.expect_writ(3, "backup", "create", tmp_path / "backup", *as_node)
+        site.expect_writ(3, "backup", "create", tmp_path / "backup", "--allow-stale", *as_node)
         site.until_done(1, "node", "remove", "3")
         assert "may still serve" not in site.expect_writ(1, "user", "disable", "ada")
         site.network.heal()

@@ -23,10 +23,11 @@ pub(super) fn to_text(status: &v1::GetKeyStatusReply) -> String {
 }
 
 pub(super) fn to_json(status: &v1::GetKeyStatusReply) -> Value {
+    let revoked = status.keys.iter().find_map(|key| revocation(status, key));
     let mut report = json!({
         "removable_kek": Some(&status.removable_kek).filter(|id| !id.is_empty()),
         "exposed_to_old_kek": status.exposed_to_old_kek,
-        "sessions_revoked": status.keys.iter().find_map(|key| revocation(status, key)).map(|(word, _)| word),
+        "sessions_revoked": revoked.map(|(word, _)| word),
         "replicas_may_accept": Vec::from_iter(accepting_replicas(status)),
     });
     for key in &status.keys {

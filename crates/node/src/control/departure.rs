@@ -32,7 +32,18 @@ impl ControlState {
 
     /// Returns the removed nodes that are not known to have stopped.
     pub fn departing(&self) -> impl Iterator<Item = &RosterEntry> {
-        self.departing.iter().filter_map(|node| self.node(*node))
+        self.departing.iter().filter_map(|node| self.node(*node)).chain(self.removed_in_upgrade())
+    }
+
+    /// Returns the writers that were removed since the upgrade to [`OUTAGE_LEVEL`] began, until it
+    /// ends. Earlier releases still apply the log then, so the state cannot list these writers.
+    pub(super) fn removed_in_upgrade(&self) -> impl Iterator<Item = &RosterEntry> {
+        let entries = || self.roster.values().take_while(|_| self.feature_level() < OUTAGE_LEVEL);
+        let upgraded = entries().filter(|entry| entry.feature_level >= OUTAGE_LEVEL);
+        let since = upgraded.map(|entry| entry.epoch).min().unwrap_or(u64::MAX);
+        entries().filter(move |entry| {
+            (entry.role, entry.state) == (Role::Writer, NodeState::Removed) && entry.epoch >= since
+        })
     }
 
     /// Returns the departing nodes that have no lease.
@@ -58,7 +69,7 @@ impl ControlState {
 
     /// Whether a removed node's stop can be recorded, and is not recorded yet.
     pub fn awaits_stop_of(&self, node: NodeId) -> bool {
-        // A writer that was removed below feature level 4 is not departing, but can block fencing.
+        // A writer that was removed before the upgrade is not departing, but can block fencing.
         let is_writer = self.was_writer(node) && self.tracks_departure_of(node);
         self.departing.contains(&node)
             || is_writer && self.is_removed(node) && !self.stopped_writers.contains(&node)
@@ -191,12 +202,15 @@ mod tests {
 
     #[test]
     fn a_removed_writer_may_serve_until_its_stop_is_recorded() {
-        for (level, departing) in [(DEPARTURE_LEVEL, 0), (OUTAGE_LEVEL, 1)] {
+        for level in [DEPARTURE_LEVEL, OUTAGE_LEVEL] {
             let mut state = cluster(level);
             let writer = join_as(&mut state, "writer");
             state.apply(&command(&format!("remove {writer}")));
-            assert_eq!(state.may_still_serve().count(), departing);
-            assert_eq!(state.note_stopped(writer).is_ok(), level == OUTAGE_LEVEL);
+            assert_eq!(state.may_still_serve().count(), 1);
+            assert_eq!(state.departing.is_empty(), level < OUTAGE_LEVEL);
+            state.apply(&command(&format!("update 1 host0:1 {OUTAGE_LEVEL}")));
+            assert_eq!(state.may_still_serve().count(), 1);
+            state.note_stopped(writer).unwrap();
             assert!(!state.awaits_stop_of(writer) && state.node(writer).is_some());
             assert_eq!(ControlState::decode(&state.encode()), Ok(state));
         }
@@ -235,9 +249,7 @@ mod tests {
     fn join_as(state: &mut ControlState, role: &str) -> NodeId {
         let (node, token) = (state.next_node(), format!("token a {role} 100"));
         let add = format!("add a {} {role} 1 {OUTAGE_LEVEL}", 1 + node.0 % 9);
-        for (step, line) in
-            [&token, &add, &format!("activate {node}")].iter().enumerate()
-        {
+        for (step, line) in [&token, &add, &format!("activate {node}")].iter().enumerate() {
             let request_id = format!("{:015}{step}", node.0).into();
             state.apply(&v1::ControlCommand { request_id, ..command(line) });
         }

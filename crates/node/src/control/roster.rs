@@ -155,6 +155,10 @@ impl ControlState {
 
     fn raise_feature_level(&mut self) {
         let least = self.present().map(|entry| entry.feature_level).min();
+        if least >= Some(OUTAGE_LEVEL) {
+            let removed: Vec<_> = self.removed_in_upgrade().map(|entry| entry.node).collect();
+            self.departing.extend(removed);
+        }
         self.feature_level = self.feature_level().max(least.unwrap_or_default());
     }
 

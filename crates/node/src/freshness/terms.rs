@@ -13,8 +13,10 @@ use crate::{
 
 impl Node {
     /// Whether this replica is configured with a lease, and Raft could record it but has none yet.
+    /// A promise that an emergency withdrew does not count, because Raft may have no quorum.
     pub fn is_lease_unrecorded(&self) -> bool {
         self.role == Role::Replica
+            && self.freshness.emergency_until.ms() == 0
             && self.wanted_lease_ms() > 0
             && self.control.feature_level() >= LEASE_LEVEL
             && self.control.lease(self.me).promised_ms == 0
@@ -47,6 +49,10 @@ impl Node {
     }
 
     fn next_terms(&self, terms: v1::Lease, own_epoch: u64) -> v1::Lease {
+        if self.freshness.withholds_promise {
+            // From the moment at which Raft is reachable, waits name this node.
+            return v1::Lease { promised_ms: 0, promised_majority: false, ..terms };
+        }
         let (wanted_ms, majority) = (self.wanted_lease_ms(), self.wants_majority());
         let is_shorter = limit_ms(wanted_ms) < limit_ms(terms.enforced_ms);
         let tightened = v1::Lease {

@@ -1,4 +1,4 @@
-//! Refuses an AWS call without reading the body or the state, as for an address over its rate limit.
+//! Refuses an AWS call without reading the body or the state, as a rate limit does.
 
 use aws_api::{ApiError, Service};
 use bytes::Bytes;

@@ -55,7 +55,7 @@ pub(crate) fn conditions(
 
 fn why_stale(cluster: &Cluster) -> Option<String> {
     let why = cluster.core.peek(|node| {
-        if node.is_lease_unrecorded() && node.emergency_left_ms(cluster.core.now()) == 0 {
+        if node.is_lease_unrecorded() {
             return Some("the control plane has not recorded the serving lease yet".to_owned());
         }
         cluster.core.check_freshness(node).err().map(|stale| stale.to_string())

@@ -15,7 +15,7 @@ use crate::{
     runtime::clock,
 };
 
-/// Holds the node's id, the start and the end, as decimal numbers. It is empty without an emergency.
+/// Holds the node's id, the start and the end, in decimal. It is empty without an emergency.
 const FILE: &str = "emergency";
 const REMIND_EVERY: Duration = Duration::from_secs(60);
 
@@ -51,6 +51,7 @@ pub(crate) async fn watch(cluster: Arc<Cluster>) -> Result<(), Stopping> {
         }
         let _turn = cluster.emergency_turn.lock().await;
         if left_ms()? == 0 {
+            core.input(Input::ServeStale { until: core.now() }).await?;
             tracing::info!("the emergency has ended");
             if let Err(error) = save(&cluster, String::new()).await {
                 tracing::warn!(error, "cannot record the end of the emergency");

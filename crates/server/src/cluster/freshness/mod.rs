@@ -41,9 +41,17 @@ pub(crate) async fn log_changes(cluster: Arc<Cluster>) {
             Service::LastState => {
                 tracing::warn!("this static replica answers checks from its last state");
             }
-            Service::Refusing(why) => tracing::warn!(%why, "this node refuses checks"),
+            Service::Refusing(why) => {
+                let unconnected_writers = core.peek(unconnected_writers).unwrap_or_default();
+                tracing::warn!(%why, ?unconnected_writers, "this node refuses checks");
+            }
         }
     }
+}
+
+fn unconnected_writers(node: &Node) -> Vec<u32> {
+    let writers = node.control().writers().map(|entry| entry.node);
+    writers.filter(|id| *id != node.id() && !node.is_connected(*id)).map(|id| id.0).collect()
 }
 
 /// Returns `None` in the states that have log lines of their own.

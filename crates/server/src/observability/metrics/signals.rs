@@ -15,7 +15,7 @@ pub(crate) struct Signals {
     pub(crate) profile_missing: Count,
     pub(crate) may_still_serve: Count,
     pub(crate) removed_writers: Count,
-    pub(crate) emergency: Seconds,
+    pub(crate) emergency: Count,
     pub(crate) last_state: Count,
     pub(crate) unreachable: Family<Peer, Count>,
     pub(crate) writers_heard: Count,

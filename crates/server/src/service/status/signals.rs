@@ -38,7 +38,7 @@ pub(crate) fn refresh_gauges(cluster: &Cluster) {
         gauges.may_still_serve.set(removed(Role::Replica));
         gauges.removed_writers.set(removed(Role::Writer));
         let now = cluster.core.now();
-        gauges.emergency.set(Duration::from_millis(node.emergency_left_ms(now)).as_secs_f64());
+        gauges.emergency.set(node.emergency_left_ms(now).div_ceil(1000));
         gauges.last_state.set(node.serves_last_state(now).into());
         gauges.withholding.set(node.identity().withholding_conflicts());
         let (heard, silent) = writers(cluster, node);
