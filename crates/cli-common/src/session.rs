@@ -1,7 +1,7 @@
 //! Connections to the cluster's nodes, with signed calls.
 //!
 //! **Invariants.** A node is verified by the context's CA before anything is sent. A node that
-//! cannot be reached, or does not serve, is passed over for the next. A command's own call is
+//! cannot be reached, or does not serve, is passed over for the next. A change is
 //! repeated only if the node refused it for its rate limit.
 //!
 //! **Must not know:** what is called.
@@ -24,7 +24,7 @@ use crate::{
     context::{Context, ContextNode},
     credentials::Credentials,
     dial::{authority, dial},
-    exit::{Error, is_unavailable, none_answered},
+    exit::{Error, Exit, is_unavailable, none_answered},
 };
 
 /// How long a call may take that does not wait for anything.
@@ -121,6 +121,28 @@ impl Session {
         fallback.ok_or_else(|| none_answered(&failures))
     }
 
+    /// Repeats a read at each node, replicas first, until one is available for it. A healthy
+    /// replica can still lack a token's writes, or a writer that verifies the signature.
+    pub async fn read_any<T>(
+        &self,
+        common: &Common,
+        mut read: impl AsyncFnMut(Connection) -> Result<T, Error>,
+    ) -> Result<T, Error> {
+        let (mut refusal, mut failures) = (None, Vec::new());
+        for address in self.addresses(common, Prefer::Replicas) {
+            match self.connect(&address).await {
+                Ok(connection) => match read(connection).await {
+                    Err(error) if error.exit() == Exit::Unavailable => {
+                        refusal = refusal.or(Some(error))
+                    }
+                    answer => return answer,
+                },
+                Err(error) => failures.push(error),
+            }
+        }
+        Err(refusal.unwrap_or_else(|| none_answered(&failures)))
+    }
+
     /// Asks each address for its node's id and role, which change when a node is replaced. If no
     /// node is known to be suitable, returns the first connection, so that its node answers.
     async fn find_writer(&self, mut addresses: Vec<String>) -> Result<Connection, Error> {
@@ -188,8 +210,7 @@ impl Session {
     }
 }
 
-/// Asks a node's health service. The call is signed, so it also fails at a read replica that has
-/// no writer to verify the signature. Another refusal is left for the command's own call to show.
+/// Asks a node's health service. A release without that service counts as serving.
 async fn serves(connection: Connection) -> bool {
     let mut health = HealthClient::new(connection);
     match tokio::time::timeout(HEALTH_WITHIN, health.check(HealthCheckRequest::default())).await {

@@ -16,7 +16,7 @@ use crate::{
     exit::Error,
     names,
     numbering::Numbering,
-    session::{Prefer, Session, request},
+    session::{Connection, Session, request},
     table::line,
     text_file,
 };
@@ -37,10 +37,9 @@ pub(crate) async fn run(
         return Err(Error::Usage("the file of --resource-policy is empty".to_owned()));
     }
     let session = Session::new(environment)?;
-    let connection = session.connect_any(&common, Prefer::Replicas).await?;
     let consistency_token = token.join(",");
     let message = CheckRequest {
-        principal: names::principal(&connection, principal, &consistency_token, output).await?,
+        principal,
         action,
         resource,
         context: group(context),
@@ -53,11 +52,25 @@ pub(crate) async fn run(
         resource_account: arguments.resource_account.unwrap_or_default(),
         request: None,
     };
-    let reply = AuthorizationClient::new(connection).check(request(message)).await;
-    let reply = reply.map_err(Error::Refused)?.into_inner();
+    let read = async |connection| {
+        let message = request(with_arn(&connection, message.clone(), output).await?);
+        AuthorizationClient::new(connection).check(message).await.map_err(Error::Refused)
+    };
+    let reply = session.read_any(&common, read).await?.into_inner();
     let (text, exit) = render(&reply);
     output.show(format, text, || to_value(&reply))?;
     Ok(exit)
+}
+
+/// Replaces a principal's name with its ARN.
+pub(crate) async fn with_arn(
+    connection: &Connection,
+    mut check: CheckRequest,
+    output: &mut Output<'_>,
+) -> Result<CheckRequest, Error> {
+    check.principal =
+        names::principal(connection, check.principal, &check.consistency_token, output).await?;
+    Ok(check)
 }
 
 /// Several values of one key are one entry.

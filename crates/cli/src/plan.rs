@@ -12,11 +12,10 @@ use wire::v1::{CheckRequest, PlanKind, PlanRequest};
 use crate::{
     Common, Environment, Exit, Output,
     arguments::parse_pair,
-    check::group,
+    check::{group, with_arn},
     exit::Error,
-    names,
     options::Format,
-    session::{Prefer, Session, request},
+    session::{Session, request},
 };
 
 /// `writ plan`.
@@ -71,20 +70,23 @@ pub async fn plan(
 ) -> Result<Exit, Error> {
     let PlanArguments { principal, action, resource, absent, dialect, common, .. } = arguments;
     let (columns, types) = (map("column", arguments.columns)?, map("type", arguments.types)?);
-    let connection = Session::new(environment)?.connect_any(&common, Prefer::Replicas).await?;
     let consistency_token = arguments.token.join(",");
-    let check = Some(CheckRequest {
-        principal: names::principal(&connection, principal, &consistency_token, output).await?,
+    let check = CheckRequest {
+        principal,
         action,
         resource,
         context: group(arguments.context),
         resource_account: arguments.resource_account.unwrap_or_default(),
         consistency_token,
         ..CheckRequest::default()
-    });
-    let message = PlanRequest { check, columns, types, absent, dialect, first_parameter: 0 };
-    let reply = PlansClient::new(connection).plan(request(message)).await;
-    let reply = reply.map_err(Error::Refused)?.into_inner();
+    };
+    let plan = PlanRequest { check: None, columns, types, absent, dialect, first_parameter: 0 };
+    let read = async |connection| {
+        let check = Some(with_arn(&connection, check.clone(), output).await?);
+        let message = request(PlanRequest { check, ..plan.clone() });
+        PlansClient::new(connection).plan(message).await.map_err(Error::Refused)
+    };
+    let reply = Session::new(environment)?.read_any(&common, read).await?.into_inner();
     if !reply.error_code.is_empty() {
         return Err(Error::Refused(Status::not_found(reply.error_message)));
     }

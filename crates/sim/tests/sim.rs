@@ -34,7 +34,7 @@ fn no_choice_for_outages_lets_a_wait_hide_a_node_that_serves() {
             total += done.counts;
         }
         assert!(
-            (total.fenced > 0 || choice == Choice::Static) && total.removed > 2,
+            (total.fenced > 0 || choice != Choice::Deadline) && total.removed > 2,
             "{choice:?}: {total:?}"
         );
     }

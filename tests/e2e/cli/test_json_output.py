@@ -204,6 +204,8 @@ def test_backups_and_the_removal_of_a_node(writ, cluster, tmp_path):
     assert writ("backup verify", file)["backup"] == backup
     assert writ("backup verify", file, *key)["key_tested"]
     assert writ("backup restore", file, "--data-dir", tmp_path / "a", *key)["backup"] == backup
+    at = "--data-dir", cluster.node(REPLICA).data_dir, "--endpoint", cluster.grpc(REPLICA)
+    assert writ("node serve-stale", "--end", *at)["node"] == REPLICA
     cluster.kill(REPLICA)
     assert not writ("node remove", REPLICA, "--stopped")["may_still_serve"]
     cluster.stop()

@@ -371,8 +371,10 @@ def test_sdks_act_as_the_role_across_rotations_and_node_failures(cluster, start,
     eventually(lambda: session.get_credentials().access_key != before, 60, "boto3 refreshes")
 
     cluster.kill(2)
-    agent.logs("every endpoint failed")
     assert running.get_caller_identity()["Arn"].endswith("/web/app")
+    # The replica passes the agent's calls to the last writer.
+    cluster.kill(3)
+    agent.logs("every endpoint failed")
     cached = agent.credentials()
     end(agent.process)
     with start() as agent:

@@ -303,6 +303,23 @@ def test_a_node_exports_traces(book, servers):
         assert collector.named("aws")
 
 
+@follows("outages: Serve the last state in an emergency")
+def test_an_emergency_starts_and_the_doctor_reports_it(book, writer):
+    at = f"{writer.data_dir} --endpoint {writer.grpc}"
+    assert "voids the deadline" in book.run("serve-stale", {"/var/lib/writ/data": at})
+    assert "no deadline for revocations" in book.run("doctor", status=1)
+
+
+@follows("outages: Removed nodes", mentions=("writ user disable", "writ role revoke-sessions"))
+def test_a_confirmed_stop_ends_the_tracking_of_a_removed_node(book, writer):
+    join(writer, "replica").kill()
+    writer.writ("node", "remove", "2")
+    assert "may still serve" in book.run("writ wait")
+    assert "--stopped" in book.run("doctor", status=1)
+    book.run("node remove", {"3": 2})
+    assert book.run("writ wait").endswith("propagated\n") and book.run("status")
+
+
 @follows(*ALERTS)
 def test_the_commands_for_each_alert_work(book, writer):
     other = join(writer, "writer")

@@ -95,7 +95,7 @@ pub(super) async fn collect(session: Session, common: &Common) -> Result<Survey,
             let text = format!("{address} refuses the call, and its clock is {by}");
             return Err(Error::Refused(Status::unauthenticated(text)));
         }
-        if survey.is_outage() {
+        if survey.is_outage() && survey.failures.len() > 1 {
             return Err(outage(&session, &survey.failures));
         }
         let refusal_first = |error: &Error| !matches!(error, Error::Refused(_));
