@@ -1,4 +1,4 @@
-//! The checker of availability: a node that the [rule](super::rule) permits to serve accepts
+//! The checker of availability: a node that the [rule] permits to serve accepts
 //! writes and answers checks, and every answer allows the access that no call revoked.
 
 use std::collections::BTreeMap;
