@@ -28,15 +28,12 @@ fn every_seed_keeps_every_promise() {
 fn no_choice_for_outages_lets_a_wait_hide_a_node_that_serves() {
     for choice in [Choice::Deadline, Choice::Default, Choice::Static] {
         let mut total = Counts::default();
-        for seed in 1..=5 {
+        for seed in 6..=10 {
             let done = run(&Plan::with_choice(seed, choice));
             assert_eq!(done.outcome, Ok(()), "seed {seed} of {choice:?}");
             total += done.counts;
         }
-        assert!(
-            (total.fenced > 0 || choice != Choice::Deadline) && total.removed > 2,
-            "{choice:?}: {total:?}"
-        );
+        assert!(total.fenced > 0 && total.removed > 2, "{choice:?}: {total:?}");
     }
 }
 

@@ -112,7 +112,9 @@ impl Identity {
                 }
                 let mut live = self.live(&name);
                 live.sort_by_cached_key(|(entity, dots)| {
-                    (self.doubt_about(*entity, dots), self.tenure(*entity, &name))
+                    let (needs_doubt, may_not_exist) = self.doubt_about(*entity, dots);
+                    let was_deleted = self.was_deleted(*entity);
+                    (needs_doubt, was_deleted, may_not_exist, self.tenure(*entity, &name))
                 });
                 let mut dots = live.iter().flat_map(|(_, dots)| dots);
                 if given_up.contains_key(&name) || !dots.all(|dot| covers(safe, dot)) {
@@ -130,6 +132,13 @@ impl Identity {
             }
         }
         claims
+    }
+
+    /// Returns true for an entity that came back after its deletion. It must rank behind its
+    /// successor, even if the successor's creation is doubted.
+    fn was_deleted(&self, Entity { account, id }: Entity) -> bool {
+        let head = HEAD.key(account, id);
+        self.doubts().gone(&head).chain(self.state().get(&head)).any(|side| side.value.is_none())
     }
 
     /// Claims of the table whose entities have the name no more.
