@@ -1,4 +1,5 @@
-//! Prunes the records that end credentials: marks, sign-outs and the tombstones of doubted issues.
+//! Prunes the records that end credentials: marks, sign-outs, used proofs and the tombstones of
+//! doubted issues.
 //!
 //! One writer's clock chooses the records, and that clock may be wrong. The same transaction
 //! therefore adds them to a *summary*, which stands for all pruned records of one scope.
@@ -56,6 +57,11 @@ pub(super) fn has_role_mark(identity: &Identity, account: AccountId, since_ms: u
     let prefix = PRUNED.key_of(account, model::UniqueId::root(account), &scopes);
     let is_later = |sides| read::<v1::Pruned, _>(sides).may().any(|it| since_ms <= it.latest_ms);
     identity.slots(&prefix).any(|(_, sides)| is_later(sides))
+}
+
+/// Returns true if the pruned records of a slot's scope include one from `since_ms` or later.
+pub(crate) fn has_since(identity: &Identity, record: &[u8], since_ms: u64) -> bool {
+    Summary::of(identity, record).is_some_and(|it| since_ms <= it.latest_ms)
 }
 
 /// Prunes some records of one scope whose values are times before `before_ms`.

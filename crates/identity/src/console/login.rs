@@ -12,12 +12,15 @@ use super::{
     Limits, Purpose, calling_node, fingerprint,
     lockout::{Failures, write_decoy},
     passkey::{self, Passkey, VerifiedPasskey},
-    prune, refusal, session,
+    refusal, session,
 };
 use crate::{
     Accounts, Authority, Caller, Ctx, Error, Identity, KeyRing, Outcome, Password, Reply,
     SecondFactor,
-    authority::record_sign_in,
+    authority::{
+        pruned::{has_since, prune_older},
+        record_sign_in,
+    },
     credentials::{mfa_device, password_policy::Rules},
     state::{
         Writes,
@@ -117,7 +120,9 @@ pub fn pending(
     let owner = Entity { account: caller.account, id: caller.unique_id() };
     let passkeys = passkey::usable(identity, &caller);
     let has_totp = mfa_device::of(identity, owner).any(|one| !passkey::is_passkey(identity, one));
-    let is_fresh = !is_used(identity, owner, &cookie.id);
+    let issued_ms = caller.session.as_ref()?.issued.ms();
+    let is_fresh =
+        !is_used(identity, owner, &cookie.id) && !may_be_pruned(identity, &caller, issued_ms);
     is_fresh.then_some(Pending { caller, challenge: cookie.id, passkeys, has_totp })
 }
 
@@ -286,6 +291,15 @@ pub(super) fn is_used(identity: &Identity, owner: Entity, proof: &str) -> bool {
     identity.read_of(&USED_PROOF, owner, &fingerprint(proof)).is_possible()
 }
 
+/// Returns true if a writer whose clock is ahead may have pruned the record of a proof that
+/// `caller` got at `issued_ms`. A provider's proofs need no such test, because that writer takes
+/// them for expired and so prunes none.
+pub(super) fn may_be_pruned(identity: &Identity, caller: &Caller, issued_ms: u64) -> bool {
+    let all = USED_PROOF.key(caller.account, caller.unique_id());
+    has_since(identity, &all, issued_ms.saturating_sub(SECOND_FACTOR_WITHIN_MS))
+        && caller.session.as_ref().is_some_and(|it| it.is_ended_by_pruned(identity, &all))
+}
+
 pub(super) fn mark_used(
     writes: &mut Writes,
     identity: &Identity,
@@ -293,6 +307,7 @@ pub(super) fn mark_used(
     proof: &str,
     now: Timestamp,
 ) {
-    prune(writes, identity, (&USED_PROOF, PROOF_RETAIN_MS), owner, now);
+    let all = USED_PROOF.key(owner.account, owner.id);
+    prune_older(writes, identity, &all, now.ms().saturating_sub(PROOF_RETAIN_MS));
     writes.put_of(&USED_PROOF, owner.id, &fingerprint(proof), &v1::Number { number: now.ms() });
 }

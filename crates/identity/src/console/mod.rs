@@ -18,19 +18,14 @@ pub mod terminal;
 use std::net::{IpAddr, Ipv6Addr};
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
-use model::{Credential, Entropy, Secret, Timestamp};
+use model::{Credential, Entropy, Secret};
 use sha2::{Digest as _, Sha256};
 use wire::{Message, v1};
 
-use crate::{
-    Ctx, Error, Identity, KeyRing,
-    state::{Writes, entity::Entity, field::Field},
-};
+use crate::{Ctx, Error, KeyRing};
 
 /// The longest session that a node may be configured to issue, in seconds.
 pub const SESSION_SECS_MAX: u64 = 12 * 3600;
-/// The expired records that one transaction removes.
-const PRUNED_MAX: usize = 32;
 
 /// A node's sign-in settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -107,19 +102,4 @@ fn calling_node(ctx: &Ctx<'_>) -> Result<u32, Error> {
 /// Hashes a text of any length into a qualifier.
 fn fingerprint(text: &str) -> String {
     URL_SAFE_NO_PAD.encode(Sha256::digest(text))
-}
-
-/// Removes an owner's expired records. Each record's value is the time at which it was written.
-fn prune(
-    writes: &mut Writes,
-    identity: &Identity,
-    (field, retain_ms): (&Field<v1::Number>, u64),
-    owner: Entity,
-    now: Timestamp,
-) {
-    let is_expired = |at: &v1::Number| now.ms().saturating_sub(at.number) > retain_ms;
-    let records = identity.read_all(field, owner).into_iter();
-    for (qualifier, _) in records.filter(|(_, read)| read.may().all(is_expired)).take(PRUNED_MAX) {
-        writes.remove_of(field, owner.id, &qualifier);
-    }
 }

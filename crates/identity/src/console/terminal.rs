@@ -9,7 +9,7 @@ use wire::v1;
 
 use super::{
     Purpose, fingerprint,
-    login::{is_used, mark_used},
+    login::{is_used, mark_used, may_be_pruned},
     refusal,
     session::{self, SignedIn},
 };
@@ -84,7 +84,8 @@ pub(crate) fn redeem(
     let (caller, claims, code) =
         opened.filter(|(it, ..)| it == ctx.caller).ok_or_else(invalid_code)?;
     let owner = Entity { account: caller.account, id: caller.unique_id() };
-    if is_used(identity, owner, &code.terminal) {
+    let issued_ms = code.redeem_by_ms.saturating_sub(CODE_VALID_MS);
+    if is_used(identity, owner, &code.terminal) || may_be_pruned(identity, &caller, issued_ms) {
         return Err(refusal("The code was already used."));
     }
     let mut writes = Writes::new(owner.account);

@@ -230,6 +230,23 @@ fn a_sign_out_outlasts_a_clock_that_is_ahead() {
 }
 
 #[test]
+fn a_used_login_code_outlasts_a_clock_that_is_ahead() {
+    let mut history = with_ann();
+    let redeem = |history: &mut History, seed| {
+        let browser = signed_in(history, 0);
+        let code = seeded_login_code(history, &browser, seed);
+        history.execute(0, &browser.caller, &code).unwrap();
+        (browser, code)
+    };
+    let (browser, used) = redeem(&mut history, 1);
+    history.clock_error_secs = 7200;
+    redeem(&mut history, 2);
+    history.clock_error_secs = 0;
+    assert!(history.execute(0, &browser.caller, &used).is_err());
+    redeem(&mut history, 3);
+}
+
+#[test]
 fn sign_outs_do_not_enlarge_a_deletion_or_outlive_it() {
     let [once, thrice] = [1, 3].map(|count| {
         let mut history = with_ann();
@@ -334,9 +351,13 @@ fn run(history: &mut History, node: usize, by: &SignedIn, call: &str) -> Result<
 }
 
 fn login_code(history: &History, browser: &SignedIn) -> Command {
+    seeded_login_code(history, browser, 0)
+}
+
+fn seeded_login_code(history: &History, browser: &SignedIn, seed: u8) -> Command {
     // The challenge is the SHA-256 of the empty verifier.
     let challenge = "47DEQpj8HBSa-_TImW-5JCeuQeRkm5NMpJWZG3hSuFU";
-    let sealing = (history.now(), &Entropy::new([0; 32]), &history.keys);
+    let sealing = (history.now(), &Entropy::new([seed; 32]), &history.keys);
     let code = terminal::approve(browser, sealing, challenge).unwrap();
     Command::RedeemLoginCode(RedeemLoginCode { code, verifier: Secret::new(String::new()) })
 }
