@@ -123,6 +123,7 @@ def test_a_static_replica_keeps_its_age_and_its_limit_across_a_restart(servers):
     site = Site(servers, 1, "--profile-static-for=15s", replica_flags=["--checks-static"])
     replica, (writer,) = site.replica, site.writers
     assert "static for: 15s" in writer.writ("profile", "set", "production")
+    replica.logs("this replica is static")
     writer.kill()
     site.allows_at_age(replica, 4000)
     assert metric_at(replica.ops, "writ_serving_last_state") == 1

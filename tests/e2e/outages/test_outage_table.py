@@ -18,6 +18,8 @@ CHOICES = {
 def test_the_manual_has_the_result_of_each_outage(choice, tmp_path):
     terms, flags = CHOICES[choice]
     with regions(tmp_path, *terms, replica_flags=flags) as site:
+        if flags:
+            eventually(lambda: "replica is static" in site.output(REPLICA), START_SECONDS)
         column = {name: observe(site, writer) for name, writer in outages(site)}
     assert column == documented(choice)
 

@@ -27,6 +27,11 @@ impl Node {
         self.freshness.wants_static && self.control.profile().is_some_and(|it| it.static_ms == 0)
     }
 
+    /// Whether this replica is static, and has ended the lease with which it joined.
+    pub fn is_static(&self) -> bool {
+        self.static_limit_ms().is_some() && self.control.lease(self.me).enforced_ms == 0
+    }
+
     /// Returns the next step from the recorded terms to the wanted ones, if one is due.
     pub fn lease_to_propose(&self) -> Option<v1::Lease> {
         let own = self.control.node(self.me)?;

@@ -18,6 +18,8 @@ enum Service {
     Fresh,
     /// Fresh, but a lease applies although the settings ask for static stability.
     NotStatic,
+    /// Fresh, and without a lease.
+    Static,
     LastState,
     Refusing(Stale),
 }
@@ -38,6 +40,7 @@ pub(crate) async fn log_changes(cluster: Arc<Cluster>) {
                 "this replica answers checks, but `checks.static` has no effect: run `writ profile \
                  set production --static-for DURATION`"
             ),
+            Service::Static => tracing::info!("this replica is static, and its state is fresh"),
             Service::LastState => {
                 tracing::warn!("this static replica answers checks from its last state");
             }
@@ -62,6 +65,7 @@ fn service(node: &Node, now: Timestamp) -> Option<Service> {
         Err(why) => Some(Service::Refusing(why)),
         Ok(_) if node.serves_last_state(now) => Some(Service::LastState),
         Ok(_) if node.is_static_refused() => Some(Service::NotStatic),
+        Ok(_) if node.is_static() => Some(Service::Static),
         Ok(_) => Some(Service::Fresh),
     }
 }
