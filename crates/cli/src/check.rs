@@ -51,6 +51,9 @@ pub(crate) async fn run(
         resource_policy: resource_policy.unwrap_or_default(),
         resource_account: arguments.resource_account.unwrap_or_default(),
         request: None,
+        strict: arguments.strict,
+        absent: arguments.absent,
+        unknown: Vec::new(),
     };
     let read = async |connection| {
         let message = request(with_arn(&connection, message.clone(), output).await?);
@@ -68,8 +71,12 @@ pub(crate) async fn with_arn(
     mut check: CheckRequest,
     output: &mut Output<'_>,
 ) -> Result<CheckRequest, Error> {
-    check.principal =
-        names::principal(connection, check.principal, &check.consistency_token, output).await?;
+    let (name, token) = (check.principal.clone(), &check.consistency_token);
+    match names::principal(connection, name, token, output).await {
+        // Unless a user or a role has this name, it stands for a visitor.
+        Err(_) if check.principal == "anonymous" => {}
+        found => check.principal = found?,
+    }
     Ok(check)
 }
 
@@ -85,7 +92,7 @@ pub(crate) fn group(pairs: Vec<(String, String)>) -> Vec<ContextEntry> {
     entries
 }
 
-fn render(reply: &CheckReply) -> (String, Exit) {
+pub(crate) fn render(reply: &CheckReply) -> (String, Exit) {
     let (verdict, exit) = match reply.verdict() {
         Verdict::Allow => ("allow", Exit::Ok),
         Verdict::ExplicitDeny => ("deny (explicit)", Exit::Denied),

@@ -35,6 +35,9 @@ pub enum Command {
     Watch(crate::watch::Arguments),
     /// Check whether a principal may perform an action. Exits with 0 if allowed, 4 if denied.
     Check(Check),
+    /// Show the rule, principal and condition keys of a client's JWT, or the reason for its
+    /// refusal. Exits with 4 if refused. Requires writ:Check and writ:GetExplanation.
+    CheckToken(crate::CheckTokenArguments),
     /// Check policy documents in local files.
     #[command(subcommand)]
     Policy(Policy),

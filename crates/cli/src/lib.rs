@@ -14,6 +14,7 @@ mod arguments;
 mod catalog;
 mod certificates;
 mod check;
+mod check_token;
 mod command;
 mod compliance;
 mod conflicts;
@@ -48,6 +49,7 @@ use std::{io::Write, pin::Pin};
 
 pub use cli_common::{Admin, Common, Environment, Error, Exit};
 // Released paths of items that `cli-common` holds.
+pub use check_token::CheckTokenArguments;
 #[doc(hidden)]
 pub use cli_common::{
     Credentials, Known, default_profile, known, request_backup, session::CALL_WITHIN, text_file,
@@ -123,6 +125,7 @@ pub async fn run(
         Command::Wait(arguments) => wait::run(arguments, environment, output).await,
         Command::Watch(arguments) => watch::run(arguments, environment, output).await,
         Command::Check(arguments) => check::run(arguments, environment, output).await,
+        Command::CheckToken(arguments) => check_token::run(arguments, environment, output).await,
         Command::Policy(command) => policy::run(command, output),
         Command::Access(command) => access::run(command, environment, output).await,
         Command::Import(arguments) => import::run(arguments, environment, output).await,

@@ -33,7 +33,8 @@ pub struct PlanArguments {
     /// The column of a template variable or a condition key (repeatable).
     #[arg(long = "column", value_name = "KEY=COLUMN", value_parser = parse_pair)]
     columns: Vec<(String, String)>,
-    /// A column's type: text, integer or boolean (repeatable).
+    /// A column's type: text, integer, boolean, number, uuid, time, enum, json, or an array such as
+    /// `text[]` (repeatable).
     #[arg(long = "type", value_name = "COLUMN=TYPE", value_parser = parse_pair)]
     types: Vec<(String, String)>,
     /// A resource condition key that no row has (repeatable).
@@ -80,7 +81,7 @@ pub async fn plan(
         consistency_token,
         ..CheckRequest::default()
     };
-    let plan = PlanRequest { check: None, columns, types, absent, dialect, first_parameter: 0 };
+    let plan = PlanRequest { columns, types, absent, dialect, ..PlanRequest::default() };
     let read = async |connection| {
         let check = Some(with_arn(&connection, check.clone(), output).await?);
         let message = request(PlanRequest { check, ..plan.clone() });

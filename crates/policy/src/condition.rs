@@ -18,7 +18,7 @@ use model::{Timestamp, fold};
 use crate::{
     ContextValue, Flaw, ParseError, Problem,
     budget::Scope,
-    cause,
+    cause, facts,
     json::{Json, Value},
     matcher::Matcher,
     name::hash,
@@ -102,6 +102,14 @@ impl Condition {
         self.key == key && !self.negated && matches!(self.test, Test::Text(_) | Test::Arn(_))
     }
 
+    /// Returns true if the condition tests each word of a scope claim. An operator without a
+    /// quantifier, or with a space in a value, tests the claim's whole text.
+    pub(crate) fn tests_words(&self) -> bool {
+        self.quantifier != Quantifier::One
+            && facts::is_scope(&self.key)
+            && !self.patterns().iter().any(|pattern| pattern.skeleton().contains(' '))
+    }
+
     /// Values of the key, `None` for absence, with which the condition may come out otherwise;
     /// first those that it names.
     pub(crate) fn examples(&self, scope: Scope<'_>) -> Vec<Option<String>> {
@@ -114,6 +122,25 @@ impl Condition {
     /// Whether the condition holds in a context.
     pub(crate) fn holds(&self, scope: Scope<'_>) -> Truth {
         self.holds_as(scope, |value| self.test.matches(value, scope))
+    }
+
+    /// Returns the keys that make the condition unknown: its own, or else its variables.
+    pub(crate) fn unreadable_keys(&self, scope: Scope<'_>) -> Vec<&str> {
+        let count = |key| match scope.context.get_folded(key) {
+            Some(ContextValue::Known(values)) => Some(values.len()),
+            Some(ContextValue::Unknown) => None,
+            None => Some(0),
+        };
+        if count(&self.key).is_none() {
+            return vec![&self.key];
+        }
+        if self.holds(scope) != Truth::Unknown || scope.budget.is_exhausted() {
+            return Vec::new();
+        }
+        let variables = self.patterns().iter().flat_map(Pattern::variables);
+        let is_read = |key| count(key).is_some_and(|it| it == 1 || it > 1 && facts::is_list(key));
+        let open: Vec<&str> = variables.filter(|key| !is_read(key)).collect();
+        if open.is_empty() { vec![&self.key] } else { open }
     }
 
     /// [`Self::holds`], with `matches` for the test of one value.
@@ -141,7 +168,8 @@ impl Condition {
             }
             Some(ContextValue::Known(values)) => values,
         };
-        let mut truths = values.iter().map(|value| {
+        let parts = if self.tests_words() { usize::MAX } else { 1 };
+        let mut truths = values.iter().flat_map(|value| value.splitn(parts, ' ')).map(|value| {
             let matched = matches(value);
             if !self.negated {
                 return matched;
@@ -250,7 +278,7 @@ impl Test {
             Self::Ip(networks) => any(value.parse::<IpAddr>().ok(), |address| {
                 networks.iter().any(|network| network.contains(address))
             }),
-            Self::Number(comparison, wanted) => any(Decimal::parse(value), |value| {
+            Self::Number(comparison, wanted) => any(Decimal::read(value), |value| {
                 wanted.iter().any(|wanted| comparison.accepts(value.cmp(wanted)))
             }),
             Self::Date(comparison, wanted) => any(parse_date(value), |value| {

@@ -7,7 +7,7 @@
 
 use model::fold;
 
-use crate::name::hash;
+use crate::{facts, name::hash};
 
 /// Keys of more entries are searched by halves.
 const SCANNED_MAX: usize = 48;
@@ -29,8 +29,32 @@ pub struct Context {
     values: Vec<(String, ContextValue)>,
     /// The number of each key, beside each other.
     hashes: Vec<u32>,
-    /// Folded.
-    unknown_prefixes: Vec<String>,
+    /// The rules for keys without an entry. The last one that covers a key applies.
+    defaults: Vec<Omitted>,
+    /// The unknown keys of which some values are certain.
+    partial: Vec<Partial>,
+}
+
+/// The meaning of some keys' omission. The texts are folded.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Omitted {
+    UnknownUnder(String),
+    /// A key, or a prefix with a final `*`.
+    Absent(String),
+    ResourceKeysUnknown,
+    GroupsUnknown,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Partial {
+    key: String,
+    certain: Vec<String>,
+    possible: Vec<String>,
+}
+
+/// Returns true if `pattern` is the key, or a prefix of it with a final `*`.
+pub(crate) fn covers(pattern: &str, key: &str) -> bool {
+    pattern.strip_suffix('*').map_or(pattern == key, |prefix| key.starts_with(prefix))
 }
 
 impl Context {
@@ -60,6 +84,7 @@ impl Context {
     }
 
     fn set(&mut self, key: String, value: Option<ContextValue>) {
+        self.partial.retain(|partial| partial.key != key);
         match (self.place(&key), value) {
             (Ok(at), Some(value)) => {
                 if let Some((_, old)) = self.values.get_mut(at) {
@@ -103,21 +128,69 @@ impl Context {
         let prefix = fold(prefix);
         self.values.retain(|(key, _)| !key.starts_with(&prefix));
         self.hashes = self.values.iter().map(|(key, _)| hash(key.as_bytes())).collect();
-        self.unknown_prefixes.push(prefix);
+        self.partial.retain(|partial| !partial.key.starts_with(&prefix));
+        self.defaults.push(Omitted::UnknownUnder(prefix));
+    }
+
+    /// Sets a key that has the `certain` values, and may have the `possible` ones. With any of the
+    /// latter it is unknown, but a policy variable still stands for each certain value.
+    pub fn insert_partial(&mut self, key: &str, certain: Vec<String>, possible: Vec<String>) {
+        self.assume_absent(key);
+        if possible.is_empty() {
+            return self.insert_many(key, certain);
+        }
+        self.insert_unknown(key);
+        if !certain.is_empty() {
+            self.partial.push(Partial { key: fold(key), certain, possible });
+        }
+    }
+
+    /// Makes the keys with this prefix unknown, unless they have a value.
+    pub fn assume_unknown_under(&mut self, prefix: &str) {
+        self.defaults.push(Omitted::UnknownUnder(fold(prefix)));
+    }
+
+    /// Makes the keys of the principal's groups unknown, unless they have a value.
+    pub fn assume_groups_unknown(&mut self) {
+        self.defaults.push(Omitted::GroupsUnknown);
+    }
+
+    /// Makes a key absent unless it has a value. A final `*` covers all keys with that prefix.
+    pub fn assume_absent(&mut self, pattern: &str) {
+        self.defaults.push(Omitted::Absent(fold(pattern)));
+    }
+
+    /// Makes each resource key unknown that has no value and is not in `absent`, where a final `*`
+    /// covers a prefix. All other rules take precedence.
+    pub fn make_strict<'a>(&mut self, absent: impl IntoIterator<Item = &'a str>) {
+        let absent = absent.into_iter().map(|pattern| Omitted::Absent(fold(pattern)));
+        self.defaults.splice(..0, [Omitted::ResourceKeysUnknown].into_iter().chain(absent));
+    }
+
+    /// Returns the certain and the possible values of a folded key that is a list of several.
+    pub(crate) fn list(&self, key: &str) -> Option<(&[String], &[String])> {
+        match facts::is_list(key).then(|| self.get_folded(key))?? {
+            ContextValue::Known(values) => (values.len() > 1).then_some((values, &[])),
+            ContextValue::Unknown => {
+                let partial = self.partial.iter().find(|partial| partial.key == key)?;
+                Some((&partial.certain, &partial.possible))
+            }
+        }
+    }
+
+    fn omitted(&self, key: &str) -> Option<&ContextValue> {
+        let is_unknown = self.defaults.iter().rev().find_map(|rule| match rule {
+            Omitted::UnknownUnder(prefix) => key.starts_with(prefix).then_some(true),
+            Omitted::Absent(pattern) => covers(pattern, key).then_some(false),
+            Omitted::ResourceKeysUnknown => facts::is_of_resource(key).then_some(true),
+            Omitted::GroupsUnknown => facts::is_of_groups(key).then_some(true),
+        });
+        is_unknown?.then_some(&ContextValue::Unknown)
     }
 
     /// What a key holds, `None` if it is absent.
     pub fn get(&self, key: &str) -> Option<&ContextValue> {
-        let found = self.find(key, hash(key.as_bytes())).or_else(|| {
-            let key = fold(key);
-            self.find(&key, hash(key.as_bytes()))
-        });
-        if found.is_some() || self.unknown_prefixes.is_empty() {
-            return found;
-        }
-        let key = fold(key);
-        let unknown = self.unknown_prefixes.iter().any(|prefix| key.starts_with(prefix));
-        unknown.then_some(&ContextValue::Unknown)
+        self.find(key, hash(key.as_bytes())).or_else(|| self.get_folded(&fold(key)))
     }
 
     /// What a key holds that is folded already; allocates nothing.
@@ -127,10 +200,7 @@ impl Context {
 
     /// [`Self::get_folded`] of a key whose number is known.
     pub(crate) fn get_numbered(&self, key: &str, number: u32) -> Option<&ContextValue> {
-        self.find(key, number).or_else(|| {
-            let unknown = self.unknown_prefixes.iter().any(|prefix| key.starts_with(prefix));
-            unknown.then_some(&ContextValue::Unknown)
-        })
+        self.find(key, number).or_else(|| self.omitted(key))
     }
 
     /// All keys that were set, folded, with what they hold, in order.

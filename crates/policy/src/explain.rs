@@ -326,16 +326,16 @@ impl<'a> Search<'a> {
             // or has no value.
             any |= fits == Truth::Unknown;
             if fits != Truth::False {
-                let conditions = statement.conditions.iter().map(Condition::key);
-                asked.extend(conditions.filter(|key| self.is_unknown(key)));
+                let scope = Scope { context: self.request.context, budget: self.budget };
+                let conditions = statement.conditions.iter();
+                asked.extend(conditions.flat_map(|condition| condition.unreadable_keys(scope)));
             }
         }
         if any || !asked.is_empty() {
             let named = document.context_keys().into_iter();
             keys.extend(
-                named.filter(|(key, _)| {
-                    self.is_unknown(key) && (any || asked.contains(key.as_str()))
-                }),
+                named
+                    .filter(|(key, _)| any && self.is_unknown(key) || asked.contains(key.as_str())),
             );
         }
         concerns

@@ -52,6 +52,7 @@ mod error;
 mod evaluate;
 mod exception;
 mod explain;
+pub mod facts;
 mod fingerprint;
 mod index;
 mod json;

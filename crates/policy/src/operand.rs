@@ -30,14 +30,24 @@ impl fmt::Display for Binary {
 }
 
 /// One, as a [`Decimal`] holds it.
-pub(crate) const ONE: i128 = 1_000_000_000;
+pub(crate) const ONE: i128 = 10_000_000_000;
+/// The decimal places of a number in a policy.
+const PLACES_MAX: usize = 9;
 
-/// A decimal number as a multiple of 10⁻⁹: up to 18 digits before the point and 9 after it.
+/// A decimal number as a multiple of 10⁻¹⁰, with up to 18 digits before the point.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Decimal(pub(crate) i128);
 
 impl Decimal {
+    /// Reads a number in a policy.
     pub(crate) fn parse(text: &str) -> Option<Self> {
+        let places = text.split_once('.').map_or(0, |(_, fraction)| fraction.len());
+        Self::read(text).filter(|_| places <= PLACES_MAX)
+    }
+
+    /// Reads a number in a request. Any digits other than 0 after the ninth place become one 5,
+    /// which keeps the order with every number in a policy.
+    pub(crate) fn read(text: &str) -> Option<Self> {
         let (sign, digits) = match text.strip_prefix('-') {
             Some(digits) => (-1, digits),
             None => (1, text.strip_prefix('+').unwrap_or(text)),
@@ -46,12 +56,14 @@ impl Decimal {
         let decimal = |part: &str, max: usize| {
             (1..=max).contains(&part.len()) && part.bytes().all(|byte| byte.is_ascii_digit())
         };
-        if !decimal(whole, 18) || !decimal(fraction, 9) {
+        if !decimal(whole, 18) || !decimal(fraction, usize::MAX) {
             return None;
         }
-        let padding = fraction.len()..9;
+        let (fraction, rest) = fraction.split_at(fraction.len().min(PLACES_MAX));
+        let last = if rest.bytes().all(|digit| digit == b'0') { 0 } else { 5 };
+        let padding = fraction.len()..=PLACES_MAX;
         let fraction = padding.fold(fraction.parse::<i128>().ok()?, |value, _| value * 10);
-        let scaled = whole.parse::<i128>().ok()? * ONE + fraction;
+        let scaled = whole.parse::<i128>().ok()? * ONE + fraction + last;
         Some(Self(sign * scaled))
     }
 
@@ -65,7 +77,7 @@ impl fmt::Display for Decimal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let sign = if self.0 < 0 { "-" } else { "" };
         let (whole, fraction) = (self.0.abs() / ONE, self.0.abs() % ONE);
-        let text = format!("{sign}{whole}.{fraction:09}");
+        let text = format!("{sign}{whole}.{fraction:010}");
         f.write_str(text.trim_end_matches('0').trim_end_matches('.'))
     }
 }

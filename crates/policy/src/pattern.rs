@@ -11,12 +11,14 @@
 //!
 //! **Must not know:** statements, operators.
 
+mod variables;
+
 use std::borrow::Cow;
 
 use model::fold;
 
 use crate::{
-    ContextValue, Flaw, Problem,
+    Flaw, Problem,
     budget::{Budget, Scope},
     truth::Truth,
 };
@@ -190,11 +192,7 @@ impl Pattern {
         if !self.may_begin(text, scope.budget) {
             return Truth::False;
         }
-        match self.resolve(scope) {
-            Resolved::Nothing => Truth::False,
-            Resolved::Unknown => Truth::Unknown,
-            Resolved::Tokens(tokens) => glob(&tokens, text, scope.budget),
-        }
+        self.any_filled(Some(text), scope, |tokens| glob(tokens, text, scope.budget))
     }
 
     /// Returns false if the pattern certainly matches no text of the shape.
@@ -326,11 +324,10 @@ impl Pattern {
     /// except in the last, which has all that follows the fifth colon. Text that is no ARN is
     /// unreadable.
     pub(crate) fn matches_arn(&self, text: &str, scope: Scope<'_>) -> Truth {
-        let tokens = match self.resolve(scope) {
-            Resolved::Nothing => return Truth::False,
-            Resolved::Unknown => return Truth::Unknown,
-            Resolved::Tokens(tokens) => tokens,
-        };
+        self.any_filled(None, scope, |tokens| Self::fields_match(tokens, text, scope))
+    }
+
+    fn fields_match(tokens: &[Token], text: &str, scope: Scope<'_>) -> Truth {
         if !scope.budget.spend(text.len() + tokens.len()) {
             return Truth::Unknown;
         }
@@ -347,53 +344,6 @@ impl Pattern {
         let parts = text.splitn(ARN_COLONS + 1, ':');
         let pairs = tokens.splitn(ARN_COLONS + 1, colon).zip(parts);
         Truth::all(pairs.map(|(pattern, part)| glob(pattern, part, scope.budget)))
-    }
-
-    fn resolve(&self, scope: Scope<'_>) -> Resolved<'_> {
-        let pieces = match &self.body {
-            Body::Plain(tokens) => return Resolved::Tokens(Cow::Borrowed(tokens)),
-            Body::Template(pieces) => pieces,
-        };
-        if !scope.budget.spend(pieces.len()) {
-            return Resolved::Unknown;
-        }
-        let mut tokens = Vec::new();
-        let mut unknown = false;
-        for piece in pieces {
-            let (key, default) = match piece {
-                Piece::Token(token) => {
-                    tokens.push(*token);
-                    continue;
-                }
-                Piece::Variable { key, default } => (key, default),
-            };
-            let value = match scope.context.get_folded(key) {
-                None => match default {
-                    None => return Resolved::Nothing,
-                    Some(default) => default.as_str(),
-                },
-                Some(ContextValue::Unknown) => {
-                    unknown = true;
-                    continue;
-                }
-                Some(ContextValue::Known(values)) => match values.as_slice() {
-                    [value] => value.as_str(),
-                    _ => {
-                        unknown = true;
-                        continue;
-                    }
-                },
-            };
-            if !scope.budget.spend(value.len()) {
-                return Resolved::Unknown;
-            }
-            if self.fold {
-                tokens.extend(value.chars().flat_map(char::to_lowercase).map(Token::Char));
-            } else {
-                tokens.extend(value.chars().map(Token::Char));
-            }
-        }
-        if unknown { Resolved::Unknown } else { Resolved::Tokens(Cow::Owned(tokens)) }
     }
 }
 

@@ -6,7 +6,10 @@ use clap::Command;
 const GROUPS: [(&str, &[&str]); 5] = [
     ("Run", &["dev", "server", "agent"]),
     ("Connect", &["context", "login", "logout", "credential-process"]),
-    ("Access", &["check", "plan", "access", "policy", "service", "route", "compliance"]),
+    (
+        "Access",
+        &["check", "check-token", "plan", "access", "policy", "service", "route", "compliance"],
+    ),
     (
         "Identities",
         &[

@@ -13,6 +13,7 @@ use identity::{
         ClientOf, CreateOidcProvider, ListOidcProviders, OidcProvider, OneOidcProvider,
         UpdateOidcProvider, UpdateThumbprints,
     },
+    sts::web_identity::loopback_issuer,
 };
 use model::{Arn, OidcProviderName};
 
@@ -72,9 +73,10 @@ fn create(mut params: Params<'_>) -> Result<Call, ApiError> {
     Ok(Call::Command(Command::CreateOpenIDConnectProvider(command)))
 }
 
-/// What the provider of a URL is called.
+/// Returns the provider's name. Unlike in AWS, a provider on this machine can have an `http` URL.
 fn name(url: &str) -> Result<OidcProviderName, ApiError> {
-    let name = url.strip_prefix("https://").and_then(|name| name.parse().ok());
+    let name = url.strip_prefix("https://").or_else(|| loopback_issuer(url));
+    let name = name.and_then(|name| name.parse().ok());
     name.ok_or_else(|| ApiError::validation("Invalid Open ID Connect Provider URL"))
 }
 

@@ -211,6 +211,9 @@ impl Keys {
 fn scalar(value: &Value) -> Option<String> {
     match value {
         Value::String(text) => (text.len() <= TEXT_BYTES_MAX).then(|| text.clone()),
+        // Such a number may have lost digits.
+        Value::Number(it) if it.is_f64() && it.as_f64()?.abs() >= 2_f64.powi(53) => None,
+        Value::Number(it) if it.to_string().contains('e') => Some(it.as_f64()?.to_string()),
         Value::Bool(_) | Value::Number(_) => Some(value.to_string()),
         Value::Null | Value::Array(_) | Value::Object(_) => None,
     }

@@ -66,6 +66,12 @@ impl ProxiedRequest {
         Ok(parts.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer")).map(|(_, key)| key))
     }
 
+    /// Returns true if the request has no credential, not even a malformed one.
+    pub fn is_anonymous(&self) -> bool {
+        self.header("authorization") == Ok(None)
+            && !self.uri.to_ascii_lowercase().contains("x-amz-")
+    }
+
     /// Returns true if the body names the resources of this request to `service`.
     pub fn needs_body(&self, service: &str) -> bool {
         service == S3 && s3::deletes_several(self)
@@ -108,7 +114,10 @@ impl ProxiedRequest {
     fn check_headers(&self) -> Result<(), Refusal> {
         for (name, value) in &self.headers {
             let normal = normal_name(name);
-            if RESERVED_HEADERS.contains(&normal.as_str()) {
+            // Azure Application Gateway adds this header to every request.
+            let is_echo = normal == "x-original-url"
+                && (*value == self.uri || self.uri.split('?').next() == Some(value));
+            if RESERVED_HEADERS.contains(&normal.as_str()) && !is_echo {
                 return Err(Refusal::Header(normal, "is not allowed"));
             }
             // A proxy removes the headers that `Connection` lists, after Writ has relied on them.

@@ -20,7 +20,8 @@ pub struct RouteRule {
     pub service: String,
     /// The HTTP methods. `GET` includes `HEAD`.
     pub methods: Vec<String>,
-    /// The path. `{name}` matches one segment, and a final `{*name}` matches the rest.
+    /// The path. `{name}` matches one segment, and a final `{*name}` matches the rest. `{name:int}`
+    /// and `{name:uuid}` refuse a segment that is not the one spelling of such a value.
     pub path: String,
     /// `service:Action`; empty for a public rule.
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -34,6 +35,10 @@ pub struct RouteRule {
     /// True if a CORS preflight for one of the methods needs no credential.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub preflight: bool,
+    /// The resource keys that count as absent; all others are unknown. A final `*` covers a prefix.
+    /// The default is none of them if `resource` has a variable, and otherwise all.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub absent: Option<Vec<String>>,
 }
 
 /// A validated rule.
@@ -49,6 +54,8 @@ pub struct Route {
 enum Segment {
     Literal(String),
     One(String),
+    Integer(String),
+    Uuid(String),
     Rest(String),
 }
 
@@ -89,6 +96,9 @@ pub(super) fn route(
         return Ok(Routed { rule: Some(rule), ..Routed::default() });
     }
     let (rule, route, values) = find(routes, service, &request.method, &path)?;
+    if !route.segments.iter().zip(&values).all(|(segment, value)| segment.has_type_of(value)) {
+        return Err(Refusal::Ambiguous("a segment that is no plain integer or lower-case UUID"));
+    }
     let mut permissions = Vec::new();
     if !route.rule.public {
         // `{*name}` can end in a slash, which the backend may ignore.
@@ -138,6 +148,11 @@ impl Route {
         &self.rule
     }
 
+    /// Returns the resource keys that are absent, if all others are unknown.
+    pub fn absent_keys(&self) -> Option<&[String]> {
+        self.rule.absent.as_deref().or((self.resource.len() > 1).then_some(&[]))
+    }
+
     pub(super) fn action(&self) -> Option<&str> {
         (!self.rule.public).then_some(&self.rule.action)
     }
@@ -157,7 +172,9 @@ impl Route {
         let capture = |segment: &Segment| {
             parts.next().filter(|part| match segment {
                 Segment::Literal(text) => equal(text, part),
-                Segment::One(_) => !part.is_empty() && !part.contains('/'),
+                Segment::One(_) | Segment::Integer(_) | Segment::Uuid(_) => {
+                    !part.is_empty() && !part.contains('/')
+                }
                 Segment::Rest(_) => true,
             })
         };
@@ -175,10 +192,23 @@ impl Route {
 }
 
 impl Segment {
+    fn has_type_of(&self, value: &str) -> bool {
+        match self {
+            Self::Integer(_) => value.parse::<i64>().is_ok_and(|it| it.to_string() == value),
+            Self::Uuid(_) => {
+                value.split('-').map(str::len).eq([8, 4, 4, 4, 12])
+                    && value.chars().all(|c| matches!(c, '0'..='9' | 'a'..='f' | '-'))
+            }
+            Self::Literal(_) | Self::One(_) | Self::Rest(_) => true,
+        }
+    }
+
     fn variable(&self) -> Option<&str> {
         match self {
             Self::Literal(_) => None,
-            Self::One(name) | Self::Rest(name) => Some(name),
+            Self::One(name) | Self::Integer(name) | Self::Uuid(name) | Self::Rest(name) => {
+                Some(name)
+            }
         }
     }
 }
@@ -232,15 +262,21 @@ fn parse_path(path: &str) -> Result<Vec<Segment>, &'static str> {
     uri::check_segments(path).map_err(|_| "`path` has an ambiguous segment")?;
     let mut segments: Vec<Segment> = Vec::new();
     for text in path.split('/') {
-        let inside =
-            |start| text.strip_prefix(start)?.strip_suffix('}').filter(|name| is_name(name));
-        let segment = match (inside("{*"), inside("{")) {
-            (Some(name), _) => Segment::Rest(name.to_owned()),
-            (_, Some(name)) => Segment::One(name.to_owned()),
-            _ if text.contains(['{', '}', '*', '?', '%']) => {
-                return Err("a segment of `path` must be unescaped text, `{name}` or `{*name}`");
+        let inside = |start: &str, end: &str| {
+            let name = text.strip_prefix(start)?.strip_suffix(end)?;
+            is_name(name).then(|| name.to_owned())
+        };
+        let variable = (inside("{*", "}").map(Segment::Rest))
+            .or_else(|| inside("{", "}").map(Segment::One))
+            .or_else(|| inside("{", ":int}").map(Segment::Integer))
+            .or_else(|| inside("{", ":uuid}").map(Segment::Uuid));
+        let segment = match variable {
+            Some(variable) => variable,
+            None if text.contains(['{', '}', '*', '?', '%']) => {
+                return Err("a segment of `path` must be unescaped text, `{name}`, `{name:int}`, \
+                    `{name:uuid}` or `{*name}`");
             }
-            _ => Segment::Literal(text.to_owned()),
+            None => Segment::Literal(text.to_owned()),
         };
         if matches!(segments.last(), Some(Segment::Rest(_))) {
             return Err("`{*name}` must be the last segment");

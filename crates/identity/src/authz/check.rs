@@ -26,6 +26,7 @@ use crate::{
     sts::{
         federation::possible_keys,
         origin,
+        provider_claims::prefixes,
         second_factor::{self, Presence},
         web_identity::built_in,
     },
@@ -61,7 +62,8 @@ impl CheckRequest {
 ///
 /// A **user** or **root** is asked about as one that signs with a long-term key, unless the
 /// question gives `aws:TokenIssueTime`: then as a session of `GetSessionToken`, which calls nothing
-/// of IAM unless the question says `aws:MultiFactorAuthPresent`.
+/// of IAM unless the question says `aws:MultiFactorAuthPresent`. A user's claims are unknown unless
+/// the question gives them.
 ///
 /// A **role** acts in sessions only. Asked about by the role's ARN or unique id, the answer is what
 /// a session may do that has neither session policies nor session tags. When the session was issued
@@ -180,8 +182,9 @@ pub(crate) fn partial_context(
     {
         // The session may come from an identity provider. Keys in `given` override these.
         let prefixes = built_in::KEY_PREFIXES.iter().chain(&origin::KEY_PREFIXES);
-        prefixes.for_each(|prefix| context.insert_unknown_under(prefix));
+        prefixes.chain(&["saml:"]).for_each(|prefix| context.insert_unknown_under(prefix));
     }
+    assume_claims_unknown(&mut context, identity, caller, needed);
     for (key, values) in given {
         if !is_derived(key) {
             context.insert_many(key, values.clone());
@@ -205,6 +208,18 @@ pub(crate) fn partial_context(
         Principal::Root | Principal::User(_) => {}
     }
     context
+}
+
+/// A principal that is known only by its name may have signed in with any token.
+pub(crate) fn assume_claims_unknown(
+    context: &mut Context,
+    identity: &Identity,
+    caller: &Caller,
+    needed: Needed<'_>,
+) {
+    if needed.groups.claims && caller.principal != Principal::Root {
+        prefixes(identity, caller.account).for_each(|prefix| context.assume_unknown_under(&prefix));
+    }
 }
 
 /// What no policy decides: a principal that must not act, and what a session of `GetSessionToken`
@@ -280,7 +295,10 @@ fn insert_session(
 /// Whether a condition key is the principal's, which the asker does not say.
 pub(crate) fn is_derived(key: &str) -> bool {
     let key = fold(key);
-    key.starts_with("aws:principal") || key == "aws:username" || key == "aws:userid"
+    key.starts_with("aws:principal")
+        || key == "aws:username"
+        || key == "aws:userid"
+        || policy::facts::is_of_groups(&key)
 }
 
 /// The account that a principal's ARN or unique id belongs to, if it exists here.

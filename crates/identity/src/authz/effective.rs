@@ -9,7 +9,7 @@
 use std::sync::{Arc, LazyLock};
 
 use model::{Timestamp, UniqueId};
-use policy::{Document, DocumentKind, Layers, Source, SourceLabel};
+use policy::{Context, Document, DocumentKind, Layers, Source, SourceLabel, facts};
 use wire::v1;
 
 use crate::{
@@ -26,7 +26,7 @@ use crate::{
     organizations::scp,
     state::{
         entity::Entity,
-        field::{ATTACHMENT, DEFAULT_VERSION, INLINE_POLICY, MEMBERSHIP, POLICY_VERSION},
+        field::{ATTACHMENT, DEFAULT_VERSION, INLINE_POLICY, MEMBERSHIP, NAME, POLICY_VERSION},
         index::deny_all,
     },
     sts::{delegation::session::limit, scoped},
@@ -253,6 +253,21 @@ pub(crate) fn layers_with(
     };
     let mut sources = Vec::new();
     own_sources(identity, (entity, Certainty::Must), overlay, grants, &mut sources);
+    for group in groups(identity, entity, overlay, grants) {
+        own_sources(identity, group, overlay, grants, &mut sources);
+    }
+    let boundary = boundary_layer(identity, entity, overlay);
+    Some(Layers { identity: sources, boundary, session, guard_rails, resource: None })
+}
+
+/// Returns the groups that a user may be in.
+fn groups(
+    identity: &Identity,
+    entity: Entity,
+    overlay: &Overlay,
+    grants: &mut Grants<'_>,
+) -> Vec<(Entity, Certainty)> {
+    let mut groups = Vec::new();
     let stored = identity.read_all(&MEMBERSHIP, entity).into_iter();
     let stored = stored.filter_map(|(id, edge)| Some((id.parse().ok()?, edge)));
     for (id, edge) in overlay.memberships(entity.id, stored) {
@@ -263,10 +278,30 @@ pub(crate) fn layers_with(
         }
         let is_member = applies == Applies::Whole;
         let certain = Certainty::of(is_member && identity.can_act(group));
-        own_sources(identity, (group, certain), overlay, grants, &mut sources);
+        groups.push((group, certain));
     }
-    let boundary = boundary_layer(identity, entity, overlay);
-    Some(Layers { identity: sources, boundary, session, guard_rails, resource: None })
+    groups
+}
+
+/// Sets the condition keys of a principal's groups. A group counts as its policies would.
+pub(crate) fn insert_groups(
+    context: &mut Context,
+    identity: &Identity,
+    caller: &Caller,
+    now: Timestamp,
+) {
+    let Some(entity) = caller.entity() else { return };
+    let (mut names, mut ids) = <([Vec<String>; 2], [Vec<String>; 2])>::default();
+    let grants: &mut Grants<'_> = &mut |_, tenure| Applies::at(now, tenure);
+    for (group, certainty) in groups(identity, entity, &Overlay::None, grants) {
+        let (name, is_open) = (identity.read(&NAME, group), certainty == Certainty::May);
+        ids[usize::from(is_open)].push(group.id.to_string());
+        names[usize::from(is_open || name.must().is_none())]
+            .extend(name.may().map(|name| name.text.clone()));
+    }
+    for (key, [certain, possible]) in [(facts::GROUPS, names), (facts::GROUP_IDS, ids)] {
+        context.insert_partial(key, certain, possible);
+    }
 }
 
 /// What root may do, as a policy.

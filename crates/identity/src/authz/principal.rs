@@ -26,8 +26,8 @@ use crate::{
     },
     sts::{
         delegation::session::{Delegation, is_for_delegates, stands},
-        federation::insert_federation,
         origin::OriginContext,
+        provider_claims,
         root_session::RootTask,
         second_factor::{self, Presence, SecondFactor, presence},
         session_tags::SessionTags,
@@ -96,6 +96,8 @@ pub struct Federation {
     pub provider: String,
     /// What conditions see of the subject, such as `idp.example.com:sub`.
     pub keys: Vec<(String, Vec<String>)>,
+    /// The keys of the other claims; `None` if all of them are unknown.
+    pub claims: Option<Vec<(String, Vec<String>)>>,
 }
 
 /// An authenticated caller.
@@ -420,13 +422,13 @@ pub(crate) fn insert_principal(
             let arn = federated_user_arn(caller.account, name);
             context.insert("aws:PrincipalArn", arn.to_string());
             if let Some(entity) = entity {
+                context.assume_groups_unknown();
                 insert_tags(context, identity, entity, "aws:PrincipalTag/");
             }
         }
     }
     if let Some(session) = &caller.session {
-        let Session { issued, tags, source_identity, second_factor, federation, task, .. } =
-            session;
+        let Session { issued, tags, source_identity, second_factor, task, .. } = session;
         context.insert(ISSUED, issued.to_string());
         session.origin.insert(context, now);
         let factor = presence(identity, second_factor.as_ref());
@@ -440,10 +442,7 @@ pub(crate) fn insert_principal(
         if task.is_some() {
             context.insert("aws:AssumedRoot", "true");
         }
-        if let Some(federation) = federation {
-            let Federation { provider, keys } = &**federation;
-            insert_federation(context, provider, keys);
-        }
+        provider_claims::insert(context, identity, session);
     }
 }
 
@@ -453,6 +452,8 @@ fn insert_entity(context: &mut Context, identity: &Identity, entity: Entity, pri
         _ => context.insert_unknown("aws:PrincipalArn"),
     }
     if let Principal::User(_) = principal {
+        // Only a check reads the groups, because no record of a write's decision tracks them.
+        context.assume_groups_unknown();
         match identity.read(&NAME, entity).must() {
             Some(name) => context.insert("aws:username", &name.text),
             None => context.insert_unknown("aws:username"),

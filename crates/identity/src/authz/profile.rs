@@ -6,13 +6,13 @@
 use std::{collections::BTreeSet, ops::DerefMut, sync::Arc};
 
 use model::{AccountId, Credential, SessionName, Timestamp, UniqueId};
-use policy::{Context, Layers, Source};
+use policy::{Context, Layers, Source, facts};
 
 use crate::{
     Accounts, Caller, Identity, PolicySetInterner, Prepared, Principal,
     authz::{
         check::{Asked, resolve},
-        effective::layers_until,
+        effective::{insert_groups, layers_until},
         node_keys::VIA_SERVICE,
         principal::{FEDERATED_PROVIDER, insert_principal},
     },
@@ -161,6 +161,8 @@ impl Sources {
             time: any(|key| matches!(key, "aws:currenttime" | "aws:epochtime")),
             resource: any(|key| key == "aws:resourceaccount" || key.starts_with("aws:resourceorg")),
             providers: any(is_of_provider),
+            claims: any(facts::is_claim),
+            memberships: any(facts::is_of_groups),
             via_service: keys.contains(VIA_SERVICE),
         };
         Self { layers, groups, keys }
@@ -202,12 +204,21 @@ pub(crate) struct KeyGroups {
     pub(crate) time: bool,
     pub(crate) resource: bool,
     pub(crate) providers: bool,
+    pub(crate) claims: bool,
+    pub(crate) memberships: bool,
     pub(crate) via_service: bool,
 }
 
 impl KeyGroups {
-    pub(crate) const ALL: Self =
-        Self { any: true, time: true, resource: true, providers: true, via_service: true };
+    pub(crate) const ALL: Self = Self {
+        any: true,
+        time: true,
+        resource: true,
+        providers: true,
+        claims: true,
+        memberships: true,
+        via_service: true,
+    };
 }
 
 /// The condition keys that one check must compute.
@@ -233,6 +244,9 @@ impl Needed<'_> {
                 keys.iter().for_each(|(key, value)| context.insert_value(key, value.clone()))
             }
             None => insert_principal(context, identity, caller, now),
+        }
+        if self.groups.memberships {
+            insert_groups(context, identity, caller, now);
         }
     }
 }

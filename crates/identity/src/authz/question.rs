@@ -8,11 +8,11 @@ mod plan;
 
 use std::sync::Arc;
 
-use model::{AccountId, Arn, Timestamp, fold};
+use model::{AccountId, Arn, Credential, Timestamp, fold};
 use policy::{
     CallerSession, Context, Decision, Document, Explanation, Extended, Layer, Layers, Request,
     RequestLayers, ResourceLayer, Source, SourceLabel, TrustCaller, Verdict, evaluate,
-    needs_no_permission, needs_resource_policy,
+    facts::is_claim, needs_no_permission, needs_resource_policy,
 };
 
 pub use crate::authz::node_keys::account_in;
@@ -21,8 +21,8 @@ use crate::{
     authz::{
         authorize::allowed,
         check::{
-            Asked, explain_own, has_issue_time, implicit, is_derived, partial_context,
-            precluded_for_session,
+            Asked, assume_claims_unknown, explain_own, has_issue_time, implicit, is_derived,
+            partial_context, precluded_for_session,
         },
         effective::{everything, layers, session_layer},
         node_keys::NodeKeys,
@@ -30,7 +30,9 @@ use crate::{
         profile::Needed,
     },
     iam::boundary,
-    sts::{federation::possible_keys, origin, web_identity::built_in::KEY_PREFIXES},
+    sts::{
+        federation::possible_keys, origin, provider_claims, web_identity::built_in::KEY_PREFIXES,
+    },
 };
 
 /// The condition keys that only the credential can set, in lower case.
@@ -71,6 +73,13 @@ pub struct Question<'a> {
     /// The keys whose values the request has but cannot pass on. The keys below one, such as
     /// `KEY/part`, are unknown too.
     pub unreadable_keys: &'a [String],
+    /// If true, a resource key that is neither in `context` nor in `absent_keys` is unknown.
+    pub is_strict: bool,
+    /// The keys that the resource lacks, or prefixes with a final `*`. For a principal by name, an
+    /// entry that begins with a provider's host also covers claims.
+    pub absent_keys: &'a [String],
+    /// The name under which the credential's role session acts, in place of its own.
+    pub session_name: Option<&'a str>,
     /// The resource's account. With it, the simulator's rules apply: another account's resource, a
     /// KMS key and a role need a resource policy, and `sts:GetCallerIdentity` needs no permission.
     pub owner: Option<AccountId>,
@@ -91,6 +100,9 @@ impl<'a> Question<'a> {
             context: &[],
             unknown_keys: &[],
             unreadable_keys: &[],
+            is_strict: false,
+            absent_keys: &[],
+            session_name: None,
             owner: None,
             resource_policy: None,
             now,
@@ -189,6 +201,12 @@ impl<'a> Question<'a> {
             Some(caller) if needed.groups.any => self.credential_context(identity, caller, needed),
             Some(_) => Context::new(),
         };
+        if needed.groups.any {
+            self.apply_omissions(&mut context, identity, caller.account, needed);
+        }
+        if let Some(name) = self.session_name {
+            context.insert("aws:userid", format!("{}:{name}", caller.unique_id()));
+        }
         for key in self.unreadable_keys {
             context.insert_unknown(key);
             context.insert_unknown_under(&format!("{key}/"));
@@ -197,6 +215,41 @@ impl<'a> Question<'a> {
         let node = NodeKeys { now: self.now, resource: self.resource, owner };
         node.insert(&mut context, identity, needed.groups);
         context
+    }
+
+    /// Decides whether the keys that the question omits are absent or unknown.
+    fn apply_omissions(
+        &self,
+        context: &mut Context,
+        identity: &Identity,
+        account: AccountId,
+        needed: Needed<'_>,
+    ) {
+        let absent = self.absent_keys.iter().map(String::as_str);
+        if self.caller().is_none_or(is_vouched_by_name) {
+            absent.clone().filter(|key| is_claim(key)).for_each(|key| context.assume_absent(key));
+        }
+        if self.is_strict {
+            let claims = needed.groups.claims.then(|| provider_claims::patterns(identity, account));
+            let claims = claims.iter().flatten().map(String::as_str);
+            context.make_strict(absent.chain(self.empty_keys()).chain(claims));
+        }
+    }
+
+    /// Returns the keys that `context` gives as an empty list.
+    fn empty_keys(&self) -> impl Iterator<Item = &str> {
+        let empty =
+            self.context.iter().filter(|(key, values)| values.is_empty() && !key.ends_with('*'));
+        empty.map(|(key, _)| key.as_str())
+    }
+
+    /// Returns the ARN under which the credential acts.
+    pub fn principal_arn(&self, identity: &Identity) -> Option<String> {
+        let own = self.caller()?.arn(identity).to_string();
+        Some(match self.session_name.zip(own.rsplit_once('/')) {
+            Some((name, (role, _))) => format!("{role}/{name}"),
+            None => own,
+        })
     }
 
     fn credential_context(
@@ -221,6 +274,9 @@ impl<'a> Question<'a> {
             // Only the session's identity provider can set these.
             possible_keys(identity, caller.account)
                 .for_each(|key| context.insert_many(&key, None::<String>));
+        }
+        if is_vouched_by_name(caller) {
+            assume_claims_unknown(&mut context, identity, caller, needed);
         }
         self.unknown_keys.iter().for_each(|prefix| context.insert_unknown_under(prefix));
         needed.insert_principal(&mut context, identity, caller, self.now);
@@ -287,7 +343,7 @@ impl<'a> Question<'a> {
         let owner = self.owner.unwrap_or(account);
         let own = caller.entity().map(|entity| identity.arns(entity)).unwrap_or_default();
         let mut arns: Vec<String> = own.iter().map(Arn::to_string).collect();
-        arns.push(caller.arn(identity).to_string());
+        arns.push(self.principal_arn(identity).unwrap_or_else(|| caller.arn(identity).to_string()));
         // An ARN without a binding can match a `Deny` but never an `Allow`.
         let certain = if own.len() <= 1 { arns.as_slice() } else { &[] };
         let bindings = certain.iter().map(|arn| (arn.clone(), unique_id)).collect();
@@ -331,6 +387,11 @@ impl<'a> Question<'a> {
         };
         named_sessions(document, role_arns, session)
     }
+}
+
+/// Returns true for a user that a proxy names.
+fn is_vouched_by_name(caller: &Caller) -> bool {
+    matches!(caller.credential, Credential::Node(_))
 }
 
 /// Returns the ARNs in `document` of a role's sessions: all of them, or those named `session`.

@@ -1,7 +1,7 @@
 //! Describes a session as condition keys, for protocols that authenticate a credential in one call
 //! and authorize its principal by name in another.
 
-use model::Timestamp;
+use model::{Timestamp, fold};
 use policy::{Context, ContextValue};
 
 use super::{check::is_derived, principal::insert_principal};
@@ -36,6 +36,11 @@ impl Caller {
             ContextValue::Known(values) => Some((key.to_owned(), values.clone())),
             ContextValue::Unknown => None,
         };
-        context.iter().filter(|(key, _)| !is_derived(key)).map(known).collect()
+        // A check by name takes a claim that it does not get for unknown.
+        let federation = self.session.iter().flat_map(|session| &session.federation);
+        let claims: Vec<_> =
+            federation.flat_map(|it| &it.claims).flatten().map(|(key, _)| fold(key)).collect();
+        let is_told = |key: &str| !is_derived(key) && !claims.iter().any(|claim| claim == key);
+        context.iter().filter(|(key, _)| is_told(key)).map(known).collect()
     }
 }

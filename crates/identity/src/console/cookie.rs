@@ -12,7 +12,7 @@ use crate::{Error, KeyRing, authority::drop_grant};
 /// Browsers drop a cookie whose name and value exceed 4096 bytes.
 const BYTES_MAX: usize = 4000;
 /// By default nginx allows 4096 bytes for all headers of a response. This leaves room for the rest.
-const BYTES_WANTED: usize = 3000;
+pub(super) const BYTES_WANTED: usize = 3000;
 
 /// Takes the first form that is small enough: plain, compressed, then without the session's grant.
 pub(super) fn seal(

@@ -388,7 +388,8 @@ pub(super) fn role_claims(
     now: Timestamp,
 ) -> Result<v1::SessionClaims, Error> {
     let claims = open_claims(keys, token, key_id, now);
-    let claims = claims.map_err(|_| Error::InvalidClientTokenId)?;
+    let mut claims = claims.map_err(|_| Error::InvalidClientTokenId)?;
+    crate::sts::provider_claims::fit(&mut claims, super::cookie::BYTES_WANTED / 2);
     Ok(v1::SessionClaims { secret_access_key: Vec::new(), ..claims })
 }
 

@@ -356,11 +356,7 @@ struct Origin {
 
 impl Origin {
     fn of(claims: &v1::SessionClaims, principal: Principal) -> Option<Self> {
-        let federation = |provider: &str| {
-            let key = |one: &v1::SessionKey| (one.key.clone(), one.values.clone());
-            let keys = claims.federated_keys.iter().map(key).collect();
-            Some(Box::new(Federation { provider: provider.to_owned(), keys }))
-        };
+        let federation = |provider| Some(Box::new(Federation::of(provider, claims)));
         if let Some(task) = &claims.root_task {
             let task = Some(Box::new(RootTask::from_claim(task)?));
             let is_root = principal == Principal::Root;

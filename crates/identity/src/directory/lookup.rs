@@ -47,7 +47,12 @@ pub fn arn_by_name(
     arns.into_iter().find(|arn| arn.resource().rsplit('/').next() == Some(name))
 }
 
-fn holder(identity: &Identity, account: AccountId, key: &UserKey) -> Option<Entity> {
+/// Returns true if a user may have this key, or a name that differs only in letter case.
+pub(crate) fn may_name_user(identity: &Identity, account: AccountId, key: &UserKey) -> bool {
+    indexed(identity, account, key).next().is_some()
+}
+
+fn indexed(identity: &Identity, account: AccountId, key: &UserKey) -> impl Iterator<Item = Entity> {
     let index = identity.index();
     let named = |name: String| index.named(&NameKey::new(account, UniqueIdKind::User, &name));
     let mut ids: Vec<_> = match key {
@@ -56,10 +61,13 @@ fn holder(identity: &Identity, account: AccountId, key: &UserKey) -> Option<Enti
     };
     ids.sort();
     ids.dedup();
-    let mut possible = ids
-        .into_iter()
-        .map(|id| Entity { account, id })
+    ids.into_iter()
+        .map(move |id| Entity { account, id })
         .filter(|user| user.id.kind() == Some(UniqueIdKind::User) && identity.may_exist(*user))
+}
+
+fn holder(identity: &Identity, account: AccountId, key: &UserKey) -> Option<Entity> {
+    let mut possible = indexed(identity, account, key)
         .filter(|user| !(matches!(key, UserKey::Name(_)) && has_lost_name(identity, *user)))
         .map(|user| (user, readings(identity, user, key)))
         .filter(|(_, readings)| readings.contains(&true));

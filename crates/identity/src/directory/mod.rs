@@ -13,6 +13,7 @@ pub(crate) mod profile;
 pub(crate) mod provision;
 mod read;
 
+pub(crate) use lookup::may_name_user;
 pub use lookup::{UserKey, arn_by_name, find_user, user_arn};
 use model::{Key, UniqueId, UniqueIdKind};
 pub use names::{group_name, iam_name};

@@ -35,7 +35,7 @@ use crate::{
     sts::{
         AssumedRole, Duration, RoleSession,
         origin::{OriginContext, SET_CONTEXT},
-        saml_assertion,
+        provider_claims, saml_assertion,
         session_tags::SessionTags,
         web_identity::{self, built_in},
     },
@@ -74,7 +74,8 @@ pub struct RoleRequest {
     pub token_bytes_min: usize,
 }
 
-/// Condition keys with their values; one without values is unknown.
+/// Condition keys with their values; one without values is unknown. A final `*` makes all keys with
+/// that prefix unknown.
 pub(crate) type Keys = Vec<(String, Vec<String>)>;
 
 /// What a provider says of whom it vouches for.
@@ -95,7 +96,7 @@ pub(crate) struct Vouched<'a> {
     pub(crate) session_name: &'a SessionName,
     /// What conditions see of the subject, the session's too.
     pub(crate) keys: Keys,
-    /// What only the trust policy's see.
+    /// The keys of the other claims.
     pub(crate) more_keys: Keys,
     /// Session tags.
     pub(crate) tags: &'a SessionTags,
@@ -151,7 +152,9 @@ pub(crate) fn assume(
     let to_message = |(key, values)| v1::SessionKey { key, values };
     let assumer =
         |Entity { account, id }| v1::Assumer { account: account.number(), id: id.to_string() };
+    let policies = (role, wanted.policy.as_deref());
     let vouched = v1::SessionClaims {
+        provider_claims: provider_claims::keep(identity, policies, &keys, vouched.more_keys),
         parent_key: FEDERATED_PROVIDER.to_owned(),
         origin: vouched.origin.to_claim(),
         federated_keys: keys.into_iter().map(to_message).collect(),
@@ -219,7 +222,8 @@ pub(crate) fn assumes_again(
 /// A token can have dozens of claims, so the grant keeps those that the trust policy mentions.
 fn grant(identity: &Identity, role: Entity, vouched: &Vouched<'_>) -> v1::grant::Kind {
     let mentioned = trust_keys(identity, role);
-    let keys = vouched.more_keys.iter().filter(|(key, _)| mentioned.contains(&fold(key)));
+    let is_kept = |key: &String| key.ends_with('*') || mentioned.contains(&fold(key));
+    let keys = vouched.more_keys.iter().filter(|(key, _)| is_kept(key));
     v1::grant::Kind::Federated(v1::grant::Federated {
         client_id: vouched.client_id.to_owned(),
         alias: vouched.alias.unwrap_or_default().to_owned(),
@@ -301,6 +305,23 @@ pub(crate) fn permit(
     Ok(role)
 }
 
+/// Returns true if a `Deny` in the role's trust policy applies to the action of `vouched`.
+pub(crate) fn denies(
+    identity: &Identity,
+    unsigned: &Unsigned<'_>,
+    role: Entity,
+    vouched: &Vouched<'_>,
+) -> bool {
+    let stored = identity.document(&TRUST_POLICY, role, "").iter().flatten();
+    let versions: Vec<_> = stored.map(|stored| stored.document.clone()).collect();
+    let (arn, context) = (identity.face(role).arn, &context(identity, unsigned, role, vouched));
+    let request = Request { action: vouched.action, resource: arn.as_str(), context };
+    vouched.alias.into_iter().chain([vouched.provider]).any(|name| {
+        let verdict = evaluate_federated(&versions, name, &request).verdict;
+        matches!(verdict, Verdict::ExplicitDeny { .. })
+    })
+}
+
 /// What the conditions of a trust policy see.
 fn context(
     identity: &Identity,
@@ -344,9 +365,11 @@ pub(crate) fn insert_federation(
     insert_keys(context, keys);
 }
 
-fn insert_keys(context: &mut Context, keys: &[(String, Vec<String>)]) {
+pub(super) fn insert_keys(context: &mut Context, keys: &[(String, Vec<String>)]) {
     for (key, values) in keys {
-        if values.is_empty() {
+        if let Some(prefix) = key.strip_suffix('*') {
+            context.assume_unknown_under(prefix);
+        } else if values.is_empty() {
             context.insert_unknown(key);
         } else {
             context.insert_many(key, values.clone());

@@ -11,6 +11,7 @@ pub mod instance;
 mod key_info;
 pub mod origin;
 pub mod outbound_federation;
+pub(crate) mod provider_claims;
 pub mod root_session;
 pub mod saml_assertion;
 pub mod scoped;

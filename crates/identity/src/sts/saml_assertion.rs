@@ -260,7 +260,7 @@ pub fn assume(
     })
 }
 
-/// What only the conditions of a trust policy see. AWS: "SAML role trust policies".
+/// Returns the keys other than the subject's. AWS: "SAML role trust policies".
 fn trust_keys(assertion: &Assertion, provider: &Arn) -> Keys {
     let key = |name: &str, value: String| (format!("saml:{name}"), vec![value]);
     let mut keys = assertion.condition_keys();

@@ -27,7 +27,7 @@ use crate::{
     state::entity::Entity,
     sts::{
         assume_permission::permit_action,
-        origin,
+        origin, provider_claims,
         second_factor::{self, Presence, SecondFactor, WithCode},
         session_tags::{SessionTags, TRANSITIVE},
         trust_policy::untrusted,
@@ -436,7 +436,7 @@ impl RoleSession<'_> {
         if !tags.transitive.is_empty() {
             parent_key.insert_str(0, TRANSITIVE);
         }
-        let claims = v1::SessionClaims {
+        let mut claims = v1::SessionClaims {
             principal: role.id.to_string(),
             session_name: name.to_string(),
             policies: policy.into_iter().map(str::to_owned).collect(),
@@ -449,6 +449,7 @@ impl RoleSession<'_> {
             assumed_by: given_to,
             ..more
         };
+        provider_claims::fit(&mut claims, Quota::SessionTokenSize.max() * 2 / 3);
         let claims = abridge(identity, claims);
         let packed = |chars| chars * 100 / Quota::SessionPolicySize.max();
         let role_name = identity.face(role).name;

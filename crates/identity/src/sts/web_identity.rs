@@ -12,13 +12,18 @@
 
 pub mod bearer;
 pub(crate) mod built_in;
+mod claims;
 mod token;
 
+use std::cell::LazyCell;
+
 use model::{AccountId, Arn, Secret, SessionName, Timestamp, UniqueIdKind, fold};
+use policy::facts;
 use thiserror::Error as ThisError;
 use wire::v1;
 
-pub use self::token::{KeySource, TokenClaims, VerifiedToken, Voucher};
+pub(crate) use self::token::SESSION_NAME;
+pub use self::token::{KeySource, TokenClaims, VerifiedToken, Voucher, loopback_issuer};
 use crate::{
     Accounts, Error, Identity, Read,
     iam::oidc_provider::Thumbprint,
@@ -31,6 +36,7 @@ use crate::{
         federation::{self, Keys, RoleRequest, Unsigned, Vouched, account_of},
         origin::OriginContext,
         outbound_federation::is_own_issuer,
+        provider_claims::prefixes,
     },
 };
 
@@ -232,12 +238,8 @@ pub(crate) fn possible_keys(
 fn subject_keys(claims: &TokenClaims, audience: &str) -> Keys {
     let TokenClaims { issuer, subject, audiences, authorized, methods, email, .. } = claims;
     let original = authorized.as_ref().map(|_| audiences.clone()).unwrap_or_default();
-    // An address that its issuer does not know to be the subject's is nobody's in particular.
-    let (verified, unverified) = match email {
-        Some((email, true)) => (vec![email.clone()], false),
-        Some((_, false)) => (Vec::new(), true),
-        None => (Vec::new(), false),
-    };
+    let verified = email.iter().filter(|(_, is_verified)| *is_verified);
+    let verified = verified.map(|(address, _)| address.clone()).collect();
     let values = [
         vec![audience.to_owned()],
         original,
@@ -247,22 +249,33 @@ fn subject_keys(claims: &TokenClaims, audience: &str) -> Keys {
         verified,
     ];
     let keys = SUBJECT_KEYS.into_iter().zip(values);
-    keys.filter(|(name, values)| !values.is_empty() || (unverified && *name == EMAIL))
+    // An unverified address is unknown, and so is a claim of another type.
+    let is_unknown = |name: &str| [EMAIL, "amr"].contains(&name) && claims.all.contains_key(name);
+    keys.filter(|(name, values)| !values.is_empty() || is_unknown(name))
         .map(|(name, values)| (format!("{issuer}:{name}"), values))
         .collect()
 }
 
-/// What only the conditions of a trust policy see: all else that the token claims. AWS has such
-/// keys for some issuers, such as `token.actions.githubusercontent.com:repository_id`.
-fn trust_keys(TokenClaims { issuer, all, .. }: &TokenClaims) -> Keys {
-    // What a host called `aws` claims would pass for what is known of a request, and of a name with
-    // a colon a part for a port: `HOST:8443/a:sub` is another issuer's.
-    let has_domain = issuer.as_str().contains(['.', ':', '/']);
-    let is_free = |name: &str| !SUBJECT_KEYS.contains(&name) && !name.contains(':');
-    all.iter()
-        .filter(|(name, _)| has_domain && is_free(name))
-        .map(|(name, values)| (format!("{issuer}:{name}"), values.clone()))
-        .collect()
+/// Returns the keys of all other claims. A claim is unknown if its key could be one of a service,
+/// or of another issuer, such as `HOST:8443/a:sub`.
+fn claim_keys(identity: &Identity, account: AccountId, claims: &TokenClaims) -> Keys {
+    let own = fold(claims.issuer.as_str()) + ":";
+    if ["aws:", "iam:", "sts:"].contains(&own.as_str()) {
+        return Vec::new();
+    }
+    let others = LazyCell::new(|| {
+        let rest = |prefix: String| Some(prefix.strip_prefix(&own)?.to_owned());
+        Vec::from_iter(prefixes(identity, account).filter_map(rest).filter(|it| !it.is_empty()))
+    });
+    let is_foreign = |name: &str| {
+        name.contains(':')
+            && (facts::has_port(name) || others.iter().any(|it| name.starts_with(it)))
+    };
+    let key = |(name, values): (&String, &Vec<String>)| {
+        let is_known = facts::is_claim(&own) && !is_foreign(name);
+        (format!("{}:{name}", claims.issuer), if is_known { values.clone() } else { Vec::new() })
+    };
+    claims.all.iter().filter(|(name, _)| !SUBJECT_KEYS.contains(&name.as_str())).map(key).collect()
 }
 
 /// Carries out the call for a token that was verified.
@@ -302,7 +315,7 @@ fn assume_registered(
         identity.face(provider).arn.to_string(),
         token.claims.session_name(session_name.as_ref())?,
     );
-    let vouched = vouched((provider, &arn), &token.claims, audience, &name, &origin);
+    let vouched = vouched(identity, (provider, &arn), &token.claims, audience, &name, &origin);
     let role = federation::assume(identity, unsigned, wanted, vouched)?;
     let (subject, audience) = (token.claims.subject.clone(), audience.to_owned());
     Ok(WebIdentitySession { role, subject, provider: arn, audience, origin })
@@ -327,6 +340,7 @@ fn is_client(identity: &Identity, provider: Entity, client_id: &str) -> bool {
 
 /// Returns a registered provider's statement, as a trust policy sees it.
 fn vouched<'a>(
+    identity: &Identity,
     (entity, arn): (Entity, &'a str),
     claims: &'a TokenClaims,
     audience: &'a str,
@@ -343,7 +357,7 @@ fn vouched<'a>(
         session_name,
         origin,
         keys: subject_keys(claims, audience),
-        more_keys: trust_keys(claims),
+        more_keys: claim_keys(identity, entity.account, claims),
         tags: &claims.tags,
         source_identity: claims.source_identity.as_ref(),
         secs_max: None,

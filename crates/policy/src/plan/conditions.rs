@@ -1,22 +1,29 @@
 //! Evaluates one condition for all rows at once. It mirrors [`Condition::holds`].
 //!
-//! **Invariants.** A column holds one value, so all quantifiers agree unless the column is NULL.
+//! **Invariants.** For a column with one value, all quantifiers agree unless it is NULL. A list
+//! without items is an absent key.
 
 use super::{
     Bound, Column, ColumnType, Filter, Number, PlanError, Planner, Test,
+    column::List,
     matching::Atom,
     patterns::{Value, equals_ignore_case},
 };
 use crate::{
     ContextValue,
     condition::{self, Comparison, Condition, Quantifier},
-    operand::ONE,
+    operand::{Decimal, ONE},
     pattern::Pattern,
     truth::Truth,
 };
 
 /// The greatest number of seconds that a date operator reads.
 const SECONDS_MAX: Number = Number(((1 << 40) - 1) * ONE);
+const MILLISECOND: i128 = ONE / 1000;
+/// The last millisecond of the year 9999.
+const TIME_MAX: Number = Number(253_402_300_800 * ONE - MILLISECOND);
+/// Up to this many digits, a decimal number survives the conversion to floating point.
+const FLOAT_DIGITS_MAX: usize = 15;
 
 impl Planner<'_> {
     /// Returns the rows in which the condition holds.
@@ -28,6 +35,9 @@ impl Planner<'_> {
             Value::Column(column) => {
                 // The context lacks the key, so the interpreter gives the result for NULL.
                 let if_null = condition.holds(self.scope()) == Truth::True;
+                if column.list.is_some() {
+                    return self.on_list(condition, column, bound, if_null);
+                }
                 return self.on_column(condition, column, bound).with_null(column, if_null);
             }
             Value::Context(ContextValue::Known(values)) => values.as_slice(),
@@ -36,7 +46,8 @@ impl Planner<'_> {
         if values.is_empty() || !patterns(condition).iter().any(|pattern| self.varies(pattern)) {
             return bound.of(condition.holds(self.scope()));
         }
-        let each = values.iter().map(|value| {
+        let parts = if condition.tests_words() { usize::MAX } else { 1 };
+        let each = values.iter().flat_map(|value| value.splitn(parts, ' ')).map(|value| {
             if !self.budget.spend(value.len()) {
                 return Filter::None;
             }
@@ -50,21 +61,56 @@ impl Planner<'_> {
         }
     }
 
+    fn on_list(self, condition: &Condition, list: &Column, bound: Bound, if_empty: bool) -> Filter {
+        let (item, is_empty) =
+            (self.on_column(condition, list, bound), !Filter::All.for_an_item(list));
+        let holds = match (condition.quantifier, &condition.test) {
+            (Quantifier::ForAll, _) => !(!item).for_an_item(list),
+            (Quantifier::ForAny, _) | (_, condition::Test::Null(_)) => {
+                item.for_an_item(list).or(|| Filter::from(if_empty).and(|| is_empty))
+            }
+            (Quantifier::One, _) => Filter::Inexact(PlanError::Operator {
+                operator: "an operator without the `ForAnyValue:` or `ForAllValues:` of a list",
+                column: list.name().to_owned(),
+            }),
+        };
+        let malformed = Filter::from(list.list == Some(List::Json));
+        let malformed = malformed.and(|| Filter::Malformed(list.clone()));
+        match bound {
+            Bound::Certainly => holds.and(|| !malformed),
+            Bound::Possibly => holds.or(|| malformed),
+        }
+    }
+
     /// Returns a filter that is right for the rows in which the column is not NULL.
     fn on_column(self, condition: &Condition, column: &Column, bound: Bound) -> Filter {
         let inexact = |operator| {
             Filter::Inexact(PlanError::Operator { operator, column: column.name().to_owned() })
         };
         let boolean = |value: &bool| equals_ignore_case(column, value.to_string());
+        let (is_time, is_number) =
+            (column.kind() == ColumnType::Time, column.kind() == ColumnType::Number);
         let (matched, readable) = match &condition.test {
             condition::Test::Null(wanted) => return wanted.contains(&false).into(),
+            _ if condition.tests_words() => return inexact("a test of single scopes"),
+            test if is_time && !matches!(test, condition::Test::Date(..)) => {
+                return inexact("an operator that is not for dates");
+            }
+            test if is_number && !matches!(test, condition::Test::Number(..)) => {
+                return inexact("an operator that is not for numbers");
+            }
+            condition::Test::Number(_, wanted)
+                if is_number && wanted.iter().any(is_too_precise) =>
+            {
+                return inexact("a number of over 15 significant digits");
+            }
             condition::Test::Text(_) | condition::Test::Arn(_) => {
                 return self.on_text(condition, &[Atom::Column(column, None)], bound);
             }
             condition::Test::Binary(_) => return inexact("`BinaryEquals`"),
             condition::Test::Ip(_) => return inexact("an IP address operator"),
-            condition::Test::Date(..) if column.kind() != ColumnType::Integer => {
-                return inexact("a date operator, which needs the type `integer`,");
+            condition::Test::Date(..) if !is_time && column.kind() != ColumnType::Integer => {
+                return inexact("a date operator, which needs the type `time` or `integer`,");
             }
             condition::Test::Bool(wanted) => (
                 Filter::any(wanted.iter().map(boolean)),
@@ -75,8 +121,9 @@ impl Planner<'_> {
                 self.compare(column, *comparison, wanted, (Number::MIN, Number::MAX))
             }
             condition::Test::Date(comparison, wanted) => {
-                let wanted = wanted.iter().map(|time| i128::from(time.ms()) * (ONE / 1000));
-                self.compare(column, *comparison, wanted, (Number(0), SECONDS_MAX))
+                let wanted = wanted.iter().map(|time| i128::from(time.ms()) * MILLISECOND);
+                let latest = if is_time { TIME_MAX } else { SECONDS_MAX };
+                self.compare(column, *comparison, wanted, (Number(0), latest))
             }
         };
         // A value that the operator cannot read makes the condition unknown.
@@ -98,7 +145,7 @@ impl Planner<'_> {
     ) -> (Filter, Filter) {
         let matched = wanted.map(|value| {
             self.budget.spend(size_of::<Filter>());
-            // Numbers are multiples of 10⁻⁹, so a strict bound is an inclusive one beside it.
+            // Numbers are multiples of 10⁻¹⁰, so a strict bound is an inclusive one beside it.
             let (min, max) = match comparison {
                 Comparison::Equal => (value, value),
                 Comparison::Less => (least.0, value - 1),
@@ -149,13 +196,19 @@ fn patterns(condition: &Condition) -> &[Pattern] {
     }
 }
 
-/// Returns the rows with a number in an inclusive range. An integer column gets whole bounds.
+fn is_too_precise(number: &Decimal) -> bool {
+    number.0.abs().to_string().trim_end_matches('0').len() > FLOAT_DIGITS_MAX
+}
+
+/// Returns the rows with a number in an inclusive range, whose bounds fit the column's precision.
 fn between(column: &Column, min: i128, max: i128) -> Filter {
-    let (min, max) = match column.kind() {
-        ColumnType::Boolean => return Filter::None,
-        ColumnType::Integer => (min + (-min).rem_euclid(ONE), max - max.rem_euclid(ONE)),
-        ColumnType::Text => (min, max),
+    let unit = match column.kind() {
+        ColumnType::Boolean | ColumnType::Uuid => return Filter::None,
+        ColumnType::Integer => ONE,
+        ColumnType::Time => MILLISECOND,
+        ColumnType::Text | ColumnType::Number => 1,
     };
+    let (min, max) = (min + (-min).rem_euclid(unit), max - max.rem_euclid(unit));
     if min > max {
         return Filter::None;
     }

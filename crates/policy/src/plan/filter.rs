@@ -9,7 +9,7 @@ use std::{
     ops::Not,
 };
 
-use super::{Column, PLAN_BYTES_MAX, PLAN_TERMS_MAX, PlanError};
+use super::{Column, PLAN_BYTES_MAX, PLAN_TERMS_MAX, PlanError, column::List};
 use crate::{
     budget::Budget,
     operand::{Decimal, ONE},
@@ -41,6 +41,10 @@ pub enum Filter {
     Or(Vec<Filter>),
     /// A test that no filter expresses. It fails the plan, unless simplification removes it.
     Inexact(PlanError),
+    /// An item of the list, other than NULL, passes the operand. There, the column is the item.
+    Any(Column, Box<Filter>),
+    /// The column holds JSON other than `null` or an array of strings and nulls.
+    Malformed(Column),
 }
 
 /// A test of one column's text.
@@ -54,7 +58,7 @@ pub enum Test {
     EqualsIgnoreCase(String),
     /// After [`model::fold`], it begins with the value.
     StartsWithIgnoreCase(String),
-    /// It is a decimal number in this inclusive range.
+    /// It is a decimal number in this inclusive range. A time counts as seconds since 1970.
     Between(Number, Number),
     /// It matches the pattern, and no wildcard in `head` matches a colon.
     ArnLike {
@@ -104,7 +108,7 @@ impl Part {
     }
 }
 
-/// A decimal number with up to 18 digits before the point and 9 after it.
+/// A decimal number with up to 18 digits before the point and 10 after it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Number(pub(super) i128);
 
@@ -156,9 +160,12 @@ impl Filter {
     pub(super) fn any(operands: impl IntoIterator<Item = Self>) -> Self {
         let mut set = BTreeSet::new();
         let mut lists = BTreeMap::<Column, BTreeSet<String>>::new();
+        let mut items = BTreeMap::<Column, Vec<Self>>::new();
         let mut add = |operand| {
             if let Self::Test(column, Test::In(values)) = operand {
                 lists.entry(column).or_default().extend(values);
+            } else if let Self::Any(column, test) = operand {
+                items.entry(column).or_default().push(*test);
             } else {
                 set.insert(operand);
             }
@@ -173,6 +180,7 @@ impl Filter {
             }
         }
         set.extend(lists.into_iter().map(|(column, values)| Self::Test(column, Test::In(values))));
+        set.extend(items.into_iter().map(|(column, tests)| Self::any(tests).for_an_item(&column)));
         if has_complements(&set) { Self::All } else { join(set, Self::Or, Self::None) }
     }
 
@@ -201,6 +209,11 @@ impl Filter {
         if passes { Self::any([null, self]) } else { Self::all([!null, self]) }
     }
 
+    /// Returns the rows in which an item of the list passes this filter.
+    pub(super) fn for_an_item(self, list: &Column) -> Self {
+        if self == Self::None { self } else { Self::Any(list.clone(), Box::new(self)) }
+    }
+
     /// Returns a copy, and takes its size from the budget.
     pub(super) fn copy_within(&self, budget: &Budget) -> Self {
         if budget.is_exhausted() {
@@ -225,6 +238,7 @@ impl Filter {
         };
         match self {
             Self::All | Self::None | Self::Inexact(_) => self.constant(),
+            Self::Any(..) | Self::Malformed(_) => None,
             Self::Null(own) => (own == column).then_some(true),
             Self::Test(own, _) => (own == column).then_some(false),
             Self::Like { text, pattern } => {
@@ -251,7 +265,7 @@ impl Filter {
     fn each_term(&self, visit: &mut impl FnMut(&str)) -> Result<(), PlanError> {
         match self {
             Self::All | Self::None => {}
-            Self::Null(_) | Self::Test(_, Test::Between(..)) => visit(""),
+            Self::Null(_) | Self::Malformed(_) | Self::Test(_, Test::Between(..)) => visit(""),
             Self::Test(_, Test::In(values)) => values.iter().for_each(|value| visit(value)),
             Self::Test(
                 _,
@@ -264,6 +278,13 @@ impl Filter {
                 first.iter().chain(second).for_each(|part| visit(part.literal()));
             }
             Self::Not(operand) => operand.each_term(visit)?,
+            Self::Any(column, operand) => {
+                visit("");
+                if let Some(List::Relation(relation)) = &column.list {
+                    relation.equal.values().for_each(|value| visit(value));
+                }
+                operand.each_term(visit)?;
+            }
             Self::And(operands) | Self::Or(operands) => {
                 operands.iter().try_for_each(|operand| operand.each_term(visit))?;
             }

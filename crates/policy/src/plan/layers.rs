@@ -31,7 +31,7 @@ pub fn plan(
     context: &Context,
 ) -> Result<Filter, PlanError> {
     let budget = Budget::new(DECISION_STEPS_MAX);
-    let planner = Planner { rows, context, budget: &budget };
+    let planner = Planner { rows, context, budget: &budget, chosen: None };
     let question = Question { planner, action, resource: &atoms(&rows.resource) };
     let filter = match &layers.resource {
         None => question.allowed(layers),

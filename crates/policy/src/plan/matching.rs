@@ -210,6 +210,7 @@ fn one_column(
             Filter::None
         }
         (ColumnType::Integer, (value, [])) if !is_integer(&value) => Filter::None,
+        (ColumnType::Uuid, (value, [])) if !is_uuid(&value) => Filter::None,
         (_, (value, [])) => test(Test::In(BTreeSet::from([value]))),
         (_, (prefix, [Atom::Many])) if prefix.is_empty() => Filter::All,
         (_, (prefix, [Atom::Many])) => test(Test::StartsWith(prefix)),
@@ -228,6 +229,11 @@ pub(super) fn booleans(column: &Column, accepts: impl Fn(&str) -> bool) -> Filte
 /// Returns true if an integer column can have exactly this text.
 pub(super) fn is_integer(text: &str) -> bool {
     text.parse::<i64>().is_ok_and(|number| number.to_string() == text)
+}
+
+fn is_uuid(text: &str) -> bool {
+    text.split('-').map(str::len).eq([8, 4, 4, 4, 12])
+        && text.chars().all(|c| matches!(c, '0'..='9' | 'a'..='f' | '-'))
 }
 
 /// Matches against a pattern that has a column as a policy variable.

@@ -22,6 +22,7 @@
 //! **Invariants.** A row passes the filter exactly when [`evaluate`](crate::evaluate) allows the
 //! row's request. A plan that cannot keep this promise is an error, never an approximation.
 
+mod column;
 mod conditions;
 mod filter;
 mod layers;
@@ -33,9 +34,10 @@ mod sql;
 use thiserror::Error;
 
 pub use self::{
+    column::{Column, ColumnType, Relation},
     filter::{Filter, Number, Part, Test},
     layers::plan,
-    rows::{BadRows, Column, ColumnType, Rows},
+    rows::{BadRows, Rows},
     sql::{Dialect, Sql},
 };
 use crate::{
@@ -90,6 +92,9 @@ pub enum PlanError {
     /// PostgreSQL rejects the character, and SQLite's `GLOB` stops at it.
     #[error("a value has the character U+0000, which SQL cannot compare")]
     NulCharacter,
+    /// The database has no arrays.
+    #[error("only PostgreSQL has arrays, so the column `{0}` needs the type `json`")]
+    Array(String),
     /// See [`PLAN_TERMS_MAX`].
     #[error("the filter is over its limit of {PLAN_TERMS_MAX} tests and values")]
     TooManyTerms,
@@ -113,6 +118,8 @@ struct Planner<'a> {
     rows: &'a Rows,
     context: &'a Context,
     budget: &'a Budget,
+    /// A variable's key, and one of its several values.
+    chosen: Option<(&'a str, &'a str)>,
 }
 
 impl<'a> Planner<'a> {

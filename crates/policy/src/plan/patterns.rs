@@ -35,9 +35,9 @@ struct Filled<'a> {
     beginning: usize,
     /// A variable has no value in any row.
     is_absent: bool,
-    /// A variable is contested or has several values.
+    /// A variable is unknown, or has several values of which none is chosen.
     is_unknown: bool,
-    unmapped: Option<String>,
+    refusal: Option<PlanError>,
 }
 
 impl<'a> Planner<'a> {
@@ -63,6 +63,23 @@ impl<'a> Planner<'a> {
     /// Returns the rows in which `text` matches. If the pattern ignores case, `text` must be one
     /// column or have none.
     pub(super) fn matches(self, pattern: &Pattern, text: &[Atom<'_>], bound: Bound) -> Filter {
+        self.for_a_value(pattern, bound, |planner| planner.matches_one(pattern, text, bound))
+    }
+
+    /// Applies `test` for each value of the pattern's list, or once if it has none.
+    fn for_a_value(
+        self,
+        pattern: &Pattern,
+        bound: Bound,
+        test: impl Fn(Planner<'_>) -> Filter,
+    ) -> Filter {
+        let Some((key, values)) = pattern.list(self.context) else { return test(self) };
+        let values = values.take_while(|_| self.budget.spend(1));
+        let values = values.filter(|(_, is_listed)| bound.admits(*is_listed));
+        Filter::any(values.map(|(value, _)| test(Planner { chosen: Some((key, value)), ..self })))
+    }
+
+    fn matches_one(self, pattern: &Pattern, text: &[Atom<'_>], bound: Bound) -> Filter {
         let filled = self.fill(pattern);
         if let Some(inexact) = filled.inexact() {
             return self.begins(pattern, &filled, text).and(|| inexact);
@@ -79,6 +96,10 @@ impl<'a> Planner<'a> {
 
     /// Returns the rows in which `text`, which is one column or has none, matches field by field.
     pub(super) fn matches_arn(self, pattern: &Pattern, text: &[Atom<'_>], bound: Bound) -> Filter {
+        self.for_a_value(pattern, bound, |planner| planner.matches_one_arn(pattern, text, bound))
+    }
+
+    fn matches_one_arn(self, pattern: &Pattern, text: &[Atom<'_>], bound: Bound) -> Filter {
         let filled = self.fill(pattern);
         if let Some(inexact) = filled.inexact() {
             return inexact;
@@ -153,10 +174,17 @@ impl<'a> Planner<'a> {
     ) where
         'a: 'b,
     {
+        let chosen = self.chosen.filter(|(list, _)| *list == key);
         let text = match (self.value(key), default) {
+            _ if let Some((_, value)) = chosen => value,
+            (Value::Column(column), _) if !column.has_text() => {
+                let place = "(a list, a number or a time must be the condition's key instead)";
+                filled.refusal = Some(PlanError::Variable { column: column.name().into(), place });
+                return;
+            }
             (Value::Column(column), _) => return filled.atoms.push(Atom::Column(column, default)),
             (Value::Unmapped, _) => {
-                filled.unmapped = Some(key.to_owned());
+                filled.refusal = Some(PlanError::UnmappedKey(key.to_owned()));
                 return;
             }
             (Value::Absent, None) => {
@@ -237,19 +265,16 @@ impl<'a> Planner<'a> {
 
 impl Filled<'_> {
     fn inexact(&self) -> Option<Filter> {
-        let key = self.unmapped.clone().filter(|_| !self.is_absent)?;
-        Some(Filter::Inexact(PlanError::UnmappedKey(key)))
+        self.refusal.clone().filter(|_| !self.is_absent).map(Filter::Inexact)
     }
 }
 
 /// Returns the rows in which the column, after [`fold`], is `value`.
 pub(super) fn equals_ignore_case(column: &Column, value: String) -> Filter {
-    match column.kind() {
-        ColumnType::Boolean => booleans(column, |own| own == value),
-        ColumnType::Text | ColumnType::Integer => {
-            Filter::Test(column.clone(), Test::EqualsIgnoreCase(value))
-        }
+    if column.kind() == ColumnType::Boolean {
+        return booleans(column, |own| own == value);
     }
+    Filter::Test(column.clone(), Test::EqualsIgnoreCase(value))
 }
 
 /// Splits after the fifth colon.

@@ -10,47 +10,21 @@ use std::{
 use model::fold;
 use thiserror::Error;
 
-use super::Part;
-use crate::pattern::ARN_COLONS;
+use super::{
+    Column, ColumnType, Part,
+    column::{List, Relation},
+};
+use crate::{context::covers, facts, pattern::ARN_COLONS};
 
 const COLUMNS_MAX: usize = 100;
 const ABSENT_KEYS_MAX: usize = 200;
+const RELATION_TESTS_MAX: usize = 8;
 const VARIABLES_MAX: usize = 8;
 const KEY_BYTES_MAX: usize = 256;
 /// A schema, a table and a column.
 const IDENTIFIERS_MAX: usize = 3;
 /// PostgreSQL truncates a longer identifier.
 const IDENTIFIER_BYTES_MAX: usize = 63;
-
-/// The type of a column, which fixes the text that a check sees.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum ColumnType {
-    /// Any value that the database can cast to text.
-    Text,
-    /// A signed integer of up to 64 bits, in decimal digits.
-    Integer,
-    /// `true` or `false`.
-    Boolean,
-}
-
-/// A column of the application's query.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Column {
-    name: Arc<str>,
-    kind: ColumnType,
-}
-
-impl Column {
-    /// Returns its name, such as `orders.team`.
-    pub fn name(&self) -> &str {
-        &self.name
-    }
-
-    /// Returns its type.
-    pub fn kind(&self) -> ColumnType {
-        self.kind
-    }
-}
 
 /// An invalid description of rows.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
@@ -93,10 +67,14 @@ impl Rows {
         for (key, name) in columns {
             within("columns", key.len(), KEY_BYTES_MAX, "bytes in a key")?;
             check_name(name)?;
-            let kind = types.get(name.as_str()).copied().unwrap_or(ColumnType::Text);
-            let column = Column { name: name.as_str().into(), kind };
+            let (kind, list) =
+                types.get(name.as_str()).cloned().unwrap_or((ColumnType::Text, None));
+            let column = Column { name: name.as_str().into(), kind, list };
             let earlier = if key.contains(':') {
                 keys.insert(fold(key), column)
+            } else if !column.has_text() {
+                let problem = format!("makes the variable `{key}` a list, a number or a time");
+                return Err(bad("types", problem));
             } else {
                 variables.insert(key.as_str(), column)
             };
@@ -114,9 +92,37 @@ impl Rows {
         Ok(Self { resource: parse_template(template, &variables)?, keys, absent })
     }
 
+    /// Adds a condition key whose values are in the rows of another table.
+    ///
+    /// # Errors
+    /// When the relation is malformed, or the key already has a column.
+    pub fn add_relation(&mut self, key: &str, relation: Relation) -> Result<(), BadRows> {
+        let refuse = |problem| bad("relations", format!("has `{key:.100}`, {problem}"));
+        let Relation { table, column, key: foreign_key, references, kind, equal } = &relation;
+        within("relations", self.keys.len() + 1, COLUMNS_MAX, "entries with `columns`")?;
+        within("relations", equal.len(), RELATION_TESTS_MAX, "tests in `where`")?;
+        let longest = equal.values().map(String::len).fold(key.len(), usize::max);
+        within("relations", longest, KEY_BYTES_MAX, "bytes in a key or a value")?;
+        let own = [column, foreign_key].into_iter().chain(equal.keys());
+        for name in own.clone().chain([table, references]) {
+            check_name(name).map_err(|bad| BadRows { field: "relations", ..bad })?;
+        }
+        if own.into_iter().any(|name| name.contains('.')) || !references.contains('.') {
+            return Err(refuse("in which `references`, and no other column, must name its table"));
+        }
+        let kind = ColumnType::parse(if kind.is_empty() { "text" } else { kind });
+        let kind = kind.ok_or_else(|| refuse("whose `type` is unknown or a list"))?;
+        let list = Some(List::Relation(Arc::new(relation)));
+        let earlier = self.keys.insert(fold(key), Column { name: key.into(), kind, list });
+        if earlier.is_some() || !key.contains(':') || self.absent.contains(&fold(key)) {
+            return Err(refuse("which must be a condition key that no other field has"));
+        }
+        Ok(())
+    }
+
     /// Returns all resources whose ARN begins with `prefix`. They have no keys of their own.
     pub fn under(prefix: &str) -> Self {
-        let column = Column { name: "rest".into(), kind: ColumnType::Text };
+        let column = Column::new("rest", ColumnType::Text);
         let resource = vec![Part::Text(prefix.to_owned()), variable(column)];
         Self { resource, keys: BTreeMap::new(), absent: vec!["*".to_owned()] }
     }
@@ -157,31 +163,27 @@ impl Rows {
 
     /// Returns true if rows might have a key that has no column.
     pub(super) fn may_have(&self, key: &str) -> bool {
-        let is_of_resource = match key.split_once(':') {
-            Some(("aws", name)) => name.starts_with("resourcetag/"),
-            Some((namespace, _)) => namespace != "saml",
-            None => false,
-        };
-        let covers = |absent: &String| match absent.strip_suffix('*') {
-            Some(prefix) => key.starts_with(prefix),
-            None => key == absent,
-        };
-        is_of_resource && !self.absent.iter().any(covers)
+        facts::is_of_resource(key) && !self.absent.iter().any(|absent| covers(absent, key))
     }
 }
 
 fn parse_types<'a>(
     types: &'a [(String, String)],
     columns: &[(String, String)],
-) -> Result<BTreeMap<&'a str, ColumnType>, BadRows> {
+) -> Result<BTreeMap<&'a str, (ColumnType, Option<List>)>, BadRows> {
     let mut parsed = BTreeMap::new();
     for (name, kind) in types {
         let refuse = |problem| Err(bad("types", format!("has `{name:.100}`{problem}")));
-        let kind = match kind.as_str() {
-            "text" => ColumnType::Text,
-            "integer" => ColumnType::Integer,
-            "boolean" => ColumnType::Boolean,
-            _ => return refuse(", whose type must be text, integer or boolean"),
+        let (item, list) = match kind.strip_suffix("[]") {
+            Some(item) => (item, Some(List::Array)),
+            None if kind == "json" => ("text", Some(List::Json)),
+            None => (kind.as_str(), None),
+        };
+        let Some(kind) = ColumnType::parse(item).map(|kind| (kind, list)) else {
+            return refuse(
+                ", whose type must be text, integer, boolean, number, uuid, time, enum, json or \
+                 an array such as text[]",
+            );
         };
         if !columns.iter().any(|(_, column)| column == name) {
             return refuse(", which is not a column name in `columns`");

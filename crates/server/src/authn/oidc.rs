@@ -11,6 +11,8 @@ pub(crate) mod bearer;
 pub(crate) mod code_flow;
 mod fetch;
 mod jwt;
+mod loopback;
+mod payload;
 mod saved;
 mod tls;
 
@@ -22,8 +24,7 @@ use std::{
 };
 
 use identity::sts::web_identity::{
-    AssumeRoleWithWebIdentity, KeySource, TokenClaims, TokenRefusal, VerifiedToken, Voucher,
-    knows_issuer,
+    AssumeRoleWithWebIdentity, KeySource, TokenRefusal, VerifiedToken, Voucher, knows_issuer,
 };
 use model::{AccountId, OidcProviderName};
 use rpc::shares::Shares;
@@ -83,6 +84,8 @@ enum KeysError {
     OtherIssuer(String),
     #[error("`{0}` is not an https URL without credentials")]
     Url(&'static str),
+    #[error("the `jwks_uri` of an HTTP issuer must have the issuer's host and port")]
+    OtherOrigin,
     #[error("too many issuers are asked at once")]
     Busy,
 }
@@ -173,6 +176,8 @@ impl Issuer {
 pub struct Verifier {
     fetcher: Fetcher,
     files: BTreeMap<String, PathBuf>,
+    /// The names of the issuers in `web_identity.http_issuers`.
+    http_issuers: Vec<String>,
     keep_keys_for: Duration,
     /// Identifies the settings under which the node trusts issuers' hosts.
     trust: String,
@@ -230,6 +235,7 @@ impl Verifier {
         Ok(Self {
             fetcher: Fetcher::new(config.ca_file.as_deref(), addresses)?,
             files: config.files().collect(),
+            http_issuers: config.http_names().map(str::to_owned).collect(),
             keep_keys_for: config.keep_keys_s.map_or(KEEP_KEYS_FOR, Duration::from_secs),
             trust: saved::trust(config),
             saved: OnceLock::new(),
@@ -267,7 +273,8 @@ impl Verifier {
     ) -> Result<VerifiedToken, NoSession> {
         let token =
             Jwt::parse(call.token.expose()).map_err(|cause| TokenRefusal::Malformed { cause })?;
-        let claims = TokenClaims::parse(&token.payload)?;
+        let claims = self.claims(&token)?;
+        payload::check_unbound(&claims)?;
         let account = core.peek(|node| {
             knows_issuer(node.identity(), node.accounts(), &call.wanted.role_arn, &claims)
         })?;
@@ -370,6 +377,10 @@ impl Verifier {
             let set = read.map_err(KeysError::File)?.into_bytes();
             let kept_for = self.keep_keys_for.min(KEYS_KEPT_FOR);
             return Ok((Keys::new(&set, KeySource::Configured, kept_for)?, set));
+        }
+        if self.is_http(issuer) {
+            let set = loopback::key_set(issuer).await?;
+            return Ok((Keys::new(&set, KeySource::Configured, KEYS_KEPT_FOR)?, set));
         }
         let _share = self.account_asks.take_for(account).ok_or(KeysError::Busy)?;
         let turn = timeout(TURN_WITHIN, self.asks.acquire()).await;

@@ -70,6 +70,10 @@ pub struct Check {
     pub unknown_keys: &'static [&'static str],
     /// See [`identity::authz::question::Question::unreadable_keys`].
     pub unreadable_keys: Vec<String>,
+    /// See [`identity::authz::question::Question::is_strict`].
+    pub is_strict: bool,
+    /// See [`identity::authz::question::Question::absent_keys`].
+    pub absent_keys: Vec<String>,
     /// The resource's policy, as JSON.
     pub resource_policy: Option<String>,
     /// The account that owns the resource.
@@ -92,6 +96,8 @@ impl Check {
             context: Vec::new(),
             unknown_keys: &[],
             unreadable_keys: Vec::new(),
+            is_strict: false,
+            absent_keys: Vec::new(),
             resource_policy: None,
             resource_account: None,
             consistency_token: String::new(),
@@ -139,11 +145,13 @@ pub struct Answer {
     pub decided: Decided,
     /// The ARN of a verified credential; `None` for a named principal.
     pub principal: Option<String>,
+    /// The rule and the keys of a JWT, for an explanation.
+    pub token: Option<Box<wire::v1::TokenReading>>,
 }
 
 impl Answer {
     pub(super) fn unidentified(error: ApiError) -> Self {
-        Self { decided: Decided::Unidentified(Box::new(error)), principal: None }
+        Self { decided: Decided::Unidentified(Box::new(error)), principal: None, token: None }
     }
 
     /// Returns the verdict.

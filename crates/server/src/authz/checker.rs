@@ -24,6 +24,7 @@ use super::{
     policy_cache::PolicyCache,
 };
 use crate::{
+    authn::oidc::bearer::BearerTokens,
     config,
     usage::{region::is_region, service_uses::ServiceUses},
 };
@@ -46,6 +47,7 @@ pub(super) struct Call<'a> {
     pub(super) requester: &'a Requester,
     pub(super) now: Timestamp,
     pub(super) basis: &'a Basis<'a>,
+    pub(super) tokens: Option<&'a BearerTokens>,
 }
 
 /// A check that is ready for the policies.
@@ -98,7 +100,7 @@ impl Checker {
         action: &str,
         resource: &str,
     ) -> Result<(), Refusal> {
-        let Call { node, requester, now, basis } = call;
+        let Call { node, requester, now, basis, .. } = call;
         let Requester::Caller(caller, connection) = requester else { return Ok(()) };
         self.service_uses.called_at(caller, action, &connection.region, now);
         let credential = self.validate(call, caller).map_err(Refusal::Denied)?;
@@ -158,8 +160,10 @@ impl Checker {
                 Decided::Explanation(Box::new(question.explain(identity, profile)))
             }
         };
-        self.ask(call, subject, check, resource_policy, decide)
-            .map_or_else(Answer::unidentified, |(decided, principal)| Answer { decided, principal })
+        self.ask(call, subject, check, resource_policy, decide).map_or_else(
+            Answer::unidentified,
+            |(decided, principal)| Answer { decided, principal, token: None },
+        )
     }
 
     /// Finds the principal and passes its question to `answer`. It also returns the ARN of a
@@ -172,7 +176,7 @@ impl Checker {
         resource_policy: Option<&Arc<Document>>,
         answer: impl FnOnce(Asked<'_>) -> T,
     ) -> Result<(T, Option<String>), ApiError> {
-        let Call { node, requester, now, basis } = call;
+        let Call { node, requester, now, basis, tokens } = call;
         let (identity, account) = (node.identity(), self.account_of(requester));
         let credential = match subject {
             Identified::Named(_) => None,
@@ -199,8 +203,17 @@ impl Checker {
                 let named = check.resource_account.or_else(|| account_in(&check.resource));
                 named.or(account).unwrap_or(profile.account())
             });
+        let session_name = match (subject, tokens) {
+            (Identified::Credential(caller), Some(tokens)) => {
+                tokens.session_name(node, caller, &check.action)
+            }
+            _ => None,
+        };
         let question = Question {
             credential,
+            session_name: session_name.as_deref(),
+            is_strict: check.is_strict,
+            absent_keys: &check.absent_keys,
             context: &check.context,
             unknown_keys: check.unknown_keys,
             unreadable_keys: &check.unreadable_keys,
@@ -212,7 +225,7 @@ impl Checker {
             self.record_use(&profile, check, now);
         }
         let answer = answer(Asked { question, profile: &profile, is_own: is_own(&profile) });
-        Ok((answer, credential.map(|valid| valid.caller().arn(identity).to_string())))
+        Ok((answer, question.principal_arn(identity)))
     }
 
     /// Confirms that a credential has not expired or been revoked since its verification.

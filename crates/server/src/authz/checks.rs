@@ -298,7 +298,8 @@ impl Checks {
             let basis = &Basis::new(node);
             let served = || {
                 let staleness_ms = self.core.check_freshness(node)?;
-                let call = Call { node, requester, now: clock::wall(), basis };
+                let tokens = self.tokens.as_deref();
+                let call = Call { node, requester, now: clock::wall(), basis, tokens };
                 for action in actions {
                     self.checker.authorize(call, action, &self.cluster_arn)?;
                 }
@@ -321,10 +322,11 @@ impl Checks {
     ) {
         let mut end = None;
         for Ready { check, subject, resource_policy } in pending {
+            let token = subject.token_reading(call, check);
             let answer = subject.identify(call, check, |subject| {
                 self.checker.decide(call, subject, check, resource_policy.as_ref())
             });
-            let answer = answer.unwrap_or_else(Answer::unidentified);
+            let answer = Answer { token, ..answer.unwrap_or_else(Answer::unidentified) };
             if matches!(answer.decided, Decided::Unidentified(_) | Decided::Explanation(_)) {
                 call.basis.is_unknown();
             }

@@ -16,7 +16,9 @@ const CONTEXT_KEY_BYTES_MAX: usize = 256;
 /// The longest value of a condition key, in bytes.
 const CONTEXT_VALUE_BYTES_MAX: usize = 2048;
 /// Values of all condition keys together, at most; a key without one counts as one.
-const CONTEXT_VALUES_MAX: usize = 200;
+const CONTEXT_VALUES_MAX: usize = 5000;
+/// The keys in each of `context`, `absent` and `unknown`.
+const KEYS_MAX: usize = 200;
 /// The longest resource policy, in bytes. AWS's largest, a KMS key policy, has 32,768.
 const POLICY_BYTES_MAX: usize = 64 << 10;
 /// The method, URL and headers of a signed request together, in bytes.
@@ -58,7 +60,7 @@ pub(super) fn check_all(checks: &[Check]) -> Result<(), Refusal> {
     numbered.try_for_each(|(at, check)| check_one(check).map_err(|bad| bad.at(at, checks.len())))
 }
 
-fn check_one(check: &Check) -> Result<(), BadField> {
+pub(crate) fn check_one(check: &Check) -> Result<(), BadField> {
     let principal = match &check.subject {
         Subject::Named(name) => name.as_str(),
         Subject::Verified(_) | Subject::SignedIn(_) => "",
@@ -67,6 +69,12 @@ fn check_one(check: &Check) -> Result<(), BadField> {
         }
         Subject::Signed(request) => check_request(request).map(|()| "")?,
     };
+    for (field, keys) in [("absent", &check.absent_keys), ("unknown", &check.unreadable_keys)] {
+        within(field, keys.len(), KEYS_MAX, "keys")?;
+        keys.iter().try_for_each(|key| {
+            within(field, key.len(), CONTEXT_KEY_BYTES_MAX, "bytes in a key")
+        })?;
+    }
     let policy_bytes = check.resource_policy.as_ref().map_or(0, String::len);
     within("resource_policy", policy_bytes, POLICY_BYTES_MAX, "bytes")?;
     let context = check.context.iter().map(|(key, values)| (key, values));
@@ -90,7 +98,8 @@ pub(crate) fn check_fields<'a>(
     within("action", action.len(), ACTION_BYTES_MAX, "bytes")?;
     within("resource", resource.len(), ARN_BYTES_MAX, "bytes")?;
     let mut count = 0;
-    for (key, values) in context {
+    for (number, (key, values)) in (1..).zip(context) {
+        within("context", number, KEYS_MAX, "keys")?;
         count += values.len().max(1);
         within("context", count, CONTEXT_VALUES_MAX, "values")?;
         within("context.key", key.len(), CONTEXT_KEY_BYTES_MAX, "bytes")?;
@@ -157,13 +166,16 @@ mod tests {
             |check| check.context = value(2049),
             "`context.values` is over its limit of 2048 bytes",
         );
-        check(|check| check.context = context(&[100, 99, 0]), "ok");
+        check(|check| check.context = context(&[4900, 99, 0]), "ok");
         check(
-            |check| check.context = context(&[100, 100, 0]),
-            "`context` is over its limit of 200 values",
+            |check| check.context = context(&[4900, 100, 0]),
+            "`context` is over its limit of 5000 values",
         );
-        check(|check| check.context = context(&[200]), "ok");
-        check(|check| check.context = context(&[201]), "`context` is over its limit of 200 values");
+        check(|check| check.context = context(&[1; 200]), "ok");
+        check(
+            |check| check.context = context(&[1; 201]),
+            "`context` is over its limit of 200 keys",
+        );
     }
 
     #[test]

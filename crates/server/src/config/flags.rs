@@ -153,6 +153,10 @@ pub struct Flags {
     /// it, each as `https://ISSUER=FILE`.
     #[arg(long, env = "WRIT_WEB_IDENTITY_KEY_FILES", value_delimiter = ',')]
     pub web_identity_key_files: Vec<String>,
+    /// For development: the URLs of OpenID Connect issuers on this machine that serve plain HTTP,
+    /// such as `http://localhost:8080/realms/dev`.
+    #[arg(long, env = "WRIT_WEB_IDENTITY_HTTP_ISSUERS", value_delimiter = ',')]
+    pub web_identity_http_issuers: Vec<String>,
     /// A PEM file of CA certificates for connections to OpenID Connect issuers. Defaults to the
     /// system's trust store.
     #[arg(long, env = "WRIT_WEB_IDENTITY_CA_FILE")]
@@ -270,6 +274,9 @@ impl Config {
         let web_identity = &mut self.web_identity;
         if !flags.web_identity_key_files.is_empty() {
             web_identity.key_files = flags.web_identity_key_files;
+        }
+        if !flags.web_identity_http_issuers.is_empty() {
+            web_identity.http_issuers = flags.web_identity_http_issuers;
         }
         web_identity.ca_file = flags.web_identity_ca_file.or(web_identity.ca_file.take());
         web_identity.private_addresses |= flags.web_identity_private_addresses;

@@ -6,7 +6,7 @@ use clap::Args;
 use gateways::proxy::{Route, Router, S3Host, ServiceSettings};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-use super::TokenRule;
+use super::{TokenRule, VisitorRule};
 
 /// The rules that map proxied requests to actions and resources.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -20,6 +20,8 @@ pub struct GatewaySettings {
     pub services: Vec<ServiceSettings>,
     /// The rules for clients' JWTs, in order.
     pub tokens: Vec<TokenRule>,
+    /// The roles of visitors without a credential, in order.
+    pub visitors: Vec<VisitorRule>,
     /// The configuration file that a node watches, and the flags that override it.
     #[serde(skip)]
     pub source: Option<(PathBuf, GatewayFlags)>,
@@ -31,7 +33,7 @@ pub struct GatewayFlags {
     /// The route rules for Envoy and forward-auth, as a TOML array of tables with `service`,
     /// `methods`, `path`, and either `action` and `resource` or `public`. `preflight` lets CORS
     /// preflights pass. The first match applies. The node reloads the `[gateways]` table when its
-    /// configuration file changes.
+    /// configuration file changes. `absent` lists the condition keys that the resource lacks.
     #[arg(long, env = "WRIT_GATEWAYS_ROUTES", value_parser = parse_tables::<Route>)]
     pub gateways_routes: Option<Box<[Route]>>,
     /// The host names for the built-in S3 rules: `NAME` for path-style requests, and `*.NAME` for
@@ -45,9 +47,14 @@ pub struct GatewayFlags {
     pub gateways_services: Option<Box<[ServiceSettings]>>,
     /// The JWTs that clients may present, as a TOML array of tables with `provider`, `audience`,
     /// `services`, and one of `name_claim`, `external_id_claim` and `role`. The first match
-    /// applies.
+    /// applies. `fallback_role`, `audience_claim`, `token_type`, `claims` and `caller_verifies_cnf`
+    /// are optional.
     #[arg(long, env = "WRIT_GATEWAYS_TOKENS", value_parser = parse_tables::<TokenRule>)]
     pub gateways_tokens: Option<Box<[TokenRule]>>,
+    /// The roles of visitors without a credential, as a TOML array of tables with `role` (an ARN)
+    /// and `services`.
+    #[arg(long, env = "WRIT_GATEWAYS_VISITORS", value_parser = parse_tables::<VisitorRule>)]
+    pub gateways_visitors: Option<Box<[VisitorRule]>>,
 }
 
 impl GatewaySettings {
@@ -61,6 +68,7 @@ impl GatewaySettings {
             gateways_s3_hosts: hosts,
             gateways_services: services,
             gateways_tokens: tokens,
+            gateways_visitors: visitors,
         } = flags;
         if let Some(routes) = routes {
             self.routes = routes.into();
@@ -70,6 +78,9 @@ impl GatewaySettings {
         }
         if let Some(services) = services {
             self.services = services.into();
+        }
+        if let Some(visitors) = visitors {
+            self.visitors = visitors.into();
         }
         if let Some(tokens) = tokens {
             self.tokens = tokens.into();

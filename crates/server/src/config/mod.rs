@@ -48,7 +48,7 @@ pub(crate) use self::signing_keys::KeyLimit;
 pub use self::signing_keys::{SigningKeyFlags, SigningKeySettings};
 pub use self::single_sign_on::SingleSignOn;
 pub use self::telemetry::{Log, LogFormat, Otlp};
-pub use self::token_rules::TokenRule;
+pub use self::token_rules::{TokenRule, VisitorRule};
 pub use self::{
     cluster::{Bootstrap, Cluster, EVICT_AFTER_S_MIN},
     flags::Flags,
@@ -221,6 +221,8 @@ pub struct WebIdentity {
     /// `https://ISSUER=FILE`: the keys of this issuer are in this file, as a JSON web key set, and
     /// it is not asked. The file is read again as an issuer would be asked again.
     pub key_files: Vec<String>,
+    /// The URLs of issuers on this machine that serve plain HTTP, for development.
+    pub http_issuers: Vec<String>,
     /// The authorities' certificates (PEM) that vouch for issuers' hosts; the system's, if `None`.
     pub ca_file: Option<PathBuf>,
     /// Issuers' hosts may have addresses of private networks and of this machine. Whoever may
@@ -237,6 +239,10 @@ pub struct WebIdentity {
 }
 
 impl WebIdentity {
+    pub(crate) fn http_names(&self) -> impl Iterator<Item = &str> {
+        self.http_issuers.iter().filter_map(|url| identity::sts::web_identity::loopback_issuer(url))
+    }
+
     /// What each issuer is called, its URL without `https://`, and its file.
     pub fn files(&self) -> impl Iterator<Item = (String, PathBuf)> {
         self.key_files.iter().filter_map(|text| key_file(text))
@@ -468,6 +474,9 @@ impl Config {
             "`quotas` are `NAME=NUMBER`, such as `UsersPerAccount=100000`"
         } else if !self.web_identity.key_files.iter().all(|text| key_file(text).is_some()) {
             "`web_identity.key_files` are `https://ISSUER=FILE`"
+        } else if self.web_identity.http_names().count() < self.web_identity.http_issuers.len() {
+            "`web_identity.http_issuers` begin with `http://localhost:PORT` or \
+             `http://127.0.0.1:PORT`"
         } else if !self.web_identity.issuer_url.as_ref().is_none_or(|url| is_issuer_url(url)) {
             "`web_identity.issuer_url` is a URL that does not end with `/`"
         } else {

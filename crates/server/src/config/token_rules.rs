@@ -1,7 +1,13 @@
-//! The entries of `gateways.tokens`, which say whose JWTs count, for which services, and as whom.
+//! The entries of `gateways.tokens` and `gateways.visitors`, which map an application's clients to
+//! principals.
 
-use identity::sts::web_identity::{TokenClaims, bearer::Mapping};
-use model::{AccountId, OidcProviderName};
+use std::collections::BTreeMap;
+
+use identity::sts::web_identity::{
+    TokenClaims,
+    bearer::{Mapping, Options},
+};
+use model::{AccountId, OidcProviderName, RoleName};
 use serde::{Deserialize, Serialize};
 
 /// An entry as the configuration spells it.
@@ -17,6 +23,16 @@ struct Entry {
     external_id_claim: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     role: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    fallback_role: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    audience_claim: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    token_type: Option<String>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    claims: BTreeMap<String, String>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    caller_verifies_cnf: bool,
 }
 
 /// A validated entry of `gateways.tokens`.
@@ -27,6 +43,7 @@ pub struct TokenRule {
     pub(crate) account: AccountId,
     pub(crate) issuer: OidcProviderName,
     pub(crate) mapping: Mapping,
+    pub(crate) options: Options,
 }
 
 impl TokenRule {
@@ -34,13 +51,46 @@ impl TokenRule {
         &self.entry.audience
     }
 
-    /// Returns true if the rule covers this token in a check of `action`.
-    pub(crate) fn applies(&self, account: AccountId, claims: &TokenClaims, action: &str) -> bool {
-        let service = action.split(':').next().unwrap_or_default();
-        self.account == account
-            && self.issuer.as_str() == claims.issuer().as_str()
-            && claims.is_for(self.audience())
-            && self.entry.services.iter().any(|own| own.eq_ignore_ascii_case(service))
+    pub(crate) fn caller_verifies_cnf(&self) -> bool {
+        self.entry.caller_verifies_cnf
+    }
+
+    /// Returns the role that its tokens can stand for.
+    pub(crate) fn role(&self) -> Option<&RoleName> {
+        match &self.mapping {
+            Mapping::Role(role) => Some(role),
+            Mapping::UserName(_) | Mapping::ExternalId(_) => self.options.fallback_role.as_ref(),
+        }
+    }
+
+    pub(crate) fn covers(&self, account: AccountId, action: &str) -> bool {
+        self.account == account && has_service(&self.entry.services, action)
+    }
+
+    /// Returns the first setting that the token or the action does not meet. `media_type` is the
+    /// token's `typ`.
+    pub(crate) fn mismatch(
+        &self,
+        claims: &TokenClaims,
+        media_type: &str,
+        action: &str,
+    ) -> Option<&'static str> {
+        let Entry { services, token_type, claims: required, .. } = &self.entry;
+        let has =
+            |(name, value): (&String, _)| claims.get(name).is_some_and(|it| it.contains(value));
+        let is_type =
+            |own: &String| own.trim_start_matches("application/").eq_ignore_ascii_case(media_type);
+        if self.issuer.as_str() != claims.issuer().as_str() {
+            Some("provider")
+        } else if !self.options.has_audience(claims, self.audience()) {
+            Some("audience")
+        } else if !has_service(services, action) {
+            Some("services")
+        } else if !token_type.as_ref().is_none_or(is_type) {
+            Some("token_type")
+        } else {
+            (!required.iter().all(has)).then_some("claims")
+        }
     }
 }
 
@@ -53,12 +103,7 @@ impl TryFrom<Entry> for TokenRule {
         let provider = parts.and_then(|(id, name)| Some((id.parse().ok()?, name.parse().ok()?)));
         let (account, issuer) = provider
             .ok_or("`provider` must have the form arn:aws:iam::ACCOUNT:oidc-provider/HOST")?;
-        let is_service = |name: &String| {
-            !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || "-_".contains(c))
-        };
-        if entry.services.is_empty() || !entry.services.iter().all(is_service) {
-            return Err("`services` must list the prefixes of actions, such as `shop`");
-        }
+        check_services(&entry.services)?;
         let mapping = match (&entry.name_claim, &entry.external_id_claim, &entry.role) {
             (Some(claim), None, None) => Mapping::UserName(claim.clone()),
             (None, Some(claim), None) => Mapping::ExternalId(claim.clone()),
@@ -67,7 +112,14 @@ impl TryFrom<Entry> for TokenRule {
             }
             _ => return Err("set exactly one of `name_claim`, `external_id_claim` and `role`"),
         };
-        Ok(Self { entry, account, issuer, mapping })
+        let mut options = Options::default();
+        options.audience_claim.clone_from(&entry.audience_claim);
+        if let Some(name) = &entry.fallback_role {
+            let role = name.parse().ok().filter(|_| entry.role.is_none());
+            options.fallback_role =
+                Some(role.ok_or("`fallback_role` must be a role's name, and excludes `role`")?);
+        }
+        Ok(Self { entry, account, issuer, mapping, options })
     }
 }
 
@@ -75,4 +127,63 @@ impl From<TokenRule> for Entry {
     fn from(rule: TokenRule) -> Self {
         rule.entry
     }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct VisitorEntry {
+    role: String,
+    services: Vec<String>,
+}
+
+/// A validated entry of `gateways.visitors`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(try_from = "VisitorEntry", into = "VisitorEntry")]
+pub struct VisitorRule {
+    entry: VisitorEntry,
+    account: AccountId,
+    role: RoleName,
+}
+
+impl VisitorRule {
+    /// Returns the role of visitors, if the rule covers this account's checks of `action`.
+    pub(crate) fn role(&self, account: AccountId, action: &str) -> Option<&RoleName> {
+        (self.account == account && has_service(&self.entry.services, action)).then_some(&self.role)
+    }
+}
+
+impl TryFrom<VisitorEntry> for VisitorRule {
+    type Error = &'static str;
+
+    fn try_from(entry: VisitorEntry) -> Result<Self, Self::Error> {
+        let parse = |arn: &str| {
+            let (account, path) = arn.strip_prefix("arn:aws:iam::")?.split_once(":role/")?;
+            Some((account.parse().ok()?, path.rsplit('/').next()?.parse().ok()?))
+        };
+        let (account, role) =
+            parse(&entry.role).ok_or("`role` must have the form arn:aws:iam::ACCOUNT:role/NAME")?;
+        check_services(&entry.services)?;
+        Ok(Self { entry, account, role })
+    }
+}
+
+impl From<VisitorRule> for VisitorEntry {
+    fn from(rule: VisitorRule) -> Self {
+        rule.entry
+    }
+}
+
+fn has_service(services: &[String], action: &str) -> bool {
+    let service = action.split(':').next().unwrap_or_default();
+    services.iter().any(|own| own.eq_ignore_ascii_case(service))
+}
+
+fn check_services(services: &[String]) -> Result<(), &'static str> {
+    let is_service = |name: &String| {
+        !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || "-_".contains(c))
+    };
+    if services.is_empty() || !services.iter().all(is_service) {
+        return Err("`services` must list the prefixes of actions, such as `shop`");
+    }
+    Ok(())
 }

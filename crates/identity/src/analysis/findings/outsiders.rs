@@ -25,7 +25,12 @@ fn of_role(account: &Account, probe: &Probe<'_>, role: &Subject) -> Option<Findi
         }
         listed.found
     };
-    let actions = ["sts:AssumeRole", "sts:AssumeRoleWithWebIdentity", "sts:AssumeRoleWithSAML"];
+    let actions = [
+        "sts:AssumeRole",
+        "sts:AssumeRoleWithWebIdentity",
+        "sts:AssumeRoleWithSAML",
+        "sts:UseBearerToken",
+    ];
     let outside = list(Callers::Outside(account.id), &actions);
     if outside.is_empty() {
         return None;

@@ -18,7 +18,7 @@ use crate::{
         node_keys::{RESOURCE_KEYS, is_node_key},
         profile::Needed,
     },
-    sts::{federation::possible_keys, origin, web_identity::built_in},
+    sts::{federation::possible_keys, origin, provider_claims, web_identity::built_in},
 };
 
 impl Question<'_> {
@@ -36,20 +36,22 @@ impl Question<'_> {
         let provided: Vec<_> =
             possible_keys(identity, profile.account()).map(|key| fold(&key)).collect();
         self.check_columns(&rows, &provided)?;
-        // Every claim of an identity provider begins with its host name.
-        let hosts = provided.iter().filter_map(|key| key.strip_suffix(":sub"));
-        let hosts = hosts.filter(|host| host.contains(['.', ':', '/'])).map(|it| format!("{it}:*"));
-        rows.add_absent(
-            hosts.chain(built_in::KEY_PREFIXES.map(|it| format!("{it}*"))).collect::<Vec<_>>(),
-        );
-        rows.add_absent(provided);
-        let empty = self.context.iter().filter(|(_, values)| values.is_empty());
-        rows.add_absent(empty.map(|(key, _)| key.clone()).filter(|key| !key.ends_with('*')));
+        let claims = provider_claims::patterns(identity, profile.account());
+        let is_claim =
+            |key: &&str| claims.iter().any(|it| key.starts_with(it.trim_end_matches('*')));
+        if let Some(key) = rows.keys().find(is_claim) {
+            return Err(PlanError::ReservedKey(key.to_owned()));
+        }
+        rows.add_absent(claims.into_iter().chain(provided));
+        rows.add_absent(self.empty_keys().map(str::to_owned));
         if !profile.can_act {
             return Ok(Filter::None);
         }
         let asked = profile.asked();
-        let context = &self.context(identity, &asked, Needed::ALL);
+        // A strict context must leave the keys that have a column to the rows.
+        let mapped = rows.keys().filter(|key| !key.ends_with('*')).map(str::to_owned);
+        let absent_keys = &Vec::from_iter(mapped.chain(self.absent_keys.iter().cloned()));
+        let context = &Question { absent_keys, ..*self }.context(identity, &asked, Needed::ALL);
         if let Some(decision) = self.without_policies(identity, &asked, context) {
             return Ok(decision.is_allowed().into());
         }

@@ -132,7 +132,9 @@ pub(super) fn approval(
         return Err(denied("A session with session policies cannot accept a delegation request"));
     }
     let (provider, provider_keys) = match federation.as_deref() {
-        Some(Federation { provider, keys }) => (provider.clone(), keys.iter().map(said).collect()),
+        Some(Federation { provider, keys, .. }) => {
+            (provider.clone(), keys.iter().map(said).collect())
+        }
         None => Default::default(),
     };
     Ok(v1::DelegationApproval {

@@ -70,6 +70,16 @@ const CONDITION_KEYS: &[(&str, &str)] = &[
     ("0.9.2342.19200300.100.1.45", "organizationStatus"),
 ];
 
+/// The standard names of attributes that AWS maps only in another spelling.
+const UNMAPPED_NAMES: [(&str, &str); 4] = [
+    ("urn:oid:2.5.4.4", "surname"),
+    ("urn:oid:2.5.4.42", "givenName"),
+    ("urn:oid:0.9.2342.19200300.100.1.1", "uid"),
+    ("urn:oid:0.9.2342.19200300.100.1.3", "mail"),
+];
+/// The keys that come from no attribute.
+const OWN_KEYS: [&str; 6] = ["aud", "doc", "iss", "namequalifier", "sub", "sub_type"];
+
 /// What an assertion says. Nothing in it is to be believed before its signature is verified
 /// ([`super::VerifiedAssertion`]).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -315,14 +325,28 @@ impl Assertion {
         Ok(SessionTags { tags, transitive })
     }
 
-    /// What conditions see of other attributes. Of two for one key nobody knows which counts; one
-    /// without values says nothing.
+    /// Returns the keys of the other attributes. A key with two attributes is unknown. So is one
+    /// that AWS does not map, if an attribute has its name, such as `saml:groups`.
     pub(super) fn condition_keys(&self) -> Keys {
         let mut keys: BTreeMap<&str, Vec<String>> = BTreeMap::new();
         for (name, key) in CONDITION_KEYS {
             let values = self.attributes.get(*name).filter(|values| **values != Some(Vec::new()));
             let Some(values) = values.cloned().map(Option::unwrap_or_default) else { continue };
             keys.entry(key).and_modify(Vec::clear).or_insert(values);
+        }
+        for name in self.attributes.keys().filter(|name| !name.starts_with(AWS)) {
+            let standard = UNMAPPED_NAMES.iter().find(|(own, _)| own == name).map(|(_, key)| *key);
+            let last = name.rsplit(['/', ':']).next().unwrap_or_default();
+            // Entra ID sends `groups.link` in place of too many groups.
+            let key = standard.unwrap_or(last.trim_end_matches(".link"));
+            let mut taken = keys.keys().chain(&OWN_KEYS);
+            if key.starts_with(char::is_alphabetic)
+                && !key.contains('*')
+                && !CONDITION_KEYS.iter().any(|(mapped, _)| mapped == name)
+                && !taken.any(|own| own.eq_ignore_ascii_case(key))
+            {
+                keys.insert(key, Vec::new());
+            }
         }
         keys.into_iter().map(|(key, values)| (format!("saml:{key}"), values)).collect()
     }

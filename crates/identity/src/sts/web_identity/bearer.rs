@@ -1,34 +1,39 @@
 //! Turns a client's JWT into a caller for authorization checks, without issuing a session.
 //!
 //! **Invariants.** Every use is decided against the current state, so there is no issue to doubt.
-//! A role admits a token only if `AssumeRoleWithWebIdentity` would. A token never sets the tags of
-//! a user. A mark that ends sessions also ends each token whose `iat` is not later than the mark.
+//! A role admits a token only by its trust policy. A token never sets the tags of a user. A mark
+//! that ends sessions also ends each token whose `iat` is not later than the mark.
 //!
 //! **Must not know:** signatures, the source of the mapping.
+
+mod sessions;
+mod users;
 
 use std::sync::Arc;
 
 use model::{
-    AccountId, Arn, Credential, Entropy, OidcProviderName, RoleName, Secret, SessionName,
-    Timestamp, UniqueIdKind, fold,
+    AccountId, Arn, Entropy, OidcProviderName, RoleName, SessionName, Timestamp, UniqueIdKind,
 };
-use sha2::{Digest as _, Sha256};
 
+pub use self::sessions::{ANONYMOUS, named_by_subject, visitor};
 use super::{
-    EMAIL, TokenClaims, TokenRefusal, VerifiedToken, accepting_provider, is_client, origin_of,
-    vouched,
+    TokenClaims, TokenRefusal, VerifiedToken, accepting_provider, is_client, origin_of, vouched,
 };
 use crate::{
-    Accounts, Caller, Error, Identity, KeyRing, Principal, RequestContext, Session, ValidCaller,
+    Accounts, Caller, EntityType, Error, Identity, KeyRing, Principal, RequestContext, Session,
+    ValidCaller,
     authority::grant::trust_keys,
     authz::principal::Federation,
-    directory::{UserKey, find_user},
+    directory::UserKey,
     state::entity::Entity,
     sts::{
-        federation::{Unsigned, Vouched, permit},
+        federation::{Unsigned, Vouched, denies, permit},
         session_tags::SessionTags,
     },
 };
+
+/// The action by which a trust policy admits tokens in checks, and not at STS.
+const USE_TOKEN: &str = "sts:UseBearerToken";
 
 /// The principal that a provider's tokens stand for.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -58,6 +63,26 @@ pub struct Presentation<'a> {
     pub now: Timestamp,
 }
 
+/// The optional settings of a rule.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Options {
+    /// The claim that holds the audience, in place of `aud`.
+    pub audience_claim: Option<String>,
+    /// The role for a token that names no user.
+    pub fallback_role: Option<RoleName>,
+}
+
+impl Options {
+    /// Returns true if the token is for this audience.
+    pub fn has_audience(&self, claims: &TokenClaims, audience: &str) -> bool {
+        match &self.audience_claim {
+            None => claims.is_for(audience),
+            Some(name) => claims.get(name).unwrap_or_default().iter().any(|own| own == audience),
+        }
+    }
+}
+
 /// The caller behind a token, in one state.
 #[derive(Debug)]
 pub struct Bearer {
@@ -77,34 +102,61 @@ impl Bearer {
         accounts: &Accounts,
         presentation: Presentation<'_>,
     ) -> Result<Self, Error> {
+        Self::with_options(identity, accounts, presentation, &Options::default())
+    }
+
+    /// As [`Self::new`].
+    ///
+    /// # Errors
+    /// [`Error::NoSuchEntity`] means that the token is valid, and names no user.
+    pub fn with_options(
+        identity: &Identity,
+        accounts: &Accounts,
+        presentation: Presentation<'_>,
+        options: &Options,
+    ) -> Result<Self, Error> {
         let Presentation { token, account, audience, mapping, request, now } = presentation;
         // A decision draws no randomness and seals nothing.
         let (entropy, keys) = (&Entropy::new([0; 32]), &KeyRing::default());
         let (unsigned, claims) =
             (&Unsigned { now, entropy, request, keys, accounts }, &token.claims);
         let provider = accepting_provider(identity, unsigned, &Arn::iam(account, "root"), token)?;
-        if !claims.is_for(audience) || !is_client(identity, provider, audience) {
+        if !options.has_audience(claims, audience) || !is_client(identity, provider, audience) {
             return Err(TokenRefusal::Audience.into());
         }
         let (arn, origin) =
             (identity.face(provider).arn.to_string(), origin_of(identity, provider, claims)?);
         let (name, client) =
             (session_name(claims)?, claims.authorized.as_deref().unwrap_or(audience));
-        let vouched = vouched((provider, &arn), claims, client, &name, &origin);
-        let user = |key| find_user(identity, account, &key).map(|user| user.principal);
+        let mut vouched = vouched(identity, (provider, &arn), claims, client, &name, &origin);
+        let has_client = is_client(identity, provider, client)
+            && (claims.authorized.is_some() || claims.audiences.len() <= 1);
         let mut read_at = Some(identity.changes().now());
-        let principal = match mapping {
-            Mapping::UserName(claim) => user(UserKey::Name(single(claims, claim)?)),
-            Mapping::ExternalId(claim) => user(UserKey::ExternalId(single(claims, claim)?)),
-            Mapping::Role(name) => {
-                claims
-                    .audience(|id| is_client(identity, provider, id))
-                    .ok_or(TokenRefusal::Audience)?;
-                let role = admitting_role(identity, unsigned, (account, name), &vouched)?;
-                let varies = trust_keys(identity, role).iter().any(|key| key.starts_with("aws:"));
-                read_at = read_at.filter(|_| !varies);
-                Some(Principal::Role(role.id))
+        let mut role = |name| {
+            let role =
+                admitting_role(identity, unsigned, (account, name), &mut vouched, has_client)?;
+            let varies = trust_keys(identity, role).iter().any(|key| key.starts_with("aws:"));
+            read_at = read_at.filter(|_| !varies);
+            Ok(Some(Principal::Role(role.id)))
+        };
+        let mut user = |key: fn(String) -> UserKey, claim| {
+            let name = users::single(claims, claim)?;
+            match (
+                users::find(identity, account, &key(name.clone()), claims),
+                &options.fallback_role,
+            ) {
+                (users::Found::User(user), _) => Ok(Some(user)),
+                (users::Found::Refused, _) => Ok(None),
+                (users::Found::Stranger, Some(fallback)) => role(fallback),
+                (users::Found::Stranger, None) => {
+                    Err(Error::NoSuchEntity { noun: EntityType::User, name })
+                }
             }
+        };
+        let principal = match mapping {
+            Mapping::UserName(claim) => user(UserKey::Name, claim)?,
+            Mapping::ExternalId(claim) => user(UserKey::ExternalId, claim)?,
+            Mapping::Role(name) => role(name)?,
         };
         let caller = principal.map(|it| caller(provider, it, claims, vouched)).transpose()?;
         let valid = caller.and_then(|caller| ValidCaller::new(identity, caller, now));
@@ -128,42 +180,50 @@ pub fn has_provider(identity: &Identity, account: AccountId, issuer: &OidcProvid
     found.is_some_and(|provider| identity.can_act(provider))
 }
 
+/// Either action admits the token, and a `Deny` of either refuses it. STS's own action keeps STS's
+/// rule that the token's client must be registered.
 fn admitting_role(
     identity: &Identity,
     unsigned: &Unsigned<'_>,
     (account, name): (AccountId, &RoleName),
-    vouched: &Vouched<'_>,
+    vouched: &mut Vouched<'_>,
+    has_client: bool,
 ) -> Result<Entity, Error> {
     let role = identity.find_by_spelling(account, UniqueIdKind::Role, name.as_str());
-    let role = role.ok_or(Error::NotTrusted { action: vouched.action })?;
-    permit(identity, unsigned, &identity.face(role).arn, vouched)
-}
-
-/// Returns the one value of a claim. An address counts only if the provider has verified it.
-fn single(claims: &TokenClaims, claim: &str) -> Result<String, Error> {
-    let name = fold(claim);
-    let problem = match claims.all.get(&name).map(Vec::as_slice) {
-        Some([_]) if name == EMAIL && !matches!(claims.email, Some((_, true))) => {
-            "needs `email_verified`"
+    let role = role.ok_or(Error::NotTrusted { action: USE_TOKEN })?;
+    let actions = [USE_TOKEN, vouched.action];
+    let [direct, exchange] = actions.map(|action| {
+        vouched.action = action;
+        match permit(identity, unsigned, &identity.face(role).arn, vouched) {
+            Err(error) if denies(identity, unsigned, role, vouched) => Err(error),
+            permitted => Ok(permitted),
         }
-        Some([value]) => return Ok(value.clone()),
-        Some(_) => "must have one value",
-        None => "is missing",
-    };
-    Err(Error::AccessDenied { message: format!("The token's claim `{claim}` {problem}.").into() })
+    });
+    match (direct?, exchange?) {
+        (Err(_), Ok(_)) if has_client => Ok(role),
+        (Err(_), Ok(_)) => {
+            let message = format!(
+                "The token's `azp` is no client id of the provider, or it has several audiences \
+                 and no `azp`. Add that client id, or allow {USE_TOKEN} in the trust policy."
+            );
+            Err(Error::AccessDenied { message: message.into() })
+        }
+        (Err(Error::NotTrusted { action: USE_TOKEN }), Err(error))
+            if error != (Error::NotTrusted { action: vouched.action }) =>
+        {
+            Err(error)
+        }
+        (direct, _) => direct,
+    }
 }
 
-/// Returns the name that the token claims, else its subject. A subject that is no valid name, or
-/// that looks like a hash, becomes its own hash, so two subjects never share a name.
+/// Returns the name that the token claims, else the one for its subject.
 fn session_name(claims: &TokenClaims) -> Result<SessionName, TokenRefusal> {
     let claimed = claims.session_name(None);
     if claimed != Err(TokenRefusal::NoSessionName) {
         return claimed;
     }
-    let subject = &claims.subject;
-    let is_hash = subject.len() == 64 && subject.bytes().all(|byte| byte.is_ascii_hexdigit());
-    let hashed = || format!("{:x}", Sha256::digest(subject)).parse().ok();
-    subject.parse().ok().filter(|_| !is_hash).or_else(hashed).ok_or(TokenRefusal::NoSessionName)
+    sessions::name_of(&claims.subject).parse().map_err(|_| TokenRefusal::NoSessionName)
 }
 
 fn caller(
@@ -183,28 +243,15 @@ fn caller(
             (String::new(), SessionTags::default(), String::new())
         }
     };
-    let (issued, expires) = claims.period();
-    let keys = [vouched.keys, vouched.more_keys].concat();
+    let (keys, more) = (vouched.keys, Some(vouched.more_keys));
+    let federation = Federation { provider: vouched.provider.to_owned(), keys, claims: more };
     let session = Session {
-        name,
-        policies: Vec::new(),
-        policy_ids: Vec::new(),
-        scope_policies: Vec::new(),
         origin: vouched.origin.clone(),
-        claims: Secret::new(Vec::new()),
-        parent_key: None,
         tags,
         assumers: vec![(provider.account, provider.id)],
-        issued,
-        expires,
         source_identity,
-        second_factor: None,
-        federation: Some(Box::new(Federation { provider: vouched.provider.to_owned(), keys })),
-        delegation: None,
-        task: None,
-        console: None,
-        authority: None,
+        federation: Some(Box::new(federation)),
+        ..sessions::plain(name, claims.period())
     };
-    let credential = Credential::Session { key: provider.id, issued };
-    Ok(Caller { account: provider.account, principal, credential, session: Some(session) })
+    Ok(sessions::caller(provider, principal, session))
 }

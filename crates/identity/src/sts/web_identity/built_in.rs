@@ -11,7 +11,7 @@ use policy::{Document, Effect, Principal};
 
 use super::{
     AssumeRoleWithWebIdentity, KeySource, TokenClaims, TokenRefusal, VerifiedToken, Voucher,
-    WebIdentitySession, subject_keys, trust_keys,
+    WebIdentitySession, claim_keys, subject_keys,
 };
 use crate::{
     Error, Identity,
@@ -99,7 +99,7 @@ pub(super) fn assume(
     let origins = registered.iter().map(|provider| super::origin_of(identity, *provider, claims));
     let origins = origins.collect::<Result<Vec<_>, _>>()?;
     let origin = origins.into_iter().find(|origin| !origin.is_empty()).unwrap_or_default();
-    let (keys, more_keys) = condition_keys(claims, audience);
+    let (keys, more_keys) = condition_keys(claims, audience, claim_keys(identity, account, claims));
     let alias = arn(account, kind, "/", host);
     let vouched = Vouched {
         action: "sts:AssumeRoleWithWebIdentity",
@@ -141,9 +141,9 @@ pub(crate) fn tenant_keys(provider: &str) -> &'static [&'static str] {
     }
 }
 
-/// Returns the session's condition keys, and the keys that only the trust policy sees.
-fn condition_keys(claims: &TokenClaims, audience: &str) -> (Keys, Keys) {
-    let (mut session, mut trust) = (subject_keys(claims, audience), trust_keys(claims));
+/// Returns the subject's keys and those of the other claims, as far as AWS has them.
+fn condition_keys(claims: &TokenClaims, audience: &str, mut trust: Keys) -> (Keys, Keys) {
+    let mut session = subject_keys(claims, audience);
     if claims.authorized.is_none() {
         session.push((format!("{}:oaud", claims.issuer), claims.audiences.clone()));
     }

@@ -1,17 +1,18 @@
 //! What a web identity token claims. OpenID Connect Core 1.0, section 2; RFC 7519.
 //!
-//! **Invariants.** A claim that is there in another form than it must have is refused, never passed
-//! over: what it restricts nobody knows. Of several audiences none counts unless the token says to
-//! whom it was issued.
+//! **Invariants.** A malformed claim that decides whether the token is valid is refused. Of several
+//! audiences none counts unless the token has `azp`.
 //!
 //! **Must not know:** signatures, who is trusted.
-
-use std::collections::BTreeMap;
 
 use model::{OidcProviderName, SessionName, SourceIdentity, TagKey, Timestamp, fold};
 use serde_json::{Map, Value};
 
-use super::{TokenRefusal, built_in::GOOGLE};
+use super::{
+    TokenRefusal,
+    built_in::GOOGLE,
+    claims::{Claims, flatten},
+};
 use crate::{
     iam::{oidc_provider::Thumbprint, tag::Tag},
     sts::{federation::have_begun, session_tags::SessionTags},
@@ -19,15 +20,10 @@ use crate::{
 
 /// The longest subject, in characters. AWS: `webIdentitySubjectType`.
 const SUBJECT_CHARS_MAX: usize = 255;
-/// Claims of a token, at most, each part of one that has parts counted.
-const CLAIMS_MAX: usize = 200;
 /// AWS: "Passing session tags using AssumeRoleWithWebIdentity".
 const TAGS: &str = "https://aws.amazon.com/tags";
-const SESSION_NAME: &str = "https://aws.amazon.com/role_session_name";
+pub(crate) const SESSION_NAME: &str = "https://aws.amazon.com/role_session_name";
 const SOURCE_IDENTITY: &str = "https://aws.amazon.com/source_identity";
-
-/// What is claimed, by name; what has no values is unknown.
-type Claims = BTreeMap<String, Vec<String>>;
 
 /// What a token says of its subject. Nothing in it is to be believed before its signature is
 /// verified ([`VerifiedToken`]).
@@ -91,15 +87,14 @@ impl TokenClaims {
         let issuer = required("iss")?;
         // Google issues tokens both with and without the scheme.
         let name = issuer.strip_prefix("https://").or((issuer == GOOGLE).then_some(GOOGLE));
-        let name = name.and_then(|name| name.parse().ok());
+        let name = name.or_else(|| loopback_issuer(&issuer)).and_then(|name| name.parse().ok());
         let missing = |name| TokenRefusal::MissingClaim { name };
         let subject = required("sub")?;
         if subject.is_empty() || subject.chars().count() > SUBJECT_CHARS_MAX {
             return Err(TokenRefusal::WrongClaim { name: "sub" });
         }
         let issued = moment(&claims, "iat")?.ok_or(missing("iat"))?;
-        let mut all = Claims::new();
-        claims.iter().try_for_each(|(name, value)| collect(name, value, &mut all))?;
+        let all = flatten(&claims)?;
         let (tags, source_identity) = (tags(&claims)?, text(&claims, SOURCE_IDENTITY)?);
         let source_identity =
             source_identity.map(|text| text.parse::<SourceIdentity>()).transpose();
@@ -108,8 +103,10 @@ impl TokenClaims {
             subject,
             audiences: texts(&claims, "aud")?,
             authorized: text(&claims, "azp")?,
-            methods: texts(&claims, "amr")?,
-            email: text(&claims, "email")?.map(|email| (email, is_verified(&claims))),
+            methods: texts(&claims, "amr").unwrap_or_default(),
+            email: text(&claims, "email")
+                .unwrap_or_default()
+                .map(|email| (email, is_verified(&claims))),
             tags,
             source_identity: source_identity
                 .map_err(|_| TokenRefusal::WrongClaim { name: SOURCE_IDENTITY })?,
@@ -127,6 +124,11 @@ impl TokenClaims {
     /// Returns true if `aud` lists this audience.
     pub fn is_for(&self, audience: &str) -> bool {
         self.audiences.iter().any(|own| own == audience)
+    }
+
+    /// Returns the values of a claim. An unknown claim has none.
+    pub fn get(&self, name: &str) -> Option<&[String]> {
+        self.all.get(&fold(name)).map(Vec::as_slice)
     }
 
     /// Returns the times of `iat` and `exp`.
@@ -180,34 +182,16 @@ fn is_verified(claims: &Map<String, Value>) -> bool {
     }
 }
 
-/// Adds what is claimed, by name without letter case; `a/b` is part `b` of the claim `a`. What is
-/// there twice, or is no text, number, truth value or list of them, has no values: nobody knows
-/// what it says. What is empty says nothing.
-fn collect(name: &str, value: &Value, all: &mut Claims) -> Result<(), TokenRefusal> {
-    if let Some(parts) = value.as_object() {
-        let add = |(part, value): (&String, &Value)| collect(&format!("{name}/{part}"), value, all);
-        return parts.iter().try_for_each(add);
-    }
-    if value.is_null() || value.as_array().is_some_and(Vec::is_empty) {
-        return Ok(());
-    }
-    let one = |value: &Value| match value {
-        Value::String(text) => Some(text.clone()),
-        Value::Number(number) => Some(number.to_string()),
-        Value::Bool(truth) => Some(truth.to_string()),
-        Value::Null | Value::Array(_) | Value::Object(_) => None,
-    };
-    let values: Option<Vec<String>> = match value.as_array() {
-        Some(values) => values.iter().map(one).collect(),
-        None => one(value).map(|value| vec![value]),
-    };
-    all.entry(fold(name)).and_modify(Vec::clear).or_insert(values.unwrap_or_default());
-    (all.len() <= CLAIMS_MAX).then_some(()).ok_or(TokenRefusal::TooMuch)
+/// Returns the provider's name in an `http` URL of this machine.
+pub fn loopback_issuer(url: &str) -> Option<&str> {
+    let name = url.strip_prefix("http://")?;
+    let (host, port) = name.split('/').next()?.split_once(':')?;
+    (matches!(host, "localhost" | "127.0.0.1") && port.parse::<u16>().is_ok()).then_some(name)
 }
 
 fn text(claims: &Map<String, Value>, name: &'static str) -> Result<Option<String>, TokenRefusal> {
     match claims.get(name) {
-        None => Ok(None),
+        None | Some(Value::Null) => Ok(None),
         Some(Value::String(text)) => Ok(Some(text.clone())),
         Some(_) => Err(TokenRefusal::WrongClaim { name }),
     }
@@ -287,7 +271,7 @@ fn tags(claims: &Map<String, Value>) -> Result<SessionTags, TokenRefusal> {
 mod tests {
     use expect_test::{Expect, expect};
 
-    use super::*;
+    use super::{super::claims::CLAIMS_MAX, *};
 
     /// A token's claims, with some replaced or, by `null`, left out.
     fn claims(changes: &str) -> String {
@@ -345,7 +329,6 @@ mod tests {
                 r#"{"exp":1e300}"#,
                 r#"{"iat":null}"#,
                 r#"{"nbf":{}}"#,
-                r#"{"amr":{}}"#,
                 r#"{"https://aws.amazon.com/tags":[]}"#,
                 r#"{"https://aws.amazon.com/tags":{"principal_tags":{"team":["a","b"]}}}"#,
                 r#"{"https://aws.amazon.com/tags":{"transitive_tag_keys":"team"}}"#,
@@ -387,9 +370,9 @@ mod tests {
             let more: Map<String, Value> = (0..count).map(|n| (n.to_string(), n.into())).collect();
             TokenClaims::parse(claims(&serde_json::json!({ "a": more }).to_string()).as_bytes())
         };
-        // The base has five.
-        assert!(parse(CLAIMS_MAX - 5).is_ok());
-        assert_eq!(parse(CLAIMS_MAX - 4), Err(TokenRefusal::TooMuch));
+        // The base has five, and `a` is one more.
+        assert!(parse(CLAIMS_MAX - 6).is_ok());
+        assert_eq!(parse(CLAIMS_MAX - 5), Err(TokenRefusal::TooMuch));
     }
 
     #[test]

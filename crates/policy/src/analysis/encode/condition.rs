@@ -9,7 +9,8 @@ use crate::{
     Privilege,
     analysis::solve::{self, Class, Family, Glob, Literal, Set, Step, Typed},
     condition::{Condition, Quantifier, Test},
-    pattern::{Body, Piece},
+    facts,
+    pattern::Pattern,
     truth::Bound,
 };
 
@@ -70,10 +71,17 @@ impl Encoder<'_> {
             (_, Quantifier::ForAll, true) => !self.some_inside(&key, union),
         };
         let holds = if *if_exists { self.formula.any(&[is_absent, holds]) } else { holds };
-        match bound {
+        let plain = match bound {
             Bound::Certainly => self.formula.all(&[!is_unknown, holds]),
             Bound::Possibly => self.formula.any(&[is_unknown, holds]),
-        }
+        };
+        // The values of a scope's dimension are its words.
+        let whole = Some(condition.key()).filter(|key| {
+            facts::is_scope(key) && !condition.tests_words() && !matches!(test, Test::Null(_))
+        });
+        let variables = condition.patterns().iter().flat_map(Pattern::variables);
+        let lists = variables.filter(|key| facts::is_list(key)).chain(whole);
+        self.unless_several(lists, (condition, view, bound), plain)
     }
 
     fn operands(&mut self, key: &Key, test: &Test, reading: Reading) -> Guarded {
@@ -134,13 +142,8 @@ impl Encoder<'_> {
 
 /// Returns true if the condition tests the key, or has it as a variable.
 fn reads(condition: &Condition, key: &str) -> bool {
-    let is_variable =
-        |piece: &Piece| matches!(piece, Piece::Variable { key: own, .. } if own == key);
-    condition.key() == key
-        || condition.patterns().iter().any(|pattern| match pattern.body() {
-            Body::Plain(_) => false,
-            Body::Template(pieces) => pieces.iter().any(is_variable),
-        })
+    let mut variables = condition.patterns().iter().flat_map(Pattern::variables);
+    condition.key() == key || variables.any(|own| own == key)
 }
 
 /// Returns the globs for the texts other than `true` and `false`.

@@ -1,11 +1,12 @@
 //! The condition keys of a formula. The question fixes some, and the search chooses the others.
 
-use std::rc::Rc;
+use std::{fmt::Debug, rc::Rc};
 
 use super::{ACCOUNT_KEY, ARN_KEY, Encoder, Name};
 use crate::{
     ContextValue, Privilege,
     analysis::solve::{Dimension, Literal, Set, Test, Value},
+    truth::Bound,
 };
 
 /// A condition key.
@@ -65,6 +66,30 @@ impl Encoder<'_> {
         let cases = [self.is(key, Test::Unknown), self.is(key, Test::Several)];
         self.oddities.extend(matches!(key, Key::Free(_)).then_some(cases).into_iter().flatten());
         self.formula.any(&cases)
+    }
+
+    /// Returns `plain`, unless one of `lists` is unknown or has several values. The search cannot
+    /// choose such values, so it then takes `test` for a free fact, which equal tests share.
+    pub(super) fn unless_several<'k>(
+        &mut self,
+        lists: impl Iterator<Item = &'k str>,
+        (test, view, bound): (&dyn Debug, View, Bound),
+        plain: Literal,
+    ) -> Literal {
+        let is_several = |name| {
+            let key = self.key(name, view);
+            self.is_unreadable(&key)
+        };
+        let cases: Vec<Literal> = lists.map(is_several).collect();
+        if cases.is_empty() {
+            return plain;
+        }
+        let name = format!("{test:?} {view:?}");
+        self.budget.spend(name.len());
+        let mut free = vec![self.flag(format!("certainly {name}"))];
+        free.extend((bound == Bound::Possibly).then(|| self.flag(format!("possibly {name}"))));
+        let (is_several, free) = (self.formula.any(&cases), self.formula.any(&free));
+        self.choose(is_several, free, plain)
     }
 
     /// Returns the formula for "one of the key's values is in the set", or "is not in it".

@@ -9,6 +9,7 @@ use crate::{
     Statement,
     analysis::solve::{Glob, Literal},
     budget::Scope,
+    facts,
     pattern::{Body, Pattern},
     statement::{Actions, Resources},
     truth::{Bound, Truth},
@@ -60,8 +61,7 @@ impl Encoder<'_> {
         bound: Bound,
     ) -> Literal {
         let reading = Reading { view: View::default(), is_arn: false, is_negated: false, bound };
-        let union = self.patterns(patterns, reading);
-        self.some_inside(&Key::Free(RESOURCE), union)
+        self.resource_matches(&Vec::from_iter(patterns), reading)
     }
 
     pub(super) fn names_resource(&mut self, own: &Statement, view: View, bound: Bound) -> Literal {
@@ -70,7 +70,22 @@ impl Encoder<'_> {
             Resources::Any(patterns) => (patterns, false),
             Resources::AllBut(patterns) => (patterns, true),
         };
-        let union = self.patterns(patterns, Reading { view, is_arn: false, is_negated, bound });
-        self.some_inside(&Key::Free(RESOURCE), union).xor(is_negated)
+        let reading = Reading { view, is_arn: false, is_negated, bound };
+        self.resource_matches(&Vec::from_iter(patterns), reading)
+    }
+
+    fn resource_matches(&mut self, patterns: &[&Pattern], reading: Reading) -> Literal {
+        let Reading { view, is_negated, bound, .. } = reading;
+        let union = self.patterns(patterns.iter().copied(), reading);
+        let mut matches = self.some_inside(&Key::Free(RESOURCE), union);
+        for pattern in patterns.iter().filter(|it| it.variables().any(facts::is_list)) {
+            // No value of the list changes the pattern's beginning.
+            let begins = self.matches(RESOURCE, [Glob::starting_with(&pattern.split_literal().0)]);
+            let lists = pattern.variables().filter(|key| facts::is_list(key));
+            let test = (&(patterns, is_negated) as _, view, bound);
+            let free = self.unless_several(lists, test, matches.xor(is_negated)).xor(is_negated);
+            matches = self.choose(begins, free, matches);
+        }
+        matches.xor(is_negated)
     }
 }

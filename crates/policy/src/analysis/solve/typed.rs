@@ -52,7 +52,7 @@ enum Point {
 impl Family {
     fn read(self, text: &str) -> Option<Point> {
         match self {
-            Self::Number => Decimal::parse(text).map(Point::Number),
+            Self::Number => Decimal::read(text).map(Point::Number),
             Self::Date => parse_date(text).map(Point::Date),
             Self::Address => text.parse().ok().map(Point::Address),
             Self::Binary => Binary::parse(text).map(|_| Point::Binary),

@@ -23,7 +23,7 @@ pub(super) const STS: Table = Table {
         Group {
             resources: "role",
             keys: SESSION_KEYS,
-            actions: "AssumeRole AssumeRoleWithSAML AssumeRoleWithWebIdentity",
+            actions: "AssumeRole AssumeRoleWithSAML AssumeRoleWithWebIdentity UseBearerToken",
         },
         Group {
             resources: "role federated-user self",

@@ -1,12 +1,16 @@
 //! Renders a filter as a SQL expression.
 //!
 //! **Invariants.** Every value is a parameter, and every identifier is quoted. Apart from
-//! placeholders, the text has no `$`, `?`, `%` or `:`. No test is NULL or depends on a collation.
+//! placeholders and MySQL's JSON paths, the text has no `$`, `?`, `%` or `:`. No test is NULL or
+//! depends on a collation.
 //! A comparison in the column's own collation only serves an index: an exact test always follows.
 
 mod case;
+mod lists;
 mod numbers;
 mod patterns;
+mod times;
+mod uuids;
 
 use std::{collections::BTreeSet, num::NonZeroU16};
 
@@ -81,6 +85,8 @@ impl Writer {
             }
             Filter::And(operands) => self.chain(operands, " AND ")?,
             Filter::Or(operands) => self.chain(operands, " OR ")?,
+            Filter::Any(list, test) => self.any_item(list, test)?,
+            Filter::Malformed(list) => self.malformed(list),
             Filter::Inexact(cause) => return Err(cause.clone()),
         }
         self.push(")");
@@ -128,20 +134,21 @@ impl Writer {
     fn one_of(&mut self, column: &Column, values: &BTreeSet<String>) {
         match (column.kind(), self.dialect) {
             (ColumnType::Integer, _) => _ = self.name(column).list(values, Self::integer),
+            (ColumnType::Uuid, _) => self.one_of_uuids(column, values),
             (ColumnType::Boolean, _) if values.len() > 1 => _ = self.push("1 = 1"),
             (ColumnType::Boolean, _) => {
                 self.push(if values.contains("true") { "" } else { "NOT " }).name(column);
             }
-            (ColumnType::Text, Dialect::Postgres { .. }) if self.wants_index => {
+            (_, Dialect::Postgres { .. }) if self.wants_index => {
                 self.push("CAST(").name(column).push(" AS TEXT)").list(values, Self::bind);
                 // In this form, the planner does not count the same selectivity twice.
                 self.push(" AND NULLIF(").text(column).list(values, Self::bind);
                 self.push(", FALSE) IS NOT NULL");
             }
-            (ColumnType::Text, Dialect::Postgres { .. }) => {
+            (_, Dialect::Postgres { .. }) => {
                 self.text(column).list(values, Self::bind);
             }
-            (ColumnType::Text, Dialect::Sqlite) => {
+            (_, Dialect::Sqlite) => {
                 if self.wants_index {
                     // A column without a declared type does not convert `'5'` to its integer 5.
                     self.name(column).list(values, |writer, value| {
@@ -152,7 +159,7 @@ impl Writer {
                 }
                 self.text(column).push(" COLLATE BINARY").list(values, Self::bind);
             }
-            (ColumnType::Text, Dialect::Mysql) => self.one_of_in_mysql(column, values),
+            (_, Dialect::Mysql) => self.one_of_in_mysql(column, values),
         }
     }
 
@@ -191,7 +198,10 @@ impl Writer {
         };
         self.push(before);
         match column.kind() {
-            ColumnType::Text | ColumnType::Integer => self.name(column),
+            ColumnType::Text | ColumnType::Integer | ColumnType::Number | ColumnType::Time => {
+                self.name(column)
+            }
+            ColumnType::Uuid => self.uuid_text(column),
             ColumnType::Boolean => {
                 self.push("CASE WHEN ").name(column).push(" THEN 'true' WHEN NOT ");
                 self.name(column).push(" THEN 'false' END")
@@ -200,10 +210,18 @@ impl Writer {
         self.push(after)
     }
 
+    /// Writes the column, or the current item of a list.
     fn name(&mut self, column: &Column) -> &mut Self {
+        match &column.list {
+            None => self.quoted(column.name()),
+            Some(list) => self.item(list),
+        }
+    }
+
+    fn quoted(&mut self, name: &str) -> &mut Self {
         // SQLite reads an unknown name in double quotes as a string, which would hide a typo.
         let quote = if matches!(self.dialect, Dialect::Postgres { .. }) { "\"" } else { "`" };
-        for (at, identifier) in column.name().split('.').enumerate() {
+        for (at, identifier) in name.split('.').enumerate() {
             self.push(if at == 0 { "" } else { "." }).push(quote).push(identifier).push(quote);
         }
         self

@@ -64,6 +64,7 @@ pub(crate) fn passes(filter: &Filter, row: &Row) -> bool {
         Filter::Not(operand) => !passes(operand, row),
         Filter::And(operands) => operands.iter().all(|operand| passes(operand, row)),
         Filter::Or(operands) => operands.iter().any(|operand| passes(operand, row)),
+        Filter::Any(..) | Filter::Malformed(_) => panic!("these rows have no list"),
         Filter::Inexact(cause) => panic!("a plan returned an inexact test: {cause}"),
     }
 }
@@ -88,12 +89,14 @@ fn holds(test: &Test, text: &str, row: &Row) -> bool {
     }
 }
 
-/// Returns the number in units of 10⁻⁹.
+/// Returns the number in units of 10⁻¹⁰. A rest after the ninth place is one 5.
 fn number(text: &str) -> Option<i128> {
     let (whole, fraction) = text.split_once('.').unwrap_or((text, "0"));
     let digits = whole.strip_prefix(['+', '-']).unwrap_or(whole);
-    let fits = (1..=18).contains(&digits.len()) && (1..=9).contains(&fraction.len());
-    format!("{whole}{fraction:0<9}").parse().ok().filter(|_| fits)
+    let is_fraction = !fraction.is_empty() && fraction.bytes().all(|byte| byte.is_ascii_digit());
+    let last = if fraction.trim_end_matches('0').len() > 9 { 5 } else { 0 };
+    let fits = (1..=18).contains(&digits.len()) && is_fraction;
+    format!("{whole}{fraction:0<9.9}{last}").parse().ok().filter(|_| fits)
 }
 
 /// Returns characters, and wildcards as errors.

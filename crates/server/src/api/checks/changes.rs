@@ -154,10 +154,13 @@ fn event_stream(
 }
 
 /// Only the last event carries the batch's cursor, so that no `id` skips an event. An empty batch
-/// is a keep-alive: it moves the client's last event id, and dispatches no event.
+/// is a keep-alive. A new cursor is also a named event, because some clients ignore an `id`
+/// without data.
 fn messages(ChangeBatch { events, cursor }: &ChangeBatch, before: &str) -> Bytes {
     let Some((last, others)) = events.split_last() else {
-        return format!(": keep-alive\nid: {cursor}\n\n").into();
+        let event = format!("event: cursor\ndata: {}\n", json!({"cursor": cursor}));
+        let event = if cursor == before { "" } else { &event };
+        return format!(": keep-alive\nid: {cursor}\n{event}\n").into();
     };
     let mut text = String::new();
     for (event, id) in others.iter().map(|event| (event, before)).chain([(last, &**cursor)]) {

@@ -3,7 +3,7 @@
 //! **Invariants.** An unknown field is an error, and a repeated member of `columns` is too: either
 //! could drop a `Deny` from the filter.
 
-use std::fmt;
+use std::{collections::HashMap, fmt};
 
 use aws_api::ApiError;
 use serde::{
@@ -29,11 +29,27 @@ struct Body {
     resource_account: Option<String>,
     consistency_token: Option<String>,
     wait_ms: Option<u32>,
-    columns: Option<Members>,
-    types: Option<Members>,
+    columns: Option<Members<String>>,
+    types: Option<Members<String>>,
+    relations: Option<Members<Relation>>,
+    strict: Option<bool>,
+    unknown: Option<Vec<String>>,
     absent: Option<Vec<String>>,
     dialect: Option<String>,
     first_parameter: Option<u32>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(deny_unknown_fields, expecting = "an object")]
+struct Relation {
+    table: String,
+    column: String,
+    #[serde(default)]
+    r#type: String,
+    key: String,
+    references: String,
+    #[serde(default)]
+    r#where: HashMap<String, String>,
 }
 
 #[derive(Serialize)]
@@ -64,13 +80,17 @@ pub(super) fn request(body: &[u8]) -> Result<Call, ApiError> {
         resource_account: body.resource_account,
         consistency_token: body.consistency_token,
         wait_ms: body.wait_ms,
-        resource_policy: None,
-        explain: None,
-        verdict_only: None,
+        strict: body.strict,
+        unknown: body.unknown,
+        ..Item::default()
+    };
+    let relation = |(name, Relation { table, column, r#type, key, references, r#where })| {
+        (name, v1::PlanRelation { table, column, r#type, key, references, r#where })
     };
     let options = Options {
         columns: body.columns.unwrap_or_default().0,
         types: body.types.unwrap_or_default().0,
+        relations: body.relations.unwrap_or_default().0.into_iter().map(relation).collect(),
         absent: body.absent.unwrap_or_default(),
         dialect: body.dialect,
         first_parameter: body.first_parameter,
@@ -144,21 +164,21 @@ impl Serialize for Part<'_> {
     }
 }
 
-/// An object of strings, which keeps repeated members.
+/// An object that keeps repeated members.
 #[derive(Default)]
-struct Members(Vec<(String, String)>);
+struct Members<T>(Vec<(String, T)>);
 
-impl<'de> Deserialize<'de> for Members {
+impl<'de, T: Deserialize<'de>> Deserialize<'de> for Members<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_map(Self::default())
+        deserializer.deserialize_map(Self(Vec::new()))
     }
 }
 
-impl<'de> Visitor<'de> for Members {
+impl<'de, T: Deserialize<'de>> Visitor<'de> for Members<T> {
     type Value = Self;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("an object of strings")
+        f.write_str("an object")
     }
 
     fn visit_map<A: MapAccess<'de>>(mut self, mut map: A) -> Result<Self, A::Error> {

@@ -76,6 +76,11 @@ impl Text {
             let error = json!({"code": reply.error_code, "message": reply.error_message});
             self.raw(r#","error":"#).value(&error);
         }
+        if let Some(v1::TokenReading { rule, keys }) = reply.token {
+            let key = |one: v1::ContextEntry| json!({"key": one.key, "values": one.values});
+            let keys = Value::from_iter(keys.into_iter().map(key));
+            self.raw(r#","token":"#).value(&json!({"rule": rule, "keys": keys}));
+        }
         if let Some(message) = reply.explanation {
             self.raw(r#","explanation":"#).value(&explanation(message));
         }

@@ -15,7 +15,10 @@ use wire::v1;
 
 use crate::{
     api::edge::{check_messages, plan_messages::Options},
-    authz::{check::Check, limits::BadField},
+    authz::{
+        check::{Check, Refusal},
+        limits::{self, BadField},
+    },
 };
 
 /// An error repeats at most this many characters, because it can quote the input.
@@ -71,8 +74,22 @@ pub(super) fn authorize(body: &[u8]) -> Result<Call, ApiError> {
 }
 
 pub(super) fn batch(body: &[u8]) -> Result<Call, ApiError> {
-    let Batch { checks, consistency_token } = parse(body)?;
-    let mut call = Call::Batch(check_messages::all(checks, Item::into_check)?);
+    let Batch { checks, consistency_token, principal, request, bearer_token } = parse(body)?;
+    let (action, resource) = ("*".to_owned(), "*".to_owned());
+    let shared = Item { principal, request, bearer_token, action, resource, ..Item::default() };
+    let shared = shared.has_subject().then(|| {
+        // Each check gets a copy, so the limits come first.
+        shared.into_check().and_then(|check| limits::check_one(&check).map(|()| check.subject))
+    });
+    let shared = shared.transpose().map_err(Refusal::from)?;
+    let mut call = Call::Batch(check_messages::all(checks, |item| match &shared {
+        // An empty subject is a mistake, and must not become the batch's.
+        Some(subject) if !item.has_subject() => {
+            let named = Item { principal: Some("*".to_owned()), ..item };
+            Ok(Check { subject: subject.clone(), ..named.into_check()? })
+        }
+        Some(_) | None => item.into_check(),
+    })?);
     call.add_token(&consistency_token.unwrap_or_default());
     Ok(call)
 }
@@ -120,7 +137,7 @@ fn without_value(message: String) -> String {
     }
 }
 
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields, expecting = "an object")]
 pub(super) struct Item<'a> {
     pub(super) principal: Option<String>,
@@ -134,6 +151,9 @@ pub(super) struct Item<'a> {
     pub(super) resource_account: Option<String>,
     pub(super) consistency_token: Option<String>,
     pub(super) wait_ms: Option<u32>,
+    pub(super) strict: Option<bool>,
+    pub(super) absent: Option<Vec<String>>,
+    pub(super) unknown: Option<Vec<String>>,
     pub(super) explain: Option<bool>,
     pub(super) verdict_only: Option<bool>,
 }
@@ -152,6 +172,9 @@ pub(super) struct Signed {
 struct Batch<'a> {
     #[serde(borrow)]
     checks: Vec<Item<'a>>,
+    principal: Option<String>,
+    request: Option<Box<Signed>>,
+    bearer_token: Option<String>,
     consistency_token: Option<String>,
 }
 
@@ -165,6 +188,10 @@ struct Wait {
 }
 
 impl Item<'_> {
+    fn has_subject(&self) -> bool {
+        self.principal.is_some() || self.request.is_some() || self.bearer_token.is_some()
+    }
+
     pub(super) fn into_check(self) -> Result<Check, BadField> {
         let bad = |field, problem: &str| Err(BadField { field, problem: problem.to_owned() });
         let is_empty = |text: &Option<String>| text.as_deref().is_none_or(str::is_empty);
@@ -191,6 +218,9 @@ impl Item<'_> {
             resource_account: self.resource_account.unwrap_or_default(),
             consistency_token: self.consistency_token.unwrap_or_default(),
             wait_ms: self.wait_ms.unwrap_or_default(),
+            strict: self.strict.unwrap_or_default(),
+            absent: self.absent.unwrap_or_default(),
+            unknown: self.unknown.unwrap_or_default(),
             explain: self.explain.unwrap_or_default(),
             verdict_only: self.verdict_only.unwrap_or_default(),
         })
@@ -245,12 +275,12 @@ fn values(raw: &RawValue) -> Option<Vec<String>> {
     serde_json::from_str::<Vec<&RawValue>>(raw.get()).ok()?.into_iter().map(scalar).collect()
 }
 
-/// Returns a string's content, or a number or boolean exactly as written.
+/// Returns a string's content, a boolean, or a number with its digits and without an exponent.
 fn scalar(raw: &RawValue) -> Option<String> {
     match raw.get().bytes().next()? {
         b'"' if !raw.get().contains('\\') => Some(raw.get().trim_matches('"').to_owned()),
         b'"' => serde_json::from_str(raw.get()).ok(),
         b'[' | b'{' | b'n' => None,
-        _ => Some(raw.get().to_owned()),
+        _ => Some(policy::facts::plain_number(raw.get()).into_owned()),
     }
 }

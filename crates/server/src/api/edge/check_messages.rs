@@ -1,7 +1,9 @@
 //! Converts checks and their answers from and to protobuf messages.
 
+use std::collections::BTreeMap;
+
 use aws_api::sigv4::ClientRequest;
-use model::Secret;
+use model::{Secret, fold};
 use wire::v1;
 
 use super::explanation;
@@ -39,6 +41,9 @@ pub(crate) fn check(message: v1::CheckRequest) -> Result<Check, BadField> {
         resource_account,
         request,
         bearer_token,
+        strict,
+        absent,
+        mut unknown,
     } = message;
     let bad = |field, problem: &str| BadField { field, problem: problem.to_owned() };
     let detail = match (explain, verdict_only) {
@@ -60,6 +65,10 @@ pub(crate) fn check(message: v1::CheckRequest) -> Result<Check, BadField> {
         (Some(_), Some(_), _) => return Err(bad("principal", "and `request` exclude each other")),
         (_, _, Some(_)) => return Err(bad("bearer_token", "excludes `principal` and `request`")),
     };
+    if unknown.iter().any(|key| key.contains('*')) {
+        return Err(bad("unknown", "takes no `*`: use `strict`"));
+    }
+    unknown.extend(disputed(&context));
     let account = present(resource_account).map(|text| text.parse()).transpose();
     Ok(Check {
         subject,
@@ -67,13 +76,25 @@ pub(crate) fn check(message: v1::CheckRequest) -> Result<Check, BadField> {
         resource,
         context: context.into_iter().map(|entry| (entry.key, entry.values)).collect(),
         unknown_keys: &[],
-        unreadable_keys: Vec::new(),
+        unreadable_keys: unknown,
+        is_strict: strict,
+        absent_keys: absent,
         resource_policy: present(resource_policy),
         resource_account: account.map_err(|_| bad("resource_account", "must be 12 digits"))?,
         consistency_token,
         wait_ms,
         detail,
     })
+}
+
+/// Returns the keys that occur again with other values. Keys ignore case, so one would be lost.
+fn disputed<'a>(context: &'a [v1::ContextEntry]) -> impl Iterator<Item = String> {
+    let mut first = BTreeMap::new();
+    let is_disputed = move |entry: &&'a v1::ContextEntry| {
+        context.len() > 1
+            && *first.entry(fold(&entry.key)).or_insert(&entry.values) != &entry.values
+    };
+    context.iter().filter(is_disputed).map(|entry| entry.key.clone())
 }
 
 /// Returns the holder of a request's bearer token, or else its signer.
@@ -104,6 +125,7 @@ pub(crate) fn reply(check: &Check, answer: Answer) -> v1::CheckReply {
     let mut reply = v1::CheckReply {
         verdict: verdict(answer.verdict()).into(),
         principal: answer.principal.unwrap_or_default(),
+        token: answer.token.map(|token| *token),
         ..Default::default()
     };
     let statements = match answer.decided {

@@ -3,7 +3,7 @@
 use std::num::NonZeroU16;
 
 use aws_api::ApiError;
-use policy::plan::{Column, Dialect, Filter, Part, PlanError, Rows, Sql, Test};
+use policy::plan::{BadRows, Column, Dialect, Filter, Part, PlanError, Relation, Rows, Sql, Test};
 use wire::v1::{self, plan_part};
 
 use crate::authz::{
@@ -18,6 +18,7 @@ use crate::authz::{
 pub(crate) struct Options {
     pub(crate) columns: Vec<(String, String)>,
     pub(crate) types: Vec<(String, String)>,
+    pub(crate) relations: Vec<(String, v1::PlanRelation)>,
     pub(crate) absent: Vec<String>,
     pub(crate) dialect: Option<String>,
     pub(crate) first_parameter: Option<u32>,
@@ -27,14 +28,19 @@ pub(crate) struct Options {
 pub(crate) async fn answer(
     checks: &Checks,
     requester: &Requester,
-    check: Check,
+    mut check: Check,
     options: Options,
 ) -> Result<v1::PlanReply, Refusal> {
-    let Options { columns, types, absent, dialect, first_parameter } = options;
+    let Options { columns, types, relations, absent, dialect, first_parameter } = options;
+    check.absent_keys.extend(absent);
     check_fields(&check)?;
     let dialect = parse_dialect(dialect.as_deref(), first_parameter)?;
-    let rows = Rows::new(&check.resource, &columns, &types, &absent)
-        .map_err(|bad| Refusal::Invalid(bad.to_string()))?;
+    let invalid = |bad: BadRows| Refusal::Invalid(bad.to_string());
+    let mut rows =
+        Rows::new(&check.resource, &columns, &types, &check.absent_keys).map_err(invalid)?;
+    for (key, message) in relations {
+        rows.add_relation(&key, relation(message)).map_err(invalid)?;
+    }
     let Served { value: Plan { outcome, principal }, consistency_token, staleness_ms } =
         checks.plan(requester, PLAN, check, rows).await?;
     let (filter, error) = match outcome {
@@ -58,6 +64,15 @@ pub(crate) async fn answer(
         error_code,
         error_message,
     })
+}
+
+fn relation(message: v1::PlanRelation) -> Relation {
+    let v1::PlanRelation { table, column, r#type, key, references, r#where } = message;
+    let mut relation = Relation::default();
+    (relation.table, relation.column, relation.kind) = (table, column, r#type);
+    (relation.key, relation.references, relation.equal) =
+        (key, references, r#where.into_iter().collect());
+    relation
 }
 
 /// Refuses the fields of a check that a plan would otherwise ignore.
@@ -129,6 +144,10 @@ fn node(filter: Filter) -> Result<v1::PlanNode, PlanError> {
         Filter::Not(operand) => branch("not", vec![*operand]),
         Filter::And(operands) => branch("and", operands),
         Filter::Or(operands) => branch("or", operands),
+        Filter::Any(list, test) => {
+            Ok(v1::PlanNode { operands: vec![node(*test)?], ..on("any", &list) })
+        }
+        Filter::Malformed(list) => Ok(on("malformed", &list)),
         Filter::Inexact(cause) => Err(cause),
     }
 }

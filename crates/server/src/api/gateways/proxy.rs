@@ -12,7 +12,7 @@ use gateways::proxy::{
     ProxiedRequest, Refusal as ClientRefusal, Reply, Routed, S3, ServiceSettings, UNKNOWN_KEYS,
     UserBy,
 };
-use identity::directory::UserKey;
+use identity::{directory::UserKey, sts::web_identity::bearer::ANONYMOUS};
 use model::Secret;
 use rpc::CHECKS_MAX;
 use thiserror::Error;
@@ -77,26 +77,45 @@ impl ProxyChecks {
             ClientRefusal::Header(FORWARDED_FOR.to_owned(), "has an entry that is no IP address")
         })?;
         let rules = self.rules.current();
-        let Routed { permissions, unknown_keys, continues_upload, rule: _ } =
+        let Routed { permissions, unknown_keys, continues_upload, rule } =
             rules.router.resolve(service, &request)?;
         if permissions.is_empty() {
             return Ok(None);
         }
-        let (client, keys) = match rules.services.iter().find(|it| it.name == service) {
-            Some(settings) => (signed_in(settings, &request)?, Vec::new()),
-            None => self.authenticate(gateway, service, request).await?,
+        let absent = rule.and_then(|at| rules.router.routes.get(at)?.absent_keys());
+        let has_visitors = |it: &gateways::Permission| {
+            let role = |account| self.rules.tokens.visitor_role(account, &it.action);
+            gateway.account().and_then(role).is_some()
+        };
+        let is_visitor = request.is_anonymous() && permissions.iter().all(has_visitors);
+        let identified = match rules.services.iter().find(|it| it.name == service) {
+            Some(settings) => signed_in(settings, &request).map(|user| (user, Vec::new())),
+            None => self.authenticate(gateway, service, request).await,
+        };
+        let (client, keys, sign_in) = match identified {
+            Ok((client, keys)) => (client, keys, None),
+            Err(Failure::Client(missing @ ClientRefusal::Unauthenticated { .. })) if is_visitor => {
+                (Subject::Named(ANONYMOUS.to_owned()), Vec::new(), Some(missing))
+            }
+            Err(failure) => return Err(failure),
         };
         let mut checks: Vec<_> =
             permissions.into_iter().map(|one| check(client.clone(), one)).collect();
         for check in &mut checks {
             (check.unknown_keys, check.unreadable_keys) = (UNKNOWN_KEYS, unknown_keys.clone());
+            (check.is_strict, check.absent_keys) = (absent.is_some(), absent.unwrap_or(&[]).into());
             check.context.extend(keys.iter().cloned());
             s3::add_owner(check, gateway);
             if continues_upload {
                 s3::assume_upload_headers(&self.checks, gateway, check).await.map_err(too_large)?;
             }
         }
-        self.decide_all(gateway, &checks).await.map(Some)
+        match (self.decide_all(gateway, &checks).await, sign_in) {
+            (Ok(_), Some(_)) => Ok(Some(ANONYMOUS.to_owned())),
+            // A visitor may get access by signing in.
+            (Err(Failure::Client(_)), Some(missing)) => Err(missing.into()),
+            (decided, _) => decided.map(Some),
+        }
     }
 
     async fn decide_all(&self, gateway: &Requester, checks: &[Check]) -> Result<String, Failure> {
@@ -108,7 +127,8 @@ impl ProxyChecks {
                 principal = answer.principal.unwrap_or_default();
                 if let Decided::Unidentified(error) = answer.decided {
                     // A 401 would send the browser to the sign-in page again.
-                    let is_signed_in = matches!(check.subject, Subject::SignedIn(_));
+                    let is_signed_in = matches!(check.subject, Subject::SignedIn(_))
+                        || error.code == "NoSuchEntity";
                     let unknown = is_signed_in.then(|| ClientRefusal::UnknownUser.into());
                     return Err(unknown.unwrap_or_else(|| unauthenticated(*error)));
                 }

@@ -26,7 +26,7 @@ type Reading = Result<GatewaySettings, String>;
 
 pub(crate) struct RouteRules {
     current: RwLock<Arc<Rules>>,
-    tokens: Arc<BearerTokens>,
+    pub(super) tokens: Arc<BearerTokens>,
 }
 
 /// One set of rules for proxies.
@@ -88,7 +88,7 @@ impl RouteRules {
     fn set(&self, settings: &GatewaySettings) {
         let rules = Rules { router: settings.router(), services: settings.services.clone() };
         *self.current.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(rules);
-        self.tokens.set_rules(&settings.tokens);
+        self.tokens.set_rules(settings);
     }
 }
 

@@ -44,8 +44,9 @@ impl Authorizations {
             Requester::Caller(caller, _) => matches!(caller.credential, Credential::ApiKey { .. }),
             Requester::Own => false,
         };
-        match replies.iter().find(|reply| !has_api_key && reply.error_code == "NoSuchEntity") {
-            Some(unknown) => Err(Status::not_found(&unknown.error_message)),
+        let mut named = checks.iter().zip(&replies).filter(|(it, _)| it.subject.name().is_some());
+        match named.find(|(_, reply)| !has_api_key && reply.error_code == "NoSuchEntity") {
+            Some((_, unknown)) => Err(Status::not_found(&unknown.error_message)),
             None => Ok(replies),
         }
     }

@@ -32,13 +32,21 @@ impl Plans for PlanCalls {
     ) -> Result<Response<v1::PlanReply>, Status> {
         counted(&self.guard, "Plan", async {
             let requester = requester(&self.guard, &request)?;
-            let v1::PlanRequest { check, columns, types, absent, dialect, first_parameter } =
-                request.into_inner();
+            let v1::PlanRequest {
+                check,
+                columns,
+                types,
+                absent,
+                dialect,
+                first_parameter,
+                relations,
+            } = request.into_inner();
             let check = check.ok_or_else(|| Status::invalid_argument("`check` is required"))?;
             let check = check_messages::check(check).map_err(Refusal::from)?;
             let options = Options {
                 columns: Vec::from_iter(columns),
                 types: Vec::from_iter(types),
+                relations: Vec::from_iter(relations),
                 absent,
                 dialect: Some(dialect).filter(|name| !name.is_empty()),
                 first_parameter: Some(first_parameter).filter(|first| *first != 0),

@@ -12,19 +12,23 @@ use std::{
 use aws_api::{ApiError, error_of};
 use futures_util::future::join_all;
 use identity::{
-    Error, RequestContext, ValidCaller,
+    Caller, Error, RequestContext, ValidCaller,
     sts::web_identity::{
         KeySource, TokenClaims, TokenRefusal, VerifiedToken,
-        bearer::{Bearer, Presentation, has_provider},
+        bearer::{Bearer, Presentation, has_provider, named_by_subject},
     },
 };
-use model::{AccountId, Timestamp};
+use model::{AccountId, RoleName, Timestamp};
 use node::Node;
 use quick_cache::{Weighter, sync::Cache};
 use sha2::{Digest as _, Sha256};
 
-use super::{Verifier, jwt::Jwt};
-use crate::{config::TokenRule, engine::handle::Core, runtime::shutdown::Stop};
+use super::{Verifier, jwt::Jwt, payload::check_unbound};
+use crate::{
+    config::{GatewaySettings, TokenRule, VisitorRule},
+    engine::handle::Core,
+    runtime::shutdown::Stop,
+};
 
 /// The limit of `AssumeRoleWithWebIdentity`.
 pub(crate) const TOKEN_BYTES_MAX: usize = 20_000;
@@ -41,12 +45,14 @@ pub(crate) struct BearerTokens {
     core: Core,
     verifier: Arc<Verifier>,
     rules: RwLock<Vec<Arc<TokenRule>>>,
+    visitors: RwLock<Vec<VisitorRule>>,
     verified: Cache<(AccountId, [u8; 32]), Arc<Signed>, Bytes>,
 }
 
 /// A token with a valid signature.
 struct Signed {
     token: VerifiedToken,
+    media_type: String,
     until: Instant,
     weight: u64,
     /// The last mapping to a principal, with its rule.
@@ -57,6 +63,8 @@ struct Signed {
 pub(crate) struct RuledToken {
     signed: Arc<Signed>,
     rule: Arc<TokenRule>,
+    /// The position of the rule, from 1.
+    pub(crate) number: u32,
 }
 
 #[derive(Clone)]
@@ -71,19 +79,45 @@ impl Weighter<(AccountId, [u8; 32]), Arc<Signed>> for Bytes {
 impl BearerTokens {
     pub(crate) fn new(core: Core, verifier: Arc<Verifier>) -> Self {
         let verified = Cache::with_weighter(TOKENS_EXPECTED, CACHE_BYTES_MAX, Bytes);
-        Self { core, verifier, rules: RwLock::default(), verified }
+        Self { core, verifier, rules: RwLock::default(), visitors: RwLock::default(), verified }
     }
 
-    pub(crate) fn set_rules(&self, rules: &[TokenRule]) {
+    pub(crate) fn set_rules(&self, settings: &GatewaySettings) {
         *self.rules.write().unwrap_or_else(PoisonError::into_inner) =
-            rules.iter().cloned().map(Arc::new).collect();
+            settings.tokens.iter().cloned().map(Arc::new).collect();
+        self.visitors
+            .write()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone_from(&settings.visitors);
+    }
+
+    /// Returns the role of visitors in an account's checks of `action`.
+    pub(crate) fn visitor_role(&self, account: AccountId, action: &str) -> Option<RoleName> {
+        let rules = self.visitors.read().unwrap_or_else(PoisonError::into_inner);
+        rules.iter().find_map(|rule| rule.role(account, action)).cloned()
+    }
+
+    /// See [`named_by_subject`].
+    pub(crate) fn session_name(
+        &self,
+        node: &Node,
+        caller: &Caller,
+        action: &str,
+    ) -> Option<String> {
+        caller.session.as_ref()?;
+        let rules = self.rules.read().unwrap_or_else(PoisonError::into_inner);
+        let rules = rules.iter().filter(|rule| rule.covers(caller.account, action));
+        let roles = rules.filter_map(|rule| Some((&rule.issuer, rule.role()?)));
+        named_by_subject(node.identity(), caller, roles)
     }
 
     /// Returns a token that this node has verified lately, if a rule covers it.
     pub(crate) fn known(&self, account: AccountId, text: &str, action: &str) -> Option<RuledToken> {
         let signed = self.verified.get(&(account, Sha256::digest(text).into()));
         let signed = signed.filter(|signed| Instant::now() < signed.until)?;
-        Some(RuledToken { rule: self.rule(account, &signed.token.claims, action)?, signed })
+        let (number, rule) =
+            self.rule(account, &signed.token.claims, &signed.media_type, action).ok()?;
+        Some(RuledToken { signed, rule, number })
     }
 
     /// Verifies a token's signature. The error has `Fault::Receiver` if the node lacks the keys.
@@ -94,17 +128,18 @@ impl BearerTokens {
         action: &str,
     ) -> Result<RuledToken, ApiError> {
         let jwt = Jwt::parse(text).map_err(|cause| refusal(TokenRefusal::Malformed { cause }))?;
-        let claims = TokenClaims::parse(&jwt.payload).map_err(refusal)?;
-        let rule = self.rule(account, &claims, action).ok_or_else(no_rule)?;
+        let claims = self.verifier.claims(&jwt).map_err(refusal)?;
+        let (number, rule) = self.rule(account, &claims, &jwt.media_type, action)?;
         let source = self.key_source(&rule, &jwt).await.map_err(refusal)?;
         let signed = Arc::new(Signed {
             token: VerifiedToken { claims, source },
+            media_type: jwt.media_type,
             until: Instant::now() + VERIFIED_FOR,
             weight: text.len() as u64 * GROWTH,
             mapped: Mutex::default(),
         });
         self.verified.insert((account, Sha256::digest(text).into()), Arc::clone(&signed));
-        Ok(RuledToken { signed, rule })
+        Ok(RuledToken { signed, rule, number })
     }
 
     /// Fetches the keys of the rules' providers before a token needs them, until shutdown.
@@ -123,14 +158,30 @@ impl BearerTokens {
         }
     }
 
+    /// Returns the first rule that covers a token, with its position.
     fn rule(
         &self,
         account: AccountId,
         claims: &TokenClaims,
+        media_type: &str,
         action: &str,
-    ) -> Option<Arc<TokenRule>> {
+    ) -> Result<(u32, Arc<TokenRule>), ApiError> {
         let rules = self.rules.read().unwrap_or_else(PoisonError::into_inner);
-        rules.iter().find(|rule| rule.applies(account, claims, action)).cloned()
+        let own = (1..).zip(rules.iter()).filter(|(_, rule)| rule.account == account);
+        let tested = own.map(|(at, rule)| (at, rule, rule.mismatch(claims, media_type, action)));
+        let Some((number, rule, _)) = tested.clone().find(|(.., mismatch)| mismatch.is_none())
+        else {
+            let mut error = no_rule();
+            error.message.extend(tested.filter_map(|(number, _, mismatch)| {
+                let setting = mismatch.filter(|setting| *setting != "provider")?;
+                Some(format!(" Entry {number} differs in `{setting}`."))
+            }));
+            return Err(error);
+        };
+        if !rule.caller_verifies_cnf() {
+            check_unbound(claims).map_err(refusal)?;
+        }
+        Ok((number, Arc::clone(rule)))
     }
 
     fn is_registered(&self, rule: &TokenRule) -> bool {
@@ -179,7 +230,7 @@ impl RuledToken {
         request: impl FnOnce() -> RequestContext,
         now: Timestamp,
     ) -> Result<Arc<ValidCaller>, ApiError> {
-        let (Self { signed, rule }, identity) = (self, node.identity());
+        let (Self { signed, rule, .. }, identity) = (self, node.identity());
         let mut mapped = signed.mapped.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((own, bearer)) = &*mapped
             && Arc::ptr_eq(own, rule)
@@ -195,10 +246,18 @@ impl RuledToken {
             request: &request(),
             now,
         };
-        let bearer = Bearer::new(identity, node.accounts(), presentation);
-        let (_, bearer) = mapped.insert((Arc::clone(rule), bearer.map_err(|it| error_of(&it))?));
+        let bearer = Bearer::with_options(identity, node.accounts(), presentation, &rule.options);
+        let (_, bearer) = mapped.insert((Arc::clone(rule), bearer.map_err(|it| unmapped(&it))?));
         Ok(Arc::clone(&bearer.caller))
     }
+}
+
+fn unmapped(error: &Error) -> ApiError {
+    if !matches!(error, Error::NoSuchEntity { .. }) {
+        return error_of(error);
+    }
+    let message = "The token matches no active user, and its rule has no `fallback_role`.";
+    ApiError { message: message.to_owned(), ..error_of(error) }
 }
 
 pub(crate) fn no_rule() -> ApiError {

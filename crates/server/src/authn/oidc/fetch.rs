@@ -38,7 +38,7 @@ pub(super) struct Posted {
 /// The size limit of a document.
 const DOCUMENT_BYTES_MAX: usize = 256 << 10;
 /// The time limit of a fetch, including the DNS lookup.
-const FETCH_WITHIN: Duration = Duration::from_secs(5);
+pub(super) const FETCH_WITHIN: Duration = Duration::from_secs(5);
 /// The limit on addresses that the client tries for one host.
 const ADDRESSES_MAX: usize = 8;
 
@@ -126,6 +126,22 @@ pub(super) struct Document {
     pub(super) voucher: Voucher,
 }
 
+/// Reads a successful response of limited size.
+pub(super) async fn body(mut response: reqwest::Response) -> Result<Vec<u8>, FetchError> {
+    if response.status() != StatusCode::OK {
+        return Err(FetchError::Status(response.status()));
+    }
+    let mut bytes = Vec::new();
+    while let Some(chunk) = response.chunk().await? {
+        if bytes.len() + chunk.len() > DOCUMENT_BYTES_MAX {
+            return Err(FetchError::TooLong);
+        }
+        bytes.extend_from_slice(&chunk);
+    }
+    // A static host serves a file as the editor saved it (RFC 8259, 8.1).
+    Ok(bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&bytes).to_vec())
+}
+
 /// Fetches documents.
 pub(super) struct Fetcher {
     authorities: Arc<Authorities>,
@@ -192,19 +208,7 @@ impl Fetcher {
         };
         // kube-apiserver serves its keys only with the second type.
         let accepted = "application/json, application/jwk-set+json";
-        let mut response = request.header(header::ACCEPT, accepted).send().await?;
-        if response.status() != StatusCode::OK {
-            return Err(FetchError::Status(response.status()));
-        }
-        let mut bytes = Vec::new();
-        while let Some(chunk) = response.chunk().await? {
-            if bytes.len() + chunk.len() > DOCUMENT_BYTES_MAX {
-                return Err(FetchError::TooLong);
-            }
-            bytes.extend_from_slice(&chunk);
-        }
-        // A static host serves a file as the editor saved it (RFC 8259, 8.1).
-        let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&bytes).to_vec();
+        let bytes = body(request.header(header::ACCEPT, accepted).send().await?).await?;
         Ok(Document { bytes, voucher: handshake.voucher()? })
     }
 

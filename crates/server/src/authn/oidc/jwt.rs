@@ -14,6 +14,16 @@ use serde::Deserialize;
 /// The limit on usable keys of one issuer. AWS accepts 100 RSA and 100 EC keys.
 const KEYS_MAX: usize = 256;
 
+/// The types of JWTs that are no credential of their subject. RFC 8725, section 3.11.
+const OTHER_PURPOSES: [&str; 6] = [
+    "dpop+jwt",
+    "logout+jwt",
+    "oauth-authz-req+jwt",
+    "oauth-id-jag+jwt",
+    "secevent+jwt",
+    "token-introspection+jwt",
+];
+
 /// The rule that a token or a key breaks. It is constant, so it cannot leak the token.
 type Cause = &'static str;
 
@@ -46,6 +56,8 @@ const RSA_BYTES_MIN: usize = 256;
 pub(super) struct Jwt<'a> {
     algorithm: Algorithm,
     key_id: Option<String>,
+    /// The header's `typ` in lower case, without `application/`.
+    pub(super) media_type: String,
     /// What it says.
     pub(super) payload: Vec<u8>,
     signed: &'a str,
@@ -57,6 +69,8 @@ struct Header {
     alg: serde_json::Value,
     kid: Option<String>,
     crit: Option<serde_json::Value>,
+    #[serde(default)]
+    typ: serde_json::Value,
 }
 
 impl<'a> Jwt<'a> {
@@ -78,17 +92,23 @@ impl<'a> Jwt<'a> {
         let decode = |text: &str| {
             URL_SAFE_NO_PAD.decode(text).map_err(|_| "the token is not unpadded base64url")
         };
-        let Header { alg, kid, crit } = serde_json::from_slice(&decode(header)?).map_err(
+        let Header { alg, kid, crit, typ } = serde_json::from_slice(&decode(header)?).map_err(
             |_| "the header is not a JSON object with `alg` and an optional `kid` string",
         )?;
         if crit.is_some() {
             return Err("the header parameter `crit` is not supported");
+        }
+        let media_type = typ.as_str().unwrap_or_default().to_ascii_lowercase();
+        let media_type = media_type.trim_start_matches("application/").to_owned();
+        if OTHER_PURPOSES.contains(&media_type.as_str()) {
+            return Err("its `typ` says that it is neither an access token nor an ID token");
         }
         let algorithm = serde_json::from_value(alg)
             .map_err(|_| "`alg` must be RS256/384/512, PS256/384/512, ES256/384/512 or EdDSA")?;
         Ok(Self {
             algorithm,
             key_id: kid,
+            media_type,
             payload: decode(payload)?,
             signed,
             signature: decode(signature)?,

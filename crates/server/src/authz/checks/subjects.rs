@@ -5,11 +5,14 @@
 
 use aws_api::{ApiError, Fault, error_of, sigv4::ClientRequest};
 use identity::{
-    Caller, Error, RequestContext,
+    Caller, EntityType, Error, RequestContext,
     directory::{UserKey, find_user},
+    sts::web_identity::bearer::{ANONYMOUS, visitor},
 };
+use model::{AccountId, RoleName};
+use wire::v1;
 
-use super::{Check, Checks, Refusal, Requester, Subject};
+use super::{Check, Checks, Detail, Refusal, Requester, Subject};
 use crate::{
     authn::oidc::bearer::{RuledToken, no_rule},
     authz::checker::{Call, Identified},
@@ -22,11 +25,27 @@ pub(super) enum Resolved<'a> {
     Holder(Box<Caller>),
     Token(RuledToken),
     SignedIn(&'a UserKey),
+    Visitor(AccountId, RoleName),
     /// The client's credential is not valid.
     Invalid(Box<ApiError>),
 }
 
 impl Resolved<'_> {
+    /// Describes a JWT, if the check asks for an explanation.
+    pub(super) fn token_reading(
+        &self,
+        call: Call<'_>,
+        check: &Check,
+    ) -> Option<Box<v1::TokenReading>> {
+        let (Self::Token(token), Detail::Explanation) = (self, check.detail) else { return None };
+        let valid = token.caller(call.node, || connection(check), call.now).ok();
+        let sessions = valid.iter().flat_map(|valid| &valid.caller().session);
+        let keys = sessions.flat_map(|session| &session.federation);
+        let keys = keys.flat_map(|it| it.keys.iter().chain(it.claims.iter().flatten())).cloned();
+        let keys = keys.map(|(key, values)| v1::ContextEntry { key, values }).collect();
+        Some(Box::new(v1::TokenReading { rule: token.number, keys }))
+    }
+
     /// Passes the principal in the call's state to `decide`. The error is for the client.
     pub(super) fn identify<T>(
         self,
@@ -56,6 +75,15 @@ impl Resolved<'_> {
                     &user.ok_or_else(|| error_of(&Error::InvalidClientTokenId))?,
                 ))
             }
+            Self::Visitor(account, role) => {
+                match visitor(call.node.identity(), account, &role, call.now) {
+                    Some(caller) => decide(Identified::Credential(&caller)),
+                    None => {
+                        let (noun, name) = (EntityType::Role, role.to_string());
+                        return Err(error_of(&Error::NoSuchEntity { noun, name }));
+                    }
+                }
+            }
             Self::Invalid(error) => return Err(*error),
         })
     }
@@ -69,6 +97,7 @@ impl Checks {
         check: &'a Check,
     ) -> Option<Resolved<'a>> {
         Some(match &check.subject {
+            Subject::Named(name) if name == ANONYMOUS => self.visitor(requester, &check.action),
             Subject::Named(name) => Resolved::Given(Identified::Named(name)),
             Subject::Verified(caller) => Resolved::Given(Identified::Credential(caller)),
             Subject::SignedIn(key) => Resolved::SignedIn(key),
@@ -79,6 +108,18 @@ impl Checks {
             }
             Subject::Bearer(_) | Subject::Signed(_) => return None,
         })
+    }
+
+    fn visitor(&self, requester: &Requester, action: &str) -> Resolved<'static> {
+        if let Some((tokens, account)) =
+            self.tokens.as_ref().zip(self.checker.account_of(requester))
+            && let Some(role) = tokens.visitor_role(account, action)
+        {
+            return Resolved::Visitor(account, role);
+        }
+        let unknown = Error::NoSuchEntity { noun: EntityType::Principal, name: ANONYMOUS.into() };
+        let message = "No entry of `gateways.visitors` has the action's service.".to_owned();
+        Resolved::Invalid(Box::new(ApiError { message, ..error_of(&unknown) }))
     }
 
     pub(super) async fn verify_subject<'a>(
@@ -154,7 +195,8 @@ fn own_fault<T>(result: Result<T, ApiError>) -> Result<Result<T, ApiError>, Refu
 fn connection(check: &Check) -> RequestContext {
     let value = |wanted: &str| {
         let entry = check.context.iter().rfind(|(key, _)| key.eq_ignore_ascii_case(wanted));
-        entry.and_then(|(_, values)| values.first()).cloned().unwrap_or_default()
+        let is_unknown = check.unreadable_keys.iter().any(|key| key.eq_ignore_ascii_case(wanted));
+        entry.filter(|_| !is_unknown).map(|(_, values)| values.join(",")).unwrap_or_default()
     };
     RequestContext {
         source_ip: value("aws:SourceIp").parse().ok(),
