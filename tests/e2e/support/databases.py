@@ -1,4 +1,4 @@
-"""Runs PostgreSQL, MariaDB and SQLite for the tests of plans, behind one small interface."""
+"""Runs PostgreSQL, MySQL, MariaDB and SQLite for the tests of plans, behind one interface."""
 
 import contextlib
 import os
@@ -20,6 +20,7 @@ from support import programs
 from support.cluster import START_SECONDS, STOP_SECONDS, eventually, free_base_port
 
 POSTGRESQL = "postgresql=18"
+MYSQL = "mysql-server=9"
 # The shared libraries of MariaDB that a minimal Debian lacks.
 MARIADB_LIBRARIES = {
     "libaio1": "libaio.so.1",
@@ -137,11 +138,40 @@ def mariadb(port: int) -> Iterator[Database]:
             "--innodb-log-file-size=16M",
             "--innodb-use-native-aio=0",
         ]
-        with (
-            programs.running(command, directory, port, env),
-            pymysql.connect(host="127.0.0.1", port=port, user="writ", autocommit=True) as opened,
-        ):
-            database = Database("mysql", opened)
-            database.query("CREATE DATABASE writ CHARACTER SET utf8mb4")
-            database.query("USE writ")
+        with programs.running(command, directory, port, env), _connected(port, "writ") as database:
             yield database
+
+
+@contextlib.contextmanager
+def mysql(port: int) -> Iterator[Database]:
+    program = programs.from_conda(MYSQL, "mysqld")
+    with tempfile.TemporaryDirectory(prefix="writ-mysql-") as name:
+        directory = Path(name)
+        command = [
+            program,
+            "--no-defaults",
+            f"--datadir={directory}/data",
+            f"--user={pwd.getpwuid(os.geteuid()).pw_name}",
+            "--innodb-flush-log-at-trx-commit=0",
+            "--innodb-redo-log-capacity=16M",
+            "--innodb-use-native-aio=0",
+            "--performance-schema=0",
+            "--skip-log-bin",
+        ]
+        done = subprocess.run([*command, "--initialize-insecure"], capture_output=True)
+        assert done.returncode == 0, done.stderr
+        command += [f"--socket={directory}/socket", "--bind-address=127.0.0.1", f"--port={port}"]
+        command += ["--mysqlx=0", "--secure-file-priv=NULL"]
+        with programs.running(command, directory, port), _connected(port, "root") as database:
+            database.query("CREATE USER writ")
+            database.query("GRANT ALL ON *.* TO writ")
+            yield database
+
+
+@contextlib.contextmanager
+def _connected(port: int, user: str) -> Iterator[Database]:
+    with pymysql.connect(host="127.0.0.1", port=port, user=user, autocommit=True) as opened:
+        database = Database("mysql", opened)
+        database.query("CREATE DATABASE writ CHARACTER SET utf8mb4")
+        database.query("USE writ")
+        yield database
