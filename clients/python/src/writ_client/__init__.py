@@ -1,6 +1,7 @@
 """A client for Writ's authorization checks and operations.
 
 `writ_client.asgi` has the middleware, and `writ_client.sqlalchemy` has the filter for plans.
+`writ_client.testing` has clients that need no node.
 """
 
 from ._client import AsyncClient, Client
@@ -12,7 +13,16 @@ from ._errors import (
     WritError,
 )
 from ._replies import ChangeBatch, ChangeEvent, Decision, ErrorDetail, Plan, Statement, WaitOutcome
-from ._requests import Check, Context, PlanRequest, SignedRequest, Subject, WaitOptions
+from ._requests import (
+    Check,
+    Context,
+    PlanRequest,
+    ResourceOptions,
+    SignedRequest,
+    Subject,
+    WaitOptions,
+)
+from ._resource import Field, Relation, Resource
 from ._signing import AccessKey
 
 __all__ = [
@@ -26,9 +36,13 @@ __all__ = [
     "CursorExpiredError",
     "Decision",
     "ErrorDetail",
+    "Field",
     "Plan",
     "PlanRequest",
     "RefusedError",
+    "Relation",
+    "Resource",
+    "ResourceOptions",
     "SignedRequest",
     "Statement",
     "Subject",

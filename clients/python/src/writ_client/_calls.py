@@ -6,17 +6,28 @@ Likewise, a batch of changes replaces the token of the batch before it, so the c
 one token per consumer.
 """
 
+import json
 import re
 import threading
 import time
-from collections.abc import Callable, Sequence
-from typing import TypeVar
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from typing import Any, TypeVar, cast
 
 from . import _replies
-from ._errors import TokenRefusedError
+from ._errors import RefusedError, TokenRefusedError
 from ._nodes import Nodes, Steps
 from ._replies import ChangeBatch, Decision, Json, Plan, WaitOutcome
-from ._requests import Check, PlanRequest, WaitOptions
+from ._requests import (
+    DATE_SUFFIX,
+    MADE_UP,
+    Check,
+    PlanRequest,
+    ResourceOptions,
+    Subject,
+    WaitOptions,
+)
+from ._resource import Resource
+from ._values import encoded
 from ._watch import LOG
 
 T = TypeVar("T")
@@ -26,6 +37,9 @@ TOKENS_CHARS_MAX = 8192
 WAIT_PART = 0.8
 # The seconds that a request for changes waits for a first event.
 WAIT = 20
+BATCH_CHECKS_MAX = 1000
+# A node takes a body of 1 MiB. The rest is for the subject and the consistency tokens.
+BATCH_BYTES_MAX = 768 << 10
 
 
 class Calls:
@@ -36,23 +50,61 @@ class Calls:
         self._tokens: dict[str, str | None] = {}
 
     def decide(self, path: str, check: Check, token: str | None) -> Steps[Decision]:
-        return self._read(path, lambda wait: {**check, **wait}, _replies.decision, token)
+        return self._read(path, lambda wait: encoded(check) | wait, _replies.decision, token)
 
-    def batch(self, checks: Sequence[Check], token: str | None) -> Steps[list[Decision]]:
+    def batch(
+        self, checks: Sequence[Check], subject: Subject, token: str | None
+    ) -> Steps[list[Decision]]:
         # A node ignores the token of an empty batch, so its reply could be older.
         if not checks:
             return []
+        first, *others = map(encoded, checks)
         return (
             yield from self._read(
                 "/v1/check/batch",
-                lambda wait: {"checks": [{**checks[0], **wait}, *checks[1:]]},
+                lambda wait: {**subject, "checks": [first | wait, *others]},
                 lambda reply: _replies.decisions(reply, len(checks)),
                 token,
             )
         )
 
+    def allowed_actions(
+        self,
+        resource: Resource,
+        actions: Sequence[str],
+        rows: Iterable[Any],
+        options: ResourceOptions,
+        token: str | None,
+    ) -> Steps[list[set[str]]]:
+        if isinstance(actions, str):
+            raise TypeError("give a list of actions, not one string")
+        facts: Json = {**options, "verdict_only": True}
+        subject = {name: facts.pop(name) for name in Subject.__annotations__ if name in facts}
+        of_rows = [resource.check("", row, **facts) for row in rows]
+        decisions: list[Decision] = []
+        for checks in _batches({**one, "action": action} for one in of_rows for action in actions):
+            decisions += yield from self.batch(checks, cast(Subject, subject), token)
+        answers = iter(decisions)
+        return [{action for action in actions if next(answers)} for _ in of_rows]
+
     def plan(self, request: PlanRequest, token: str | None) -> Steps[Plan]:
-        return self._read("/v1/plan", lambda wait: {**request, **wait}, _replies.plan, token)
+        fields = encoded(request)
+        try:
+            return (
+                yield from self._read("/v1/plan", lambda wait: fields | wait, _replies.plan, token)
+            )
+        except RefusedError as error:
+            for key, name in request.get("columns", {}).items():
+                if not name.startswith(MADE_UP) or f"`{name}`" not in error.message:
+                    continue
+                types = request.get("types", {})
+                if name.endswith(DATE_SUFFIX) and types.get(name) == "time":
+                    # A date has the same text in SQL as in a check, which string operators can test.
+                    as_text: PlanRequest = {**request, "types": {**types, name: "text"}}
+                    return (yield from self.plan(as_text, token))
+                message = error.message.replace(f"`{name}`", f"of `{key}`")
+                raise RefusedError(error.status, error.code, message) from None
+            raise
 
     def wait(self, token: str, timeout: float, options: WaitOptions) -> Steps[WaitOutcome]:
         if not token:
@@ -144,6 +196,19 @@ class Calls:
                 del self._tokens[token]
             tokens = [batch.events[-1].token] if batch.events else earlier
             self._tokens.update(dict.fromkeys(tokens, batch.cursor))
+
+
+def _batches(checks: Iterable[Check]) -> Iterator[list[Check]]:
+    batch: list[Check] = []
+    total = 0
+    for check in checks:
+        size = len(json.dumps(encoded(check)))
+        if len(batch) == BATCH_CHECKS_MAX or total + size > BATCH_BYTES_MAX:
+            yield batch
+            batch, total = [], 0
+        batch.append(check)
+        total += size
+    yield batch
 
 
 def _logged_wait_outcome(reply: Json) -> WaitOutcome:

@@ -1,8 +1,10 @@
 """The sync and the async client. They do the I/O for the steps of `Calls`."""
 
+import asyncio
+import functools
 import ssl
 import time
-from collections.abc import AsyncGenerator, Generator, Sequence
+from collections.abc import AsyncGenerator, Generator, Iterable, Sequence
 from typing import Any, Self, TypeVar, Unpack
 
 import anyio
@@ -12,7 +14,8 @@ from ._calls import WAIT, Calls
 from ._errors import WritError
 from ._nodes import Attempt, Nodes, Response, Steps
 from ._replies import ChangeBatch, Decision, Json, Plan, WaitOutcome
-from ._requests import Check, PlanRequest, WaitOptions
+from ._requests import Check, PlanRequest, ResourceOptions, Subject, WaitOptions
+from ._resource import Resource
 from ._signing import AccessKey
 from ._watch import Watch
 
@@ -51,10 +54,27 @@ class Client:
         return self._run(self._calls.decide("/v1/check", check, consistency_token))
 
     def batch(
-        self, checks: Sequence[Check], *, consistency_token: str | None = None
+        self,
+        checks: Sequence[Check],
+        *,
+        consistency_token: str | None = None,
+        **subject: Unpack[Subject],
     ) -> list[Decision]:
-        """Decides up to 1,000 checks, in order."""
-        return self._run(self._calls.batch(checks, consistency_token))
+        """Decides up to 1,000 checks, in order. The subject serves each check without one."""
+        return self._run(self._calls.batch(checks, subject, consistency_token))
+
+    def allowed_actions(
+        self,
+        resource: Resource,
+        actions: Sequence[str],
+        rows: Iterable[Any],
+        *,
+        consistency_token: str | None = None,
+        **options: Unpack[ResourceOptions],
+    ) -> list[set[str]]:
+        """Returns the allowed actions of each row, in as few batches as the limits permit."""
+        steps = self._calls.allowed_actions(resource, actions, rows, options, consistency_token)
+        return self._run(steps)
 
     def authorize(
         self, *, consistency_token: str | None = None, **check: Unpack[Check]
@@ -149,7 +169,7 @@ class Client:
 
 
 class AsyncClient:
-    """`Client` for asyncio and Trio, with the same arguments."""
+    """`Client` for asyncio and Trio, with the same arguments. Event loops can share it."""
 
     def __init__(
         self,
@@ -161,8 +181,12 @@ class AsyncClient:
         tls: ssl.SSLContext | None = None,
     ) -> None:
         self._calls = Calls(Nodes(endpoints, api_key, timeout, failback))
-        options = _http_options(self._calls.nodes, tls, httpx.AsyncHTTPTransport)
-        self._http = httpx.AsyncClient(**options)
+        tls = tls or ssl.create_default_context()
+        self._options = functools.partial(
+            _http_options, self._calls.nodes, tls, httpx.AsyncHTTPTransport
+        )
+        # A connection works only in the loop that opened it.
+        self._pools: dict[asyncio.AbstractEventLoop | None, httpx.AsyncClient] = {}
 
     async def check(
         self, *, consistency_token: str | None = None, **check: Unpack[Check]
@@ -171,10 +195,27 @@ class AsyncClient:
         return await self._run(self._calls.decide("/v1/check", check, consistency_token))
 
     async def batch(
-        self, checks: Sequence[Check], *, consistency_token: str | None = None
+        self,
+        checks: Sequence[Check],
+        *,
+        consistency_token: str | None = None,
+        **subject: Unpack[Subject],
     ) -> list[Decision]:
-        """Decides up to 1,000 checks, in order."""
-        return await self._run(self._calls.batch(checks, consistency_token))
+        """Decides up to 1,000 checks, in order. The subject serves each check without one."""
+        return await self._run(self._calls.batch(checks, subject, consistency_token))
+
+    async def allowed_actions(
+        self,
+        resource: Resource,
+        actions: Sequence[str],
+        rows: Iterable[Any],
+        *,
+        consistency_token: str | None = None,
+        **options: Unpack[ResourceOptions],
+    ) -> list[set[str]]:
+        """Returns the allowed actions of each row, in as few batches as the limits permit."""
+        steps = self._calls.allowed_actions(resource, actions, rows, options, consistency_token)
+        return await self._run(steps)
 
     async def authorize(
         self, *, consistency_token: str | None = None, **check: Unpack[Check]
@@ -231,8 +272,9 @@ class AsyncClient:
                 yield batch
 
     async def aclose(self) -> None:
-        """Closes the connections."""
-        await self._http.aclose()
+        """Closes the connections of the current event loop."""
+        if pool := self._pools.pop(_running_loop(), None):
+            await pool.aclose()
 
     async def __aenter__(self) -> Self:
         return self
@@ -253,9 +295,10 @@ class AsyncClient:
             return answer
 
     async def _send(self, attempt: Attempt) -> Response:
+        pool = self._pool()
         with anyio.move_on_after(attempt.seconds):
             try:
-                response = await self._http.request(
+                response = await pool.request(
                     attempt.method,
                     attempt.url,
                     headers=attempt.headers,
@@ -266,6 +309,23 @@ class AsyncClient:
                 return _cause(error)
             return response.status_code, response.content
         return TIMED_OUT
+
+    def _pool(self) -> httpx.AsyncClient:
+        loop = _running_loop()
+        if loop not in self._pools:
+            for other in list(self._pools):
+                if other and other.is_closed():
+                    self._pools.pop(other, None)
+            self._pools[loop] = httpx.AsyncClient(**self._options())
+        return self._pools[loop]
+
+
+def _running_loop() -> asyncio.AbstractEventLoop | None:
+    """Returns `None` under Trio."""
+    try:
+        return asyncio.get_running_loop()
+    except RuntimeError:
+        return None
 
 
 def _http_options(

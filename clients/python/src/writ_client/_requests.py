@@ -1,12 +1,21 @@
 """The fields of requests. Their names are those of the HTTP API."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping, Sequence, Set
+from datetime import date
+from decimal import Decimal
+from enum import Enum
 from typing import Any, Literal, NotRequired, Required, TypedDict
+from uuid import UUID
 
-Value = str | int | float | bool
-Context = Mapping[str, Value | Sequence[Value]]
+Value = str | int | float | bool | Decimal | UUID | date | Enum | None
+Context = Mapping[str, Value | Sequence[Value] | Set[Value]]
 Dialect = Literal["postgres", "sqlite", "mysql"]
-ColumnType = Literal["text", "integer", "boolean"]
+ItemType = Literal["text", "enum", "integer", "number", "boolean", "uuid", "time"]
+ColumnType = Literal[
+    ItemType, "json", "text[]", "enum[]", "integer[]", "number[]", "boolean[]", "uuid[]", "time[]"
+]
+# `writ_client.sqlalchemy` makes up column names with this prefix. A date's name has the suffix.
+MADE_UP, DATE_SUFFIX = "writ_column_", "_date"
 
 
 class SignedRequest(TypedDict):
@@ -26,28 +35,46 @@ class Subject(TypedDict, total=False):
     bearer_token: str
 
 
-class Check(Subject, total=False):
+class ResourceOptions(Subject, total=False):
+    """The subject, and the facts that are equal for all rows."""
+
+    context: Context
+    absent: Sequence[str]
+    unknown: Sequence[str]
+    resource_account: str
+
+
+class Check(ResourceOptions, total=False):
     """Asks whether the subject may perform an action on a resource."""
 
     action: Required[str]
     resource: Required[str]
-    context: Context
+    strict: bool
     resource_policy: str | dict[str, Any]
-    resource_account: str
     explain: bool
     verdict_only: bool
 
 
-class PlanRequest(Subject, total=False):
+class RelationFields(TypedDict):
+    """The table that holds the values of a condition key."""
+
+    table: str
+    column: str
+    key: str
+    references: str
+    type: NotRequired[ItemType]
+    where: NotRequired[Mapping[str, str]]
+
+
+class PlanRequest(ResourceOptions, total=False):
     """Asks for the rows on which the subject may perform an action."""
 
     action: Required[str]
     resource: Required[str]
+    strict: bool
     columns: Mapping[str, str]
     types: Mapping[str, ColumnType]
-    absent: Sequence[str]
-    context: Context
-    resource_account: str
+    relations: Mapping[str, RelationFields]
     dialect: Dialect
     first_parameter: int
 

@@ -7,6 +7,10 @@ import re
 from collections.abc import Iterable, Sequence
 from typing import Self
 from urllib.parse import unquote
+from uuid import UUID
+
+from ._requests import Check
+from ._resource import Resource, key_list
 
 TARGET_BYTES_MAX = 16 << 10
 # Frameworks let these headers replace the method, the path or the principal.
@@ -18,7 +22,9 @@ RESERVED_HEADERS = {
     "x-rewrite-url",
     "x-writ-principal",
 }
-VARIABLE = re.compile(r"\{(\*?)([\w-]+)\}", re.ASCII)
+VARIABLE = re.compile(r"\{(\*?)([\w-]+)(?::(int|uuid))?\}", re.ASCII)
+INTEGER = re.compile(r"0|-?[1-9][0-9]{0,18}")
+LOWER_CASE_UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 AMBIGUOUS_ESCAPED = re.compile(r";|%(?![0-9a-f]{2})|%(2[d-f]|3[0-9]|[46][1-9a-f]|[57][0-9a]|5f)")
 AMBIGUOUS_DECODED = re.compile(r"[\\\x00-\x1f\x7f-\x9f]|//|/\s*\.\.?\s*(/|;|$)|%(2[5ef]|5c)")
 
@@ -35,14 +41,33 @@ class Route:
     """Maps requests to an action and a resource. `GET` includes `HEAD`.
 
     In `path`, `{name}` matches one segment and a final `{*name}` matches the rest. In `resource`,
-    `{name}` stands for the decoded value.
+    `{name}` stands for the decoded value. `{name:int}` and `{name:uuid}` refuse other spellings.
+
+    With a `Resource`, the middleware loads the row and checks its keys. With an ARN that has a
+    variable, every resource key is unknown unless `absent` covers it.
     """
 
-    def __init__(self, methods: str | Sequence[str], path: str, action: str, resource: str) -> None:
+    def __init__(
+        self,
+        methods: str | Sequence[str],
+        path: str,
+        action: str,
+        resource: str | Resource,
+        *,
+        absent: Sequence[str] | None = None,
+    ) -> None:
         self.methods = frozenset([methods] if isinstance(methods, str) else methods)
-        self.path, self.action, self.resource = path, action, resource
+        self.path, self.action = path, action
+        self.resource = resource if isinstance(resource, str) else resource.template
+        self.declaration = None if isinstance(resource, str) else resource
+        default = [] if self.declaration or "{" in self.resource else ["*"]
+        self.absent = default if absent is None else key_list(absent)
         self.is_public = False
-        self._names = [name for _, name in VARIABLE.findall(path)]
+        self._names = [name for _, name, _ in VARIABLE.findall(path)]
+        self._types = {name: kind for _, name, kind in VARIABLE.findall(path) if kind}
+        if self.declaration:
+            for name, field in self.declaration.variables.items():
+                self._types.setdefault(name, field.type)
         if problem := self._problem():
             raise ValueError(f"route {path}: {problem}")
         self._pattern, self._folded = _pattern(path), _pattern(_fold(path))
@@ -53,6 +78,20 @@ class Route:
         route = cls(methods, path, "public:Access", "*")
         route.is_public = True
         return route
+
+    def arguments(self, values: dict[str, str]) -> dict[str, str | int | UUID]:
+        """Parses the path's variables. A typed value has only one spelling."""
+        return {name: _parse(self._types.get(name), value) for name, value in values.items()}
+
+    def checks(self, values: dict[str, str]) -> list[Check]:
+        """Returns the checks of a request without a row."""
+        exact = VARIABLE.sub(lambda name: values.get(name[2], ""), self.resource)
+        # The application may ignore a slash at the end of `{*name}`.
+        bare = VARIABLE.sub(lambda name: values.get(name[2], "").rstrip("/"), self.resource)
+        check: Check = {"action": self.action, "resource": exact}
+        if self.absent != ["*"]:
+            check["strict"], check["absent"] = True, self.absent
+        return [check] if bare == exact else [check, {**check, "resource": bare}]
 
     def _problem(self) -> str | None:
         segments = self.path.split("/")
@@ -65,47 +104,73 @@ class Route:
             return "the path must start with a slash and have no ambiguous segment"
         if re.search(r"[{}*?%]", "".join(literals)) or "{*" in "".join(segments[:-1]):
             return "a segment must be unescaped text, `{name}` or a final `{*name}`"
+        if any(star and kind for star, _, kind in VARIABLE.findall(self.path)):
+            return "`{*name}` takes no type"
         if len(set(self._names)) < len(self._names):
             return "the path repeats a variable"
         if not re.fullmatch(r"[\w-]+:[\w-]+", self.action, re.ASCII):
             return "the action must be `service:Action`"
+        if self.declaration:
+            return None if self.declaration.load else "the resource needs `load`"
         if self.resource != "*" and not (start.startswith("arn:") and start.count(":") >= 5):
             return "the resource must be `*` or an ARN with variables only after the fifth colon"
-        known = [name for star, name in used if not star and name in self._names]
+        known = [name for star, name, kind in used if not (star or kind) and name in self._names]
         if len(known) != self.resource.count("{"):
             return "the resource has a variable that the path lacks"
         return None
 
-    def _resources(self, path: str) -> list[str]:
-        """Returns the resources that `path` needs, or none if the rule does not match."""
-        if found := self._pattern.fullmatch(path):
-            values = dict(zip(self._names, found.groups(), strict=True))
-            exact = VARIABLE.sub(lambda name: values[name[2]], self.resource)
-            # The application may ignore a slash at the end of `{*name}`.
-            bare = VARIABLE.sub(lambda name: values[name[2]].rstrip("/"), self.resource)
-            return [exact] if bare == exact else [exact, bare]
+    def _nearly_matches(self, path: str) -> bool:
         bare = _fold(path).rstrip("/")
-        if self._folded.fullmatch(bare) or self._folded.fullmatch(bare + "/"):
-            raise RejectionError(400, "the path misses its rule by letter case or a final slash")
-        return []
+        return bool(self._folded.fullmatch(bare) or self._folded.fullmatch(bare + "/"))
+
+    def _is_as_exact_as(self, other: "Route") -> bool:
+        """A rule that spells out every name of `other` means its letter case and final slash."""
+
+        def is_name(segment: str) -> bool:
+            return segment[:1] not in ("", "{")
+
+        pairs = zip(self.path.split("/"), other.path.split("/"), strict=False)
+        return "{*" not in self.path and all(is_name(own) or not is_name(its) for own, its in pairs)
 
 
-def find(routes: Iterable[Route], method: str, target: str) -> tuple[Route, list[str]]:
-    """Returns the first rule that matches a raw path and query, and its resources."""
+def find(routes: Iterable[Route], method: str, target: str) -> tuple[Route, dict[str, str]]:
+    """Returns the first rule that matches a raw path and query, and its variables."""
     path = _decoded_path(target)
+    missed: list[Route] = []
     for route in routes:
-        applies = method in route.methods or (method == "HEAD" and "GET" in route.methods)
-        if applies and (resources := route._resources(path)):
-            return route, resources
+        if not (method in route.methods or (method == "HEAD" and "GET" in route.methods)):
+            continue
+        if found := route._pattern.fullmatch(path):
+            if all(map(route._is_as_exact_as, missed)):
+                return route, dict(zip(route._names, found.groups(), strict=True))
+            break
+        if route._nearly_matches(path):
+            missed.append(route)
+    if missed:
+        raise RejectionError(400, "the path misses its rule by letter case or a final slash")
     raise RejectionError(403, "no rule matches the request")
 
 
-def check_headers(names: Sequence[str]) -> None:
-    """Takes the lower-case name of each header line."""
-    if any(re.sub(r"[^a-z0-9]", "-", name) in RESERVED_HEADERS for name in names):
-        raise RejectionError(400, "a header overrides the method, the path or the principal")
-    if names.count("authorization") > 1:
+def check_headers(headers: dict[str, list[str]], target: str) -> None:
+    """Takes the lines of each header, by its lower-case name."""
+    for name, values in headers.items():
+        normal = re.sub(r"[^a-z0-9]", "-", name)
+        # Azure Application Gateway adds this header to every request.
+        is_echo = normal == "x-original-url" and set(values) <= {target, target.partition("?")[0]}
+        if normal in RESERVED_HEADERS and not is_echo:
+            raise RejectionError(400, "a header overrides the method, the path or the principal")
+    if len(headers.get("authorization", ())) > 1:
         raise RejectionError(400, "the Authorization header is repeated")
+
+
+def _parse(kind: str | None, value: str) -> str | int | UUID:
+    if kind not in ("int", "integer", "uuid"):
+        return value
+    if kind == "uuid" and LOWER_CASE_UUID.fullmatch(value):
+        return UUID(value)
+    if kind != "uuid" and INTEGER.fullmatch(value) and -(2**63) <= int(value) < 2**63:
+        return int(value)
+    raise RejectionError(400, "a segment is no plain integer or lower-case UUID")
 
 
 def _decoded_path(target: str) -> str:

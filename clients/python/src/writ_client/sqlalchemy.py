@@ -1,4 +1,4 @@
-"""Turns a plan into a condition of a SQLAlchemy query.
+"""Declares a resource from a SQLAlchemy model, and turns a plan into a condition of a query.
 
 Writ writes the SQL for made-up column names. The filter puts the real columns and bound parameters
 in their places, so that aliases, schemas and expressions work.
@@ -6,29 +6,31 @@ in their places, so that aliases, schemas and expressions work.
 
 import re
 import secrets
-from collections.abc import Mapping
-from typing import Any, TypedDict
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import partial
+from typing import Any, TypedDict, Unpack, cast
 
-from sqlalchemy import (
-    Boolean,
-    ColumnElement,
-    Integer,
-    SQLColumnExpression,
-    TypeDecorator,
-    bindparam,
-    inspect,
-    literal_column,
-)
+from sqlalchemy import ColumnElement, SQLColumnExpression, bindparam, inspect, select
 from sqlalchemy.engine import Dialect as EngineDialect
-from sqlalchemy.ext.compiler import compiles
-from sqlalchemy.sql.compiler import SQLCompiler
-from sqlalchemy.sql.functions import FunctionElement
-from sqlalchemy.types import NullType, TypeEngine
+from sqlalchemy.orm import InstanceState, QueryableAttribute, RelationshipProperty
+from sqlalchemy.types import NullType
 
 from ._replies import Plan
-from ._requests import ColumnType, Dialect
+from ._requests import (
+    DATE_SUFFIX,
+    MADE_UP,
+    ColumnType,
+    Dialect,
+    ItemType,
+    PlanRequest,
+    ResourceOptions,
+)
+from ._resource import Field, Relation, Resource, member
+from ._sql_types import ColumnsTypes, Expression, ModelTypes, Reading, joined
+from ._values import UnreadableError, text, typed
 
-__all__ = ["Columns", "PlanFields"]
+__all__ = ["Columns", "ModelResource", "PlanFields", "Related", "Typed"]
 
 DIALECTS: dict[str, Dialect] = {
     "mariadb": "mysql",
@@ -36,7 +38,126 @@ DIALECTS: dict[str, Dialect] = {
     "postgresql": "postgres",
     "sqlite": "sqlite",
 }
-PLACEHOLDER = re.compile(r"""(["`]writ_column_\w+["`]|\?|\$\d+)""")
+# A relation's `references` must name a table, which the real column replaces too.
+OWN_TABLE = "writ_own"
+PLACEHOLDER = re.compile(rf"""(?:["`]{OWN_TABLE}["`]\.)?(["`]{MADE_UP}\w+["`]|\?|\$\d+)""")
+
+
+@dataclass(frozen=True, eq=False)
+class Typed:
+    """States that a column and its attribute have the same value, of this type."""
+
+    column: SQLColumnExpression[Any]
+    type: ColumnType
+
+
+@dataclass(frozen=True, eq=False)
+class Related:
+    """The values of `column` in a relationship's rows, if their columns equal those of `where`."""
+
+    relationship: QueryableAttribute[Any]
+    column: SQLColumnExpression[Any] | Typed
+    where: Mapping[Any, object] = field(default_factory=dict)
+
+
+class ModelResource(Resource):
+    """A `Resource` whose fields are a model's attributes, with the types of their columns.
+
+        notes = ModelResource(engine.dialect, "arn:aws:docs:::note/{id}", {"id": Note.id})
+        plan = writ.plan(**notes.plan("docs:Read", principal=arn))
+        rows = session.scalars(select(Note).where(notes.filter(plan)))
+
+    Raises `ValueError` for a column whose value SQL cannot compute.
+    """
+
+    def __init__(
+        self,
+        dialect: EngineDialect,
+        arn: str,
+        fields: Mapping[str, SQLColumnExpression[Any] | Typed | Related],
+        *,
+        absent: Sequence[str] = (),
+        load: Callable[..., Any] | None = None,
+    ) -> None:
+        self._names, self._types = _Names(dialect), ModelTypes(dialect)
+        declared: dict[str, Field | Relation] = {}
+        for key, column in fields.items():
+            if isinstance(column, Related):
+                declared[key] = self._relation(key, column)
+            else:
+                reading, source = self._attribute(key, column)
+                declared[key] = Field(source, reading.type, self._names.add(reading.expression))
+        super().__init__(arn, declared, absent=absent, load=load)
+
+    def plan(self, action: str, **options: Unpack[ResourceOptions]) -> PlanRequest:
+        """Returns the arguments of `Client.plan`."""
+        return {**super().plan(action, **options), "dialect": self._names.dialect}
+
+    def filter(self, plan: Plan) -> ColumnElement[bool]:
+        """Returns the condition for `where`. The plan's request must have come from `plan`."""
+        return self._names.filter(plan)
+
+    def _attribute(
+        self, key: str, column: SQLColumnExpression[Any] | Typed
+    ) -> tuple[Reading, Callable[[Any], Any]]:
+        attribute = column.column if isinstance(column, Typed) else column
+        name = getattr(attribute, "key", None)
+        if not name or isinstance(getattr(attribute, "property", None), RelationshipProperty):
+            raise ValueError(f"`{key}` needs a column, a `column_property` or `Related`")
+        if (reading := _reading(self._types, column)) is None:
+            raise ValueError(_unreadable(key))
+        return reading, partial(_value, name, reading)
+
+    def _relation(self, key: str, related: Related) -> Relation:
+        link = related.relationship.property
+        if not isinstance(link, RelationshipProperty) or not _is_plain(link):
+            raise ValueError(f"`{key}` needs a relationship that loads all rows of one foreign key")
+        local, remote = _joined_columns(link)
+        reading, value = self._attribute(key, related.column)
+        table = select(remote.label("writ_parent"), reading.expression.label("writ_value"))
+        if link.secondaryjoin is not None:
+            table = table.where(link.secondaryjoin)
+        tests, where = [], {}
+        for index, (column, wanted) in enumerate(related.where.items()):
+            own, source = self._attribute(key, column)
+            try:
+                expected = typed(own.type, wanted)
+            except UnreadableError:
+                raise ValueError(f"`where` of `{key}` has a value of another type") from None
+            tests.append((own.type, source, expected))
+            if own.type in ("text", "enum") and wanted is not None:
+                # Writ's SQL compares text exactly under every collation.
+                table = table.add_columns(own.expression.label(f"writ_test_{index}"))
+                where[f"writ_test_{index}"] = text(expected)
+            elif own.type in ("integer", "boolean", "uuid", "text", "enum") or (
+                own.type == "time" and wanted is None
+            ):
+                table = table.where(own.expression == wanted)
+            else:
+                raise ValueError(f"`where` of `{key}` cannot compare the type {own.type}")
+        if not set(table.get_final_froms()) <= {link.target, link.secondary}:
+            raise ValueError(f"`{key}` has a column of another table than its relationship's")
+
+        def values(row: Any) -> list[Any]:
+            rows = member(row, link.key)
+            if not link.uselist:
+                rows = [] if rows is None else [rows]
+            return [
+                value(one)
+                for one in (rows.values() if isinstance(rows, Mapping) else rows)
+                if all(typed(kind, read(one)) == wanted for kind, read, wanted in tests)
+            ]
+
+        parent: Any = related.relationship.parent.selectable
+        return Relation(
+            values,
+            cast(ItemType, reading.type),
+            table=self._names.add_table(table.correlate(None).scalar_subquery()),
+            column="writ_value",
+            key="writ_parent",
+            references=f"{OWN_TABLE}.{self._names.add(parent.corresponding_column(local))}",
+            where=where,
+        )
 
 
 class PlanFields(TypedDict):
@@ -54,58 +175,120 @@ class Columns:
         plan = writ.plan(principal=arn, action=action, resource=template, **columns.fields)
         orders = session.scalars(select(Order).where(columns.filter(plan)))
 
-    Policies see each value as the database stores it.
+    Policies see each attribute's value. `filter` refuses a plan that needs a value which SQL cannot
+    compute. Prefer `ModelResource`, which also builds the checks.
     """
 
     def __init__(
-        self, dialect: EngineDialect, columns: Mapping[str, SQLColumnExpression[Any]]
+        self, dialect: EngineDialect, columns: Mapping[str, SQLColumnExpression[Any] | Typed]
     ) -> None:
-        if dialect.name not in DIALECTS:
-            raise ValueError(f"Writ has no plans for the dialect `{dialect.name}`")
-        # The random part keeps `filter` from accepting a plan for other columns.
-        prefix = f"writ_column_{secrets.token_hex(4)}"
-        names = {key: f"{prefix}_{index}" for index, key in enumerate(columns)}
-        self._columns: dict[str, ColumnElement[Any]] = {
-            names[key]: inspect(column, raiseerr=True).expression for key, column in columns.items()
-        }
-        self.fields: PlanFields = {
-            "columns": names,
-            "types": {name: _type(one.type, dialect) for name, one in self._columns.items()},
-            "dialect": DIALECTS[dialect.name],
-        }
+        self._names = _Names(dialect)
+        self._unreadable: dict[str, str] = {}
+        names: dict[str, str] = {}
+        types: dict[str, ColumnType] = {}
+        for key, column in columns.items():
+            found = _reading(ColumnsTypes(dialect), column)
+            reading = found or Reading("text", _expression(column))
+            name = self._names.add(reading.expression, DATE_SUFFIX if reading.is_date else "")
+            names[key] = name
+            types[name] = "text" if reading.is_date and ":" not in key else reading.type
+            if found is None:
+                self._unreadable[name] = key
+        self.fields: PlanFields = {"columns": names, "types": types, "dialect": self._names.dialect}
 
     def filter(self, plan: Plan) -> ColumnElement[bool]:
         """Returns the condition for `where`. The plan's request must have had `fields`."""
+        for name, key in self._unreadable.items():
+            if re.search(f'{name}["`](?! IS (NOT )?NULL)', plan.sql or ""):
+                raise ValueError(_unreadable(key))
+        return self._names.filter(plan)
+
+
+class _Names:
+    """The made-up names of columns and tables, with the SQL that each stands for."""
+
+    def __init__(self, dialect: EngineDialect) -> None:
+        if dialect.name not in DIALECTS:
+            raise ValueError(f"Writ has no plans for the dialect `{dialect.name}`")
+        self.dialect = DIALECTS[dialect.name]
+        # The random part keeps `filter` from accepting a plan for other columns.
+        self._prefix = MADE_UP + secrets.token_hex(4)
+        self._parts: dict[str, Expression] = {}
+
+    def add(self, column: Expression, suffix: str = "") -> str:
+        name = f"{self._prefix}_{len(self._parts)}{suffix}"
+        self._parts[name] = joined("(", column, ")")
+        return name
+
+    def add_table(self, subquery: Expression) -> str:
+        name = f"{self._prefix}_{len(self._parts)}"
+        self._parts[name] = subquery
+        return name
+
+    def filter(self, plan: Plan) -> ColumnElement[bool]:
         if plan.sql is None:
             raise ValueError("the plan has no SQL: request it with `**columns.fields`")
-        parts: list[ColumnElement[Any]] = []
+        parts: list[str | Expression] = []
         values = iter(plan.parameters)
         for index, piece in enumerate(PLACEHOLDER.split(plan.sql)):
             if index % 2 == 0:
-                parts.append(literal_column(piece))
+                parts.append(piece)
             elif piece[0] in "?$":
                 parts.append(bindparam("writ", next(values), type_=NullType(), unique=True))
-            elif (column := self._columns.get(piece[1:-1])) is not None:
-                parts += [literal_column("("), column, literal_column(")")]
+            elif (column := self._parts.get(piece[1:-1])) is not None:
+                parts.append(column)
             else:
                 raise ValueError("the plan was requested for other columns")
-        return _Filter(*parts)
+        return joined(*parts)
 
 
-class _Filter(FunctionElement[bool]):
-    """Its parts, joined. For a Boolean type, SQLAlchemy would add `= 1`, which defeats indexes."""
-
-    inherit_cache = True
-
-
-@compiles(_Filter)
-def _compile(element: _Filter, compiler: SQLCompiler, **options: Any) -> str:
-    return "".join(compiler.process(part, **options) for part in element.clauses)
+def _reading(types: ModelTypes, column: SQLColumnExpression[Any] | Typed) -> Reading | None:
+    expression = _expression(column)
+    if isinstance(column, Typed):
+        return Reading(column.type, expression)
+    return types.read(expression, expression.type)
 
 
-def _type(kind: TypeEngine[Any], dialect: EngineDialect) -> ColumnType:
-    while isinstance(kind, TypeDecorator):
-        kind = kind.load_dialect_impl(dialect)
-    if isinstance(kind, Boolean):
-        return "boolean"
-    return "integer" if isinstance(kind, Integer) else "text"
+def _expression(column: SQLColumnExpression[Any] | Typed) -> Expression:
+    inspected: Any = inspect(column.column if isinstance(column, Typed) else column, raiseerr=True)
+    return cast(Expression, inspected.expression)
+
+
+def _unreadable(key: str) -> str:
+    return (
+        f"a filter cannot read the column type of `{key}`: "
+        "if the database holds the attribute's value, state its type with `Typed`"
+    )
+
+
+def _value(name: str, reading: Reading, row: Any) -> Any:
+    state = inspect(row, raiseerr=False)
+    # Before its INSERT, a row reports `None` for a column that will get a default.
+    is_new = isinstance(state, InstanceState) and not state.has_identity
+    if is_new and name in state.unloaded:
+        raise UnreadableError
+    value = member(row, name)
+    return _without_padding(value) if reading.is_padded else value
+
+
+def _without_padding(value: Any) -> Any:
+    if isinstance(value, list | tuple):
+        return [_without_padding(one) for one in value]
+    return value.rstrip(" ") if isinstance(value, str) else value
+
+
+def _joined_columns(link: RelationshipProperty[Any]) -> tuple[Expression, Expression]:
+    """Returns the resource's column, and the column of the other table that equals it."""
+    pairs = link.local_remote_pairs or ()
+    return next(pair for pair in pairs if link.primaryjoin.compare(pair[0] == pair[1]))
+
+
+def _is_plain(link: RelationshipProperty[Any]) -> bool:
+    """Any other relationship can hold other rows than the filter's subquery finds."""
+    pairs = link.local_remote_pairs or ()
+    return (
+        any(link.primaryjoin.compare(local == remote) for local, remote in pairs)
+        and link.lazy not in ("noload", "write_only", None)
+        and link.entity is link.mapper
+        and link.mapper.inherits is None
+    )
