@@ -110,6 +110,12 @@ def test_contexts(writ, cluster, tmp_path):
     assert writ("logout", env=env) == {"signed_out_of": None}
 
 
+def test_a_refused_token_prints_one_object_too(writ, tmp_path):
+    (tmp_path / "token").write_text("a.b.c")
+    refused = writ("check-token", tmp_path / "token", *ORDER, status=4)
+    assert refused["error_code"] == "InvalidIdentityToken"
+
+
 def test_questions_about_access(writ):
     denied = writ("check", "--principal", "legacy-upload", *ORDER, "--explain", status=4)
     assert denied["verdict"] == "VERDICT_IMPLICIT_DENY" and denied["explanation"]["chain"]

@@ -106,9 +106,7 @@ def bad_tokens(site):
         ("expired", site.token(iat=now - 60, exp=now - 1)),
         ("not valid yet", site.token(nbf=now + 3600)),
         ("exp", site.token(exp=None)),
-        ("no active user", site.token("nobody")),
         ("no active user", site.token("ADA")),
-        ("no active user", site.token(site.ada.unique_id)),
     ]
 
 
@@ -117,6 +115,13 @@ def test_a_proxy_passes_a_tokens_user_and_refuses_each_bad_token(site, port):
     assert dict(json.loads(reply.text)["headers"])["x-writ-principal"] == site.ada.arn
     assert get(port, site.token(), "/orders/2").status == 403
     assert {get(port, token).status for _, token in bad_tokens(site)} == {401}
+
+
+def test_a_valid_token_that_names_no_user_is_forbidden(site, port):
+    for token in site.token("nobody"), site.token(site.ada.unique_id):
+        assert get(port, token).status == 403
+        assert "no active user" in cause(site, token)
+        assert authorize(site, token)["error"]["code"] == "NoSuchEntity"
 
 
 def test_a_clients_own_user_header_is_no_credential(site, port):

@@ -76,6 +76,8 @@ class Keys:
 
 
 KEY_IDS = {"RS256": "rsa", "PS256": "rsa", "ES256": "p256", "EdDSA": "ed25519"}
+# The value for a claim that is JSON's `null`.
+NULL = object()
 
 
 class Issuer:
@@ -92,29 +94,31 @@ class Issuer:
             "iss": self.url, "sub": "repo:bob", "aud": "web", "iat": now, "exp": now + 600, **claims,
         }  # fmt: skip
         claims = {name: value for name, value in claims.items() if value is not None}
+        claims |= {name: None for name, value in claims.items() if value is NULL}
         header = header or {"alg": algorithm, "kid": KEY_IDS.get(algorithm, "rsa"), "typ": "JWT"}
         signed = ".".join(encode(json.dumps(part).encode()) for part in (header, claims))
         return f"{signed}.{encode(self.keys.sign(algorithm, signed.encode()))}"
 
 
 class Host:
-    """Shows an issuer's keys over HTTPS, vouched for by a certificate authority of its own."""
+    """Serves an issuer's keys over HTTP, or over HTTPS with a certificate authority of its own."""
 
-    def __init__(self, directory: Path):
+    def __init__(self, directory: Path, scheme: str = "https"):
         server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), self._handler())
         self.port = server.server_address[1]
-        self.issuer = Issuer(f"https://localhost:{self.port}/a")
+        self.issuer = Issuer(f"{scheme}://localhost:{self.port}/a")
         self.ca_file = directory / "ca.pem"
         chain, key = self._certificates(directory)
         self.certificate = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         self.certificate.load_cert_chain(chain, key)
-        server.socket = self.certificate.wrap_socket(server.socket, server_side=True)
+        if scheme == "https":
+            server.socket = self.certificate.wrap_socket(server.socket, server_side=True)
         self.server = server
         self.asked = []
         # What a path is answered with; others are not found.
         self.pages = {
             "/a/.well-known/openid-configuration": {
-                "issuer": self.issuer.url, "jwks_uri": f"https://localhost:{self.port}/keys",
+                "issuer": self.issuer.url, "jwks_uri": f"{scheme}://localhost:{self.port}/keys",
             },
             "/keys": self.issuer.keys.set(),
         }  # fmt: skip
