@@ -1,50 +1,52 @@
 """The application's questions to Writ. The rules themselves are policies, in account.json."""
 
-from sqlalchemy import ColumnElement, Dialect
-from store import Document
+from sqlalchemy import ColumnElement
+from sqlalchemy.dialects import sqlite
+from store import Document, Share
 from writ_client import Client
-from writ_client.sqlalchemy import Columns
+from writ_client.sqlalchemy import ModelResource, Related
 
-RESOURCE = "arn:aws:docs:::document/{id}"
 # Policies see these columns as condition keys, in plans and in checks.
-KEYS = {
-    "aws:ResourceTag/owner": Document.owner,
-    "aws:ResourceTag/team": Document.team,
-    "aws:ResourceTag/confidential": Document.confidential,
-}
-TEAMS = ["design", "sales"]
+DOCUMENTS = ModelResource(
+    sqlite.dialect(),
+    "arn:aws:docs:::document/{id}",
+    {
+        "id": Document.id,
+        "aws:ResourceTag/tenant": Document.tenant,
+        "aws:ResourceTag/owner": Document.owner,
+        "aws:ResourceTag/team": Document.team,
+        "aws:ResourceTag/confidential": Document.confidential,
+        "docs:Public": Document.public,
+        "docs:SharedWith": Related(Document.shares, Share.grantee),
+    },
+    # Documents have no other tags. Without this, a `Deny` on another tag would apply.
+    absent=["aws:ResourceTag/*"],
+)
+TEAMS = ["acme/design", "acme/sales", "globex/design"]
 
 
 class Access:
     """The permissions of one principal. Each method makes one call to Writ."""
 
-    def __init__(self, writ: Client, dialect: Dialect, principal: str) -> None:
+    def __init__(self, writ: Client, principal: str) -> None:
         self.writ = writ
-        self.columns = Columns(dialect, {"id": Document.id, **KEYS})
         self.principal = principal
 
     def filter(self, action: str) -> ColumnElement[bool]:
         """Returns a SQL condition for the documents on which `allows` would be true."""
-        plan = self.writ.plan(
-            principal=self.principal,
-            action=action,
-            resource=RESOURCE,
-            # Documents have no other tags. Without this, Writ refuses a policy that tests one.
-            absent=["aws:ResourceTag/*"],
-            **self.columns.fields,
-        )
-        return self.columns.filter(plan)
+        return DOCUMENTS.filter(self.writ.plan(**DOCUMENTS.plan(action, principal=self.principal)))
 
     def allows(self, action: str, document: Document) -> bool:
-        return self.writ.check(
-            principal=self.principal,
-            action=action,
-            resource=RESOURCE.format(id=document.id),
-            context={key: getattr(document, column.key) for key, column in KEYS.items()},
-        ).allowed
+        return bool(self.writ.check(**DOCUMENTS.check(action, document, principal=self.principal)))
+
+    def buttons(self, document: Document) -> set[str]:
+        actions = ["docs:EditDocument", "docs:ShareDocument"]
+        return self.writ.allowed_actions(DOCUMENTS, actions, [document], principal=self.principal)[
+            0
+        ]
 
     def teams(self) -> list[str]:
-        """Returns the teams in which the principal may create a document."""
+        """Returns each `TENANT/TEAM` in which the principal may create a document."""
         decisions = self.writ.batch(
             [
                 {

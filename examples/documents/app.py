@@ -6,6 +6,8 @@ It believes `X-Writ-Principal`, so only nginx may be able to reach it.
 import logging
 import math
 import os
+import re
+import secrets
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
@@ -21,11 +23,13 @@ from starlette.requests import Request
 from starlette.responses import RedirectResponse, Response
 from starlette.routing import Route
 from starlette.templating import Jinja2Templates
-from store import Document, open_database
+from store import Document, Share, open_database
 from writ_client import Client, WritError
 
 PAGE_SIZE = 10
 TITLE_MAX = 200
+SHARES_MAX = 1000
+GRANTEE = re.compile(r"(user|group)/[\w+=,.@-]{1,128}", re.ASCII)
 ORIGIN = os.environ["ORIGIN"]
 
 writ = Client(os.environ["WRIT_NODES"], os.environ["WRIT_API_KEY"])
@@ -36,7 +40,7 @@ templates = Jinja2Templates(Path(__file__).parent / "templates")
 
 @dataclass
 class Visit:
-    """One request of a signed-in user."""
+    """One request of a signed-in user, or of a visitor with a public link."""
 
     request: Request
     form: dict[str, str]
@@ -54,6 +58,8 @@ class Visit:
 
 def list_documents(visit: Visit) -> Response:
     readable = visit.access.filter("docs:ReadDocument")
+    if visit.request.url.path == "/shared":
+        readable &= visit.access.filter("docs:ListShared")
     total = visit.db.scalar(select(func.count(Document.id)).where(readable)) or 0
     pages = max(1, math.ceil(total / PAGE_SIZE))
     try:
@@ -67,8 +73,27 @@ def list_documents(visit: Visit) -> Response:
 
 def view_document(visit: Visit) -> Response:
     document = find_readable(visit)
-    editable = visit.access.allows("docs:EditDocument", document)
-    return visit.render("view.html", document=document, editable=editable)
+    buttons = visit.access.buttons(document)
+    return visit.render("view.html", document=document, buttons=buttons, origin=ORIGIN)
+
+
+def view_public_document(visit: Visit) -> Response:
+    linked = select(Document).where(Document.link == visit.request.path_params["link"])
+    document = require_readable(visit, visit.db.scalar(linked))
+    return visit.render("view.html", document=document, buttons=set(), is_visitor=True)
+
+
+def share_document(visit: Visit) -> Response:
+    document = find_readable(visit)
+    if not visit.access.allows("docs:ShareDocument", document):
+        raise HTTPException(403, "You may not share this document.")
+    grantees = set(visit.form.get("grantees", "").split())
+    if len(grantees) > SHARES_MAX or not all(map(GRANTEE.fullmatch, grantees)):
+        raise HTTPException(400, f"List up to {SHARES_MAX} names, as user/NAME or group/NAME.")
+    document.shares = [Share(grantee=grantee) for grantee in grantees]
+    document.link = (document.link or secrets.token_hex(16)) if "public" in visit.form else None
+    visit.db.commit()
+    return RedirectResponse(f"/documents/{document.id}", 303)
 
 
 def edit_document(visit: Visit) -> Response:
@@ -88,13 +113,17 @@ def create_document(visit: Visit) -> Response:
         return visit.render("form.html", document=None, teams=teams, title_max=TITLE_MAX)
     if visit.form.get("team") not in teams:
         raise HTTPException(403, "You may not create a document in this team.")
-    return save(visit, Document(owner=visit.user, team=visit.form["team"]))
+    tenant, team = visit.form["team"].split("/")
+    return save(visit, Document(owner=visit.user, tenant=tenant, team=team))
 
 
 def find_readable(visit: Visit) -> Document:
-    """Answers alike for a missing and a forbidden document."""
     number = visit.request.path_params["id"]
-    document = visit.db.get(Document, number) if number < 2**63 else None
+    return require_readable(visit, visit.db.get(Document, number) if number < 2**63 else None)
+
+
+def require_readable(visit: Visit, document: Document | None) -> Document:
+    """Answers alike for a missing and a forbidden document."""
     if document is None or not visit.access.allows("docs:ReadDocument", document):
         raise HTTPException(404, "The document does not exist, or you may not read it.")
     return document
@@ -116,7 +145,7 @@ def route(path: str, handler: Callable[[Visit], Response], *methods: str) -> Rou
     """Refuses forms of other sites, and runs the handler in a thread with a database session."""
 
     def handle(request: Request, form: dict[str, str]) -> Response:
-        access = Access(writ, engine.dialect, request.headers["X-Writ-Principal"])
+        access = Access(writ, request.headers["X-Writ-Principal"])
         with Session(engine) as db:
             return handler(Visit(request, form, db, access))
 
@@ -142,9 +171,12 @@ def show_error(request: Request, error: Exception) -> Response:
 app = Starlette(
     routes=[
         route("/", list_documents, "GET"),
+        route("/shared", list_documents, "GET"),
         route("/new", create_document, "GET", "POST"),
         route("/documents/{id:int}", view_document, "GET"),
         route("/documents/{id:int}/edit", edit_document, "GET", "POST"),
+        route("/documents/{id:int}/share", share_document, "POST"),
+        route("/public/{link}", view_public_document, "GET"),
     ],
     exception_handlers={HTTPException: show_error, WritError: show_error},
 )

@@ -86,7 +86,8 @@ def start_all(shift: int) -> None:
     )
     start(
         "application",
-        [python, "-m", "uvicorn", "app:app", "--uds", "application.sock"],
+        # A logged URL could be a public link.
+        [python, "-m", "uvicorn", "app:app", "--uds", "application.sock", "--no-access-log"],
         lambda: listens("application.sock"),
         {
             "PYTHONPATH": f"{HERE}:{HERE.parents[1] / 'clients/python/src'}",

@@ -1,9 +1,16 @@
-"""The table of documents, and its test data."""
+"""The tables of documents and shares, and their test data."""
 
 from itertools import cycle, product
 
-from sqlalchemy import Engine, create_engine, select
-from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
+from sqlalchemy import Engine, ForeignKey, Index, create_engine, inspect, select
+from sqlalchemy.orm import (
+    DeclarativeBase,
+    Mapped,
+    Session,
+    column_property,
+    mapped_column,
+    relationship,
+)
 
 QUARTERS = ["Q1", "Q2", "Q3", "Q4"]
 SUBJECTS = [
@@ -17,6 +24,15 @@ class Base(DeclarativeBase):
     pass
 
 
+class Share(Base):
+    __tablename__ = "shares"
+    __table_args__ = (Index("by_grantee", "grantee", "document_id"),)
+
+    document_id: Mapped[int] = mapped_column(ForeignKey("documents.id"), primary_key=True)
+    # `user/NAME` or `group/NAME`.
+    grantee: Mapped[str] = mapped_column(primary_key=True)
+
+
 class Document(Base):
     __tablename__ = "documents"
 
@@ -26,11 +42,18 @@ class Document(Base):
     owner: Mapped[str] = mapped_column(index=True)
     team: Mapped[str] = mapped_column(index=True)
     confidential: Mapped[bool]
+    tenant: Mapped[str]
+    # The random part of the public link.
+    link: Mapped[str | None] = mapped_column(unique=True)
+    public: Mapped[bool] = column_property(link.is_not(None))
+    shares: Mapped[list[Share]] = relationship(cascade="all, delete-orphan")
 
 
 def open_database(path: str) -> Engine:
     """Creates the database with 48 documents, unless it has some."""
     engine = create_engine(f"sqlite:///{path}")
+    if inspect(engine).get_table_names() == ["documents"]:
+        raise SystemExit("The data is from an earlier release. Delete ./documents-demo.")
     Base.metadata.create_all(engine)
     with Session(engine) as db, db.begin():
         if db.scalar(select(Document.id).limit(1)) is None:
@@ -41,6 +64,7 @@ def open_database(path: str) -> Engine:
                     title=f"{subject}, {quarter}",
                     body=f"This is test document {number}.",
                     owner=owner,
+                    tenant="acme",
                     team=team,
                     confidential=number % 7 == 0,
                 )

@@ -6,7 +6,7 @@ import { text } from "node:stream/consumers";
 import Provider from "oidc-provider";
 
 const { PORT, CLIENT_ORIGIN, CLIENT_SECRET } = process.env;
-const ACCOUNTS = ["alice", "bob", "carol", "stranger"];
+const ACCOUNTS = ["alice", "bob", "carol", "dave", "stranger"];
 const PAGE = `<!doctype html>
 <html lang="en">
 <meta name="viewport" content="width=device-width, initial-scale=1">

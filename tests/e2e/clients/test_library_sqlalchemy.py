@@ -1,6 +1,5 @@
 """The Python library's SQLAlchemy filter, on SQLite."""
 
-import importlib
 import itertools
 
 import pytest
@@ -9,6 +8,7 @@ from sqlalchemy.dialects import mssql, mysql, postgresql
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, aliased, mapped_column
 from support.check_clients import make_user
 from support.client_requests import REPLICA
+from support.python_library import load_library
 
 TEAMS = ["red", "RED", "blue", "o'b:x?$1%", "a_b", "axb", None]
 ROWS = list(enumerate(itertools.product(TEAMS, [True, False, None]), 1))
@@ -53,10 +53,7 @@ class Order(Base):
 
 @pytest.fixture(scope="module")
 def library(installed):
-    with pytest.MonkeyPatch.context() as patch:
-        patch.syspath_prepend(installed("python"))
-        importlib.import_module("writ_client.sqlalchemy")
-        return importlib.import_module("writ_client")
+    return load_library(installed("python"))
 
 
 @pytest.fixture(scope="module")

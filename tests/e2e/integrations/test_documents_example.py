@@ -194,7 +194,7 @@ def test_an_owner_creates_and_edits_and_markup_stays_text(demo, new_page):
     markup = '"></textarea><script>throw 1</script><b>bold</b>'
     page = sign_in(new_page(), demo, "carol")
     page.get_by_role("link", name="New document").click()
-    expect(page.locator("option")).to_have_text(["sales"])
+    expect(page.locator("option")).to_have_text(["acme/sales"])
     page.get_by_label("Title").fill(markup)
     page.get_by_label("Text").fill(markup)
     page.get_by_label("Confidential").check()
@@ -222,13 +222,51 @@ def test_a_write_needs_the_permission_and_the_applications_own_form(demo, new_pa
     assert page.get_by_role("link", name="Edit").count() == 0
     assert post(page, demo, "/documents/1/edit", "title=x") == 403
     assert post(page, demo, "/documents/3/edit", "title=x") == 404
-    assert post(page, demo, "/new", "title=x&team=sales") == 403
+    for team in "acme/sales", "globex/design":
+        assert post(page, demo, "/new", f"title=x&team={team}") == 403
     assert post(page, demo, "/documents/2/edit", "title=+") == 400
     for origin in "", "null", f"http://127.0.0.1:{demo.port + 1}":
         assert post(page, demo, "/documents/2/edit", "title=x", origin) == 403
     assert post(page, demo, "/documents/2/edit", "title=x") == 303
     for path, status in ("/?page=x", 400), ("/?page=99", 200), (f"/documents/{2**63}", 404):
         assert send(demo.port, "GET", path, cookie(page)).status == status
+
+
+def test_a_share_reaches_a_user_or_a_group_of_the_same_tenant(demo, new_page):
+    bob, carol, dave = (sign_in(new_page(), demo, name) for name in ("bob", "carol", "dave"))
+
+    def get(page, path):
+        return send(demo.port, "GET", path, cookie(page))
+
+    for grantee in "user/carol", "group/reviewers", "":
+        for number in 6, 14:
+            body = f"grantees=user/dave+{grantee}"
+            assert post(bob, demo, f"/documents/{number}/share", body) == 303
+        listed = re.findall(r"/documents/(\d+)", get(carol, "/shared").text)
+        assert listed == (["6"] if grantee else [])
+        assert get(carol, "/documents/6").status == (200 if grantee else 404)
+        assert post(carol, demo, "/documents/6/share", "public=on") == (403 if grantee else 404)
+    assert "<h1>0 documents" in get(dave, "/").text
+    assert get(dave, "/documents/6").status == 404
+    assert post(bob, demo, "/documents/6/share", "grantees=carol") == 400
+
+
+def test_a_public_link_works_until_it_is_withdrawn_or_confidential(demo, new_page):
+    page = sign_in(new_page(), demo, "bob", "/documents/8")
+    page.get_by_label("Public link").check()
+    page.get_by_role("button", name="Share").click()
+    link = page.locator("#link").get_attribute("href")
+    assert "This is test document 8." in send(demo.port, "GET", link).text
+    assert send(demo.port, "GET", "/public/8").status == 404
+    for form, body, status in [
+        ("edit", "title=x&confidential=on", 404),
+        ("edit", "title=x", 200),
+        ("share", "grantees=", 404),
+    ]:
+        assert post(page, demo, f"/documents/8/{form}", body) == 303
+        forged = {"X-Writ-Principal": ARN.format("bob")}
+        assert send(demo.port, "GET", link, forged).status == status
+    assert link not in (demo.data / "application.log").read_text()
 
 
 def test_a_signal_stops_every_server_and_the_next_run_keeps_the_data(demo, new_page):

@@ -99,7 +99,7 @@ class Calls:
                     continue
                 types = request.get("types", {})
                 if name.endswith(DATE_SUFFIX) and types.get(name) == "time":
-                    # A date has the same text in SQL as in a check, which string operators can test.
+                    # String operators can test a date, whose text in SQL equals a check's.
                     as_text: PlanRequest = {**request, "types": {**types, name: "text"}}
                     return (yield from self.plan(as_text, token))
                 message = error.message.replace(f"`{name}`", f"of `{key}`")

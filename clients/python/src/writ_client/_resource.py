@@ -3,7 +3,7 @@
 import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass
-from typing import Any, Unpack, get_args
+from typing import Any, Unpack, cast, get_args
 
 from ._requests import (
     Check,
@@ -102,7 +102,7 @@ class Resource:
             unknown.append(max(counts, key=counts.__getitem__))
             del known[unknown[-1]], counts[unknown[-1]]
         return {
-            **options,
+            **cast(Check, options),
             "action": action,
             "resource": self.arn(row),
             "context": {**options.get("context", {}), **known},
@@ -134,7 +134,7 @@ class Resource:
             else:
                 columns[key] = column
         return {
-            **options,
+            **cast(PlanRequest, options),
             "action": action,
             "resource": self.template,
             "columns": columns,

@@ -137,7 +137,7 @@ class ModelTypes:
 
     def _enum(self, column: Expression, kind: sql.Enum) -> Reading | None:
         """By default, SQLAlchemy stores a member's name."""
-        load = kind.result_processor(self.dialect, None) or str
+        load = cast(TypeEngine[Any], kind).result_processor(self.dialect, None) or str
         try:
             values = {label: text(typed("enum", load(label))) for label in kind.enums}
         except ValueError:

@@ -180,7 +180,10 @@ class Columns:
     """
 
     def __init__(
-        self, dialect: EngineDialect, columns: Mapping[str, SQLColumnExpression[Any] | Typed]
+        self,
+        dialect: EngineDialect,
+        columns: Mapping[str, SQLColumnExpression[Any]]
+        | Mapping[str, SQLColumnExpression[Any] | Typed],
     ) -> None:
         self._names = _Names(dialect)
         self._unreadable: dict[str, str] = {}
