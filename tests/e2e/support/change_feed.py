@@ -74,6 +74,8 @@ class Consumer:
                     continue
                 if fields.get("event") == "error":
                     raise Refused(json.loads(fields["data"])["error"]["code"])
+                if fields.get("event") == "cursor":
+                    assert json.loads(fields.pop("data")) == {"cursor": fields["id"]}
                 events = [json.loads(fields["data"])] if "data" in fields else []
                 yield {"events": events, "cursor": fields["id"]}
                 fields = {}
