@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { DeniedError, RefusedError, UnavailableError } from "./errors.js";
+import { encoded } from "./facts.js";
 import { isObject, isPlain, type Json, Nodes } from "./nodes.js";
 import { Tokens } from "./tokens.js";
 import type {
@@ -18,6 +19,8 @@ import type {
   Freshness,
   Plan,
   PlanRequest,
+  Question,
+  Subject,
   WaitOutcome,
   WaitRequest,
   WatchOptions,
@@ -57,22 +60,23 @@ export class Client {
 
   /** Decides up to 1,000 checks, in order. A deny is `null`. */
   async batch(checks: readonly Check[], options: Consistency = {}): Promise<(Allow | null)[]> {
-    // A node ignores the token of an empty batch, so its reply could be older.
-    if (checks.length === 0) return [];
-    const { results, ...freshness } = await this.#read<Freshness & { results: (Allow | Deny)[] }>(
-      "/v1/check/batch",
-      options,
-      (wait) => ({ checks: [{ ...checks[0], ...wait }, ...checks.slice(1)] }),
-      ({ results }) =>
-        Array.isArray(results) && results.length === checks.length && results.every(isDecision),
-    );
-    return results.map((result) => allowOrNull({ ...result, ...freshness }));
+    return this.#batch({}, checks.map(encoded), options);
+  }
+
+  /** As `batch`, for one subject, which the request carries only once. */
+  async batchFor(
+    subject: Subject,
+    checks: readonly Question[],
+    options: Consistency = {},
+  ): Promise<(Allow | null)[]> {
+    return this.#batch(subject, checks.map(encoded), options);
   }
 
   /** Returns a filter for the rows that a check would allow. */
   async plan(request: PlanRequest & Consistency): Promise<Plan> {
     const isPlan = (reply: Json) => typeof reply.kind === "string" && isObject(reply.tree);
-    return this.#read<Plan>("/v1/plan", request, (wait) => ({ ...request, ...wait }), isPlan);
+    const body = encoded(request);
+    return this.#read<Plan>("/v1/plan", request, (wait) => ({ ...body, ...wait }), isPlan);
   }
 
   /** Waits for the token's writes to propagate. Test `propagated` and `may_still_serve`. */
@@ -166,8 +170,22 @@ export class Client {
     return batch;
   }
 
+  async #batch(subject: object, checks: object[], options: Consistency): Promise<(Allow | null)[]> {
+    // A node ignores the token of an empty batch, so its reply could be older.
+    if (checks.length === 0) return [];
+    const { results, ...freshness } = await this.#read<Freshness & { results: (Allow | Deny)[] }>(
+      "/v1/check/batch",
+      options,
+      (wait) => ({ ...subject, checks: [{ ...checks[0], ...wait }, ...checks.slice(1)] }),
+      ({ results }) =>
+        Array.isArray(results) && results.length === checks.length && results.every(isDecision),
+    );
+    return results.map((result) => allowOrNull({ ...result, ...freshness }));
+  }
+
   #decide(path: string, check: Check & Consistency): Promise<Allow | Deny> {
-    return this.#read<Allow | Deny>(path, check, (wait) => ({ ...check, ...wait }), isDecision);
+    const body = encoded(check);
+    return this.#read<Allow | Deny>(path, check, (wait) => ({ ...body, ...wait }), isDecision);
   }
 
   #read<T extends Freshness>(

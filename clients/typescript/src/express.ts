@@ -1,14 +1,28 @@
 /** Express middleware that lets a request through only if a rule matches it and Writ allows it. */
 
-import type { IncomingMessage, ServerResponse } from "node:http";
+import { type IncomingMessage, type ServerResponse, STATUS_CODES } from "node:http";
+import type { Duplex } from "node:stream";
 
 import { bodySha256 } from "./body.js";
 import type { Client } from "./client.js";
 import { DeniedError, RefusedError, TokenRefusedError, WritError } from "./errors.js";
-import { checkHeaders, find, Rejection, type Route, Rule } from "./routes.js";
-import type { Context, Credential } from "./types.js";
+import {
+  checkHeaders,
+  find,
+  type PathValues,
+  Rejection,
+  resources,
+  type Route,
+  Rule,
+} from "./routes.js";
+import { fill } from "./template.js";
+import type { Check, Context, Credential, Subject } from "./types.js";
 
 export type { Route };
+
+const ANONYMOUS = "anonymous";
+
+type Supplied = Subject | null | undefined;
 
 export interface MiddlewareOptions {
   client: Client;
@@ -20,16 +34,27 @@ export interface MiddlewareOptions {
   bodyBytesMax?: number;
   /** Receives the cause when Writ gives no answer. The default is `console.error`. */
   onError?: (error: WritError) => void;
+  /** Receives the reason why Writ cannot identify a client. The default is `console.warn`. */
+  onUnidentified?: (cause: string) => void;
+  /** Finds the subject, as in a cookie. Without a result, the `Authorization` header applies. */
+  subject?(request: IncomingMessage): Supplied | PromiseLike<Supplied>;
+  /** Checks a request without a credential as the principal `anonymous`. */
+  visitors?: boolean;
 }
 
 /** An allowed request. Handlers find it in `request.writ`, except on public routes. */
 export interface Access {
-  /** The client's ARN. */
+  /** The client's ARN, the principal that `subject` gave, or `anonymous`. */
   principal: string;
-  /** The client's credential, for further checks and plans. It is not enumerable. */
+  /**
+   * The client's credential, to spread into further checks and plans. It is not enumerable. With
+   * the options `subject` and `visitors` it can hold a `principal`, which only `authorize` refuses.
+   */
   subject: Credential;
   /** The condition keys of the client's connection. */
   context: Context;
+  /** The row that the route's `Resource` loaded. */
+  row?: unknown;
 }
 
 declare global {
@@ -41,7 +66,8 @@ declare global {
   }
 }
 
-type Request = IncomingMessage & Express.Request & { originalUrl: string; ip?: string | undefined };
+type Request = IncomingMessage & { writ?: Access; originalUrl?: string; ip?: string | undefined };
+type UpgradeListener = (request: Request, socket: Duplex, head: Buffer) => void;
 type Middleware = (
   request: Request,
   response: ServerResponse,
@@ -50,32 +76,10 @@ type Middleware = (
 
 /** Returns the middleware. Mount it before any body parser. Rules omit the mount path. */
 export function writMiddleware(options: MiddlewareOptions): Middleware {
-  const { client, bodyBytesMax = 1 << 20, onError = console.error } = options;
-  if (!/^https?:\/\/[^/?#@\s]+\/?$/.test(options.origin)) {
-    throw new TypeError("the origin must be an http or https URL without a path");
-  }
-  const origin = options.origin.replace(/\/$/, "");
-  const rules = options.routes.map((route) => new Rule(route));
-
-  async function admit(request: Request): Promise<void> {
-    const headers = rawHeaders(request);
-    checkHeaders(headers);
-    const [route, resources] = find(rules, request.method ?? "", request.url ?? "");
-    if (route.public === true) return;
-    const subject = await credential(request, headers, origin, bodyBytesMax);
-    const context: Context = { "aws:SecureTransport": origin.startsWith("https:") };
-    if (request.ip) context["aws:SourceIp"] = request.ip.replace(/^::ffff:(?=\d+\.)/, "");
-    let principal = "";
-    for (const resource of resources) {
-      const check = { ...subject, action: route.action, resource, context, verdict_only: true };
-      principal = (await client.require(check)).principal ?? "";
-    }
-    const access = { principal, subject, context };
-    request.writ = Object.defineProperty(access, "subject", { enumerable: false });
-  }
-
+  const { onError = console.error } = options;
+  const admit = guard(options);
   return (request, response, next) => {
-    admit(request)
+    admit(request, request.ip)
       .then(() => {
         next();
       })
@@ -87,6 +91,124 @@ export function writMiddleware(options: MiddlewareOptions): Middleware {
       })
       .catch(next);
   };
+}
+
+/**
+ * Guards a listener for a server's `upgrade` event, which no Express middleware sees. Rules have
+ * the whole path. `aws:SourceIp` is the peer's address, unless an earlier listener sets `ip`.
+ */
+export function writUpgrade(options: MiddlewareOptions, accept: UpgradeListener): UpgradeListener {
+  const { onError = console.error } = options;
+  const admit = guard(options);
+  return (request, socket, head) => {
+    const destroy = () => socket.destroy();
+    const refuse = (status: number) => {
+      const challenge = status === 401 ? "www-authenticate: Bearer\r\n" : "";
+      const headers = `${challenge}connection: close\r\ncontent-length: 0\r\n`;
+      socket.end(`HTTP/1.1 ${status} ${STATUS_CODES[status] ?? ""}\r\n${headers}\r\n`, destroy);
+    };
+    // Node.js has removed its own listener, so a client's reset would end the process.
+    socket.on("error", destroy);
+    admit(request, request.ip ?? request.socket.remoteAddress)
+      .then(() => {
+        accept(request, socket, head);
+      })
+      .catch((error: unknown) => {
+        if (error instanceof WritError) onError(error);
+        refuse(rejection(error).status);
+      })
+      .catch((error: unknown) => {
+        console.error(error);
+        refuse(500);
+      });
+  };
+}
+
+/** Returns a function that sets `request.writ`, or rejects. */
+function guard(options: MiddlewareOptions) {
+  const { bodyBytesMax = 1 << 20 } = options;
+  if (!/^https?:\/\/[^/?#@\s]+\/?$/.test(options.origin)) {
+    throw new TypeError("the origin must be an http or https URL without a path");
+  }
+  const origin = options.origin.replace(/\/$/, "");
+  const rules = options.routes.map((route) => new Rule(route));
+  return async (request: Request, ip: string | undefined): Promise<void> => {
+    const headers = rawHeaders(request);
+    checkHeaders(headers, rawTarget(request));
+    const [route, values] = find(rules, request.method ?? "", request.url ?? "");
+    if (route.public === true) return;
+    // A malformed credential is never a visitor's.
+    const isAnonymous = !headers.has("authorization") && !/x-amz-/i.test(rawTarget(request));
+    const subject =
+      (await options.subject?.(request)) ??
+      (options.visitors && isAnonymous
+        ? { principal: ANONYMOUS }
+        : await credential(request, headers, origin, bodyBytesMax));
+    if (!subject.bearer_token && !subject.principal && !subject.request) throw noCredential();
+    const context: Context = { "aws:SecureTransport": origin.startsWith("https:") };
+    if (ip) context["aws:SourceIp"] = ip.replace(/^::ffff:(?=\d+\.)/, "");
+    const allowed = await checkRoute(options, route, values, request, { subject, context });
+    const access = { ...allowed, subject: subject as Credential, context };
+    request.writ = Object.defineProperty(access, "subject", { enumerable: false });
+  };
+}
+
+async function checkRoute(
+  options: MiddlewareOptions,
+  { action, resource, absent }: Exclude<Route, { public: true }>,
+  values: PathValues,
+  request: Request,
+  caller: { subject: Subject; context: Context },
+): Promise<Pick<Access, "principal" | "row">> {
+  const check = { ...caller.subject, context: caller.context, action };
+  if (typeof resource === "string") {
+    const isStrict = absent ? absent.join() !== "*" : resource.includes("{");
+    const keys = isStrict ? { strict: true, absent } : {};
+    let principal = "";
+    for (const arn of resources(resource, values)) {
+      principal = await requireAllow(options, { ...check, ...keys, resource: arn });
+    }
+    return { principal };
+  }
+  const row = await resource.declaration.load?.(values, request);
+  if (!row) {
+    // A bad credential must get the same answer as for a row that exists.
+    const arn = fill(resource.declaration.arn, (name) => values[name] ?? "");
+    await requireAllow(options, { ...check, resource: arn, strict: true });
+    throw denial(caller.subject);
+  }
+  return { principal: await requireAllow(options, resource.toCheck(caller, action, row)), row };
+}
+
+/** Returns the client's principal if Writ allows the check. */
+async function requireAllow(options: MiddlewareOptions, check: Check): Promise<string> {
+  const { client, onUnidentified = console.warn } = options;
+  try {
+    const allow = await client.require({ ...check, verdict_only: true });
+    return check.principal ?? allow.principal ?? "";
+  } catch (error) {
+    if (!(error instanceof DeniedError)) throw error;
+    if (!error.deny.error) throw denial(check);
+    const { code, message } = error.deny.error;
+    // No part of a signed request may reach the log, so its refusal gives only the code.
+    const cause = check.request ? code : `${code} ${JSON.stringify(message)}`;
+    onUnidentified(`Writ cannot identify the client: ${cause}`);
+    if (code === "NoSuchEntity") throw denial(check);
+    throw new Rejection(401, "the credential is not valid");
+  }
+}
+
+/** A visitor may get access by signing in. */
+function denial({ principal }: Subject): Rejection {
+  return principal === ANONYMOUS ? noCredential() : new Rejection(403, "access denied");
+}
+
+function noCredential(): Rejection {
+  return new Rejection(401, "the request has no credential");
+}
+
+function rawTarget(request: Request): string {
+  return request.originalUrl ?? request.url ?? "";
 }
 
 /** Returns every header line. Node.js drops some repeated headers from `request.headers`. */
@@ -105,13 +227,13 @@ async function credential(
   const authorization = headers.get("authorization")?.[0] ?? "";
   const token = /^bearer +(\S.*)$/i.exec(authorization)?.[1];
   if (token !== undefined) return { bearer_token: token };
-  if (!authorization.startsWith("AWS4-") && !request.originalUrl.includes("X-Amz-Signature=")) {
-    throw new Rejection(401, "the request has no credential");
+  if (!authorization.startsWith("AWS4-") && !rawTarget(request).includes("X-Amz-Signature=")) {
+    throw noCredential();
   }
   return {
     request: {
       method: request.method ?? "",
-      url: origin + request.originalUrl,
+      url: origin + rawTarget(request),
       // Writ takes the host from the URL, so a signature for another host fails.
       headers: Object.fromEntries([...headers].filter(([name]) => name !== "host")),
       body_sha256: await bodySha256(request, bodyBytesMax),
@@ -122,11 +244,6 @@ async function credential(
 /** Returns the answer for an expected error, and throws any other. */
 function rejection(error: unknown): Rejection {
   if (error instanceof Rejection) return error;
-  if (error instanceof DeniedError) {
-    return error.deny.error
-      ? new Rejection(401, "the credential is not valid")
-      : new Rejection(403, "access denied");
-  }
   if (!(error instanceof WritError)) throw error;
   const isRefused = error instanceof RefusedError && !(error instanceof TokenRefusedError);
   return isRefused && [400, 413].includes(error.status)

@@ -9,4 +9,7 @@ export {
   UnavailableError,
   WritError,
 } from "./errors.js";
+export type { FieldType, ItemType } from "./facts.js";
+export { Resource } from "./resource.js";
+export type { Caller, Column, Declaration, RelatedList } from "./resource.js";
 export type * from "./types.js";

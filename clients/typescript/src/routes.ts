@@ -6,14 +6,26 @@
 
 import { unescape } from "node:querystring";
 
+import { READERS } from "./facts.js";
+import { Resource } from "./resource.js";
+import { fill, templateProblem } from "./template.js";
+
 /**
  * Maps requests to an action and a resource, or declares that they need no credential.
  *
  * `GET` includes `HEAD`. In `path`, `{name}` matches one segment and a final `{*name}` matches the
- * rest. In `resource`, `{name}` stands for the decoded value.
+ * rest. `{name:int}` and `{name:uuid}` refuse all but one spelling of such a value. In a `resource`
+ * that is text, `{name}` stands for the decoded value. A `Resource` loads its row instead.
  */
 export type Route = { methods: readonly string[]; path: string } & (
-  | { action: string; resource: string; public?: never }
+  | {
+      action: string;
+      resource: string;
+      /** Other resource keys are unknown. The default is `[]` with a variable, and else `["*"]`. */
+      absent?: readonly string[];
+      public?: never;
+    }
+  | { action: string; resource: Resource; absent?: never; public?: never }
   | { public: true; action?: never; resource?: never }
 );
 
@@ -33,14 +45,15 @@ const RESERVED_HEADERS = new Set([
   "x-http-method",
   "x-http-method-override",
   "x-method-override",
-  "x-original-url",
   "x-rewrite-url",
   "x-writ-principal",
 ]);
-const VARIABLE_SEGMENT = /^\{\*?([\w-]+)\}$/;
-const RESOURCE_VARIABLE = /\{([\w-]+)\}/g;
+const VARIABLE_SEGMENT = /^\{(?:\*(?!.*:))?([\w-]+)(?::int|:uuid)?\}$/;
 const AMBIGUOUS_ESCAPED = /;|%(2[d-f]|3[0-9]|[46][1-9a-f]|[57][0-9a]|5f)/i;
 const AMBIGUOUS_DECODED = /[\\\p{Cc}]|\/\/|\/\s*\.\.?\s*(\/|;|$)|%(2[5ef]|5c)/iu;
+
+/** The decoded value of each variable of a path. */
+export type PathValues = Record<string, string>;
 
 export class Rule {
   readonly #names: string[];
@@ -55,41 +68,76 @@ export class Rule {
     this.#folded = pattern(fold(route.path));
   }
 
-  /** Returns the resources that a request needs, or none if the rule does not match. */
-  resources(method: string, path: string): string[] {
-    const { methods, resource = "*" } = this.route;
-    if (!methods.includes(method) && !(method === "HEAD" && methods.includes("GET"))) return [];
+  accepts(method: string): boolean {
+    const { methods } = this.route;
+    return methods.includes(method) || (method === "HEAD" && methods.includes("GET"));
+  }
+
+  capture(path: string): PathValues | undefined {
     const values = this.#pattern.exec(path)?.slice(1);
-    if (values) {
-      const fill = (edit: (value: string) => string) =>
-        resource.replace(RESOURCE_VARIABLE, (_, name: string) =>
-          edit(values[this.#names.indexOf(name)] ?? ""),
-        );
-      // The application may ignore a slash at the end of `{*name}`.
-      return [...new Set([fill((value) => value), fill(withoutFinalSlash)])];
-    }
+    return values && Object.fromEntries(this.#names.map((name, at) => [name, values[at] ?? ""]));
+  }
+
+  /** Returns true if the path matches, apart from letter case and a final slash. */
+  resembles(path: string): boolean {
     const bare = withoutFinalSlash(fold(path));
-    if (this.#folded.test(bare) || this.#folded.test(`${bare}/`)) {
-      throw new Rejection(400, "the path misses its rule by letter case or a final slash");
-    }
-    return [];
+    return this.#folded.test(bare) || this.#folded.test(`${bare}/`);
+  }
+
+  /** Returns true if this rule spells out every name that the other does. */
+  isAsExactAs(other: Rule): boolean {
+    const isName = (segment = "") => /^[^{]/.test(segment);
+    const [{ path }, others] = [this.route, other.route.path.split("/")];
+    const covers = (segment: string, at: number) => isName(segment) || !isName(others[at]);
+    return !path.includes("{*") && path.split("/").every(covers);
+  }
+
+  /** Returns true if a value has the one spelling of its variable's type. */
+  isCanonical(name: string, value: string): boolean {
+    const { path, resource } = this.route;
+    const declared = resource instanceof Resource && resource.declaration.variables[name]?.type;
+    const fits = (type: "integer" | "uuid", suffix: string) =>
+      (declared !== type && !path.includes(`{${name}:${suffix}}`)) ||
+      READERS[type](value) === value;
+    return fits("integer", "int") && fits("uuid", "uuid");
   }
 }
 
-/** Returns the first rule that matches a raw path and query, and its resources. */
-export function find(rules: readonly Rule[], method: string, target: string): [Route, string[]] {
+/** Returns the first rule that matches a raw path and query. */
+export function find(rules: readonly Rule[], method: string, target: string): [Route, PathValues] {
   const path = decodedPath(target);
   if (path === undefined) throw new Rejection(400, "the path or the query is ambiguous");
-  for (const rule of rules) {
-    const resources = rule.resources(method, path);
-    if (resources.length > 0) return [rule.route, resources];
+  const missed: Rule[] = [];
+  for (const rule of rules.filter((one) => one.accepts(method))) {
+    const values = rule.capture(path);
+    if (values) {
+      if (!missed.every((other) => rule.isAsExactAs(other))) break;
+      const isCanonical = Object.entries(values).every((one) => rule.isCanonical(...one));
+      if (isCanonical) return [rule.route, values];
+      throw new Rejection(400, "a segment is no plain integer or lower-case UUID");
+    }
+    if (rule.resembles(path)) missed.push(rule);
   }
-  throw new Rejection(403, "no rule matches the request");
+  throw missed.length > 0
+    ? new Rejection(400, "the path misses its rule by letter case or a final slash")
+    : new Rejection(403, "no rule matches the request");
 }
 
-/** Takes the values of each header, under its lower-case name. */
-export function checkHeaders(headers: ReadonlyMap<string, string[]>): void {
-  if ([...headers.keys()].some((name) => RESERVED_HEADERS.has(name.replace(/[^a-z0-9]/g, "-")))) {
+/** Returns the ARNs that a request needs. The application may ignore a slash after `{*name}`. */
+export function resources(template: string, values: PathValues): Set<string> {
+  const value = (name: string) => values[name] ?? "";
+  return new Set([fill(template, value), fill(template, (name) => withoutFinalSlash(value(name)))]);
+}
+
+/** Takes the values of each header under its lower-case name, and the raw path and query. */
+export function checkHeaders(headers: ReadonlyMap<string, string[]>, target: string): void {
+  const isEcho = (value: string) => value === target || value === target.split("?", 1)[0];
+  const overrides = ([name, values]: [string, string[]]) => {
+    const normal = name.replace(/[^a-z0-9]/g, "-");
+    // Azure Application Gateway adds this header to every request.
+    return normal === "x-original-url" ? !values.every(isEcho) : RESERVED_HEADERS.has(normal);
+  };
+  if ([...headers].some(overrides)) {
     throw new Rejection(400, "a header overrides the method, the path or the principal");
   }
   if ((headers.get("authorization")?.length ?? 0) > 1) {
@@ -122,7 +170,8 @@ function findProblem(route: Route, names: string[]): string | undefined {
     return "the path must start with a slash and have no ambiguous segment";
   }
   if (/[{}*?%]/.test(literals.join("")) || segments.slice(0, -1).join("").includes("{*")) {
-    return "a segment must be unescaped text, `{name}` or a final `{*name}`";
+    return "a segment must be unescaped text, `{name}`, `{name:int}`, `{name:uuid}` " +
+      "or a final `{*name}`";
   }
   if (new Set(names).size < names.length) return "the path repeats a variable";
   if (route.public === true) {
@@ -130,13 +179,9 @@ function findProblem(route: Route, names: string[]): string | undefined {
   }
   const { action, resource } = route;
   if (!/^[\w-]+:[\w-]+$/.test(action)) return "the action must be `service:Action`";
-  if (!/^(\*$|arn:([^:{]*:){4})/.test(resource)) {
-    return "the resource must be `*` or an ARN with variables only after the fifth colon";
-  }
-  const unknown = resource.replace(RESOURCE_VARIABLE, (all, name: string) =>
-    names.includes(name) ? "" : all,
-  );
-  return unknown.includes("{") ? "the resource has a variable that the path lacks" : undefined;
+  if (!(resource instanceof Resource)) return templateProblem(resource, names);
+  if (route.absent) return "the resource declares its own absent keys";
+  return resource.declaration.load ? undefined : "the resource has no `load`";
 }
 
 function pattern(path: string): RegExp {

@@ -33,6 +33,32 @@ export interface CallOptions {
 export type Value = string | number | boolean;
 export type Context = Record<string, Value | readonly Value[]>;
 
+/** `null` is absent. `undefined`, `NaN`, an invalid date and any other value are unknown. */
+export type Fact = Value | bigint | { toJSON(): string } | null | undefined;
+export type Facts = Record<string, Fact | readonly Fact[]>;
+
+/** The meaning of the condition keys that a request omits. */
+export type Keys = {
+  /** An omitted resource key is unknown: it can satisfy a `Deny`, and never an `Allow`. */
+  strict?: boolean;
+  /** A final `*` covers each key with that prefix that has no value. */
+  absent?: readonly string[];
+  unknown?: readonly string[];
+};
+
+export type ScalarType = "text" | "enum" | "integer" | "number" | "boolean" | "uuid" | "time";
+export type ColumnType = ScalarType | `${ScalarType}[]` | "json";
+
+/** A row's values are the `column` of each row in `table` whose `key` equals `references`. */
+export interface Relation {
+  table: string;
+  column: string;
+  key: string;
+  references: string;
+  type?: ScalarType;
+  where?: Record<string, string>;
+}
+
 /** A client's HTTP request, as the service received it. */
 export interface SignedRequest {
   method: string;
@@ -50,10 +76,13 @@ export type Credential =
 export type Subject = Credential | { principal: string; request?: never; bearer_token?: never };
 
 /** Asks whether the subject may perform an action on a resource. */
-export type Check = Subject & {
+export type Check = Subject & Question;
+
+/** A check without its subject. */
+export type Question = Keys & {
   action: string;
   resource: string;
-  context?: Context;
+  context?: Facts;
   resource_policy?: string | object;
   resource_account?: string;
   explain?: boolean;
@@ -61,13 +90,13 @@ export type Check = Subject & {
 };
 
 /** Asks for the rows on which the subject may perform an action. */
-export type PlanRequest = Subject & {
+export type PlanRequest = Subject & Keys & {
   action: string;
   resource: string;
   columns?: Record<string, string>;
-  types?: Record<string, "text" | "integer" | "boolean">;
-  absent?: readonly string[];
-  context?: Context;
+  types?: Record<string, ColumnType>;
+  relations?: Record<string, Relation>;
+  context?: Facts;
   resource_account?: string;
   dialect?: "postgres" | "sqlite" | "mysql";
   first_parameter?: number;

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use crate::{
     AccessKey, ChangeBatch, Changes, Check, Decision, Error, InvalidSetting, Operation, Plan,
-    PlanRequest, Wait, WaitOutcome, Watch,
+    PlanRequest, Subject, TypedCheck, TypedPlanRequest, Wait, WaitOutcome, Watch,
     credential::{Credential, is_plain},
     nodes::{Attempt, Input, Nodes, root_cause},
     tokens::Tokens,
@@ -104,29 +104,38 @@ impl Client {
 
     /// Decides up to 1,000 checks, in order. Each answer covers the tokens of all checks.
     pub async fn batch(&self, checks: &[Check]) -> Result<Vec<Decision>, Error> {
-        // A node ignores the token of an empty batch, so its reply could be older.
-        let Some((first, rest)) = checks.split_first() else { return Ok(Vec::new()) };
-        let body = |tokens: &str| {
-            let rest = rest.iter().map(|check| json!(check));
-            let checks: Value = [self.waiting(first, tokens)].into_iter().chain(rest).collect();
-            json!({ "checks": checks })
-        };
-        let parse = |reply| {
-            let Batch { results, consistency_token, staleness_ms } = from_reply(reply)?;
-            let complete = |one| Decision {
-                consistency_token: consistency_token.clone(),
-                staleness_ms,
-                ..one
-            };
-            (results.len() == checks.len()).then(|| results.into_iter().map(complete).collect())
-        };
         let given = checks.iter().filter_map(|check| check.consistency_token.clone()).collect();
-        self.read("/v1/check/batch", given, body, parse).await
+        self.many(json!({}), checks, given).await
+    }
+
+    /// Decides one check with absent and unknown keys, for any subject.
+    pub async fn check_typed(&self, typed: &TypedCheck) -> Result<Decision, Error> {
+        let path = match typed.check.subject {
+            Subject::Principal(_) => "/v1/check",
+            Subject::Request(_) | Subject::BearerToken(_) => "/v1/authorize",
+        };
+        self.one(path, typed, &typed.check.consistency_token).await
+    }
+
+    /// As [`Self::batch`]. The request carries the first check's subject only once.
+    pub async fn batch_typed(&self, checks: &[TypedCheck]) -> Result<Vec<Decision>, Error> {
+        let shared = json!(checks.first().map(|first| &first.check.subject));
+        let mut items: Vec<_> = checks.iter().map(|typed| json!(typed)).collect();
+        for fields in items.iter_mut().filter_map(Value::as_object_mut) {
+            fields.retain(|name, value| shared.get(name) != Some(value));
+        }
+        let given = checks.iter().filter_map(|it| it.check.consistency_token.clone()).collect();
+        self.many(shared, &items, given).await
     }
 
     /// Returns a filter for the rows that a check would allow.
     pub async fn plan(&self, request: &PlanRequest) -> Result<Plan, Error> {
         self.one("/v1/plan", request, &request.consistency_token).await
+    }
+
+    /// As [`Self::plan`], with every column type and with relations.
+    pub async fn plan_typed(&self, typed: &TypedPlanRequest) -> Result<Plan, Error> {
+        self.one("/v1/plan", &typed.body(), &typed.request.consistency_token).await
     }
 
     /// Waits for a token's writes to propagate.
@@ -224,6 +233,32 @@ impl Client {
     ) -> Result<T, Error> {
         let given = token.iter().cloned().collect();
         self.read(path, given, |tokens| self.waiting(request, tokens), from_reply).await
+    }
+
+    async fn many(
+        &self,
+        shared: Value,
+        checks: &[impl Serialize],
+        given: BTreeSet<String>,
+    ) -> Result<Vec<Decision>, Error> {
+        // A node ignores the token of an empty batch, so its reply could be older.
+        let Some((first, rest)) = checks.split_first() else { return Ok(Vec::new()) };
+        let body = |tokens: &str| {
+            let rest = rest.iter().map(|check| json!(check));
+            let mut body = shared.clone();
+            body["checks"] = [self.waiting(first, tokens)].into_iter().chain(rest).collect();
+            body
+        };
+        let parse = |reply| {
+            let Batch { results, consistency_token, staleness_ms } = from_reply(reply)?;
+            let complete = |one| Decision {
+                consistency_token: consistency_token.clone(),
+                staleness_ms,
+                ..one
+            };
+            (results.len() == checks.len()).then(|| results.into_iter().map(complete).collect())
+        };
+        self.read("/v1/check/batch", given, body, parse).await
     }
 
     async fn read<T>(

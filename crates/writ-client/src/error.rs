@@ -34,9 +34,16 @@ pub enum Error {
         /// The answer or failure of each node.
         causes: String,
     },
+    /// A row has no ARN, because a variable's value does not have the declared type.
+    #[error("the row has no readable `{variable}`")]
+    #[non_exhaustive]
+    UnreadableRow {
+        /// The variable's name.
+        variable: String,
+    },
 }
 
-/// A setting of the client or of the layer is invalid.
+/// A setting of the client, of a resource or of the layer is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum InvalidSetting {
@@ -67,6 +74,15 @@ pub enum InvalidSetting {
         /// The rule's path.
         path: String,
         /// The requirement that the rule fails.
+        problem: &'static str,
+    },
+    /// A resource's declaration is malformed.
+    #[error("resource {arn}: {problem}")]
+    #[non_exhaustive]
+    Resource {
+        /// The template of the ARN.
+        arn: String,
+        /// The requirement that the declaration fails.
         problem: &'static str,
     },
 }

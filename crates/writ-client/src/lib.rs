@@ -20,18 +20,23 @@ mod changes;
 mod client;
 mod credential;
 mod error;
+mod facts;
 pub mod middleware;
 mod nodes;
 mod operation;
 mod replies;
 mod requests;
+mod resource;
+mod template;
 mod tokens;
+mod typed;
 
 pub use self::{
     changes::{ChangeBatch, ChangeEvent, Changes, Watch},
     client::{Builder, Client},
     credential::AccessKey,
     error::{Error, InvalidSetting},
+    facts::{Fact, FieldType, Type},
     operation::Operation,
     replies::{
         Decision, ErrorDetail, FieldFate, NodeLag, Plan, PlanKind, Statement, Verdict, WaitOutcome,
@@ -40,4 +45,7 @@ pub use self::{
     requests::{
         Check, ColumnType, Context, Dialect, PlanRequest, SignedRequest, Stage, Subject, Wait,
     },
+    resource::{Caller, Resource, ResourceBuilder},
+    template::Variables,
+    typed::{Relation, TypedCheck, TypedPlanRequest},
 };

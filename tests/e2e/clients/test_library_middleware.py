@@ -1,26 +1,17 @@
 """The ASGI, Express and tower middleware, in front of an application that echoes."""
 
 import asyncio
-import contextlib
-import http.client
 import importlib
-import json
-from types import SimpleNamespace
 
 import pytest
 from support.check_clients import make_user
 from support.client_requests import REPLICA, create_api_key, sign
 from support.cluster import free_base_port
+from support.guarded_app import BODY_BYTES_MAX, ORIGIN, App, rule
 from support.libraries import MIDDLEWARES
 from support.scripted_node import allow, refusal
 
-ORIGIN = "https://shop.example"
-BODY_BYTES_MAX = 200_000
 ARN = "arn:aws:shop:::"
-
-
-def rule(path, action="shop:Read", resource="*", methods=("GET",)):
-    return {"methods": methods, "path": path, "action": action, "resource": resource}
 
 
 ROUTES = [
@@ -32,35 +23,6 @@ ROUTES = [
     rule("/files/{*path}", resource=ARN + "file/{path}"),
 ]
 SIGNED = [("Authorization", "AWS4-HMAC-SHA256 unverified")]
-
-
-class App:
-    def __init__(self, client, routes=ROUTES, **options):
-        settings = {"origin": ORIGIN, "routes": routes, "body_bytes_max": BODY_BYTES_MAX}
-        self.port = client.serve(**settings, **options)["port"]
-
-    def send(self, target, headers=(), method="GET", body=None):
-        """Sends the target unchanged. A list as the body goes out in chunks."""
-        connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=60)
-        with contextlib.closing(connection):
-            connection.putrequest(method, target, skip_host="Host" in dict(headers))
-            for name, value in headers:
-                connection.putheader(name, value)
-            if isinstance(body, list):
-                connection.putheader("Transfer-Encoding", "chunked")
-            elif body is not None:
-                connection.putheader("Content-Length", len(body))
-            connection.endheaders(body, encode_chunked=isinstance(body, list))
-            reply = connection.getresponse()
-            text = reply.read().decode()
-        echo = json.loads(text) if reply.status == 200 and text else None
-        return SimpleNamespace(status=reply.status, headers=reply.headers, text=text, echo=echo)
-
-    def signed(self, key, target, method="GET", body=None, origin=ORIGIN, **options):
-        data = b"".join(body) if isinstance(body, list) else body
-        request = sign(key, origin + target, "shop", method=method, data=data, **options)
-        headers = [*request["headers"].items(), ("Content-Type", "text/plain")]
-        return self.send(request["url"].removeprefix(origin), headers, method, body)
 
 
 @pytest.fixture(params=MIDDLEWARES)
@@ -82,14 +44,14 @@ def ada(cluster):
 
 @pytest.fixture
 def app(driver, cluster, api_key):
-    return App(driver.client([cluster.endpoint(REPLICA)], api_key))
+    return App(driver.client([cluster.endpoint(REPLICA)], api_key), ROUTES)
 
 
 @pytest.fixture
 def permissive(driver, scripted):
     """An application whose node allows everything, and the requests to that node."""
     node = scripted(lambda _: allow())
-    return App(driver.client([node.url], "key")), node.requests
+    return App(driver.client([node.url], "key"), ROUTES), node.requests
 
 
 def test_an_allowed_request_reaches_the_application(app, ada, driver):
@@ -164,7 +126,7 @@ def test_an_outage_gets_503_and_its_cause_is_logged(driver, cluster, api_key, ad
         (cluster.endpoint(1), api_key[:-4], "refused the call with 401"),
         (lost.url, api_key, "its writes were lost"),
     ]:
-        app = App(driver.client([endpoint], key))
+        app = App(driver.client([endpoint], key), ROUTES)
         reply = app.signed(ada[1], "/orders/1")
         assert (reply.status, reply.text) == (503, "authorization is unavailable\n")
         assert app.send("/healthz").status == 200
@@ -215,9 +177,49 @@ def test_an_ambiguous_request_gets_400(permissive):
     assert requests == []
 
 
+def test_an_original_url_may_only_repeat_the_request(permissive):
+    app, _ = permissive
+    for path in "/healthz", "/orders/a%20b":
+        for values, status in [
+            ([path], 200),
+            ([path + "?a=1"], 200),
+            ([path + "?a=2"], 400),
+            ([path, "/files/admin"], 400),
+        ]:
+            headers = [("X-Original-URL", value) for value in values]
+            assert app.send(path + "?a=1", SIGNED + headers).status == status, values
+
+
+def test_a_later_rule_may_spell_out_a_path_that_misses_an_earlier_one(driver, scripted):
+    paths = ["/cat/{*id}", "/cat", "/admin", "/Admin", "/{page}", "/{*rest}"]
+    app = App(driver.client([scripted(lambda _: allow()).url], "key"), [*map(rule, paths)])
+    wanted = {"/cat": 200, "/Admin": 200, "/CAT": 400, "/ADMIN": 400, "/admin/": 400, "/a/b": 200}
+    assert {path: app.send(path, SIGNED).status for path in wanted} == wanted
+
+
+def test_a_rule_with_a_variable_is_strict_unless_all_keys_are_absent(driver, scripted):
+    node = scripted(lambda _: allow())
+    for resource, option, wanted in [
+        ("*", {}, {}),
+        ("*", {"absent": []}, {"strict": True}),
+        (ARN + "{id}", {}, {"strict": True}),
+        (ARN + "{id}", {"absent": ["s3:*"]}, {"strict": True, "absent": ["s3:*"]}),
+        (ARN + "{id}", {"absent": ["*"]}, {}),
+    ]:
+        app = App(driver.client([node.url], "key"), [rule("/{id}", resource=resource) | option])
+        assert app.send("/1", SIGNED).status == 200
+        sent = {
+            key: it
+            for key, it in node.requests[-2].items()
+            if key in ("strict", "absent", "unknown")
+        }
+        assert sent == wanted or (wanted and sent == wanted | {"absent": []} | option)
+
+
 def test_a_bad_rule_or_origin_fails_at_the_start(driver):
     client = driver.client(["http://127.0.0.1:1"], "key")
     paths = ["a", "/a//b", "/a/../b", "/a%20", "/a*", "/a{b}", "/{}", "/{*a}/b", "/{a}/{a}"]
+    paths += ["/{a:float}", "/{*a:int}", "/{a:int}/{a}"]
     resources = ["{a}", "arn:aws:shop::{a}:x", ARN + "{b}", ARN + "{a", ARN + "{*a}"]
     rules = [
         *(rule(path) for path in paths),
@@ -245,10 +247,13 @@ def test_asgi_guards_a_websocket_handshake(installed, monkeypatch, scripted):
     async def connect():
         async with library.AsyncClient(node.url, "key") as client:
             routes = [asgi.Route("GET", "/feed", "shop:Read", "*")]
-            app = asgi.WritMiddleware(accept, client=client, origin=ORIGIN, routes=routes)
+            settings = {"client": client, "origin": ORIGIN, "routes": routes}
+            app = asgi.WritMiddleware(accept, **settings)
             bearer = [(b"authorization", b"Bearer token")]
             for path, headers in (b"/feed", bearer), (b"/feed", []), (b"/other", bearer):
                 await app({"type": "websocket", "raw_path": path, "headers": headers}, None, send)
+            app = asgi.WritMiddleware(accept, **settings, subject=lambda _: {"bearer_token": "a"})
+            await app({"type": "websocket", "raw_path": b"/feed", "headers": []}, None, send)
 
     asyncio.run(connect())
-    assert sent == ["websocket.accept", "websocket.close", "websocket.close"]
+    assert sent == ["websocket.accept", "websocket.close", "websocket.close", "websocket.accept"]

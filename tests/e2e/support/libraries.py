@@ -10,6 +10,11 @@ A failure has `error`, `status` and `text`. The call `details` is a check that k
 details. The call `watch` returns its batches once they hold `events` events. The application echoes
 the body and the principal. It also checks `shop:Again` with the credential and the context that the
 middleware hands over.
+
+A `resource` can be a declaration in TypeScript's form, with `rows` by id in place of `load`. The
+call `rows` returns the allowed `actions` of each row, and the first action's `plan`. The call
+`natives` is a check whose context has the language's own types. With `cookies`, an application
+takes the subject from a cookie named `principal` or `bearer_token`.
 """
 
 import contextlib

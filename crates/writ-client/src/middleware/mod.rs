@@ -16,9 +16,11 @@
 //! Put the layer on the outermost router, because a nested one sees only a part of the path.
 
 mod routes;
+mod rows;
 mod target;
 
 use std::{
+    fmt,
     net::{IpAddr, SocketAddr},
     pin::Pin,
     sync::Arc,
@@ -36,7 +38,14 @@ use http_body_util::{BodyExt as _, Either, Full, LengthLimitError, Limited};
 use tower::{BoxError, Layer, Service};
 
 pub use self::routes::Route;
-use crate::{Check, Client, Context, Error, InvalidSetting, SignedRequest, Subject};
+use crate::{
+    Caller, Client, Context, Error, ErrorDetail, InvalidSetting, SignedRequest, Subject,
+    TypedCheck, Variables, resource::Lookup,
+};
+
+const ANONYMOUS: &str = "anonymous";
+const NO_CREDENTIAL: Rejection =
+    Rejection(StatusCode::UNAUTHORIZED, "the request has no credential");
 
 /// The body that the inner service gets: unread, or buffered for the hash of a signed request.
 pub type CheckedBody<B> = Either<B, Full<Bytes>>;
@@ -45,7 +54,7 @@ pub type CheckedBody<B> = Either<B, Full<Bytes>>;
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Access {
-    /// The client's ARN.
+    /// The client's ARN, the principal that [`WritLayer::subject`] gave, or `anonymous`.
     pub principal: String,
     /// The client's credential, for further checks and plans.
     pub subject: Subject,
@@ -53,14 +62,25 @@ pub struct Access {
     pub context: Context,
 }
 
+impl Access {
+    /// Returns the subject and the context, for the methods of a [`Resource`](crate::Resource).
+    pub fn caller(&self) -> Caller {
+        Caller { context: self.context.clone(), ..Caller::new(self.subject.clone()) }
+    }
+}
+
+type FindSubject = dyn Fn(&Parts) -> Lookup<Subject> + Send + Sync;
+
 /// Wraps a service in a [`WritService`].
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct WritLayer {
     client: Client,
     origin: Arc<str>,
     routes: Arc<[Route]>,
     body_bytes_max: usize,
     source_ip: fn(&Parts) -> Option<IpAddr>,
+    subject: Option<Arc<FindSubject>>,
+    has_visitors: bool,
 }
 
 /// Guards the service `S`.
@@ -92,7 +112,15 @@ impl WritLayer {
         let routes: Arc<[Route]> = routes.into_iter().collect();
         routes.iter().try_for_each(Route::validate)?;
         let source_ip = |parts: &Parts| parts.extensions.get().map(SocketAddr::ip);
-        Ok(Self { client, origin: origin.into(), routes, body_bytes_max: 1 << 20, source_ip })
+        Ok(Self {
+            client,
+            origin: origin.into(),
+            routes,
+            body_bytes_max: 1 << 20,
+            source_ip,
+            subject: None,
+            has_visitors: false,
+        })
     }
 
     /// Sets the largest body of a signed request, which the layer reads to compute its hash. The
@@ -108,14 +136,30 @@ impl WritLayer {
         Self { source_ip, ..self }
     }
 
+    /// Finds the subject, as in a cookie. For `None`, the `Authorization` header applies. The layer
+    /// logs an error, and answers 500.
+    #[must_use]
+    pub fn subject<F>(self, find: impl Fn(&Parts) -> F + Send + Sync + 'static) -> Self
+    where
+        F: Future<Output = Result<Option<Subject>, BoxError>> + Send + 'static,
+    {
+        Self { subject: Some(Arc::new(move |parts| Box::pin(find(parts)))), ..self }
+    }
+
+    /// Checks a request without a credential as the principal `anonymous`.
+    #[must_use]
+    pub fn visitors(self) -> Self {
+        Self { has_visitors: true, ..self }
+    }
+
     async fn admit<B>(&self, request: Request<B>) -> Result<Request<CheckedBody<B>>, Rejection>
     where
         B: Body<Error: Into<BoxError>>,
     {
         let (mut parts, body) = request.into_parts();
-        target::check_headers(&parts.headers)?;
-        let permissions = routes::find(&self.routes, &parts.method, raw_target(&parts))?;
-        if permissions.is_empty() {
+        target::check_headers(&parts.headers, raw_target(&parts))?;
+        let (route, values) = routes::find(&self.routes, &parts.method, raw_target(&parts))?;
+        if route.permission.is_none() {
             return Ok(Request::from_parts(parts, Either::Left(body)));
         }
         let (subject, body) = self.credential(&parts, body).await?;
@@ -123,13 +167,9 @@ impl WritLayer {
         let source = (self.source_ip)(&parts).map(|ip| ip.to_canonical().to_string());
         let keys = [secure].into_iter().chain(source.map(|ip| ("aws:SourceIp", ip)));
         let context = keys.map(|(key, value)| (key.to_owned(), vec![value])).collect();
-        let mut check = Check { context, verdict_only: true, ..Check::new(subject, "", "") };
-        let mut principal = String::new();
-        for permission in permissions {
-            (check.action, check.resource) = permission;
-            principal = self.require(&check).await?;
-        }
-        let Check { subject, context, .. } = check;
+        let caller = Caller { context, ..Caller::new(subject) };
+        let principal = self.check_route(route, &values, &caller, &mut parts).await?;
+        let Caller { subject, context, .. } = caller;
         parts.extensions.insert(Access { principal, subject, context });
         Ok(Request::from_parts(parts, body))
     }
@@ -142,6 +182,23 @@ impl WritLayer {
     where
         B: Body<Error: Into<BoxError>>,
     {
+        if let Some(find) = &self.subject
+            && let Some(subject) = find(parts).await.map_err(failed_lookup)?
+        {
+            if let Subject::Principal(text) | Subject::BearerToken(text) = &subject
+                && text.is_empty()
+            {
+                return Err(NO_CREDENTIAL);
+            }
+            return Ok((subject, Either::Left(body)));
+        }
+        // A malformed credential is never a visitor's.
+        if self.has_visitors
+            && !parts.headers.contains_key(AUTHORIZATION)
+            && !raw_target(parts).to_ascii_lowercase().contains("x-amz-")
+        {
+            return Ok((Subject::Principal(ANONYMOUS.to_owned()), Either::Left(body)));
+        }
         let header = parts.headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok());
         let (scheme, token) = header.and_then(|text| text.split_once(' ')).unwrap_or_default();
         if scheme.eq_ignore_ascii_case("bearer") && !token.trim().is_empty() {
@@ -149,7 +206,7 @@ impl WritLayer {
         }
         let target = raw_target(parts);
         if !scheme.starts_with("AWS4-") && !target.contains("X-Amz-Signature=") {
-            return Err(Rejection(StatusCode::UNAUTHORIZED, "the request has no credential"));
+            return Err(NO_CREDENTIAL);
         }
         let bytes = match Limited::new(body, self.body_bytes_max).collect().await {
             Ok(collected) => collected.to_bytes(),
@@ -163,9 +220,33 @@ impl WritLayer {
         Ok((Subject::Request(request), Either::Right(Full::new(bytes))))
     }
 
-    /// Returns the client's ARN if Writ allows the check.
-    async fn require(&self, check: &Check) -> Result<String, Rejection> {
-        let decision = self.client.authorize(check).await.map_err(|error| {
+    /// Returns the client's principal, and adds the route's row to the extensions.
+    async fn check_route(
+        &self,
+        route: &Route,
+        values: &Variables,
+        caller: &Caller,
+        parts: &mut Parts,
+    ) -> Result<String, Rejection> {
+        if let (Some(rows), Some((action, _))) = (&route.rows, &route.permission) {
+            let lookup = rows.load(values.clone(), parts, caller, action);
+            if let Some((check, row)) = lookup.await.map_err(failed_lookup)? {
+                parts.extensions.extend(row);
+                return self.require(check).await;
+            }
+        }
+        // A missing row is checked too, so that a bad credential's answer does not depend on it.
+        let mut principal = String::new();
+        for check in route.checks(caller, values) {
+            principal = self.require(check).await?;
+        }
+        if route.rows.is_some() { Err(denial(&caller.subject)) } else { Ok(principal) }
+    }
+
+    /// Returns the client's principal if Writ allows the check.
+    async fn require(&self, mut typed: TypedCheck) -> Result<String, Rejection> {
+        typed.check.verdict_only = true;
+        let decision = self.client.check_typed(&typed).await.map_err(|error| {
             tracing::error!(%error, "Writ gave no decision");
             if matches!(error, Error::Refused { status: 400 | 413, .. }) {
                 Rejection(StatusCode::BAD_REQUEST, "the request cannot be authorized")
@@ -173,13 +254,20 @@ impl WritLayer {
                 Rejection(StatusCode::SERVICE_UNAVAILABLE, "authorization is unavailable")
             }
         })?;
-        if decision.error.is_some() {
-            Err(Rejection(StatusCode::UNAUTHORIZED, "the credential is not valid"))
-        } else if decision.allowed {
-            Ok(decision.principal.unwrap_or_default())
-        } else {
-            Err(Rejection(StatusCode::FORBIDDEN, "access denied"))
+        match (decision.error, typed.check.subject) {
+            (Some(error), subject) => Err(unidentified(&subject, error)),
+            (None, subject) if !decision.allowed => Err(denial(&subject)),
+            (None, Subject::Principal(name)) => Ok(name),
+            (None, _) => Ok(decision.principal.unwrap_or_default()),
         }
+    }
+}
+
+impl fmt::Debug for WritLayer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut fields = f.debug_struct("WritLayer");
+        fields.field("client", &self.client).field("origin", &self.origin);
+        fields.field("routes", &self.routes).finish_non_exhaustive()
     }
 }
 
@@ -230,6 +318,28 @@ impl Rejection {
         }
         response
     }
+}
+
+fn unidentified(subject: &Subject, ErrorDetail { code, message }: ErrorDetail) -> Rejection {
+    // No part of a signed request may reach the log, so its refusal gives only the code.
+    let cause = (!matches!(subject, Subject::Request(_))).then_some(message);
+    tracing::info!(code, cause, "Writ cannot identify the client");
+    if code == "NoSuchEntity" {
+        denial(subject)
+    } else {
+        Rejection(StatusCode::UNAUTHORIZED, "the credential is not valid")
+    }
+}
+
+/// A visitor may get access by signing in.
+fn denial(subject: &Subject) -> Rejection {
+    let is_visitor = matches!(subject, Subject::Principal(name) if name == ANONYMOUS);
+    if is_visitor { NO_CREDENTIAL } else { Rejection(StatusCode::FORBIDDEN, "access denied") }
+}
+
+fn failed_lookup(error: BoxError) -> Rejection {
+    tracing::error!(%error, "cannot find the request's subject or row");
+    Rejection(StatusCode::INTERNAL_SERVER_ERROR, "the request cannot be authorized")
 }
 
 fn raw_target(parts: &Parts) -> &str {

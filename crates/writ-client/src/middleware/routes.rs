@@ -1,15 +1,17 @@
 //! Route rules, with the syntax of Writ's gateways.
 //!
-//! **Invariants.** A path that misses a rule only by letter case or a final slash is refused, so it
-//! cannot reach a later, wider rule. A variable cannot change the service, region or account of the
-//! resource.
+//! **Invariants.** A path that misses a rule only by letter case or a final slash cannot reach a
+//! later, wider rule.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, panic::AssertUnwindSafe, sync::Arc};
 
 use http::{Method, StatusCode};
 
-use super::{Rejection, target};
-use crate::InvalidSetting;
+use super::{Rejection, rows::Rows, target};
+use crate::{Caller, InvalidSetting, Resource, Type, TypedCheck, Variables, template};
+
+/// The suffixes of typed variables.
+const TYPES: [(&str, Type); 2] = [(":int", Type::Integer), (":uuid", Type::Uuid)];
 
 /// Maps requests to an action and a resource. `GET` includes `HEAD`.
 #[derive(Clone, Debug)]
@@ -17,15 +19,16 @@ pub struct Route {
     methods: Vec<Method>,
     path: String,
     /// The action and the resource's template. A public route has none.
-    permission: Option<(String, String)>,
+    pub(super) permission: Option<(String, String)>,
+    absent: Option<Vec<String>>,
+    /// The wrapper keeps a route `UnwindSafe`.
+    pub(super) rows: Option<Arc<AssertUnwindSafe<Box<dyn Rows>>>>,
 }
 
-/// An action and a resource.
-pub(super) type Permission = (String, String);
-
 impl Route {
-    /// In `path`, `{name}` matches one segment and a final `{*name}` matches the rest. In
-    /// `resource`, `{name}` stands for the decoded value.
+    /// In `path`, `{name}` matches one segment and a final `{*name}` matches the rest. `{name:int}`
+    /// and `{name:uuid}` refuse all but one spelling of such a value. In `resource`, `{name}`
+    /// stands for the decoded value.
     pub fn new(
         methods: impl IntoIterator<Item = Method>,
         path: &str,
@@ -36,9 +39,29 @@ impl Route {
         Self { permission, ..Self::public(methods, path) }
     }
 
+    /// Returns a rule that loads a row and checks it. The handler gets the row as an extension.
+    pub fn for_resource<R: Clone + Send + Sync + 'static>(
+        methods: impl IntoIterator<Item = Method>,
+        path: &str,
+        action: &str,
+        resource: &Resource<R>,
+    ) -> Self {
+        let rows: Box<dyn Rows> = Box::new(resource.clone());
+        let rows = Some(Arc::new(AssertUnwindSafe(rows)));
+        Self { rows, ..Self::new(methods, path, action, &resource.0.arn) }
+    }
+
     /// Returns a rule for requests that need no credential.
     pub fn public(methods: impl IntoIterator<Item = Method>, path: &str) -> Self {
-        Self { methods: methods.into_iter().collect(), path: path.to_owned(), permission: None }
+        let (methods, path) = (methods.into_iter().collect(), path.to_owned());
+        Self { methods, path, permission: None, absent: None, rows: None }
+    }
+
+    /// Lists the resource keys that count as absent; all others are unknown. A final `*` covers a
+    /// prefix. The default is none of them if the resource has a variable, and otherwise all.
+    #[must_use]
+    pub fn absent(self, keys: impl IntoIterator<Item: Into<String>>) -> Self {
+        Self { absent: Some(keys.into_iter().map(Into::into).collect()), ..self }
     }
 
     pub(super) fn validate(&self) -> Result<(), InvalidSetting> {
@@ -56,72 +79,103 @@ impl Route {
         if self.path.split('/').any(is_malformed)
             || self.path.rsplit('/').skip(1).any(|one| one.starts_with("{*"))
         {
-            return invalid("a segment must be unescaped text, `{name}` or a final `{*name}`");
+            return invalid(
+                "a segment must be unescaped text, `{name}`, `{name:int}`, `{name:uuid}` or a \
+                 final `{*name}`",
+            );
         }
         if BTreeSet::from_iter(&names).len() < names.len() {
             return invalid("the path repeats a variable");
         }
         let Some((action, resource)) = &self.permission else { return Ok(()) };
-        let mut parts = resource.split('{');
-        let start = parts.next().unwrap_or_default();
         if !action.split_once(':').is_some_and(|(one, other)| is_name(one) && is_name(other)) {
             return invalid("the action must be `service:Action`");
         }
-        if resource != "*" && !(start.starts_with("arn:") && start.matches(':').count() >= 5) {
-            return invalid(
-                "the resource must be `*` or an ARN with variables only after the fifth colon",
-            );
+        match &self.rows {
+            None => template::validate(resource, &names).or_else(invalid),
+            Some(_) if self.absent.is_some() => {
+                invalid("the resource declares its own absent keys")
+            }
+            Some(rows) if !rows.can_load() => invalid("the resource has no `load`"),
+            Some(_) => Ok(()),
         }
-        if !parts.all(|part| part.split_once('}').is_some_and(|(name, _)| names.contains(&name))) {
-            return invalid("the resource has a variable that the path lacks");
-        }
-        Ok(())
     }
 
-    fn permissions(&self, values: &[(&str, &str)]) -> Vec<Permission> {
-        let Some((action, template)) = &self.permission else { return Vec::new() };
+    /// Returns the checks that the path alone determines.
+    pub(super) fn checks(&self, caller: &Caller, values: &Variables) -> Vec<TypedCheck> {
+        let Some((action, resource)) = &self.permission else { return Vec::new() };
         // The application may ignore a slash at the end of `{*name}`.
-        let bare: Vec<_> =
-            values.iter().map(|(name, value)| (*name, value.trim_end_matches('/'))).collect();
-        let mut resources = vec![fill(template, values), fill(template, &bare)];
-        resources.dedup();
-        resources.into_iter().map(|resource| (action.clone(), resource)).collect()
+        let bare = values.iter().map(|(name, it)| (name.clone(), it.trim_end_matches('/').into()));
+        let mut arns = [values, &bare.collect()].map(|it| template::fill(resource, it)).to_vec();
+        arns.dedup();
+        let strict = self.absent.as_ref().map_or(resource.contains('{'), |keys| *keys != ["*"]);
+        let absent = self.absent.clone().filter(|_| strict).unwrap_or_default();
+        let check =
+            |arn| TypedCheck { strict, absent: absent.clone(), ..caller.check(action, arn) };
+        arns.into_iter().map(check).collect()
+    }
+
+    /// Returns true if this rule spells out every name that `other` does.
+    fn is_as_exact_as(&self, other: &Self) -> bool {
+        let is_literal = |segment: &str| segment.starts_with(|first| first != '{');
+        let mut pairs = self.path.split('/').zip(other.path.split('/'));
+        !self.path.contains("{*") && pairs.all(|(own, other)| is_literal(own) || !is_literal(other))
+    }
+
+    /// Returns true if each value has the one spelling of its variable's type.
+    fn is_canonical(&self, values: &Variables) -> bool {
+        let fits = |(name, value): (&String, &String)| {
+            TYPES.iter().all(|(suffix, kind)| {
+                !self.path.contains(&format!("{{{name}{suffix}}}")) || kind.is_canonical(value)
+            })
+        };
+        values.iter().all(fits) && self.rows.as_ref().is_none_or(|rows| rows.accepts(values))
     }
 }
 
-/// Applies the first rule that matches a raw path and query. A public rule needs no permission.
-pub(super) fn find(
-    routes: &[Route],
+/// Returns the first rule that matches a raw path and query, and the values of its variables.
+pub(super) fn find<'a>(
+    routes: &'a [Route],
     method: &Method,
     target: &str,
-) -> Result<Vec<Permission>, Rejection> {
+) -> Result<(&'a Route, Variables), Rejection> {
     let ambiguous = |problem| Rejection(StatusCode::BAD_REQUEST, problem);
     let path =
         target::decoded_path(target).ok_or(ambiguous("the path or the query is ambiguous"))?;
     let accepts = |known: &Method| known == method || (known == "GET" && method == "HEAD");
     let bare = fold(path.trim_end_matches('/'));
     let variants = [format!("{bare}/"), bare];
+    let mut missed = Vec::<&Route>::new();
     for route in routes.iter().filter(|route| route.methods.iter().any(accepts)) {
         if let Some(values) = capture(&route.path, &path) {
-            return Ok(route.permissions(&values));
+            if !missed.iter().all(|other| route.is_as_exact_as(other)) {
+                break;
+            }
+            let misspelt = ambiguous("a segment is no plain integer or lower-case UUID");
+            return route.is_canonical(&values).then_some((route, values)).ok_or(misspelt);
         }
         let folded = fold(&route.path);
         if variants.iter().any(|variant| capture(&folded, variant).is_some()) {
-            return Err(ambiguous("the path misses its rule by letter case or a final slash"));
+            missed.push(route);
         }
+    }
+    if !missed.is_empty() {
+        return Err(ambiguous("the path misses its rule by letter case or a final slash"));
     }
     Err(Rejection(StatusCode::FORBIDDEN, "no rule matches the request"))
 }
 
 /// Returns the name and the value of each variable, if the path matches.
-fn capture<'a>(pattern: &'a str, path: &'a str) -> Option<Vec<(&'a str, &'a str)>> {
+fn capture(pattern: &str, path: &str) -> Option<Variables> {
     let mut parts = path.splitn(pattern.split('/').count(), '/');
-    let mut values = Vec::new();
+    let mut values = Variables::new();
     for segment in pattern.split('/') {
         let part = parts.next()?;
         let is_one = !part.is_empty() && !part.contains('/');
         match variable(segment) {
-            Some(name) if is_one || segment.starts_with("{*") => values.push((name, part)),
+            Some(name) if is_one || segment.starts_with("{*") => {
+                values.insert(name.to_owned(), part.to_owned());
+            }
             None if segment == part => {}
             Some(_) | None => return None,
         }
@@ -129,20 +183,10 @@ fn capture<'a>(pattern: &'a str, path: &'a str) -> Option<Vec<(&'a str, &'a str)
     Some(values)
 }
 
-/// Replaces the variables in one pass, so a value with braces is never read as a variable.
-fn fill(template: &str, values: &[(&str, &str)]) -> String {
-    let mut parts = template.split('{');
-    let mut resource = parts.next().unwrap_or_default().to_owned();
-    for (name, text) in parts.filter_map(|part| part.split_once('}')) {
-        resource.extend(values.iter().filter(|(known, _)| *known == name).map(|(_, value)| *value));
-        resource.push_str(text);
-    }
-    resource
-}
-
 fn variable(segment: &str) -> Option<&str> {
     let inside = segment.strip_prefix('{')?.strip_suffix('}')?;
-    Some(inside.strip_prefix('*').unwrap_or(inside)).filter(|name| is_name(name))
+    let typed = TYPES.iter().find_map(|(suffix, _)| inside.strip_suffix(suffix));
+    Some(inside.strip_prefix('*').or(typed).unwrap_or(inside)).filter(|name| is_name(name))
 }
 
 fn is_name(text: &str) -> bool {

@@ -9,19 +9,23 @@ use super::Rejection;
 
 const TARGET_BYTES_MAX: usize = 16 << 10;
 /// Frameworks let these headers replace the method, the path or the principal.
-const RESERVED_HEADERS: [&str; 6] = [
+const RESERVED_HEADERS: [&str; 5] = [
     "x-http-method",
     "x-http-method-override",
     "x-method-override",
-    "x-original-url",
     "x-rewrite-url",
     "x-writ-principal",
 ];
 
-pub(super) fn check_headers(headers: &HeaderMap) -> Result<(), Rejection> {
+pub(super) fn check_headers(headers: &HeaderMap, target: &str) -> Result<(), Rejection> {
     let normal = |name: &str| name.replace(|c: char| !c.is_ascii_alphanumeric(), "-");
-    let problem = if headers.keys().any(|name| RESERVED_HEADERS.contains(&&*normal(name.as_str())))
-    {
+    let path = target.split_once('?').map_or(target, |(path, _)| path);
+    let is_overridden = headers.iter().any(|(name, value)| match &*normal(name.as_str()) {
+        // Azure Application Gateway adds this header to every request.
+        "x-original-url" => value != target && value != path,
+        name => RESERVED_HEADERS.contains(&name),
+    });
+    let problem = if is_overridden {
         "a header overrides the method, the path or the principal"
     } else if headers.get_all(AUTHORIZATION).iter().count() > 1 {
         "the Authorization header is repeated"

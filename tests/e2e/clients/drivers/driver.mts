@@ -1,15 +1,24 @@
 /** Drives the TypeScript library. Argument: a port. `support/libraries.py` describes the commands. */
 
 import { once } from "node:events";
+import type { IncomingMessage } from "node:http";
 import type { AddressInfo } from "node:net";
 import { inspect } from "node:util";
 
 import express from "express";
 import * as writ from "writ-client";
-import { writMiddleware } from "writ-client/express";
+import { writMiddleware, writUpgrade } from "writ-client/express";
 
 const clients: writ.Client[] = [];
 const show = (value: unknown) => inspect(value, { depth: null }) + JSON.stringify(value);
+const NATIVES = {
+  "a:time": new Date(86_400_123),
+  "a:integer": 2n ** 62n + 1n,
+  "a:number": 1e-7,
+  "a:none": null,
+  "a:nan": NaN,
+  "a:list": [1, undefined],
+};
 
 function create({ endpoints, api_key, timeout_ms, failback_ms }: any) {
   const times = { timeoutMs: timeout_ms, failbackMs: failback_ms };
@@ -22,6 +31,8 @@ function create({ endpoints, api_key, timeout_ms, failback_ms }: any) {
 async function call({ client: index, name, fields }: any) {
   const client = clients[index];
   if (name === "batch") return { truthy: (await client.batch(fields.checks, fields)).map(Boolean) };
+  if (name === "rows") return askAboutRows(client, fields);
+  if (name === "natives") [name, fields.context] = ["check", NATIVES];
   if (name === "call") return { answer: await client.call(fields.name, fields.fields, fields) };
   if (name === "cursor") return { answer: await client.cursor() };
   if (name === "changes") return { truthy: true, answer: await client.changes(fields) };
@@ -46,19 +57,45 @@ async function watch(client: writ.Client, { after, events, abort_ms }: any) {
   return batches;
 }
 
-async function serve({ client: index, origin, routes, body_bytes_max: bodyBytesMax, mount }: any) {
+function declare({ rows, ...declaration }: any) {
+  return new writ.Resource<{ id: unknown }>({
+    ...declaration,
+    async load({ id }) {
+      if (rows[id] === "fails") throw new Error("the database is down");
+      return rows[id];
+    },
+  });
+}
+
+async function askAboutRows(client: writ.Client, { resource, actions, rows, ...subject }: any) {
+  const declared = declare(resource);
+  const allowed = await declared.allowedActions(client, { subject }, actions, rows);
+  const plan = await client.plan(declared.toPlan({ subject }, actions[0], "sqlite"));
+  return { actions: allowed.map((one) => [...one]), plan };
+}
+
+async function fromCookie({ headers }: IncomingMessage) {
+  const [name, value] = headers.cookie?.split("=") ?? [];
+  if (name) return name === "principal" ? { principal: value } : { bearer_token: value };
+}
+
+async function serve({ client: index, body_bytes_max: bodyBytesMax, mount, ...rest }: any) {
   const client = clients[index];
+  for (const one of rest.routes) if (one.resource?.arn) one.resource = declare(one.resource);
+  const options = { ...rest, client, bodyBytesMax, subject: rest.cookies && fromCookie };
   const app = express();
-  app.use(mount ?? "/", writMiddleware({ client, origin, routes, bodyBytesMax }));
+  app.use(mount ?? "/", writMiddleware(options));
   app.use(express.text({ type: () => true, limit: "2mb" }));
   app.use(mount ?? "/", async (request, response) => {
     const [body, access] = [request.body ?? "", request.writ];
     if (!access) return void response.json({ body });
-    const { principal, subject, context } = access;
-    const again = await client.authorize({ ...subject, context, action: "shop:Again", resource: "*" });
-    response.json({ body, principal, again: Boolean(again), text: show(access) });
+    const { principal, subject, context, row } = access;
+    const check = { ...subject, context, action: "shop:Again", resource: "*" };
+    const again = await ("principal" in subject ? client.check(check) : client.authorize(check));
+    response.json({ body, principal, row, again: Boolean(again), text: show(access) });
   });
   const server = app.listen(0, "127.0.0.1");
+  server.on("upgrade", writUpgrade(options, (_, socket) => socket.end("HTTP/1.1 101 OK\r\n\r\n")));
   await once(server, "listening");
   return { port: (server.address() as AddressInfo).port };
 }

@@ -5,6 +5,7 @@
 
 import asyncio
 import dataclasses
+import datetime
 import inspect
 import json
 import logging
@@ -18,6 +19,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 import uvicorn
 import writ_client
 from starlette.applications import Starlette
+from starlette.requests import HTTPConnection
 from starlette.responses import JSONResponse
 from starlette.routing import Mount
 from starlette.routing import Route as Endpoint
@@ -30,6 +32,14 @@ ERRORS = {
     writ_client.TokenRefusedError: "token_refused",
     writ_client.CursorExpiredError: "cursor_expired",
     ValueError: "invalid",
+}
+NATIVES = {
+    "a:time": datetime.datetime.fromtimestamp(86_400.123, datetime.UTC),
+    "a:integer": 2**62 + 1,
+    "a:number": 1e-7,
+    "a:none": None,
+    "a:nan": float("nan"),
+    "a:list": [1, float("nan")],
 }
 LOOP = asyncio.new_event_loop()
 clients = []
@@ -45,20 +55,59 @@ def new(endpoints, api_key, timeout_ms, failback_ms, ca=None):
 
 
 def call(client, name, fields):
+    if name == "rows":
+        return ask_about_rows(clients[client], **fields)
+    if name == "natives":
+        name, fields["context"] = "check", NATIVES
     if name == "wait":
         fields["timeout"] = fields.pop("timeout_ms") / 1000
     if name == "changes":
         fields["wait"] = fields.pop("wait_ms") / 1000
     if name == "watch":
         return {"answer": watch(clients[client].watch(fields.get("after")), fields["events"])}
-    answer = getattr(clients[client], "check" if name == "details" else name)(**fields)
-    if inspect.iscoroutine(answer):
-        answer = asyncio.run_coroutine_threadsafe(answer, LOOP).result()
+    answer = finish(getattr(clients[client], "check" if name == "details" else name)(**fields))
     if name == "batch":
         return {"truthy": [bool(one) for one in answer]}
     if name in ("cursor", "call"):
         return {"answer": answer}
     return {"truthy": bool(answer), "answer": dataclasses.asdict(answer)}
+
+
+def finish(answer):
+    is_pending = inspect.iscoroutine(answer)
+    return asyncio.run_coroutine_threadsafe(answer, LOOP).result() if is_pending else answer
+
+
+def declare(arn, variables, attributes, absent, rows=None):
+    def field(source):
+        if "relation" in source:
+            return writ_client.Relation(source["field"], **source["relation"])
+        kind, column = source["type"], source["column"]
+        name = column.rpartition(".")[2]
+        if kind == "json_text":
+            return writ_client.Field(lambda row: parsed(row.get(name, "")), "json", column)
+        return writ_client.Field(name, kind, column)
+
+    def parsed(text):
+        try:
+            return json.loads(text)
+        except (TypeError, ValueError):
+            return text
+
+    def load(id):
+        if rows.get(str(id)) == "fails":
+            raise OSError("the database is down")
+        return rows.get(str(id))
+
+    fields = {key: field(source) for key, source in (variables | attributes).items()}
+    return writ_client.Resource(arn, fields, absent=absent, load=load)
+
+
+def ask_about_rows(client, resource, actions, rows, **subject):
+    declared = declare(**resource)
+    allowed = finish(client.allowed_actions(declared, actions, rows, **subject))
+    plan = finish(client.plan(**declared.plan(actions[0], **subject), dialect="sqlite"))
+    return {"actions": [list(one) for one in allowed], "plan": dataclasses.asdict(plan)}
 
 
 def watch(batches, count):
@@ -74,16 +123,23 @@ def watch(batches, count):
     return [dataclasses.asdict(batch) for batch in seen]
 
 
-def serve(client, routes, mount=None, **settings):
+def serve(client, routes, mount=None, cookies=False, **settings):
     async def echo(request):
         reply = {"body": (await request.body()).decode()}
         if access := request.scope.get("writ"):
-            again = await clients[client].authorize(
+            method = "check" if "principal" in access.subject else "authorize"
+            again = await getattr(clients[client], method)(
                 action="shop:Again", resource="*", context=access.context, **access.subject
             )
             reply |= {"principal": access.principal, "again": bool(again), "text": repr(access)}
+            reply["row"] = access.row
         return JSONResponse(reply)
 
+    if cookies:
+        settings["subject"] = lambda scope: HTTPConnection(scope).cookies or None
+    for route in routes:
+        if isinstance(route.get("resource"), dict):
+            route["resource"] = declare(**route["resource"])
     rules = [Route.public(**one) if one.pop("public", False) else Route(**one) for one in routes]
     app = Starlette(routes=[Endpoint("/{path:path}", echo, methods=["GET", "POST", "DELETE"])])
     app.add_middleware(WritMiddleware, client=clients[client], routes=rules, **settings)

@@ -2,7 +2,7 @@
 
 use std::{
     sync::{Arc, Mutex},
-    time::Duration,
+    time::{Duration, UNIX_EPOCH},
 };
 
 use axum::{Extension, Router, extract::Path, http::Method, routing::post};
@@ -13,8 +13,9 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 use writ_client::{
-    AccessKey, Changes, Check, Client, ColumnType, Context, Dialect, Error, InvalidSetting,
-    Operation, PlanRequest, SignedRequest, Stage, Subject, Wait,
+    AccessKey, Caller, Changes, Check, Client, ColumnType, Context, Dialect, Error, Fact,
+    FieldType, InvalidSetting, Operation, PlanRequest, Relation, Resource, SignedRequest, Stage,
+    Subject, Type, TypedCheck, Wait,
     middleware::{Access, Route, WritLayer},
 };
 
@@ -87,6 +88,17 @@ async fn call(client: Client, name: &str, fields: &Value) -> Result<Value, Error
                 json!({"truthy": Value::from_iter(decisions.iter().map(|one| one.allowed))}),
             );
         }
+        "rows" => return ask_about_rows(client, fields).await,
+        "natives" => {
+            let typed = TypedCheck::from(check(fields))
+                .with_fact("a:time", UNIX_EPOCH + Duration::from_millis(86_400_123))
+                .with_fact("a:integer", (1_i64 << 62) + 1)
+                .with_fact("a:number", 1e-7)
+                .with_fact("a:none", None::<bool>)
+                .with_fact("a:nan", f64::NAN)
+                .with_fact("a:list", vec![1.0, f64::NAN]);
+            client.check_typed(&typed).await?
+        }
         "plan" => return Ok(json!({"answer": client.plan(&plan(fields)).await?})),
         "wait" => {
             let outcome = client.wait(&wait(fields)).await?;
@@ -121,25 +133,97 @@ async fn watch(client: Client, fields: &Value) -> Result<Value, Error> {
     Ok(json!({"answer": batches}))
 }
 
+fn declare(fields: &Value) -> Result<Resource<Value>, InvalidSetting> {
+    let members = |object: &Value| object.as_object().cloned().unwrap_or_default();
+    let mut builder = Resource::builder(&text(&fields["arn"]));
+    for (key, source) in
+        members(&fields["variables"]).into_iter().chain(members(&fields["attributes"]))
+    {
+        let column = text(source.get("field").unwrap_or(&source["column"]));
+        let field = column.rsplit('.').next().unwrap().to_owned();
+        let read = move |row: &Value| row.get(&field).cloned().map_or(Fact::Unknown, Fact::from);
+        builder = match (source.get("relation"), source["type"].as_str().map(field_type)) {
+            (Some(it), _) => {
+                let [table, column, own, other] =
+                    ["table", "column", "key", "references"].map(|name| text(&it[name]));
+                let relation = Relation::new(&table, &column, &own, &other);
+                builder.relation(
+                    &key,
+                    relation.only_where("level", &text(&it["where"]["level"])),
+                    read,
+                )
+            }
+            (_, Some(FieldType::One(kind))) if !key.contains(':') => {
+                builder.variable(&key, kind, &column, read)
+            }
+            (_, kind) => builder.attribute(&key, kind.unwrap(), &column, read),
+        };
+    }
+    let rows = fields["rows"].clone();
+    let builder = builder.load(move |path, _| {
+        std::future::ready(match rows.get(&path["id"]) {
+            Some(row) if row == "fails" => Err("the database is down".into()),
+            row => Ok(row.cloned()),
+        })
+    });
+    builder.absent(get::<Vec<String>>(fields, "absent")).build()
+}
+
+fn field_type(name: &str) -> FieldType {
+    use Type::*;
+    let mut kinds = [Text, Char, Enum, Integer, Number, Boolean, Uuid, Time].into_iter();
+    match kinds.find(|kind| name.starts_with(&format!("{kind:?}").to_lowercase())) {
+        Some(kind) if name.ends_with("[]") => FieldType::Array(kind),
+        Some(kind) => kind.into(),
+        None if name == "json" => FieldType::Json,
+        None => FieldType::JsonText,
+    }
+}
+
+async fn ask_about_rows(client: Client, fields: &Value) -> Result<Value, Error> {
+    let (resource, caller) = (declare(&fields["resource"]).unwrap(), Caller::new(subject(fields)));
+    let (actions, rows): (Vec<String>, Vec<Value>) = (get(fields, "actions"), get(fields, "rows"));
+    let actions: Vec<_> = actions.iter().map(String::as_str).collect();
+    let allowed = resource.allowed_actions(&client, &caller, &actions, &rows).await?;
+    let plan = client.plan_typed(&resource.to_plan(&caller, actions[0], Dialect::Sqlite)).await?;
+    Ok(json!({"actions": allowed, "plan": plan}))
+}
+
 async fn serve(client: Client, fields: &Value) -> Result<Value, InvalidSetting> {
     let routes = get::<Vec<Value>>(fields, "routes").into_iter().map(|one| {
         let text = |name| get::<String>(&one, name);
         let methods = get::<Vec<String>>(&one, "methods").into_iter();
         let methods = methods.map(|method| method.parse::<Method>().unwrap());
-        match one["public"].as_bool() {
-            Some(true) => Route::public(methods, &text("path")),
-            _ => Route::new(methods, &text("path"), &text("action"), &text("resource")),
-        }
+        let route = match &one["resource"] {
+            Value::Null => Route::public(methods, &text("path")),
+            Value::String(arn) => Route::new(methods, &text("path"), &text("action"), arn),
+            other => Route::for_resource(methods, &text("path"), &text("action"), &declare(other)?),
+        };
+        Ok(get::<Option<Vec<String>>>(&one, "absent").into_iter().fold(route, Route::absent))
     });
-    let layer = WritLayer::new(client.clone(), &get::<String>(fields, "origin"), routes)?
+    let routes = routes.collect::<Result<Vec<_>, InvalidSetting>>()?;
+    let mut layer = WritLayer::new(client.clone(), &get::<String>(fields, "origin"), routes)?
         .body_bytes_max(get(fields, "body_bytes_max"));
-    let echo = |access: Option<Extension<Access>>, body: String| async move {
+    if fields["visitors"] == true {
+        layer = layer.visitors();
+    }
+    if fields["cookies"] == true {
+        layer = layer.subject(|parts| {
+            let cookie =
+                parts.headers.get("cookie").and_then(|it| it.to_str().ok()?.split_once('='));
+            std::future::ready(Ok(cookie.map(|(name, value)| subject(&json!({name: value})))))
+        });
+    }
+    type Given<T> = Option<Extension<T>>;
+    let echo = |access: Given<Access>, row: Given<Value>, body: String| async move {
         let Some(Extension(access)) = access else { return json!({"body": body}).to_string() };
         let text = format!("{access:?}");
         let Access { principal, subject, context, .. } = access;
         let check = Check { context, ..Check::new(subject, "shop:Again", "*") };
-        let again = client.authorize(&check).await.unwrap().allowed;
-        json!({"body": body, "principal": principal, "again": again, "text": text}).to_string()
+        let again = client.check_typed(&check.into()).await.unwrap().allowed;
+        let row = row.map(|row| row.0);
+        json!({"body": body, "principal": principal, "row": row, "again": again, "text": text})
+            .to_string()
     };
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();

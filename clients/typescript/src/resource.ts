@@ -1,0 +1,188 @@
+/** One declaration of a kind of row, from which its checks and plans come. Both are strict. */
+
+import type { IncomingMessage } from "node:http";
+
+import type { Client } from "./client.js";
+import { encoded, type FieldType, type ItemType, parsed, READERS, readField } from "./facts.js";
+import { fill, templateProblem } from "./template.js";
+import type {
+  Check,
+  ColumnType,
+  Consistency,
+  Facts,
+  PlanRequest,
+  Question,
+  Relation,
+  Subject,
+} from "./types.js";
+
+const BATCH_CHECKS_MAX = 1000;
+/** Half of a node's limit, which leaves room for the subject and the consistency tokens. */
+const BATCH_BYTES_MAX = 512 << 10;
+/** A node takes 5,000 values in a check. The rest is for the caller's own context. */
+const ROW_VALUES_MAX = 4800;
+const VARIABLE_TYPES = ["text", "char", "enum", "integer", "uuid"] as const;
+
+export interface Column<Type = FieldType> {
+  type: Type;
+  /** The name in SQL, such as `notes.id`. */
+  column: string;
+  /** The row's property. The default is the last part of `column`. */
+  field?: string;
+}
+
+/** A list in another table. */
+export interface RelatedList {
+  relation: Omit<Relation, "type"> & { type?: ItemType };
+  /** The row's property with the values, as an array or as its JSON text. */
+  field: string;
+}
+
+export interface Declaration<Row> {
+  /** A row's ARN, with `{name}` for each variable. */
+  arn: string;
+  variables: Record<string, Column<(typeof VARIABLE_TYPES)[number]>>;
+  /** The source of each condition key. */
+  attributes?: Record<string, Column | RelatedList>;
+  /** The resource keys that no row has. A final `*` covers a prefix. All others are unknown. */
+  absent?: readonly string[];
+  /** Finds the row for the variables of a route's path, before Writ has verified the client. */
+  load?(
+    path: Record<string, string>,
+    request: IncomingMessage,
+  ): Row | null | undefined | PromiseLike<Row | null | undefined>;
+}
+
+/** A subject with the keys of its connection, such as the middleware's `request.writ`. */
+export interface Caller {
+  subject: Subject;
+  context?: Facts;
+}
+
+/** A field that a row lacks, or that has another type than the declared one, is unknown. */
+export class Resource<Row extends object = object> {
+  readonly #fields: ReturnType<typeof planFields>;
+
+  constructor(readonly declaration: Readonly<Declaration<Row>>) {
+    const problem = findProblem(declaration);
+    if (problem) throw new TypeError(`resource ${declaration.arn}: ${problem}`);
+    this.#fields = planFields(declaration);
+  }
+
+  /** Throws a `TypeError` if a variable is unreadable, because an ARN cannot be unknown. */
+  arn(row: Row): string {
+    const { arn, variables } = this.declaration;
+    return fill(arn, (name) => {
+      const values = variables[name] && read(variables[name], row);
+      if (!values) throw new TypeError(`resource ${arn}: the row has no readable \`${name}\``);
+      return values.join("");
+    });
+  }
+
+  /** Returns the argument for `Client.check` or `Client.require`. */
+  toCheck({ subject, context }: Caller, action: string, row: Row): Check {
+    return { ...subject, ...this.#describe(row, context), action };
+  }
+
+  /** Returns the argument for `Client.plan`. */
+  toPlan(caller: Caller, action: string, dialect?: PlanRequest["dialect"]): PlanRequest {
+    const { arn: resource, absent } = this.declaration;
+    const { subject, context } = caller;
+    const keys = { ...this.#fields, context, absent, strict: true };
+    return { ...subject, ...keys, action, resource, dialect };
+  }
+
+  /** Returns the allowed actions of each row, for any number of rows. */
+  async allowedActions<Action extends string>(
+    client: Client,
+    { subject, context }: Caller,
+    actions: readonly Action[],
+    rows: readonly Row[],
+    options: Consistency = {},
+  ): Promise<Set<Action>[]> {
+    const checks = rows
+      .map((row) => this.#describe(row, context))
+      .flatMap((row) => actions.map((action) => ({ ...row, action, verdict_only: true })));
+    const allows: unknown[] = [];
+    for (const batch of batches(checks)) {
+      allows.push(...(await client.batchFor(subject, batch, options)));
+    }
+    return rows.map((_, at) => new Set(actions.filter((_, i) => allows[at * actions.length + i])));
+  }
+
+  #describe(row: Row, shared: Facts | undefined): Omit<Question, "action"> {
+    const { attributes = {}, absent } = this.declaration;
+    const context = { ...shared };
+    const keys = Object.entries(attributes).map(([key, it]) => ({ key, values: read(it, row) }));
+    keys.sort((one, other) => (one.values?.length ?? 0) - (other.values?.length ?? 0));
+    let count = 0;
+    for (const { key, values } of keys) {
+      count += values?.length ?? 0;
+      context[key] = count <= ROW_VALUES_MAX ? values : undefined;
+    }
+    return { resource: this.arn(row), context, absent, strict: true };
+  }
+}
+
+function findProblem(declaration: Declaration<unknown>): string | undefined {
+  const { arn, variables, attributes = {} } = declaration;
+  for (const [name, { type }] of Object.entries(variables)) {
+    if (!arn.includes(`{${name}}`)) return `the ARN lacks the variable \`${name}\``;
+    if (!VARIABLE_TYPES.includes(type)) return `a variable cannot have the type \`${type}\``;
+  }
+  for (const [key, source] of Object.entries(attributes)) {
+    const type = typeOf(source);
+    if (!key.includes(":")) return `\`${key}\` is no condition key`;
+    if (!Object.hasOwn(READERS, type.replace(/\[\]$/, "")) && !/^json(_text)?$/.test(type)) {
+      return `\`${key}\` has the unsupported type \`${type}\``;
+    }
+  }
+  const keys = Object.keys(attributes).map((key) => key.toLowerCase());
+  if (new Set(keys).size < keys.length) return "two keys differ only in letter case";
+  return templateProblem(arn, Object.keys(variables));
+}
+
+function planFields({ arn, variables, attributes }: Declaration<unknown>) {
+  const columns: Record<string, string> = {};
+  const types = new Map<string, ColumnType>();
+  const relations: Record<string, Relation> = {};
+  for (const [key, source] of Object.entries({ ...variables, ...attributes })) {
+    if ("relation" in source) {
+      const { type } = source.relation;
+      relations[key] = { ...source.relation, type: type === "char" ? "text" : type };
+      continue;
+    }
+    const type = source.type.replace("char", "text").replace("json_text", "json") as ColumnType;
+    if ((types.get(source.column) ?? type) !== type) {
+      throw new TypeError(`resource ${arn}: \`${source.column}\` has two types`);
+    }
+    columns[key] = source.column;
+    types.set(source.column, type);
+  }
+  return { columns, types: Object.fromEntries(types), relations };
+}
+
+function read(source: Column | RelatedList, row: object) {
+  const isRelation = "relation" in source;
+  const field = isRelation ? source.field : (source.field ?? source.column.replace(/.*\./, ""));
+  const value: unknown = Reflect.get(row, field);
+  return readField(typeOf(source), isRelation && typeof value === "string" ? parsed(value) : value);
+}
+
+function typeOf(source: Column | RelatedList): FieldType {
+  return "relation" in source ? `${source.relation.type ?? "text"}[]` : source.type;
+}
+
+function* batches(checks: readonly Question[]): Generator<Question[]> {
+  let [batch, bytes]: [Question[], number] = [[], 0];
+  for (const check of checks) {
+    const size = Buffer.byteLength(JSON.stringify(encoded(check)));
+    if (batch.length === BATCH_CHECKS_MAX || bytes + size > BATCH_BYTES_MAX) {
+      yield batch;
+      [batch, bytes] = [[], 0];
+    }
+    batch.push(check);
+    bytes += size;
+  }
+  yield batch;
+}
