@@ -30,7 +30,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         ".writ.v1.SessionClaims",
         ".writ.v1.SignedHttpRequest",
     ]);
-    config.btree_map([".writ.v1.PlanRequest", ".writ.v1.Subscribe"]);
+    config.btree_map([".writ.v1.PlanRelation", ".writ.v1.PlanRequest", ".writ.v1.Subscribe"]);
     // A release has these traits, which prost omits for a message with a list of messages.
     config.type_attribute(".writ.v1.AccessDifference", "#[derive(Eq, Hash)]");
     config.compile_fds(descriptors)?;

@@ -11,11 +11,12 @@ use std::{
 
 use model::{AccountId, Arn, Timestamp};
 use policy::{
-    Document, Layers, Privilege, SourceLabel,
+    Context, Document, Layers, Privilege, SourceLabel,
     analysis::{
         ANALYSIS_STEPS_MAX, Analyzer, Callers, Difference, Differences, Naming, Policies, Requests,
-        ResourcePolicy,
+        ResourcePolicy, Rest, Undecided,
     },
+    facts::{GROUP_IDS, GROUPS},
 };
 
 use super::{
@@ -28,7 +29,7 @@ use crate::{
     CHANGES_PER_PAGE_MAX, Error, Identity, Page,
     authz::{
         access::some_of,
-        effective::{PolicyRef, group_layers_with, layers_with},
+        effective::{PolicyRef, group_layers_with, insert_groups, layers_with},
         overlay::Overlay,
     },
     state::entity::Entity,
@@ -45,6 +46,8 @@ pub struct Preview {
     own: Option<(Arn, Own)>,
     /// Each principal with its layers before and after.
     principals: Vec<(Subject, Phases)>,
+    /// The users that join or leave a group.
+    regrouped: Vec<model::UniqueId>,
     next: Option<String>,
 }
 
@@ -91,6 +94,13 @@ impl Effect {
     /// Returns true if no request changes.
     pub fn is_proved_empty(&self) -> bool {
         self.gained.is_proved_empty() && self.lost.is_proved_empty()
+    }
+
+    /// A search gives both sides the same keys, so it misses the effect of a key that changes.
+    fn leave_open(&mut self) {
+        for side in [&mut self.gained, &mut self.lost] {
+            side.rest = Rest::Undecided(Undecided::Unsupported);
+        }
     }
 
     /// `list` gets the side that allows and the side that does not.
@@ -148,7 +158,7 @@ impl Preview {
                 let arn = identity.face(role).arn;
                 let scope = scope(identity, (account, now), given, Some(arn.as_str()));
                 let own = Some((arn, Own::Trust(account, Box::new([before, after]))));
-                return Ok(Self { scope, own, principals: Vec::new(), next: None });
+                return Ok(Self::of_own(scope, own));
             }
         };
         let overlays = [&before, &after];
@@ -163,11 +173,15 @@ impl Preview {
             });
             Some((Subject::read(identity, entity, now)?, phases?))
         };
+        let member = |overlay: &Overlay| {
+            if let Overlay::Membership { user, .. } = overlay { Some(*user) } else { None }
+        };
         let own = || Own::read(identity, (changed, now), overlays);
         Ok(Self {
             scope: scope(identity, (account, now), given, None),
             own: page.marker.is_none().then(own).flatten(),
             principals: ids.into_iter().filter_map(read).collect(),
+            regrouped: overlays.into_iter().filter_map(member).collect(),
             next,
         })
     }
@@ -196,16 +210,33 @@ impl Preview {
             let sides = states.map(|identity| Subject::read(identity, role.entity, now)?.trust);
             let scope = scope(after, (account, now), &[], Some(role.arn.as_str()));
             let own = Some((role.arn.clone(), Own::Trust(account, Box::new(sides))));
-            Self { scope, own, principals: Vec::new(), next: None }
+            Self::of_own(scope, own)
         };
         let trusts: Vec<Self> = principals.iter().filter(|it| it.0.is_role()).map(trust).collect();
         let scope = scope(after, (account, now), &[], None);
-        [Self { scope, own: None, principals, next: None }].into_iter().chain(trusts).collect()
+        let is_regrouped = |user: &Entity| {
+            let [before, after] = states.map(|identity| {
+                let mut keys = Context::new();
+                insert_groups(&mut keys, identity, &caller(*user)?, now);
+                Some(keys)
+            });
+            before != after
+        };
+        let users = principals.iter().map(|(subject, _)| subject.entity);
+        let regrouped = users.filter(is_regrouped).map(|user| user.id).collect();
+        [Self { scope, own: None, principals, regrouped, next: None }]
+            .into_iter()
+            .chain(trusts)
+            .collect()
+    }
+
+    fn of_own(scope: Requests, own: Option<(Arn, Own)>) -> Self {
+        Self { scope, own, principals: Vec::new(), regrouped: Vec::new(), next: None }
     }
 
     /// Lists up to `max` gains and `max` losses for each principal.
     pub fn answer(self, analyzer: &Analyzer, max: usize) -> Effects {
-        let Self { scope, own, principals, next } = self;
+        let Self { scope, own, principals, regrouped, next } = self;
         let mut effects = Effects { own: None, principals: Vec::new(), compared: 0, next };
         if let Some((principal, own)) = own {
             let effect = Arc::new(own.effect(&principal, analyzer, &scope, max));
@@ -244,7 +275,12 @@ impl Preview {
                     effect
                 }))
             };
-            let effect = Arc::clone(known.entry(class).or_insert_with(search));
+            let mut effect = Arc::clone(known.entry(class).or_insert_with(search));
+            if [GROUPS, GROUP_IDS].into_iter().any(is_read)
+                && regrouped.contains(&subject.entity.id)
+            {
+                Arc::make_mut(&mut effect).leave_open();
+            }
             effects.compared += 1;
             if !effect.is_proved_empty() {
                 entries += 1.max(effect.gained.found.len() + effect.lost.found.len());

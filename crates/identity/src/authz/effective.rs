@@ -295,9 +295,10 @@ pub(crate) fn insert_groups(
     let grants: &mut Grants<'_> = &mut |_, tenure| Applies::at(now, tenure);
     for (group, certainty) in groups(identity, entity, &Overlay::None, grants) {
         let (name, is_open) = (identity.read(&NAME, group), certainty == Certainty::May);
-        ids[usize::from(is_open)].push(group.id.to_string());
-        names[usize::from(is_open || name.must().is_none())]
-            .extend(name.may().map(|name| name.text.clone()));
+        let ids = if is_open { &mut ids[1] } else { &mut ids[0] };
+        ids.push(group.id.to_string());
+        let names = if is_open || name.must().is_none() { &mut names[1] } else { &mut names[0] };
+        names.extend(name.may().map(|name| name.text.clone()));
     }
     for (key, [certain, possible]) in [(facts::GROUPS, names), (facts::GROUP_IDS, ids)] {
         context.insert_partial(key, certain, possible);

@@ -14,12 +14,14 @@ use crate::{
     state::entity::Entity,
     sts::{
         federation::{Keys, insert_federation, insert_keys},
+        saml_assertion::SESSION_KEYS,
         web_identity::{SESSION_NAME, SUBJECT_KEYS, built_in},
     },
 };
 
 /// The room for the values of claims that no policy of the role mentions yet.
 const SPARE_BYTES: usize = 512;
+const SAML: &str = "saml:";
 
 /// Returns the claims to keep in a session of `role`. `keys` are the subject's keys.
 pub(super) fn keep(
@@ -73,6 +75,9 @@ pub(crate) fn insert(context: &mut Context, identity: &Identity, session: &Sessi
         for provider in session.oidc_providers() {
             insert_unknown(context, &format!("{}:", identity.face(provider).name));
         }
+        if session.assumers.iter().any(|(_, id)| id.kind() == Some(UniqueIdKind::SamlProvider)) {
+            insert_unknown(context, SAML);
+        }
         return;
     };
     if let Some(prefix) = prefix(keys).filter(|prefix| is_own_namespace(prefix)) {
@@ -105,7 +110,10 @@ pub(crate) fn patterns(identity: &Identity, account: AccountId) -> Vec<String> {
 }
 
 fn insert_unknown(context: &mut Context, prefix: &str) {
-    if is_own_namespace(prefix) {
+    if prefix == SAML {
+        context.insert_unknown_under(prefix);
+        SESSION_KEYS.iter().for_each(|key| context.assume_absent(key));
+    } else if facts::is_claim(prefix) {
         context.insert_unknown_under(prefix);
         SUBJECT_KEYS.iter().for_each(|key| context.assume_absent(&format!("{prefix}{key}")));
     }
@@ -113,7 +121,7 @@ fn insert_unknown(context: &mut Context, prefix: &str) {
 
 /// A host such as `aws` shares its prefix with keys that are not claims.
 fn is_own_namespace(prefix: &str) -> bool {
-    facts::is_claim(prefix) || prefix == "saml:"
+    facts::is_claim(prefix) || prefix == SAML
 }
 
 fn prefix(keys: &Keys) -> Option<&str> {

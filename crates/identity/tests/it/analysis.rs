@@ -72,6 +72,24 @@ fn each_resolution_of_a_document_shows_its_access() {
 }
 
 #[test]
+fn a_new_membership_is_not_proved_harmless_if_a_policy_reads_the_groups() {
+    let mut history = History::new();
+    history.run(concat!(
+        "root CreateGroup staff\nroot CreateUser ann\nroot CreateUser bob\n",
+        r#"root PutUserPolicy bob p {"Version":"2012-10-17","Statement":{"Effect":"Allow","#,
+        r#""Action":"s3:*","Resource":"arn:aws:s3:::${writ:PrincipalGroups}"}}"#,
+    ));
+    let listed = ["ann", "bob"].map(|user| {
+        let edit = Edit::Membership { user: user.into(), group: "staff".into(), is_member: true };
+        let (identity, account) = (&history.replicas[0].identity, ACCOUNT.parse().unwrap());
+        let preview =
+            Preview::read(identity, (account, history.now()), &edit, &[], &Page::default());
+        preview.unwrap().answer(&Analyzer::new(), 1).principals.len()
+    });
+    assert_eq!(listed, [0, 1]);
+}
+
+#[test]
 fn a_chain_that_is_too_long_is_a_gap() {
     let mut history = History::new();
     history.run("root CreateUser bob\nroot CreateRole r0 trust:arn:aws:iam::123456789012:user/bob");

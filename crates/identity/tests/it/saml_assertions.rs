@@ -499,5 +499,5 @@ fn a_session_carries_whom_it_is_for_and_ends_when_the_assertion_says() {
     // printf 'https://idp.example.com/saml?a=1&b=2123456789012/idp' | openssl sha1 -binary | base64
     assert_eq!(session.name_qualifier, "BwB+vEM4bsuDCyNfhjDKf0ZLw1k=");
     let session = history.who(0, &session.role.credentials).unwrap().session.unwrap();
-    expect![[r#"Federation { provider: "arn:aws:iam::123456789012:saml-provider/idp", keys: [("saml:namequalifier", ["BwB+vEM4bsuDCyNfhjDKf0ZLw1k="]), ("saml:sub", ["bob"]), ("saml:sub_type", ["persistent"])] }"#]].assert_eq(&format!("{:?}", session.federation.unwrap()));
+    expect![[r#"Federation { provider: "arn:aws:iam::123456789012:saml-provider/idp", keys: [("saml:namequalifier", ["BwB+vEM4bsuDCyNfhjDKf0ZLw1k="]), ("saml:sub", ["bob"]), ("saml:sub_type", ["persistent"])], claims: Some([("saml:doc", ["123456789012/idp"]), ("saml:aud", ["https://signin.aws.amazon.com/saml"]), ("saml:iss", ["https://idp.example.com/saml?a=1&b=2"])]) }"#]].assert_eq(&format!("{:?}", session.federation.unwrap()));
 }

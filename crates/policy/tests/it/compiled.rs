@@ -59,7 +59,8 @@ const ASKED_ACTIONS: [&str; 19] = [
     "",
     "s3:GetAVeryLongActionThatNoServiceHasButThatSomebodyMayAskForAllTheSameToSeeWhatComesOfItInTheEndAndBeyond",
 ];
-const RESOURCES: [&str; 20] = [
+const RESOURCES: [&str; 21] = [
+    "arn:aws:s3:::bucket/${idp.test:groups}/*",
     "arn:aws:kubernetes:::demo/*",
     "arn:aws:kubernetes:::demo/dev/core/*/db",
     "*",
@@ -100,7 +101,9 @@ const ASKED_RESOURCES: [&str; 17] = [
     "arn:aws:iam::123456789012:user/bob",
     "arn:aws:iam::123456789012:role/bob",
 ];
-const CONDITIONS: [&str; 16] = [
+const CONDITIONS: [&str; 18] = [
+    r#"{"StringEqualsIgnoreCase":{"aws:username":"${idp.test:groups}"}}"#,
+    r#"{"ForAnyValue:StringEquals":{"idp.test:scope":"b"}}"#,
     r#"{"StringEquals":{"aws:username":"bob"}}"#,
     r#"{"StringNotEquals":{"aws:username":["bob","eve"]}}"#,
     r#"{"StringEquals":{"t:contested":"x"}}"#,
@@ -438,6 +441,8 @@ fn context(random: &mut Random) -> Context {
     }
     if random.one_in(2) {
         context.insert_unknown("t:contested");
+        context.insert_many("idp.test:groups", ["EVE", "bob"]);
+        context.insert("idp.test:scope", "a b");
     }
     if random.one_in(2) {
         context.insert_many("t:many", ["a", "b"]);

@@ -272,12 +272,9 @@ impl Config {
         set(&mut self.checks.is_static, flags.checks_static);
         self.checks.resource_ownership |= flags.checks_resource_ownership;
         let web_identity = &mut self.web_identity;
-        if !flags.web_identity_key_files.is_empty() {
-            web_identity.key_files = flags.web_identity_key_files;
-        }
-        if !flags.web_identity_http_issuers.is_empty() {
-            web_identity.http_issuers = flags.web_identity_http_issuers;
-        }
+        let given = |list: Vec<String>| (!list.is_empty()).then_some(list);
+        set(&mut web_identity.key_files, given(flags.web_identity_key_files));
+        set(&mut web_identity.http_issuers, given(flags.web_identity_http_issuers));
         web_identity.ca_file = flags.web_identity_ca_file.or(web_identity.ca_file.take());
         web_identity.private_addresses |= flags.web_identity_private_addresses;
         web_identity.keep_keys_s = flags.web_identity_keep_keys_s.or(web_identity.keep_keys_s);

@@ -51,8 +51,8 @@ pub struct GatewayFlags {
     /// are optional.
     #[arg(long, env = "WRIT_GATEWAYS_TOKENS", value_parser = parse_tables::<TokenRule>)]
     pub gateways_tokens: Option<Box<[TokenRule]>>,
-    /// The roles of visitors without a credential, as a TOML array of tables with `role` (an ARN)
-    /// and `services`.
+    /// The roles of visitors without a credential, as a TOML array of tables with `role` and
+    /// `services`.
     #[arg(long, env = "WRIT_GATEWAYS_VISITORS", value_parser = parse_tables::<VisitorRule>)]
     pub gateways_visitors: Option<Box<[VisitorRule]>>,
 }

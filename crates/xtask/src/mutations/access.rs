@@ -113,7 +113,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "any claim of a token passes for its subject's address",
         file: "crates/identity/src/sts/web_identity.rs",
-        from: "!SUBJECT_KEYS.contains(&name) && ",
+        from: ".filter(|(name, _)| !SUBJECT_KEYS.contains(&name.as_str()))",
         to: "",
         caught_by: "-p identity --test it web_identity::a_trust_policy_asks_for_whatever",
     },

@@ -35,6 +35,7 @@ themes! {
     answers_agree_on_variables_in_conditions: VARIABLES_IN_CONDITIONS, 150;
     answers_agree_on_layers_and_privileged_actions: PRIVILEGES, 60;
     answers_agree_on_kubernetes_objects: KUBERNETES, 150;
+    answers_agree_on_lists_and_scopes: LISTS, 300;
     answers_agree_on_one_variable: ONE_VARIABLE, 1500;
     answers_agree_on_a_variable_in_a_field_of_an_arn: VARIABLE_IN_A_FIELD, 600;
     answers_agree_on_the_actions_that_a_deny_withholds: WITHHOLDING, 600;

@@ -263,6 +263,28 @@ pub(crate) const VARIABLES: Theme = Theme {
     ..BASE
 };
 
+pub(crate) const LISTS: Theme = Theme {
+    pieces: &["a", "*", "${h.t:groups}"],
+    length: 2,
+    resources: Resources::Words("ab", 2),
+    keys: &[
+        Key {
+            name: "h.t:groups",
+            operators: TEXT_OPERATORS,
+            operands: &["a"],
+            values: &["-", "?", "a", "b", "a|b"],
+        },
+        Key {
+            name: "h.t:scope",
+            operators: TEXT_OPERATORS,
+            operands: &["a", "a b", "*b", "${h.t:groups}"],
+            values: &["-", "a", "b", "a b", "a|b"],
+        },
+    ],
+    undecided_percent_max: 25,
+    ..BASE
+};
+
 pub(crate) const VARIABLES_IN_CONDITIONS: Theme = Theme {
     keys: &[
         Key {

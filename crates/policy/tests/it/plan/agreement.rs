@@ -31,7 +31,7 @@ const TEXTS: [&str; 16] = [
     "", "x", "X", "y", "x/y", "x/x", "o/x", "key", "key/x", "secrets", "*", "x:y", "1", "\u{130}",
     "i\u{307}", "TRUE",
 ];
-const PIECES: [&str; 20] = [
+const PIECES: [&str; 22] = [
     "*",
     "*",
     "*",
@@ -52,6 +52,8 @@ const PIECES: [&str; 20] = [
     "${aws:ResourceTag/team, 'x'}",
     "${aws:PrincipalTag/contested}",
     "${shop:Gone}",
+    "${idp.test:groups}",
+    "${writ:PrincipalGroups}",
 ];
 const ARNS: [&str; 6] = [
     "arn:aws:s:r:1:x",
@@ -61,7 +63,8 @@ const ARNS: [&str; 6] = [
     "arn:aws:s:::",
     "x",
 ];
-const ARN_PATTERNS: [&str; 10] = [
+const ARN_PATTERNS: [&str; 11] = [
+    "arn:aws:s:r:1:${writ:PrincipalGroups}",
     "*",
     "arn:aws:s:r:1:x",
     "arn:aws:s:*:1:x",
@@ -74,7 +77,18 @@ const ARN_PATTERNS: [&str; 10] = [
     "arn:aws:s:r:${shop:Size}:*",
 ];
 const NUMBERS: [&str; 7] = ["0", "1", "2", "-1", "1.5", "-0.5", "999999999999999999.5"];
-const AMOUNTS: [&str; 8] = ["1", "+1.0", "1.5", "-0.5", "-0", "1.", "x", "1000000000000000000"];
+const AMOUNTS: [&str; 10] = [
+    "1.00000000001",
+    "-0.49999999999",
+    "1",
+    "+1.0",
+    "1.5",
+    "-0.5",
+    "-0",
+    "1.",
+    "x",
+    "1000000000000000000",
+];
 const SIZES: [&str; 6] = ["0", "1", "2", "-1", "11", "1000000000000000000"];
 
 #[test]
@@ -134,6 +148,9 @@ fn context() -> Context {
     context.insert("aws:username", "x");
     context.insert("aws:PrincipalArn", "arn:aws:s:r:1:x");
     context.insert_many("aws:TagKeys", ["x", "y"]);
+    context.insert_many("idp.test:groups", ["X", "y"]);
+    context.insert("idp.test:scope", "x y");
+    context.insert_partial("writ:PrincipalGroups", vec!["x".to_owned()], vec!["y".to_owned()]);
     context.insert_unknown("aws:PrincipalTag/contested");
     context
 }
@@ -236,7 +253,13 @@ impl Random {
     }
 
     fn condition(&mut self) -> (String, &'static str, Vec<String>) {
-        let others = ["aws:username", "aws:TagKeys", "aws:PrincipalTag/contested", "shop:Gone"];
+        let others = [
+            "aws:username",
+            "aws:TagKeys",
+            "aws:PrincipalTag/contested",
+            "shop:Gone",
+            "idp.test:scope",
+        ];
         let key = if self.one_in(4) { self.pick(&others) } else { self.pick(&KEYS).0 };
         let from =
             |random: &mut Self, values: &[&str]| random.some(2, |one| one.pick(values).to_owned());

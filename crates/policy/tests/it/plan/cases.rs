@@ -175,7 +175,7 @@ fn bad_descriptions_of_rows_name_their_field() {
         `resource` is over its limit of 8 variables
         `columns` has the column name `t."id`, which must be up to 3 identifiers joined by dots, each of 1 to 63 letters, digits or `_`
         `columns` has the column name `a.b.c.d`, which must be up to 3 identifiers joined by dots, each of 1 to 63 letters, digits or `_`
-        `types` has `t.id`, whose type must be text, integer or boolean
+        `types` has `t.id`, whose type must be text, integer, boolean, number, uuid, time, enum, json or an array such as text[]
         `types` has `id`, which is not a column name in `columns`
         `columns` has `k:a` twice
         `absent` has `K:A`, which is in `columns`
@@ -215,6 +215,7 @@ fn show(filter: &Filter) -> String {
             format!("{} in {min}..={max}", column.name())
         }
         Filter::Test(column, test) => format!("{} {test:?}", column.name()).replace('"', ""),
+        Filter::Any(..) | Filter::Malformed(_) => panic!("these rows have no list"),
         Filter::Not(operand) => format!("not {}", show(operand)),
         Filter::And(operands) => format!("({})", join(operands, " and ")),
         Filter::Or(operands) => format!("({})", join(operands, " or ")),

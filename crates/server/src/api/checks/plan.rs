@@ -3,7 +3,7 @@
 //! **Invariants.** An unknown field is an error, and a repeated member of `columns` is too: either
 //! could drop a `Deny` from the filter.
 
-use std::{collections::HashMap, fmt};
+use std::{collections::BTreeMap, fmt};
 
 use aws_api::ApiError;
 use serde::{
@@ -49,7 +49,7 @@ struct Relation {
     key: String,
     references: String,
     #[serde(default)]
-    r#where: HashMap<String, String>,
+    r#where: BTreeMap<String, String>,
 }
 
 #[derive(Serialize)]

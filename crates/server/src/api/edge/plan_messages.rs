@@ -70,8 +70,7 @@ fn relation(message: v1::PlanRelation) -> Relation {
     let v1::PlanRelation { table, column, r#type, key, references, r#where } = message;
     let mut relation = Relation::default();
     (relation.table, relation.column, relation.kind) = (table, column, r#type);
-    (relation.key, relation.references, relation.equal) =
-        (key, references, r#where.into_iter().collect());
+    (relation.key, relation.references, relation.equal) = (key, references, r#where);
     relation
 }
 
