@@ -137,6 +137,11 @@ function findProblem(declaration: Declaration<unknown>): string | undefined {
       return `\`${key}\` has the unsupported type \`${type}\``;
     }
   }
+  // A row has one `id`, which cannot be that of two tables.
+  const tables = Object.values({ ...variables, ...attributes }).flatMap((source) =>
+    "column" in source && !source.field ? [source.column.split(".").at(-2)] : [],
+  );
+  if (new Set(tables).size > 1) return "a column of another table needs its `field`";
   const keys = Object.keys(attributes).map((key) => key.toLowerCase());
   if (new Set(keys).size < keys.length) return "two keys differ only in letter case";
   return templateProblem(arn, Object.keys(variables));

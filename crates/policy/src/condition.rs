@@ -102,12 +102,24 @@ impl Condition {
         self.key == key && !self.negated && matches!(self.test, Test::Text(_) | Test::Arn(_))
     }
 
-    /// Returns true if the condition tests each word of a scope claim. An operator without a
-    /// quantifier, or with a space in a value, tests the claim's whole text.
+    /// Returns true if the condition tests only the words of a scope claim, and not its whole text.
     pub(crate) fn tests_words(&self) -> bool {
         self.quantifier != Quantifier::One
             && facts::is_scope(&self.key)
             && !self.patterns().iter().any(|pattern| pattern.skeleton().contains(' '))
+    }
+
+    /// Returns the texts that the condition tests for the key's values. If one match decides it,
+    /// a scope's whole text and its words both count, so that a further value lifts no `Deny`.
+    pub(crate) fn texts<'v>(&self, values: &'v [String]) -> impl Iterator<Item = &'v str> {
+        let decisive = if self.negated { Quantifier::ForAll } else { Quantifier::ForAny };
+        let has_both = self.quantifier == decisive && facts::is_scope(&self.key);
+        let (wholes, split): (&[String], &[String]) = match (self.tests_words(), has_both) {
+            (true, _) => (&[], values),
+            (false, true) => (values, values),
+            (false, false) => (values, &[]),
+        };
+        wholes.iter().map(String::as_str).chain(split.iter().flat_map(|value| value.split(' ')))
     }
 
     /// Values of the key, `None` for absence, with which the condition may come out otherwise;
@@ -168,8 +180,7 @@ impl Condition {
             }
             Some(ContextValue::Known(values)) => values,
         };
-        let parts = if self.tests_words() { usize::MAX } else { 1 };
-        let mut truths = values.iter().flat_map(|value| value.splitn(parts, ' ')).map(|value| {
+        let mut truths = self.texts(values).map(|value| {
             let matched = matches(value);
             if !self.negated {
                 return matched;

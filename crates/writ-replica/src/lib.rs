@@ -113,6 +113,14 @@ impl Check {
         self
     }
 
+    /// Makes each resource key unknown that is neither in the context nor in `absent`, so that a
+    /// `Deny` on it applies. A final `*` in `absent` covers a prefix.
+    #[must_use]
+    pub fn strict(self, absent: &[&str]) -> Self {
+        let absent = absent.iter().map(|key| (*key).to_owned()).collect();
+        Self(v1::CheckRequest { strict: true, absent, ..self.0 })
+    }
+
     /// Adds the resource's policy, as JSON.
     #[must_use]
     pub fn resource_policy(self, policy: impl Into<String>) -> Self {

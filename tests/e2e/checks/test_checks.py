@@ -298,7 +298,7 @@ BAD_INPUT = {
     "32": nested("resource_policy"),
     "`action`: invalid type": {**CHECK, "action": 1},
     "`action` is over its limit of 256": {**CHECK, "action": "a" * 257},
-    "`context` is over its limit of 200": {**CHECK, "context": {"k": ["v"] * 201}},
+    "`context` is over its limit of 5000": {**CHECK, "context": {"k": ["v"] * 5001}},
     "unknown field `resourcePolicy`": {**CHECK, "resourcePolicy": {}},
     "`resource_policy` is not valid": {**CHECK, "resource_policy": {}},
     "`resource_account` must be 12": {**CHECK, "resource_account": "1"},

@@ -57,7 +57,7 @@ def refusal(api: Http, **fields: object) -> tuple[int, str]:
 
 
 def test_the_guide_shows_the_real_reply(api, ada):
-    request, shown = re.findall(r"```json\n(.*?)```", GUIDE.read_text(), re.DOTALL)
+    request, shown, _relation = re.findall(r"```json\n(.*?)```", GUIDE.read_text(), re.DOTALL)
     status, reply = api.post("/v1/plan", request.encode())
     assert status == 200, reply
     assert json.loads(shown) == reply | {"consistency_token": "…", "staleness_ms": 0}
@@ -178,7 +178,7 @@ def test_the_filter_of_another_accounts_principal_stays_private(cluster, api, ad
         ({"columns": {"id": "id", "aws:UserName": "name"}}, "`aws:username`, which Writ supplies"),
         ({"columns": {"id": "id", "aws:ResourceAccount": "a"}}, "which Writ supplies"),
         ({"context": {"AWS:ResourceTag/Team": "red"}}, "both `columns` and `context`"),
-        ({"types": {"orders.id": "uuid"}}, "text, integer or boolean"),
+        ({"types": {"orders.id": "blob"}}, "text, integer, boolean"),
     ],
 )
 def test_a_bad_request_names_its_cause(api, ada, fields, cause):

@@ -24,7 +24,7 @@ ON_LISTS = [
         ("StringLikeIfExists", "h*"),
         ("StringEqualsIgnoreCase", "É"),
     ]
-]
+] + [("StringEquals", ["hr", "null"]), ("StringNotEquals", "hr")]
 
 
 def items(values):
@@ -146,7 +146,6 @@ def test_a_relation_gives_the_rows_that_checks_allow(site, engines):
 def test_a_plan_refuses_a_test_that_the_type_cannot_have(site):
     for kind, operator, value, words in [
         ("blob", "Null", "true", "whose type must be"),
-        ("json", "StringEquals", "hr", "ForAnyValue"),
         ("text[]", "Null", "true", "only PostgreSQL"),
         ("time", "StringLike", "2026*", "not for dates"),
         ("number", "StringEquals", "1", "not for numbers"),

@@ -172,6 +172,13 @@ def test_a_malformed_test_file_gets_its_line_and_cause(run_tests, old, new, caus
     assert f"tests.toml: {cause}" in done.stderr
 
 
+def test_a_strict_test_applies_a_deny_on_a_key_that_it_omits(writ):
+    own = policy(allow("shop:*"), deny("shop:*", Condition={"Bool": {"shop:Held": "true"}}))
+    for more, code in ("", 0), ("strict = true", 1), ('strict = true\nabsent = ["shop:*"]', 0):
+        done = writ("test", ".", own=own, tests=f'policies = ["own.json"]{REFUND}{more}')
+        assert done.returncode == code, done.stdout
+
+
 def test_an_exported_account_is_decided_with_its_groups_boundaries_and_own_keys(writ):
     home = dumps.policy("home", v1=dumps.document("s3:*", Resource="arn:aws:s3:::${aws:username}"))
     limit = dumps.policy("limit", v1=dumps.document("s3:Get*"))

@@ -305,6 +305,9 @@ def test_a_websocket_handshake_is_guarded(client, site, accepted):
 def test_a_bad_declaration_fails_at_the_start(client, driver):
     arns = [NOTE, NOTE + "{id}/{other}", "arn:aws:docs::{id}:note"]
     bad = [declared("time"), declared(Tenant="text"), *(declared() | {"arn": it} for it in arns)]
+    if driver.name == "typescript":
+        # Only this library derives a field from its column's name.
+        bad.append(declared() | {"attributes": {"a:b": {"type": "integer", "column": "orgs.id"}}})
     # Rust's compiler refuses an unknown type.
     for resource in bad + [declared(tenant="blob")] * (driver.name != "rust"):
         routes = [rule("/{id}", resource=resource)]

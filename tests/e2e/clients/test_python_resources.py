@@ -169,6 +169,12 @@ def test_a_column_that_awaits_its_default_is_unknown(node):
         pages.check("docs:Read", Page(id=1), context={"docs:key": "x"})
 
 
+def test_a_column_of_another_model_is_refused(node):
+    for column in Team.id, aliased(Page).name, Team.__table__.c.name:
+        with pytest.raises(ValueError, match="`docs:Key` is of another model"):
+            declare(node, column)
+
+
 def test_each_kind_of_relationship_agrees_or_is_refused(node):
     deny_if(node, "ForAnyValue:StringEquals", "red")
     related, red = node.library.sqlalchemy.Related, Team(name="red")

@@ -28,6 +28,8 @@ SHAPES = {
     "hasgroups": ("groups", {"hasgroups": True}, None),
     "objects": ("orgs/role", {"orgs": [{"role": "staff"}, {"role": "contractors"}]}, True),
     "object": ("groups", {"groups": {"contractors": True}}, None),
+    "keys": ("org/@keys", {"org": {"contractors": {}}}, True),
+    "empty object": ("org/acme", {"org": {"acme": {}}}, None),
     "lists": ("groups", {"groups": [["contractors"]]}, None),
     "two cases": ("groups", {"groups": ["staff"], "Groups": ["contractors"]}, None),
     "scope": ("scope", {"scope": "openid contractors"}, True),
@@ -82,6 +84,11 @@ def test_a_condition_on_the_whole_text_of_the_scopes_still_matches(site):
         permit(site, *probes({operator: {f"{HOST}:scope": value}}))
         assert site.truth(site.token(scope="openid read")) is True
         assert site.truth(site.token(scope="openid write")) is False
+
+
+def test_a_value_with_a_space_hides_no_single_scope(site):
+    permit(site, *probes({"ForAnyValue:StringEquals": {f"{HOST}:scope": ["a", "x y"]}}))
+    assert [site.truth(site.token(scope=it)) for it in ("a b", "x y", "x b")] == [True, True, False]
 
 
 def test_claims_are_unknown_in_a_check_by_arn(site):

@@ -106,6 +106,8 @@ def test_only_a_token_without_a_user_falls_back(site):
     for token in first, second, later, site.token("EVE", aud="open"):
         assert "no active user" in site.cause(token)
         assert site.forward(token).status_code == 401
+    site.iam.update_user(UserName="eve", NewUserName="0123456789abcdef" * 2 + "eve")
+    assert "no active user" in site.cause(second)
 
 
 def test_a_bad_credential_gets_neither_the_fallback_nor_the_visitors_role(site):

@@ -3,6 +3,7 @@
 Nothing is normalized. A request that the application might read as another one is refused.
 """
 
+import inspect
 import re
 from collections.abc import Iterable, Sequence
 from typing import Self
@@ -111,7 +112,7 @@ class Route:
         if not re.fullmatch(r"[\w-]+:[\w-]+", self.action, re.ASCII):
             return "the action must be `service:Action`"
         if self.declaration:
-            return None if self.declaration.load else "the resource needs `load`"
+            return _load_problem(self.declaration, self._names)
         if self.resource != "*" and not (start.startswith("arn:") and start.count(":") >= 5):
             return "the resource must be `*` or an ARN with variables only after the fifth colon"
         known = [name for star, name, kind in used if not (star or kind) and name in self._names]
@@ -201,3 +202,15 @@ def _pattern(path: str) -> re.Pattern[str]:
 
 def _fold(text: str) -> str:
     return text.upper().lower()
+
+
+def _load_problem(resource: Resource, names: Sequence[str]) -> str | None:
+    if not resource.load:
+        return "the resource needs `load`"
+    try:
+        inspect.signature(resource.load).bind(**dict.fromkeys(names))
+    except TypeError as error:
+        return f"`load` must take the path's variables by name: {error}"
+    except ValueError:
+        pass  # A built-in function can lack a signature.
+    return None

@@ -81,7 +81,11 @@ class ModelResource(Resource):
     ) -> None:
         self._names, self._types = _Names(dialect), ModelTypes(dialect)
         declared: dict[str, Field | Relation] = {}
+        owners: set[object] = set()
         for key, column in fields.items():
+            # A check would read the row's own attribute of the same name.
+            if len(owners := owners | ({_owner(column)} - {None})) > 1:
+                raise ValueError(f"`{key}` is of another model: declare it with `Related`")
             if isinstance(column, Related):
                 declared[key] = self._relation(key, column)
             else:
@@ -243,6 +247,16 @@ class _Names:
             else:
                 raise ValueError("the plan was requested for other columns")
         return joined(*parts)
+
+
+def _owner(column: SQLColumnExpression[Any] | Typed | Related) -> object:
+    """Returns the table or the alias of a field. A model's subclasses have its table."""
+    if isinstance(column, Typed | Related):
+        return _owner(column.column if isinstance(column, Typed) else column.relationship)
+    if not isinstance(column, QueryableAttribute):
+        return getattr(column, "table", None)
+    parent = column.parent
+    return parent if parent.is_aliased_class else parent.mapper.base_mapper.local_table
 
 
 def _reading(types: ModelTypes, column: SQLColumnExpression[Any] | Typed) -> Reading | None:

@@ -52,6 +52,20 @@ pub(crate) fn may_name_user(identity: &Identity, account: AccountId, key: &UserK
     indexed(identity, account, key).next().is_some()
 }
 
+/// Returns true if the user's name or external id ends with the key, in any letter case.
+pub(crate) fn has_key_at_end(identity: &Identity, user: Entity, key: &UserKey) -> bool {
+    let (texts, wanted) = match key {
+        UserKey::Name(name) => {
+            let own = identity.face(user).name;
+            (Identifier::Name.texts(identity, user).into_iter().chain(Some(own)), name)
+        }
+        UserKey::ExternalId(id) => {
+            (Identifier::ExternalId.texts(identity, user).into_iter().chain(None), id)
+        }
+    };
+    texts.into_iter().any(|text| model::fold(&text).ends_with(&model::fold(wanted)))
+}
+
 fn indexed(identity: &Identity, account: AccountId, key: &UserKey) -> impl Iterator<Item = Entity> {
     let index = identity.index();
     let named = |name: String| index.named(&NameKey::new(account, UniqueIdKind::User, &name));

@@ -13,8 +13,8 @@ pub(crate) mod profile;
 pub(crate) mod provision;
 mod read;
 
-pub(crate) use lookup::may_name_user;
 pub use lookup::{UserKey, arn_by_name, find_user, user_arn};
+pub(crate) use lookup::{has_key_at_end, may_name_user};
 use model::{Key, UniqueId, UniqueIdKind};
 pub use names::{group_name, iam_name};
 pub use profile::ProfileChange;

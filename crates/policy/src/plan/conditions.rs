@@ -12,6 +12,7 @@ use super::{
 use crate::{
     ContextValue,
     condition::{self, Comparison, Condition, Quantifier},
+    facts::is_scope,
     operand::{Decimal, ONE},
     pattern::Pattern,
     truth::Truth,
@@ -46,8 +47,7 @@ impl Planner<'_> {
         if values.is_empty() || !patterns(condition).iter().any(|pattern| self.varies(pattern)) {
             return bound.of(condition.holds(self.scope()));
         }
-        let parts = if condition.tests_words() { usize::MAX } else { 1 };
-        let each = values.iter().flat_map(|value| value.splitn(parts, ' ')).map(|value| {
+        let each = condition.texts(values).map(|value| {
             if !self.budget.spend(value.len()) {
                 return Filter::None;
             }
@@ -64,21 +64,21 @@ impl Planner<'_> {
     fn on_list(self, condition: &Condition, list: &Column, bound: Bound, if_empty: bool) -> Filter {
         let (item, is_empty) =
             (self.on_column(condition, list, bound), !Filter::All.for_an_item(list));
-        let holds = match (condition.quantifier, &condition.test) {
-            (Quantifier::ForAll, _) => !(!item).for_an_item(list),
-            (Quantifier::ForAny, _) | (_, condition::Test::Null(_)) => {
+        let holds = match condition.quantifier {
+            Quantifier::ForAll => !(!item).for_an_item(list),
+            Quantifier::ForAny | Quantifier::One => {
                 item.for_an_item(list).or(|| Filter::from(if_empty).and(|| is_empty))
             }
-            (Quantifier::One, _) => Filter::Inexact(PlanError::Operator {
-                operator: "an operator without the `ForAnyValue:` or `ForAllValues:` of a list",
-                column: list.name().to_owned(),
-            }),
         };
-        let malformed = Filter::from(list.list == Some(List::Json));
-        let malformed = malformed.and(|| Filter::Malformed(list.clone()));
+        let takes_one = condition.quantifier == Quantifier::One
+            && !matches!(condition.test, condition::Test::Null(_));
+        let is_unknown = Filter::any([
+            Filter::from(list.list == Some(List::Json)).and(|| Filter::Malformed(list.clone())),
+            Filter::from(takes_one).and(|| Filter::Several(list.clone())),
+        ]);
         match bound {
-            Bound::Certainly => holds.and(|| !malformed),
-            Bound::Possibly => holds.or(|| malformed),
+            Bound::Certainly => holds.and(|| !is_unknown),
+            Bound::Possibly => holds.or(|| is_unknown),
         }
     }
 
@@ -92,7 +92,9 @@ impl Planner<'_> {
             (column.kind() == ColumnType::Time, column.kind() == ColumnType::Number);
         let (matched, readable) = match &condition.test {
             condition::Test::Null(wanted) => return wanted.contains(&false).into(),
-            _ if condition.tests_words() => return inexact("a test of single scopes"),
+            _ if condition.quantifier != Quantifier::One && is_scope(condition.key()) => {
+                return inexact("a test of single scopes");
+            }
             test if is_time && !matches!(test, condition::Test::Date(..)) => {
                 return inexact("an operator that is not for dates");
             }

@@ -45,6 +45,8 @@ pub enum Filter {
     Any(Column, Box<Filter>),
     /// The column holds JSON other than `null` or an array of strings and nulls.
     Malformed(Column),
+    /// The list has more than one item other than NULL.
+    Several(Column),
 }
 
 /// A test of one column's text.
@@ -238,7 +240,7 @@ impl Filter {
         };
         match self {
             Self::All | Self::None | Self::Inexact(_) => self.constant(),
-            Self::Any(..) | Self::Malformed(_) => None,
+            Self::Any(..) | Self::Malformed(_) | Self::Several(_) => None,
             Self::Null(own) => (own == column).then_some(true),
             Self::Test(own, _) => (own == column).then_some(false),
             Self::Like { text, pattern } => {
@@ -278,6 +280,7 @@ impl Filter {
                 first.iter().chain(second).for_each(|part| visit(part.literal()));
             }
             Self::Not(operand) => operand.each_term(visit)?,
+            Self::Several(column) => Self::All.for_an_item(column).each_term(visit)?,
             Self::Any(column, operand) => {
                 visit("");
                 if let Some(List::Relation(relation)) = &column.list {

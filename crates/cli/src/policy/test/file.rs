@@ -51,6 +51,10 @@ pub(super) struct Test {
     pub(super) resource: Option<Value>,
     #[serde(default)]
     pub(super) context: Table,
+    #[serde(default)]
+    pub(super) strict: bool,
+    #[serde(default)]
+    pub(super) absent: Vec<String>,
     pub(super) resource_policy: Option<Spanned<PathBuf>>,
     pub(super) expect: Expect,
 }

@@ -96,8 +96,13 @@ impl Runner {
         for (action, resource) in
             actions.iter().flat_map(|one| resources.iter().map(move |other| (one, other)))
         {
-            let question =
-                Question { context, resource_policy, ..Question::new(action, resource, self.now) };
+            let question = Question {
+                context,
+                resource_policy,
+                is_strict: spanned.get_ref().strict,
+                absent_keys: &spanned.get_ref().absent,
+                ..Question::new(action, resource, self.now)
+            };
             let explanation = subject.explain(principal.as_ref(), question)?;
             for MatchedStatement { label, index, .. } in &explanation.decision.statements {
                 self.report

@@ -105,6 +105,10 @@ impl Subject {
                 context.insert("aws:EpochTime", now.secs().to_string());
                 context.insert("aws:ViaAWSService", "false");
                 question.context.iter().for_each(|(key, values)| context.insert_many(key, values));
+                if question.is_strict {
+                    let given = question.context.iter().map(|(key, _)| key);
+                    context.make_strict(given.chain(question.absent_keys).map(String::as_str));
+                }
                 Ok(explain(layers, &Request { action, resource, context: &context }))
             }
             (Self::Files(_), _) => Err("`resource_policy` needs `account`".to_owned()),

@@ -1,6 +1,6 @@
 //! Flattens the payload of a token into claims with lists of texts.
 //!
-//! **Invariants.** Only `null` and empty values are absent. A claim that the node cannot read, or
+//! **Invariants.** Only `null` and empty lists are absent. A claim that the node cannot read, or
 //! that the provider says it has left out, is unknown.
 
 use std::collections::BTreeMap;
@@ -38,7 +38,6 @@ fn collect(name: &str, values: &[&Value], all: &mut Claims) -> Result<(), TokenR
     let items = values.iter().flat_map(|value| match value {
         Value::Array(items) => items.as_slice(),
         Value::Null => &[],
-        Value::Object(members) if members.is_empty() => &[],
         Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Object(_) => {
             std::slice::from_ref(*value)
         }
@@ -59,6 +58,11 @@ fn collect(name: &str, values: &[&Value], all: &mut Claims) -> Result<(), TokenR
     let mut members = BTreeMap::<&str, Vec<&Value>>::new();
     for (member, value) in items.filter_map(Value::as_object).flatten() {
         members.entry(member).or_default().push(value);
+    }
+    if !members.is_empty() && values.iter().all(|value| value.is_object()) {
+        // Keycloak and others put the names of tenants or roles in an object's keys.
+        let names = members.keys().map(|member| (*member).to_owned()).collect();
+        all.entry(fold(name) + "/@keys").and_modify(Vec::clear).or_insert(names);
     }
     members
         .iter()

@@ -303,9 +303,9 @@ mod tests {
             ],
             expect![[r#"
                 {}: TokenClaims { issuer: OidcProviderName("idp.example.com/a"), subject: "bob", audiences: ["web"], authorized: None, methods: [], email: None, tags: SessionTags { tags: [], transitive: [] }, source_identity: None, all: {"aud": ["web"], "exp": ["2"], "iat": ["1"], "iss": ["https://idp.example.com/a"], "sub": ["bob"]}, expires: Timestamp(2000), begins: [Timestamp(1000)] }
-                {"aud":["a","b"],"azp":"c","amr":["pwd"],"email":"e","nbf":1.5,"other":{}}: TokenClaims { issuer: OidcProviderName("idp.example.com/a"), subject: "bob", audiences: ["a", "b"], authorized: Some("c"), methods: ["pwd"], email: Some(("e", false)), tags: SessionTags { tags: [], transitive: [] }, source_identity: None, all: {"amr": ["pwd"], "aud": ["a", "b"], "azp": ["c"], "email": ["e"], "exp": ["2"], "iat": ["1"], "iss": ["https://idp.example.com/a"], "nbf": ["1.5"], "sub": ["bob"]}, expires: Timestamp(2000), begins: [Timestamp(1000), Timestamp(1000)] }
+                {"aud":["a","b"],"azp":"c","amr":["pwd"],"email":"e","nbf":1.5,"other":{}}: TokenClaims { issuer: OidcProviderName("idp.example.com/a"), subject: "bob", audiences: ["a", "b"], authorized: Some("c"), methods: ["pwd"], email: Some(("e", false)), tags: SessionTags { tags: [], transitive: [] }, source_identity: None, all: {"amr": ["pwd"], "aud": ["a", "b"], "azp": ["c"], "email": ["e"], "exp": ["2"], "iat": ["1"], "iss": ["https://idp.example.com/a"], "nbf": ["1.5"], "other": [], "sub": ["bob"]}, expires: Timestamp(2000), begins: [Timestamp(1000), Timestamp(1000)] }
                 {"https://aws.amazon.com/tags":{"principal_tags":{"team":["a"]},
-                                   "transitive_tag_keys":[]},"https://aws.amazon.com/source_identity":"bo"}: TokenClaims { issuer: OidcProviderName("idp.example.com/a"), subject: "bob", audiences: ["web"], authorized: None, methods: [], email: None, tags: SessionTags { tags: [Tag { key: TagKey("team"), value: TagValue("a") }], transitive: [] }, source_identity: Some(SourceIdentity("bo")), all: {"aud": ["web"], "exp": ["2"], "https://aws.amazon.com/source_identity": ["bo"], "https://aws.amazon.com/tags": [], "https://aws.amazon.com/tags/principal_tags": [], "https://aws.amazon.com/tags/principal_tags/team": ["a"], "iat": ["1"], "iss": ["https://idp.example.com/a"], "sub": ["bob"]}, expires: Timestamp(2000), begins: [Timestamp(1000)] }
+                                   "transitive_tag_keys":[]},"https://aws.amazon.com/source_identity":"bo"}: TokenClaims { issuer: OidcProviderName("idp.example.com/a"), subject: "bob", audiences: ["web"], authorized: None, methods: [], email: None, tags: SessionTags { tags: [Tag { key: TagKey("team"), value: TagValue("a") }], transitive: [] }, source_identity: Some(SourceIdentity("bo")), all: {"aud": ["web"], "exp": ["2"], "https://aws.amazon.com/source_identity": ["bo"], "https://aws.amazon.com/tags": [], "https://aws.amazon.com/tags/@keys": ["principal_tags", "transitive_tag_keys"], "https://aws.amazon.com/tags/principal_tags": [], "https://aws.amazon.com/tags/principal_tags/@keys": ["team"], "https://aws.amazon.com/tags/principal_tags/team": ["a"], "iat": ["1"], "iss": ["https://idp.example.com/a"], "sub": ["bob"]}, expires: Timestamp(2000), begins: [Timestamp(1000)] }
                 {"https://aws.amazon.com/tags/principal_tags/team":"a"}: TokenClaims { issuer: OidcProviderName("idp.example.com/a"), subject: "bob", audiences: ["web"], authorized: None, methods: [], email: None, tags: SessionTags { tags: [Tag { key: TagKey("team"), value: TagValue("a") }], transitive: [] }, source_identity: None, all: {"aud": ["web"], "exp": ["2"], "https://aws.amazon.com/tags/principal_tags/team": ["a"], "iat": ["1"], "iss": ["https://idp.example.com/a"], "sub": ["bob"]}, expires: Timestamp(2000), begins: [Timestamp(1000)] }
             "#]],
         );
@@ -369,9 +369,9 @@ mod tests {
             let more: Map<String, Value> = (0..count).map(|n| (n.to_string(), n.into())).collect();
             TokenClaims::parse(claims(&serde_json::json!({ "a": more }).to_string()).as_bytes())
         };
-        // The base has five, and `a` is one more.
-        assert!(parse(CLAIMS_MAX - 6).is_ok());
-        assert_eq!(parse(CLAIMS_MAX - 5), Err(TokenRefusal::TooMuch));
+        // The base has five, and `a` has two of its own.
+        assert!(parse(CLAIMS_MAX - 7).is_ok());
+        assert_eq!(parse(CLAIMS_MAX - 6), Err(TokenRefusal::TooMuch));
     }
 
     #[test]

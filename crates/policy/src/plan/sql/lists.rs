@@ -8,23 +8,32 @@ use std::collections::BTreeSet;
 use super::{Column, ColumnType, Dialect, Filter, PlanError, Test, Writer};
 use crate::plan::column::{List, Relation};
 
+const EXISTS: &str = "EXISTS (SELECT 1";
+
 impl Writer {
     pub(super) fn any_item(&mut self, column: &Column, test: &Filter) -> Result<(), PlanError> {
-        match (&column.list, self.dialect) {
-            (Some(List::Relation(relation)), _) => self.open_relation(relation)?,
-            (Some(List::Json), _) => self.open_json(column),
-            (_, Dialect::Postgres { .. }) => {
-                self.push("EXISTS (SELECT 1 FROM UNNEST(").quoted(column.name());
-                self.push(") AS writ_list(writ_item) WHERE ");
-            }
-            (_, Dialect::Sqlite | Dialect::Mysql) => {
-                return Err(PlanError::Array(column.name().to_owned()));
-            }
-        }
         let has_index = matches!(column.list, Some(List::Relation(_)));
+        match &column.list {
+            // With `IN`, each database can start at the relation's index.
+            Some(List::Relation(relation)) if self.wants_index => {
+                self.quoted(&relation.references).push(" IS NOT NULL AND ");
+                self.quoted(&relation.references)
+                    .push(" IN (SELECT writ_key")
+                    .relation(relation)?;
+                self.push("writ_key IS NOT NULL AND ");
+            }
+            Some(List::Json) => self.exists_in_json().items(column)?,
+            Some(List::Relation(_) | List::Array) | None => self.push(EXISTS).items(column)?,
+        }
         let before = std::mem::replace(&mut self.wants_index, has_index);
         self.name(column).push(" IS NOT NULL AND ").filter(test)?;
         self.push(")").wants_index = before;
+        Ok(())
+    }
+
+    pub(super) fn several_items(&mut self, column: &Column) -> Result<(), PlanError> {
+        self.push("1 < (SELECT COUNT(*)").items(column)?;
+        self.name(column).push(" IS NOT NULL)");
         Ok(())
     }
 
@@ -55,53 +64,63 @@ impl Writer {
             ),
         };
         self.push("COALESCE(").push(before).quoted(column.name()).push(after).push(", ");
-        self.quoted(column.name()).push(" IS NOT NULL) OR ").open_json(column);
+        self.quoted(column.name()).push(" IS NOT NULL) OR ").exists_in_json().json_items(column);
         self.push(item).push(")");
     }
 
-    /// Writes a subquery up to its condition.
-    fn open_json(&mut self, column: &Column) {
+    /// Writes the source of a row's items, up to a further condition.
+    fn items(&mut self, column: &Column) -> Result<(), PlanError> {
+        match (&column.list, self.dialect) {
+            (Some(List::Relation(relation)), _) => {
+                self.relation(relation)?;
+                self.push("writ_key = ").quoted(&relation.references).push(" AND ");
+            }
+            (Some(List::Json), _) => self.json_items(column),
+            (_, Dialect::Postgres { .. }) => {
+                self.push(" FROM UNNEST(").quoted(column.name());
+                self.push(") AS writ_list(writ_item) WHERE ");
+            }
+            (_, Dialect::Sqlite | Dialect::Mysql) => {
+                return Err(PlanError::Array(column.name().to_owned()));
+            }
+        }
+        Ok(())
+    }
+
+    /// With `EXISTS`, MySQL may evaluate a `JSON_TABLE` once for all rows.
+    fn exists_in_json(&mut self) -> &mut Self {
+        self.push(if self.dialect == Dialect::Mysql { "0 < (SELECT COUNT(*)" } else { EXISTS })
+    }
+
+    fn json_items(&mut self, column: &Column) {
         let (before, after) = match self.dialect {
             Dialect::Postgres { .. } => (
-                "EXISTS (SELECT 1 FROM (SELECT CAST(",
+                " FROM (SELECT CAST(",
                 " AS JSONB) AS writ_json) AS writ_row, JSONB_ARRAY_ELEMENTS(CASE WHEN \
                  JSONB_TYPEOF(writ_json) = 'array' THEN writ_json END) AS writ_list(writ_item)",
             ),
             Dialect::Sqlite => (
-                "EXISTS (SELECT 1 FROM (SELECT value AS writ_item, type AS writ_type FROM (SELECT ",
+                " FROM (SELECT value AS writ_item, type AS writ_type FROM (SELECT ",
                 " AS writ_json), JSON_EACH(writ_json))",
             ),
-            // With `EXISTS`, MySQL may evaluate the table once for all rows.
-            Dialect::Mysql => (
-                "0 < (SELECT COUNT(*) FROM JSON_TABLE(",
-                ", '$[*]' COLUMNS (writ_item JSON PATH '$')) AS writ_list",
-            ),
+            Dialect::Mysql => {
+                (" FROM JSON_TABLE(", ", '$[*]' COLUMNS (writ_item JSON PATH '$')) AS writ_list")
+            }
         };
         self.push(before).quoted(column.name()).push(after).push(" WHERE ");
     }
 
-    /// With `IN`, each database can start at the relation's index. A negation needs `EXISTS`.
-    fn open_relation(&mut self, relation: &Relation) -> Result<(), PlanError> {
-        let Relation { table, column, key, references, equal, kind: _ } = relation;
+    fn relation(&mut self, relation: &Relation) -> Result<(), PlanError> {
+        let Relation { table, column, key, equal, .. } = relation;
         let own = |name| format!("writ_table.{name}");
-        if self.wants_index {
-            self.quoted(references).push(" IS NOT NULL AND ").quoted(references).push(" IN");
-        } else {
-            self.push("EXISTS");
-        }
-        self.push(" (SELECT writ_key FROM (SELECT ").quoted(&own(key)).push(" AS writ_key, ");
+        self.push(" FROM (SELECT ").quoted(&own(key)).push(" AS writ_key, ");
         self.quoted(&own(column)).push(" AS writ_item FROM ").quoted(table);
         let test = |(name, value): (_, &String)| {
             let values = BTreeSet::from([value.clone()]);
             Filter::Test(Column::new(&own(name), ColumnType::Text), Test::In(values))
         };
         self.push(" AS writ_table WHERE ").filter(&Filter::all(equal.iter().map(test)))?;
-        self.push(") AS writ_list WHERE writ_key ");
-        if self.wants_index {
-            self.push("IS NOT NULL AND ");
-        } else {
-            self.push("= ").quoted(references).push(" AND ");
-        }
+        self.push(") AS writ_list WHERE ");
         Ok(())
     }
 }

@@ -86,6 +86,7 @@ impl Writer {
             Filter::And(operands) => self.chain(operands, " AND ")?,
             Filter::Or(operands) => self.chain(operands, " OR ")?,
             Filter::Any(list, test) => self.any_item(list, test)?,
+            Filter::Several(list) => self.several_items(list)?,
             Filter::Malformed(list) => self.malformed(list),
             Filter::Inexact(cause) => return Err(cause.clone()),
         }

@@ -215,7 +215,9 @@ fn show(filter: &Filter) -> String {
             format!("{} in {min}..={max}", column.name())
         }
         Filter::Test(column, test) => format!("{} {test:?}", column.name()).replace('"', ""),
-        Filter::Any(..) | Filter::Malformed(_) => panic!("these rows have no list"),
+        Filter::Any(..) | Filter::Malformed(_) | Filter::Several(_) => {
+            panic!("these rows have no list")
+        }
         Filter::Not(operand) => format!("not {}", show(operand)),
         Filter::And(operands) => format!("({})", join(operands, " and ")),
         Filter::Or(operands) => format!("({})", join(operands, " or ")),

@@ -64,7 +64,9 @@ pub(crate) fn passes(filter: &Filter, row: &Row) -> bool {
         Filter::Not(operand) => !passes(operand, row),
         Filter::And(operands) => operands.iter().all(|operand| passes(operand, row)),
         Filter::Or(operands) => operands.iter().any(|operand| passes(operand, row)),
-        Filter::Any(..) | Filter::Malformed(_) => panic!("these rows have no list"),
+        Filter::Any(..) | Filter::Malformed(_) | Filter::Several(_) => {
+            panic!("these rows have no list")
+        }
         Filter::Inexact(cause) => panic!("a plan returned an inexact test: {cause}"),
     }
 }

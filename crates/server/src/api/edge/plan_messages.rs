@@ -146,6 +146,7 @@ fn node(filter: Filter) -> Result<v1::PlanNode, PlanError> {
         Filter::Any(list, test) => {
             Ok(v1::PlanNode { operands: vec![node(*test)?], ..on("any", &list) })
         }
+        Filter::Several(list) => Ok(on("several", &list)),
         Filter::Malformed(list) => Ok(on("malformed", &list)),
         Filter::Inexact(cause) => Err(cause),
     }

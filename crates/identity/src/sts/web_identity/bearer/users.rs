@@ -3,13 +3,15 @@
 //! **Invariants.** A token is a stranger's only if no user may have its name or id. A token that is
 //! older than its user does not count if it may be that of an earlier holder.
 
-use model::{AccountId, KeyRef, Timestamp, fold};
+use std::ops::RangeInclusive;
+
+use model::{AccountId, KeyRef, fold};
 use wire::v1;
 
 use crate::{
     Error, Identity, Principal,
     authority::revocation,
-    directory::{UserKey, find_user, may_name_user},
+    directory::{UserKey, find_user, has_key_at_end, may_name_user},
     state::{entity::Entity, field::SESSIONS_ENDED, read::read},
     sts::web_identity::{EMAIL, TokenClaims},
 };
@@ -27,17 +29,18 @@ pub(super) fn find(
     key: &UserKey,
     claims: &TokenClaims,
 ) -> Found {
+    let (issued, _) = claims.period();
+    let disabled = |until_ms| disabled_users(identity, account, issued.ms()..=until_ms);
     let Some(user) = find_user(identity, account, key).and_then(|user| user.entity()) else {
-        return if may_name_user(identity, account, key) {
-            Found::Refused
-        } else {
-            Found::Stranger
-        };
+        // Entra ID puts a prefix before the name of a leaver.
+        let is_renamed = |user| identity.may_exist(user) && has_key_at_end(identity, user, key);
+        let is_known = may_name_user(identity, account, key) || disabled(u64::MAX).any(is_renamed);
+        return if is_known { Found::Refused } else { Found::Stranger };
     };
-    let ((issued, _), created) = (claims.period(), identity.face(user).created);
+    let created = identity.face(user).created;
     // `iat` has whole seconds. An external id does not pass to another person.
     let is_older = matches!(key, UserKey::Name(_)) && issued.secs() < created.secs();
-    if is_older || issued <= created && has_leaver(identity, account, (issued, created)) {
+    if is_older || issued <= created && disabled(created.ms()).any(|it| !identity.may_exist(it)) {
         return Found::Refused;
     }
     Found::User(Principal::User(user.id))
@@ -56,12 +59,16 @@ pub(super) fn single(claims: &TokenClaims, claim: &str) -> Result<String, Error>
     Err(Error::AccessDenied { message: format!("The token's claim `{claim}` {problem}.").into() })
 }
 
-/// Returns true if a user that was disabled in this period has been deleted.
-fn has_leaver(identity: &Identity, account: AccountId, (from, to): (Timestamp, Timestamp)) -> bool {
-    let period = from.ms()..=to.ms();
-    identity.slots(&revocation::key(&SESSIONS_ENDED, account, "")).any(|(key, sides)| {
-        let user = || KeyRef::from_bytes(&key).ok()?.qualifier.parse().ok();
-        read::<v1::Number, _>(sides).may().any(|at| period.contains(&at.number))
-            && user().is_some_and(|id| !identity.may_exist(Entity { account, id }))
-    })
+/// Returns the users that were disabled in this period, also if they have been deleted.
+fn disabled_users(
+    identity: &Identity,
+    account: AccountId,
+    period_ms: RangeInclusive<u64>,
+) -> impl Iterator<Item = Entity> {
+    let marks = revocation::key(&SESSIONS_ENDED, account, "");
+    let users = identity.slots(&marks).filter_map(|(key, sides)| {
+        read::<v1::Number, _>(sides).may().find(|at| period_ms.contains(&at.number))?;
+        Some(Entity { account, id: KeyRef::from_bytes(&key).ok()?.qualifier.parse().ok()? })
+    });
+    Vec::from_iter(users).into_iter()
 }
