@@ -135,14 +135,18 @@ def statements(rng, count):
 def site(tmp_path_factory):
     routes = ",".join(
         f'{{service="{service}", methods=["{method}"], path="/{owner}/{{space}}/{{name}}", '
-        f'action="kubernetes:{verb}", resource="{cluster}/{{space}}/core/pods/{{name}}"}}'
+        f'action="kubernetes:{verb}", resource="{cluster}/{{space}}/core/pods/{{name}}", '
+        'absent=["*"]}'
         for method, verb in VERBS.items()
         for owner, cluster in CLUSTERS.items()
         for service in ("shop", "site")
     )
     tokens = ",".join(
         f'{{provider="{PROVIDER}", audience="{kind}", services=["kubernetes"], {mapping}}}'
-        for kind, mapping in [("user", 'name_claim="sub"'), ("role", 'role="worker"')]
+        for kind, mapping in [
+            ("user", 'name_claim="sub", fallback_role="worker"'),
+            ("role", 'role="worker"'),
+        ]
     )
     keys = tmp_path_factory.mktemp("issuer") / "keys.json"
     keys.write_text(json.dumps(ISSUER.keys.set()))
@@ -153,6 +157,8 @@ def site(tmp_path_factory):
         "--web-identity-key-files",
         f"{ISSUER.url}={keys}",
     ]
+    worker = f"arn:aws:iam::{ACCOUNT}:role/worker"
+    flags += ["--gateways-visitors", f'[{{role="{worker}", services=["kubernetes"]}}]']
     flags += ["--gateways-services", '[{name="site", user_header="x-user"}]']
     with open_site(tmp_path_factory.mktemp("site"), *flags, "--checks-resource-ownership") as site:
         site.auditor = site.user("auditor", allow("writ:*"))
@@ -298,6 +304,10 @@ def test_a_jwt_stands_for_a_session_and_an_api_key_or_user_header_for_its_user(
             }
             status = send(site.replica.port, "GET", "/v1/forward-auth/site", headers).status
             assert status == (200 if verdict == "allow" else 403), case
+        if kind == "role":
+            stranger = {"bearer_token": ISSUER.token(sub="stranger", aud="user")}
+            for subject in stranger, {"principal": "anonymous"}:
+                assert site.post("/v1/check", subject | question).json()["verdict"] == verdict, case
         for more in {}, {"explain": True}:
             reply = site.post(
                 "/v1/authorize", {"bearer_token": token, **question, **more}, site.auditor

@@ -1,5 +1,6 @@
 """A provider's claim has one value in checks, plans, proxies, trust policies and sessions."""
 
+import time
 import uuid
 
 import pytest
@@ -98,6 +99,7 @@ def test_claims_are_unknown_in_a_check_by_arn(site):
         assert site.plan(subject)["kind"] == "none"
         assert site.check(subject, explain=True)["explanation"]["contested_keys"] == [GROUPS]
         assert site.truth(subject, absent=[f"{HOST}:*"]) is False
+        assert site.truth(subject, context={GROUPS: []}) is False
         assert site.truth(subject, absent=[f"{HOST}:*"], context={GROUPS: "contractors"}) is True
     assert site.truth(site.ada.api_key) is False
 
@@ -221,6 +223,17 @@ def test_a_leavers_token_is_not_that_of_a_new_user_with_the_name(site):
     for old in token, site.token("cy", iat=created - 60):
         assert "issued before" in site.cause(old)
     assert site.check(site.token("cy", iat=created + 1))["allowed"]
+
+
+def test_a_leavers_token_is_not_that_of_a_user_that_takes_its_name(site):
+    for name in "di", "ed":
+        site.user(name, allow("shop:*"))
+    token = site.token("di")
+    site.writer.writ("user", "disable", "di")
+    site.iam.update_user(UserName="di", NewUserName="former-di")
+    site.iam.update_user(UserName="ed", NewUserName="di")
+    assert "issued before" in site.cause(token)
+    assert site.check(site.token("di", iat=int(time.time()) + 1))["allowed"]
 
 
 def test_a_bound_token_and_a_logout_token_are_no_credentials(site):

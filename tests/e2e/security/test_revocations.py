@@ -8,6 +8,7 @@ import hashlib
 import json
 import re
 import secrets
+import time
 from types import SimpleNamespace
 
 import grpc
@@ -45,10 +46,11 @@ TOKENS = {"join token", "enrolment token"}
 OF_USER = OF_KEY | OF_PASSWORD | ASSUMED | TOKENS | API_KEYS | {"jwt of user", "user header"}
 UNRELATED = {"other subject", "instance", "root link"}
 OF_GRANT = {"granted role", "chain of a granted role"}
-EVERY_KIND = OF_USER | OF_SUBJECT | OF_GRANT | UNRELATED | {"jwt of role"}
+ROLE_JWTS = {"jwt of role", "jwt of stranger"}
+EVERY_KIND = OF_USER | OF_SUBJECT | OF_GRANT | UNRELATED | ROLE_JWTS
 LONG_TERM = API_KEYS | {"access key", "user header"}
 # No session key protects a provider's own tokens.
-JWTS = {"jwt of user", "jwt of role"}
+JWTS = {"jwt of user"} | ROLE_JWTS
 
 ENDS = {
     "disable": OF_USER,
@@ -61,9 +63,9 @@ ENDS = {
     "delete_api_key": {"api key"},
     "revoke_operations_key": {"operations key"},
     "delete_password": OF_PASSWORD,
-    "change_trust_policy": {"jwt of role"},
-    "revoke_role_sessions": ASSUMED | OF_SUBJECT | {"other subject", "jwt of role"},
-    "revoke_subject": OF_SUBJECT | {"jwt of role"},
+    "change_trust_policy": ROLE_JWTS,
+    "revoke_role_sessions": ASSUMED | OF_SUBJECT | {"other subject"} | ROLE_JWTS,
+    "revoke_subject": OF_SUBJECT | ROLE_JWTS,
     "revoke_subject_of_later_role": CHAINED_SUBJECT,
     "end_grant": OF_GRANT,
     "remove_granted_membership": OF_GRANT,
@@ -75,12 +77,14 @@ ENDS = {
 
 
 def token_rules():
-    """The audience `users` maps to users, and each row's name to its role."""
+    """The audience `users` maps to users, and each row's name to its role, also as a fallback."""
     arn = "arn:aws:iam::123456789012:oidc-provider/idp.example.com"
-    mappings = {"users": 'name_claim="sub"'} | {name: f'role="{name}"' for name in ENDS}
+    fallback = 'name_claim="sub", claims={new="true"}, fallback_role'
+    mappings = [("users", 'name_claim="sub"')]
+    mappings += [(name, f'{key}="{name}"') for name in ENDS for key in (fallback, "role")]
     rules = (
         f'{{provider="{arn}", audience="{audience}", services=["shop"], {mapping}}}'
-        for audience, mapping in mappings.items()
+        for audience, mapping in mappings
     )
     return f"[{','.join(rules)}]"
 
@@ -136,6 +140,7 @@ def test_a_revocation_ends_exactly_its_credentials(site, revocation):
         assert [kind for kind, secret in row.secrets.items() if not entries.any(secret)] == []
 
     getattr(row, revocation)()
+    revoked = time.time()
     site.cluster.wait()
 
     accepted = {(kind, "its own entry"): works() for kind, works in row.others.items()}
@@ -144,6 +149,8 @@ def test_a_revocation_ends_exactly_its_credentials(site, revocation):
         accepted |= {(kind, name): it for name, it in site.entries[REPLICA].all(secret).items()}
     wrong = {case: it for case, it in accepted.items() if it == (case[0] in ENDS[revocation])}
     assert wrong == {}
+    # In this second, the next row's token could be that of a user that this row has deleted.
+    eventually(lambda: int(time.time()) > revoked, START_SECONDS, "the next second")
 
 
 class Row:
@@ -161,6 +168,7 @@ class Row:
         self.secrets = {"access key": self.key, "api key": self.api_key["ServiceCredentialSecret"]}
         self.secrets["jwt of user"] = Jwt(ISSUER.token(sub=name, aud="users"))
         self.secrets["jwt of role"] = Jwt(ISSUER.token(sub="alice", aud=name))
+        self.secrets["jwt of stranger"] = Jwt(ISSUER.token(sub="alice", aud=name, new=True))
         self.secrets["user header"] = UserHeader(name)
         key = self.secrets["operations key"] = create_key(self.cluster, name)
         self.operations_key_id = key.split("_")[1]

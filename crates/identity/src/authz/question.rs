@@ -227,7 +227,8 @@ impl<'a> Question<'a> {
     ) {
         let absent = self.absent_keys.iter().map(String::as_str);
         if self.caller().is_none_or(is_vouched_by_name) {
-            absent.clone().filter(|key| is_claim(key)).for_each(|key| context.assume_absent(key));
+            let claims = absent.clone().chain(self.empty_keys()).filter(|key| is_claim(key));
+            claims.for_each(|key| context.assume_absent(key));
         }
         if self.is_strict {
             let claims = needed.groups.claims.then(|| provider_claims::patterns(identity, account));

@@ -233,7 +233,7 @@ fn a_trust_policy_asks_for_whatever_else_the_token_claims() {
             "groups":null
                 arn:aws:sts::123456789012:assumed-role/ops/sess for repo:bob
             "groups":{}
-                the role does not let the federated caller perform sts:AssumeRoleWithWebIdentity
+                arn:aws:sts::123456789012:assumed-role/ops/sess for repo:bob
             "groups":["guests"]
                 the role does not let the federated caller perform sts:AssumeRoleWithWebIdentity
         "#]],

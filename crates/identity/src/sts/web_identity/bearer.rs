@@ -34,6 +34,8 @@ use crate::{
 
 /// The action by which a trust policy admits tokens in checks, and not at STS.
 const USE_TOKEN: &str = "sts:UseBearerToken";
+const NOT_ADMITTED: Error =
+    Error::NotTrusted { action: "sts:AssumeRoleWithWebIdentity or sts:UseBearerToken" };
 
 /// The principal that a provider's tokens stand for.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -190,7 +192,7 @@ fn admitting_role(
     has_client: bool,
 ) -> Result<Entity, Error> {
     let role = identity.find_by_spelling(account, UniqueIdKind::Role, name.as_str());
-    let role = role.ok_or(Error::NotTrusted { action: USE_TOKEN })?;
+    let role = role.ok_or(NOT_ADMITTED)?;
     let actions = [USE_TOKEN, vouched.action];
     let [direct, exchange] = actions.map(|action| {
         vouched.action = action;
@@ -208,10 +210,10 @@ fn admitting_role(
             );
             Err(Error::AccessDenied { message: message.into() })
         }
-        (Err(Error::NotTrusted { action: USE_TOKEN }), Err(error))
-            if error != (Error::NotTrusted { action: vouched.action }) =>
-        {
-            Err(error)
+        (Err(Error::NotTrusted { action: USE_TOKEN }), Err(error)) => {
+            // Any other error names a further action, such as `sts:TagSession`.
+            let is_plain = error == Error::NotTrusted { action: vouched.action };
+            Err(if is_plain { NOT_ADMITTED } else { error })
         }
         (direct, _) => direct,
     }

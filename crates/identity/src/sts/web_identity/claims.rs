@@ -1,7 +1,7 @@
 //! Flattens the payload of a token into claims with lists of texts.
 //!
-//! **Invariants.** Only `null` and empty lists are absent. A claim that the node cannot read, or
-//! that the provider says it has left out, is unknown.
+//! **Invariants.** Only `null`, empty lists and a whole claim of `{}` are absent. A claim that the
+//! node cannot read, or that the provider says it has left out, is unknown.
 
 use std::collections::BTreeMap;
 
@@ -22,7 +22,9 @@ pub(super) type Claims = BTreeMap<String, Vec<String>>;
 
 pub(super) fn flatten(payload: &Map<String, Value>) -> Result<Claims, TokenRefusal> {
     let mut all = Claims::new();
-    payload.iter().try_for_each(|(name, value)| collect(name, &[value], &mut all))?;
+    // Some JSON encoders write an empty list as `{}`.
+    let mut given = payload.iter().filter(|(_, it)| !it.as_object().is_some_and(Map::is_empty));
+    given.try_for_each(|(name, value)| collect(name, &[value], &mut all))?;
     // OpenID Connect Core 1.0, section 5.6.2. Entra ID has two more signs for too many groups.
     let moved = payload.get("_claim_names").and_then(Value::as_object).into_iter().flatten();
     let has_more_groups = all.get("hasgroups").is_some_and(|values| *values != ["false"])

@@ -12,7 +12,11 @@ use crate::{
     Error, Identity, Principal,
     authority::revocation,
     directory::{UserKey, find_user, has_key_at_end, may_name_user},
-    state::{entity::Entity, field::SESSIONS_ENDED, read::read},
+    state::{
+        entity::Entity,
+        field::{NAME, SESSIONS_ENDED},
+        read::read,
+    },
     sts::web_identity::{EMAIL, TokenClaims},
 };
 
@@ -39,8 +43,12 @@ pub(super) fn find(
     };
     let created = identity.face(user).created;
     // `iat` has whole seconds. An external id does not pass to another person.
-    let is_older = matches!(key, UserKey::Name(_)) && issued.secs() < created.secs();
-    if is_older || issued <= created && disabled(created.ms()).any(|it| !identity.may_exist(it)) {
+    let (is_older, held_from_ms) = match key {
+        UserKey::Name(_) => (issued.secs() < created.secs(), named_ms(identity, user)),
+        UserKey::ExternalId(_) => (false, created.ms()),
+    };
+    let has_left = |it| !identity.may_exist(it) || has_key_at_end(identity, it, key);
+    if is_older || issued.ms() <= held_from_ms && disabled(held_from_ms).any(has_left) {
         return Found::Refused;
     }
     Found::User(Principal::User(user.id))
@@ -57,6 +65,12 @@ pub(super) fn single(claims: &TokenClaims, claim: &str) -> Result<String, Error>
         None => "is missing",
     };
     Err(Error::AccessDenied { message: format!("The token's claim `{claim}` {problem}.").into() })
+}
+
+/// Returns the time at which the user got its name.
+fn named_ms(identity: &Identity, Entity { account, id }: Entity) -> u64 {
+    let sides = identity.slot(&NAME.key(account, id)).iter();
+    sides.map(|side| side.meta.hlc.ms()).max().unwrap_or_default()
 }
 
 /// Returns the users that were disabled in this period, also if they have been deleted.
