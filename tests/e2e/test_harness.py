@@ -80,6 +80,7 @@ def test_only_known_files_spawn_processes_without_the_log_check():
         "programs.py",
         "shell_blocks.py",
         "test_embedded.py",
+        "test_event_source.py",
         "test_example_services.py",
         "test_import.py",
         "test_jepsen.py",
