@@ -23,7 +23,7 @@ use crate::{
         boundary,
         policy::{PolicyArn, demand_policy},
         service_linked_role::{check_attachable, check_modifiable},
-        timed::{Link, has_ended},
+        timed::{Link, has_ended, is_grant},
     },
     state::{
         Writes,
@@ -123,13 +123,16 @@ fn conditions<N: PolicyOwner>(
     owner: &N,
     policy: &PolicyArn,
 ) -> Extra {
-    // A policy that has a rival goes by its id, in an ARN of any path.
-    let found = policy.may_find(identity, account);
-    let arn = found.map_or_else(|| policy.to_string(), |found| found.arn(identity));
-    let arn = ContextValue::Known(vec![arn]);
+    let arn = ContextValue::Known(vec![authorized_arn(identity, account, policy)]);
     let mut extra = boundary::of_owner(identity, account, owner);
     extra.push(("iam:PolicyARN".to_owned(), arn));
     extra
+}
+
+/// Returns the stored ARN, because a caller can name a policy that has a rival by its id.
+fn authorized_arn(identity: &Identity, account: AccountId, policy: &PolicyArn) -> String {
+    let found = policy.may_find(identity, account);
+    found.map_or_else(|| policy.to_string(), |found| found.arn(identity))
 }
 
 pub(crate) fn attach<N: PolicyOwner>(
@@ -191,8 +194,27 @@ pub(super) fn permit_detaching<N: PolicyOwner>(
     demand_named(identity, ctx, &format!("iam:Detach{}Policy", N::WORD), owner, keys)?;
     let holder = identity.may_find(account, owner)?;
     check_modifiable(identity, holder)?;
-    let target = policy.may_find(identity, account).ok_or_else(|| not_attached(policy))?.id();
-    Ok((Link { holder, target }, Writes::new(account)))
+    let current = policy.may_find(identity, account).map(|it| Link { holder, target: it.id() });
+    let mut writes = Writes::new(account);
+    if current.is_none_or(|link| !link.read(identity).is_possible())
+        && let Some(link) = grant_of_deleted_policy(identity, holder, policy)
+    {
+        // Another node may have attached the policy that has this ARN now.
+        current.into_iter().for_each(|link| link.remove(&mut writes));
+        return Ok((link, writes));
+    }
+    Ok((current.ok_or_else(|| not_attached(policy))?, writes))
+}
+
+/// An ended grant does not block its policy's deletion, and its denies apply until its removal.
+fn grant_of_deleted_policy(identity: &Identity, holder: Entity, arn: &PolicyArn) -> Option<Link> {
+    let arn = authorized_arn(identity, holder.account, arn);
+    let stored = identity.read_all(&ATTACHMENT, holder).into_iter();
+    stored
+        .filter(|(_, edge)| is_grant(edge))
+        .filter_map(|(id, _)| PolicyRef::of(Entity { id: id.parse().ok()?, ..holder }).customer())
+        .find(|policy| !identity.may_exist(*policy) && identity.face(*policy).arn.as_str() == arn)
+        .map(|policy| Link { holder, target: policy.id })
 }
 
 fn not_attached(policy: &PolicyArn) -> Error {

@@ -71,6 +71,40 @@ fn the_denies_of_an_ended_grant_apply_until_a_node_removes_it() {
 }
 
 #[test]
+fn a_caller_can_remove_the_ended_grant_of_a_deleted_policy() {
+    for removal in ["DetachUserPolicy", "EndUserAttachment"] {
+        for next in ["D", "Other"] {
+            let mut history = setup(
+                "root AttachUserPolicy ada P
+                root CreatePolicy D deny:s3:*
+                root GrantUserAttachment ada D 10",
+            );
+            history.skip(10);
+            must(&mut history, &format!("root DeletePolicy D\nroot CreatePolicy {next} allow:*"));
+            assert!(!allows(&mut history, ""));
+            must(&mut history, &format!("root {removal} ada D"));
+            assert!(allows(&mut history, ""), "{removal} after creating {next}");
+        }
+    }
+}
+
+#[test]
+fn removing_the_grant_of_a_deleted_policy_also_revokes_its_successor() {
+    let mut history = setup("root GrantUserAttachment ada P 10");
+    history.skip(10);
+    must(
+        &mut history,
+        "root DeletePolicy P
+        root CreatePolicy P allow:*
+        sync
+        root GrantUserAttachment ada P 100
+        b: root EndUserAttachment ada P
+        sync",
+    );
+    assert!(!allows(&mut history, ""));
+}
+
+#[test]
 fn a_repeated_iam_call_keeps_the_end_even_if_it_raced_the_grant() {
     for (way, call) in WAYS {
         for steps in ["root {call}", "b: root {call}\nsync", "b: root {call}\nsync\nroot {call}"] {
