@@ -66,3 +66,23 @@ pub(crate) fn that_widen(world: &World, race: &Race) -> Vec<(ConflictKind, Rule)
     }
     found
 }
+
+#[test]
+fn the_orders_expose_a_wrong_rule_for_fields_that_random_plans_rarely_contest() {
+    let world = World::new();
+    for (kind, plan) in [
+        (
+            "saml_metadata",
+            " | a UpdateSAMLProvider idp metadata-2.xml; b UpdateSAMLProvider idp metadata-1.xml",
+        ),
+        (
+            "permissions_boundary",
+            "PutUserPolicy bob i allow:* | \
+             a PutUserPermissionsBoundary bob D; b PutUserPermissionsBoundary bob P",
+        ),
+    ] {
+        let found = that_widen(&world, &world.race(&plan.parse().unwrap()));
+        let is_wanted = |it: &(ConflictKind, Rule)| it.0.word() == kind && it.1 == Rule::Adding;
+        assert!(found.iter().any(is_wanted), "{kind}: {found:?}");
+    }
+}

@@ -3,7 +3,10 @@
 use std::collections::BTreeMap;
 
 use crdt::Write;
-use identity::{ConflictKind, Error, Identity, Reply, iam::policy::PolicyVersion};
+use identity::{
+    ConflictKind, Error, Identity, Reply,
+    iam::{policy::PolicyVersion, timed},
+};
 use model::{KeyRef, Timestamp, UniqueId};
 use wire::{Message as _, v1};
 
@@ -21,6 +24,11 @@ pub(crate) enum Word {
     Named {
         prefix: &'static str,
         id: UniqueId,
+    },
+    /// The policy of an attachment that a call removes. An ended grant can outlast its policy.
+    Detached {
+        id: UniqueId,
+        name: String,
     },
     /// The version of a policy that was made at a moment of its own.
     Version {
@@ -98,7 +106,12 @@ impl World {
                 .find_map(|(prefix, kind)| Some((prefix, kind, text.strip_prefix(prefix)?)));
             let named = prefixed.or_else(|| Some(("", kind_at(action, at)?, text)));
             let word = named.and_then(|(prefix, kind, name)| {
-                Some(Word::Named { prefix, id: self.find(identity, kind, name)? })
+                let id = self.find(identity, kind, name)?;
+                let removes = ["Detach", "End", "Expire"].iter().any(|it| action.starts_with(it));
+                Some(match kind {
+                    "Policy" if removes => Word::Detached { id, name: name.to_owned() },
+                    _ => Word::Named { prefix, id },
+                })
             });
             let names_version = ["SetDefaultPolicyVersion", "DeletePolicyVersion"];
             let word = word.or_else(|| match words.as_slice() {
@@ -179,12 +192,17 @@ impl World {
         }
     }
 
-    /// How a word is said where all is done in one order.
+    /// Returns the text of a word in a serial order.
     pub(crate) fn spell(&self, identity: &Identity, names: &Names, word: &Word) -> String {
         let name = |id| names.get(id).map_or(GONE, String::as_str);
         match word {
             Word::Text(text) => text.clone(),
             Word::Named { prefix, id } => format!("{prefix}{}", name(id)),
+            Word::Detached { id, name: used } => {
+                let is_free = !names.contains_key(id) && names.values().all(|it| it != used);
+                let has_grants = timed::next_ending(identity, Timestamp::from_ms(0)).is_some();
+                if is_free && has_grants { used.clone() } else { name(id).to_owned() }
+            }
             Word::Version { policy, made } => {
                 let version = self.version(identity, name(policy), |one| one.created == *made);
                 version.map_or_else(|| NO_VERSION.to_owned(), |one| one.id.as_str().to_owned())
@@ -275,4 +293,19 @@ fn expand(word: &str) -> String {
         Some(("trusts", user)) => format!("trust:arn:aws:iam::{ACCOUNT}:user/{user}"),
         _ => crate::generated::grammar::spell(word),
     }
+}
+
+#[test]
+fn the_orders_keep_the_denies_of_a_deleted_policy_that_no_call_detaches() {
+    let world = World::new();
+    let plan = "PutUserPolicy bob i allow:s3:*; GrantUserAttachment bob D 2 | \
+                c TagUser bob team=x; b DetachUserPolicy ann D; c DeletePolicy D";
+    let race = world.race(&plan.parse().unwrap());
+    let subjects = super::Subjects::of(&race);
+    let serial = super::Orders::new(&world, &race, &subjects).every(&super::Holders::new());
+    assert_eq!(world.find(&race.merged, "Policy", "D"), None);
+    let bob = world.find(&race.merged, "User", "bob").unwrap();
+    let refused = subjects.name(!serial.by_all);
+    assert!(refused.contains(&format!(r#"May({bob}, "s3:PutObject")"#)), "{refused}");
+    assert!(!refused.contains(&format!(r#"May({bob}, "s3:GetObject")"#)), "{refused}");
 }
