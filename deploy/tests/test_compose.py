@@ -147,12 +147,15 @@ def test_down_and_up_keeps_the_members_and_the_data(load):
 
 
 def test_one_setting_turns_the_archive_on():
-    assert query('ALERTS{alertname="WritNoBackup"}')
+    def warns():
+        assert "WritNoBackup" in active_alerts()
+
+    eventually(warns)
     sh(blocks(PROJECT / "README.md", "Archive")[0], cwd=PROJECT)
 
     def check():
         assert len(query("writ_archive_last_success_timestamp_seconds > 0")) == 3
-        assert not query('ALERTS{alertname="WritNoBackup"}')
+        assert "WritNoBackup" not in active_alerts()
 
     eventually(check)
 
@@ -170,6 +173,12 @@ def test_the_nodes_export_every_metric_of_the_alert_rules():
 
 def compose(arguments: str) -> None:
     sh(f"docker compose {arguments}", cwd=PROJECT)
+
+
+def active_alerts() -> set[str]:
+    """The series ALERTS would also show those from before a restart of Prometheus."""
+    with urllib.request.urlopen("http://127.0.0.1:9090/api/v1/alerts", timeout=30) as reply:
+        return {alert["labels"]["alertname"] for alert in json.load(reply)["data"]["alerts"]}
 
 
 def query(expression: str) -> list[dict]:
