@@ -8,7 +8,13 @@
 # With archive.caKey, add --archive-ca-file=/etc/archive/KEY.
 apiVersion: v1
 kind: PersistentVolumeClaim
-metadata: {name: data-writ-writer-0}
+metadata:
+  name: data-writ-writer-0
+  # The other writers' claims get these labels from the StatefulSet.
+  labels:
+    app.kubernetes.io/name: writ
+    app.kubernetes.io/instance: writ
+    app.kubernetes.io/component: writer
 spec:
   accessModes: [ReadWriteOnce]
   resources:

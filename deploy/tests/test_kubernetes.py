@@ -14,6 +14,7 @@ from pathlib import Path
 
 import boto3
 import pytest
+import yaml
 from load import POLICY, Load
 from support import (
     CHART,
@@ -272,8 +273,8 @@ def test_rendered_manifests_cannot_replace_the_generated_key():
 
 def test_a_reinstall_with_tls_and_a_referenced_key_keeps_the_data(load, monkeypatch):
     before = settle(writers=4)
+    uninstall()
     sh(f"""
-        helm uninstall writ --cascade foreground --wait
         kubectl delete secret writ-kek
         kubectl create secret generic own-kek --from-file=kek
         openssl req -x509 -newkey rsa:2048 -nodes -keyout tls.key -out tls.crt -subj /CN=writ \
@@ -289,8 +290,8 @@ def test_a_reinstall_with_tls_and_a_referenced_key_keeps_the_data(load, monkeypa
 
 def test_a_scheduled_backup_restores_the_cluster_after_all_volumes_are_lost(load, sandbox):
     restore = restore_manifest(without="bucket")
-    claim = restore.split("---")[0].replace("data-writ-writer-0", "writ-backups")
-    (Path.home() / "claim.yaml").write_text(claim)
+    claim = next(yaml.safe_load_all(restore)) | {"metadata": {"name": "writ-backups"}}
+    (Path.home() / "claim.yaml").write_text(json.dumps(claim))
     (Path.home() / "backups.yaml").write_text(values_in(CHART / "README.md", "Backups"))
     sh(f"kubectl create -f claim.yaml; helm upgrade writ {CHART} --reuse-values -f backups.yaml")
     backups = eventually(lambda: sh(f"ls {sandbox}/kubernetes/volumes/*/*.backup")).split()
@@ -307,10 +308,8 @@ def test_the_archive_restores_the_cluster_after_all_volumes_are_lost(load):
 
 
 def lose_volumes_and_restore(manifest: str, load: Load) -> None:
-    sh("""
-        helm uninstall writ --cascade foreground --wait
-        kubectl delete pvc -l app.kubernetes.io/instance=writ
-    """)
+    uninstall()
+    sh("kubectl delete pvc -l app.kubernetes.io/instance=writ")
     (Path.home() / "restore.yaml").write_text(manifest)
     sh(blocks(CHART / "README.md", "Restore a backup")[0])
     sh(f"helm install writ {CHART} --set kek.existingSecret=own-kek --wait")
@@ -531,6 +530,16 @@ def connect(namespace: str) -> None:
             --endpoint writ.{namespace}.svc.cluster.local:7401
         writ context use {namespace}
     """)
+
+
+def uninstall() -> None:
+    """`helm uninstall --wait` can fail before its timeout, while the writers still stop."""
+
+    def is_gone() -> None:
+        assert pods() == []
+
+    sh("helm uninstall writ")
+    eventually(is_gone)
 
 
 def upgrade(values: str) -> None:
