@@ -523,12 +523,13 @@ def create_account(namespace: str) -> None:
 
 
 def connect(namespace: str) -> None:
-    """Points the `writ` command at another cluster."""
+    """Points the `writ` command at another cluster. A restore changes the CA in a namespace."""
+    context = f"{namespace}-{os.urandom(4).hex()}"
     sh(f"""
         kubectl -n {namespace} exec writ-writer-0 -- writ node ca {DATA} > ca.pem
-        writ context add {namespace} --ca-file ca.pem --no-discover \
+        writ context add {context} --ca-file ca.pem --no-discover \
             --endpoint writ.{namespace}.svc.cluster.local:7401
-        writ context use {namespace}
+        writ context use {context}
     """)
 
 
