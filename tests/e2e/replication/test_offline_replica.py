@@ -1,6 +1,9 @@
 """A replica without writers keeps verifying signatures, and reports their use afterwards."""
 
 import csv
+import os
+import signal
+from concurrent.futures import ThreadPoolExecutor
 
 from support import programs
 from support.client_requests import (
@@ -75,6 +78,29 @@ def test_without_day_keys_only_used_signing_keys_remain(tmp_path):
         kill_writers(cluster)
         assert authorize(cluster, REPLICA, api_key, used) == "allowed"
         assert authorize(cluster, REPLICA, api_key, sign(key)).startswith("503")
+
+
+def test_requests_for_signing_keys_do_not_queue_behind_silent_writers(tmp_path):
+    with dev_cluster(tmp_path, {"WRIT_SIGNING_KEYS_OFFLINE_HOURS": "0"}) as cluster:
+        api_key, key = create_api_key(cluster, "gateway"), create_user(cluster, "ada")
+
+        def ask(request):
+            return authorize(cluster, REPLICA, api_key, request)
+
+        def signal_writers(number):
+            for writer in WRITER_NUMBERS:
+                os.kill(cluster.node(writer).pid, number)
+
+        signal_writers(signal.SIGSTOP)
+        try:
+            # This failure closes the replica's connections.
+            assert ask(sign(key)).startswith("503")
+            # With five seconds for each request in turn, the client would time out.
+            with ThreadPoolExecutor(24) as pool:
+                assert {answer[:3] for answer in pool.map(ask, [sign(key)] * 24)} == {"503"}
+        finally:
+            signal_writers(signal.SIGCONT)
+        eventually(lambda: ask(sign(key)) == "allowed", 30, "an answer through a writer")
 
 
 def test_keys_beyond_the_limit_are_verified_through_a_writer(tmp_path):

@@ -9,8 +9,8 @@ use aws_api::sigv4::{AuthError, DayKeys, SignedRequest, SigningKey};
 use identity::Caller;
 use model::Secret;
 use quick_cache::{Weighter, sync::Cache};
-use tokio::sync::Semaphore;
-use tonic::Request;
+use tokio::{sync::Semaphore, time::timeout};
+use tonic::{Request, Status};
 use wire::{
     Message as _,
     transaction::encode_vector,
@@ -128,7 +128,7 @@ impl ReplicaKeys {
         signed: &SignedRequest,
     ) -> Result<(Option<SigningKey>, v1::DeriveSigningKeyReply), Unauthenticated> {
         signed.check_time(clock::wall())?;
-        let turn = tokio::time::timeout(DERIVE_WITHIN, self.calls.acquire()).await;
+        let turn = timeout(DERIVE_WITHIN, self.calls.acquire()).await;
         let _turn = turn.map_err(|_| Unauthenticated::NoWriter("too many requests".to_owned()))?;
         let message = &v1::DeriveSigningKeyRequest {
             access_key_id: signed.access_key_id().to_owned(),
@@ -142,8 +142,12 @@ impl ReplicaKeys {
         };
         let reply = self.cluster.writers.ask_hedged(&self.cluster, |mut writer| async move {
             let mut request = Request::new(message.clone());
-            request.set_timeout(DERIVE_WITHIN.max(self.cluster.control.call_timeout()));
-            writer.derive_signing_key(request).await
+            let within = DERIVE_WITHIN.max(self.cluster.control.call_timeout());
+            request.set_timeout(within);
+            // The request's timeout starts only after the connection. Until then, a call waits
+            // for one failed attempt to connect for each earlier call.
+            let reply = timeout(2 * within, writer.derive_signing_key(request)).await;
+            reply.map_err(|_| Status::deadline_exceeded("no connection or reply in time"))?
         });
         let mut reply = reply.await?.map_err(Unauthenticated::NoWriter)?;
         self.cluster.note_s3_keys(reply.s3_keys_shared);
