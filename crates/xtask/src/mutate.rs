@@ -161,6 +161,8 @@ impl Copy {
         let mut command = command(&program);
         command.args(["check", "--workspace", "--offline", "--quiet", "--message-format=short"]);
         command.args(targets).current_dir(&self.root).env("CARGO_TARGET_DIR", &self.shared_target);
+        // CI turns this off, but each round checks the same crates with a few lines changed.
+        command.env("CARGO_INCREMENTAL", "1");
         let output = command.output().map_err(|source| Error::Start { program, source })?;
         let printed = String::from_utf8_lossy(&output.stderr);
         let errors = printed.lines().filter(|line| line.contains("error"));
