@@ -180,6 +180,20 @@ def test_a_restart_keeps_the_cut_and_the_endpoint_avoids_a_dead_node(writ_dev, l
     assert holders(writ_dev, "early") == [1, 2, 3, 4]
 
 
+def test_the_endpoint_avoids_a_restarted_node_until_it_serves(writ_dev):
+    def node_for_sts():
+        reply = boto3.client("sts").get_caller_identity()
+        return reply["ResponseMetadata"]["HTTPHeaders"]["x-writ-dev-node"]
+
+    writ_dev.hold()
+    iam(writ_dev, 1).create_user(UserName="ada")
+    writ_dev.kill(3)
+    writ_dev.start(3)
+    assert node_for_sts() == "2"
+    writ_dev.release()
+    eventually(lambda: node_for_sts() == "3", 60, "an answer of the restarted node")
+
+
 @pytest.mark.parametrize("_", range(2))
 def test_each_test_has_a_new_account_and_no_fault(writ_dev, _):
     iam(writ_dev, 1, "/~all/").create_user(UserName="ada")

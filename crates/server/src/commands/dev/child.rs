@@ -151,12 +151,7 @@ impl Child {
     pub(super) async fn ready(&mut self, within: Duration) -> Result<(), DevError> {
         let deadline = Instant::now() + within;
         loop {
-            let answer = match timeout(Duration::from_secs(1), ask(&self.ops)).await {
-                Ok(Ok(answer)) if answer.starts_with("HTTP/1.1 200") => return Ok(()),
-                Ok(Ok(answer)) => answer.lines().last().unwrap_or_default().to_owned(),
-                Ok(Err(error)) => error.to_string(),
-                Err(_) => "it does not answer".to_owned(),
-            };
+            let Err(answer) = probe(&self.ops).await else { return Ok(()) };
             self.check(deadline, &format!("did not become ready in time: {answer}"))?;
             sleep(POLL).await;
         }
@@ -229,6 +224,16 @@ impl Child {
         if !status.success() {
             tracing::warn!(node = self.place.number, %status, "a node ended");
         }
+    }
+}
+
+/// Asks the node with this ops address whether it is ready, and returns the reason if it is not.
+pub(super) async fn probe(ops: &str) -> Result<(), String> {
+    match timeout(Duration::from_secs(1), ask(ops)).await {
+        Ok(Ok(answer)) if answer.starts_with("HTTP/1.1 200") => Ok(()),
+        Ok(Ok(answer)) => Err(answer.lines().last().unwrap_or_default().to_owned()),
+        Ok(Err(error)) => Err(error.to_string()),
+        Err(_) => Err("it does not answer".to_owned()),
     }
 }
 

@@ -121,7 +121,8 @@ impl Endpoint {
     ) -> Result<Response<Full<Bytes>>, ApiError> {
         let call = Call::read(&client, &parts, &body);
         let place = if self.only.is_some() { self.only } else { self.router.choose(&call).await };
-        let place = place.ok_or_else(|| ApiError::service_unavailable("every node is down"))?;
+        let place =
+            place.ok_or_else(|| ApiError::service_unavailable("every node is down or starting"))?;
         let mut state = self.nodes.state.subscribe();
         drop(state.wait_for(|state| !state.paused.contains(&place.number)).await);
         let class = call.class;

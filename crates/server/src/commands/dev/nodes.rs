@@ -10,7 +10,7 @@ use serde::de::DeserializeOwned;
 use tokio::sync::watch;
 
 use super::{
-    Place,
+    Place, child,
     layout::Layout,
     partition::Error,
     switch::{self, Order, Vector},
@@ -31,6 +31,8 @@ pub(super) struct State {
     pub(super) paused: BTreeSet<u32>,
     /// The numbers of the nodes without a process.
     pub(super) down: BTreeSet<u32>,
+    /// The numbers of the nodes that have not been ready since `writ dev start`.
+    pub(super) starting: BTreeSet<u32>,
 }
 
 impl State {
@@ -60,6 +62,18 @@ impl Nodes {
 
     pub(super) fn faults(&self) -> Faults {
         self.state.borrow().faults.clone()
+    }
+
+    /// Records the starting nodes that have become ready.
+    pub(super) async fn note_ready(&self) {
+        let is_starting = |state: &State, Place { number, .. }: &Place| {
+            state.starting.contains(number) && !state.paused.contains(number)
+        };
+        for place in self.select(is_starting) {
+            if child::probe(&self.layout.address(&place, 2)).await.is_ok() {
+                self.state.send_if_modified(|state| state.starting.remove(&place.number));
+            }
+        }
     }
 
     /// Returns `None` if the node is down or paused.

@@ -211,7 +211,10 @@ impl Supervisor {
                 let (place, child) = self.prepare(&mut processes, node).await?;
                 match self.start_node(&place, child).await? {
                     true => of_node(node, "running", "runs"),
-                    false => of_node(node, "starting", "runs, and serves once it can catch up"),
+                    false => {
+                        nodes.state.send_if_modified(|state| state.starting.insert(node));
+                        of_node(node, "starting", "runs, and serves once it can catch up")
+                    }
                 }
             }
         };

@@ -1,6 +1,7 @@
 //! Chooses the node for each call at the shared endpoint.
 //!
-//! **Invariants.** No choice is random. The router avoids only the nodes that are down.
+//! **Invariants.** No choice is random. The router avoids only the nodes that are down, or not
+//! yet ready after a restart.
 
 use std::sync::{
     Arc,
@@ -43,8 +44,9 @@ impl Router {
         Self { nodes, route, last_writer: AtomicU32::new(0) }
     }
 
-    /// Returns `None` if every node is down.
+    /// Returns `None` if every node is down or starting.
     pub(super) async fn choose(&self, call: &Call) -> Option<Place> {
+        self.nodes.note_ready().await;
         let last = self.nodes.select(is_up).pop();
         let Some((current, lagging)) = self.writers() else { return last };
         Some(match (call.class, self.route) {
@@ -97,5 +99,5 @@ impl Router {
 }
 
 fn is_up(state: &State, place: &Place) -> bool {
-    !state.down.contains(&place.number)
+    !state.down.contains(&place.number) && !state.starting.contains(&place.number)
 }
