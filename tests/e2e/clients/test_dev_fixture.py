@@ -118,6 +118,64 @@ def test_a_success_is_stale_if_it_conflicts_with_a_missed_write(writ_dev):
     ]
 
 
+def test_a_success_is_stale_if_its_name_has_passed_to_another_entity(writ_dev):
+    first, last = iam(writ_dev, 1), iam(writ_dev, 3)
+    old = first.create_user(UserName="ada")["User"]
+    first.create_user(UserName="bob")
+    first.create_group(GroupName="staff")
+    first.attach_user_policy(UserName="ada", PolicyArn=ADMINISTRATOR)
+    writ_dev.release()
+    first.update_user(UserName="ada", NewUserName="former")
+    new = first.create_user(UserName="ada")["User"]
+    first.attach_user_policy(UserName="ada", PolicyArn=ADMINISTRATOR)
+    first.update_group(GroupName="staff", NewGroupName="admins")
+    first.create_group(GroupName="staff")
+
+    last.detach_user_policy(UserName="ada", PolicyArn=ADMINISTRATOR)
+    last.create_access_key(UserName="ADA")
+    last.add_user_to_group(UserName="bob", GroupName="staff")
+    trust = {"Effect": "Allow", "Action": "sts:AssumeRole", "Principal": {"AWS": old["Arn"]}}
+    last.create_role(RoleName="trusting", AssumeRolePolicyDocument=policy(trust))
+    # An identity policy binds no name to an entity.
+    document = policy(allow("iam:GetUser", old["Arn"]))
+    last.put_user_policy(UserName="bob", PolicyName="ada", PolicyDocument=document)
+    assert missed(writ_dev) == [
+        ("missed-removal", "CreateUser"),
+        ("stale-write", "CreateUser"),
+        ("stale-write", "CreateGroup"),
+        ("stale-write", "CreateUser"),
+    ]
+    removal = writ_dev.stale_answers()[0]
+    assert old["UserId"] in removal["answer"]
+    assert new["UserId"] in removal["current_answer"]
+
+    remedied = iam(writ_dev, 3, removal["remedy"]["prefix"])
+    remedied.detach_user_policy(UserName="ada", PolicyArn=ADMINISTRATOR)
+    writ_dev.release()
+    assert not writ_dev.client().check(principal=new["Arn"], action="a:b", resource="*")
+
+
+def test_the_remedy_after_a_failed_wait_is_not_the_same_prefix(writ_dev):
+    ada = iam(writ_dev, 1).create_user(UserName="ada")["User"]["Arn"]
+    access = {"UserName": "ada", "PolicyArn": ADMINISTRATOR}
+    iam(writ_dev, 1, "/~all/").attach_user_policy(**access)
+    writ_dev.cut(4)
+    code, *_ = refusal(iam(writ_dev, 1, "/~all/").detach_user_policy, **access)
+    assert code == "PropagationTimeout"
+    assert writ_dev.client().check(principal=ada, action="a:b", resource="*")
+    [found] = writ_dev.stale_answers()
+    assert (found["kind"], found["remedy"]["prefix"]) == ("stale-allow", None)
+    assert "PropagationTimeout" in found["remedy"]["text"]
+
+
+def test_a_stale_summary_names_the_count_that_differs(writ_dev):
+    iam(writ_dev, 1).create_user(UserName="ada")
+    iam(writ_dev, 3).get_account_summary()
+    [found] = writ_dev.stale_answers()
+    assert found["answer"] == "success, with Users=0"
+    assert found["current_answer"] == "success, with Users=1"
+
+
 def test_an_old_identity_is_a_stale_answer_of_sts(writ_dev):
     first = iam(writ_dev, 1)
     first.create_user(UserName="before")
@@ -216,6 +274,7 @@ def test_the_installed_plugin_runs_the_guides_test_and_explains_a_failure(instal
     )
     assert "1 passed, 1 error in" in done.stdout, done.stdout
     assert "missed   CreateAccessKey" in done.stdout
+    assert "1 stale answer of this account, in " in done.stdout
 
 
 def test_a_lasting_cluster_delivers_a_change_after_its_lag(tmp_path):

@@ -175,6 +175,16 @@ impl Face {
 }
 
 impl Identity {
+    /// Returns the unique id of the entity on which a call with this name acts.
+    pub fn id_of_name(
+        &self,
+        account: AccountId,
+        kind: UniqueIdKind,
+        name: &str,
+    ) -> Option<UniqueId> {
+        self.find(account, kind, name).map(|entity| entity.id)
+    }
+
     /// The entity to show for a name: its confirmed holder, else one that must exist before one
     /// that may, then by the least dot. One that must not be relied on is found by its unique id as
     /// well, before any that is called so: people take it apart, rename or delete it.

@@ -13,12 +13,16 @@ const OK: &str = "success";
 /// The parts of names of fields that can differ between two answers from one state.
 const VOLATILE: [&str; 8] =
     ["RequestId", "LastUsed", "Marker", "NextToken", "_token", "staleness", "JobId", "context"];
+/// The fields with an error's code.
+const CODES: [&str; 3] = ["Code", "code", "__type"];
 /// The fields with a verdict, in the protocols of checks.
 const VERDICTS: [&str; 3] = ["allowed", "decision", "authenticated"];
 /// The fields of STS that name the principal.
 const PRINCIPAL: [&str; 3] = ["Arn", "UserId", "AssumedRoleId"];
+/// The error of a write that was made, but did not reach the nodes of its prefix in time.
+const FAILED_WAIT: &str = "PropagationTimeout";
 /// The errors that say nothing about the state.
-const TRANSIENT: [&str; 4] = ["Throttling", "PropagationTimeout", "NameNotConfirmed", "NotAWriter"];
+const TRANSIENT: [&str; 4] = ["Throttling", FAILED_WAIT, "NameNotConfirmed", "NotAWriter"];
 const TEXT_CHARS_MAX: usize = 160;
 const DIFFERENCES_MAX: usize = 4;
 
@@ -37,6 +41,11 @@ pub(crate) enum Kind {
 impl Kind {
     pub(crate) fn name(self) -> String {
         self.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
+    }
+
+    /// Classifies a write that succeeded, but lacks its intended effect.
+    pub(super) fn of_write(call: &Call) -> Self {
+        if call.is_removal { Self::MissedRemoval } else { Self::StaleWrite }
     }
 }
 
@@ -58,13 +67,16 @@ pub(crate) fn is_denial(code: &str) -> bool {
         || matches!(code, "HTTP 401" | "HTTP 403")
 }
 
+pub(super) fn is_failed_wait(body: &[u8]) -> bool {
+    fields(body).iter().any(|(name, value)| CODES.contains(&&**name) && value == FAILED_WAIT)
+}
+
 impl Answer {
     /// Returns `None` if the node declined to answer.
     pub(super) fn read(call: &Call, status: u16, body: &[u8]) -> Option<Self> {
         let (mut fields, mut outcome) = (fields(body), OK.to_owned());
         if status >= 300 {
-            let code =
-                fields.drain(..).find(|(name, _)| ["Code", "code", "__type"].contains(&&**name));
+            let code = fields.drain(..).find(|(name, _)| CODES.contains(&&**name));
             outcome = code.map_or_else(|| format!("HTTP {status}"), |(_, code)| code);
         }
         let verdicts = fields.iter().filter(|(name, _)| VERDICTS.contains(&&**name));
@@ -75,6 +87,10 @@ impl Answer {
         }
         let is_declined = status >= 500 || status == 429 || TRANSIENT.contains(&&*outcome);
         (!is_declined).then_some(Self { outcome, verdicts, fields })
+    }
+
+    pub(super) fn is_success(&self) -> bool {
+        self.outcome == OK
     }
 
     /// Classifies this answer, which differs from the `current` one.
@@ -207,7 +223,11 @@ fn add_xml(all: &mut Vec<(String, String)>, xml: &str) {
             }
             Ok(Event::End(_)) => {
                 let text = |(name, start)| Some((name, xml.get(start..before)?.trim().to_owned()));
-                all.extend(leaf.take().and_then(text).filter(|(_, text)| !text.is_empty()));
+                let field = leaf.take().and_then(text).filter(|(_, text)| !text.is_empty());
+                let Some((name, text)) = field else { continue };
+                // An entry of a map becomes one field, such as `Users=1`.
+                let key = all.pop_if(|(last, _)| last == "key" && name == "value");
+                all.push((key.map_or(name, |(_, key)| key), text));
             }
             Ok(Event::Empty(_)) => leaf = None,
             Ok(Event::Eof) | Err(_) => return,

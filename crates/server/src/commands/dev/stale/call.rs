@@ -12,7 +12,10 @@ use http::request::Parts;
 use serde_json::Value;
 use wire::v1;
 
-use super::answer::{fields, shorten};
+use super::{
+    answer::{fields, shorten},
+    named::Named,
+};
 use crate::{
     api::{
         aws::{read_form, strict::is_strict},
@@ -50,6 +53,8 @@ pub(crate) struct Call {
     pub(super) action: String,
     /// Such as `UserName=ada`.
     pub(super) subject: String,
+    /// Empty unless the call is a [`Class::Write`].
+    pub(super) named: Vec<Named>,
     pub(super) access_key_id: Option<String>,
     pub(super) is_removal: bool,
     /// True if a sequencer or Raft orders the call, so that its answer cannot be stale.
@@ -70,11 +75,13 @@ impl Call {
             Some((_, action, _)) => (Class::Read, *action, false),
             None => (if is_decision(path) { Class::Check } else { Class::Other }, path, false),
         };
+        let parameters = if class == Class::Other { Vec::new() } else { parameters(parts, body) };
         Self {
             class,
             request: forwarded::encode(parts, &request_context(client, parts, ""), body),
             action: shorten(action),
-            subject: if class == Class::Other { String::new() } else { subject(parts, body) },
+            named: if class == Class::Write { Named::all(action, &parameters) } else { Vec::new() },
+            subject: subject(parameters),
             access_key_id: access_key_id(parts, body),
             is_removal,
             is_ordered: is_strict(path) || action.ends_with("AccountAlias"),
@@ -87,7 +94,7 @@ impl Call {
     pub(super) fn subject_of_check(&self, index: usize) -> String {
         let body: Value = serde_json::from_slice(&self.request.body).unwrap_or_default();
         let check = &body.get("checks").unwrap_or(&body["evaluations"])[index];
-        format!("check {}: {}", index + 1, named(fields(check.to_string().as_bytes())))
+        format!("check {}: {}", index + 1, subject(fields(check.to_string().as_bytes())))
     }
 
     /// Returns false for the gateways whose protocol has no place for a consistency token.
@@ -110,7 +117,7 @@ fn read_aws(parts: &Parts, body: &[u8]) -> Option<(Service, &'static str, aws_ap
     Some((service, aws_api::action(service, &form)?, aws_api::parse(service, &form).ok()?))
 }
 
-fn subject(parts: &Parts, body: &[u8]) -> String {
+fn parameters(parts: &Parts, body: &[u8]) -> Vec<(String, String)> {
     let mut all = fields(body);
     if all.is_empty() {
         let query = parts.uri.query().unwrap_or_default().as_bytes();
@@ -118,10 +125,10 @@ fn subject(parts: &Parts, body: &[u8]) -> String {
             [body, query].into_iter().flat_map(|it| form_urlencoded::parse(it).into_owned()),
         );
     }
-    named(all)
+    all
 }
 
-fn named(mut all: Vec<(String, String)>) -> String {
+fn subject(mut all: Vec<(String, String)>) -> String {
     all.retain(|(name, _)| name == "id" || NAMING.iter().any(|ending| name.ends_with(ending)));
     let named = all.iter().take(NAMES_MAX).map(|(name, value)| shorten(&format!("{name}={value}")));
     named.collect::<Vec<_>>().join(" ")

@@ -1,21 +1,23 @@
 //! Decides whether one answer was stale, and finds the write that it missed.
 //!
 //! **Invariants.** An answer is reported only if a copy without the missed writes repeats it, and a
-//! copy with them does not, or if the call's own write conflicts with a missed one.
+//! copy with them does not. The exception is a write that conflicts with a missed one, or whose name
+//! a missed one has passed to another entity.
 
 use std::{collections::BTreeMap, sync::Arc, time::Instant};
 
 use clap::{Args as _, FromArgMatches as _};
 use crdt::{VersionVector, advance, covers};
 use identity::{Identity, merge::conflict::Change, reports::user_identity::account_of_key};
-use model::{Credential, Key};
+use model::{AccountId, Credential, Key, UniqueId};
 use node::{ControlState, Tokens};
 
 use super::{
     Call, Class, Replied,
-    answer::{Answer, Kind},
+    answer::{Answer, Kind, is_failed_wait, shorten},
     history::{Collector, Entry, History},
-    report::{Event, Finding, Remedy, Report},
+    named::Named,
+    report::{Event, Finding, Missed, Remedy, Report},
 };
 use crate::{
     commands::{
@@ -33,12 +35,18 @@ pub(super) struct Judge {
     nodes: Arc<Nodes>,
     collector: Arc<Collector>,
     history: History,
-    /// The calls that may have written, and the times of their replies, by request id.
-    writes: BTreeMap<String, (Event, Instant)>,
+    /// The calls that may have written, by request id.
+    writes: BTreeMap<String, Written>,
     /// A recent state of each node, by its number.
     states: BTreeMap<u32, Identity>,
     copier: Option<Copier>,
     copies: Vec<(VersionVector, NodeCopy)>,
+}
+
+struct Written {
+    event: Event,
+    replied: Instant,
+    missed: Missed,
 }
 
 /// A call, and the state of its node before it.
@@ -56,6 +64,8 @@ enum Effect<'a> {
     Answer(&'a Answer, Option<usize>),
     /// The call's own transaction opens a conflict.
     Conflict(&'a Entry),
+    /// A name in the call of this account stands for this entity.
+    Holder(&'a Named, AccountId, UniqueId),
 }
 
 impl Judge {
@@ -73,7 +83,10 @@ impl Judge {
         let event = self.report.add_call(call, place);
         let Some(reply) = reply else { return };
         if matches!(call.class, Class::Write | Class::Sts) && !reply.request_id.is_empty() {
-            self.writes.insert(reply.request_id.clone(), (event.clone(), reply.at));
+            let missed =
+                if is_failed_wait(&reply.body) { Missed::FailedWait } else { Missed::AwsWrite };
+            let written = Written { event: event.clone(), replied: reply.at, missed };
+            self.writes.insert(reply.request_id.clone(), written);
         }
         let answer = Answer::read(call, reply.status, &reply.body);
         let Some(answer) = answer.filter(|_| !call.is_ordered) else { return };
@@ -125,6 +138,11 @@ impl Judge {
                 let Some(own) = own.filter(|own| own.transaction.deps == seen) else {
                     return Ok(None);
                 };
+                if answer.is_success()
+                    && let Some(finding) = self.find_passed_name(&case, &seen, &missed).await?
+                {
+                    return Ok(Some(finding));
+                }
                 return self.find_conflict(&case, &own, &missed).await;
             }
             let repeated = self.ask(&case, seen.clone()).await?;
@@ -145,6 +163,28 @@ impl Judge {
         if is_affected { Err("a copy of the node answers differently".into()) } else { Ok(None) }
     }
 
+    /// Reports a write that got the current answer, but acted on a name's earlier holder.
+    async fn find_passed_name(
+        &mut self,
+        case: &Case<'_>,
+        seen: &VersionVector,
+        missed: &[Arc<Entry>],
+    ) -> Result<Option<Finding>, Failure> {
+        let earlier = self.state(case, seen)?;
+        let Some(account) = signer(&earlier, case.call) else { return Ok(None) };
+        let current = self.history.state(earlier.clone(), &with(seen, missed))?;
+        let passed = case.call.named.iter().find_map(|named| {
+            let (old, new) = (named.id(&earlier, account)?, named.id(&current, account)?);
+            (old != new).then_some((named, old, new))
+        });
+        let Some((named, old, new)) = passed else { return Ok(None) };
+        let write = self.deciding(case, seen, missed, Effect::Holder(named, account, new)).await?;
+        let name = shorten(&named.name);
+        let answers = [("earlier", old), ("current", new)]
+            .map(|(age, id)| format!("a write for the {age} `{name}`, {id}"));
+        Ok(Some(self.finding(case, Kind::of_write(case.call), write, answers)))
+    }
+
     /// Reports a write that got the current answer, but lacks its effect.
     async fn find_conflict(
         &mut self,
@@ -159,16 +199,15 @@ impl Judge {
             return Ok(None);
         }
         let write = self.deciding(case, seen, missed, effect).await?;
-        let kind = if case.call.is_removal { Kind::MissedRemoval } else { Kind::StaleWrite };
         let answers = ["a write that opens a conflict", "a write without a conflict"];
-        Ok(Some(self.finding(case, kind, write, answers.map(str::to_owned))))
+        Ok(Some(self.finding(case, Kind::of_write(case.call), write, answers.map(str::to_owned))))
     }
 
     fn finding(&self, case: &Case<'_>, kind: Kind, write: &Entry, answers: [String; 2]) -> Finding {
         let [answer, current_answer] = answers;
         let written = write.transaction.writes.iter().filter_map(|it| Key::account_of(&it.key));
-        let key = self.states.get(&case.event.node).zip(case.call.access_key_id.as_ref());
-        let signer = key.and_then(|(identity, key)| account_of_key(identity, key));
+        let signer = self.states.get(&case.event.node).and_then(|state| signer(state, case.call));
+        let missed = self.writes.get(&write.request_id).map_or(Missed::Other, |it| it.missed);
         Finding {
             kind,
             count: 1,
@@ -177,13 +216,13 @@ impl Judge {
             current_answer,
             missed_write: self.describe(write),
             account_ids: written.chain(signer).map(|id| id.to_string()).collect(),
-            remedy: Remedy::new(kind, case.call, self.writes.contains_key(&write.request_id)),
+            remedy: Remedy::new(kind, case.call, missed),
         }
     }
 
     /// Returns true if a client's write was acknowledged before the call began.
     fn precedes(&self, Entry { transaction, request_id }: &Entry, call: &Call) -> bool {
-        if let Some((_, replied)) = self.writes.get(request_id) {
+        if let Some(Written { replied, .. }) = self.writes.get(request_id) {
             return *replied <= call.began;
         }
         // The reply did not pass an endpoint with a request id, so the write's own time counts.
@@ -223,11 +262,18 @@ impl Judge {
                 Ok(self.ask(case, vector).await?.only(check) == *current)
             }
             Effect::Conflict(own) => {
-                let earlier = self.states.get(&case.event.node).cloned().unwrap_or_default();
-                let events = self.history.state(earlier, &vector)?.apply(&own.transaction)?;
+                let events = self.state(case, &vector)?.apply(&own.transaction)?;
                 Ok(events.iter().any(|event| event.change == Change::Appeared))
             }
+            Effect::Holder(named, account, id) => {
+                Ok(named.id(&self.state(case, &vector)?, account) == Some(id))
+            }
         }
+    }
+
+    /// Returns the state of the call's node with exactly these transactions.
+    fn state(&self, case: &Case<'_>, vector: &VersionVector) -> Result<Identity, Failure> {
+        self.history.state(self.states.get(&case.event.node).cloned().unwrap_or_default(), vector)
     }
 
     /// Returns the answer of a node that has exactly these transactions.
@@ -263,7 +309,7 @@ impl Judge {
     fn describe(&self, Entry { transaction, request_id }: &Entry) -> Event {
         let node = transaction.dot.actor.0;
         match self.writes.get(request_id) {
-            Some((event, _)) => Event { node, ..event.clone() },
+            Some(Written { event, .. }) => Event { node, ..event.clone() },
             None => Event {
                 action: transaction.meta.call.action.to_string(),
                 subject: String::new(),
@@ -272,6 +318,11 @@ impl Judge {
             },
         }
     }
+}
+
+/// Returns the account of the call's access key.
+fn signer(identity: &Identity, call: &Call) -> Option<AccountId> {
+    account_of_key(identity, call.access_key_id.as_ref()?)
 }
 
 /// Adds transactions and their causes to a vector.

@@ -10,6 +10,7 @@ mod answer;
 mod call;
 mod history;
 mod judge;
+mod named;
 mod report;
 mod timeline;
 

@@ -23,6 +23,9 @@ pub(crate) struct Report {
     pub(super) marks: Vec<(Class, Event)>,
     #[serde(skip)]
     pub(super) places: Vec<Place>,
+    /// True if the stale answers are those of one account. The calls are those of all.
+    #[serde(skip)]
+    is_of_one_account: bool,
     #[serde(skip)]
     began: Instant,
     #[serde(skip)]
@@ -60,6 +63,16 @@ pub(super) struct Remedy {
     text: String,
 }
 
+/// The way in which a client made the missed write.
+#[derive(Clone, Copy)]
+pub(super) enum Missed {
+    AwsWrite,
+    /// An AWS call with a prefix, whose wait failed.
+    FailedWait,
+    /// A `writ` command, SCIM or the console.
+    Other,
+}
+
 #[derive(Clone, Serialize)]
 pub(super) struct Fault {
     pub(super) at_ms: u64,
@@ -75,15 +88,18 @@ struct Gap {
 }
 
 impl Remedy {
-    pub(super) fn new(kind: Kind, call: &Call, is_aws_write: bool) -> Self {
+    pub(super) fn new(kind: Kind, call: &Call, missed: Missed) -> Self {
         let is_about_state =
             matches!(kind, Kind::MissedRemoval | Kind::StaleWrite | Kind::StaleRead);
-        let (prefix, wait) = if is_about_state && call.class != Class::Check {
-            (Some("/~strict/"), "append /~strict/ to the endpoint")
-        } else if is_aws_write {
-            (Some("/~all/"), "append /~all/ to the write's endpoint")
-        } else {
-            (None, "run `writ wait` after the write")
+        let (prefix, wait) = match missed {
+            _ if is_about_state && call.class != Class::Check => {
+                (Some("/~strict/"), "append /~strict/ to the endpoint")
+            }
+            Missed::AwsWrite => (Some("/~all/"), "append /~all/ to the write's endpoint"),
+            Missed::FailedWait => {
+                (None, "after the write's PropagationTimeout, repeat `writ wait` until it succeeds")
+            }
+            Missed::Other => (None, "run `writ wait` after the write"),
         };
         let token = call.takes_token().then_some(", or send the write's consistency token");
         Self { prefix, text: format!("{wait}{}", token.unwrap_or_default()) }
@@ -94,7 +110,17 @@ impl Report {
     pub(super) fn new(places: &[Place]) -> Self {
         let (stale_answers, not_compared, faults, marks) = Default::default();
         let (places, began, began_ms) = (places.to_vec(), Instant::now(), clock::wall().ms());
-        Self { calls: 0, stale_answers, not_compared, faults, marks, places, began, began_ms }
+        Self {
+            calls: 0,
+            stale_answers,
+            not_compared,
+            faults,
+            marks,
+            places,
+            is_of_one_account: false,
+            began,
+            began_ms,
+        }
     }
 
     pub(crate) fn kinds(&self) -> impl Iterator<Item = Kind> {
@@ -107,6 +133,7 @@ impl Report {
 
     pub(crate) fn keep_account(&mut self, account: &str) {
         self.stale_answers.retain(|finding| finding.account_ids.contains(account));
+        self.is_of_one_account = true;
     }
 
     pub(super) fn add_call(&mut self, call: &Call, place: Place) -> Event {
@@ -147,7 +174,11 @@ impl Report {
     /// Returns the totals, and a line for each gap.
     pub(super) fn summary(&self) -> Vec<String> {
         let stale = counted(self.stale_answers.iter().map(|it| it.count).sum(), "stale answer");
-        let mut lines = vec![format!("{stale} in {}", counted(self.calls, "call"))];
+        let calls = counted(self.calls, "call");
+        let mut lines = vec![match self.is_of_one_account {
+            true => format!("{stale} of this account, in {calls} of all accounts"),
+            false => format!("{stale} in {calls}"),
+        }];
         if self.calls == 0 {
             lines.push("no call reached the endpoint in AWS_ENDPOINT_URL".to_owned());
         }
