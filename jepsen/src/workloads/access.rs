@@ -47,6 +47,9 @@ enum Method {
 }
 
 impl Method {
+    /// The methods that the checker `revocation` examines.
+    const REVOCABLE: [Self; 5] =
+        [Self::Group, Self::Attachment, Self::InlinePolicy, Self::Deny, Self::AccessKey];
     /// The methods whose revocation takes the permission to make the regrant.
     const ON_AUTHOR: [Self; 4] =
         [Self::AuthorDetached, Self::AuthorNarrowed, Self::AuthorUngrouped, Self::AuthorDenied];
@@ -150,11 +153,28 @@ impl Workloads<'_> {
         Ok(())
     }
 
-    /// Revokes access, waits for every node, and then checks at every node.
+    /// Revokes access once by each method. The later rounds choose at random, and can omit one.
+    pub(super) async fn first_revocations(&self) -> Result<()> {
+        for method in Method::REVOCABLE {
+            let round = async || {
+                let grant = self.grant("revoke", &[method]).await?;
+                self.run.converge().await?;
+                self.revoke(&grant).await
+            };
+            retry("a first revocation", round).await?;
+        }
+        Ok(())
+    }
+
     pub(crate) async fn revocation_round(&self) -> Result<()> {
         self.queue_revocable().await?;
         let grant = self.revocable.borrow_mut().pop_front().context("no grant")?;
-        let check = self.check(Function::Check, &grant);
+        self.revoke(&grant).await
+    }
+
+    /// Revokes access, waits for every node, and then checks at every node.
+    async fn revoke(&self, grant: &Grant) -> Result<()> {
+        let check = self.check(Function::Check, grant);
         // This check fills the caches that the revocation must invalidate.
         let _ = check.send_to_all(self.run).await;
         grant.call(Function::Revoke).prefix("all").send(self.run, self.any_writer()).await?;
@@ -227,9 +247,7 @@ impl Workloads<'_> {
     }
 
     async fn queue_revocable(&self) -> Result<()> {
-        use Method::*;
-        let grant =
-            self.grant("revoke", &[Group, Attachment, InlinePolicy, Deny, AccessKey]).await?;
+        let grant = self.grant("revoke", &Method::REVOCABLE).await?;
         self.revocable.borrow_mut().push_back(grant);
         Ok(())
     }

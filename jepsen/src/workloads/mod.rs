@@ -119,7 +119,7 @@ impl<'a> Workloads<'a> {
         if run.plan.has_feed {
             workloads.prepare_feed().await?;
         }
-        retry("a first revocation", async || workloads.revocation_round().await).await?;
+        workloads.first_revocations().await?;
         Ok(workloads)
     }
 

@@ -66,6 +66,11 @@ def test_power_loss(disks, tmp_path):
 
 def test_leases_without_namespaces(tmp_path):
     assert_valid(tmp_path, "leases", "--loopback")
+    events = map(json.loads, (tmp_path / "history.jsonl").read_text().splitlines())
+    revoked = [it["value"] for it in events if (it["f"], it["type"]) == ("revoke", "ok")]
+    methods = {it["text"] for it in revoked if it.get("prefix") == "all"}
+    # Even the shortest run must show a node that ignores one kind of revocation.
+    assert methods >= {"group", "attachment", "inline-policy", "deny", "access-key"}
 
 
 def test_replicas_outlive_the_writers(tmp_path):
