@@ -1,5 +1,6 @@
 """Runs the image and the Compose file on a real Docker daemon. The tests run in order."""
 
+import contextlib
 import json
 import math
 import re
@@ -11,6 +12,8 @@ from pathlib import Path
 import boto3
 import pytest
 import yaml
+from botocore.config import Config
+from botocore.exceptions import ConnectionClosedError
 from load import Load
 from support import (
     DEPLOY,
@@ -116,7 +119,15 @@ def test_every_dashboard_query_returns_data(load, figures):
     figures["dashboard queries with data"] = str(len(queries))
 
 
-def test_the_balancer_hides_the_restart_of_each_writer(load):
+def test_the_balancer_hides_the_restart_of_each_writer(load, monkeypatch):
+    once = boto3.client("iam", endpoint_url=BALANCER, config=Config(retries={"max_attempts": 0}))
+
+    def read_once():
+        # A stopping writer closes its idle connections, and the balancer passes that on.
+        with contextlib.suppress(ConnectionClosedError):
+            once.list_account_aliases()
+
+    monkeypatch.setattr(load, "repeated", [*load.repeated, read_once])
     with load:
         for writer in ("writer-1", "writer-2", "writer-3"):
             compose(f"restart --no-deps {writer}")
