@@ -1,8 +1,8 @@
 //! Decides whether one answer was stale, and finds the write that it missed.
 //!
 //! **Invariants.** An answer is reported only if a copy without the missed writes repeats it, and a
-//! copy with them does not. The exception is a write that conflicts with a missed one, or whose name
-//! a missed one has passed to another entity.
+//! copy with them does not. The exception is a write that conflicts with a missed one, or whose
+//! name a missed one has passed to another entity.
 
 use std::{collections::BTreeMap, sync::Arc, time::Instant};
 
