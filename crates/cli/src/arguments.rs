@@ -330,7 +330,7 @@ pub enum Role {
 /// `writ token`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Token {
-    /// Create a one-time token that lets one node join the cluster.
+    /// Create a join token, which lets one node join the cluster once.
     Create {
         /// The role of the joining node.
         #[arg(long, default_value = "writer")]
@@ -350,8 +350,9 @@ pub enum Token {
         #[command(flatten)]
         admin: Admin,
     },
-    /// List the unused join tokens, without their secrets. `writ instance list` shows enrolment
-    /// tokens. Requires writ:ListJoinTokens.
+    /// List the unused join tokens, without their secrets.
+    ///
+    /// `writ instance list` shows enrolment tokens. Requires writ:ListJoinTokens.
     List {
         /// The output format.
         #[arg(short, long, default_value = "table")]
@@ -360,7 +361,9 @@ pub enum Token {
         #[command(flatten)]
         admin: Admin,
     },
-    /// Revoke an unused join token. Requires writ:RevokeJoinToken.
+    /// Revoke an unused join token.
+    ///
+    /// Requires writ:RevokeJoinToken.
     Revoke {
         /// The token's id from `writ token list`, or the token itself.
         id: String,
@@ -371,8 +374,10 @@ pub enum Token {
         #[command(flatten)]
         admin: Admin,
     },
-    /// Compare two consistency tokens. Prints equal, before (the second covers more writes), after
-    /// (the first covers more) or concurrent (each covers a write that the other lacks).
+    /// Compare two consistency tokens, which name sets of writes and are not join tokens.
+    ///
+    /// Prints equal, before (the second covers more writes), after (the first covers more) or
+    /// concurrent (each covers a write that the other lacks).
     Compare {
         /// The x-writ-consistency-token of a reply, or several separated by commas.
         one: String,

@@ -76,7 +76,10 @@ pub enum Command {
     /// Show and rotate the cluster's encryption keys.
     #[command(subcommand)]
     Keys(crate::keys::Command),
-    /// Create, list and revoke join tokens, and compare consistency tokens.
+    /// Manage the join tokens of new nodes, or compare the consistency tokens of writes.
+    ///
+    /// The two kinds are unrelated. A join token is a secret that admits one node to the cluster. A
+    /// consistency token names a set of writes. For a client's JWT, use `writ check-token`.
     #[command(subcommand)]
     Token(Token),
     /// Create and list accounts, and require MFA.

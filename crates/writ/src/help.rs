@@ -2,6 +2,10 @@
 
 use clap::Command;
 
+const FIRST_STEP: &str = "\
+To begin, run `writ dev`, which starts a cluster on this machine.
+Then, in a second terminal in the same directory, run `. writ-dev/env` and `writ status`.";
+
 /// A command that no group names appears under "Other".
 const GROUPS: [(&str, &[&str]); 5] = [
     ("Run", &["dev", "server", "agent"]),
@@ -54,7 +58,8 @@ pub(crate) fn grouped(command: Command) -> Command {
         }
     }
     let template = format!(
-        "{{about}}\n\n{{usage-heading}} {{usage}}\n\n{header}Commands:{header:#}\n{list}\n\
+        "{{about}}\n\n{FIRST_STEP}\n\n{{usage-heading}} {{usage}}\n\n\
+         {header}Commands:{header:#}\n{list}\n\
          {header}Options:{header:#}\n{{options}}\n\n`writ help COMMAND` describes a command."
     );
     command.help_template(template)

@@ -63,7 +63,7 @@ enum Command {
     /// Back up and restore a cluster, or rebuild one that lost its quorum.
     #[command(subcommand)]
     Backup(server::commands::backup::Command),
-    /// Export the transactions that only a removed node had, for review.
+    /// Export the writes that only a removed node had; to restore a cluster, use `writ backup`.
     ///
     /// Prints JSON with the author, time and writes of each transaction that the members lack.
     /// The command restores nothing: repeat the changes that you want with ordinary API calls.

@@ -22,6 +22,10 @@ def test_the_help_lists_the_commands_in_groups(cluster):
     assert groups["Other"] == ["man", "completion", "version"]
 
 
+def test_the_help_names_a_first_step_before_the_commands(cluster):
+    assert "run `writ dev`" in cluster.writ("--help").stdout.partition("Commands:")[0]
+
+
 def test_a_users_name_works_as_a_principal(cluster):
     def check(name, **options):
         question = ("--action", "shop:Get", "--resource", "*")

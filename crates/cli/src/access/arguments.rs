@@ -12,25 +12,32 @@ const SUBJECTS: [&str; 6] = ["policy", "user", "group", "role", "conflict", "cal
 /// `writ access`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Access {
-    /// List the account's principals that may perform an action on a resource: at once, under
-    /// conditions, or through a chain of roles. Exits with 5 if the list may be incomplete.
-    /// Requires writ:ListPrincipalsWithAccess.
+    /// List the account's principals that may perform an action on a resource.
+    ///
+    /// A principal may have the access at once, under conditions, or through a chain of roles.
+    /// Exits with 5 if the list may be incomplete. Requires writ:ListPrincipalsWithAccess.
     WhoCan(WhoCan),
-    /// List the access that a principal's policies grant, by service. Requires
-    /// writ:GetPrincipalAccess.
+    /// List the access that a principal's policies grant, by service.
+    ///
+    /// Requires writ:GetPrincipalAccess.
     WhatCan(WhatCan),
-    /// List the access that each principal would gain and lose by a change, with an example of
-    /// each. Writes nothing. Exits with 5 if a gain is undecided. Requires
-    /// writ:ComparePrincipalAccess.
+    /// List the access that each principal would gain and lose by a change.
+    ///
+    /// Prints an example of each gain and loss, and writes nothing. Exits with 5 if a gain is
+    /// undecided. Requires writ:ComparePrincipalAccess.
     #[command(group(ArgGroup::new("change").required(true).args(SUBJECTS)))]
     #[command(group(ArgGroup::new("owner").args(["user", "group", "role"])))]
     Compare(Box<Compare>),
-    /// List the roles that are open to outsiders, the principals that can make themselves
-    /// administrators, and unused access. Exits with 5 if the list may be incomplete. Requires
-    /// writ:ListAccessFindings, and writ:GetComplianceReport for unused access.
+    /// List roles that are open to outsiders, paths to administrator, and unused access.
+    ///
+    /// A path shows how a principal can make itself an administrator. Exits with 5 if the list may
+    /// be incomplete. Requires writ:ListAccessFindings, and writ:GetComplianceReport for unused
+    /// access.
     Findings(Findings),
-    /// Accept a finding for a time, so that --fail-on ignores it. It returns at the end, or when
-    /// its path changes. Requires writ:AcceptAccessFinding and writ:ListAccessFindings.
+    /// Accept a finding for a time, so that --fail-on ignores it.
+    ///
+    /// The finding returns at the end, or when its path changes. Requires writ:AcceptAccessFinding
+    /// and writ:ListAccessFindings.
     Accept {
         /// The reason, for the list and the audit trail.
         #[arg(long, value_name = "TEXT")]
@@ -42,10 +49,14 @@ pub enum Access {
         #[command(flatten)]
         findings: Selection,
     },
-    /// End a finding's acceptance now. Requires writ:AcceptAccessFinding.
+    /// End a finding's acceptance now.
+    ///
+    /// Requires writ:AcceptAccessFinding.
     Reopen(Selection),
-    /// List your own groups and policies with their ends, the roles that you can assume, the groups
-    /// that you can request, and your last sign-ins. Requires writ:GetOwnAccess.
+    /// List your own access and your last sign-ins.
+    ///
+    /// Prints your groups and policies with their ends, the roles that you can assume, and the
+    /// groups that you can request. Requires writ:GetOwnAccess.
     Mine(crate::single_call::Options),
 }
 
