@@ -17,8 +17,10 @@ ROOT = Path(__file__).resolve().parents[2]
 DEPLOY = ROOT / "deploy"
 CHART = DEPLOY / "helm/writ"
 VERSION = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
-# The commit and the version of each release that has a chart, oldest first.
-RELEASES = {"55342988": "0.1.0", "5e397654": "0.3.0"}
+# The commit of each release that has a chart. The first release has none.
+RELEASES = sorted({it.parent.name for it in ROOT.glob("tests/released/*/*.txt")} - {"22b2128"})
+# Replaces a release's version, which can equal `VERSION`. An upgrade would then change no pod.
+RELEASED_VERSION = "0.0.0-released"
 GIT = f"git -c safe.directory='{ROOT}' -C '{ROOT}'"
 LOGS = Path("/var/log")
 
@@ -77,6 +79,9 @@ def values_in(path: Path, title: str) -> str:
 
 def unpack_released_chart(release: str, directory: Path) -> Path:
     sh(f"{GIT} archive --prefix={release}/ {release}:deploy/helm/writ | tar -xm", cwd=directory)
+    manifest = directory / release / "Chart.yaml"
+    versions = re.compile(r"^(version|appVersion): .*", re.M)
+    manifest.write_text(versions.sub(rf"\1: {RELEASED_VERSION}", manifest.read_text()))
     return directory / release
 
 
@@ -93,8 +98,8 @@ def use_key(printed: str) -> None:
 
 
 def run_tour(writers: list[str]) -> None:
-    """Runs the README's tour against three writers. Its first block applies only to `writ dev`."""
-    tour = "\n".join(blocks(ROOT / "README.md", "Five minutes")[1:])
+    """Runs the five-minute tour at three writers. Its first block applies only to `writ dev`."""
+    tour = "\n".join(blocks(ROOT / "docs/start/tour.md", "Five minutes")[1:])
     sh(re.sub(r"127\.0\.0\.1:74([012])0", lambda port: writers[int(port[1])], tour))
 
 

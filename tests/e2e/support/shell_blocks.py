@@ -6,8 +6,9 @@ import re
 import signal
 import subprocess
 import sys
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
+from typing import NamedTuple
 
 import pytest
 
@@ -15,6 +16,19 @@ from support import locks, nodes
 from support.cluster import ROOT, STOP_SECONDS, binary, end, eventually, is_free, wait_for_start
 
 DOCUMENTED_PORTS = range(7400, 7440)
+# The exit status of `writ check` for a denial.
+DENIED = 4
+STEP = re.compile(r"```sh\n(.*?)```(?:\s+```text\n(.*?)```)?", re.DOTALL)
+
+
+class Step(NamedTuple):
+    """A shell block, and the standard output that the page shows below it.
+
+    In the output, `…` stands for any text within a line. A block without one must print nothing.
+    """
+
+    commands: str
+    shown: str
 
 
 @pytest.fixture
@@ -41,11 +55,40 @@ def documented_dev(directory: Path, *flags: str) -> Iterator[None]:
         end(process)
 
 
+def section(path: str, title: str) -> str:
+    """The text of a document between a heading and the next one."""
+    text = (ROOT / path).read_text()
+    return re.split(r"\n#+ ", text.split(f"# {title}\n")[1])[0]
+
+
 def blocks(path: str, title: str) -> list[str]:
     """The shell blocks of a document's section."""
-    text = (ROOT / path).read_text()
-    section = re.split(r"\n#+ ", text.split(f"# {title}\n")[1])[0]
-    return re.findall(r"```sh\n(.*?)```", section, re.DOTALL)
+    return [commands for commands, _ in STEP.findall(section(path, title))]
+
+
+def steps(text: str) -> list[Step]:
+    """The shell blocks of a text with their output. No output may stand apart from its block."""
+    found = [Step(*groups) for groups in STEP.findall(text)]
+    assert text.count("```text") == sum(bool(step.shown) for step in found)
+    return found
+
+
+def follow(pasted: Sequence[Step], directory: Path) -> list[int]:
+    """Pastes the steps into one shell, and compares the output of each with the page.
+
+    Returns the exit statuses of the commands that failed, in order.
+    """
+    failures = directory / "failures"
+    failures.write_text("")
+    script = "set +ex; trap 'echo $? >> failures' ERR\n"
+    for number, step in enumerate(pasted):
+        script += f"exec > step-{number}\n{step.commands}"
+    print(paste(script, directory).stdout)
+    for number, (commands, shown) in enumerate(pasted):
+        printed = (directory / f"step-{number}").read_text()
+        pattern = ".*".join(map(re.escape, shown.split("…")))
+        assert re.fullmatch(pattern, printed), f"{commands}printed:\n{printed}shown:\n{shown}"
+    return [int(status) for status in failures.read_text().split()]
 
 
 def paste(
