@@ -21,7 +21,28 @@ type Has<Whole, Part> = true extends Fits<Part, Whole> | Fits<Whole, Part> ? tru
 type Member<T, K> = T extends unknown ? (K extends keyof T ? T[K] : never) : never;
 type Optional<T, K> = T extends unknown ? K extends keyof T ? Fits<{}, Pick<T, K>> : never : never;
 type Middleware = (...parameters: never[]) => unknown;
+// Entries name these type parameters and private types.
+type Row = { id: string };
+type Action = string;
+type Type = FieldType;
+type IncomingMessage = import("node:http").IncomingMessage;
+type Duplex = import("node:stream").Duplex;
+type Supplied = Subject | null | undefined;
+type UpgradeListener = (request: IncomingMessage, socket: Duplex, head: Buffer) => void;
+declare const VARIABLE_TYPES: ["text", "char", "enum", "integer", "uuid"];
 """
+# Each entry of these generic types describes this instance.
+INSTANCES = {"Declaration": "Declaration<Row>", "Resource": "Resource<Row>"}
+# Corrections of entries that are not valid as recorded.
+CORRECTIONS = {
+    # The recording of 74595422 splits this method at each `|` of its result.
+    r"Declaration\.load\?\( path: .+": (
+        "Declaration.load?(path: Record<string, string>, request: IncomingMessage): "
+        "Row | null | undefined | PromiseLike<Row | null | undefined>"
+    ),
+    # It lists the default of the type parameter as alternatives of the interface.
+    r"Column: (.+)": r"Column.type: \1",
+}
 
 
 def python_entries() -> Iterator[str]:
@@ -53,6 +74,11 @@ def typescript_assertions(entries: list[str]) -> str:
 
 
 def _conditions(entry: str) -> list[str]:
+    for pattern, corrected in CORRECTIONS.items():
+        if found := re.fullmatch(pattern, entry):
+            entry = found.expand(corrected)
+    if found := re.fullmatch(r"([\w.]+\??)(\(.*\)): (.+)", entry):
+        entry = f"{found[1]}: {found[2]} => {found[3]}"
     if found := re.fullmatch(r"(\w+) extends (\w+)", entry):
         return [f"Fits<{found[1]}, {found[2]}>"]
     if found := re.fullmatch(r"([\w.]+) argument (\d+): (.+)", entry):
@@ -62,6 +88,7 @@ def _conditions(entry: str) -> list[str]:
         return [f"Fits<{_function(found[1])}, ({parameters}) => {found[3] or 'void'}>"]
     path, optional, kind = re.fullmatch(r"([\w.]+)(\??): (.+)", entry).groups()
     member, *keys = path.split(".")
+    member = INSTANCES.get(member, member)
     if not keys:
         return [f"Has<{member}, {kind}>"]
     for key in keys:
@@ -74,7 +101,7 @@ def _function(path: str) -> str:
     owner, _, method = path.partition(".")
     if method == "constructor":
         return f"(...parameters: ConstructorParameters<typeof {owner}>) => void"
-    return f'{owner}["{method}"]' if method else f"typeof {owner}"
+    return f'{INSTANCES.get(owner, owner)}["{method}"]' if method else f"typeof {owner}"
 
 
 def _class(name: str, node: ast.ClassDef, classes: dict[str, ast.ClassDef]) -> Iterator[str]:

@@ -3,16 +3,21 @@
 Each entry is one line that starts with its kind. No entry contains help text or a comment.
 """
 
+import json
 import re
 import subprocess
 import sys
 import tempfile
 import urllib.request
+from collections.abc import Iterator
 from pathlib import Path
 
+import requests
+import yaml
 from botocore.exceptions import ClientError
 from google.protobuf.descriptor_pb2 import FieldDescriptorProto, FileDescriptorSet
 from support import http_routes
+from support.clients import Json
 from support.cluster import Cluster, answers_200
 
 # A node cannot list its paths, so this module probes them. Add new paths here.
@@ -29,13 +34,19 @@ PREFIXES = [
     "/~region:local/",
     "/~regions/",
     "/~serving/",
+    "/~strict/",
 ]
+# The files and folders of the repository that `entries` reads.
+PROTOS = "proto"
+CHART_SCHEMA = "deploy/helm/writ/values.schema.json"
+ALERTS = "deploy/monitoring/alerts.yaml"
 
 
-def entries(cluster: Cluster, proto_directory: Path) -> set[str]:
-    """The interface of the cluster's binary and of the proto files. Writes to the cluster."""
-    found = {*commands(cluster), *settings(cluster), *protos(proto_directory), *prefixes(cluster)}
-    found.update(http_routes.entries(cluster))
+def entries(cluster: Cluster, tree: Path) -> set[str]:
+    """The interface of the cluster's binary and of a source tree. Writes to the cluster."""
+    found = {*commands(cluster), *settings(cluster), *protos(tree / PROTOS), *prefixes(cluster)}
+    found.update(http_routes.entries(cluster), operation_routes(cluster), alerts(tree / ALERTS))
+    found.update(chart_values(json.loads((tree / CHART_SCHEMA).read_text())))
     # Some metrics appear only after the first write or wait.
     cluster.wait()
     return found | set(operations(cluster))
@@ -48,11 +59,22 @@ def commands(cluster: Cluster, *words: str):
     text = output_of(cluster, *words, "--help")
     for flags in re.findall(r"^  (?:(-\w), |    )(--[\w-]+)", text, re.M):
         yield from (f"{command} {flag}" for flag in flags if flag)
+    yield from (f"{command} {flag}={value}" for flag, value in flag_values(text))
     yield from (f"env {name}" for name in re.findall(r"\[env:\s+(\w+)", text))
     listed = text.partition("\nCommands:\n")[2].partition("\n\n")[0]
     for name in re.findall(r"^  (\S+)", listed, re.M):
         if name != "help":
             yield from commands(cluster, *words, name)
+
+
+def flag_values(help_text: str) -> Iterator[tuple[str, str]]:
+    """Each flag with each of its values. Clap lists them in brackets, or one on each line."""
+    parts = re.split(r"^  (?:-\w, |    )(--[\w-]+)", help_text, flags=re.M)
+    for flag, text in zip(parts[1::2], parts[2::2], strict=True):
+        for listed in re.findall(r"\[possible\s+values:([^]]+)\]", text):
+            yield from ((flag, value.strip()) for value in listed.split(","))
+        lines = text.partition("Possible values:")[2]
+        yield from ((flag, value) for value in re.findall(r"^ +- ([\w-]+)", lines, re.M))
 
 
 def settings(cluster: Cluster):
@@ -74,6 +96,18 @@ def prefixes(cluster: Cluster):
             print(f"{prefix}: {error}", file=sys.stderr)
         else:
             yield f"prefix {prefix}"
+
+
+def operation_routes(cluster: Cluster) -> Iterator[str]:
+    """The operations that the node describes, and for which it demands a credential."""
+    described = requests.get(f"{cluster.endpoint(1)}/v1/openapi.json", timeout=60).json()
+    for path in described["paths"]:
+        if re.fullmatch(r"/v1/[A-Z]\w+", path) and demands_credential(cluster, path):
+            yield f"http POST {path}"
+
+
+def demands_credential(cluster: Cluster, path: str) -> bool:
+    return requests.post(cluster.endpoint(1) + path, json={}, timeout=60).status_code == 401
 
 
 def operations(cluster: Cluster):
@@ -107,6 +141,19 @@ def protos(directory: Path):
                 reply = "stream " * method.server_streaming + _short(method.output_type)
                 signature = f"{method.name}({request}) returns ({reply})"
                 yield f"grpc {file.package}.{service.name} rpc {signature}"
+
+
+def chart_values(schema: Json, prefix: str = "") -> Iterator[str]:
+    """The values that the chart's schema names. A reference to a definition counts as one."""
+    for name, value in schema.get("properties", {}).items():
+        yield f"chart {prefix}{name}"
+        yield from chart_values(value, f"{prefix}{name}.")
+
+
+def alerts(rules: Path) -> Iterator[str]:
+    """The names of the alerts in a Prometheus rules file."""
+    for group in yaml.safe_load(rules.read_text())["groups"]:
+        yield from (f"alert {rule['alert']}" for rule in group["rules"] if "alert" in rule)
 
 
 def output_of(cluster: Cluster, *arguments: str) -> str:

@@ -100,10 +100,11 @@ def record_data(directory: Path, output: Path):
 
 
 def record_interface(commit: str, directory: Path, output: Path):
-    protos = subprocess.check_output(["git", "archive", commit, "proto"], cwd=ROOT)
+    paths = interface.PROTOS, interface.CHART_SCHEMA, interface.ALERTS
+    sources = subprocess.check_output(["git", "archive", commit, *paths], cwd=ROOT)
     with released.running(directory) as cluster:
-        subprocess.run(["tar", "-xf", "-"], input=protos, cwd=directory, check=True)
-        entries = interface.entries(cluster, directory / "proto")
+        subprocess.run(["tar", "-xf", "-"], input=sources, cwd=directory, check=True)
+        entries = interface.entries(cluster, directory)
     (output / "interface.txt").write_text("\n".join(sorted(entries)) + "\n")
 
 

@@ -4,13 +4,15 @@ import contextlib
 import datetime
 import json
 import subprocess
-from collections.abc import Iterator
+import tomllib
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 import requests
 from interface import output_of
 from support import locks
 from support.cluster import PORT_RANGE, PORTS_PER_CLUSTER, ROOT, Cluster, dev_cluster
+from support.restored import Restored, succeeds
 
 DIRECTORY = ROOT / "tests" / "released"
 RELEASES = sorted(path.parent.name for path in DIRECTORY.glob("*/interface.txt"))
@@ -29,22 +31,62 @@ def expected(release: str) -> dict:
     return json.loads((DIRECTORY / release / "expected.json").read_text())
 
 
+def feature_level(release: str) -> int:
+    """The level that a release's nodes saved. The first release saved none."""
+    command = ["tar", "-xOf", DIRECTORY / release / "data.tar.xz", "node1/node.toml"]
+    return tomllib.loads(subprocess.check_output(command, text=True)).get("feature_level", 1)
+
+
+def sources(release: str) -> list[str]:
+    """The sources from which a cluster can be restored: `backup`, `archive`, both or none."""
+    has_backup = (DIRECTORY / release / "writ.backup").exists()
+    return ["backup"] * has_backup + ["archive"] * expected(release).get("has_archive", False)
+
+
 @contextlib.contextmanager
-def running(directory: Path, base_port: int = BASE_PORT) -> Iterator[Cluster]:
+def running(
+    directory: Path,
+    base_port: int = BASE_PORT,
+    env: dict[str, str] | None = None,
+    flags: Sequence[str] = (),
+) -> Iterator[Cluster]:
     """Runs `writ dev` on the ports of a recorded data directory."""
-    with locks.hold(f"ports-{base_port}"), dev_cluster(directory, base_port=base_port) as cluster:
+    with locks.hold(f"ports-{base_port}"), dev_cluster(directory, env, flags, base_port) as cluster:
         yield cluster
 
 
 @contextlib.contextmanager
-def upgraded(recording: Path, directory: Path) -> Iterator[Cluster]:
-    """Runs this build on a copy of a release's data directory."""
-    archive = recording / "data.tar.xz"
-    subprocess.run(["tar", "--no-same-owner", "-xf", archive], cwd=directory, check=True)
-    base_port = json.loads((recording / "expected.json").read_text()).get("base_port", BASE_PORT)
+def upgraded(release: str, directory: Path) -> Iterator[Cluster]:
+    """Runs this build on a copy of a release's data directory, with its settings and archive."""
+    _unpack(release, directory)
+    base_port = expected(release).get("base_port", BASE_PORT)
     assert base_port + PORTS_PER_CLUSTER <= PORT_RANGE.start, "other tests may use these ports"
-    with running(directory, base_port) as cluster:
+    # The CA's path in the settings is relative to the nodes' working directory.
+    paths = {"WRIT_ARCHIVE_URL": "archive", "WRIT_WEB_IDENTITY_CA_FILE": "issuer-ca.pem"}
+    env = {name: str(directory / it) for name, it in paths.items() if (directory / it).exists()}
+    flags = [f"--config={path}" for path in directory.glob("writ.toml")]
+    with running(directory, base_port, env, flags) as cluster:
         yield cluster
+
+
+@contextlib.contextmanager
+def restored(release: str, source: str, original: Cluster, directory: Path) -> Iterator[Restored]:
+    """Runs one node of this build, restored from one of the release's `sources`."""
+    with Restored(original, directory) as cluster:
+        if source == "archive":
+            # The original cluster has added objects of this build to its own copy.
+            _unpack(release, directory, "archive")
+            arguments = ["--archive", directory / "archive", "--keep-sessions"]
+        else:
+            arguments = [DIRECTORY / release / "writ.backup"]
+        succeeds(cluster.writ("backup", "restore", *arguments, *cluster.target))
+        cluster.start()
+        yield cluster
+
+
+def _unpack(release: str, directory: Path, *members: str) -> None:
+    command = ["tar", "--no-same-owner", "-xf", DIRECTORY / release / "data.tar.xz", *members]
+    subprocess.run(command, cwd=directory, check=True)
 
 
 def answer(client, call: str, parameters: dict) -> dict:
@@ -90,7 +132,7 @@ def assert_http_answers(cluster: Cluster, api_keys: dict[str, str], calls: list)
     for number in cluster.numbers():
         for key, path, body, status, recorded in calls:
             headers = {"Authorization": f"Bearer {api_keys[key]}"}
-            method, url = "POST" if body else "GET", cluster.endpoint(number) + path
+            method, url = "GET" if body is None else "POST", cluster.endpoint(number) + path
             reply = requests.request(method, url, headers=headers, json=body, timeout=60)
             assert reply.status_code == status, (number, path, reply.text)
             assert recorded_part(reply.json(), recorded) == recorded, (number, path, body)

@@ -3,6 +3,7 @@
 The data tests of one release share a cluster. The tests that write come last.
 """
 
+import json
 import time
 from pathlib import Path
 
@@ -14,10 +15,11 @@ from support import http_routes, totp
 from support.calls import refusal
 from support.certificates import assert_clients_accept
 from support.cluster import ROOT, WRITERS, eventually, token_of
+from support.restored import Restored, succeeds, users
 
 
 def test_the_interface_contains_every_released_name_and_number(own_cluster):
-    current = interface.entries(own_cluster, ROOT / "proto")
+    current = interface.entries(own_cluster, ROOT)
     assert released.RELEASES
     for release in released.RELEASES:
         # test_released_clients.py checks the entries of the client libraries.
@@ -30,6 +32,7 @@ def test_the_probe_finds_no_route_that_is_absent(own_cluster):
     absent = [route.replace(" /", " /absent/") for route in http_routes.ROUTES]
     absent += [f"{route}-absent" for route in http_routes.ROUTES if not route.endswith("}")]
     assert list(http_routes.served(own_cluster, absent)) == []
+    assert not interface.demands_credential(own_cluster, "/v1/Absent")
 
 
 # Members that AWS always sends and the release omitted.
@@ -85,17 +88,24 @@ def test_a_released_mfa_device_accepts_only_a_current_code(upgraded, expected):
 
 
 def test_a_released_conflict_stays_open_until_it_is_resolved(upgraded, expected):
-    recorded = [expected["conflict"]] if "conflict" in expected else []
+    recorded = [expected["conflict"]] if "conflict" in expected else expected.get("conflicts", [])
     for number in upgraded.numbers():
         assert released.conflicts(upgraded, number) == recorded
+    previews = ""
+    causes = json.loads(interface.output_of(upgraded, "conflicts", "causes", "-o", "json"))
+    for cause in causes["causes"]:
+        decision = ["reject"] if cause["kind"] == "doubt" else ["keep", "--side", "1"]
+        previews += interface.output_of(upgraded, "conflicts", *decision, cause["id"])
     for conflict in recorded:
-        cause, kind = interface.output_of(upgraded, "conflicts", "causes").split()[:2]
-        decision = ["reject", cause] if kind == "doubt" else ["keep", cause, "--side", "1"]
-        assert conflict["name"] in interface.output_of(upgraded, "conflicts", *decision)
-        token = interface.output_of(upgraded, "conflicts", "resolve", conflict["id"], "--remove")
-        upgraded.wait("--token", token.strip())
+        assert conflict["name"] in previews
+        # The removal of an access key also ends the conflict over its status.
+        if conflict["kind"] != "access_key_status":
+            resolve = "conflicts", "resolve", conflict["id"], "--remove"
+            upgraded.wait("--token", interface.output_of(upgraded, *resolve).strip())
     for number in upgraded.numbers():
         assert released.conflicts(upgraded, number) == []
+    # A secret in conflict holds up a rotation of the data key.
+    interface.output_of(upgraded, "keys", "status", "--wait", "--timeout", "100s")
 
 
 def test_released_certificates_become_short_lived_and_their_ca_rotates(upgraded):
@@ -109,7 +119,9 @@ def test_released_certificates_become_short_lived_and_their_ca_rotates(upgraded)
         assert_clients_accept(upgraded.grpc(number), ca)
 
 
-def test_new_writes_on_released_data_reach_every_node_and_survive_a_restart(upgraded):
+def test_new_writes_on_released_data_reach_every_node_and_survive_a_restart(
+    upgraded, expected, tmp_path
+):
     created = []
     for number in range(1, WRITERS + 1):
         reply = upgraded.iam(number).create_user(UserName=f"new-at-{number}")
@@ -117,29 +129,40 @@ def test_new_writes_on_released_data_reach_every_node_and_survive_a_restart(upgr
         upgraded.wait("--token", token_of(reply), "--stage", "confirmed", "--timeout", "60s")
         created.append(reply["User"])
     assert_users_everywhere(upgraded, created)
+    if expected.get("has_archive"):
+        assert_the_archive_continues(upgraded, tmp_path / "restored")
     upgraded.stop()
     upgraded.resume()
     assert_users_everywhere(upgraded, created)
 
 
-def assert_users_everywhere(cluster, users):
+def assert_the_archive_continues(cluster, directory):
+    cluster.wait("--stage", "archived", "--timeout", "60s")
+    with Restored(cluster, directory) as restored:
+        archive = cluster.directory / "archive"
+        succeeds(restored.writ("backup", "restore", "--archive", archive, *restored.target))
+        restored.start()
+        assert users(restored.iam(1)) == users(cluster.iam(1))
+
+
+def assert_users_everywhere(cluster, created):
     for number in cluster.numbers():
         iam = cluster.iam(number)
-        assert [iam.get_user(UserName=user["UserName"])["User"] for user in users] == users
+        assert [iam.get_user(UserName=user["UserName"])["User"] for user in created] == created
     cluster.assert_equal_digests()
 
 
 @pytest.fixture(scope="module", params=released.RELEASES)
-def release_directory(request):
-    return released.DIRECTORY / request.param
+def release(request):
+    return request.param
 
 
 @pytest.fixture(scope="module")
-def expected(release_directory):
-    return released.expected(release_directory.name)
+def expected(release):
+    return released.expected(release)
 
 
 @pytest.fixture(scope="module")
-def upgraded(release_directory, tmp_path_factory):
-    with released.upgraded(release_directory, tmp_path_factory.mktemp("released")) as cluster:
+def upgraded(release, tmp_path_factory):
+    with released.upgraded(release, tmp_path_factory.mktemp("released")) as cluster:
         yield cluster

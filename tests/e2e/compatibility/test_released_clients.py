@@ -24,6 +24,9 @@ def test_the_typescript_client_keeps_every_released_name_and_signature(tmp_path)
         "typescript writ-client Client.batch argument 1: string",
         "typescript writ-client Client.check(0 required) -> Promise<Allow | null>",
         "typescript writ-client Client.cursor(0 required) -> Promise<number>",
+        "typescript writ-client Column: bigint",
+        "typescript writ-client Fact.toJSON(): number",
+        "typescript writ-client Resource.arn argument 1: string",
         "typescript writ-client Value: null",
         "typescript writ-client WritError extends RefusedError",
     ]

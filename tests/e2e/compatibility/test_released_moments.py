@@ -1,7 +1,7 @@
-"""A release's sessions, grants and expiring keys work until they end, and not afterwards.
+"""A release's sessions, grants, links and expiring keys work until they end, and not afterwards.
 
 A recording's `moments` are answers that depend on the date. For each, the nodes and the clients
-run with shifted clocks on a fresh copy of the data, and on the restored backup.
+run with shifted clocks on a fresh copy of the data, and on each restore of it.
 """
 
 import time
@@ -14,7 +14,9 @@ from support.calls import of, refusal
 from support.change_feed import Consumer, Refused
 from support.client_requests import signing_clock
 from support.cluster import START_SECONDS, Credentials, eventually
-from support.restored import Restored, succeeds
+from support.people import link_fields
+from support.restored import succeeds
+from support.sign_in import NEW_PASSWORD, Client
 
 MOMENTS = [
     (release, name)
@@ -25,7 +27,7 @@ MOMENTS = [
 
 @pytest.mark.parametrize(("release", "name"), MOMENTS)
 def test_released_data_gives_the_recorded_answers_at_a_moment(release, name, tmp_path):
-    recording, expected = released.DIRECTORY / release, released.expected(release)
+    expected = released.expected(release)
     moment = expected["moments"][name]
     offset = round(moment["time"] - time.time())
     clock = {
@@ -37,21 +39,38 @@ def test_released_data_gives_the_recorded_answers_at_a_moment(release, name, tmp
     with (
         mock.patch.dict("os.environ", clock),
         signing_clock(seconds=offset),
-        released.upgraded(recording, tmp_path) as upgraded,
-        Restored(upgraded, tmp_path / "restored") as restored,
+        released.upgraded(release, tmp_path) as upgraded,
     ):
-        succeeds(restored.writ("backup", "restore", recording / "writ.backup", *restored.target))
-        restored.start()
-        for cluster in upgraded, restored:
-            assert_sessions(cluster, expected["sessions"], moment["callers"])
-            released.assert_http_answers(cluster, expected["api_keys"], moment["http"])
-            await_removal_of_ended_grants(cluster)
-            released.assert_command_output(cluster, moment["commands"])
-        if feed := moment.get("feed"):
-            key = expected["api_keys"]["active"]
-            assert_feed_resumes(Consumer(upgraded, key), feed)
-            with pytest.raises(Refused):
-                Consumer(restored, key).drain(feed["cursor"], 1)
+        keys, feed = expected["api_keys"], moment.get("feed")
+        released.assert_http_answers(upgraded, keys, moment.get("http_unrestored", []))
+        assert_moment(upgraded, expected, moment)
+        if feed:
+            assert_feed_resumes(Consumer(upgraded, keys["active"]), feed)
+        for source in released.sources(release):
+            with released.restored(release, source, upgraded, tmp_path / f"from-{source}") as node:
+                assert_moment(node, expected, moment)
+                if feed:
+                    with pytest.raises(Refused):
+                        Consumer(node, keys["active"]).drain(feed["cursor"], 1)
+
+
+def assert_moment(cluster, expected: dict, moment: dict):
+    """The commands and the link come last, because they write."""
+    assert_sessions(cluster, expected["sessions"], moment["callers"])
+    released.assert_http_answers(cluster, expected["api_keys"], moment["http"])
+    await_removal_of_ended_grants(cluster)
+    released.assert_command_output(cluster, moment["commands"])
+    if link := expected.get("link"):
+        assert_link(cluster, link, moment["link_works"])
+
+
+def assert_link(cluster, link: dict, works: bool):
+    typed = {"password": NEW_PASSWORD, "confirm": NEW_PASSWORD}
+    reply = Client(cluster).post("set-password", **link_fields(link["url"]), **typed)
+    assert reply.status_code == (303 if works else 403), reply.text
+    browser = Client(cluster)
+    browser.sign_in(link["user"], NEW_PASSWORD)
+    assert browser.name() == (link["user"] if works else None)
 
 
 def assert_sessions(cluster, sessions: dict, callers: dict[str, str]):
