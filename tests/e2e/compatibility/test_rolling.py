@@ -1,7 +1,8 @@
 """A rolling upgrade from a released version under load loses no acknowledged write.
 
 `tests/soak rolling` runs this. The upgraded nodes export traces, so nodes of 22b2128 also receive
-transactions with a field that they do not know.
+transactions with a field that they do not know. If this build has the feature level of the release,
+the nodes then go back to the release under the same load.
 """
 
 import contextlib
@@ -15,11 +16,13 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
+import released
 from botocore.exceptions import BotoCoreError, ClientError
 from support.calls import allow, new_user_key, of
 from support.cluster import (
     START_SECONDS,
     STOP_SECONDS,
+    WRITER_NUMBERS,
     WRITERS,
     Credentials,
     binary,
@@ -27,13 +30,15 @@ from support.cluster import (
     eventually,
 )
 from support.collector import Collector
+from support.operations import OPERATIONS_SERVICE, over_http
+from support.people import link_fields
 from support.regions import LEASE_SECONDS, REPLICA, regions
+from support.restored import succeeds
 from support.sign_in import Client, add_user
 
 RELEASED = os.environ.get("WRIT_RELEASED_BIN")
-# The feature level of each release. Only the latest ones print it in `writ version`.
-LEVELS = {"22b2128": 1, "55342988": 2, "5e397654": 3}
-RELEASED_LEVEL = LEVELS[os.environ.get("WRIT_RELEASE") or list(LEVELS)[-1]]
+# Without the variable, the tests are deselected.
+RELEASED_LEVEL = released.feature_level(os.environ["WRIT_RELEASE"]) if RELEASED else 0
 # The console and certificate renewal need level 2. Short ARNs and grants need level 3.
 HAS_CONSOLE, HAS_GRANTS = RELEASED_LEVEL >= 2, RELEASED_LEVEL >= 3
 # Each running node completes this many rounds of load between two steps of the upgrade.
@@ -68,12 +73,13 @@ def test_a_rolling_upgrade_under_load_loses_nothing(collector, cluster, monkeypa
     if HAS_CONSOLE:
         assert browser.sign_in("ada").status_code == 303
     load = Load(cluster)
-    for number in cluster.numbers():
+
+    def change_version(number: int, old: Path, new: Path):
         with load.running():
             load.advance()
-            assert program(cluster, number) == Path(RELEASED).resolve()
-            upgrade(cluster, number, load)
-            assert program(cluster, number) == binary()
+            assert program(cluster, number) == old != new
+            replace(cluster, number, new, load)
+            assert program(cluster, number) == new
             load.advance()
         if HAS_CONSOLE:
             # Both versions accept a session from the release, and one from this build.
@@ -95,12 +101,19 @@ def test_a_rolling_upgrade_under_load_loses_nothing(collector, cluster, monkeypa
             assert not load.deleted & users, f"node {reader} lost deletions"
             sts = cluster.sts(reader, key["AccessKeyId"], key["SecretAccessKey"])
             assert sts.get_caller_identity()["Arn"].endswith("/before")
-    await_current_level(cluster)
+
+    for number in cluster.numbers():
+        change_version(number, Path(RELEASED).resolve(), binary())
+    level = await_current_level(cluster)
     eventually(lambda: Client(cluster).sign_in("ada").status_code == 303, START_SECONDS)
     sessions.add_and_use_all()
     eventually(lambda: collector.named("apply"), START_SECONDS, "traced transactions")
     for number in cluster.numbers():
         eventually(lambda n=number: cluster.metric(n, LIFETIME) == 7 * 86_400, START_SECONDS)
+    if level == RELEASED_LEVEL:
+        # No level keeps the release out, so it must read all that this build has written.
+        for number in cluster.numbers():
+            change_version(number, binary(), Path(RELEASED).resolve())
     print(f"every node has all {len(load.kept)} users and {len(load.deleted)} deletions")
 
 
@@ -116,9 +129,7 @@ def test_a_short_arn_is_stored_only_if_every_node_supports_it(cluster):
 
     for number in cluster.numbers():
         assert bool(is_stored()) == HAS_GRANTS
-        command = [str(binary()), *cluster.node_command(number)[1:]]
-        cluster.kill(number)
-        (cluster.directory / f"command-{number}.json").write_text(json.dumps(command))
+        kill_and_choose(cluster, number, binary())
         cluster.restart(number)
     eventually(is_stored, START_SECONDS)
 
@@ -133,11 +144,6 @@ def test_a_grant_needs_level_3_and_a_node_below_the_clusters_level_refuses(clust
         subject = ("--user", "ada", "--group", "oncall", "--for", "1h")
         return cluster.writ("grant", *subject, "--endpoint", cluster.grpc(1))
 
-    def run(number, program):
-        command = [str(program), *cluster.node_command(number)[1:]]
-        cluster.kill(number)
-        (cluster.directory / f"command-{number}.json").write_text(json.dumps(command))
-
     for number in cluster.numbers():
         done = grant()
         if HAS_GRANTS:
@@ -147,7 +153,7 @@ def test_a_grant_needs_level_3_and_a_node_below_the_clusters_level_refuses(clust
                 of(cluster, "iam", reader, key).list_users()
         else:
             assert done.returncode != 0 and (number == 1 or "upgrade" in done.stderr), done
-        run(number, binary())
+        kill_and_choose(cluster, number, binary())
         cluster.restart(number)
     eventually(lambda: grant().returncode == 0, START_SECONDS)
     for number in cluster.numbers():
@@ -157,7 +163,7 @@ def test_a_grant_needs_level_3_and_a_node_below_the_clusters_level_refuses(clust
         return
     # A node that goes back to the release would ignore the data of the higher level.
     for number in 3, 4:
-        run(number, Path(RELEASED).resolve())
+        kill_and_choose(cluster, number, Path(RELEASED).resolve())
         process = cluster.start_again(number)
         try:
             eventually(lambda n=number, p=process: refuses(cluster, n, key, p), START_SECONDS)
@@ -165,7 +171,31 @@ def test_a_grant_needs_level_3_and_a_node_below_the_clusters_level_refuses(clust
             process.kill()
 
 
-@pytest.mark.skipif(RELEASED_LEVEL < 3, reason="the release has no production profile")
+@pytest.mark.skipif(RELEASED_LEVEL < 4, reason="the release has no data of level 4")
+def test_both_versions_share_leases_and_the_data_of_level_4(cluster):
+    """Both versions issue and revoke, under a profile in which every node needs a lease."""
+    succeeds(cluster.writ("profile", "set", "production", "--deadline=all", "--lease=30s"))
+    for upgraded in REPLICA, 1, 2:
+        kill_and_choose(cluster, upgraded, binary())
+        cluster.restart(upgraded)
+        for writer in 1, WRITERS:
+            name, at = f"user-{upgraded}-{writer}", ("--endpoint", cluster.grpc(writer))
+            iam = cluster.iam(writer)
+            iam.create_user(UserName=name)
+            iam.put_user_policy(UserName=name, PolicyName="p", PolicyDocument=allow("iam:Get*"))
+            made = iam.create_service_specific_credential(
+                UserName=name, ServiceName=OPERATIONS_SERVICE
+            )
+            key = made["ServiceSpecificCredential"]["ServiceCredentialSecret"]
+            link = link_fields(succeeds(cluster.writ("user", "link", name, *at)))
+            cluster.wait("--timeout", "60s")
+            assert statuses(cluster, key, link) == ({200}, {200})
+            succeeds(cluster.writ("user", "disable", name, *at))
+            assert statuses(cluster, key, link) == ({401}, {403})
+        cluster.assert_equal_digests()
+
+
+@pytest.mark.skipif(RELEASED_LEVEL != 3, reason="the rule changes between levels 3 and 4")
 def test_waits_stay_true_while_the_rule_for_leases_changes(tmp_path):
     with contextlib.ExitStack() as stack:
         with pytest.MonkeyPatch.context() as patch:
@@ -213,6 +243,15 @@ def await_current_level(cluster) -> int:
     return level
 
 
+def statuses(cluster, api_key: str, link: dict[str, str]) -> tuple[set[int], set[int]]:
+    """The answers to the API key, and to the sign-in link. A limited replica has no console."""
+    endpoints = map(cluster.endpoint, cluster.numbers())
+    return (
+        {over_http(endpoint, "GetMfaRequirement", api_key, {})[0] for endpoint in endpoints},
+        {Client(cluster, it).get("set-password", **link).status_code for it in WRITER_NUMBERS},
+    )
+
+
 def refuses(cluster, number, key, process) -> bool:
     """Fails if the node serves. Returns true once it has refused a call, or has exited."""
     with pytest.raises((BotoCoreError, ClientError)) as refused:
@@ -220,18 +259,25 @@ def refuses(cluster, number, key, process) -> bool:
     return refused.errisinstance(ClientError) or process.poll() is not None
 
 
-def upgrade(cluster, number: int, load: "Load"):
-    command, pid = cluster.node_command(number), cluster.node(number).pid
+def replace(cluster, number: int, new: Path, load: "Load"):
+    # The command line cannot be read after the exit.
+    cluster.node_command(number)
+    pid = cluster.node(number).pid
     load.down = number
     os.kill(pid, signal.SIGTERM)
     eventually(lambda: not cluster._runs(pid), STOP_SECONDS, f"the end of node {number}")
     # This waits for the node's ports.
-    cluster.kill(number)
+    kill_and_choose(cluster, number, new)
     load.advance()
-    path = cluster.directory / f"command-{number}.json"
-    path.write_text(json.dumps([str(binary()), *command[1:]]))
     cluster.restart(number)
     load.down = None
+
+
+def kill_and_choose(cluster, number: int, new: Path):
+    """Kills a node, and chooses the program for its next start."""
+    command = [str(new), *cluster.node_command(number)[1:]]
+    cluster.kill(number)
+    (cluster.directory / f"command-{number}.json").write_text(json.dumps(command))
 
 
 def program(cluster, number: int) -> Path:
