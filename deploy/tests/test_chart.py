@@ -12,6 +12,7 @@ from support import (
     CHART,
     DEPLOY,
     GIT,
+    RELEASED_VERSION,
     RELEASES,
     ROOT,
     VERSION,
@@ -331,7 +332,7 @@ def test_values_reused_from_the_release_change_only_the_version(chart, released,
     after = render(f"--is-upgrade {options}", chart=chart)
     assert before.keys() == after.keys()
     for name, old in before.items():
-        spec = json.loads(json.dumps(old.get("spec")).replace(RELEASES[released.name], VERSION))
+        spec = json.loads(json.dumps(old.get("spec")).replace(RELEASED_VERSION, VERSION))
         assert (after[name].get("spec"), after[name].get("data")) == (spec, old.get("data"))
 
 

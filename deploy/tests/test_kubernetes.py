@@ -20,7 +20,7 @@ from support import (
     CHART,
     DEPLOY,
     LOGS,
-    RELEASES,
+    RELEASED_VERSION,
     ROOT,
     VERSION,
     blocks,
@@ -44,7 +44,7 @@ DEPLOYMENT = ROOT / "docs/operate/deployment.md"
 DOMAIN = "writ.svc.cluster.local"
 WRITERS = [f"writ-writer-{number}.writ-peers.{DOMAIN}" for number in range(3)]
 # The release to upgrade from. `deploy/test` sets the variable.
-RELEASE = os.environ.get("WRIT_RELEASE") or list(RELEASES)[-1]
+RELEASE = os.environ["WRIT_RELEASE"]
 OUTAGE_SECONDS = 300
 
 
@@ -55,7 +55,7 @@ def kubernetes(sandbox, figures):
     import_program("localhost/pause:1", "busybox", "sleep", "inf")
     sh(f"docker tag localhost/writ:{VERSION} localhost/writ:next")
     import_program("localhost/shop:1", "busybox", "sh", "-c", "trap exit TERM; sleep inf & wait")
-    sh(f'{DEPLOY}/docker/build "$WRIT_RELEASED_BIN" localhost/writ:{RELEASES[RELEASE]}')
+    sh(f'{DEPLOY}/docker/build "$WRIT_RELEASED_BIN" localhost/writ:{RELEASED_VERSION}')
     sh("docker save -o images.tar localhost/writ localhost/pause localhost/shop")
     docker.terminate()
     docker.wait()
