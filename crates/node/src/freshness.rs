@@ -137,6 +137,11 @@ impl Node {
         }
     }
 
+    /// Whether time alone can change this node's freshness, or the lease that it wants.
+    pub fn has_timed_freshness(&self) -> bool {
+        self.replication.is_probing() || self.freshness.withholds_promise
+    }
+
     /// Whether a limit covers all requests at this node.
     pub fn needs_freshness_to_serve(&self) -> bool {
         self.enforced_lease_ms() < u64::MAX

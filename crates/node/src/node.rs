@@ -167,6 +167,10 @@ impl Node {
     fn effects(&mut self, now: Timestamp, input: Input, traceparent: Option<&str>) -> Vec<Effect> {
         self.first_input.get_or_insert(now);
         let (now_ms, mut joined) = (now.ms(), None);
+        // These inputs also arrive while nothing happens. Replication judges the frames itself.
+        if !matches!(input, Input::Tick | Input::PeerFrame { .. } | Input::Snapshots { .. }) {
+            self.replication.note_activity(now_ms);
+        }
         let effects = match input {
             Input::Execute(execute) => return self.execute(now, *execute, traceparent),
             Input::RootKey { ticket, account, authority, wall, entropy, request_id } => {

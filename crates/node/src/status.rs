@@ -47,6 +47,11 @@ impl Node {
         })
     }
 
+    /// Whether only routine heartbeats have arrived for a while, each of them on time.
+    pub fn is_quiet(&self, now: Timestamp) -> bool {
+        self.replication.is_quiet(now.ms())
+    }
+
     /// Whether the connected writers have answered an [`crate::Input::Survey`] sent after `since`.
     pub fn is_surveyed(&self, since: Timestamp) -> bool {
         self.replication.is_surveyed(since.ms())

@@ -81,6 +81,11 @@ impl<P> Replication<P> {
         self.freshness.by_majority.take_if(|_| bound_ms.is_none());
     }
 
+    /// Whether this node sends probes.
+    pub fn is_probing(&self) -> bool {
+        self.freshness.every_ms.is_some()
+    }
+
     /// Returns the newest proof that covers at least half of the active writers, and therefore a
     /// member of every majority. A writer counts itself as always fresh.
     pub fn freshness(&self) -> Option<Proof> {

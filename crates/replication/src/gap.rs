@@ -40,6 +40,11 @@ struct Gap {
 }
 
 impl Gaps {
+    /// Whether an origin's transactions are missing, or still come by relay.
+    pub(crate) fn any(&self) -> bool {
+        !self.gaps.is_empty() || !self.suspect_until_ms.is_empty()
+    }
+
     pub(crate) fn is_suspect(&self, node: NodeId) -> bool {
         self.suspect_until_ms.contains_key(&node)
     }

@@ -22,7 +22,7 @@ pub const HEARTBEAT_COALESCE_MS: u64 = 40;
 pub const HEARTBEAT_ALONG_MS: u64 = 15;
 /// The same while somebody waits at the peer.
 pub const HEARTBEAT_AWAITED_MS: u64 = 3;
-/// The time after which a heartbeat is sent though nothing has changed.
+/// The time after which a node sends a heartbeat without news, unless it is quiet.
 pub const HEARTBEAT_IDLE_MS: u64 = 200;
 
 impl<P> Replication<P> {
@@ -64,6 +64,9 @@ impl<P> Replication<P> {
             }
         }
         let changed = self.note_progress(peer, progress, &silent_ms);
+        if waits || newcomer || !changed.is_empty() {
+            self.note_activity(self.now_ms);
+        }
         self.check_stranded();
         self.peer_digests(peer, checkpoints, digest);
         self.pump(peer);
@@ -176,6 +179,7 @@ impl<P> Replication<P> {
     }
 
     pub(crate) fn own_progress_changed(&mut self) {
+        self.note_activity(self.now_ms);
         let (durable_lsn, mut awaiting) = (self.log.durable_lsn(), Vec::new());
         let is_writer = self.roster.is_origin(self.me);
         for (peer, stream) in &mut self.streams {

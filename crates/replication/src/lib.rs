@@ -31,6 +31,7 @@ mod heartbeat;
 mod kept;
 mod lease;
 mod log;
+mod quiet;
 mod receive;
 mod relay;
 mod repair;

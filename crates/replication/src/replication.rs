@@ -21,6 +21,7 @@ use crate::{
     kept::Keeping,
     lease::{Leases, Renewals},
     log::Log,
+    quiet::Activity,
     repair::Repair,
     settled::Settled,
     stream::{Link, Stream},
@@ -54,6 +55,7 @@ pub struct Replication<P> {
     pub(crate) index: StreamIndex,
     /// The last time that a tick scanned all streams.
     swept_ms: u64,
+    pub(crate) activity: Activity,
     pub(crate) links: BTreeMap<NodeId, Link>,
     /// What the others are known to have; this node's own is told by the log.
     pub(crate) progress: BTreeMap<NodeId, Progress>,
@@ -275,6 +277,7 @@ impl<P> Replication<P> {
             streams: BTreeMap::new(),
             index: StreamIndex::default(),
             swept_ms: 0,
+            activity: Activity::default(),
             links: BTreeMap::new(),
             progress: BTreeMap::new(),
             digests: Digests::default(),
@@ -450,6 +453,7 @@ impl<P> Replication<P> {
         self.fetch_on();
         self.repair_on();
         self.pump_all();
+        self.check_quiet();
     }
 
     /// When [`Self::tick`] is next needed, in milliseconds; `None` when nothing is pending.
@@ -559,6 +563,7 @@ impl<P> Replication<P> {
     }
 
     pub(crate) fn take(&mut self) -> Vec<Effect<P>> {
+        self.note_effects();
         std::mem::take(&mut self.out)
     }
 }

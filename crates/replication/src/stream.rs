@@ -14,6 +14,7 @@ use tracing::debug;
 use crate::{
     Effect, Frame, HEARTBEAT_AWAITED_MS, HEARTBEAT_COALESCE_MS, HEARTBEAT_IDLE_MS, Hello, NodeId,
     READ_BYTES_MAX, Replication, Subscribe,
+    quiet::HEARTBEAT_QUIET_MS,
     sender::{Sender, Step},
 };
 
@@ -36,6 +37,8 @@ pub(crate) struct Stream {
     /// when that is durable, which mostly follows soon: a heartbeat before would hold up that one.
     pub(crate) taken_in_ms: Option<u64>,
     pub(crate) beat_ms: u64,
+    /// Whether idle heartbeats have the pace of a quiet node.
+    pub(crate) is_slowed: bool,
     /// The time under which the index lists this stream's next heartbeat.
     pub(crate) indexed_ms: Option<u64>,
     /// Whether somebody waits at the peer for what others have.
@@ -76,6 +79,7 @@ impl Stream {
             if self.is_awaited { HEARTBEAT_AWAITED_MS } else { HEARTBEAT_COALESCE_MS };
         let (since_ms, after) = match news_ms {
             Some(news_ms) => (news_ms.max(self.beat_ms), coalesce_ms),
+            None if self.is_slowed => (self.beat_ms, HEARTBEAT_QUIET_MS),
             None => (self.beat_ms, HEARTBEAT_IDLE_MS),
         };
         since_ms.saturating_add(after)
@@ -117,6 +121,7 @@ impl<P> Replication<P> {
             dirty: true,
             taken_in_ms: None,
             beat_ms: now_ms,
+            is_slowed: false,
             indexed_ms: None,
             is_awaited: false,
             awaited_lsn: None,
@@ -296,6 +301,7 @@ impl<P> Replication<P> {
     fn forget(&mut self, peer: NodeId) -> Option<u64> {
         let stream = self.streams.remove(&peer)?;
         self.index.remove(peer, &stream);
+        self.note_activity(self.now_ms);
         self.stop_fetching_from(peer);
         if stream.epoch.is_some() {
             self.links.entry(peer).or_default().down_since_ms = Some(self.now_ms);
