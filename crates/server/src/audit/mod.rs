@@ -21,6 +21,7 @@ pub(crate) mod record;
 mod retention;
 pub(crate) mod retired;
 pub(crate) mod search;
+mod signing_key;
 pub mod trail;
 mod writer;
 
@@ -50,6 +51,7 @@ use self::{
     journal::{Entry, Journal},
     outbox::Outbox,
     search::Searcher,
+    signing_key::SigningKey,
     trail::{Names, Trail},
     writer::{Message, Writer},
 };
@@ -114,8 +116,9 @@ pub struct Audit {
     pub directory: PathBuf,
     /// How the trail calls them.
     pub names: Names,
-    /// The public half of the key that signs digests.
+    /// The public half of the key that signs digests. Only [`start`] sets it.
     pub public_key: Vec<u8>,
+    pub(crate) signing_key: Arc<SigningKey>,
     pub(crate) searcher: Arc<Searcher>,
     pub(crate) delivery: Option<Arc<Delivery>>,
 }
@@ -151,6 +154,20 @@ pub struct Running {
 /// # Errors
 /// When the operating system says no, or what is there is not a trail's.
 pub async fn start(
+    config: &Config,
+    home: &LocalNode,
+    store: StoreHandle,
+    metrics: &Arc<Metrics>,
+) -> Result<(Option<Audit>, Running), AuditError> {
+    let (mut audit, running) = start_lazily(config, home, store, metrics).await?;
+    if let Some(audit) = &mut audit {
+        audit.public_key = audit.read_public_key().await?;
+    }
+    Ok((audit, running))
+}
+
+/// Like [`start`], but a new trail gets its key at the first use.
+pub(crate) async fn start_lazily(
     config: &Config,
     home: &LocalNode,
     store: StoreHandle,
@@ -242,13 +259,15 @@ fn open(
     store: &StoreHandle,
     metrics: Arc<Metrics>,
 ) -> Result<(Audit, Writer, Keeper), DataDirError> {
-    let mut trail = Trail::open(&directory, names.clone())?;
+    let mut trail = Trail::open_lazily(&directory, names.clone())?;
     let mut delivery = None;
     if let Some(bucket) = bucket {
         let outbox = Outbox::open(&directory, bucket.url.as_str(), Arc::clone(&metrics));
         let outbox = Arc::new(outbox.map_err(io_error("open", &directory))?);
         trail.outbox = Some(Arc::clone(&outbox));
-        delivery = Some(Arc::new(Delivery::new(bucket, outbox, trail.public_key().to_vec())));
+        // The first upload is the public key.
+        let public_key = trail.key.get_or_create()?.public_key().to_vec();
+        delivery = Some(Arc::new(Delivery::new(bucket, outbox, public_key)));
     }
     let journal = directory.join(journal::FOLDER);
     let (mut writing, cut_off) =
@@ -270,7 +289,8 @@ fn open(
         delivery,
         directory,
         names,
-        public_key: trail.public_key().to_vec(),
+        public_key: Vec::new(),
+        signing_key: Arc::clone(&trail.key),
     };
     let file_every = Duration::from_secs(settings.file_every_s);
     let writer = Writer::new(writing, waiting, segment, failing, Arc::clone(&metrics), file_every);
@@ -383,6 +403,13 @@ impl Audit {
     pub(crate) async fn note_removal(&self) {
         self.is_removed.store(true, Ordering::SeqCst);
         let _stopped = self.messages.send(Message::Close).await;
+    }
+
+    /// Returns the public half of the key that signs digests. It creates a missing key.
+    pub(crate) async fn read_public_key(&self) -> Result<Vec<u8>, AuditError> {
+        let key = Arc::clone(&self.signing_key);
+        let read = move || key.get_or_create().map(|key| key.public_key().to_vec());
+        tokio::task::spawn_blocking(read).await.map_err(AuditError::Task)?.map_err(AuditError::Open)
     }
 
     /// Whether the disk took nothing the last time.
@@ -520,6 +547,7 @@ mod tests {
             directory: PathBuf::new(),
             names: Names::new(1, ""),
             public_key: Vec::new(),
+            signing_key: Arc::new(SigningKey::load(Path::new("/nonexistent")).unwrap()),
             searcher: Arc::default(),
             delivery: None,
         };

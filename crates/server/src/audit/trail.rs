@@ -23,7 +23,7 @@ use std::{
 
 use aws_api::audit::event::is_change;
 use flate2::{Compression, GzBuilder};
-use model::{Secret, Timestamp};
+use model::Timestamp;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
@@ -33,6 +33,7 @@ use super::{
     journal::{self, Entry, Segment},
     outbox::Outbox,
     retention::{self, on_disk},
+    signing_key::SigningKey,
 };
 use crate::{
     crypto::rsa_key::RsaKey,
@@ -40,7 +41,6 @@ use crate::{
     runtime::clock,
 };
 
-const KEY_FILE: &str = "signing.key";
 pub(super) const CHAINS_FILE: &str = "chains.json";
 /// The folder with the keys that verify digests, as in the bucket.
 pub(super) const PUBLIC_KEYS: &str = "public-keys";
@@ -154,7 +154,7 @@ pub struct Size {
 pub struct Trail {
     directory: PathBuf,
     names: Names,
-    key: RsaKey,
+    pub(super) key: Arc<SigningKey>,
     chains: Chains,
     /// What it takes up, once that was counted.
     bytes: Option<u64>,
@@ -168,17 +168,16 @@ impl Trail {
     /// # Errors
     /// When the operating system says no, or what is there is not a trail's.
     pub fn open(directory: &Path, names: Names) -> Result<Self, DataDirError> {
+        let trail = Self::open_lazily(directory, names)?;
+        trail.key.get_or_create()?;
+        Ok(trail)
+    }
+
+    /// Like [`Self::open`], but a new trail gets its key at the first use.
+    pub(super) fn open_lazily(directory: &Path, names: Names) -> Result<Self, DataDirError> {
         let made = DirBuilder::new().recursive(true).mode(0o700).create(directory);
         made.map_err(data_dir::io_error("create", directory))?;
-        let key = match read(directory, KEY_FILE)? {
-            Some(bytes) => RsaKey::from_pkcs8(Secret::new(bytes))
-                .map_err(|error| data_dir::damaged(&directory.join(KEY_FILE), error.to_string()))?,
-            None => {
-                let key = RsaKey::create();
-                data_dir::write(directory, KEY_FILE, key.pkcs8().expose())?;
-                key
-            }
-        };
+        let key = Arc::new(SigningKey::load(directory)?);
         let chains = match read(directory, CHAINS_FILE)? {
             Some(bytes) => serde_json::from_slice(&bytes).map_err(|error| {
                 data_dir::damaged(&directory.join(CHAINS_FILE), error.to_string())
@@ -198,7 +197,7 @@ impl Trail {
 
     /// The public half of the key that signs digests, PKCS #1 (DER).
     pub fn public_key(&self) -> &[u8] {
-        self.key.public_key()
+        self.key.get().map_or(&[], RsaKey::public_key)
     }
 
     /// Makes files of a closed segment of the journal, and removes it. Gives how many records they
@@ -260,7 +259,7 @@ impl Trail {
         let mut chains = self.chains.clone();
         for (account, chain) in &mut chains.accounts {
             let end = self.next_end(account, chain.last.as_ref(), now);
-            let digest = self.sign(account, chain, end);
+            let digest = self.sign(self.key.get_or_create()?, account, chain, end);
             *chain = Chain { begun_ms: chain.begun_ms, waiting: Vec::new(), last: Some(digest) };
         }
         chains.digested_ms = now.ms();
@@ -274,13 +273,17 @@ impl Trail {
         if self.chains.accounts.values().any(|chain| !chain.waiting.is_empty()) {
             self.digest(now)?;
         }
+        if self.chains.accounts.is_empty() {
+            return Ok(());
+        }
+        let public_key = self.key.get_or_create()?.public_key();
         let folder = self.directory.join(PUBLIC_KEYS);
-        let name = format!("{}.der", fingerprint(self.public_key()));
-        if self.chains.accounts.is_empty() || folder.join(&name).exists() {
+        let name = format!("{}.der", fingerprint(public_key));
+        if folder.join(&name).exists() {
             return Ok(());
         }
         self.create(&folder).map_err(data_dir::io_error("create", &folder))?;
-        data_dir::write(&folder, &name, self.public_key())
+        data_dir::write(&folder, &name, public_key)
     }
 
     /// When a digest ends, which names it: a second that no other digest of the chain has.
@@ -308,7 +311,7 @@ impl Trail {
     }
 
     /// AWS: "CloudTrail digest file structure", "Custom implementations of log file validation".
-    fn sign(&self, account: &str, chain: &Chain, end: Timestamp) -> LastDigest {
+    fn sign(&self, signer: &RsaKey, account: &str, chain: &Chain, end: Timestamp) -> LastDigest {
         let Chain { begun_ms, waiting, last } = chain;
         let (bucket, key) = (self.names.bucket(account), self.names.digest_key(account, end));
         let time = |ms: u64| Timestamp::from_ms(ms).to_string();
@@ -332,7 +335,7 @@ impl Trail {
             "digestEndTime": end.to_string(),
             "digestS3Bucket": bucket,
             "digestS3Object": key,
-            "digestPublicKeyFingerprint": fingerprint(self.public_key()),
+            "digestPublicKeyFingerprint": fingerprint(signer.public_key()),
             "digestSignatureAlgorithm": ALGORITHM,
             "newestEventTime": waiting.iter().map(|file| file.newest_ms).max().map(time),
             "oldestEventTime": waiting.iter().map(|file| file.oldest_ms).min().map(time),
@@ -349,7 +352,7 @@ impl Trail {
             hash(body.as_bytes()),
             previous.map_or("null", |last| last.signature.as_str())
         );
-        let signature = hex(&self.key.sign(to_sign.as_bytes()));
+        let signature = hex(&signer.sign(to_sign.as_bytes()));
         LastDigest { key, body, signature, end_ms: end.ms() }
     }
 
@@ -424,7 +427,7 @@ pub fn fingerprint(public_key: &[u8]) -> String {
     hash(public_key)
 }
 
-fn read(directory: &Path, name: &str) -> Result<Option<Vec<u8>>, DataDirError> {
+pub(super) fn read(directory: &Path, name: &str) -> Result<Option<Vec<u8>>, DataDirError> {
     let path = directory.join(name);
     match fs::read(&path) {
         Ok(bytes) => Ok(Some(bytes)),

@@ -181,7 +181,7 @@ async fn serve(
     let mut core_task = tokio::spawn(task.run());
     let control = Arc::new(start_raft(config, &home, store.handle()).await?);
     become_member(config, &home, &control, init).await?;
-    let (audit, mut trail) = audit::start(config, &home, store.handle(), &metrics).await?;
+    let (audit, mut trail) = audit::start_lazily(config, &home, store.handle(), &metrics).await?;
     let audit = audit.map(Arc::new);
     let cluster = Cluster::new(core.clone(), control.clone(), home, &config.data_dir);
     let cluster = configure(cluster, config, kek.clone(), archive);

@@ -64,7 +64,7 @@ async fn content(call: &Call, audit: &Audit, read: &Read) -> Result<Content, Err
     match read {
         Read::DescribeTrails => return Ok(Content::Json(trail::describe(trail))),
         Read::ListPublicKeys => {
-            let key = &audit.public_key;
+            let key = &audit.read_public_key().await.map_err(Error::unavailable)?;
             return Ok(Content::Json(trail::public_keys(key, &fingerprint(key))));
         }
         Read::GetBucketLocation { bucket: asked }
