@@ -41,7 +41,7 @@ use crate::{
     cluster::Cluster,
     config::Role,
     engine::handle::{NoAnswer, Stopping},
-    runtime::clock,
+    runtime::{clock, opaque::Opaque},
     usage::key_uses::KeyUses,
 };
 
@@ -141,9 +141,9 @@ impl Weighter<CacheKey, Arc<Signer>> for SignerWeight {
 pub struct Authenticator {
     cluster: Arc<Cluster>,
     key_uses: Arc<KeyUses>,
-    signers: Cache<CacheKey, Arc<Signer>, SignerWeight>,
-    api_keys: ApiKeyCache,
-    replica: ReplicaKeys,
+    signers: Opaque<Cache<CacheKey, Arc<Signer>, SignerWeight>>,
+    api_keys: Opaque<ApiKeyCache>,
+    replica: Opaque<ReplicaKeys>,
     pub(crate) rate_limits: Arc<RateLimits>,
 }
 
@@ -151,9 +151,13 @@ impl Authenticator {
     /// Returns an authenticator that reports the use of access keys to `key_uses`.
     pub fn new(cluster: Arc<Cluster>, key_uses: Arc<KeyUses>) -> Self {
         Self {
-            replica: ReplicaKeys::new(Arc::clone(&cluster)),
-            signers: Cache::with_weighter(SIGNING_KEYS_MAX, SIGNING_KEYS_MAX as u64, SignerWeight),
-            api_keys: ApiKeyCache::default(),
+            replica: Opaque::new(ReplicaKeys::new(Arc::clone(&cluster))),
+            signers: Opaque::new(Cache::with_weighter(
+                SIGNING_KEYS_MAX,
+                SIGNING_KEYS_MAX as u64,
+                SignerWeight,
+            )),
+            api_keys: Opaque::new(ApiKeyCache::default()),
             rate_limits: RateLimits::new(&Default::default(), cluster.core.metrics()).into(),
             cluster,
             key_uses,

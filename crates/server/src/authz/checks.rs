@@ -31,6 +31,7 @@ use crate::{
     engine::handle::Core,
     observability::metrics::Outcome,
     runtime::clock,
+    runtime::opaque::Opaque,
     usage::decision_log::{DecisionLog, Entry},
 };
 
@@ -49,7 +50,7 @@ pub struct Checks {
     core: Core,
     cluster_arn: String,
     authenticator: Arc<Authenticator>,
-    checker: Checker,
+    checker: Opaque<Checker>,
     log: Option<DecisionLog>,
     tokens: Option<Arc<BearerTokens>>,
     /// The counter of each verdict. Finding it in its family would hash the label under a lock.
@@ -75,7 +76,7 @@ impl Checks {
             core: cluster.core.clone(),
             cluster_arn: cluster.cluster_arn(),
             authenticator,
-            checker,
+            checker: Opaque::new(checker),
             log,
             tokens: None,
             decisions: Default::default(),

@@ -16,6 +16,7 @@ use quick_cache::{Weighter, sync::Cache};
 use crate::{
     config::Checks,
     observability::metrics::{Metrics, Outcome},
+    runtime::opaque::Opaque,
 };
 
 /// The expected size of an entry, from which the cache sizes its table.
@@ -31,11 +32,11 @@ const DOCUMENT_GROWTH: u64 = 12;
 
 /// The cache.
 pub struct PolicyCache {
-    profiles: Cache<String, Arc<Profile>, Bytes>,
-    documents: Cache<String, Arc<Document>, Bytes>,
+    profiles: Opaque<Cache<String, Arc<Profile>, Bytes>>,
+    documents: Opaque<Cache<String, Arc<Document>, Bytes>>,
     /// The current limit of a cache that grows with the state.
     growing_limit: Option<AtomicU64>,
-    interner: Mutex<PolicySetInterner>,
+    interner: Opaque<Mutex<PolicySetInterner>>,
     hits: Counter,
     metrics: Arc<Metrics>,
 }
@@ -60,10 +61,14 @@ impl PolicyCache {
     pub fn new(bytes_max: u64, metrics: Arc<Metrics>) -> Self {
         let items = |bytes| usize::try_from(bytes / BYTES_EACH).unwrap_or(usize::MAX);
         Self {
-            profiles: Cache::with_weighter(items(bytes_max), bytes_max, Bytes),
-            documents: Cache::with_weighter(items(DOCUMENT_BYTES_MAX), DOCUMENT_BYTES_MAX, Bytes),
+            profiles: Opaque::new(Cache::with_weighter(items(bytes_max), bytes_max, Bytes)),
+            documents: Opaque::new(Cache::with_weighter(
+                items(DOCUMENT_BYTES_MAX),
+                DOCUMENT_BYTES_MAX,
+                Bytes,
+            )),
             growing_limit: None,
-            interner: Mutex::default(),
+            interner: Opaque::new(Mutex::default()),
             hits: metrics.prepared.get_or_create_owned(&Outcome { result: "kept" }),
             metrics,
         }

@@ -20,7 +20,10 @@ use reqwest::{Client, Method, Response, StatusCode, Url, header};
 use rustls::RootCertStore;
 use thiserror::Error;
 
-use crate::{config::AuditDeliverySettings, runtime::clock};
+use crate::{
+    config::AuditDeliverySettings,
+    runtime::{clock, opaque::Opaque},
+};
 
 const CONNECT_WITHIN: Duration = Duration::from_secs(10);
 const UPLOAD_WITHIN: Duration = Duration::from_secs(60);
@@ -56,7 +59,7 @@ impl From<reqwest::Error> for DeliveryError {
 
 /// A folder of a bucket.
 pub(crate) struct Bucket {
-    client: Client,
+    client: Opaque<Client>,
     pub(crate) url: Url,
     region: String,
     credentials_file: PathBuf,
@@ -79,7 +82,7 @@ impl Bucket {
             .build()?;
         let region = settings.region.clone();
         let bucket = Self {
-            client,
+            client: Opaque::new(client),
             url,
             region,
             credentials_file: file.clone(),

@@ -2,6 +2,7 @@
 
 pub mod clock;
 pub mod descriptors;
+pub(crate) mod opaque;
 pub mod panics;
 pub mod random;
 pub mod shutdown;

@@ -71,6 +71,7 @@ pub use self::{
     timing::Timing,
     types::{ControlMachine, Malformed, Member, RaftRole},
 };
+use crate::runtime::opaque::Opaque;
 
 /// The longest encoded command, in bytes.
 pub const COMMAND_BYTES_MAX: usize = 64 << 10;
@@ -166,7 +167,7 @@ pub struct Metrics {
 /// Raft on this node.
 #[derive(Clone)]
 pub(crate) struct Local {
-    raft: Raft,
+    raft: Opaque<Raft>,
     progress: Arc<progress::Progress>,
 }
 
@@ -245,7 +246,7 @@ impl<M: ControlMachine> ControlPlane<M> {
         let keeper = keep_members(raft.clone(), state.clone(), stopped);
         let keeper = Mutex::new(Some(tokio::spawn(keeper)));
         let unheard_ms_max = ELECTIONS_UNHEARD_MAX * timing.election_ms;
-        let local = Local { raft, progress: Arc::default() };
+        let local = Local { raft: Opaque::new(raft), progress: Arc::default() };
         Ok(Self { me, local, network, state, indexed, unheard_ms_max, stop, keeper })
     }
 
