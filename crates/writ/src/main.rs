@@ -139,7 +139,7 @@ enum ServerCommand {
 
 fn main() -> ExitCode {
     // Parsing the arguments would already touch several huge pages.
-    if std::env::args_os().nth(1).is_some_and(|command| command == "agent") {
+    if std::env::args_os().nth(1).is_some_and(|command| command == "agent" || command == "server") {
         agent::use_small_pages();
     }
     let parsed = Arguments::from_arg_matches(&help::grouped(Arguments::command()).get_matches());

@@ -175,6 +175,7 @@ pub(crate) async fn serve_port(
 ) {
     let shared = Arc::new(Shared { handler, limits, transport, crowded: Notify::new() });
     let (mut evictions, mut refused) = (tokio::time::interval(EVICT_EVERY), false);
+    evictions.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Skip);
     let permits = Arc::new(Semaphore::new(limits.connections_max));
     let shares = Shares::new(limits.address_connections_max);
     let mut connections = JoinSet::new();
@@ -186,7 +187,7 @@ pub(crate) async fn serve_port(
                 log_panic(ended);
                 continue;
             }
-            _ = evictions.tick() => {
+            _ = evictions.tick(), if !connections.is_empty() => {
                 // A listener with one free place counts as full: clients may be queueing for it.
                 if std::mem::take(&mut refused) || connections.len() + 1 >= limits.connections_max {
                     shared.crowded.notify_waiters();

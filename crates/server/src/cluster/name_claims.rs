@@ -52,10 +52,14 @@ async fn claim_all(cluster: &Cluster) -> Result<(), Stopping> {
         }
         match tell(cluster, whose).await? {
             Some(pause) => sleep(pause).await,
-            None => tokio::select! {
-                changed = changes.changed() => changed?,
-                () = sleep_until(look_at) => {}
-            },
+            None => {
+                // Every heartbeat counts as a change, but brings no name.
+                cluster.core.until_busy().await;
+                tokio::select! {
+                    changed = changes.changed() => changed?,
+                    () = sleep_until(look_at) => {}
+                }
+            }
         }
     }
 }

@@ -53,7 +53,7 @@ use crate::{
         data_dir::{self, LocalNode, reset},
         feed::Saved,
         handle::{self, Core},
-        last_contact,
+        huge_pages, last_contact,
         snapshots::{self, Preloaded},
         starts,
     },
@@ -107,6 +107,9 @@ async fn run_until(
     let federation = Federation::new(&config.web_identity)?;
     services::check_files(&config)?;
     let (listeners, probes) = Listeners::bind(&config, host).await?;
+    if host == Host::Process {
+        huge_pages::choose_for_start(&data_dir::store_dir(&config.data_dir));
+    }
     let opened = tokio::select! {
         opened = open(&config, discovery.as_ref(), &listeners) => Some(opened?),
         () = &mut signal => None,

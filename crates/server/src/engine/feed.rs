@@ -24,7 +24,7 @@ use node::{
 
 pub(crate) use self::consumers::{Consumers, Subscription};
 use self::files::{Files, Flush};
-use super::data_dir::LocalNode;
+use super::{data_dir::LocalNode, handle::Core};
 use crate::{
     config::ChangeSettings,
     observability::metrics::changes::ChangeMetrics,
@@ -106,8 +106,12 @@ impl Feed {
     }
 
     /// Trims and saves the journal until shutdown.
-    pub(crate) async fn keep(self: Arc<Self>, mut stop: Stop) {
-        while tokio::time::timeout(SAVE_EVERY, stop.stopped()).await.is_err() {
+    pub(crate) async fn keep(self: Arc<Self>, core: Core, mut stop: Stop) {
+        loop {
+            tokio::select! {
+                () = stop.stopped() => return,
+                () = core.rest_unless(SAVE_EVERY, |_| self.metrics.journal_failing.get() > 0) => {}
+            }
             let feed = Arc::clone(&self);
             let saved = tokio::task::spawn_blocking(move || {
                 feed.change(|_| ());

@@ -15,7 +15,9 @@ mod files;
 mod freshness;
 mod gauges;
 mod journal;
+mod outlet;
 mod profiles;
+mod rest;
 mod task;
 mod tokens;
 
@@ -44,7 +46,7 @@ use super::{
 };
 use crate::{
     observability::{metrics::Metrics, traces},
-    runtime::{clock::Clock, random},
+    runtime::{clock::Clock, opaque::Opaque, random},
 };
 
 /// Inputs that wait for the task, at most; who brings more waits.
@@ -155,7 +157,7 @@ pub struct Wait {
 
 struct Cancel {
     ticket: u64,
-    sender: mpsc::Sender<Message>,
+    sender: Opaque<mpsc::Sender<Message>>,
 }
 
 impl Drop for Cancel {
@@ -195,6 +197,8 @@ struct Shared {
     read_lsn: watch::Sender<u64>,
     /// True once client calls must stop waiting, because the node shuts down.
     closing: watch::Sender<bool>,
+    /// True while the node is quiet.
+    quiet: watch::Sender<bool>,
     tickets: AtomicU64,
     clock: Clock,
     metrics: Arc<Metrics>,
@@ -207,8 +211,8 @@ struct Shared {
 /// Reads the node and sends it inputs.
 #[derive(Clone)]
 pub struct Core {
-    shared: Arc<Shared>,
-    sender: mpsc::Sender<Message>,
+    shared: Opaque<Shared>,
+    sender: Opaque<mpsc::Sender<Message>>,
     frame_bytes: Arc<Semaphore>,
     /// Held while a snapshot is taken: the node keeps only one frozen state.
     pub(super) snapshot_lock: Arc<tokio::sync::Mutex<()>>,
@@ -229,12 +233,13 @@ pub(crate) fn with_feed(
 ) -> (Core, Task) {
     let (sender, receiver) = mpsc::channel(INPUTS_MAX);
     let progress = Progress { changes: 0, durable_lsn: node.durable_lsn(), ended: false };
-    let shared = Arc::new(Shared {
+    let shared = Opaque::new(Shared {
         feed: Arc::new(Feed::new(changes, &mut node, metrics.changes.clone())),
         node: RwLock::new(node),
         progress: watch::channel(progress).0,
         read_lsn: watch::channel(0).0,
         closing: watch::channel(false).0,
+        quiet: watch::channel(false).0,
         tickets: AtomicU64::new(1),
         clock,
         metrics,
@@ -243,8 +248,8 @@ pub(crate) fn with_feed(
         conflicts: broadcast::channel(CONFLICT_EVENTS_MAX).0,
     });
     let frame_bytes = Arc::new(Semaphore::new(FRAME_BYTES_MAX));
-    let core =
-        Core { shared: Arc::clone(&shared), sender, frame_bytes, snapshot_lock: Arc::default() };
+    let sender = Opaque::new(sender);
+    let core = Core { shared: shared.clone(), sender, frame_bytes, snapshot_lock: Arc::default() };
     (core, Task::new(shared, receiver, Arc::new(journal)))
 }
 

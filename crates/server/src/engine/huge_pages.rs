@@ -1,13 +1,15 @@
 //! The size of the pages that the process's memory grows by, and the return of freed memory.
 //!
-//! Whoever touches a huge page first waits until all of it is cleared, for tens of milliseconds on
-//! a virtual machine. The state grows all the time while a member is away, so that writers would
-//! wait for that (`bench faults`). A node that loads its state, or catches up, is quicker with
-//! them (`bench catch-up`).
+//! The first access to a huge page waits until all of it is cleared, for tens of milliseconds on a
+//! virtual machine. The state keeps growing while a member is away, so writes would wait for that
+//! (`bench faults`). Huge pages also hold memory that a small state never uses. A node that loads a
+//! large state, or catches up, is quicker with them (`bench catch-up`).
 //!
 //! **Must not know:** what is in the memory.
 
-use std::time::Duration;
+use std::{path::Path, time::Duration};
+
+use store::Store;
 
 use crate::{engine::handle::Core, runtime::shutdown::Stop};
 
@@ -15,6 +17,15 @@ use crate::{engine::handle::Core, runtime::shutdown::Stop};
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
 const OWN_PAGE_BYTES: usize = 1 << 20;
+/// The size of a snapshot, about 10,000 users, from which huge pages speed up the start.
+const LARGE_SNAPSHOT_BYTES: u64 = 4 << 20;
+
+/// Allows huge pages for the start only if the store has a large snapshot.
+pub(crate) fn choose_for_start(store_dir: &Path) {
+    // Opening the store reports any error.
+    let newest = Store::newest_snapshot_of(store_dir).ok().flatten();
+    allow_huge(newest.is_some_and(|reader| reader.info().bytes >= LARGE_SNAPSHOT_BYTES));
+}
 
 /// Has huge pages, where the system gives them, only while the node catches up; until told to stop.
 pub(crate) async fn choose(core: Core, mut stop: Stop) {
@@ -23,7 +34,7 @@ pub(crate) async fn choose(core: Core, mut stop: Stop) {
         return_freed_memory();
         tokio::select! {
             () = stop.stopped() => return,
-            () = tokio::time::sleep(LOOK_EVERY) => {}
+            () = core.rest(LOOK_EVERY) => {}
         }
     }
     stop.stopped().await;

@@ -21,7 +21,6 @@ use store::{
     Error, Incoming, SNAPSHOTS_KEPT, SnapshotHash, SnapshotInfo, SnapshotReader, SnapshotWriter,
     Store, StoreHandle, StoreIdentity,
 };
-use tokio::time::{MissedTickBehavior, interval};
 use wire::snapshot::{Decoder, Encoder, decode_join};
 
 pub use super::error::SnapshotError;
@@ -143,12 +142,11 @@ pub async fn take(
     config: config::Snapshots,
     mut stop: Stop,
 ) -> Result<(), SnapshotError> {
-    let mut ticks = interval(LOOK_EVERY);
-    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut pause = Duration::ZERO;
     loop {
         tokio::select! {
             () = stop.stopped() => return Ok(()),
-            _ = ticks.tick() => {}
+            () = core.rest(std::mem::replace(&mut pause, LOOK_EVERY)) => {}
         }
         if tell(&core, &store, config).await.is_err() {
             break;

@@ -7,7 +7,7 @@ use tonic_health::{ServingStatus, server::HealthReporter};
 
 use crate::engine::handle::Core;
 
-/// Staleness grows without any event, so the node polls.
+/// A proof of freshness ages without any event, so a node with a limit polls.
 const POLL_EVERY: Duration = Duration::from_millis(200);
 /// The empty name stands for the whole server.
 const SERVICES: [&str; 3] = ["", SERVICE_NAME, "envoy.service.auth.v3.Authorization"];
@@ -27,6 +27,6 @@ pub(super) async fn report(core: &Core, reporter: HealthReporter) {
                 reporter.set_service_status(service, status).await;
             }
         }
-        tokio::time::sleep(POLL_EVERY).await;
+        core.rest_unless(POLL_EVERY, |node| node.has_timed_freshness() || !node.serves()).await;
     }
 }

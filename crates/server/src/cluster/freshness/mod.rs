@@ -10,7 +10,7 @@ use node::{Node, Stale};
 
 use super::Cluster;
 
-/// A lease ends without any event, so the node polls.
+/// A lease ends without any event, so a node with a limit polls.
 const POLL_EVERY: Duration = Duration::from_millis(500);
 
 #[derive(Clone, Copy, PartialEq)]
@@ -28,7 +28,7 @@ enum Service {
 pub(crate) async fn log_changes(cluster: Arc<Cluster>) {
     let (core, mut logged, mut seen) = (&cluster.core, Service::Fresh, None);
     loop {
-        tokio::time::sleep(POLL_EVERY).await;
+        core.rest_unless(POLL_EVERY, Node::has_timed_freshness).await;
         let current = core.peek(|node| service(node, core.now())).ok().flatten();
         // A state must last for two polls, so that the moment before a first lease is no warning.
         let is_lasting = std::mem::replace(&mut seen, current) == current;

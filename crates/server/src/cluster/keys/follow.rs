@@ -23,7 +23,8 @@ pub(crate) async fn confirm(cluster: Arc<Cluster>, keks: Arc<Keks>) {
     let mut warnings = Warnings::default();
     loop {
         warnings.note(report(&cluster, &keks).await);
-        sleep(if warnings.last.is_some() { RETRY_AFTER } else { CHECK_EVERY }).await;
+        let pause = if warnings.last.is_some() { RETRY_AFTER } else { CHECK_EVERY };
+        cluster.core.rest_unless(pause, owes_report).await;
     }
 }
 

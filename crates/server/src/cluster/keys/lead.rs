@@ -11,7 +11,7 @@ use identity::{
 };
 use model::Key;
 use node::{ControlState, Node, control::SESSION_KEY_KEPT_MS};
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 use wire::v1::{self, KeyKind, change_keys::Step};
 
 use super::{Error, Warnings, new_key, propose};
@@ -36,8 +36,14 @@ pub(crate) async fn run(cluster: Arc<Cluster>, keks: Arc<Keks>) {
             warnings.note(advance(&cluster, &keks).await);
         }
         // A blocked rotation must not scan a large state all the time.
-        sleep((started.elapsed() * 4).clamp(PAUSE_MIN, PAUSE_MAX)).await;
+        let pause = (started.elapsed() * 4).clamp(PAUSE_MIN, PAUSE_MAX);
+        cluster.core.rest_unless(pause, is_rotating).await;
     }
+}
+
+fn is_rotating(node: &Node) -> bool {
+    let rotation = node.control().rotation();
+    rotation.kek.next.is_some() || !rotation.session.old.is_empty() || !rotation.data.old.is_empty()
 }
 
 async fn advance(cluster: &Cluster, keks: &Keks) -> Result<(), Error> {

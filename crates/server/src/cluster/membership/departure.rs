@@ -51,7 +51,7 @@ pub(crate) async fn report_stop(cluster: &Cluster) -> bool {
 pub(crate) async fn expire(cluster: Arc<Cluster>) {
     let mut ends = BTreeMap::new();
     loop {
-        sleep(LOOK_EVERY).await;
+        cluster.core.rest_unless(LOOK_EVERY, |node| node.ending_leases().next().is_some()).await;
         let ending = cluster.core.peek(|node: &Node| node.ending_leases().collect::<Vec<_>>());
         let now = Instant::now();
         let end =

@@ -28,8 +28,9 @@ pub async fn record(cluster: Arc<Cluster>, mut stop: Stop) {
 
 async fn propose_changes(cluster: &Cluster) -> Result<(), Stopping> {
     let mut accepted = None;
+    let has_work = |node: &Node| node.has_timed_freshness() || node.lease_to_propose().is_some();
     loop {
-        tokio::time::sleep(LOOK_EVERY).await;
+        cluster.core.rest_unless(LOOK_EVERY, has_work).await;
         let lease = cluster.core.peek(Node::lease_to_propose)?;
         let Some(lease) = lease.filter(|_| lease != accepted) else { continue };
         match control::propose_again(&cluster.control, Command::SetLease(lease)).await {

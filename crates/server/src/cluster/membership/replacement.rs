@@ -92,7 +92,7 @@ pub async fn leave(cluster: &Cluster, data_dir: &Path) -> Result<(), MembershipE
 pub(crate) async fn leave_when_stranded(cluster: Arc<Cluster>, mut stop: Stop) {
     let leave = async {
         while !cluster.core.peek(node::Node::is_stranded).unwrap_or(false) {
-            sleep(STRANDED_CHECK_EVERY).await;
+            cluster.core.rest(STRANDED_CHECK_EVERY).await;
         }
         tracing::error!(
             "this replica is stranded: it has writes of a removed writer that no other writer \

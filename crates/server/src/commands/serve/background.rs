@@ -84,7 +84,8 @@ pub(super) fn spawn(
     let taken =
         snapshots::take(cluster.core.clone(), store.clone(), config.snapshots, stop.clone());
     tasks.spawn("snapshots", async { taken.await.map_err(|_damaged| ServerError::Memory) });
-    tasks.spawn("journal of changes", done(cluster.core.feed().clone().keep(stop.clone())));
+    let kept = cluster.core.feed().clone().keep(cluster.core.clone(), stop.clone());
+    tasks.spawn("journal of changes", done(kept));
     let every = Duration::from_secs(config.snapshots.check_every_s);
     let scrubbed = scrub::scrub(cluster.core.clone(), store.clone(), every, stop.clone());
     tasks.spawn("scrub", done(scrubbed));

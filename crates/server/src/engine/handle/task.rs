@@ -27,13 +27,17 @@ use tokio::{
 use wire::v1;
 
 use super::{
-    Executed, FRAMES_BEFORE_HEARTBEAT_MAX, Journal, Message, Progress, Room, Shared, WaitSender,
+    Executed, Journal, Message, Progress, Room, Shared, WaitSender,
     conditional::Condition,
     count, execute_input,
     files::{Files, Job},
+    outlet::Outlet,
     root_key_input, wait_input,
 };
-use crate::observability::traces::{self, ApplySpans};
+use crate::{
+    observability::traces::{self, ApplySpans},
+    runtime::opaque::Opaque,
+};
 
 /// Inputs that are handled under one lock, at most: readers wait as long.
 const BATCH_MAX: usize = 128;
@@ -70,41 +74,6 @@ struct LogRead {
     peer: NodeId,
     session: u64,
     records: Result<Vec<LogRecord>, String>,
-}
-
-/// Where a stream's frames go.
-pub(super) struct Outlet {
-    frames: mpsc::Sender<v1::Frame>,
-    /// The newest, while too much is before it.
-    heartbeat: Option<v1::Frame>,
-}
-
-impl Outlet {
-    pub(super) fn new(frames: mpsc::Sender<v1::Frame>) -> Self {
-        Self { frames, heartbeat: None }
-    }
-
-    /// Sends the heartbeat that waits, if there is room for it.
-    pub(super) fn send_heartbeat(&mut self) {
-        if let Some(heartbeat) = self.heartbeat.take() {
-            // A stream that is gone is told so by whoever carries it.
-            let _gone = self.send(heartbeat);
-        }
-    }
-
-    /// Whether the stream takes the frame, or will.
-    pub(super) fn send(&mut self, frame: v1::Frame) -> bool {
-        let waiting = self.frames.max_capacity() - self.frames.capacity();
-        let is_heartbeat = matches!(frame.frame, Some(v1::frame::Frame::Heartbeat(_)));
-        if is_heartbeat && waiting >= FRAMES_BEFORE_HEARTBEAT_MAX {
-            self.heartbeat = Some(frame);
-            return true;
-        }
-        if is_heartbeat {
-            self.heartbeat = None;
-        }
-        self.frames.try_send(frame).is_ok()
-    }
 }
 
 /// An answer that may not leave yet.
@@ -145,7 +114,7 @@ enum Durable {
 
 /// Owns the node's changes.
 pub struct Task {
-    shared: Arc<Shared>,
+    shared: Opaque<Shared>,
     receiver: mpsc::Receiver<Message>,
     journal: Arc<dyn Journal>,
     pub(super) limits: Limits,
@@ -186,7 +155,7 @@ enum Woken {
 
 impl Task {
     pub(super) fn new(
-        shared: Arc<Shared>,
+        shared: Opaque<Shared>,
         receiver: mpsc::Receiver<Message>,
         journal: Arc<dyn Journal>,
     ) -> Self {
@@ -354,7 +323,7 @@ impl Task {
         let mut effects = Vec::new();
         let started = traces::start_time();
         let (id, durable_lsn, is_awaited, changes) = {
-            let shared = Arc::clone(&self.shared);
+            let shared = self.shared.clone();
             let mut node = shared.node.write().unwrap_or_else(PoisonError::into_inner);
             node.set_monotonic_ms(shared.clock.monotonic_ms());
             for input in inputs {
@@ -365,6 +334,8 @@ impl Task {
             if node.next_wakeup().is_some_and(|at| at <= now) {
                 effects.extend(node.handle(now, Input::Tick));
             }
+            let is_quiet = node.is_quiet(now);
+            shared.quiet.send_if_modified(|quiet| std::mem::replace(quiet, is_quiet) != is_quiet);
             let is_newer = node.durable_lsn() > shared.progress.borrow().durable_lsn;
             let changes = is_newer.then(|| (node.take_changes(), node.durable_mark()));
             let is_watched = node.has_pending_changes() && !shared.feed.consumers.is_empty();

@@ -3,11 +3,13 @@
 
 use std::sync::Mutex;
 
+use futures_util::FutureExt as _;
 use store::{Committed, Done, LogRecord, Store, StoreIdentity};
 use tokio::task::JoinHandle;
 
 use super::{
-    task::{GATHER_BYTES_MAX, GATHER_MS, Limits, Outlet},
+    outlet::Outlet,
+    task::{GATHER_BYTES_MAX, GATHER_MS, Limits},
     *,
 };
 use crate::{engine::snapshots::freeze, runtime::clock::tests::Stepped};
@@ -568,4 +570,24 @@ async fn who_has_ceased_to_serve_answers_nobody() {
     core.input(Input::Removed { by: NodeId(2) }).await.unwrap();
     core.until(|node| node.fenced().is_some()).await.unwrap();
     assert_eq!(core.answer(|_| ()).await, Err(NoAnswer::NotServing));
+}
+
+#[tokio::test]
+async fn a_task_without_work_rests_while_the_node_is_quiet_and_wakes_at_the_next_input() {
+    let time = Stepped::at(1_000_000);
+    let Slow { core, .. } = start_slow(None, time.clock()).await;
+    settled(&core).await;
+    assert!(core.until_busy().now_or_never().is_some(), "a node starts busy");
+    time.step(60_000, 1_060_000);
+    core.input(Input::Tick).await.unwrap();
+    core.shared.quiet.subscribe().wait_for(|is_quiet| *is_quiet).await.unwrap();
+    let mut resting = Box::pin(core.rest_unless(Duration::ZERO, |_| false));
+    tokio::select! {
+        biased;
+        () = &mut resting => panic!("a task without work did not rest"),
+        () = core.rest_unless(Duration::from_millis(5), |_| true) => {}
+    }
+    core.input(Input::Survey).await.unwrap();
+    core.shared.quiet.subscribe().wait_for(|is_quiet| !is_quiet).await.unwrap();
+    assert!(resting.now_or_never().is_some());
 }

@@ -13,7 +13,7 @@ use std::{
 
 use crdt::{Dot, NodeId, VersionVector};
 use node::Node;
-use tokio::{task::spawn_blocking, time::sleep};
+use tokio::task::spawn_blocking;
 use wire::{Message as _, v1};
 
 use super::fetch;
@@ -63,7 +63,10 @@ impl SavedWrites {
 pub(crate) async fn keep(cluster: Arc<Cluster>) {
     let (mut before, mut is_dirty) = (VersionVector::new(), false);
     loop {
-        sleep(LOOK_EVERY).await;
+        let has_unshared = |own: &Node| {
+            own.control().writers().any(|writer| own.unshared(writer.node).next().is_some())
+        };
+        cluster.core.rest_unless(LOOK_EVERY, |own| is_dirty || has_unshared(own)).await;
         is_dirty |= update(&cluster, &mut before).await.unwrap_or(false);
         if is_dirty {
             is_dirty = !persist(&cluster).await;
