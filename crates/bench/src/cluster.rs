@@ -92,7 +92,7 @@ pub(crate) struct Node {
     role: String,
     aws_endpoint: String,
     grpc_endpoint: String,
-    pid: u32,
+    pub(crate) pid: u32,
     /// Its files.
     pub(crate) data_dir: PathBuf,
     /// How `writ dev` started it.

@@ -1,4 +1,4 @@
-//! What a cluster costs in which nothing happens: bytes between its nodes, and CPU.
+//! The cost of an idle cluster: bytes between its nodes, and their CPU time and memory beside etcd's.
 //!
 //! **Must not know:** what nodes say to each other.
 
@@ -6,11 +6,21 @@ use std::{fmt, time::Duration};
 
 use serde::Serialize;
 
-use crate::{Setting, cluster::Shape, error::Error, ops, report::load_average};
+use crate::{
+    Setting,
+    cluster::{Cluster, Shape, memory_bytes},
+    error::Error,
+    ops,
+    process::cpu_seconds,
+    report::load_average,
+    writes::etcd::Etcd,
+};
 
 const FIVE: Shape = Shape { relayed: true, ..Shape::FIVE };
-/// After the start, until what it caused has been settled.
-const SETTLE: Duration = Duration::from_secs(5);
+/// Like etcd's members, each of these has a worker thread for each CPU.
+const THREE: Shape = Shape { writers: 3, ..Shape::ONE };
+/// The time for the work that a start causes, and for the nodes to become quiet.
+const SETTLE: Duration = Duration::from_secs(15);
 
 /// A whole run.
 #[derive(Debug, Serialize)]
@@ -28,16 +38,27 @@ pub(crate) struct IdleReport {
     cpu_percent: Vec<f64>,
     /// Resident, by node.
     resident_bytes: Vec<f64>,
+    /// One of three writers, which ran at the same time as the three members of etcd.
+    writ: Member,
+    etcd: Member,
+}
+
+/// The mean over a cluster's members.
+#[derive(Debug, Serialize)]
+struct Member {
+    cpu_percent: f64,
+    anonymous_bytes: f64,
 }
 
 /// Measures an idle cluster.
 pub(crate) async fn run(setting: &Setting) -> Result<IdleReport, Error> {
+    let mut cluster = setting.start(THREE).await?;
+    let compared = beside_etcd(setting, &cluster).await;
+    cluster.stop().await;
+    let (writ, etcd) = compared?;
     let mut cluster = setting.start(FIVE).await?;
     let measured = async {
-        for node in &cluster.nodes {
-            ops::ready(&node.ops()).await?;
-        }
-        tokio::time::sleep(SETTLE).await;
+        settle(&cluster).await?;
         let bytes = || cluster.relays.iter().map(|relay| relay.bytes()).sum::<u64>();
         let cpu =
             || cluster.nodes.iter().map(|node| node.cpu_seconds()).collect::<Result<Vec<_>, _>>();
@@ -59,11 +80,41 @@ pub(crate) async fn run(setting: &Setting) -> Result<IdleReport, Error> {
             bytes_per_second_per_link: (bytes_after - bytes_before) as f64 / seconds / links as f64,
             cpu_percent: used.map(|used| 100.0 * used / seconds).collect(),
             resident_bytes: resident.collect::<Result<_, _>>()?,
+            writ,
+            etcd,
         })
     };
     let measured = measured.await;
     cluster.stop().await;
     measured
+}
+
+async fn beside_etcd(setting: &Setting, cluster: &Cluster) -> Result<(Member, Member), Error> {
+    let etcd = Etcd::start(&setting.place).await?;
+    settle(cluster).await?;
+    let (writers, length) =
+        (cluster.nodes.iter().map(|node| node.pid), setting.row * setting.rounds);
+    tokio::try_join!(member(writers.collect(), length), member(etcd.pids(), length))
+}
+
+async fn settle(cluster: &Cluster) -> Result<(), Error> {
+    for node in &cluster.nodes {
+        ops::ready(&node.ops()).await?;
+    }
+    tokio::time::sleep(SETTLE).await;
+    Ok(())
+}
+
+async fn member(pids: Vec<u32>, length: Duration) -> Result<Member, Error> {
+    let mean = |read: fn(u32) -> Result<f64, Error>| {
+        pids.iter().copied().map(read).sum::<Result<f64, _>>().map(|sum| sum / pids.len() as f64)
+    };
+    let before = mean(cpu_seconds)?;
+    tokio::time::sleep(length).await;
+    Ok(Member {
+        cpu_percent: 100.0 * (mean(cpu_seconds)? - before) / length.as_secs_f64(),
+        anonymous_bytes: mean(|pid| memory_bytes(pid, "RssAnon"))?,
+    })
 }
 
 impl fmt::Display for IdleReport {
@@ -85,6 +136,11 @@ impl fmt::Display for IdleReport {
             let mib = bytes / f64::from(1 << 20);
             writeln!(f, "node {}: {cpu:.2} % of a CPU, {mib:.0} MiB resident", number + 1)?;
         }
-        Ok(())
+        writeln!(f, "\nthree writers beside three members of etcd, the mean of each:")?;
+        for (name, member) in [("Writ", &self.writ), ("etcd", &self.etcd)] {
+            let (cpu, mib) = (member.cpu_percent, member.anonymous_bytes / f64::from(1 << 20));
+            writeln!(f, "{name}: {cpu:.2} % of a CPU, {mib:.0} MiB of anonymous memory")?;
+        }
+        writeln!(f, "Writ uses {:.2} of etcd's CPU", self.writ.cpu_percent / self.etcd.cpu_percent)
     }
 }

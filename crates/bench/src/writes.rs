@@ -2,7 +2,7 @@
 //!
 //! **Must not know:** how a write is made durable.
 
-mod etcd;
+pub(crate) mod etcd;
 
 use std::time::Duration;
 

@@ -14,7 +14,7 @@ use crate::{
 const PUT: &str = "/etcdserverpb.KV/Put";
 
 /// A running cluster.
-pub(super) struct Etcd(Vec<Server>);
+pub(crate) struct Etcd(Vec<Server>);
 
 #[derive(prost::Message)]
 struct Put {
@@ -25,7 +25,7 @@ struct Put {
 }
 
 impl Etcd {
-    pub(super) async fn start(place: &Path) -> Result<Self, Error> {
+    pub(crate) async fn start(place: &Path) -> Result<Self, Error> {
         let program = install::from_conda("etcd", "3.4").await?;
         let addresses: [_; 6] = free_addresses()?;
         let (clients, peers) = addresses.split_at(3);
@@ -62,7 +62,7 @@ impl Etcd {
         Ok(Self(nodes))
     }
 
-    pub(super) fn pids(&self) -> Vec<u32> {
+    pub(crate) fn pids(&self) -> Vec<u32> {
         self.0.iter().map(Server::pid).collect()
     }
 
