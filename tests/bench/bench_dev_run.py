@@ -1,6 +1,6 @@
 """Times `writ dev run -- true` and a test's new account, against the start of the binary alone.
 
-WRIT_BIN=target/release/writ python3 tests/bench/bench_dev_run.py
+WRIT_BIN=target/dist/writ python3 tests/bench/bench_dev_run.py
 """
 
 import os

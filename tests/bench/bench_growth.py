@@ -1,6 +1,6 @@
 """Measures each node's memory, disk and descriptors while entities come and go, without a restart.
 
-WRIT_BIN=target/release/writ PYTHONPATH=tests/e2e python tests/bench/bench_growth.py [ROUNDS]
+WRIT_BIN=target/dist/writ PYTHONPATH=tests/e2e python tests/bench/bench_growth.py [ROUNDS]
 
 Each round uses new names, a new policy and new credentials, and then deletes them. Small limits and
 large policies fill the log, the caches and the kept deletions early, so later growth is a leak.

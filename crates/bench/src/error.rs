@@ -10,7 +10,7 @@ use thiserror::Error;
 #[derive(Debug, Error)]
 pub(crate) enum Error {
     /// There is no program to measure.
-    #[error("`{0}` is missing: run `cargo build --release`, or set WRIT_BIN")]
+    #[error("`{0}` is missing: run `cargo build --profile dist`, or set WRIT_BIN")]
     NoProgram(PathBuf),
     /// `writ dev` or a peer ended, or did not get ready.
     #[error("a server did not start; it printed:\n{0}")]

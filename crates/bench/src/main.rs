@@ -1,7 +1,7 @@
 //! Benchmarks a cluster of real processes on this machine, beside the machine's own baseline.
 //!
-//! `cargo run --release -p bench -- BENCHMARK [--json]` starts a cluster with `writ dev`, measures
-//! it and stops it. It runs `WRIT_BIN` if set, or else the `writ` binary beside this one.
+//! `cargo run --profile dist -p bench -- BENCHMARK [--json]` starts a cluster with `writ dev`,
+//! measures it and stops it. It runs `WRIT_BIN` if set, or else the `writ` binary beside this one.
 //!
 //! Some benchmarks need no cluster. `replay` measures the cost of a transaction and of a user,
 //! `policy` of a decision and of each operator, and `policy-sets` of many principals' policies.
@@ -77,7 +77,7 @@ enum Benchmark {
     Propagation,
     /// Authorization checks at a read replica, beside nginx, OPA and Cerbos.
     Checks,
-    /// Network traffic and CPU use of an idle cluster.
+    /// Network traffic, CPU use and memory of an idle cluster, beside etcd's.
     Idle,
     /// Idle traffic, writer CPU and wait latency as the number of read replicas grows.
     Fleet,

@@ -42,20 +42,20 @@ DIGEST_SECONDS = 30
 # `writ dev` takes the ports it needs from its base upwards.
 PORTS_PER_CLUSTER = 64
 # Above the ports of tests/released, and below those that Linux picks for outgoing connections.
-PORT_RANGE = range(23680, 32000, PORTS_PER_CLUSTER)
+PORT_RANGE = range(23744, 32000, PORTS_PER_CLUSTER)
 # The locks on the port blocks that the current module uses.
 RESERVED_PORTS = contextlib.ExitStack()
 
 TOKEN_HEADER = "x-writ-consistency-token"
 
 def binary() -> Path:
-    """The program under test: the dev build, or the release build for a benchmark.
+    """The program under test: the dev build, or the `dist` build for a benchmark.
 
     WRIT_BIN overrides both.
     """
     target = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
     is_benchmark = Path(sys.argv[0]).resolve().parent == ROOT / "tests/bench"
-    built = target / ("release" if is_benchmark else "debug") / "writ"
+    built = target / ("dist" if is_benchmark else "debug") / "writ"
     return Path(os.environ.get("WRIT_BIN", built)).resolve()
 
 PROPAGATED, NOT_PROPAGATED = 0, 3

@@ -43,7 +43,7 @@ impl Budgets {
 
 impl fmt::Display for Budgets {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "# One call in a release build for x86-64. Renew: tests/soak cost --record")?;
+        writeln!(f, "# One call in a dist build for x86-64. Renew: tests/soak cost --record")?;
         for (row, Cost { instructions, allocations }) in &self.0 {
             write!(f, "{row} = {{ instructions = {instructions:.0}, ")?;
             writeln!(f, "allocations = {allocations:.2} }}")?;
