@@ -18,8 +18,6 @@ jobs:
       image: rust:1.95-bookworm
       options: --init --privileged
       volumes: ["/dev:/dev"]
-    env:
-      CARGO_TARGET_DIR: target
     steps:
       - uses: actions/checkout@v4
         with:

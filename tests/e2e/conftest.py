@@ -16,62 +16,6 @@ from support.deployment import HOSTS, Deployment
 from support.servers import Servers
 from support.shell_blocks import documented_ports  # noqa: F401
 
-# The slowest files, longest first, as `./test all --durations=0` measures them.
-SLOWEST_FILES = [
-    "test_terraform.py",
-    "test_terraform_strict.py",
-    "test_partition.py",
-    "test_jepsen.py",
-    "test_outage_table.py",
-    "test_removed_writers.py",
-    "test_console_routes.py",
-    "test_runbooks.py",
-    "test_documents_example.py",
-    "test_revocations.py",
-    "test_operations.py",
-    "test_protocols_agree.py",
-    "test_s3_clients.py",
-    "test_plans.py",
-    "test_long_links.py",
-    "test_seeds.py",
-    "test_lifecycle.py",
-    "test_first_day.py",
-    "test_organization.py",
-    "test_power.py",
-    "test_audit.py",
-    "test_console_offers.py",
-    "test_console_self_service.py",
-    "test_evidence.py",
-    "test_console_jobs.py",
-    "test_console_pitfalls.py",
-    "test_console.py",
-    "test_sign_in.py",
-    "test_sign_in_browser.py",
-    "test_wait.py",
-    "test_latest.py",
-    "test_journey.py",
-    "test_compatibility.py",
-    "test_snapshot.py",
-    "test_mfa.py",
-    "test_damaged_store.py",
-    "test_web_identity.py",
-    "test_login.py",
-    "test_instances.py",
-    "test_scim.py",
-    "test_key_rotation.py",
-    "test_certificates.py",
-    "test_damage.py",
-]
-
-
-def pytest_collection_modifyitems(items):
-    """Starts the slowest files first, so that the workers finish together.
-
-    The sort is stable: the tests of one file share a cluster and keep their order.
-    """
-    rank = {name: index for index, name in enumerate(SLOWEST_FILES)}
-    items.sort(key=lambda item: rank.get(item.path.name, len(rank)))
-
 
 @pytest.fixture(scope="session", autouse=True)
 def nothing_from_this_machine():

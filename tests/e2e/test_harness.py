@@ -61,6 +61,11 @@ def test_the_quick_tier_has_existing_files_from_every_folder():
     assert {(HERE / name).parent for name in quick} == {f.parent for f in HERE.rglob("test_*.py")}
 
 
+def test_the_list_of_the_slowest_files_has_existing_files():
+    slowest = (HERE / "slowest.txt").read_text().split()
+    assert slowest and [name for name in slowest if not (HERE / name).is_file()] == []
+
+
 def test_every_file_with_tests_belongs_to_a_command():
     """`./test all` collects the files named test_*.py. A long command must name any other."""
     commands = (
