@@ -1,4 +1,4 @@
-//! The cost of an idle cluster: bytes between its nodes, and their CPU time and memory beside etcd's.
+//! The cost of an idle cluster: its traffic, and its nodes' CPU time and memory beside etcd's.
 //!
 //! **Must not know:** what nodes say to each other.
 

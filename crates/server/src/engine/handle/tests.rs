@@ -575,12 +575,15 @@ async fn who_has_ceased_to_serve_answers_nobody() {
 #[tokio::test]
 async fn a_task_without_work_rests_while_the_node_is_quiet_and_wakes_at_the_next_input() {
     let time = Stepped::at(1_000_000);
-    let Slow { core, .. } = start_slow(None, time.clock()).await;
-    settled(&core).await;
+    let slow = start_slow(None, time.clock()).await;
+    let core = &slow.core;
     assert!(core.until_busy().now_or_never().is_some(), "a node starts busy");
-    time.step(60_000, 1_060_000);
-    core.input(Input::Tick).await.unwrap();
-    core.shared.quiet.subscribe().wait_for(|is_quiet| *is_quiet).await.unwrap();
+    while !*core.shared.quiet.borrow() {
+        time.step(60_000, 0);
+        let mut changes = core.changes();
+        core.input(Input::Tick).await.unwrap();
+        changes.changed().await.unwrap();
+    }
     let mut resting = Box::pin(core.rest_unless(Duration::ZERO, |_| false));
     tokio::select! {
         biased;
