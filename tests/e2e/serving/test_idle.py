@@ -3,6 +3,8 @@
 import re
 from pathlib import Path
 
+import pytest
+from botocore.exceptions import ClientError
 from support import clients
 from support.cluster import START_SECONDS, eventually
 
@@ -21,7 +23,13 @@ def test_the_audit_key_is_created_at_its_first_use_and_survives_a_crash(servers)
         trail = clients.client("cloudtrail", f"http://{node.aws}", **keys)
         return trail.list_public_keys()["PublicKeyList"][0]["Value"]
 
-    assert not (node.data_dir / "audit/signing.key").exists()
+    # The directory also makes the node's write fail.
+    (node.data_dir / "audit/signing.key").mkdir()
+    with pytest.raises(ClientError, match="cannot save a new one") as refused:
+        public_key()
+    assert str(node.data_dir) not in str(refused.value)
+    node.logs("cannot save the audit trail's new signing key")
+    (node.data_dir / "audit/signing.key").rmdir()
     first = public_key()
     node.kill()
     node.start().ready()

@@ -64,7 +64,10 @@ async fn content(call: &Call, audit: &Audit, read: &Read) -> Result<Content, Err
     match read {
         Read::DescribeTrails => return Ok(Content::Json(trail::describe(trail))),
         Read::ListPublicKeys => {
-            let key = &audit.read_public_key().await.map_err(Error::unavailable)?;
+            let key = &audit.read_public_key().await.map_err(|error| {
+                tracing::warn!(%error, "cannot save the audit trail's new signing key");
+                Error::unavailable("this node has no signing key yet, and cannot save a new one")
+            })?;
             return Ok(Content::Json(trail::public_keys(key, &fingerprint(key))));
         }
         Read::GetBucketLocation { bucket: asked }
