@@ -6,6 +6,7 @@ The provider's cache of answers is its own process: what one call changed the ne
 import datetime
 import json
 
+import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
@@ -13,6 +14,8 @@ from cryptography.x509.oid import NameOID
 from support import dumps
 from support.cluster import ROOT
 from support.terraform import CHANGES, CONFIGURATION, NO_CHANGES, Terraform
+
+pytestmark = pytest.mark.soak("WRIT_PROGRAMS")
 
 
 def self_signed() -> tuple[str, str]:

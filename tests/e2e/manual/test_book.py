@@ -12,6 +12,8 @@ from playwright.sync_api import expect
 from support import programs
 from support.cluster import ROOT
 
+pytestmark = pytest.mark.soak("WRIT_PROGRAMS")
+
 BUILD = ROOT / "deploy/book/build"
 
 

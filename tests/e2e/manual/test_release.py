@@ -16,6 +16,8 @@ from support import programs
 from support.cluster import ROOT, binary
 from support.shell_blocks import blocks, paste
 
+pytestmark = pytest.mark.soak("WRIT_PROGRAMS")
+
 VERSION = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
 ARCHIVE = f"writ-{VERSION}-{platform.machine()}-linux"
 # The top folder of each tar file, and some files that it must hold.
