@@ -6,6 +6,9 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+from support.browser import assert_accessible
+
 HERE = Path(__file__).parent
 SAMPLES = """
 import pytest
@@ -128,3 +131,11 @@ def run_samples(directory, **env):
     )
     assert done.returncode == 1, done.stdout + done.stderr
     return set(re.findall(r"(?m)^(?:FAILED|ERROR) \S*::test_(\w+)", done.stdout)), done.stdout
+
+
+def test_the_accessibility_check_finds_a_fault_in_each_document_of_a_page(new_page):
+    page = new_page()
+    for body, rule in [("<button></button>", "button-name"), ("<input>", "'label'")]:
+        page.goto(f"data:text/html,<html lang=en><title>Sample</title>{body}")
+        with pytest.raises(AssertionError, match=rule):
+            assert_accessible(page)

@@ -11,6 +11,10 @@ from support import programs
 TIMEOUT_MS = 60_000
 # Chromium resolves no name but localhost, so its own services cannot reach the network.
 FLAGS = ["--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.0.0.1"]
+# A page lives too briefly to repay V8's optimizing compilers.
+FLAGS += ["--js-flags=--no-turbofan --no-maglev --single-threaded-gc --min-semi-space-size=32"]
+# These features prepare a process or a compositor for each navigation.
+UNUSED_FEATURES = "RenderDocument,SpareRendererForSitePerProcess"
 
 
 def launcher(directory: Path) -> Path:
@@ -19,7 +23,10 @@ def launcher(directory: Path) -> Path:
     # As root, Chromium raises its own priority, and the tests beside it time out.
     limit = ["setpriv", "--bounding-set=-sys_nice"] if os.geteuid() == 0 else []
     script = directory / "chromium"
-    script.write_text(f'#!/bin/sh\nexec {shlex.join([*limit, program])} --disable-gpu "$@"\n')
+    # A second flag would replace Playwright's own list of features.
+    arguments = f'"${{@/#--disable-features=/--disable-features={UNUSED_FEATURES},}}"'
+    command = shlex.join([*limit, program, "--disable-gpu"])
+    script.write_text(f"#!/usr/bin/env bash\nexec {command} {arguments}\n")
     script.chmod(0o755)
     return script
 
@@ -63,10 +70,17 @@ def assert_accessible(page):
     """Fails if axe-core finds a serious or critical violation. The page needs JavaScript on."""
     from axe_playwright_python.sync_playwright import Axe
 
-    results = Axe().run(page, options={"resultTypes": ["violations"]})
+    if not page.evaluate("'loadAxe' in window"):
+        # The page keeps the script for its later documents, which saves its transfer and parsing.
+        script = f"void (window.loadAxe = function () {{ {Axe().axe_script}\n}})"
+        page.add_init_script(script)
+        page.evaluate(script)
+    violations = page.evaluate(
+        "loadAxe(), axe.run({resultTypes: ['violations']}).then(it => it.violations)"
+    )
     serious = [
         (violation["id"], [node["html"] for node in violation["nodes"]])
-        for violation in results.response["violations"]
+        for violation in violations
         if violation["impact"] in ("serious", "critical")
     ]
     assert not serious, f"{page.url}: {serious}"
