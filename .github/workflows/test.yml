@@ -26,7 +26,7 @@ jobs:
           persist-credentials: false
       - uses: ./.github/actions/setup
       - run: ./test all
-      - run: WRIT_BIN=$PWD/target/debug/writ tests/soak programs
+      - run: WRIT_BIN=$PWD/target/optimized/writ tests/soak programs
       - if: failure()
         uses: actions/upload-artifact@v4
         with:
