@@ -36,6 +36,7 @@ use crate::{
     service::{Call, Error, downloads},
 };
 
+const SESSION_ENDED: &str = "the session has ended";
 const DOWNLOADS_MAX: usize = 4;
 static DOWNLOADS: Semaphore = Semaphore::const_new(DOWNLOADS_MAX);
 /// A client that takes no piece for this long loses its download.
@@ -112,11 +113,17 @@ pub(super) async fn start(
     let task = tokio::spawn(task.in_current_span());
     let failure = stream::once(task).filter_map(|ended| async {
         let error = ended.unwrap_or_else(|_| Err(Error::internal("the node failed"))).err()?;
-        Some(Err(error.api.message))
+        Some(Err(reason(error)))
     });
     let opening = stream::iter([Bytes::from(file.opening())]);
     let pieces = opening.chain(tokio_stream::wrappers::ReceiverStream::new(receiver));
     Ok(pieces.map(Ok).chain(failure).boxed())
+}
+
+/// Explains an early end. The session can also end after [`Outlet::send`] has checked it, and the
+/// next read then refuses the caller's token.
+fn reason(Error { api, .. }: Error) -> String {
+    if api.code == "InvalidClientTokenId" { SESSION_ENDED.to_owned() } else { api.message }
 }
 
 /// Makes `pieces` the body for a browser. A failure also goes into the file, because a proxy that
@@ -177,7 +184,7 @@ impl Outlet {
         let room = timeout(TAKE_WITHIN, self.pieces.reserve()).await.ok().and_then(Result::ok);
         let room = room.ok_or_else(|| Error::unavailable("the client stopped reading"))?;
         let session = self.visit.services.sign_in.authenticate(&self.cookie).await?;
-        let session = session.ok_or_else(|| Error::denied("the session has ended"))?;
+        let session = session.ok_or_else(|| Error::denied(SESSION_ENDED))?;
         // A running download is activity, so the idle limit does not end it.
         if let Some(renewed) = &session.renewed_cookie {
             self.cookie.clone_from(renewed.expose());
@@ -189,5 +196,16 @@ impl Outlet {
         }
         room.send(piece.into());
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_session_that_ends_between_two_checks_is_reported_as_ended() {
+        assert_eq!(reason(identity::Error::InvalidClientTokenId.into()), SESSION_ENDED);
+        assert_eq!(reason(Error::denied("no permission")), "no permission");
     }
 }
