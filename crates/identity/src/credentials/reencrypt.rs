@@ -111,7 +111,7 @@ fn progress(identity: &Identity, current: u32, key: &[u8]) -> Progress {
     // A re-encryption that lost a race still holds the secret that the winner replaced.
     let has_loser = stored.iter().any(|one| read.iter().all(|other| other.dot != one.dot));
     // The password history never enters the conflict inbox, so no operator would resolve it.
-    let is_history = field.tag == field::USED_PASSWORD.tag();
+    let is_history = field::of(key).tag == field::USED_PASSWORD.tag();
     if !has_old && !has_loser {
         Progress::Done
     } else if !is_history && !read.is_sorted_by(|one, other| one.value == other.value) {
@@ -139,8 +139,7 @@ fn rewrite(identity: &Identity, keys: &KeyRing, key: &[u8]) -> Option<Write> {
 type Change<'a> = &'a mut dyn FnMut(&mut v1::Sealed) -> Option<()>;
 
 /// A field whose values hold an encrypted secret.
-struct SecretField {
-    tag: u16,
+pub(crate) struct SecretField {
     /// Changes the secret in an encoded value. Returns `None` if it has none or the change fails.
     edit: fn(&[u8], Change<'_>) -> Option<Vec<u8>>,
     aad: fn(&KeyRef<'_>) -> String,
@@ -148,38 +147,33 @@ struct SecretField {
 
 macro_rules! secret_field {
     ($field:ident.$member:ident, $aad:expr) => {
-        SecretField {
-            tag: field::$field.tag(),
+        pub(crate) const $field: SecretField = SecretField {
             edit: |value, change| {
                 edit(&field::$field, value, |message| change(message.$member.as_mut()?))
             },
             aad: $aad,
-        }
+        };
     };
 }
 
-/// INVARIANT: a secret in a field that is missing here becomes unreadable after a rotation.
-const SECRET_FIELDS: &[SecretField] = &[
-    secret_field!(ACCESS_KEY.secret, |key| credential::secret_aad(key.account, key.id)),
-    secret_field!(LOGIN_PROFILE.hash, |key| password::aad(key.account, key.id)),
-    secret_field!(USED_PASSWORD.hash, |key| password::aad(key.account, key.id)),
-    secret_field!(MFA_SEED.seed, |key| mfa_device::seed_aad(entity(key))),
-    secret_field!(SERVICE_CREDENTIAL.secret, |key| {
-        service_credential::secret_aad(entity(key), key.qualifier)
-    }),
-    secret_field!(SERVER_CERTIFICATE.private_key, |key| server_certificate::key_aad(entity(key))),
-    secret_field!(SAML_PRIVATE_KEY.private_key, |key| {
-        saml_provider::key_aad(key.account, key.id, key.qualifier)
-    }),
-    secret_field!(TOKEN_KEY.private_key, |key| {
-        outbound_federation::key_aad(key.account, key.qualifier)
-    }),
-];
+secret_field!(ACCESS_KEY.secret, |key| credential::secret_aad(key.account, key.id));
+secret_field!(LOGIN_PROFILE.hash, |key| password::aad(key.account, key.id));
+secret_field!(USED_PASSWORD.hash, |key| password::aad(key.account, key.id));
+secret_field!(MFA_SEED.seed, |key| mfa_device::seed_aad(entity(key)));
+secret_field!(SERVICE_CREDENTIAL.secret, |key| {
+    service_credential::secret_aad(entity(key), key.qualifier)
+});
+secret_field!(SERVER_CERTIFICATE.private_key, |key| server_certificate::key_aad(entity(key)));
+secret_field!(SAML_PRIVATE_KEY.private_key, |key| {
+    saml_provider::key_aad(key.account, key.id, key.qualifier)
+});
+secret_field!(TOKEN_KEY.private_key, |key| {
+    outbound_federation::key_aad(key.account, key.qualifier)
+});
 
 impl SecretField {
     fn of(key: &[u8]) -> Option<&'static Self> {
-        let tag = Key::tag_of(key)?;
-        SECRET_FIELDS.iter().find(|field| field.tag == tag)
+        field::of(key).secret()
     }
 
     fn data_key(&self, value: &[u8]) -> Option<u32> {
@@ -214,6 +208,9 @@ mod tests {
     fn every_stored_secret_is_listed() {
         let schema = include_str!("../../../../proto/writ/v1/transaction.proto");
         let is_secret = |line: &&str| line.contains(" Sealed ") && line.ends_with(';');
-        assert_eq!(schema.lines().filter(is_secret).count(), super::SECRET_FIELDS.len());
+        assert_eq!(
+            schema.lines().filter(is_secret).count(),
+            super::field::tags(|row| row.secret().is_some()).count()
+        );
     }
 }

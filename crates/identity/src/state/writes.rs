@@ -12,7 +12,7 @@ use wire::Message;
 
 use crate::{
     Identity,
-    state::field::{Field, HEAD},
+    state::field::{self, Field, HEAD},
 };
 
 /// The writes of one transaction, in the order of their keys.
@@ -58,14 +58,10 @@ impl Writes {
         self.writes.insert(field.key_of(self.account, id, qualifier), None);
     }
 
-    /// Removes every field that an entity may have, but for its name, its path, its tags and the
-    /// documents of a managed policy: when its head turns out to be contested, people must be able
-    /// to address it, and what it denies, or others are denied of it, must still be known. Without
-    /// a head nothing reads them.
+    /// Removes an entity's fields, except those that are [kept](field::Deletion::Kept).
     pub(crate) fn remove_entity(&mut self, identity: &Identity, id: UniqueId) {
-        let kept = super::field::KEPT_AT_DELETION;
         for (key, siblings) in identity.slots(&Key::entity_prefix(self.account, id)) {
-            let removed = Key::from_bytes(&key).is_ok_and(|key| !kept.contains(&key.field.tag));
+            let removed = field::of(&key).deletion != field::Deletion::Kept;
             if removed && siblings.iter().any(|sibling| sibling.value.is_some()) {
                 self.writes.insert(key, None);
             }

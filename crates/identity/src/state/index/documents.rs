@@ -8,19 +8,10 @@ use policy::{Document, DocumentKind};
 use wire::{Message, transaction::Meta, v1};
 
 use super::{Sides, StoredDocument};
-use crate::state::field::{AWS_POLICY, DELEGATED_POLICY, IDENTITY_POLICIES, TRUST_POLICY};
+use crate::state::field::{self, AWS_POLICY};
 
 pub(super) fn document_kind(key: &KeyRef<'_>) -> Option<DocumentKind> {
-    let tag = key.tag;
-    if tag == TRUST_POLICY.tag() {
-        Some(DocumentKind::Trust)
-    } else if IDENTITY_POLICIES.contains(&tag) {
-        Some(DocumentKind::Identity)
-    } else if tag == DELEGATED_POLICY.tag() {
-        Some(DocumentKind::Session)
-    } else {
-        None
-    }
+    field::rules(key.tag).document()
 }
 
 pub(super) fn documents(kind: DocumentKind, tag: u16, siblings: &[Sibling<Meta>]) -> Sides {

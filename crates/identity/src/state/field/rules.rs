@@ -1,0 +1,444 @@
+//! The columns of the table of fields, and the questions that other modules ask of a row.
+//!
+//! **Invariants.** No column has a default. `authority`, `markers`, `purpose`, `restates`,
+//! `imported`, `kind` and `deletion` decide on doubt, so a changed answer needs a feature level.
+
+use model::UniqueIdKind;
+use policy::DocumentKind;
+
+use crate::{ConflictKind, Quota, credentials::reencrypt::SecretField};
+
+/// One row of the table.
+pub(crate) struct Rules {
+    pub(crate) name: &'static str,
+    pub(crate) tag: u16,
+    #[cfg_attr(not(test), expect(dead_code, reason = "a test generates the manual's page"))]
+    pub(crate) about: &'static str,
+    /// The narrow reading of conflicting values, which the field's readers implement.
+    #[cfg_attr(not(test), expect(dead_code, reason = "a test generates the manual's page"))]
+    pub(crate) reads: &'static str,
+    /// The feature level that introduced the field.
+    pub(crate) since: u32,
+    pub(crate) kind: Kind,
+    pub(crate) content: Content,
+    pub(crate) purpose: Purpose,
+    pub(crate) conflict: Conflict,
+    pub(crate) authority: Authority,
+    /// The markers that a write changes, besides those of `authority`, `kind` and `deletion`.
+    pub(crate) markers: &'static [MarkerRule],
+    pub(crate) missed: Missed,
+    pub(crate) restates: Restates,
+    /// True if an import removes the slots that it does not list, and so races with additions.
+    pub(crate) imported: bool,
+    pub(crate) creation: Creation,
+    pub(crate) deletion: Deletion,
+    pub(crate) undelete: Undelete,
+    pub(crate) preview: Preview,
+    /// Its rank among the conflicts that a reply such as `GetUser`'s names. Tags come last, because
+    /// they alone can fill that list.
+    pub(crate) shown: Option<u8>,
+    /// For a lasting credential, the word in the list of those that a user created.
+    pub(crate) creator: Option<&'static str>,
+    /// The quotas that concurrent calls can exceed together: the type of owner if it matters, the
+    /// quota, and the counted things in words.
+    pub(crate) limits: &'static [(Option<UniqueIdKind>, Quota, &'static str)],
+}
+
+/// The place of a field in the structure of IAM.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Kind {
+    Head,
+    Name,
+    Path,
+    /// The qualifier is the id of an entity of this type.
+    Link(UniqueIdKind),
+    /// A link that can end. Its message is `v1::Tenure`.
+    Tenure(UniqueIdKind),
+    /// It holds or selects a managed policy's document.
+    Version,
+    /// The value names the user that has this access key or device.
+    Owner,
+    Scp,
+    ScpEdge,
+    ScpTag,
+    FullAccess,
+    /// The time before which the credentials of the qualifier's user, role or name are invalid.
+    UserMark,
+    RoleMark,
+    NameMark,
+    PrunedMarks,
+    DirectoryId,
+    DirectoryAttribute,
+    /// It concerns only its own entity.
+    Value,
+}
+
+/// The part of a value that a node processes by itself.
+#[derive(Clone, Copy)]
+pub(crate) enum Content {
+    Plain,
+    /// A policy, which the index parses.
+    Document(DocumentKind),
+    /// An encrypted secret. With another answer, it is unreadable after a key rotation.
+    Secret(&'static SecretField),
+}
+
+/// Decides on change events, cached decisions and brief issues.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    Setting,
+    /// It ends sessions. A removal only prunes an expired one.
+    Revocation,
+    /// It grants nothing. A removal only prunes a closed one.
+    Request,
+    /// A record that can refuse a later call, such as a used MFA code.
+    Guard,
+    /// A record that refuses no call, but invalidates its entity's cached decisions.
+    Activity,
+    /// A record that a call leaves, and that no decision reads.
+    Trace,
+    /// A record of use, which nodes write by themselves.
+    Usage,
+    /// A node's record about itself.
+    NodeStart,
+}
+
+/// The treatment of concurrent values.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Conflict {
+    /// An administrator chooses one.
+    Inbox(ConflictKind),
+    /// All count, so there is nothing to choose. The text names the field in a write's review.
+    Merges(&'static str),
+    /// It never has a value. A review omits it.
+    Tombstone,
+    /// It copies the values that its transaction removes. A review omits it.
+    Archived,
+}
+
+/// The part that a field plays in its entity's right to make a call.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Authority {
+    /// The entity has no right without it.
+    Existence(Safe),
+    /// A principal's or group's policy, or its link to one. A recheck evaluates it.
+    Permission(Safe),
+    /// A part of a managed policy or an SCP. A recheck evaluates it.
+    SharedPolicy(Safe),
+    /// A recheck reads it as an ARN, a condition key or a pinned value.
+    Input(Safe),
+    /// No node evaluates it again, so a change doubts the entity's concurrent calls.
+    Standing(Safe),
+    /// As `MarkersOnly`, but concurrent writers of different values are rivals.
+    Rivalled,
+    /// Calls depend only on the row's `markers`. Without any, a write doubts no call.
+    MarkersOnly,
+}
+
+/// The writes that cannot take a right away.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Safe {
+    NoWrite,
+    AnyValue,
+    /// A value in an empty slot. For example, a version applies only once it is the default.
+    FirstValue,
+    /// Also the same value again, where its first write is doubted.
+    FirstOrConfirmed,
+    /// Also a removal. An SCP is created and deleted while it is not attached.
+    FirstOrRemoval,
+    FirstWithoutDeny,
+    /// The status `Active`.
+    Activation,
+    Removal,
+}
+
+/// A rule in `merge/doubt/change.rs` that derives changed markers from a write.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum MarkerRule {
+    Exists,
+    /// Policies can tell the entity from others by it.
+    Describes,
+    /// It may give a principal more access.
+    Gains,
+    /// Its first value creates a thing that later calls replace as a whole.
+    Makes,
+    SetsVersions,
+    SetsApiKey(Safe),
+    SetsPassword,
+    SetsPasswordPolicy,
+    SetsRootAccess,
+    SetsScp,
+    AttachesScp,
+    DetachesFullAccess,
+    TagsScp,
+    SwapsRole,
+    ReplacesMembers,
+    Issues,
+    RevokesSessions,
+    SignsOut,
+    RequiresMfa,
+    FillsBin,
+}
+
+/// The effect of a concurrent removal that did not find the item.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Missed {
+    /// No call removes it by name, or that call can always write the slot's tombstone.
+    Unmarked,
+    DoubtsCall,
+    /// The rest of the call does not depend on this slot.
+    DoubtsSlot,
+}
+
+/// The writes that a caller can send in full, so that they are no copies of equal stored ones.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Restates {
+    Neither,
+    Removals,
+    Values,
+    Both,
+}
+
+/// The part that a field plays when an administrator confirms a doubted creation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Creation {
+    Creates(Whole),
+    ComesWith(Whole),
+    /// It needs a permission of its own, and stays in conflict.
+    Separate,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Whole {
+    Entity,
+    AccessKey,
+    /// A credential in a slot of its user.
+    UserCredential,
+}
+
+/// The fate of a field when a call deletes its entity.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Deletion {
+    /// IAM refuses the deletion until another action has removed it.
+    Blocks,
+    Removed,
+    /// Garbage collection removes it. Either a conflict on the entity needs its name and its
+    /// denials, or there can be more slots than one transaction can remove.
+    Kept,
+}
+
+/// The bin's record of a field. A text is its noun in a preview, which omits the others.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Undelete {
+    /// The answer for every credential.
+    Lost,
+    /// The bin records each removal.
+    Part(&'static str),
+    /// The bin records it when its entity is deleted. The name stands for the entity itself.
+    Definition(Option<&'static str>),
+    /// The same, and it comes back byte for byte, because an import does not have it.
+    Verbatim(Option<&'static str>),
+}
+
+/// The part that a field plays in a preview of access.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Preview {
+    /// The preview compares the access of the principals that its entity concerns.
+    Decides,
+    /// The preview compares the limits of the member accounts.
+    Bounds,
+    Copied,
+    /// It can have many slots, and decides on no access.
+    Omitted,
+}
+
+impl Rules {
+    pub(crate) fn is_in_arn(&self) -> bool {
+        matches!(self.kind, Kind::Name | Kind::Path)
+    }
+
+    /// Returns true if a call needs it to find the entity by its ARN.
+    pub(crate) fn identifies(&self) -> bool {
+        self.kind == Kind::Head || self.is_in_arn()
+    }
+
+    /// Returns true if a write can make an entity take or free a name.
+    pub(crate) fn claims_name(&self) -> bool {
+        matches!(self.kind, Kind::Head | Kind::Name)
+    }
+
+    /// Returns true if a write can free a name or id by which tokens identify a user.
+    pub(crate) fn releases_name(&self) -> bool {
+        self.claims_name() || self.kind == Kind::DirectoryId
+    }
+
+    /// Returns true if the value has a name that must be unique.
+    pub(crate) fn holds_name(&self) -> bool {
+        matches!(self.kind, Kind::Name | Kind::Scp)
+    }
+
+    /// Returns the type of entity that the qualifier links to.
+    pub(crate) fn target(&self) -> Option<UniqueIdKind> {
+        if let Kind::Link(to) | Kind::Tenure(to) = self.kind { Some(to) } else { None }
+    }
+
+    pub(crate) fn is_link(&self) -> bool {
+        self.target().is_some()
+    }
+
+    pub(crate) fn can_end(&self) -> bool {
+        matches!(self.kind, Kind::Tenure(_))
+    }
+
+    pub(crate) fn names_owner(&self) -> bool {
+        self.kind == Kind::Owner
+    }
+
+    /// Returns true if the qualifier begins with an SCP's id.
+    pub(crate) fn names_scp(&self) -> bool {
+        matches!(self.kind, Kind::Scp | Kind::ScpEdge | Kind::ScpTag)
+    }
+
+    pub(crate) fn places_scp(&self) -> bool {
+        matches!(self.kind, Kind::ScpEdge | Kind::FullAccess)
+    }
+
+    /// Returns true if the qualifier begins with the id of a principal whose sessions end.
+    pub(crate) fn ends_sessions(&self) -> bool {
+        matches!(self.kind, Kind::UserMark | Kind::RoleMark)
+    }
+
+    pub(crate) fn ends_role_sessions(&self) -> bool {
+        matches!(self.kind, Kind::RoleMark | Kind::PrunedMarks)
+    }
+
+    pub(crate) fn is_mark(&self) -> bool {
+        self.ends_sessions() || self.kind == Kind::NameMark
+    }
+
+    pub(crate) fn is_profile_part(&self) -> bool {
+        matches!(self.kind, Kind::DirectoryId | Kind::DirectoryAttribute)
+    }
+
+    pub(crate) fn document(&self) -> Option<DocumentKind> {
+        if let Content::Document(kind) = self.content { Some(kind) } else { None }
+    }
+
+    pub(crate) fn secret(&self) -> Option<&'static SecretField> {
+        if let Content::Secret(secret) = self.content { Some(secret) } else { None }
+    }
+
+    /// Returns true if the change feed reports this write.
+    pub(crate) fn has_event(&self, value: Option<&[u8]>) -> bool {
+        use Purpose::*;
+        match self.purpose {
+            Setting => true,
+            Revocation | Request => value.is_some(),
+            Guard | Activity | Trace | Usage | NodeStart => false,
+        }
+    }
+
+    /// Returns true if a write doubts the concurrent brief issues.
+    pub(crate) fn may_refuse_session(&self) -> bool {
+        !matches!(self.purpose, Purpose::Activity | Purpose::Trace | Purpose::Usage)
+    }
+
+    /// Returns true if a write invalidates its entity's cached decisions.
+    pub(crate) fn is_cached(&self) -> bool {
+        !matches!(self.purpose, Purpose::Request | Purpose::Trace | Purpose::Usage)
+    }
+
+    pub(crate) fn is_written_by_nodes(&self) -> bool {
+        matches!(self.purpose, Purpose::Usage | Purpose::NodeStart)
+    }
+
+    pub(crate) fn enters_inbox(&self) -> bool {
+        !matches!(self.conflict, Conflict::Merges(_) | Conflict::Archived)
+    }
+
+    pub(crate) fn is_reviewed(&self) -> bool {
+        !matches!(self.conflict, Conflict::Tombstone | Conflict::Archived)
+    }
+
+    /// Names a field that is never in conflict.
+    pub(crate) fn record_name(&self) -> Option<&'static str> {
+        if let Conflict::Merges(name) = self.conflict { Some(name) } else { None }
+    }
+
+    /// Returns `None` unless a write changes the marker of the whole entity.
+    pub(crate) fn safe_writes(&self) -> Option<Safe> {
+        use Authority::*;
+        match self.authority {
+            Existence(it) | Permission(it) | SharedPolicy(it) | Input(it) | Standing(it) => {
+                Some(it)
+            }
+            Rivalled | MarkersOnly => None,
+        }
+    }
+
+    pub(crate) fn has_rivals(&self) -> bool {
+        self.authority != Authority::MarkersOnly
+    }
+
+    /// Returns true if it holds a principal's policies, or leads to them.
+    pub(crate) fn is_permission(&self) -> bool {
+        matches!(self.authority, Authority::Permission(_) | Authority::SharedPolicy(_))
+    }
+
+    pub(crate) fn is_rechecked(&self) -> bool {
+        self.is_permission() || matches!(self.authority, Authority::Input(_))
+    }
+
+    /// Returns true if no recheck reads it from a principal or a provider.
+    pub(crate) fn is_standing(&self) -> bool {
+        matches!(self.authority, Authority::Standing(_) | Authority::SharedPolicy(_))
+    }
+
+    pub(crate) fn may_hold_api_key(&self) -> bool {
+        self.markers.iter().any(|rule| matches!(rule, MarkerRule::SetsApiKey(_)))
+    }
+
+    pub(crate) fn can_restate(&self, value: Option<&[u8]>) -> bool {
+        let one = if value.is_some() { Restates::Values } else { Restates::Removals };
+        [one, Restates::Both].contains(&self.restates)
+    }
+
+    /// Returns true if the key's id exists while this slot has a value.
+    pub(crate) fn creates_id(&self) -> bool {
+        matches!(self.creation, Creation::Creates(Whole::Entity | Whole::AccessKey))
+    }
+
+    pub(crate) fn is_user_credential(&self) -> bool {
+        self.creation == Creation::Creates(Whole::UserCredential)
+    }
+
+    pub(crate) fn comes_with(&self, whole: &Self) -> bool {
+        matches!(whole.creation, Creation::Creates(it) if self.creation == Creation::ComesWith(it))
+    }
+
+    pub(crate) fn blocks_deletion(&self) -> bool {
+        self.deletion == Deletion::Blocks
+    }
+
+    /// Returns true if every node derives from a removal that it cleared the entity. Level 1 does
+    /// not for a plain link, so that removal declares `Fact::Clears`.
+    pub(crate) fn clears(&self) -> bool {
+        self.blocks_deletion() && !matches!(self.kind, Kind::Link(_))
+    }
+
+    pub(crate) fn is_bin_part(&self) -> bool {
+        matches!(self.undelete, Undelete::Part(_))
+    }
+
+    pub(crate) fn is_verbatim(&self) -> bool {
+        matches!(self.undelete, Undelete::Verbatim(_))
+    }
+
+    pub(crate) fn bin_noun(&self) -> Option<&'static str> {
+        match self.undelete {
+            Undelete::Lost => None,
+            Undelete::Part(noun) => Some(noun),
+            Undelete::Definition(noun) | Undelete::Verbatim(noun) => noun,
+        }
+    }
+}
