@@ -33,19 +33,7 @@ use self::{inbox::Subject, ways::Slot};
 use crate::{
     Ctx, Error, Identity, Listing, Outcome, Page, Reply,
     merge::creation,
-    state::field::{
-        ACCESS_KEY, ACCESS_KEY_STATUS, ACCOUNT_PROPERTY, ATTACHMENT, AWS_POLICY, BOUNDARY,
-        CONTEXT_PROVIDER, CREDENTIAL_STATUS, DEFAULT_VERSION, DELEGATED_POLICY,
-        DELEGATION_DECISION, DELEGATION_NOTES, DELEGATION_OWNER, DELEGATION_REQUEST, DESCRIPTION,
-        DIRECTORY_ATTRIBUTE, DIRECTORY_NAME, DIRECTORY_PROFILE, EXTERNAL_ID, FULL_ACCESS_DETACHED,
-        GUARD_RAIL, GUARD_RAIL_EDGE, GUARD_RAIL_TAG, HEAD, INLINE_POLICY, INSTANCE_KEY,
-        INSTANCE_PROFILE_ROLE, INSTANCE_REGISTRATION, LOGIN_PROFILE, MAX_SESSION_DURATION,
-        MEMBERSHIP, MFA_OWNER, MFA_SEED, NAME, OIDC_CLIENT_ID, OIDC_THUMBPRINTS,
-        OUTBOUND_FEDERATION, PASSWORD_POLICY, PATH, POLICY_VERSION, ROOT_FEATURE, SAML_ENCRYPTION,
-        SAML_METADATA, SAML_PRIVATE_KEY, SERVER_CERTIFICATE, SERVICE_CREDENTIAL,
-        SIGNING_CERTIFICATE, SSH_PUBLIC_KEY, TAG, TOKEN_KEY, TOKEN_VERSION, TRUST_POLICY,
-        USER_DISABLED,
-    },
+    state::field::{self, ACCESS_KEY, HEAD},
 };
 
 /// Names a conflict: 20 hexadecimal digits, equal at every node.
@@ -101,7 +89,7 @@ impl FromStr for ConflictId {
 }
 
 macro_rules! kinds {
-    ($($name:ident $word:literal $(= $field:ident)?;)*) => {
+    ($($name:ident $word:literal;)*) => {
         /// What concurrent changes disagree on.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         pub enum ConflictKind {
@@ -122,72 +110,71 @@ macro_rules! kinds {
 
             /// The kind of a contested field, by the tag of its key.
             pub fn of(tag: u16) -> Self {
-                let known = [$($(($field.tag(), Self::$name),)?)*];
-                let kind = known.into_iter().find(|(known, _)| *known == tag);
-                kind.map_or(Self::Unknown, |(_, kind)| kind)
+                let conflict = field::rules(tag).conflict;
+                if let field::Conflict::Inbox(kind) = conflict { kind } else { Self::Unknown }
             }
         }
     };
 }
 
 kinds! {
-    Existence "existence" = HEAD;
-    Name "name" = NAME;
-    Path "path" = PATH;
-    Description "description" = DESCRIPTION;
-    MaxSessionDuration "max_session_duration" = MAX_SESSION_DURATION;
-    TrustPolicy "trust_policy" = TRUST_POLICY;
-    Tag "tag" = TAG;
-    InlinePolicy "inline_policy" = INLINE_POLICY;
-    Membership "membership" = MEMBERSHIP;
-    Attachment "attachment" = ATTACHMENT;
-    PolicyVersion "policy_version" = POLICY_VERSION;
-    DefaultVersion "default_version" = DEFAULT_VERSION;
-    AwsPolicy "aws_managed_policy" = AWS_POLICY;
-    AccessKey "access_key" = ACCESS_KEY;
-    AccessKeyStatus "access_key_status" = ACCESS_KEY_STATUS;
-    Boundary "permissions_boundary" = BOUNDARY;
-    LoginProfile "login_profile" = LOGIN_PROFILE;
-    UserDisabled "user_disabled" = USER_DISABLED;
-    DirectoryProfile "directory_profile" = DIRECTORY_PROFILE;
-    PasswordPolicy "password_policy" = PASSWORD_POLICY;
-    InstanceProfileRole "instance_profile_role" = INSTANCE_PROFILE_ROLE;
-    InstanceRegistration "instance_registration" = INSTANCE_REGISTRATION;
-    InstanceKey "instance_enrolment" = INSTANCE_KEY;
-    SshPublicKey "ssh_public_key" = SSH_PUBLIC_KEY;
-    SigningCertificate "signing_certificate" = SIGNING_CERTIFICATE;
-    ServiceCredential "service_specific_credential" = SERVICE_CREDENTIAL;
-    ServerCertificate "server_certificate" = SERVER_CERTIFICATE;
-    OidcClientId "oidc_client_id" = OIDC_CLIENT_ID;
-    OidcThumbprints "oidc_thumbprints" = OIDC_THUMBPRINTS;
-    SamlMetadata "saml_metadata" = SAML_METADATA;
-    SamlEncryption "saml_encryption_mode" = SAML_ENCRYPTION;
-    SamlPrivateKey "saml_private_key" = SAML_PRIVATE_KEY;
-    ContextProvider "context_provider" = CONTEXT_PROVIDER;
-    MfaSeed "mfa_seed" = MFA_SEED;
-    MfaOwner "mfa_owner" = MFA_OWNER;
-    CredentialStatus "credential_status" = CREDENTIAL_STATUS;
-    DelegationRequest "delegation_request" = DELEGATION_REQUEST;
-    DelegatedPolicy "delegated_policy" = DELEGATED_POLICY;
-    DelegationOwner "delegation_owner" = DELEGATION_OWNER;
-    DelegationNotes "delegation_notes" = DELEGATION_NOTES;
-    DelegationDecision "delegation_decision" = DELEGATION_DECISION;
-    OutboundFederation "outbound_federation" = OUTBOUND_FEDERATION;
-    TokenKey "token_key" = TOKEN_KEY;
-    RootFeature "root_access_feature" = ROOT_FEATURE;
-    TokenVersion "sts_token_version" = TOKEN_VERSION;
-    GuardRail "guard_rail" = GUARD_RAIL;
-    GuardRailEdge "guard_rail_attachment" = GUARD_RAIL_EDGE;
-    FullAccess "full_access" = FULL_ACCESS_DETACHED;
-    GuardRailTag "guard_rail_tag" = GUARD_RAIL_TAG;
-    AccountProperty "account_property" = ACCOUNT_PROPERTY;
+    Existence "existence";
+    Name "name";
+    Path "path";
+    Description "description";
+    MaxSessionDuration "max_session_duration";
+    TrustPolicy "trust_policy";
+    Tag "tag";
+    InlinePolicy "inline_policy";
+    Membership "membership";
+    Attachment "attachment";
+    PolicyVersion "policy_version";
+    DefaultVersion "default_version";
+    AwsPolicy "aws_managed_policy";
+    AccessKey "access_key";
+    AccessKeyStatus "access_key_status";
+    Boundary "permissions_boundary";
+    LoginProfile "login_profile";
+    UserDisabled "user_disabled";
+    DirectoryProfile "directory_profile";
+    PasswordPolicy "password_policy";
+    InstanceProfileRole "instance_profile_role";
+    InstanceRegistration "instance_registration";
+    InstanceKey "instance_enrolment";
+    SshPublicKey "ssh_public_key";
+    SigningCertificate "signing_certificate";
+    ServiceCredential "service_specific_credential";
+    ServerCertificate "server_certificate";
+    OidcClientId "oidc_client_id";
+    OidcThumbprints "oidc_thumbprints";
+    SamlMetadata "saml_metadata";
+    SamlEncryption "saml_encryption_mode";
+    SamlPrivateKey "saml_private_key";
+    ContextProvider "context_provider";
+    MfaSeed "mfa_seed";
+    MfaOwner "mfa_owner";
+    CredentialStatus "credential_status";
+    DelegationRequest "delegation_request";
+    DelegatedPolicy "delegated_policy";
+    DelegationOwner "delegation_owner";
+    DelegationNotes "delegation_notes";
+    DelegationDecision "delegation_decision";
+    OutboundFederation "outbound_federation";
+    TokenKey "token_key";
+    RootFeature "root_access_feature";
+    TokenVersion "sts_token_version";
+    GuardRail "guard_rail";
+    GuardRailEdge "guard_rail_attachment";
+    FullAccess "full_access";
+    GuardRailTag "guard_rail_tag";
+    AccountProperty "account_property";
     Rivals "rivals";
     Quarantined "quarantined";
     OverLimit "over_limit";
     Unknown "unknown_field";
-    ExternalId "external_id" = EXTERNAL_ID;
-    DirectoryName "directory_name" = DIRECTORY_NAME;
-    DirectoryAttribute "directory_attribute" = DIRECTORY_ATTRIBUTE;
+    ExternalId "external_id";
+    DirectoryName "directory_name";
+    DirectoryAttribute "directory_attribute";
 }
 
 /// A conflict as it is shown.
