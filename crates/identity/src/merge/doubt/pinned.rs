@@ -10,7 +10,7 @@ use wire::{Message as _, v1};
 
 use crate::{
     iam::role::MaxSessionDuration,
-    state::field::{ATTACHMENT, MAX_SESSION_DURATION, MEMBERSHIP, TRUST_POLICY},
+    state::field::{self, MAX_SESSION_DURATION, TRUST_POLICY},
 };
 
 /// Returns true if a call that relied on `old` would also pass with `new`.
@@ -19,7 +19,7 @@ pub(super) fn serves_as(tag: u16, new: Option<&Value>, old: Option<&Value>) -> b
         seconds(new).zip(seconds(old)).is_some_and(|(new, old)| new >= old)
     } else if tag == TRUST_POLICY.tag() {
         trust(new).zip(trust(old)).is_some_and(|(new, old)| trusts_as_many(&new, &old))
-    } else if [MEMBERSHIP.tag(), ATTACHMENT.tag()].contains(&tag) {
+    } else if field::rules(tag).can_end() {
         let is_extended = |(new, old): (v1::Tenure, v1::Tenure)| {
             new.starts_ms == old.starts_ms && new.ends_ms >= old.ends_ms
         };

@@ -19,8 +19,8 @@ use crate::{
     state::{
         entity::Entity,
         field::{
-            ATTACHMENT, AWS_POLICY, BOUNDARY, DEFAULT_VERSION, GUARD_RAIL, GUARD_RAIL_EDGE,
-            INLINE_POLICY, MEMBERSHIP, POLICY_VERSION,
+            self, ATTACHMENT, AWS_POLICY, BOUNDARY, GUARD_RAIL, GUARD_RAIL_EDGE, INLINE_POLICY,
+            Kind, POLICY_VERSION,
         },
     },
 };
@@ -28,7 +28,7 @@ use crate::{
 impl Doubts {
     /// Returns the groups and policies that a holder's links lead to, or have lately led to.
     pub(crate) fn reach(&self, state: &State<Meta>, holder: Entity) -> BTreeSet<UniqueId> {
-        let links = [MEMBERSHIP.tag(), ATTACHMENT.tag(), BOUNDARY.tag()].into_iter();
+        let links = field::tenures().map(|link| link.tag()).chain([BOUNDARY.tag()]);
         let links = links.flat_map(|tag| slots(state, holder, tag));
         let mut all: BTreeSet<_> = links.flat_map(|key| self.targets(state, &key)).collect();
         let groups = all.iter().filter(|id| id.kind() == Some(UniqueIdKind::Group));
@@ -45,7 +45,7 @@ impl Doubts {
         if tag == BOUNDARY.tag() {
             let id = |value: &Value| v1::Text::decode(&**value).ok()?.text.parse().ok();
             self.all_values(state, key).filter_map(id).collect()
-        } else if [MEMBERSHIP.tag(), ATTACHMENT.tag()].contains(&tag) {
+        } else if field::rules(tag).can_end() {
             qualifier.parse().into_iter().collect()
         } else {
             Vec::new()
@@ -71,17 +71,18 @@ impl Doubts {
             inline.into_iter().chain(managed)
         };
         let is_contested = |id: &UniqueId| self.watches.rivalled.of(*id).next().is_some();
-        let is_link = [MEMBERSHIP.tag(), ATTACHMENT.tag(), GUARD_RAIL_EDGE.tag()].contains(&tag);
+        let row = field::rules(tag);
+        let is_link = row.can_end() || row.kind == Kind::ScpEdge;
         let (mut behind, mut entities) = (Vec::new(), Vec::new());
         if tag == GUARD_RAIL_EDGE.tag() {
             behind.push(GUARD_RAIL.key_of(account, whole(), qualifier));
         } else if is_link {
             let reach = |id| self.reach(state, Entity { account, id }).into_iter().chain([id]);
             entities.extend(self.targets(state, key).into_iter().flat_map(reach));
-        } else if [INLINE_POLICY.tag(), GUARD_RAIL.tag()].contains(&tag) {
-            behind.push(key.into());
-        } else if [POLICY_VERSION.tag(), DEFAULT_VERSION.tag(), AWS_POLICY.tag()].contains(&tag) {
+        } else if row.kind == Kind::Version {
             entities.push(id);
+        } else if row.document().is_some() {
+            behind.push(key.into());
         } else {
             return true;
         }

@@ -30,7 +30,7 @@ use crate::{
     state::{
         entity::{Entity, arn},
         field::{
-            ATTACHMENT, AWS_POLICY, BOUNDARY, DEFAULT_VERSION, FULL_ACCESS_DETACHED, GUARD_RAIL,
+            self, AWS_POLICY, BOUNDARY, DEFAULT_VERSION, FULL_ACCESS_DETACHED, GUARD_RAIL,
             GUARD_RAIL_EDGE, INLINE_POLICY, MEMBERSHIP, NAME, POLICY_VERSION,
         },
     },
@@ -38,20 +38,6 @@ use crate::{
 
 /// How many replacements of one permission by another a call outlasts.
 const REPLACEMENTS_MAX: usize = 3;
-
-/// The fields that hold a principal's policies, or lead to them.
-pub(super) const PERMISSIONS: [u16; 10] = [
-    INLINE_POLICY.tag(),
-    MEMBERSHIP.tag(),
-    ATTACHMENT.tag(),
-    BOUNDARY.tag(),
-    POLICY_VERSION.tag(),
-    DEFAULT_VERSION.tag(),
-    AWS_POLICY.tag(),
-    GUARD_RAIL.tag(),
-    GUARD_RAIL_EDGE.tag(),
-    FULL_ACCESS_DETACHED.tag(),
-];
 
 /// The part that some policies play in a decision.
 struct Sway {
@@ -247,7 +233,7 @@ impl<'a> Recheck<'a> {
     /// The policies of a user, a role or a group.
     fn holder(&self, holder: Entity) -> Sway {
         let inline = self.slots(holder, INLINE_POLICY.tag()).map(|key| self.document_in(&key));
-        let linked = [ATTACHMENT.tag(), MEMBERSHIP.tag()].into_iter().flat_map(|tag| {
+        let linked = field::tenures().map(|link| link.tag()).flat_map(|tag| {
             // Groups do not nest.
             let is_group = holder.id.kind() == Some(UniqueIdKind::Group);
             self.slots(holder, tag).filter(move |_| !(is_group && tag == MEMBERSHIP.tag()))
@@ -410,7 +396,7 @@ impl<'a> Recheck<'a> {
     }
 
     fn unless_contested(&self, id: UniqueId, Sway { denies, fails }: Sway) -> Sway {
-        let contested = self.outlook.contested(id, |key| PERMISSIONS.contains(&key.tag));
+        let contested = self.outlook.contested(id, |key| field::rules(key.tag).is_permission());
         Sway { denies: denies.or(&contested), fails }
     }
 

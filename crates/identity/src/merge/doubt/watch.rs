@@ -22,7 +22,6 @@ use super::{
     change,
     documents::{Documents, Parsed},
     missed::Race,
-    recheck::PERMISSIONS,
     when::Cause,
 };
 use crate::{
@@ -30,14 +29,10 @@ use crate::{
     organizations::organization::whole,
     state::{
         entity::Entity,
-        field::{HEAD, MAX_SESSION_DURATION, NAME, PATH, TAG, TRUST_POLICY},
+        field::{self, HEAD, NAME},
         index::Index,
     },
 };
-
-/// The fields besides [`PERMISSIONS`] that a recheck reads.
-const INPUTS: [u16; 5] =
-    [NAME.tag(), PATH.tag(), TAG.tag(), TRUST_POLICY.tag(), MAX_SESSION_DURATION.tag()];
 
 #[derive(Clone, Default)]
 pub(super) struct Watches {
@@ -243,9 +238,7 @@ impl Doubts {
 
     /// Extends each watch by the groups and policies that a transaction links to its entities.
     fn follow_links(&mut self, state: &State<Meta>, transaction: &Unsettled) {
-        let is_permission =
-            |key: &&[u8]| Key::tag_of(key).is_some_and(|it| PERMISSIONS.contains(&it));
-        for key in transaction.keys.iter().filter(is_permission) {
+        for key in transaction.keys.iter().filter(|key| field::of(key).is_permission()) {
             let Ok(KeyRef { account, id, .. }) = KeyRef::from_bytes(key) else { continue };
             let Some(watchers) = self.watches.watchers.get(&id).cloned() else { continue };
             let targets = self.targets(state, key).into_iter();
@@ -267,7 +260,7 @@ impl Doubts {
             let Some(tag) = Key::tag_of(key) else { continue };
             markers.extend(is_read(key).then(|| marker(key)).flatten());
             let is_removed = tag == NAME.tag() && self.has_missed_doubter(state, key);
-            if tag != HEAD.tag() && !PERMISSIONS.contains(&tag) && !is_removed {
+            if tag != HEAD.tag() && !field::rules(tag).is_permission() && !is_removed {
                 continue;
             }
             let Ok(KeyRef { id, .. }) = KeyRef::from_bytes(key) else { continue };
@@ -316,13 +309,13 @@ impl Doubts {
 }
 
 fn is_read(key: &[u8]) -> bool {
-    Key::tag_of(key).is_some_and(|tag| PERMISSIONS.contains(&tag) || INPUTS.contains(&tag))
+    field::of(key).is_rechecked()
 }
 
 /// Returns the marker of a slot. An entity's id stands for its name and its path.
 fn marker(key: &[u8]) -> Option<UniqueId> {
     let KeyRef { id, tag, .. } = KeyRef::from_bytes(key).ok()?;
-    if [NAME.tag(), PATH.tag()].contains(&tag) {
+    if field::rules(tag).is_in_arn() {
         return Some(id);
     }
     let (hash, mut text) = (XxHash3_128::oneshot(key), [b'W'; UniqueId::LENGTH_MAX]);
