@@ -3,30 +3,13 @@
 //! A transaction with an authorization record depends on these, not on the whole principal.
 //!
 //! **Invariants.** The markers follow from a transaction's keys and other markers, so a node can
-//! add them to a snapshot of an earlier release. A field that [`RECHECKED`] does not list counts.
+//! add them to a snapshot of an earlier release.
 
 use model::{AccountId, Author, Credential, KeyRef, UniqueId, UniqueIdKind};
 
 pub(crate) use super::change::existence;
-use super::change::{Change, RESTED_ON, hashed, part};
-use crate::state::field::{
-    ATTACHMENT, BOUNDARY, HEAD, INLINE_POLICY, MAX_SESSION_DURATION, MEMBERSHIP, NAME, PATH,
-    SESSIONS_REVOKED, TAG, TRUST_POLICY,
-};
-
-/// The fields that a recheck reads, or that have a marker of their own.
-const RECHECKED: [u16; 10] = [
-    HEAD.tag(),
-    NAME.tag(),
-    PATH.tag(),
-    TAG.tag(),
-    INLINE_POLICY.tag(),
-    MEMBERSHIP.tag(),
-    ATTACHMENT.tag(),
-    BOUNDARY.tag(),
-    TRUST_POLICY.tag(),
-    MAX_SESSION_DURATION.tag(),
-];
+use super::change::{Change, hashed, part};
+use crate::state::field::{self, SESSIONS_REVOKED};
 
 /// Returns the markers of an entity's existence and of its other fields, such as "disabled".
 pub(crate) fn of(id: UniqueId) -> impl Iterator<Item = UniqueId> {
@@ -54,9 +37,7 @@ pub(crate) fn of_optional_mfa(account: AccountId) -> Option<UniqueId> {
 
 /// Adds the markers that a transaction changes to its sorted changes.
 pub(super) fn add<'a>(keys: impl Iterator<Item = &'a [u8]>, changes: &mut Vec<(UniqueId, Change)>) {
-    let counts = |tag: u16| {
-        tag == SESSIONS_REVOKED.tag() || RESTED_ON.contains(&tag) && !RECHECKED.contains(&tag)
-    };
+    let counts = |tag: u16| tag == SESSIONS_REVOKED.tag() || field::rules(tag).is_standing();
     let keys = keys.filter(|key| model::Key::tag_of(key).is_some_and(counts));
     for KeyRef { id, tag, qualifier, .. } in keys.filter_map(|key| KeyRef::from_bytes(key).ok()) {
         let (id, marker) = if tag == SESSIONS_REVOKED.tag() {
