@@ -12,22 +12,7 @@ use crdt::{Name, NodeId};
 use model::{KeyRef, UniqueId};
 
 use super::{Doubts, change, when::Cause};
-use crate::state::field::{
-    ATTACHMENT, BOUNDARY, INLINE_POLICY, INSTANCE_PROFILE_ROLE, MAX_SESSION_DURATION, MEMBERSHIP,
-    POLICY_VERSION, TAG,
-};
-
-/// The fields that an import replaces.
-const REPLACED: [u16; 8] = [
-    MAX_SESSION_DURATION.tag(),
-    TAG.tag(),
-    INLINE_POLICY.tag(),
-    MEMBERSHIP.tag(),
-    ATTACHMENT.tag(),
-    POLICY_VERSION.tag(),
-    BOUNDARY.tag(),
-    INSTANCE_PROFILE_ROLE.tag(),
-];
+use crate::state::field;
 
 impl Doubts {
     /// Applies the rule between `dot` and the transactions that are concurrent with it. Those start
@@ -71,7 +56,7 @@ impl Doubts {
         let keys = |dot: Name| self.unsettled.get(&dot).into_iter().flat_map(|it| it.keys.iter());
         let is_replaced = |key: &&[u8]| {
             KeyRef::from_bytes(key).is_ok_and(|KeyRef { id, tag, .. }| {
-                REPLACED.contains(&tag) && change::replacement(id) == Some(marker)
+                field::rules(tag).imported && change::replacement(id) == Some(marker)
             })
         };
         keys(addition).filter(is_replaced).any(|slot| keys(import).all(|key| key != slot))
