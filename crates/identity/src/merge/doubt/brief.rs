@@ -12,33 +12,16 @@ use std::{
 };
 
 use crdt::{Dot, NodeId, VersionVector, Write};
-use model::{Key, KeyRef, UniqueId};
+use model::{KeyRef, UniqueId};
 use wire::v1;
 
 use super::{Doubts, Unsettled, says_nothing};
-use crate::{
-    merge::reliance::BRIEF_ISSUE,
-    state::field::{
-        ACCOUNT_ACCESS, BIN_ENTRY, ISSUED, KEY_USE, LAST_SIGN_IN, RELIED_ON, SERVICE_ACCESS,
-        SIGN_IN_FAILURES,
-    },
-};
+use crate::{merge::reliance::BRIEF_ISSUE, state::field};
 
 /// The unsettled transactions from which a writer makes brief issues. They take about 20 MB.
 const BACKLOG_MAX: usize = 4_096;
 /// The runs of one writer. A node drops the oldest.
 const RUNS_MAX: usize = 16_384;
-/// The fields whose writes cannot refuse a request for a session.
-const HARMLESS: [u16; 8] = [
-    BIN_ENTRY.tag(),
-    RELIED_ON.tag(),
-    ISSUED.tag(),
-    KEY_USE.tag(),
-    SERVICE_ACCESS.tag(),
-    ACCOUNT_ACCESS.tag(),
-    LAST_SIGN_IN.tag(),
-    SIGN_IN_FAILURES.tag(),
-];
 
 #[derive(Clone, Default)]
 pub(super) struct BriefIssues {
@@ -79,7 +62,7 @@ impl Unsettled {
     /// Returns false only if it cannot be part of a cause of doubt about an issue.
     pub(super) fn is_change(&self) -> bool {
         self.changes.iter().any(|(id, _)| !super::change::is_issue(*id))
-            || self.keys.iter().any(|key| Key::tag_of(key).is_none_or(|it| !HARMLESS.contains(&it)))
+            || self.keys.iter().any(|key| field::of(key).may_refuse_session())
     }
 }
 
