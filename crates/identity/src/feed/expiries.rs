@@ -8,10 +8,7 @@ use super::EXPIRY;
 use crate::{
     Identity,
     iam::timed::{Ending, endings_between},
-    state::{
-        field::{ATTACHMENT, MEMBERSHIP},
-        read::read,
-    },
+    state::{field, read::read},
 };
 
 /// The action of the transaction that removes an ended grant.
@@ -38,7 +35,7 @@ pub(super) fn removed_by(
     let is_removal = &*transaction.meta.call.action == REMOVAL;
     for Write { key, .. } in transaction.writes.iter().filter(|_| is_removal) {
         let Ok(KeyRef { account, id, tag, qualifier }) = KeyRef::from_bytes(key) else { continue };
-        if ![MEMBERSHIP.tag(), ATTACHMENT.tag()].contains(&tag) {
+        if !field::rules(tag).can_end() {
             continue;
         }
         let link = format!("-{id}-{qualifier}-");

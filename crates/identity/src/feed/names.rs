@@ -70,9 +70,7 @@ pub(super) fn report_namesakes<'a>(
     changes: &mut Vec<v1::AddressedChange>,
 ) {
     let keys = keys.filter_map(|key| KeyRef::from_bytes(key).ok());
-    for KeyRef { account, id, .. } in
-        keys.filter(|key| [field::HEAD.tag(), field::NAME.tag()].contains(&key.tag))
-    {
+    for KeyRef { account, id, .. } in keys.filter(|key| field::rules(key.tag).claims_name()) {
         let entity = Entity { account, id };
         let Some(former) = subjects.get(&Subject::Entity(entity)) else { continue };
         let own: BTreeSet<_> = former.iter().cloned().chain(arns(identity, entity)).collect();

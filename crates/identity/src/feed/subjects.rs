@@ -14,35 +14,12 @@ use crate::{
     state::{
         entity::{Entity, arn},
         field::{
-            ACCESS_KEY, ACCESS_REQUEST, ACCOUNT_ACCESS, ATTACHMENT, AWS_POLICY_DETAILS, BIN_ENTRY,
-            CREATORS, FULL_ACCESS_DETACHED, GUARD_RAIL, GUARD_RAIL_EDGE, INSTANCE_PROFILE_ROLE,
-            ISSUED, KEY_USE, LAST_SIGN_IN, MEMBERSHIP, MFA_COUNTER, MFA_OWNER, NAME, NAME_RELEASED,
-            PATH, PRUNED, RELIED_ON, SERVICE_ACCESS, SESSIONS_ENDED, SESSIONS_REVOKED,
-            SIGN_IN_FAILURES, SIGN_OUT, USED_PROOF,
+            self, ACCESS_KEY, ACCESS_REQUEST, AWS_POLICY_DETAILS, GUARD_RAIL, GUARD_RAIL_EDGE,
+            MFA_OWNER, NAME, PATH,
         },
     },
 };
 
-/// The fields that record a use, a sign-in, a dependency or a pruning. They produce no event.
-const RECORDS: [u16; 13] = [
-    BIN_ENTRY.tag(),
-    KEY_USE.tag(),
-    SERVICE_ACCESS.tag(),
-    ACCOUNT_ACCESS.tag(),
-    LAST_SIGN_IN.tag(),
-    SIGN_IN_FAILURES.tag(),
-    USED_PROOF.tag(),
-    MFA_COUNTER.tag(),
-    ISSUED.tag(),
-    PRUNED.tag(),
-    NAME_RELEASED.tag(),
-    RELIED_ON.tag(),
-    CREATORS.tag(),
-];
-/// The marks that end sessions. A removal only prunes an expired one.
-const MARKS: [u16; 3] = [SIGN_OUT.tag(), SESSIONS_ENDED.tag(), SESSIONS_REVOKED.tag()];
-/// The fields whose qualifier begins with the unique id of another entity.
-const EDGES: [u16; 3] = [MEMBERSHIP.tag(), ATTACHMENT.tag(), INSTANCE_PROFILE_ROLE.tag()];
 /// The start of every root user's unique id. The account id follows it.
 const ROOT_PREFIX: &str = "ROOTAAAAA";
 
@@ -72,30 +49,26 @@ pub(super) fn add(
     value: Option<&[u8]>,
     deps: &VersionVector,
 ) {
-    let Some(tag) = Key::tag_of(key) else { return };
-    if RECORDS.contains(&tag)
-        || crate::starts::is_record(key)
-        || MARKS.contains(&tag) && value.is_none()
-    {
+    let row = field::of(key);
+    if !row.has_event(value) {
         return;
     }
-    let Ok(KeyRef { account, id, qualifier, .. }) = KeyRef::from_bytes(key) else { return };
+    let Ok(KeyRef { account, id, tag, qualifier }) = KeyRef::from_bytes(key) else { return };
     let subject = |id: UniqueId| match id.kind() {
         Some(UniqueIdKind::Root) => Subject::Account,
         _ => Subject::Entity(Entity { account, id }),
     };
     let first_word = qualifier.split(' ').next().unwrap_or_default();
     let other = first_word.parse::<UniqueId>().ok();
-    if [SESSIONS_ENDED.tag(), SESSIONS_REVOKED.tag()].contains(&tag) {
+    if row.ends_sessions() {
         subjects.insert(other.map_or(Subject::Account, subject));
     } else if tag == ACCESS_REQUEST.tag() {
-        // A removal only prunes a closed request.
-        subjects.extend(value.map(|_| Subject::AccessRequest(qualifier.to_owned())));
+        subjects.insert(Subject::AccessRequest(qualifier.to_owned()));
     } else if tag == AWS_POLICY_DETAILS.tag() {
         subjects.extend(other.and_then(AwsPolicy::of).map(Subject::AwsPolicy));
     } else if let Some(policy) = AwsPolicy::of(id) {
         subjects.insert(Subject::AwsPolicy(policy));
-    } else if [GUARD_RAIL_EDGE.tag(), FULL_ACCESS_DETACHED.tag()].contains(&tag) {
+    } else if row.places_scp() {
         let scp = if qualifier.is_empty() { scp::FULL_ACCESS } else { qualifier };
         subjects.extend([Subject::Scp(scp.to_owned()), Subject::ScpTarget(id, scp.to_owned())]);
     } else if id == whole() {
@@ -108,7 +81,7 @@ pub(super) fn add(
         subjects.extend(owners.map(subject));
     } else {
         subjects.insert(subject(id));
-        if EDGES.contains(&tag) {
+        if row.is_link() {
             subjects.extend(other.filter(|id| AwsPolicy::of(*id).is_none()).map(subject));
         } else if tag == MFA_OWNER.tag() {
             let owners = every_value(identity, key, deps).chain(value).filter_map(text);
