@@ -12,10 +12,7 @@ use crate::{
     Identity, NameKey,
     state::{
         entity::Entity,
-        field::{
-            ACCESS_KEY, ACCOUNT_ACCESS, AWS_POLICY, BIN_ENTRY, ISSUED, KEY_USE, PRUNED, RELIED_ON,
-            SERVICE_ACCESS, SESSIONS_REVOKED, SIGN_IN_FAILURES,
-        },
+        field::{self, ACCESS_KEY, AWS_POLICY, ISSUED},
     },
 };
 
@@ -90,28 +87,18 @@ impl Changes {
         self.now
     }
 
-    /// Notes that a slot changed. No decision depends on usage records, failed sign-ins, access
-    /// requests, or the tombstones that record an issue or a dependency.
+    /// Notes that a slot changed.
     pub(crate) fn note_slot(&mut self, key: &[u8]) {
         let Some(entity) = Key::entity_part(key) else { return };
-        let unread = [
-            super::field::ACCESS_REQUEST.tag(),
-            BIN_ENTRY.tag(),
-            SERVICE_ACCESS.tag(),
-            ACCOUNT_ACCESS.tag(),
-            KEY_USE.tag(),
-            SIGN_IN_FAILURES.tag(),
-            ISSUED.tag(),
-            RELIED_ON.tag(),
-        ];
-        if Key::tag_of(key).is_none_or(|tag| !unread.contains(&tag)) {
+        let row = field::of(key);
+        if row.is_cached() {
             self.note(of_entity_prefix(entity));
             let own = [UniqueIdKind::User, UniqueIdKind::Role, UniqueIdKind::AccessKey];
             if !is_of_kind(id_in(entity), &own) {
                 self.last_shared = self.now;
             }
         }
-        if [SESSIONS_REVOKED.tag(), PRUNED.tag()].map(Some).contains(&Key::tag_of(key)) {
+        if row.ends_role_sessions() {
             self.note(ENDED_SESSIONS);
         }
         if Key::tag_of(key) == Some(AWS_POLICY.tag())
@@ -235,6 +222,7 @@ mod tests {
     use model::{Entropy, UniqueId, UniqueIdKind};
 
     use super::*;
+    use crate::state::field::{ACCOUNT_ACCESS, KEY_USE, SERVICE_ACCESS};
 
     fn entity(seed: u8) -> Entity {
         let account = "000000000042".parse().unwrap();
