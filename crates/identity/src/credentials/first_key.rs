@@ -13,25 +13,20 @@ use crate::{
     state::{
         Writes,
         entity::Entity,
-        field::{
-            ACCESS_KEY, ACCESS_KEY_STATUS, ACCOUNT_ACCESS, KEY_USE, SERVICE_ACCESS, WRITER_START,
-        },
+        field::{self, ACCESS_KEY, ACCESS_KEY_STATUS},
     },
 };
 
 /// Returns true if an account is empty, or if its root key and all its other data are doubted.
 pub fn is_unclaimed(identity: &Identity, account: AccountId) -> bool {
-    // Nodes write these records by themselves.
-    let usage =
-        [KEY_USE.tag(), SERVICE_ACCESS.tag(), ACCOUNT_ACCESS.tag(), WRITER_START.tag()].map(Some);
     let mut has_doubted_key = false;
     for (key, sides) in identity.slots(&Key::account_prefix(account)) {
-        let tag = Key::tag_of(&key);
-        for side in sides.iter().filter(|side| side.value.is_some() && !usage.contains(&tag)) {
+        let row = field::of(&key);
+        for side in sides.iter().filter(|side| side.value.is_some() && !row.is_written_by_nodes()) {
             if identity.doubter(&key, &side.dot).is_none() {
                 return false;
             }
-            has_doubted_key |= tag == Some(ACCESS_KEY.tag());
+            has_doubted_key |= row.tag == ACCESS_KEY.tag();
         }
     }
     has_doubted_key || is_untouched(identity, account)
