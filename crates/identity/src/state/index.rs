@@ -31,12 +31,8 @@ use crate::{
     merge::over_limit::Counted,
     state::{
         field::{
-            ACCESS_KEY, ACCOUNT_ACCESS, ATTACHMENT, AWS_POLICY, AWS_POLICY_DETAILS, BOUNDARY,
-            DELEGATION_CHANGED, DELEGATION_DECISION, DELEGATION_TOKEN, DIRECTORY_PROFILE,
-            EXTERNAL_ID, HEAD, INSTANCE_PROFILE_ROLE, KEY_USE, LAST_SIGN_IN, MEMBERSHIP,
-            MFA_COUNTER, MFA_OWNER, NAME, ROLE_DELETION, ROLE_SOURCE, SERVICE_ACCESS,
-            SESSIONS_ENDED, SESSIONS_REVOKED, SIGN_IN_FAILURES, SIGN_OUT, USED_PASSWORD,
-            USED_PROOF,
+            self, ACCESS_KEY, AWS_POLICY, BOUNDARY, DELEGATION_DECISION, DIRECTORY_PROFILE,
+            EXTERNAL_ID, HEAD, MFA_OWNER, NAME,
         },
         read::read,
         small_set::{SmallSet, take},
@@ -255,7 +251,7 @@ impl Index {
 
     /// A slot that is written as it was touches nothing: calls re-assert heads all the time.
     fn touch_existence(&mut self, key: &KeyRef<'_>, siblings: &[Sibling<Meta>]) {
-        if ![HEAD.tag(), ACCESS_KEY.tag()].contains(&key.tag) {
+        if !field::rules(key.tag).creates_id() {
             return;
         }
         let may = siblings.iter().any(|sibling| sibling.value.is_some());
@@ -347,9 +343,9 @@ impl Index {
         account: AccountId,
         external_id: &str,
     ) -> impl Iterator<Item = UniqueId> + use<'_> {
-        let ids = [EXTERNAL_ID.tag(), DIRECTORY_PROFILE.tag()]
-            .map(|tag| self.external_ids.get(&(account, tag, external_id.into())));
-        ids.into_iter().flatten().flat_map(SmallSet::iter).copied()
+        let ids = |tag| self.external_ids.get(&(account, tag, external_id.into()));
+        let both = ids(EXTERNAL_ID.tag()).into_iter().chain(ids(DIRECTORY_PROFILE.tag()));
+        both.flat_map(SmallSet::iter).copied()
     }
 
     /// Whether several entities may have a name.
@@ -467,35 +463,9 @@ pub(crate) fn differ(siblings: &[Sibling<Meta>]) -> bool {
     others.iter().any(|other| other.value != first.value)
 }
 
-/// Whether a slot belongs in the conflict inbox. Fields that record past events never do: all their
-/// sides count, so an operator has nothing to choose.
+/// Returns true if a slot belongs in the conflict inbox.
 fn is_contested(key: &KeyRef<'_>, siblings: &[Sibling<Meta>]) -> bool {
-    let facts = [
-        USED_PASSWORD.tag(),
-        super::field::CREATORS.tag(),
-        MFA_COUNTER.tag(),
-        KEY_USE.tag(),
-        ROLE_DELETION.tag(),
-        AWS_POLICY_DETAILS.tag(),
-        SERVICE_ACCESS.tag(),
-        ACCOUNT_ACCESS.tag(),
-        DELEGATION_TOKEN.tag(),
-        DELEGATION_CHANGED.tag(),
-        ROLE_SOURCE.tag(),
-        SIGN_OUT.tag(),
-        SIGN_IN_FAILURES.tag(),
-        USED_PROOF.tag(),
-        LAST_SIGN_IN.tag(),
-        SESSIONS_ENDED.tag(),
-        SESSIONS_REVOKED.tag(),
-        super::field::PRUNED.tag(),
-        super::field::NAME_RELEASED.tag(),
-        super::field::ACCEPTED_FINDING.tag(),
-        super::field::ACCESS_REQUEST.tag(),
-        super::field::BIN_ENTRY.tag(),
-        super::field::SERVICE_DESCRIPTION.tag(),
-    ];
-    differ(siblings) && !facts.contains(&key.tag)
+    differ(siblings) && field::rules(key.tag).enters_inbox()
 }
 
 /// Gives what a slot contributes, besides documents.
@@ -519,7 +489,7 @@ fn entries(key: &KeyRef<'_>, siblings: &[Sibling<Meta>], mut each: impl FnMut(En
         let names = texts();
         let names = names.may().map(|name| NameKey::new(account, kind, &name.text));
         names.for_each(|name| each(Entry::Name(name, id)));
-    } else if [MEMBERSHIP.tag(), ATTACHMENT.tag(), INSTANCE_PROFILE_ROLE.tag()].contains(&tag) {
+    } else if field::rules(tag).is_link() {
         if let Ok(target) = qualifier.parse() {
             each(Entry::Source { account, target, source: id });
         }

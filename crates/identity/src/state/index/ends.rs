@@ -12,7 +12,7 @@ use crate::{
     iam::timed::Link,
     state::{
         entity::Entity,
-        field::{ATTACHMENT, MEMBERSHIP, SERVICE_CREDENTIAL},
+        field::{self, SERVICE_CREDENTIAL},
         read::read,
     },
 };
@@ -81,9 +81,7 @@ pub(super) fn of_slot(key: &KeyRef<'_>, siblings: &[Sibling<Meta>], mut each: im
     let has_content = |side: &Sibling<Meta>| side.value.as_ref().is_some_and(|it| !it.is_empty());
     if is_api_key {
         read::<v1::ServiceCredential, _>(siblings).may().for_each(|key| add(key.expires_ms));
-    } else if [MEMBERSHIP.tag(), ATTACHMENT.tag()].contains(&tag)
-        && siblings.iter().any(has_content)
-    {
+    } else if field::rules(tag).can_end() && siblings.iter().any(has_content) {
         read::<v1::Tenure, _>(siblings).may().for_each(|tenure| add(tenure.ends_ms));
     }
 }
