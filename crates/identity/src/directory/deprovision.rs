@@ -10,22 +10,9 @@ use crate::{
     merge::{conflict, reliance::WHAT_WAS_CLEARED},
     state::{
         entity::Entity,
-        field::{
-            ACCESS_KEY, ATTACHMENT, INLINE_POLICY, LOGIN_PROFILE, MEMBERSHIP, MFA_OWNER, RELIED_ON,
-            SERVICE_CREDENTIAL, SIGNING_CERTIFICATE, SSH_PUBLIC_KEY,
-        },
+        field::{self, ACCESS_KEY, MEMBERSHIP, MFA_OWNER, RELIED_ON},
     },
 };
-
-/// The entity's own fields whose removal is an IAM action.
-const REMOVED_FIRST: [u16; 6] = [
-    ATTACHMENT.tag(),
-    INLINE_POLICY.tag(),
-    LOGIN_PROFILE.tag(),
-    SSH_PUBLIC_KEY.tag(),
-    SIGNING_CERTIFICATE.tag(),
-    SERVICE_CREDENTIAL.tag(),
-];
 
 pub(crate) fn deprovision(
     identity: &Identity,
@@ -41,7 +28,9 @@ pub(crate) fn deprovision(
     let set =
         identity.slots(&prefix).filter(|(_, sides)| sides.iter().any(|it| it.value.is_some()));
     let keys = set.filter_map(|(key, _)| Key::from_bytes(&key).ok());
-    for key in keys.filter(|key| REMOVED_FIRST.contains(&key.field.tag)) {
+    // `unlink_user` has authorized the removal of each membership, on its group.
+    let is_left = |tag| field::rules(tag).blocks_deletion() && tag != MEMBERSHIP.tag();
+    for key in keys.filter(|key| is_left(key.field.tag)) {
         batch.remove(&key)?;
     }
     batch.writes.remove_entity(identity, id);

@@ -17,26 +17,9 @@ use crate::{
     state::{
         Writes,
         entity::Entity,
-        field::{
-            ACCESS_KEY, ATTACHMENT, INLINE_POLICY, INSTANCE_PROFILE_ROLE, LOGIN_PROFILE,
-            MEMBERSHIP, MFA_OWNER, POLICY_VERSION, RELIED_ON, SERVICE_CREDENTIAL,
-            SIGNING_CERTIFICATE, SSH_PUBLIC_KEY,
-        },
+        field::{self, ACCESS_KEY, MFA_OWNER, POLICY_VERSION, RELIED_ON},
     },
 };
-
-/// The entity's own fields whose removal is an IAM action.
-const OWN: [u16; 9] = [
-    ATTACHMENT.tag(),
-    INLINE_POLICY.tag(),
-    INSTANCE_PROFILE_ROLE.tag(),
-    LOGIN_PROFILE.tag(),
-    MEMBERSHIP.tag(),
-    MFA_OWNER.tag(),
-    SERVICE_CREDENTIAL.tag(),
-    SIGNING_CERTIFICATE.tag(),
-    SSH_PUBLIC_KEY.tag(),
-];
 
 /// Returns the slots that must be empty before IAM deletes an entity.
 pub(in crate::merge::conflict) fn parts(identity: &Identity, entity: Entity) -> Vec<Key> {
@@ -47,20 +30,17 @@ pub(in crate::merge::conflict) fn parts(identity: &Identity, entity: Entity) -> 
         let set = slots.filter(|(_, sides)| sides.iter().any(|side| side.value.is_some()));
         set.filter_map(|(key, _)| Key::from_bytes(&key).ok()).collect::<Vec<_>>()
     };
-    let mut parts: Vec<Key> = OWN.into_iter().flat_map(set).collect();
+    let mut own = Vec::from_iter(field::rows().filter(|row| row.blocks_deletion()));
+    own.sort_by_key(|row| row.name);
+    let mut parts: Vec<Key> = own.into_iter().flat_map(|row| set(row.tag)).collect();
     // A policy's last version goes with the policy.
     parts.extend(Some(set(POLICY_VERSION.tag())).filter(|all| all.len() > 1).into_iter().flatten());
-    let edges = [
-        (UniqueIdKind::Group, MEMBERSHIP.tag()),
-        (UniqueIdKind::Policy, ATTACHMENT.tag()),
-        (UniqueIdKind::Role, INSTANCE_PROFILE_ROLE.tag()),
-    ];
-    let edge = edges.into_iter().find(|(kind, _)| Some(*kind) == id.kind());
+    let edge = field::tags(|row| row.is_link() && row.target() == id.kind()).next();
     for source in identity.index().sources(account, id) {
         if source.kind() == Some(UniqueIdKind::AccessKey) {
             parts.push(Key::new(account, source, ACCESS_KEY.tag(), ""));
         } else if identity.may_exist(Entity { account, id: source }) {
-            parts.extend(edge.map(|(_, tag)| Key::new(account, source, tag, id.as_str())));
+            parts.extend(edge.map(|tag| Key::new(account, source, tag, id.as_str())));
         }
     }
     let devices = mfa_device::of(identity, entity);
