@@ -16,28 +16,9 @@ use crate::{
     state::{
         Writes,
         entity::Entity,
-        field::{
-            ACCESS_KEY, ACCESS_KEY_STATUS, CREDENTIAL_STATUS, DESCRIPTION, HEAD,
-            INSTANCE_REGISTRATION, MAX_SESSION_DURATION, MFA_SEED, NAME, PATH, SERVER_CERTIFICATE,
-            SERVICE_CREDENTIAL, SIGNING_CERTIFICATE, SSH_PUBLIC_KEY,
-        },
+        field::{self, HEAD, NAME},
     },
 };
-
-/// Pairs the field that makes something exist with each field that is confirmed together with it.
-const PARTS: [(u16, u16); 11] = [
-    (HEAD.tag(), NAME.tag()),
-    (HEAD.tag(), PATH.tag()),
-    (HEAD.tag(), DESCRIPTION.tag()),
-    (HEAD.tag(), MAX_SESSION_DURATION.tag()),
-    (HEAD.tag(), INSTANCE_REGISTRATION.tag()),
-    (HEAD.tag(), MFA_SEED.tag()),
-    (HEAD.tag(), SERVER_CERTIFICATE.tag()),
-    (ACCESS_KEY.tag(), ACCESS_KEY_STATUS.tag()),
-    (SERVICE_CREDENTIAL.tag(), CREDENTIAL_STATUS.tag()),
-    (SSH_PUBLIC_KEY.tag(), CREDENTIAL_STATUS.tag()),
-    (SIGNING_CERTIFICATE.tag(), CREDENTIAL_STATUS.tag()),
-];
 
 /// Returns true if only doubted writes stand between a slot and a value.
 pub(crate) fn may_stay(identity: &Identity, key: &[u8]) -> bool {
@@ -46,14 +27,13 @@ pub(crate) fn may_stay(identity: &Identity, key: &[u8]) -> bool {
 
 /// Returns true if the field makes an entity or a credential exist.
 pub(crate) fn is_whole(tag: u16) -> bool {
-    PARTS.iter().any(|(whole, _)| *whole == tag)
+    matches!(field::rules(tag).creation, field::Creation::Creates(_))
 }
 
 /// Returns the slots that may make the owner of a slot exist: its credential, then its entity.
 pub(crate) fn wholes(key: &Key) -> impl Iterator<Item = Key> {
-    let of_part = PARTS.into_iter().filter(|(_, part)| *part == key.field.tag);
-    let of_part =
-        of_part.map(|(whole, _)| Key::new(key.account, key.id, whole, &key.field.qualifier));
+    let of_part = field::tags(|whole| field::rules(key.field.tag).comes_with(whole));
+    let of_part = of_part.map(|whole| Key::new(key.account, key.id, whole, &key.field.qualifier));
     of_part.chain([Key::new(key.account, key.id, HEAD.tag(), "")]).filter(move |whole| whole != key)
 }
 
@@ -84,8 +64,8 @@ pub(crate) fn confirm(identity: &Identity, writes: &mut Writes, key: &Key) {
 fn confirmed_with<'a>(identity: &'a Identity, key: &Key) -> impl Iterator<Item = (Key, &'a Value)> {
     let is_restored = is_deletion_doubted(identity, &key.to_bytes());
     let is_open = if is_restored { is_deletion_doubted } else { is_doubted };
-    let parts = PARTS.into_iter().filter(|(whole, _)| *whole == key.field.tag);
-    parts.filter_map(move |(_, tag)| {
+    let parts = field::tags(|part| part.comes_with(field::rules(key.field.tag)));
+    parts.filter_map(move |tag| {
         let part = Key::new(key.account, key.id, tag, &key.field.qualifier);
         let bytes = part.to_bytes();
         let mut values = identity.slot(&bytes).iter().filter_map(|side| side.value.as_ref());
