@@ -12,7 +12,7 @@
 use std::collections::BTreeMap;
 
 use crdt::Sibling;
-use model::{AccountId, Key, KeyRef, UniqueId, UniqueIdKind};
+use model::{AccountId, Key, KeyRef, UniqueId};
 use wire::transaction::Meta;
 
 use crate::{
@@ -20,39 +20,11 @@ use crate::{
     state::{
         entity::Entity,
         field::{
-            ACCESS_KEY, FULL_ACCESS_DETACHED, GUARD_RAIL_EDGE, GUARD_RAIL_TAG, INLINE_POLICY,
-            INSTANCE_PROFILE_ROLE, MFA_OWNER, OIDC_CLIENT_ID, POLICY_VERSION, SAML_PRIVATE_KEY,
-            SERVICE_CREDENTIAL, SIGNING_CERTIFICATE, SSH_PUBLIC_KEY, TAG,
+            self, ACCESS_KEY, FULL_ACCESS_DETACHED, GUARD_RAIL_EDGE, GUARD_RAIL_TAG, INLINE_POLICY,
+            MFA_OWNER, SERVICE_CREDENTIAL,
         },
     },
 };
-
-/// What is counted of an owner: the field that each of them is, who the owner is if that makes a
-/// difference, the limit, and what they are called.
-const LIMITS: [(u16, Option<UniqueIdKind>, Quota, &str); 15] = [
-    (TAG.tag(), None, Quota::TagsPerEntity, "tags"),
-    (ACCESS_KEY.tag(), None, Quota::AccessKeysPerUser, "access keys"),
-    (MFA_OWNER.tag(), None, Quota::MfaDevicesPerUser, "MFA devices"),
-    (POLICY_VERSION.tag(), None, Quota::VersionsPerPolicy, "versions"),
-    (INLINE_POLICY.tag(), Some(UniqueIdKind::User), Quota::UserInlineSize, INLINE_CHARS),
-    (INLINE_POLICY.tag(), Some(UniqueIdKind::Group), Quota::GroupInlineSize, INLINE_CHARS),
-    (INLINE_POLICY.tag(), Some(UniqueIdKind::Role), Quota::RoleInlineSize, INLINE_CHARS),
-    (INSTANCE_PROFILE_ROLE.tag(), None, Quota::RolesPerInstanceProfile, "roles"),
-    (SSH_PUBLIC_KEY.tag(), None, Quota::SshPublicKeysPerUser, "SSH public keys"),
-    (SIGNING_CERTIFICATE.tag(), None, Quota::SigningCertificatesPerUser, "signing certificates"),
-    (
-        SERVICE_CREDENTIAL.tag(),
-        None,
-        Quota::ServiceCredentialsPerUser,
-        "service-specific credentials for one service",
-    ),
-    (OIDC_CLIENT_ID.tag(), None, Quota::ClientIdsPerOidcProvider, "client ids"),
-    (SAML_PRIVATE_KEY.tag(), None, Quota::PrivateKeysPerSamlProvider, "private keys"),
-    (GUARD_RAIL_EDGE.tag(), None, Quota::GuardRailsPerTarget, "guard rails"),
-    (GUARD_RAIL_TAG.tag(), None, Quota::TagsPerEntity, "tags of one guard rail"),
-];
-
-const INLINE_CHARS: &str = "characters of inline policies";
 
 /// What an owner has of a kind that there is a limit of.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -73,7 +45,7 @@ impl Counted {
             return Some(Self { account, owner, tag: GUARD_RAIL_EDGE.tag() });
         }
         let counted = Self { account, owner, tag };
-        let is_limited = counted.is_slots() && LIMITS.iter().any(|(limited, ..)| *limited == tag);
+        let is_limited = counted.is_slots() && !field::rules(tag).limits.is_empty();
         let is_counted = is_limited && siblings.iter().any(|sibling| sibling.value.is_some());
         is_counted.then_some(counted)
     }
@@ -90,14 +62,14 @@ impl Counted {
 
     /// Whether each of them is a slot of the owner.
     pub(crate) fn is_slots(&self) -> bool {
-        ![ACCESS_KEY.tag(), MFA_OWNER.tag()].contains(&self.tag)
+        !field::rules(self.tag).names_owner()
     }
 
     /// The limit, and what is counted.
     fn limit(&self) -> Option<(Quota, &'static str)> {
         let kind = self.owner.kind();
-        let mut limits = LIMITS.iter();
-        let found = limits.find(|(tag, of, ..)| *tag == self.tag && (of.is_none() || *of == kind));
+        let mut limits = field::rules(self.tag).limits.iter();
+        let found = limits.find(|(of, ..)| of.is_none() || *of == kind);
         found.map(|(.., quota, what)| (*quota, *what))
     }
 
