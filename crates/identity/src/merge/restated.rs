@@ -11,37 +11,12 @@ use model::{Key, KeyRef, UniqueId, UniqueIdKind};
 use super::record::FEATURE_LEVEL;
 use crate::{
     Caller, Command, Identity,
-    state::field::{
-        ACCESS_KEY_STATUS, ATTACHMENT, BOUNDARY, CREDENTIAL_STATUS, INLINE_POLICY,
-        INSTANCE_PROFILE_ROLE, LOGIN_PROFILE, MEMBERSHIP, OIDC_CLIENT_ID, RELIED_ON,
-        SERVICE_CREDENTIAL, SIGNING_CERTIFICATE, SSH_PUBLIC_KEY, TAG, USER_DISABLED,
-    },
+    iam::timed::is_grant_write,
+    state::field::{self, RELIED_ON},
 };
 
 /// The qualifier of [`RELIED_ON`] in a transaction whose [`is_restatable`] writes are no copies.
 pub(super) const RESTATES: &str = "restates";
-
-const LINKS: [u16; 2] = [MEMBERSHIP.tag(), ATTACHMENT.tag()];
-/// The other fields that a call can empty, whatever their value is.
-const REMOVED: [u16; 9] = [
-    INLINE_POLICY.tag(),
-    TAG.tag(),
-    LOGIN_PROFILE.tag(),
-    INSTANCE_PROFILE_ROLE.tag(),
-    OIDC_CLIENT_ID.tag(),
-    SERVICE_CREDENTIAL.tag(),
-    SIGNING_CERTIFICATE.tag(),
-    SSH_PUBLIC_KEY.tag(),
-    CREDENTIAL_STATUS.tag(),
-];
-/// The other fields whose whole value a caller sends.
-const SET: [u16; 5] = [
-    USER_DISABLED.tag(),
-    ACCESS_KEY_STATUS.tag(),
-    CREDENTIAL_STATUS.tag(),
-    BOUNDARY.tag(),
-    TAG.tag(),
-];
 
 /// Adds [`RESTATES`] to a command's sorted writes if one of them repeats another author's.
 pub(crate) fn declare(
@@ -83,12 +58,10 @@ pub(crate) fn is_others_write(
 /// Returns true for a kind of write that [`RESTATES`] covers. A change here is a new merge rule.
 pub(super) fn is_restatable(Write { key, value }: &Write) -> bool {
     let Ok(KeyRef { id, tag, .. }) = KeyRef::from_bytes(key) else { return false };
-    match value {
-        // A link with a value is a grant, whose end an addition copies.
-        _ if LINKS.contains(&tag) => value.as_ref().is_none_or(|it| it.is_empty()),
-        Some(_) => SET.contains(&tag),
-        None => REMOVED.contains(&tag) || id.kind() == Some(UniqueIdKind::AccessKey),
-    }
+    let value = value.as_deref();
+    // An addition copies the end of a grant.
+    field::rules(tag).can_restate(value) && !is_grant_write(key, value)
+        || value.is_none() && id.kind() == Some(UniqueIdKind::AccessKey)
 }
 
 /// Any other command may write a stored value again without the permission to set it.
