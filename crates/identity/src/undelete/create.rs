@@ -10,7 +10,6 @@ use wire::v1::{self, ImportMode};
 use super::{
     bin::{Entry, Presence, name_in},
     parts::{Fate, Part},
-    record::VERBATIM,
     step::{CREATE, Step},
 };
 use crate::{
@@ -79,7 +78,7 @@ impl Step<'_> {
             };
             self.refuse_unless_forced(&format!("it {doubt}; "));
             self.shown.notes.push(format!("it {doubt}"));
-        } else if is_current || !VERBATIM.contains(&part.tag()) {
+        } else if is_current || !field::rules(part.tag()).is_verbatim() {
             return self.admit(part, part.removal.is_near(deletion));
         }
         false
@@ -149,7 +148,7 @@ impl Step<'_> {
         let (identity, old) = (self.bin.identity, self.command.id);
         for part in parts {
             self.keep_end(new, part);
-            if VERBATIM.contains(&part.tag()) {
+            if field::rules(part.tag()).is_verbatim() {
                 let key = Key::new(new.account, new.id, part.tag(), &part.stored.qualifier);
                 self.writes.put_bytes(&key, part.stored.value.clone().map(Into::into));
             }

@@ -12,10 +12,7 @@ use wire::{
     v1::{self, BinCause},
 };
 
-use super::{
-    bin::{Bin, Entry, Topic, any_member},
-    record::{LINKS, REMOVABLE},
-};
+use super::bin::{Bin, Entry, Topic, any_member};
 use crate::state::field::{self, Field};
 
 /// The longest time from the removal of a part to the deletion that it prepares.
@@ -170,7 +167,7 @@ impl Bin<'_> {
             return part;
         };
         part.lead_ms = deleted_ms.saturating_sub(part.removal.stored.at_ms);
-        let link = part.target().filter(|_| LINKS.contains(&part.tag()));
+        let link = part.target().filter(|_| field::rules(part.tag()).is_link());
         let targets = link.map(|target| self.addresses(target));
         let unnamed = self.removals(targets.iter().flatten().map(|group| any_member(group)));
         part.fate = if self.is_certain(&part) { Fate::Dismantled } else { Fate::Uncertain };
@@ -197,10 +194,10 @@ impl Bin<'_> {
     /// Returns the deletion of an entity, with the transactions that gave it its parts.
     fn dismantling(self, id: UniqueId) -> Option<Dismantling> {
         let deletion = self.deletion(id)?;
-        let tags = LINKS.into_iter().chain(REMOVABLE).chain([field::TRUST_POLICY.tag()]);
+        let is_added = |tag| field::rules(tag).is_bin_part() || tag == field::TRUST_POLICY.tag();
         let mut parts = self.removals([id.to_string()]);
         parts.retain(|(part, entry)| {
-            deletion.follows(entry) && tags.clone().any(|tag| part.tag == u32::from(tag))
+            deletion.follows(entry) && u16::try_from(part.tag).is_ok_and(is_added)
         });
         let additions = parts.iter().filter_map(|(part, _)| source(part)).collect();
         Some(Dismantling { deletion, additions })
@@ -216,7 +213,7 @@ impl Bin<'_> {
 
 /// Returns the tag and the qualifier of a part's key.
 pub(super) fn slot(part: &v1::BinPart) -> (u32, &str) {
-    let is_link = LINKS.map(u32::from).contains(&part.tag);
+    let is_link = u16::try_from(part.tag).is_ok_and(|tag| field::rules(tag).is_link());
     (part.tag, if is_link { &part.target } else { &part.qualifier })
 }
 

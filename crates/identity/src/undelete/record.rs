@@ -1,7 +1,7 @@
 //! Adds a bin entry to each transaction that removes a part of an entity.
 //!
-//! **Invariants.** An entry holds only the listed fields, so it holds no credential. It never makes
-//! a transaction too large, and the transaction does not depend on the values that it copies.
+//! **Invariants.** An entry holds no credential. It never makes a transaction too large, and
+//! the transaction does not depend on the values that it copies.
 
 use std::collections::BTreeSet;
 
@@ -24,33 +24,6 @@ pub(crate) const KINDS: [UniqueIdKind; 5] = {
     use UniqueIdKind::{Group, InstanceProfile, Policy, Role, User};
     [Policy, Group, User, Role, InstanceProfile]
 };
-/// The fields whose qualifier is another entity's id.
-pub(super) const LINKS: [u16; 3] =
-    [field::MEMBERSHIP.tag(), field::ATTACHMENT.tag(), field::INSTANCE_PROFILE_ROLE.tag()];
-/// The other fields whose removal the bin records.
-pub(crate) const REMOVABLE: [u16; 4] = [
-    field::INLINE_POLICY.tag(),
-    field::BOUNDARY.tag(),
-    field::POLICY_VERSION.tag(),
-    field::TAG.tag(),
-];
-/// The fields that come back byte for byte, because an import does not have them.
-pub(super) const VERBATIM: [u16; 5] = [
-    field::DIRECTORY_PROFILE.tag(),
-    field::EXTERNAL_ID.tag(),
-    field::DIRECTORY_NAME.tag(),
-    field::DIRECTORY_ATTRIBUTE.tag(),
-    field::ROLE_SOURCE.tag(),
-];
-/// The other fields that a deletion records. The name stands for the entity itself.
-const SETTINGS: [u16; 6] = [
-    field::NAME.tag(),
-    field::DESCRIPTION.tag(),
-    field::MAX_SESSION_DURATION.tag(),
-    field::TRUST_POLICY.tag(),
-    field::DEFAULT_VERSION.tag(),
-    field::USER_DISABLED.tag(),
-];
 /// Room for a transaction's header, and for the framing of each write.
 const HEADER_BYTES: usize = 16 << 10;
 const FRAME_BYTES: usize = 12;
@@ -73,7 +46,7 @@ pub(crate) fn add(
         if own != account || !id.kind().is_some_and(|kind| KINDS.contains(&kind)) {
             continue;
         }
-        if LINKS.contains(&tag) || REMOVABLE.contains(&tag) {
+        if field::rules(tag).is_bin_part() {
             slots.insert(key.clone());
         } else if tag == field::HEAD.tag() && bin::is_deletion(cause) {
             let entity = Entity { account, id };
@@ -130,7 +103,7 @@ fn cause(command: &Command) -> BinCause {
 /// Returns the keys of an entity's recorded fields that may have a value, apart from its links.
 fn definition(identity: &Identity, Entity { account, id }: Entity) -> Vec<Box<[u8]>> {
     let mut keys = Vec::new();
-    for tag in REMOVABLE.into_iter().chain(VERBATIM).chain(SETTINGS) {
+    for tag in field::tags(|row| row.undelete != field::Undelete::Lost && !row.is_link()) {
         let prefix = Key::field_prefix(account, id, tag);
         let set = identity.slots(&prefix).filter(|it| it.1.iter().any(|it| it.value.is_some()));
         keys.extend(set.map(|(key, _)| key));
@@ -145,7 +118,7 @@ fn part(identity: &Identity, key: &[u8]) -> Option<v1::BinPart> {
     let is_sound = || identity.can_act(entity) && identity.arns(entity).len() == 1;
     let is_certain = value.is_some() && !differ(sides) && (tag != field::NAME.tag() || is_sound());
     let source = sides.iter().find(|side| is_certain && identity.doubter(key, &side.dot).is_none());
-    let (qualifier, target) = if LINKS.contains(&tag) {
+    let (qualifier, target) = if field::rules(tag).is_link() {
         (String::new(), qualifier.to_owned())
     } else {
         let boundary = value.filter(|_| tag == field::BOUNDARY.tag());

@@ -57,7 +57,7 @@ impl Bin<'_> {
                 writes.reassert_of(identity, &field::INLINE_POLICY, holder.id, &name);
             }
         }
-        for link in [&field::MEMBERSHIP, &field::ATTACHMENT] {
+        for link in field::tenures() {
             for (target, _) in identity.read_all(link, holder) {
                 let restricts = |id| only_denies(&|effect| self.target_may_have(id, effect));
                 if target.parse().is_ok_and(restricts) {
@@ -83,7 +83,7 @@ impl Bin<'_> {
     }
 
     pub(super) fn may_have(self, part: &Part, effect: Effect) -> bool {
-        if part.is(&field::MEMBERSHIP) || part.is(&field::ATTACHMENT) {
+        if field::rules(part.tag()).can_end() {
             return part.target().is_none_or(|target| self.target_may_have(target, effect));
         }
         part.is(&field::INLINE_POLICY)

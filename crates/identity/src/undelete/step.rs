@@ -222,18 +222,7 @@ impl<'a> Step<'a> {
 
     /// Names a part. A preview does not list settings such as the description.
     pub(super) fn label(&self, part: &Part) -> Option<String> {
-        let nouns = [
-            (field::MEMBERSHIP.tag(), "group"),
-            (field::ATTACHMENT.tag(), "policy"),
-            (field::BOUNDARY.tag(), "boundary"),
-            (field::INSTANCE_PROFILE_ROLE.tag(), "role"),
-            (field::INLINE_POLICY.tag(), "inline policy"),
-            (field::POLICY_VERSION.tag(), "version"),
-            (field::TAG.tag(), "tag"),
-            (field::TRUST_POLICY.tag(), "trust policy"),
-            (field::EXTERNAL_ID.tag(), "external id"),
-        ];
-        let (_, noun) = nouns.into_iter().find(|(tag, _)| *tag == part.tag())?;
+        let noun = field::rules(part.tag()).bin_noun()?;
         let name = (part.target().map(|id| self.bin.arn(id)))
             .or_else(|| Some(part.value(&field::INLINE_POLICY)?.name))
             .or_else(|| Some(part.value(&field::TAG)?.key))

@@ -9,10 +9,10 @@ use super::{
 };
 use crate::{
     Identity,
-    state::field::{ATTACHMENT, HEAD, INSTANCE_PROFILE_ROLE, MEMBERSHIP, NAME},
+    state::field::{self, HEAD, MEMBERSHIP, NAME},
     undelete::{
         bin::{any_member, by_name},
-        record::{KINDS, REMOVABLE},
+        record::KINDS,
     },
 };
 
@@ -55,13 +55,11 @@ fn of_item(
     let others = |kind| addresses(kind, name.rsplit(' ').next().unwrap_or(name)).into_iter();
     if tag == MEMBERSHIP.tag() {
         others(UniqueIdKind::User).map(|user| link(&user, tag, owner)).collect()
-    } else if tag == ATTACHMENT.tag() {
-        others(UniqueIdKind::Policy).map(|policy| link(owner, tag, &policy)).collect()
-    } else if tag == INSTANCE_PROFILE_ROLE.tag() {
-        others(UniqueIdKind::Role).map(|role| link(owner, tag, &role)).collect()
+    } else if let Some(kind) = field::rules(tag).target() {
+        others(kind).map(|target| link(owner, tag, &target)).collect()
     } else if tag == HEAD.tag() {
         vec![link(owner, NAME.tag(), "")]
-    } else if REMOVABLE.contains(&tag) {
+    } else if field::rules(tag).is_bin_part() {
         vec![v1::BinPart { qualifier: name.clone(), ..link(owner, tag, "") }]
     } else {
         Vec::new()
