@@ -16,14 +16,12 @@ use super::{
 use crate::{
     Command, Identity,
     iam::{policy::aws::AwsPolicy, service_linked_role::service_in, timed::is_grant_write},
-    merge::preconditions::UNLESS_MISSED,
+    merge::{creation, preconditions::UNLESS_MISSED},
     state::{
         entity::{Entity, arn},
         field::{
-            ACCESS_KEY, ATTACHMENT, BOUNDARY, DEFAULT_VERSION, DELEGATION_DECISION, Field, HEAD,
-            INLINE_POLICY, INSTANCE_PROFILE_ROLE, LOGIN_PROFILE, MEMBERSHIP, MFA_OWNER, NAME,
-            OIDC_CLIENT_ID, PATH, POLICY_VERSION, RELIED_ON, SAML_PRIVATE_KEY, SERVICE_CREDENTIAL,
-            SIGNING_CERTIFICATE, SSH_PUBLIC_KEY, TAG,
+            self, ACCESS_KEY, ATTACHMENT, DEFAULT_VERSION, DELEGATION_DECISION, Field, HEAD,
+            MEMBERSHIP, MFA_OWNER, Missed, NAME, PATH, POLICY_VERSION, RELIED_ON, TAG,
         },
     },
 };
@@ -31,17 +29,6 @@ use crate::{
 /// The most members that a write names one by one. Their markers must fit into its transaction.
 const MEMBERS_MAX: usize = 100;
 
-/// The fields whose qualifier is the item's name.
-const SLOTS: [u16; 6] = [
-    INLINE_POLICY.tag(),
-    BOUNDARY.tag(),
-    TAG.tag(),
-    LOGIN_PROFILE.tag(),
-    OIDC_CLIENT_ID.tag(),
-    SAML_PRIVATE_KEY.tag(),
-];
-pub(super) const CREDENTIALS: [u16; 3] =
-    [SSH_PUBLIC_KEY.tag(), SIGNING_CERTIFICATE.tag(), SERVICE_CREDENTIAL.tag()];
 /// The kinds of entity that calls name by ARN.
 const BY_ARN: [UniqueIdKind; 4] = [
     UniqueIdKind::Policy,
@@ -91,30 +78,32 @@ struct After<'a> {
 impl After<'_> {
     /// Follows the markers of one written value.
     fn look(&mut self, key: &[u8], value: &[u8]) -> Option<()> {
+        let row = Some(field::of(key)).filter(|row| row.missed != Missed::Unmarked)?;
         let KeyRef { id, tag, qualifier, .. } = KeyRef::from_bytes(key).ok()?;
         let item = || Item { tag, name: qualifier.to_owned() };
         // A later write to these slots already depends on the first.
         let (identity, is_stored) = (self.identity, self.renamed.is_some());
         let is_first = || is_stored || identity.state().get(key).is_empty();
-        // The rest of a call does not depend on one of its tags or members, or on its boundary.
-        let is_apart = !is_stored && [TAG.tag(), MEMBERSHIP.tag(), BOUNDARY.tag()].contains(&tag);
+        let is_apart = !is_stored && row.missed == Missed::DoubtsSlot;
         let is_named = tag != MEMBERSHIP.tag() || self.members <= MEMBERS_MAX;
         self.slot =
             if is_apart && is_named { format!(" {id} {tag} {qualifier}") } else { String::new() };
-        if tag == HEAD.tag() && is_first() {
+        let creates = creation::is_whole(tag) || tag == POLICY_VERSION.tag();
+        if creates && !is_first() || tag == NAME.tag() && is_first() {
+            return None;
+        }
+        if tag == HEAD.tag() {
             let item = if self.is_linked(id) { Item::linked_role() } else { Item::entity() };
             self.by_name(id, &item);
             if BY_ID.contains(&id.kind()?) {
                 self.by_id(id, &item);
             }
-        } else if tag == NAME.tag() && !is_first() {
+        } else if tag == NAME.tag() {
             // Also for the same name, which would undo a concurrent rename.
             self.look_at_renamed(id);
-        } else if SLOTS.contains(&tag) {
-            self.by_name(id, &item());
-        } else if CREDENTIALS.contains(&tag) && is_first() {
+        } else if row.is_user_credential() {
             self.by_name_and_id(id, &item());
-        } else if tag == ACCESS_KEY.tag() && is_first() {
+        } else if tag == ACCESS_KEY.tag() {
             let owner = v1::AccessKey::decode(value).ok()?.owner.parse().ok()?;
             self.by_name_and_id(owner, &Item::new(&ACCESS_KEY, id));
         } else if tag == MFA_OWNER.tag() {
@@ -122,7 +111,7 @@ impl After<'_> {
             for serial in self.arns(id) {
                 self.by_name_and_id(owner, &Item::new(&MFA_OWNER, serial));
             }
-        } else if tag == POLICY_VERSION.tag() && is_first() {
+        } else if tag == POLICY_VERSION.tag() {
             // No call can delete the default version.
             if self.written(&DEFAULT_VERSION, id).is_none() {
                 self.by_name_and_id(id, &item());
@@ -130,7 +119,7 @@ impl After<'_> {
         } else if tag == DELEGATION_DECISION.tag() {
             v1::DelegationDecision::decode(value).ok()?.approval?;
             self.by_id(id, &item());
-        } else if [ATTACHMENT.tag(), MEMBERSHIP.tag(), INSTANCE_PROFILE_ROLE.tag()].contains(&tag) {
+        } else if row.is_link() {
             let (other, is_member) = (qualifier.parse().ok()?, tag == MEMBERSHIP.tag());
             let (owner, target) = if is_member { (other, id) } else { (id, other) };
             if is_member && self.is_new(owner) {
@@ -155,6 +144,8 @@ impl After<'_> {
                     false => self.by_name(owner, &item),
                 }
             }
+        } else {
+            self.by_name(id, &item());
         }
         Some(())
     }

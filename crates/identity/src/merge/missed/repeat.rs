@@ -7,7 +7,7 @@
 use model::{Key, KeyRef, UniqueId, UniqueIdKind};
 use wire::{Message as _, v1};
 
-use super::{Missed, follow::CREDENTIALS, marker::Item, removal::Owner};
+use super::{Missed, marker::Item, removal::Owner};
 use crate::{
     Command, NameKey,
     authz::authorize::demand_entity,
@@ -15,7 +15,7 @@ use crate::{
     merge::restated::is_others_write,
     state::{
         entity::Entity,
-        field::{ACCESS_KEY, CREDENTIAL_STATUS, HEAD},
+        field::{self, ACCESS_KEY, CREDENTIAL_STATUS, HEAD},
     },
 };
 
@@ -24,7 +24,7 @@ impl Missed<'_> {
     pub(super) fn bury_deleted_credential(&mut self, owner: UniqueId, Item { tag, name }: &Item) {
         let (identity, account) = (self.identity, self.ctx.caller.account);
         let own = Key::new(account, owner, *tag, name).to_bytes();
-        if CREDENTIALS.contains(tag) && self.is_lately_deleted(&own) {
+        if field::rules(*tag).is_user_credential() && self.is_lately_deleted(&own) {
             self.bury(owner, *tag, name);
             self.bury(owner, CREDENTIAL_STATUS.tag(), name);
         }
