@@ -14,23 +14,6 @@ use crate::{
     state::{entity::Entity, field},
 };
 
-/// The fields of an entity that decide on a principal's access.
-const DECIDING: [u16; 13] = [
-    field::ATTACHMENT.tag(),
-    field::AWS_POLICY.tag(),
-    field::BOUNDARY.tag(),
-    field::DEFAULT_VERSION.tag(),
-    field::HEAD.tag(),
-    field::INLINE_POLICY.tag(),
-    field::MEMBERSHIP.tag(),
-    field::NAME.tag(),
-    field::PATH.tag(),
-    field::POLICY_VERSION.tag(),
-    field::TAG.tag(),
-    field::TRUST_POLICY.tag(),
-    field::USER_DISABLED.tag(),
-];
-
 /// The reach of one change.
 #[derive(Debug, Default)]
 pub(super) struct Impact {
@@ -55,7 +38,9 @@ pub(super) fn changed<'a>(
     account: AccountId,
     keys: impl IntoIterator<Item = &'a Key>,
 ) -> BTreeSet<Entity> {
-    let deciding = keys.into_iter().filter(|key| DECIDING.contains(&key.field.tag));
+    let deciding = keys
+        .into_iter()
+        .filter(|key| field::rules(key.field.tag).preview == field::Preview::Decides);
     deciding.map(|key| Entity { account, id: key.id }).collect()
 }
 

@@ -28,7 +28,7 @@ use crate::{
         effective::{PolicyRef, everything, group_layers_with},
     },
     organizations::scp,
-    state::{Draft, entity::Entity},
+    state::{entity::Entity, field},
 };
 
 /// The assumptions of a preview's proof.
@@ -168,7 +168,9 @@ impl Preview {
         if page.marker.is_none() {
             let only = changed.first().filter(|_| changed.len() == 1);
             preview.own = only.and_then(|entity| Own::read(states, *entity, now));
-            let is_guarding = keys.iter().any(|key| Draft::GUARDING.contains(&key.field.tag));
+            let is_guarding = keys
+                .iter()
+                .any(|key| field::rules(key.field.tag).preview == field::Preview::Bounds);
             let all = identity.organization().filter(|_| is_guarding).into_iter();
             let members = all.flat_map(|all| all.accounts()).filter(|id| **id != account);
             preview.accounts = members.map(|id| (*id, states.map(|it| ceiling(it, *id)))).collect();

@@ -24,7 +24,7 @@ use crate::{
     state::{
         Draft,
         entity::Entity,
-        field::{HEAD, NAME, PATH, TRUST_POLICY},
+        field::{self, TRUST_POLICY},
     },
     sts::trust_policy::TrustPolicy,
 };
@@ -193,9 +193,8 @@ impl<'a> World<'a> {
 
     /// Returns the entities that the pools lack or misplace because of the moves so far.
     pub(super) fn new_entities(&self) -> BTreeSet<Entity> {
-        let tags = [HEAD.tag(), NAME.tag(), PATH.tag(), TRUST_POLICY.tag()];
-        let keys =
-            self.draft.changes_since(1).into_iter().filter(|(key, _)| tags.contains(&key.tag));
+        let moves = |tag| field::rules(tag).identifies() || tag == TRUST_POLICY.tag();
+        let keys = self.draft.changes_since(1).into_iter().filter(|(key, _)| moves(key.tag));
         keys.map(|(key, _)| Entity { account: key.account, id: key.id }).collect()
     }
 

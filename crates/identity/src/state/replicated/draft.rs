@@ -20,19 +20,12 @@ use crate::{
     authz::access::caller_of,
     iam::{boundary, policy::aws::AwsPolicy, timed::may_be_lost},
     merge::conflict::cause::OPERATOR,
-    state::{entity::Entity, field},
+    state::{
+        entity::Entity,
+        field::{self, Preview, Rules},
+    },
     sts::trust_policy::TrustPolicy,
 };
-
-/// The fields that name an entity.
-const NAMING: [u16; 3] = [field::HEAD.tag(), field::NAME.tag(), field::PATH.tag()];
-/// Records that can be many, and that decide on no access.
-const OMITTED: [u16; 4] = [
-    field::RELIED_ON.tag(),
-    field::SIGN_OUT.tag(),
-    field::USED_PROOF.tag(),
-    field::DIRECTORY_ATTRIBUTE.tag(),
-];
 
 type Slots = BTreeMap<Box<[u8]>, Vec<Sibling<Meta>>>;
 
@@ -52,10 +45,6 @@ pub(crate) struct Draft {
 }
 
 impl Draft {
-    /// The fields of service control policies.
-    pub(crate) const GUARDING: [u16; 3] =
-        [field::GUARD_RAIL.tag(), field::GUARD_RAIL_EDGE.tag(), field::FULL_ACCESS_DETACHED.tag()];
-
     /// Starts a copy with the settings that apply to an account.
     pub(crate) fn of(original: &Identity, (account, now): (AccountId, Timestamp)) -> Self {
         let identity = Identity {
@@ -74,12 +63,14 @@ impl Draft {
         let (copied, pending, journal) = Default::default();
         let mut draft = Self { identity, now, operator, accounts, keys, copied, pending, journal };
         let root = Entity { account, id: UniqueId::root(account) };
-        draft.copy_fields(original, root, &[field::ACCOUNT_PROPERTY.tag()]);
+        draft.copy_fields(original, root, |row| row.tag == field::ACCOUNT_PROPERTY.tag());
         if let Some(all) = original.organization() {
             let is_seen = |id: &&AccountId| [all.management(), **id].contains(&account);
             let places = all.accounts().iter().filter(is_seen).map(|id| UniqueId::root(*id));
             for id in places.chain([all.entity().id]) {
-                draft.copy_fields(original, Entity { id, ..all.entity() }, &Self::GUARDING);
+                draft.copy_fields(original, Entity { id, ..all.entity() }, |row| {
+                    row.preview == Preview::Bounds
+                });
             }
         }
         draft
@@ -101,8 +92,7 @@ impl Draft {
             let Entity { account, id } = entity;
             self.copy_slots(original, &Key::entity_prefix(account, id));
             let Some(kind) = id.kind() else { continue };
-            let links = [&field::MEMBERSHIP, &field::ATTACHMENT].into_iter();
-            let links = links.flat_map(|edge| original.qualifiers_ever(edge, entity));
+            let links = field::tenures().flat_map(|edge| original.qualifiers_ever(edge, entity));
             let mut linked: Vec<UniqueId> = links.filter_map(|id| id.parse().ok()).collect();
             if matches!(kind, UniqueIdKind::User | UniqueIdKind::Role) {
                 let limits = boundary::may_limit(original, entity).into_iter().flatten();
@@ -124,7 +114,7 @@ impl Draft {
     /// Copies only the name of an entity, which can be in another account.
     pub(crate) fn copy_name(&mut self, original: &Identity, entity: Entity) {
         if !self.copied.contains(&entity) {
-            self.copy_fields(original, entity, &NAMING);
+            self.copy_fields(original, entity, Rules::identifies);
         }
     }
 
@@ -169,9 +159,9 @@ impl Draft {
     /// Applies writes. Returns their keys, except for names and heads that stay as they are.
     pub(crate) fn write(&mut self, mut writes: Vec<Write>) -> Vec<Key> {
         writes.retain(|Write { key, value }| {
-            let (tag, sides) = (Key::tag_of(key).unwrap_or_default(), self.identity.state.get(key));
+            let (row, sides) = (field::of(key), self.identity.state.get(key));
             let is_same = matches!(sides, [only] if only.value == *value);
-            !(OMITTED.contains(&tag) || NAMING.contains(&tag) && is_same)
+            !(row.preview == Preview::Omitted || row.identifies() && is_same)
         });
         let keys = writes.iter().filter_map(|write| Key::from_bytes(&write.key).ok()).collect();
         let dot = Dot::new(NodeId(u32::MAX), self.journal.len() as u64 + 1);
@@ -208,9 +198,14 @@ impl Draft {
         changed.collect()
     }
 
-    fn copy_fields(&mut self, original: &Identity, Entity { account, id }: Entity, tags: &[u16]) {
-        for tag in tags {
-            self.copy_slots(original, &Key::field_prefix(account, id, *tag));
+    fn copy_fields(
+        &mut self,
+        original: &Identity,
+        Entity { account, id }: Entity,
+        counts: impl Fn(&Rules) -> bool,
+    ) {
+        for tag in field::tags(counts) {
+            self.copy_slots(original, &Key::field_prefix(account, id, tag));
         }
     }
 
@@ -223,7 +218,7 @@ impl Draft {
                 || sides.len() > 1 && may_be_lost(original, &key);
             let removal = sides.last().filter(|_| may_be_removed);
             let removal = removal.map(|last| Sibling { value: None, ..last.clone() });
-            if !OMITTED.contains(&tag) {
+            if field::rules(tag).preview != Preview::Omitted {
                 self.pending.insert(key, sides.iter().cloned().chain(removal).collect());
             }
         }
