@@ -15,7 +15,7 @@ use crate::{
     Caller, Identity, Principal, ValidCaller,
     state::{
         entity::Entity,
-        field::{CREDENTIAL_STATUS, SERVICE_CREDENTIAL},
+        field::{self, SERVICE_CREDENTIAL},
     },
 };
 
@@ -125,7 +125,7 @@ pub(crate) fn usable(
 
 /// Returns the id of the API key whose record or status is in the slot `key`.
 pub(crate) fn id_in_slot(key: &[u8]) -> Option<UniqueId> {
-    if ![SERVICE_CREDENTIAL.tag(), CREDENTIAL_STATUS.tag()].contains(&Key::tag_of(key)?) {
+    if !field::of(key).may_hold_api_key() {
         return None;
     }
     let id = KeyRef::from_bytes(key).ok()?.qualifier;

@@ -17,10 +17,7 @@ use crate::{
     state::{
         Writes,
         entity::Entity,
-        field::{
-            ACCESS_KEY, CREATORS, INSTANCE_REGISTRATION, LOGIN_PROFILE, MFA_SEED,
-            SERVER_CERTIFICATE, SERVICE_CREDENTIAL, SIGNING_CERTIFICATE, SSH_PUBLIC_KEY,
-        },
+        field::{self, ACCESS_KEY, CREATORS, LOGIN_PROFILE, MFA_SEED},
         read::read,
     },
 };
@@ -29,18 +26,6 @@ const FEATURE_LEVEL: u32 = 3;
 /// The qualifier of the root user's record of the account itself, and that kind's word. The record
 /// stays, because the first root key can create any other credential.
 const ACCOUNT: &str = "account";
-
-/// The fields that hold a lasting credential, each with the word that listings use.
-const KINDS: [(u16, &str); 8] = [
-    (MFA_SEED.tag(), "mfa_device"),
-    (ACCESS_KEY.tag(), "access_key"),
-    (LOGIN_PROFILE.tag(), "password"),
-    (SERVICE_CREDENTIAL.tag(), "service_credential"),
-    (SSH_PUBLIC_KEY.tag(), "ssh_public_key"),
-    (SIGNING_CERTIFICATE.tag(), "signing_certificate"),
-    (SERVER_CERTIFICATE.tag(), "server_certificate"),
-    (INSTANCE_REGISTRATION.tag(), "instance"),
-];
 
 /// The actions whose author knows the credential's secret.
 const CREATING_ACTIONS: [&str; 10] = [
@@ -185,8 +170,7 @@ struct Slot<'a> {
 
 impl<'a> Slot<'a> {
     fn of(bytes: &'a [u8]) -> Option<Self> {
-        let tag = Key::tag_of(bytes)?;
-        let (_, kind) = KINDS.into_iter().find(|(known, _)| *known == tag)?;
+        let kind = field::of(bytes).creator?;
         let kind = if api_key::id_in_slot(bytes).is_some() { "api_key" } else { kind };
         Some(Self { bytes, key: KeyRef::from_bytes(bytes).ok()?, kind })
     }

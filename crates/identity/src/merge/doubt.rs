@@ -77,7 +77,7 @@ use crate::{
     credentials::reencrypt::holds_secret,
     organizations::organization::whole,
     state::{
-        field::{HEAD, RELIED_ON},
+        field::{self, HEAD, RELIED_ON},
         index::Index,
     },
 };
@@ -284,7 +284,7 @@ impl Doubts {
             taken.extend(value.is_none().then_some(key));
         });
         changes.extend(self.renames(state, deps, renamed));
-        for key in taken.into_iter().filter(|key| owner::has_owner(key)) {
+        for key in taken.into_iter().filter(|key| field::of(key).names_owner()) {
             let owners = self.past.seen(key, state.get(key), deps).filter_map(|s| owner(key, s));
             changes.extend(owners.filter_map(|id| Some((change::cleared(id)?, Change::Gives))));
         }

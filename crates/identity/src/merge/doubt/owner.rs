@@ -15,11 +15,6 @@ use crate::state::field::{ACCESS_KEY, DELEGATION_DECISION, MFA_OWNER};
 /// By owner: slots that made something its own.
 pub(super) type Owners = BTreeMap<UniqueId, BTreeSet<Box<[u8]>>>;
 
-/// Whether a slot says who has an access key or MFA device: its owner is not deleted before.
-pub(super) fn has_owner(key: &[u8]) -> bool {
-    Key::tag_of(key).is_some_and(|tag| [ACCESS_KEY.tag(), MFA_OWNER.tag()].contains(&tag))
-}
-
 /// Whose an access key, MFA device or delegation request is, as a side of its slot says.
 pub(super) fn owner(key: &[u8], sibling: &Sibling<Meta>) -> Option<UniqueId> {
     let tag = Key::tag_of(key)?;
