@@ -13,29 +13,11 @@ use crate::{
     Identity, PolicyOwner, Query, Reply,
     authz::effective::PolicyRef,
     iam::inline::OneOf,
-    state::field::{
-        BOUNDARY, DEFAULT_VERSION, DESCRIPTION, GUARD_RAIL, HEAD, INLINE_POLICY,
-        INSTANCE_PROFILE_ROLE, MAX_SESSION_DURATION, NAME, PATH, POLICY_VERSION, TAG, TRUST_POLICY,
-    },
+    state::field::{self, DEFAULT_VERSION, DESCRIPTION, GUARD_RAIL, INLINE_POLICY, POLICY_VERSION},
 };
 
 /// Conflicts that one answer names, at most.
 pub const CONTESTED_TOLD_MAX: usize = 20;
-
-/// The fields that a user, role, instance profile or policy is shown with, as far as it has them.
-const OF_AN_ENTITY: &[u16] = &[
-    HEAD.tag(),
-    NAME.tag(),
-    PATH.tag(),
-    TRUST_POLICY.tag(),
-    BOUNDARY.tag(),
-    DEFAULT_VERSION.tag(),
-    INSTANCE_PROFILE_ROLE.tag(),
-    MAX_SESSION_DURATION.tag(),
-    DESCRIPTION.tag(),
-    // Last, for they alone can be more than are told.
-    TAG.tag(),
-];
 
 /// Slots that an answer shows: all of an entity's field, or the one with a qualifier.
 struct Shown {
@@ -67,7 +49,11 @@ impl Identity {
             return Vec::new();
         }
         let shown = match reply.entity() {
-            Some(id) => OF_AN_ENTITY.iter().map(|tag| Shown::all(id, *tag)).collect(),
+            Some(id) => {
+                let mut rows = Vec::from_iter(field::rows().filter(|row| row.shown.is_some()));
+                rows.sort_by_key(|row| row.shown);
+                rows.into_iter().map(|row| Shown::all(id, row.tag)).collect()
+            }
             None => self.shown_documents(account, query).unwrap_or_default(),
         };
         let keys = shown.iter().flat_map(|shown| self.contested_of(account, shown));
@@ -101,17 +87,12 @@ impl Identity {
             Some(vec![version, Shown::all(id, DEFAULT_VERSION.tag())])
         } else if let Query::ListPolicyVersions(asked) = query {
             let id = customers(asked.arn.may_find(self, account))?;
-            Some(
-                [POLICY_VERSION.tag(), DEFAULT_VERSION.tag()].map(|tag| Shown::all(id, tag)).into(),
-            )
+            Some(vec![Shown::all(id, POLICY_VERSION.tag()), Shown::all(id, DEFAULT_VERSION.tag())])
         } else if let Query::DescribeGuardRail(asked) = query {
             // Only the management account is answered, whose fields these are.
             let id = self.organization()?.entity().id;
-            Some(
-                [GUARD_RAIL.tag(), DESCRIPTION.tag()]
-                    .map(|tag| Shown::one(id, tag, &asked.id))
-                    .into(),
-            )
+            let one = |tag| Shown::one(id, tag, &asked.id);
+            Some(vec![one(GUARD_RAIL.tag()), one(DESCRIPTION.tag())])
         } else {
             None
         }

@@ -32,7 +32,7 @@ use crate::{
     merge::name_claims::Contenders,
     state::{
         entity::Entity,
-        field::{HEAD, NAME},
+        field::{self, HEAD},
         index::differ,
     },
 };
@@ -172,7 +172,10 @@ fn slots(identity: &Identity, subject: &Subject) -> Vec<Key> {
                     lost.iter().map(|entity| entity.id).chain(holder).collect()
                 }
             };
-            let keys = |id| [HEAD.tag(), NAME.tag()].map(|tag| Key::new(name.account, id, tag, ""));
+            let keys = |id| {
+                field::tags(|row| row.claims_name())
+                    .map(move |tag| Key::new(name.account, id, tag, ""))
+            };
             ids.into_iter().flat_map(keys).collect()
         }
     }

@@ -31,12 +31,7 @@ use crate::{
     organizations::scp,
     state::{
         entity::Entity,
-        field::{
-            ACCEPTED_FINDING, ACCESS_KEY, ACCESS_REQUEST, ACCOUNT_ACCESS, BIN_ENTRY, CREATORS,
-            ISSUED, KEY_USE, LAST_SIGN_IN, MEMBERS_REPLACED, MFA_COUNTER, NAME, NAME_RELEASED,
-            PRUNED, RELIED_ON, SERVICE_ACCESS, SERVICE_DESCRIPTION, SESSIONS_ENDED,
-            SESSIONS_REVOKED, SIGN_IN_FAILURES, SIGN_OUT, USED_PASSWORD, USED_PROOF,
-        },
+        field::{self, ACCESS_KEY, NAME},
     },
 };
 
@@ -305,7 +300,7 @@ pub(super) fn field(identity: &Identity, slot: &Slot<'_>) -> String {
         ConflictKind::Rivals
         | ConflictKind::Quarantined
         | ConflictKind::OverLimit
-        | ConflictKind::Unknown => "a field that this version does not know".to_owned(),
+        | ConflictKind::Unknown => field::UNNAMED.to_owned(),
     }
 }
 
@@ -341,13 +336,10 @@ pub(super) fn review(identity: &Identity, transaction: &Transaction) -> Review {
     let Meta { hlc, call } = &**meta;
     let Call { author, action } = &**call;
     let keys = || writes.iter().filter_map(|write| Key::from_bytes(&write.key).ok());
-    // The records of a dependency, an issue, a removal and a replacement change no field.
-    let records =
-        [BIN_ENTRY.tag(), RELIED_ON.tag(), ISSUED.tag(), MEMBERS_REPLACED.tag()].map(Some);
     let account = identity.index().account_of(author.principal);
     // A root user is its account.
     let account = account.or_else(|| keys().next().map(|key| key.account));
-    let changes = writes.iter().filter(|write| !records.contains(&Key::tag_of(&write.key)));
+    let changes = writes.iter().filter(|write| field::of(&write.key).is_reviewed());
     let shown = changes.filter_map(|write| {
         let key = Key::from_bytes(&write.key).ok()?;
         let mut slot = Slot::of(&key);
@@ -355,7 +347,8 @@ pub(super) fn review(identity: &Identity, transaction: &Transaction) -> Review {
         if let Some(ended) = crate::authority::revocation::describe(&key, write.value.as_deref()) {
             (slot.entity, value) = ended;
         }
-        let field = record_name(&write.key).unwrap_or_else(|| field(identity, &slot));
+        let name = field::of(&write.key).record_name();
+        let field = name.map_or_else(|| field(identity, &slot), str::to_owned);
         Some(ReviewedWrite { entity: entity(identity, slot.entity), field, value, document })
     });
     Review {
@@ -367,31 +360,6 @@ pub(super) fn review(identity: &Identity, transaction: &Transaction) -> Review {
         action: cut(action),
         writes: shown.collect(),
     }
-}
-
-/// Names a field that is never in conflict.
-fn record_name(key: &[u8]) -> Option<String> {
-    let names = [
-        (SESSIONS_ENDED.tag(), "end of a user's sessions"),
-        (SESSIONS_REVOKED.tag(), "end of a role's sessions"),
-        (SIGN_OUT.tag(), "sign-out"),
-        (PRUNED.tag(), "summary of expired revocations"),
-        (SERVICE_DESCRIPTION.tag(), "description of a service"),
-        (NAME_RELEASED.tag(), "release of a name"),
-        (ACCEPTED_FINDING.tag(), "accepted finding"),
-        (ACCESS_REQUEST.tag(), "access request"),
-        (KEY_USE.tag(), "last use"),
-        (SERVICE_ACCESS.tag(), "last use of a service"),
-        (ACCOUNT_ACCESS.tag(), "last use of a service"),
-        (LAST_SIGN_IN.tag(), "last sign-in"),
-        (SIGN_IN_FAILURES.tag(), "failed sign-ins"),
-        (CREATORS.tag(), "creator"),
-        (USED_PASSWORD.tag(), "password history"),
-        (USED_PROOF.tag(), "used sign-in proof"),
-        (MFA_COUNTER.tag(), "used MFA code"),
-    ];
-    let found = names.into_iter().find(|(tag, _)| Key::tag_of(key) == Some(*tag));
-    found.map(|(_, name)| name.to_owned())
 }
 
 /// Who has a name that others have too: what kind of conflict that is, whose it is, its sides.
@@ -440,13 +408,7 @@ pub(super) fn value(
     bytes: Option<&[u8]>,
 ) -> (String, Option<String>) {
     let Some(bytes) = bytes else { return ("removed".to_owned(), None) };
-    if let ConflictKind::TrustPolicy
-    | ConflictKind::InlinePolicy
-    | ConflictKind::PolicyVersion
-    | ConflictKind::AwsPolicy
-    | ConflictKind::DelegatedPolicy
-    | ConflictKind::GuardRail = slot.kind
-    {
+    if field::of(&slot.key()).document().is_some() {
         let text = v1::Document::decode(bytes).ok().map(|document| document.text);
         let chars = text.as_ref().map(|text| text.chars().count());
         let words = chars.map(|chars| format!("a document of {chars} characters"));
