@@ -18,7 +18,7 @@ use crate::{
     Identity,
     state::{
         Writes,
-        field::{NAME_RELEASED, PRUNED, SESSIONS_ENDED, SESSIONS_REVOKED},
+        field::{self, PRUNED, SESSIONS_REVOKED},
         read::read,
     },
 };
@@ -104,6 +104,6 @@ pub(super) fn similar(qualifier: &str) -> &str {
 
 /// Returns the qualifier of a record's summary.
 fn scope(KeyRef { tag, qualifier, .. }: &KeyRef<'_>) -> String {
-    let is_mark = [SESSIONS_ENDED.tag(), SESSIONS_REVOKED.tag(), NAME_RELEASED.tag()].contains(tag);
+    let is_mark = field::rules(*tag).is_mark();
     format!("{tag} {}", if is_mark { similar(qualifier) } else { "" })
 }

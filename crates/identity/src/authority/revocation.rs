@@ -23,7 +23,7 @@ use crate::{
     state::{
         Writes,
         entity::Entity,
-        field::{Field, SESSIONS_ENDED, SESSIONS_REVOKED},
+        field::{self, Field, SESSIONS_ENDED, SESSIONS_REVOKED},
         read::read,
     },
 };
@@ -79,7 +79,7 @@ pub(crate) fn mark(
 
 /// Returns the user or role whose sessions a mark ends, and the mark in words.
 pub(crate) fn describe(key: &model::Key, value: Option<&[u8]>) -> Option<(Entity, String)> {
-    let is_mark = [SESSIONS_ENDED.tag(), SESSIONS_REVOKED.tag()].contains(&key.field.tag);
+    let is_mark = field::rules(key.field.tag).ends_sessions();
     let at = Timestamp::from_ms(v1::Number::decode(value.filter(|_| is_mark)?).ok()?.number);
     let mut words = key.field.qualifier.split(' ');
     let entity = Entity { account: key.account, id: words.next()?.parse().ok()? };
