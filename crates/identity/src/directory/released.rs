@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 
 use crdt::Write;
-use model::{AccountId, Key, KeyRef, Timestamp, UniqueIdKind, fold};
+use model::{AccountId, KeyRef, Timestamp, UniqueIdKind, fold};
 use wire::v1;
 
 use super::{UserKey, find_user, profile::Identifier};
@@ -17,17 +17,15 @@ use crate::{
     state::{
         Writes,
         entity::Entity,
-        field::{DIRECTORY_NAME, EXTERNAL_ID, HEAD, NAME, NAME_RELEASED, SESSIONS_ENDED},
+        field::{self, NAME_RELEASED, SESSIONS_ENDED},
         read::read,
     },
 };
 
-const NAMING: [u16; 4] = [HEAD.tag(), NAME.tag(), DIRECTORY_NAME.tag(), EXTERNAL_ID.tag()];
-
 /// Adds marks for the keys of each user that the writes delete or rename.
 pub(crate) fn record(identity: &Identity, now: Timestamp, writes: &mut Vec<Write>) {
     let releases = |Write { key, value }: &Write| {
-        Key::tag_of(key).filter(|tag| NAMING.contains(tag))?;
+        field::of(key).releases_name().then_some(())?;
         let KeyRef { account, id, .. } = KeyRef::from_bytes(key).ok()?;
         identity.index().heads(account, UniqueIdKind::OidcProvider).next()?;
         let (user, sides) = (Entity { account, id }, identity.state().get(key));

@@ -36,7 +36,7 @@ use crate::{
     merge::names::NAME_BYTES_MAX,
     state::{
         entity::Entity,
-        field::{HEAD, NAME},
+        field::{self, HEAD, NAME},
         index::Touch,
         read::short_text,
         small_set::SmallSet,
@@ -96,7 +96,7 @@ impl Renamed {
     /// A slot is to be read anew in which somebody is doubted.
     pub(crate) fn note_doubted(&mut self, key: &[u8]) {
         if let Ok(KeyRef { account, id, tag, qualifier: _ }) = KeyRef::from_bytes(key)
-            && [HEAD.tag(), NAME.tag()].contains(&tag)
+            && field::rules(tag).claims_name()
         {
             self.doubted.insert(Entity { account, id });
         }

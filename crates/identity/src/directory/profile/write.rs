@@ -24,7 +24,7 @@ use crate::{
     state::{
         Writes,
         entity::Entity,
-        field::{DIRECTORY_ATTRIBUTE, DIRECTORY_NAME, DIRECTORY_PROFILE, EXTERNAL_ID, NAME},
+        field::{self, DIRECTORY_ATTRIBUTE, DIRECTORY_PROFILE, NAME},
     },
 };
 
@@ -231,7 +231,5 @@ pub(super) fn remove_attribute(
 fn uses_own_slots(identity: &Identity, Entity { account, id }: Entity) -> bool {
     let is_used = |tag| identity.slots(&Key::field_prefix(account, id, tag)).next().is_some();
     identity.feature_level() >= FEATURE_LEVEL
-        || [EXTERNAL_ID.tag(), DIRECTORY_NAME.tag(), DIRECTORY_ATTRIBUTE.tag()]
-            .into_iter()
-            .any(is_used)
+        || field::tags(|row| row.is_profile_part()).any(is_used)
 }

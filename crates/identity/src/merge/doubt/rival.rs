@@ -20,7 +20,7 @@ use wire::transaction::Meta;
 use super::{Change, Doubts, change, name, says_nothing, when::Cause};
 use crate::{
     merge::reencrypted::{comparable, is_reencryption, is_same},
-    state::field::{ACCESS_KEY_STATUS, GUARD_RAIL, NAME},
+    state::field::{self, ACCESS_KEY_STATUS},
 };
 
 /// A write, and what stood in its slot.
@@ -63,10 +63,7 @@ impl Doubts {
         let all = given.flat_map(|id| self.changing.nodes(id).map(move |node| (id, node)));
         let named = |name: &Name| {
             let keys = self.unsettled.get(name).into_iter().flat_map(|other| other.keys.iter());
-            let has_name = |key: &&[u8]| {
-                Key::tag_of(key).is_some_and(|tag| [NAME.tag(), GUARD_RAIL.tag()].contains(&tag))
-            };
-            keys.filter(has_name).collect::<Vec<_>>()
+            keys.filter(|key| field::of(key).holds_name()).collect::<Vec<_>>()
         };
         let own = named(&dot);
         all.flat_map(of_node).filter(|other| named(other) != own).collect()

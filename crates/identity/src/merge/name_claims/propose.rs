@@ -15,7 +15,7 @@ use crate::{
     merge::names::NAME_CLAIMS_MAX,
     state::{
         entity::Entity,
-        field::{HEAD, NAME},
+        field::{self, HEAD, NAME},
     },
 };
 
@@ -160,8 +160,7 @@ impl Identity {
         let keys = self.doubts().keys_after(safe, self.state().vector(), UNSAFE_MAX)?;
         let changed = keys.filter_map(|key| {
             let KeyRef { account, id, tag, qualifier: _ } = KeyRef::from_bytes(key).ok()?;
-            let names = tag == NAME.tag() || tag == HEAD.tag();
-            names.then_some(Entity { account, id })
+            field::rules(tag).claims_name().then_some(Entity { account, id })
         });
         Some(changed.collect())
     }

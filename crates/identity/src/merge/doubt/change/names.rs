@@ -5,7 +5,7 @@ use model::{AccountId, Key, KeyRef, UniqueId, UniqueIdKind, fold};
 use wire::{Message, v1};
 
 use super::{Change, hashed};
-use crate::state::field::{GUARD_RAIL, HEAD, NAME};
+use crate::state::field::{self, GUARD_RAIL, HEAD, NAME};
 
 /// The name that a value of a slot gives.
 fn name_in(key: &[u8], value: &[u8]) -> Option<String> {
@@ -37,8 +37,8 @@ pub(in crate::merge::doubt) fn renames_in(
         let KeyRef { account, id, .. } = KeyRef::from_bytes(key).ok()?;
         return Some(NAME.key(account, id));
     }
-    let is_other = [Found::Other, Found::Doubted].contains(&found)
-        && [NAME.tag(), GUARD_RAIL.tag()].contains(&tag);
+    let is_other =
+        [Found::Other, Found::Doubted].contains(&found) && field::rules(tag).holds_name();
     is_other.then(|| key.into())
 }
 
