@@ -18,7 +18,7 @@ use crate::{
     console::history,
     state::{
         entity::Entity,
-        field::{ATTACHMENT, INLINE_POLICY, MEMBERSHIP},
+        field::{self, INLINE_POLICY},
     },
     sts,
 };
@@ -63,7 +63,7 @@ fn sources(identity: &Identity, holder: Entity, now: Timestamp) -> Vec<v1::Timed
         status: if is_certain { "active" } else { "conflict" }.to_owned(),
         ..Default::default()
     };
-    let edges = [&MEMBERSHIP, &ATTACHMENT].into_iter().flat_map(|it| identity.read_all(it, holder));
+    let edges = field::tenures().flat_map(|it| identity.read_all(it, holder));
     let linked = edges.filter_map(|(target, edge)| {
         let link = Link { holder, target: target.parse().ok()? };
         let target = PolicyRef::of(Entity { id: link.target, ..holder });

@@ -14,9 +14,7 @@ use crate::{
     state::{
         Writes,
         entity::Entity,
-        field::{
-            ATTACHMENT, BOUNDARY, INSTANCE_PROFILE_ROLE, MEMBERSHIP, MFA_OWNER, NAME, RELIED_ON,
-        },
+        field::{self, BOUNDARY, INSTANCE_PROFILE_ROLE, MFA_OWNER, NAME, RELIED_ON},
         read::read,
     },
 };
@@ -101,7 +99,7 @@ fn implied_by(identity: &Identity, Write { key, value }: &Write) -> Vec<Box<[u8]
         qualifiers.filter_map(|it| Some(RELIED_ON.key_of(account, owner?, it))).collect()
     } else if tag == INSTANCE_PROFILE_ROLE.tag() && value.is_none() {
         [id.as_str(), qualifier].into_iter().filter_map(clears).collect()
-    } else if [MEMBERSHIP.tag(), ATTACHMENT.tag()].contains(&tag) {
+    } else if field::rules(tag).can_end() {
         // If the grant turns out not to have been removed, this call would have kept its end.
         let grant = format!("grant {qualifier}");
         let prefix = if value.is_some() {

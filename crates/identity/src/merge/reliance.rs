@@ -34,7 +34,7 @@ use crate::{
     organizations::organization::whole,
     state::{
         entity::{Entity, arn_word},
-        field::{ACCESS_KEY, GUARD_RAIL, GUARD_RAIL_EDGE, GUARD_RAIL_TAG, MFA_OWNER, RELIED_ON},
+        field::{self, ACCESS_KEY, MFA_OWNER, RELIED_ON},
     },
 };
 
@@ -280,8 +280,7 @@ fn descriptions(
 /// The guard rails that a call is about, each with its organization.
 fn guard_rails(writes: &[Write]) -> impl Iterator<Item = (Entity, &str)> {
     let keys = writes.iter().filter_map(|write| KeyRef::from_bytes(&write.key).ok());
-    let tags = [GUARD_RAIL.tag(), GUARD_RAIL_EDGE.tag(), GUARD_RAIL_TAG.tag()];
-    keys.filter(move |key| tags.contains(&key.tag)).filter_map(
+    keys.filter(|key| field::rules(key.tag).names_scp()).filter_map(
         |KeyRef { account, qualifier, .. }| {
             Some((Entity { account, id: whole() }, qualifier.split(' ').next()?))
         },

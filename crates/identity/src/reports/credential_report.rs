@@ -26,7 +26,7 @@ use crate::{
     reports::key_use::{self, KeyUse},
     state::{
         entity::Entity,
-        field::{ATTACHMENT, LOGIN_PROFILE, MEMBERSHIP, SERVICE_CREDENTIAL, SIGNING_CERTIFICATE},
+        field::{self, LOGIN_PROFILE, SERVICE_CREDENTIAL, SIGNING_CERTIFICATE},
     },
 };
 
@@ -187,7 +187,7 @@ pub(super) fn sign_in(
 }
 
 fn next_grant_end(identity: &Identity, holder: Entity, now: Timestamp) -> Option<Timestamp> {
-    let edges = [&MEMBERSHIP, &ATTACHMENT].into_iter().flat_map(|it| identity.read_all(it, holder));
+    let edges = field::tenures().flat_map(|it| identity.read_all(it, holder));
     let grants = edges.filter_map(|(target, edge)| {
         timed::show(identity, Link { holder, target: target.parse().ok()? }, &edge, now)
     });

@@ -11,7 +11,7 @@ use crate::{
     console::{Limits, status},
     state::{
         entity::{Entity, arn},
-        field::{ATTACHMENT, MEMBERSHIP, SERVICE_CREDENTIAL},
+        field::{self, SERVICE_CREDENTIAL},
     },
 };
 
@@ -49,8 +49,7 @@ pub fn of(
             id.map(|id| Entity { account, id }).or_else(|| identity.find(account, kind, name));
         let user = user.filter(|it| it.id.kind() == Some(kind) && identity.may_exist(*it))?;
         let may = |action| demand_entity(identity, ctx, action, user, Extra::new()).is_ok();
-        let edges =
-            [&MEMBERSHIP, &ATTACHMENT].into_iter().flat_map(|it| identity.read_all(it, user));
+        let edges = field::tenures().flat_map(|it| identity.read_all(it, user));
         let grants = Vec::from_iter(edges.filter_map(|(_, it)| Some(it.shown()?.ends_ms)));
         let keys = identity.read_all(&SERVICE_CREDENTIAL, user).into_iter();
         let keys = Vec::from_iter(keys.filter_map(|(_, it)| Some(it.shown()?.expires_ms)));

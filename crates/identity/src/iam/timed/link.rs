@@ -2,7 +2,7 @@
 //!
 //! **Invariants.** Of concurrent values, the first end counts. Beside a removal, none allows.
 
-use model::{Key, Timestamp, UniqueId, UniqueIdKind};
+use model::{Timestamp, UniqueId, UniqueIdKind};
 use wire::v1;
 
 use crate::{
@@ -11,7 +11,7 @@ use crate::{
     state::{
         Writes,
         entity::Entity,
-        field::{ATTACHMENT, Field, MEMBERSHIP},
+        field::{self, ATTACHMENT, Field, MEMBERSHIP},
     },
 };
 
@@ -117,8 +117,7 @@ pub(crate) fn may_be_lost(identity: &Identity, key: &[u8]) -> bool {
 
 /// Returns true if a write gives a membership or an attachment an end.
 pub(crate) fn is_grant_write(key: &[u8], value: Option<&[u8]>) -> bool {
-    let is_edge = |tag| [MEMBERSHIP.tag(), ATTACHMENT.tag()].contains(&tag);
-    Key::tag_of(key).is_some_and(is_edge) && value.is_some_and(|bytes| !bytes.is_empty())
+    field::of(key).can_end() && value.is_some_and(|bytes| !bytes.is_empty())
 }
 
 pub(super) fn first_to_end(edge: &Read<v1::Tenure>) -> Option<&v1::Tenure> {
