@@ -19,16 +19,9 @@ use crate::{
     Caller, Ctx, Error, Identity, Outcome, Query, Quota, Reply,
     authz::authorize::{Extra, demand},
     credentials::{credential::read_claims, first_key, instance},
-    merge::{
-        footprint,
-        preconditions::NO_NEW_MFA,
-        reliance::{BRIEF_ISSUE, IS_FREE, ROLE_IN, SIGNED_IN_WITHOUT_MFA},
-    },
+    merge::{fact::Fact, footprint},
     open_claims,
-    state::{
-        Writes,
-        field::{ISSUED, RELIED_ON},
-    },
+    state::{Writes, field::ISSUED},
     sts::{
         self, Credentials,
         federation::Unsigned,
@@ -154,7 +147,7 @@ pub(crate) fn record_session(
         return Err(Error::InvalidClientTokenId);
     }
     if record.is_brief {
-        writes.remove_of(&RELIED_ON, UniqueId::root(record.account), BRIEF_ISSUE);
+        writes.declare(UniqueId::root(record.account), Fact::BriefIssue);
         return Ok(());
     }
     write_record(identity, ctx, record, writes);
@@ -178,9 +171,8 @@ pub(crate) fn record_sign_in(
     let authority = Authority::recorded(identity, (ctx.caller.account, ctx.now), grant);
     if let Some(record) = &authority.record {
         write_record(identity, ctx, record, writes);
-        for prefix in [NO_NEW_MFA, SIGNED_IN_WITHOUT_MFA] {
-            writes.remove_of(&RELIED_ON, owner, &format!("{prefix}{owner}"));
-        }
+        writes.declare(owner, Fact::NoNewMfaOf(owner));
+        writes.declare(owner, Fact::NoMfaOf(owner));
     }
     authority
 }
@@ -249,11 +241,11 @@ fn rely_on_source(identity: &Identity, ctx: &Ctx<'_>, caller: &Caller, writes: &
     let Some(session) = &caller.session else { return };
     if let Some(profile) = session.instance().and_then(|one| instance::profile(identity, one)) {
         let root = UniqueId::root(writes.account());
-        writes.remove_of(&RELIED_ON, root, &format!("{ROLE_IN}{}", profile.id));
+        writes.declare(root, Fact::RoleIn(profile.id));
     }
     if let Some(federation) = session.federation.as_ref().filter(|_| session.assumers.is_empty()) {
         // Only the kind of this id matters.
         let any = UniqueId::generate(UniqueIdKind::OidcProvider, ctx.entropy, "absent-provider");
-        writes.remove_of(&RELIED_ON, any, &format!("{IS_FREE}{}", federation.provider));
+        writes.declare(any, Fact::NameFree(&federation.provider));
     }
 }

@@ -34,16 +34,9 @@ pub(crate) use self::{
 };
 use crate::{
     Caller, Ctx, Identity,
-    merge::{
-        footprint,
-        reliance::{ISSUED_AS, RIGHTS_IN, THE_WHOLE},
-    },
+    merge::{fact::Fact, footprint},
     organizations::organization::whole,
-    state::{
-        Writes,
-        entity::Entity,
-        field::{ISSUED, RELIED_ON},
-    },
+    state::{Writes, entity::Entity, field::ISSUED},
 };
 
 /// The feature level from which nodes record issues and store authorities.
@@ -288,11 +281,10 @@ impl Authority {
         }
     }
 
-    /// Returns the qualifier with which a write records that it relied on this issue. No new doubt
-    /// can reach a stable issue.
+    /// Returns the qualifier of this issue's record, unless it is stable and no new doubt can come.
     pub(crate) fn relied_on(&self, identity: &Identity) -> Option<String> {
         let record = self.record.as_ref().filter(|it| !identity.doubts().is_stable(&it.dot))?;
-        Some(format!("{ISSUED_AS}{}", record.qualifier()))
+        Some(record.qualifier())
     }
 
     /// Makes a node's writes depend on this authority, as if the issuer made them now.
@@ -300,9 +292,9 @@ impl Authority {
         footprint::note(|footprint| footprint.is_incomplete = true);
         let root = UniqueId::root(writes.account());
         rely_on_rights(writes, self.origin.iter().copied());
-        writes.remove_of(&RELIED_ON, whole(), THE_WHOLE);
+        writes.declare(whole(), Fact::Whole);
         if let Some(qualifier) = self.relied_on(identity) {
-            writes.remove_of(&RELIED_ON, root, &qualifier);
+            writes.declare(root, Fact::IssuedAs(&qualifier));
         }
     }
 
@@ -312,7 +304,7 @@ impl Authority {
             matches!(entity.id.kind(), Some(UniqueIdKind::User | UniqueIdKind::Role))
         };
         for entity in self.origin.iter().filter(is_principal) {
-            writes.remove_of(&RELIED_ON, entity.id, THE_WHOLE);
+            writes.declare(entity.id, Fact::Whole);
         }
     }
 }
@@ -377,6 +369,6 @@ pub(crate) fn drop_grant(claims: &mut v1::SessionClaims) {
 fn rely_on_rights(writes: &mut Writes, principals: impl Iterator<Item = Entity>) {
     let root = UniqueId::root(writes.account());
     for Entity { account, id } in principals {
-        writes.remove_of(&RELIED_ON, root, &format!("{RIGHTS_IN}{account} {id}"));
+        writes.declare(root, Fact::RightsOf(account, id));
     }
 }

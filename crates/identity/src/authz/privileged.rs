@@ -24,8 +24,8 @@ use super::{
 use crate::{
     Ctx, Identity,
     merge::{
-        doubt::gains,
         footprint::{depend_on, without_copying},
+        marker::Marker,
         record::{FEATURE_LEVEL, keys_of},
     },
     state::{entity::Entity, field::TRUST_POLICY},
@@ -182,8 +182,12 @@ fn markers_unless_privileged(identity: &Identity, user: Entity) -> Option<BTreeS
         let roles = assumable_roles(identity, account, entity, &patterns).into_iter();
         open.extend(roles.filter(|role| seen.insert(*role)));
         let reached = identity.doubts().reach(identity.state(), entity).into_iter();
-        markers.extend(reached.chain([entity.id, UniqueId::root(account)]).filter_map(gains::of));
-        markers.extend(gains::of_new_roles(account).filter(|_| !patterns.is_empty()));
+        markers.extend(
+            reached
+                .chain([entity.id, UniqueId::root(account)])
+                .filter_map(|id| Marker::Gains(id).id()),
+        );
+        markers.extend(Marker::NewRoles(account).id().filter(|_| !patterns.is_empty()));
     }
     Some(markers)
 }

@@ -10,7 +10,7 @@ use wire::v1;
 use crate::{
     Caller, Ctx, Error, Identity, Outcome, Reply,
     authz::authorize::{Extra, demand},
-    merge::{doubt::standing, footprint},
+    merge::{footprint, marker::Marker},
     state::{Writes, entity::Entity, field::ACCOUNT_PROPERTY},
 };
 
@@ -49,7 +49,7 @@ pub(crate) fn set(
 pub(crate) fn is_optional(identity: &Identity, account: AccountId) -> bool {
     let root = Entity { account, id: UniqueId::root(account) };
     let is_optional = !identity.read_of(&ACCOUNT_PROPERTY, root, PROPERTY).is_possible();
-    footprint::depend_on(standing::of_optional_mfa(account).filter(|_| is_optional));
+    footprint::depend_on(Marker::OptionalMfa(account).id().filter(|_| is_optional));
     is_optional
 }
 

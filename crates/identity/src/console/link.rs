@@ -17,8 +17,9 @@ use crate::{
     },
     error::SelfServiceFault,
     merge::{
+        fact::Fact,
         footprint::without_copying,
-        preconditions::{NEW_DEVICES, OVERRULES, declare},
+        preconditions::{NEW_DEVICES, declare},
         reliance,
     },
     state::{Writes, entity::Entity, field::LOGIN_PROFILE},
@@ -134,7 +135,7 @@ pub(crate) fn create(
     if *reset_mfa {
         demand_named(identity, ctx, "iam:DeactivateMFADevice", name, Extra::new())?;
         actions.push("iam:DeactivateMFADevice");
-        declare(identity, &mut writes, user.id, &[OVERRULES, NEW_DEVICES].concat());
+        declare(identity, &mut writes, user.id, Fact::Overrules(NEW_DEVICES));
     }
     let mut writes = writes.finish();
     reliance::tell(identity, ctx, &actions, &mut writes)?;

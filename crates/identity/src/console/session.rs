@@ -15,7 +15,7 @@ use crate::{
     Caller, Ctx, Error, Identity, KeyRing, Outcome, Password, Reply, SecondFactor, Session,
     authority::pruned::prune_older,
     credentials::{credential::read_claims, mfa_device, password, password_policy::Rules},
-    merge::reliance::{SIGNED_IN, SIGNED_IN_BY_PASSWORD, SIGNED_IN_WITHOUT_MFA},
+    merge::fact::Fact,
     open_claims,
     state::{
         Writes,
@@ -321,17 +321,17 @@ impl ConsoleSession {
         (!self.used_second_factor).then_some(self.owner.id)
     }
 
-    /// The qualifiers with which a write records that it relied on this sign-in.
-    pub(crate) fn relied_on(&self) -> impl Iterator<Item = String> {
+    /// Returns the facts by which a write depends on this sign-in.
+    pub(crate) fn relied_on(&self) -> impl Iterator<Item = Fact<'_>> {
         let owner = self.owner.id;
         [
-            format!("{SIGNED_IN_BY_PASSWORD}{owner}"),
-            format!("{SIGNED_IN}{owner} {}", self.id),
-            format!("{SIGNED_IN}{owner} {}", self.everywhere),
+            Fact::PasswordOf(owner),
+            Fact::SignedIn(owner, &self.id),
+            Fact::SignedIn(owner, &self.everywhere),
         ]
         .into_iter()
-        .chain(self.terminal.as_ref().map(|(id, _)| format!("{SIGNED_IN}{owner} {id}")))
-        .chain((!self.used_second_factor).then(|| format!("{SIGNED_IN_WITHOUT_MFA}{owner}")))
+        .chain(self.terminal.as_ref().map(|(id, _)| Fact::SignedIn(owner, id)))
+        .chain((!self.used_second_factor).then_some(Fact::NoMfaOf(owner)))
     }
 }
 

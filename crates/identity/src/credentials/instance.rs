@@ -16,11 +16,11 @@ use crate::{
     authority::Needs,
     authz::authorize::{demand, demand_entity, demand_named},
     iam::instance_profile::{passed_to, usable_role},
-    merge::reliance::{EXISTS, ROLE_IN},
+    merge::fact::Fact,
     state::{
         Writes,
         entity::{self, Entity, arn},
-        field::{INSTANCE_KEY, INSTANCE_REGISTRATION, RELIED_ON},
+        field::{INSTANCE_KEY, INSTANCE_REGISTRATION},
     },
 };
 
@@ -277,7 +277,7 @@ fn pass_role(
     let role = usable_role(identity, profile).ok_or(InstanceRefusal::NoRole)?;
     demand_entity(identity, ctx, PASS_ROLE, role, passed_to())?;
     writes.reassert_head(identity, role.id);
-    writes.remove_of(&RELIED_ON, role.id, EXISTS);
-    writes.remove_of(&RELIED_ON, role.id, &format!("{ROLE_IN}{}", profile.id));
+    writes.declare(role.id, Fact::Exists);
+    writes.declare(role.id, Fact::RoleIn(profile.id));
     Ok(role)
 }

@@ -24,14 +24,11 @@ use crate::{
         user_credential,
     },
     iam::user,
-    merge::{
-        footprint,
-        reliance::{ITS_PASSWORD, PASSWORD_RULES},
-    },
+    merge::{fact::Fact, footprint},
     state::{
         Writes,
         entity::Entity,
-        field::{LOGIN_PROFILE, RELIED_ON, USED_PASSWORD},
+        field::{LOGIN_PROFILE, USED_PASSWORD},
     },
 };
 
@@ -219,7 +216,7 @@ pub(crate) fn set_password(
     let rules = Rules::of(identity, user.account);
     rules.check(password.text(), &account_names(ctx, user.account))?;
     // Had others been in force before, or had users been forbidden to set their own, it is refused.
-    writes.remove_of(&RELIED_ON, UniqueId::root(user.account), PASSWORD_RULES);
+    writes.declare(UniqueId::root(user.account), Fact::PasswordPolicy);
     let hash = password.hash(user.id);
     let mut used = identity.read_all(&USED_PASSWORD, user);
     // The qualifier orders as the time does.
@@ -258,7 +255,7 @@ pub(crate) fn put(
 ) {
     writes.put(&LOGIN_PROFILE, user.id, profile);
     writes.reassert_head(identity, user.id);
-    writes.remove_of(&RELIED_ON, user.id, ITS_PASSWORD);
+    writes.declare(user.id, Fact::Password);
 }
 
 fn is_hash(ctx: &Ctx<'_>, user: Entity, sealed: Option<&v1::Sealed>, hash: &Hash) -> bool {

@@ -29,11 +29,11 @@ use crate::{
         tag::{self, AddTags, ListTags, RemoveTags, Tag},
         user::{self, GotUser},
     },
-    merge::reliance::WHAT_WAS_CLEARED,
+    merge::fact::Fact,
     state::{
         Writes,
         entity::{self, Entity, page_key},
-        field::{MFA_COUNTER, MFA_OWNER, MFA_SEED, RELIED_ON},
+        field::{MFA_COUNTER, MFA_OWNER, MFA_SEED},
     },
 };
 
@@ -454,7 +454,7 @@ pub(crate) fn delete(
     writes.remove_entity(identity, device.id);
     // Whoever enables it meanwhile must not read as its owner.
     writes.remove_of(&MFA_OWNER, device.id, "");
-    writes.remove_of(&RELIED_ON, device.id, WHAT_WAS_CLEARED);
+    writes.declare(device.id, Fact::Cleared);
     Ok(Outcome::written(writes, Reply::Done))
 }
 

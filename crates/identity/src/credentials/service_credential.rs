@@ -23,11 +23,11 @@ use crate::{
         user_credential::{self, UserCredential},
     },
     iam::user,
-    merge::reliance::WAS_MADE,
+    merge::fact::Fact,
     state::{
         Writes,
         entity::{Entity, arn},
-        field::{RELIED_ON, SERVICE_CREDENTIAL},
+        field::SERVICE_CREDENTIAL,
     },
 };
 
@@ -462,7 +462,7 @@ pub(crate) fn reset(
     let secret = renew_secret(ctx, owner, id, &mut record)?;
     let mut writes = Writes::new(owner.account);
     writes.put_of(&SERVICE_CREDENTIAL, owner.id, id, &record);
-    writes.remove_of(&RELIED_ON, owner.id, &format!("{WAS_MADE}{id}"));
+    writes.declare(owner.id, Fact::Made(id));
     writes.reassert_head(identity, owner.id);
     let shown = ServiceCredential {
         status: match show(identity, ctx.now, owner, id, &record).status {

@@ -17,7 +17,7 @@ use crate::{
         user_credential::{self, UserCredential},
     },
     iam::user,
-    merge::preconditions::{self, CLAIMS, RELEASES},
+    merge::{fact::Fact, preconditions},
     state::{Writes, entity::Entity, field::SSH_PUBLIC_KEY},
 };
 
@@ -157,12 +157,7 @@ pub(crate) fn upload(
     let record = v1::SshPublicKey { uploaded_ms, body, fingerprint };
     let mut writes = Writes::new(owner.account);
     key(owner, &id).put(identity, &mut writes, &record);
-    preconditions::declare(
-        identity,
-        &mut writes,
-        owner.id,
-        &format!("{CLAIMS}{}", record.fingerprint),
-    );
+    preconditions::declare(identity, &mut writes, owner.id, Fact::Claims(&record.fingerprint));
     let metadata = SshPublicKeyMetadata {
         status: Status::Active,
         ..metadata(identity, owner, &id, uploaded_ms)
@@ -184,7 +179,7 @@ pub(crate) fn claim(
     if others.any(|other| other.fingerprint == *fingerprint) {
         return Err(Error::Key(KeyRefusal::DuplicateSshPublicKey));
     }
-    preconditions::declare(identity, writes, owner.id, &format!("{CLAIMS}{fingerprint}"));
+    preconditions::declare(identity, writes, owner.id, Fact::Claims(fingerprint));
     Ok(())
 }
 
@@ -235,8 +230,8 @@ pub(crate) fn delete(
     let owner = user::named_or_own(identity, ctx, "iam:DeleteSSHPublicKey", Some(user))?;
     let mut writes = key(owner, key_id).delete(identity)?;
     for record in identity.read_of(&SSH_PUBLIC_KEY, owner, key_id).may() {
-        let released = format!("{RELEASES}{}", record.fingerprint);
-        preconditions::declare(identity, &mut writes, owner.id, &released);
+        let released = Fact::Releases(&record.fingerprint);
+        preconditions::declare(identity, &mut writes, owner.id, released);
     }
     Ok(Outcome::written(writes, Reply::Done))
 }

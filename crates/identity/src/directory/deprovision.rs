@@ -7,10 +7,10 @@ use crate::{
     Ctx, Error, Identity, Outcome, Reply,
     credentials::mfa_device,
     iam::{group, user_status},
-    merge::{conflict, reliance::WHAT_WAS_CLEARED},
+    merge::{conflict, fact::Fact},
     state::{
         entity::Entity,
-        field::{self, ACCESS_KEY, MEMBERSHIP, MFA_OWNER, RELIED_ON},
+        field::{self, ACCESS_KEY, MEMBERSHIP, MFA_OWNER},
     },
 };
 
@@ -34,7 +34,7 @@ pub(crate) fn deprovision(
         batch.remove(&key)?;
     }
     batch.writes.remove_entity(identity, id);
-    batch.writes.remove_of(&RELIED_ON, id, WHAT_WAS_CLEARED);
+    batch.writes.declare(id, Fact::Cleared);
     batch.finish(Reply::Done)
 }
 

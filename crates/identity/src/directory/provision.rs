@@ -16,10 +16,7 @@ use crate::{
         user_status::{self, UserStatus},
     },
     merge::{
-        footprint::without_copying,
-        preconditions::{LISTS, declare},
-        record,
-        reliance::IS_FREE,
+        fact::Fact, footprint::without_copying, preconditions::declare, record,
         restated::is_others_write,
     },
     state::{entity::Entity, field::MEMBERSHIP, index::differ},
@@ -223,8 +220,8 @@ impl Batch<'_> {
             let is_exact = add.is_subset(members) && remove.is_disjoint(members);
             if is_exact && identity.feature_level() >= record::FEATURE_LEVEL {
                 let ids: String = members.iter().map(UniqueId::as_str).collect();
-                let list = format!("{LISTS}{:032x}", XxHash3_128::oneshot(ids.as_bytes()));
-                declare(identity, &mut self.writes, group.id, &list);
+                let list = format!("{:032x}", XxHash3_128::oneshot(ids.as_bytes()));
+                declare(identity, &mut self.writes, group.id, Fact::Lists(&list));
             }
         }
         Ok(())
@@ -269,7 +266,7 @@ impl Batch<'_> {
     /// Records that a taken name would have refused the call's other changes too.
     fn rely_on_name(&mut self, id: UniqueId, new_name: Option<&impl EntityName>) {
         if let Some(name) = new_name {
-            declare(self.identity, &mut self.writes, id, &format!("{IS_FREE}{name}"));
+            declare(self.identity, &mut self.writes, id, Fact::NameFree(&name.to_string()));
         }
     }
 

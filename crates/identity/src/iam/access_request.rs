@@ -19,18 +19,14 @@ use super::{
 use crate::{
     Authority, Command, Ctx, EntityType, Error, Identity, Outcome, Principal, Reply,
     SelfServiceFault as Fault,
-    authority::Needs,
-    authority::federated_names,
+    authority::{Needs, federated_names},
     authz::authorize::{
         Extra, check_credential, demand, demand_entity, demand_granted, demand_named,
     },
     console::refusal,
     merge::{
-        doubt::standing,
-        footprint::depend_on,
-        missed::missed_grant,
-        preconditions::{CLAIMS, FOLLOWS, OVERRULES, RELEASES, declare},
-        reliance,
+        doubt::standing, fact::Fact, footprint::depend_on, missed::missed_grant,
+        preconditions::declare, reliance,
     },
     state::{Writes, entity::Entity, field::ACCESS_REQUEST},
 };
@@ -151,7 +147,13 @@ pub(crate) fn create(
         ..Default::default()
     };
     let authority = Authority::of_write(identity, ctx, Needs::default());
-    save(identity, ctx, Request { user, group, authority, shown }, (RELEASES, REQUEST), writes)
+    save(
+        identity,
+        ctx,
+        Request { user, group, authority, shown },
+        (|it| Fact::Releases(it), REQUEST),
+        writes,
+    )
 }
 
 pub(crate) fn approve(
@@ -187,16 +189,15 @@ pub(crate) fn approve(
     }
     // A concurrent approval may have come first, and then an earlier removal here ended its grant.
     let approval = format!("approval {}", request.shown.id);
-    declare(identity, &mut all, request.user.id, &format!("{OVERRULES}{approval}"));
+    declare(identity, &mut all, request.user.id, Fact::Overrules(&approval));
     if !identity.slot(&group::link(request.user, request.group).key()).is_empty()
         || missed_grant(identity, request.group, request.user)
     {
-        declare(identity, &mut all, request.user.id, &format!("{FOLLOWS}{approval}"));
+        declare(identity, &mut all, request.user.id, Fact::Follows(&approval));
     }
-    let password = format!("{}{}", reliance::SIGNED_IN_BY_PASSWORD, request.user.id);
-    declare(identity, &mut all, request.user.id, &password);
+    declare(identity, &mut all, request.user.id, Fact::PasswordOf(request.user.id));
     depend_on(standing::of(request.user.id));
-    save(identity, ctx, request, (FOLLOWS, GRANT), all)
+    save(identity, ctx, request, (|it| Fact::Follows(it), GRANT), all)
 }
 
 pub(crate) fn deny(
@@ -208,7 +209,7 @@ pub(crate) fn deny(
     demand_approver(identity, ctx, &request, 1)
         .or_else(|_| demand_approver(identity, ctx, &request, request.shown.duration_seconds))?;
     request.close(identity, ctx, DENIED, decision)?;
-    save(identity, ctx, request, (CLAIMS, GRANT), Writes::new(ctx.caller.account))
+    save(identity, ctx, request, (|it| Fact::Claims(it), GRANT), Writes::new(ctx.caller.account))
 }
 
 pub(crate) fn cancel(
@@ -220,7 +221,7 @@ pub(crate) fn cancel(
     demand_own(identity, ctx, &request)?;
     request.close(identity, ctx, CANCELLED, decision)?;
     request.shown.is_own = true;
-    save(identity, ctx, request, (CLAIMS, REQUEST), Writes::new(ctx.caller.account))
+    save(identity, ctx, request, (|it| Fact::Claims(it), REQUEST), Writes::new(ctx.caller.account))
 }
 
 /// Returns the caller's user. A federated user's token stands for another person.
@@ -293,12 +294,12 @@ fn save(
     identity: &Identity,
     ctx: &Ctx<'_>,
     request: Request,
-    (relation, action): (&str, &str),
+    (relation, action): (fn(&str) -> Fact<'_>, &str),
     mut writes: Writes,
 ) -> Result<Outcome, Error> {
     let (root, id) = (UniqueId::root(ctx.caller.account), &request.shown.id);
     writes.put_of(&ACCESS_REQUEST, root, id, &request.to_stored());
-    declare(identity, &mut writes, root, &format!("{relation}request {id}"));
+    declare(identity, &mut writes, root, relation(&format!("request {id}")));
     let mut writes = writes.finish();
     reliance::tell(identity, ctx, &[action], &mut writes)?;
     Ok(Outcome::Write { writes, reply: Reply::AccessRequest(Box::new(request.shown)) })

@@ -19,12 +19,8 @@ use crate::{
         effective::PolicyRef,
     },
     iam::{policy::PolicyArn, service_linked_role::check_modifiable},
-    merge::reliance::EXISTS,
-    state::{
-        Writes,
-        entity::Entity,
-        field::{BOUNDARY, RELIED_ON},
-    },
+    merge::fact::Fact,
+    state::{Writes, entity::Entity, field::BOUNDARY},
 };
 
 /// AWS: `PutUserPermissionsBoundary`, `PutRolePermissionsBoundary`.
@@ -135,7 +131,7 @@ pub(crate) fn write(
     super::service_linked_role::check_attachable(policy)?;
     writes.put(&BOUNDARY, owner, &v1::Text { text: id.to_string() });
     writes.reassert_head(identity, id);
-    writes.remove_of(&RELIED_ON, id, EXISTS);
+    writes.declare(id, Fact::Exists);
     Ok(())
 }
 

@@ -19,11 +19,11 @@ use crate::{
         timed::{self, Link},
         user::{self, User},
     },
-    merge::reliance::{NOT_REPLACED, WHAT_WAS_CLEARED},
+    merge::fact::Fact,
     state::{
         Writes,
         entity::{self, Entity, arn, page_key},
-        field::{MEMBERS_REPLACED, MEMBERSHIP, RELIED_ON},
+        field::{MEMBERS_REPLACED, MEMBERSHIP},
     },
 };
 
@@ -239,7 +239,7 @@ pub(crate) fn delete(
     }
     let mut writes = Writes::new(account);
     writes.remove_entity(identity, group.id);
-    writes.remove_of(&RELIED_ON, group.id, WHAT_WAS_CLEARED);
+    writes.declare(group.id, Fact::Cleared);
     Ok(Outcome::written(writes, Reply::Done))
 }
 
@@ -311,7 +311,7 @@ pub(crate) fn link(user: Entity, group: Entity) -> Link {
 /// Records that a transaction adds or removes members of the group.
 pub(crate) fn mark_member_change(writes: &mut Writes, identity: &Identity, group: UniqueId) {
     if identity.feature_level() >= REPLACEMENT_LEVEL {
-        writes.remove_of(&RELIED_ON, group, NOT_REPLACED);
+        writes.declare(group, Fact::MembersKept);
     }
 }
 

@@ -20,7 +20,7 @@ use crate::{
         service_linked_role::check_modifiable,
         tag::{self, Tag},
     },
-    merge::{preconditions::declare, reliance::WHAT_WAS_CLEARED},
+    merge::{fact::Fact, preconditions::declare},
     state::{
         Writes,
         entity::{self, Entity, arn, page_key},
@@ -210,7 +210,7 @@ pub(crate) fn delete(
     }
     let mut writes = Writes::new(ctx.caller.account);
     writes.remove_entity(identity, profile.id);
-    declare(identity, &mut writes, profile.id, WHAT_WAS_CLEARED);
+    declare(identity, &mut writes, profile.id, Fact::Cleared);
     Ok(Outcome::written(writes, Reply::Done))
 }
 

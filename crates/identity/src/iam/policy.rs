@@ -33,12 +33,12 @@ use crate::{
         role::Description,
         tag::{self, Tag},
     },
-    merge::reliance::WHAT_WAS_CLEARED,
+    merge::fact::Fact,
     page::merged,
     state::{
         Writes,
         entity::{self, Entity, arn, page_key},
-        field::{DEFAULT_VERSION, DESCRIPTION, POLICY_VERSION, RELIED_ON},
+        field::{DEFAULT_VERSION, DESCRIPTION, POLICY_VERSION},
     },
 };
 
@@ -458,7 +458,7 @@ pub(crate) fn delete(
     }
     let mut writes = Writes::new(account);
     writes.remove_entity(identity, entity.id);
-    writes.remove_of(&RELIED_ON, entity.id, WHAT_WAS_CLEARED);
+    writes.declare(entity.id, Fact::Cleared);
     Ok(Outcome::written(writes, Reply::Done))
 }
 
@@ -539,7 +539,7 @@ pub(crate) fn delete_version(
     let mut writes = Writes::new(ctx.caller.account);
     writes.remove_of(&POLICY_VERSION, entity.id, version.as_str());
     writes.reassert_of(identity, &DEFAULT_VERSION, entity.id, "");
-    writes.remove_of(&RELIED_ON, entity.id, WHAT_WAS_CLEARED);
+    writes.declare(entity.id, Fact::Cleared);
     Ok(Outcome::written(writes, Reply::Done))
 }
 
@@ -563,7 +563,7 @@ pub(crate) fn set_default_version(
     writes.put(&DEFAULT_VERSION, entity.id, &v1::Text { text: version.0.clone() });
     writes.reassert_of(identity, &POLICY_VERSION, entity.id, version.as_str());
     writes.reassert_head(identity, entity.id);
-    writes.remove_of(&RELIED_ON, entity.id, WHAT_WAS_CLEARED);
+    writes.declare(entity.id, Fact::Cleared);
     Ok(Outcome::written(writes, Reply::Done))
 }
 

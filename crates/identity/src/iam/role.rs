@@ -24,12 +24,12 @@ use crate::{
         tag::{self, Tag},
         user,
     },
-    merge::reliance::{EXISTS, WHAT_WAS_CLEARED},
+    merge::fact::Fact,
     reports::service_access::{self, LastUse},
     state::{
         Writes,
         entity::{self, Entity, arn},
-        field::{DESCRIPTION, MAX_SESSION_DURATION, RELIED_ON, TRUST_POLICY},
+        field::{DESCRIPTION, MAX_SESSION_DURATION, TRUST_POLICY},
     },
 };
 
@@ -260,7 +260,7 @@ fn check_tenant(text: &str) -> Result<(), Error> {
 pub(crate) fn put_trust(writes: &mut Writes, role: UniqueId, trust: &v1::Document) {
     writes.put(&TRUST_POLICY, role, trust);
     for id in trust.bindings.iter().filter_map(|binding| binding.unique_id.parse().ok()) {
-        writes.remove_of(&RELIED_ON, id, EXISTS);
+        writes.declare(id, Fact::Exists);
     }
 }
 
@@ -442,6 +442,6 @@ pub(crate) fn delete(
     }
     let mut writes = Writes::new(ctx.caller.account);
     writes.remove_entity(identity, role.id);
-    writes.remove_of(&RELIED_ON, role.id, WHAT_WAS_CLEARED);
+    writes.declare(role.id, Fact::Cleared);
     Ok(Outcome::written(writes, Reply::Done))
 }

@@ -26,11 +26,11 @@ use crate::{
         saml_metadata,
         tag::{self, Tag},
     },
-    merge::reliance::THE_WHOLE,
+    merge::fact::Fact,
     state::{
         Writes,
         entity::{self, Entity, arn},
-        field::{RELIED_ON, SAML_ENCRYPTION, SAML_EXPIRY, SAML_METADATA, SAML_PRIVATE_KEY},
+        field::{SAML_ENCRYPTION, SAML_EXPIRY, SAML_METADATA, SAML_PRIVATE_KEY},
     },
 };
 
@@ -405,7 +405,7 @@ pub(crate) fn update(
             if key.may_be_absent() {
                 return Err(Error::ConcurrentModification { noun, name });
             }
-            writes.remove_of(&RELIED_ON, provider.id, THE_WHOLE);
+            writes.declare(provider.id, Fact::Whole);
         }
     }
     if let Some(key) = add_key {

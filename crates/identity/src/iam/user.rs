@@ -20,13 +20,13 @@ use crate::{
         tag::{self, Tag},
         timed::has_ended,
     },
-    merge::reliance::{IS_FREE, WHAT_WAS_CLEARED},
+    merge::fact::Fact,
     state::{
         Writes,
         entity::{self, Entity, arn},
         field::{
-            ATTACHMENT, INLINE_POLICY, LOGIN_PROFILE, MEMBERSHIP, NAME, PATH, RELIED_ON,
-            SERVICE_CREDENTIAL, SIGNING_CERTIFICATE, SSH_PUBLIC_KEY,
+            ATTACHMENT, INLINE_POLICY, LOGIN_PROFILE, MEMBERSHIP, NAME, PATH, SERVICE_CREDENTIAL,
+            SIGNING_CERTIFICATE, SSH_PUBLIC_KEY,
         },
     },
 };
@@ -284,7 +284,7 @@ pub(crate) fn rename<N: crate::EntityName>(
         let text = new_name.to_string();
         identity.name_is_free(account, (N::KIND, N::NOUN), &text, Some(entity))?;
         if new_path.is_some() {
-            writes.remove_of(&RELIED_ON, entity.id, &format!("{IS_FREE}{text}"));
+            writes.declare(entity.id, Fact::NameFree(&text));
         }
         writes.put(&NAME, entity.id, &v1::Text { text });
     }
@@ -326,7 +326,7 @@ pub(crate) fn delete(
     }
     let mut writes = Writes::new(account);
     writes.remove_entity(identity, entity.id);
-    writes.remove_of(&RELIED_ON, entity.id, WHAT_WAS_CLEARED);
+    writes.declare(entity.id, Fact::Cleared);
     Ok(Outcome::written(writes, Reply::Done))
 }
 

@@ -19,10 +19,7 @@ use crate::{
         tag::{self, Tag},
         timed::{Link, is_grant},
     },
-    merge::{
-        preconditions::{REPLACES, declare},
-        reliance,
-    },
+    merge::{fact::Fact, preconditions::declare, reliance},
     state::{
         Writes,
         entity::{self, Entity, arn},
@@ -163,7 +160,7 @@ impl<'a> Edit<'a> {
     /// Re-asserts a group, policy or role whose deletion would fail the whole import.
     pub(super) fn require(&mut self, id: UniqueId) {
         self.writes.reassert_head(self.job.identity, id);
-        declare(self.job.identity, &mut self.writes, id, reliance::EXISTS);
+        declare(self.job.identity, &mut self.writes, id, Fact::Exists);
     }
 
     /// Handles a failed look-up of a dependency, which only a dry run can tolerate.
@@ -273,9 +270,9 @@ impl<'a> Edit<'a> {
             )));
         }
         if !is_new && job.mode == ImportMode::Update {
-            declare(job.identity, &mut writes, entity.id, REPLACES);
+            declare(job.identity, &mut writes, entity.id, Fact::Replaces);
             // The actions that the caller needed depend on the entity's stored parts.
-            declare(job.identity, &mut writes, entity.id, reliance::THE_WHOLE);
+            declare(job.identity, &mut writes, entity.id, Fact::Whole);
         }
         let mut writes = writes.finish();
         let actions: Vec<&str> = actions.iter().map(String::as_str).collect();

@@ -28,10 +28,10 @@ use crate::{
         user::NEW_NAME_CHARS_MAX,
         user_status::{self, UserStatus},
     },
-    merge::reliance::{self, EXISTS},
+    merge::{fact::Fact, reliance},
     state::{
         Writes,
-        field::{ATTACHMENT, BOUNDARY, INLINE_POLICY, MAX_SESSION_DURATION, MEMBERSHIP, RELIED_ON},
+        field::{ATTACHMENT, BOUNDARY, INLINE_POLICY, MAX_SESSION_DURATION, MEMBERSHIP},
         index::deny_all,
     },
 };
@@ -190,7 +190,7 @@ impl Edit<'_> {
         };
         let keys = boundary::of_new(Some(&parse("boundary ARN", arn)?));
         if let Some(id) = self.find_policy(PART, arn)? {
-            self.writes.remove_of(&RELIED_ON, id, EXISTS);
+            self.writes.declare(id, Fact::Exists);
             if self.set(PART, &BOUNDARY, Some(v1::Text { text: id.to_string() })) && !self.is_new {
                 self.demand(&format!("iam:Put{}PermissionsBoundary", N::WORD), keys.clone())?;
             }

@@ -18,10 +18,8 @@ use crate::{
         service_linked_role::check_modifiable,
         tag::{self, Tag},
     },
-    merge::reliance::WHAT_WAS_CLEARED,
-    state::field::{
-        DEFAULT_VERSION, DESCRIPTION, INSTANCE_PROFILE_ROLE, POLICY_VERSION, RELIED_ON, TAG,
-    },
+    merge::fact::Fact,
+    state::field::{DEFAULT_VERSION, DESCRIPTION, INSTANCE_PROFILE_ROLE, POLICY_VERSION, TAG},
 };
 
 /// Keeps version numbers far from overflow, and version ids short enough for a key.
@@ -78,7 +76,7 @@ impl Edit<'_> {
         if self.is_new {
             self.describe()?;
         } else {
-            self.writes.remove_of(&RELIED_ON, self.entity.id, WHAT_WAS_CLEARED);
+            self.writes.declare(self.entity.id, Fact::Cleared);
         }
         self.add_tags()?;
         self.finish()

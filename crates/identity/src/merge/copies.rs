@@ -6,14 +6,12 @@
 //! **Invariants.** The rule needs nothing from a command. Only reads in
 //! [`without_copying`](super::footprint::without_copying) are exempt.
 
-use crdt::{Name, NodeId, Write};
+use crdt::{NodeId, Write};
 use model::Key;
 
-use super::{footprint::Footprint, reliance::shard};
-use crate::{ConflictKind, Identity, state::field::RELIED_ON};
+use super::{fact::Fact, footprint::Footprint, marker, reliance::fact_key};
+use crate::{ConflictKind, Identity};
 
-/// Precedes a dot in a qualifier of [`RELIED_ON`]: the call copied a value of that transaction.
-pub(super) const COPIES: &str = "copies ";
 /// So many successive sources of one node share an id.
 const SHARD_SOURCES: u64 = 256;
 
@@ -35,15 +33,8 @@ pub(super) fn declare(identity: &Identity, footprint: &Footprint, writes: &mut V
     let mut sources = footprint.sources.clone();
     sources.extend(read.map(|side| (side.dot.actor, side.dot.counter)));
     for (NodeId(node), seq) in sources {
-        let key =
-            RELIED_ON.key_of(account, shard(seq / SHARD_SOURCES), &format!("{COPIES}{node} {seq}"));
+        let key = fact_key(account, marker::shard(seq / SHARD_SOURCES), Fact::Copies(node, seq));
         let at = writes.partition_point(|write| write.key < key);
         writes.insert(at, Write { key, value: None });
     }
-}
-
-/// Returns the transaction that a qualifier names as the source of a copy.
-pub(super) fn source_in(qualifier: &str) -> Option<Name> {
-    let (node, seq) = qualifier.strip_prefix(COPIES)?.split_once(' ')?;
-    Some((NodeId(node.parse().ok()?), seq.parse().ok()?))
 }

@@ -18,10 +18,10 @@ mod binned;
 mod brief;
 mod by_id;
 mod change;
+mod declared;
 mod documents;
 mod dots;
-pub(crate) mod gains;
-mod gives;
+mod gains;
 mod keep;
 mod keys;
 mod lately;
@@ -50,16 +50,17 @@ use crdt::{
     Cause as _, Digest, Dot, Found, Name, PastWith, Sibling, Siblings, State, VersionVector, Write,
     covers, meet,
 };
-use model::{AccountId, Key, KeyRef, UniqueId, UniqueIdKind};
+use model::{AccountId, Key, UniqueId, UniqueIdKind};
 use wire::transaction::{Meta, Transaction};
 
+pub(super) use self::brief::is_brief_issue;
 pub use self::keep::{UnstableSnapshot, UnstableSnapshotError};
 pub(crate) use self::{binned::SlotWrite, documents::depends_on_request};
-pub(super) use self::{brief::is_brief_issue, change::relied_on_rights};
 use self::{
-    brief::{BriefIssues, anything},
+    brief::BriefIssues,
     by_id::ById,
-    change::Change,
+    change::{Change, Written},
+    declared::meaning,
     keys::Keys,
     owner::{Owners, note_owners, owner},
     views::Views,
@@ -67,16 +68,18 @@ use self::{
     when::{Cause, When},
 };
 use super::{
-    copies::{COPIES, source_in},
-    preconditions::{LISTS, SPARES},
-    record::{AUTHORIZED, Record},
+    fact::Fact,
+    marker::{self, Marker, anything},
+    record::Record,
     reencrypted::{self, is_reencryption, is_same},
-    restated::{RESTATES, is_restatable},
+    reliance::fact_in,
+    restated::is_restatable,
 };
 use crate::{
     credentials::reencrypt::holds_secret,
     organizations::organization::whole,
     state::{
+        entity::Entity,
         field::{self, HEAD, RELIED_ON},
         index::Index,
     },
@@ -170,11 +173,10 @@ impl Unsettled {
     /// Returns true if `marker` stands for a group's members, and this transaction and the one with
     /// these keys replace them by the same list.
     fn agrees<'a>(&self, marker: UniqueId, keys: impl Iterator<Item = &'a [u8]>) -> bool {
-        let is_list = |it: KeyRef<'_>| {
-            it.qualifier.starts_with(LISTS) && change::member_list(it.id) == Some(marker)
+        let is_list = |(group, fact): (Entity, _)| {
+            matches!(fact, Fact::Lists(_)) && Marker::Members(group.id).id() == Some(marker)
         };
-        let mut lists =
-            keys.filter(|key| says_nothing(key) && KeyRef::from_bytes(key).is_ok_and(is_list));
+        let mut lists = keys.filter(|key| fact_in(key).is_some_and(is_list));
         lists.any(|list| self.keys.iter().any(|own| own == list))
     }
 
@@ -277,7 +279,7 @@ impl Doubts {
             }
             // Its head comes before its other fields.
             let is_made = made.is_some() && made == entity;
-            changes.extend(change::changes(key, value.as_deref(), found, is_made));
+            Written { key, value: value.as_deref(), found, is_made }.add_changes(&mut changes);
             let slot = change::renames_in(key, value.as_deref(), found);
             // Who is deleted has no name after it.
             renamed.extend(slot.map(|slot| (value.as_deref().filter(|_| *slot == **key), slot)));
@@ -286,17 +288,18 @@ impl Doubts {
         changes.extend(self.renames(state, deps, renamed));
         for key in taken.into_iter().filter(|key| field::of(key).names_owner()) {
             let owners = self.past.seen(key, state.get(key), deps).filter_map(|s| owner(key, s));
-            changes.extend(owners.filter_map(|id| Some((change::cleared(id)?, Change::Gives))));
+            changes
+                .extend(owners.filter_map(|id| Some((Marker::Cleared(id).id()?, Change::Gives))));
         }
         let account = account(keys());
-        changes.extend(relied_on(writes).filter_map(|(id, part)| change::declared(id, part)));
+        changes.extend(facts(writes).filter_map(|(about, fact)| meaning(about, fact).changes));
         // Of several changes of one, that which may take comes first, and counts.
         changes.sort_unstable_by_key(|(id, change)| (*id, Reverse(*change)));
         changes.dedup_by_key(|(id, _)| *id);
         standing::add(keys(), &mut changes);
         let mut rests = self.rests(state, index, (transaction, record), account);
-        // Who gives a name up relies on whoever did before: who takes it next needs only the last.
-        rests.extend(changes.iter().map(|(id, _)| *id).filter(change::is_given_up));
+        // A call that frees a name depends on the earlier ones, so the next needs only the last.
+        rests.extend(changes.iter().map(|(id, _)| *id).filter(|id| marker::is_freed_name(*id)));
         let (doubters, relied) = self.causes_against(&rests, transaction);
         let unsettled = Unsettled {
             keys: Keys::new(keys()),
@@ -315,7 +318,7 @@ impl Doubts {
         }
         self.doubt_others((*dot, account), deps, meta, changes, &mut stale);
         self.doubt_additions(name(dot), |node| deps.get(node) + 1, |_| true, &mut stale);
-        crowded.retain(|(Write { key, .. }, _)| change::is_rested_on(key));
+        crowded.retain(|(Write { key, .. }, _)| change::has_rivals(key));
         self.meet((*dot, deps), &crowded, &mut stale);
         stale
     }
@@ -371,7 +374,9 @@ impl Doubts {
         Transaction { deps, writes, .. }: &Transaction,
     ) -> (Vec<Cause>, BTreeSet<Name>) {
         let (mut doubters, mut relied) = (Vec::new(), BTreeSet::new());
-        for source in qualifiers(writes).filter_map(|(_, qualifier)| source_in(qualifier)) {
+        for (_, fact) in facts(writes) {
+            let Fact::Copies(node, seq) = fact else { continue };
+            let source = (crdt::NodeId(node), seq);
             if let Some(causes) = self.unsettled.get(&source).and_then(|it| it.passed_on(deps)) {
                 relied.insert(source);
                 doubters.extend(causes.cloned());
@@ -379,7 +384,7 @@ impl Doubts {
         }
         let by_node = |id: UniqueId| self.changing.nodes(id).map(move |node| (id, node));
         // A missed removal makes no later call possible.
-        let markers = rests.iter().copied().filter(|id| !change::is_missed(*id));
+        let markers = rests.iter().copied().filter(|id| !marker::is_missed(*id));
         for (id, node) in markers.flat_map(by_node) {
             let heard = deps.get(&node);
             for dot in self.changing.of_node(id, node, heard + 1..=u64::MAX) {
@@ -573,23 +578,12 @@ fn says_nothing(key: &[u8]) -> bool {
     Key::tag_of(key) == Some(RELIED_ON.tag())
 }
 
-/// Returns the entities and the qualifiers with which a transaction declares its markers.
-fn relied_on(writes: &[Write]) -> impl Iterator<Item = (UniqueId, &str)> {
-    let is_marker = |it: &str| {
-        ![AUTHORIZED, COPIES, RESTATES, LISTS, SPARES].iter().any(|word| it.starts_with(word))
-    };
-    qualifiers(writes).filter(move |(_, qualifier)| is_marker(qualifier))
-}
-
 /// Returns the test for the writes that a transaction restates.
 fn restated_in(writes: &[Write]) -> impl Fn(&Write) -> bool {
-    let restates = qualifiers(writes).any(|(_, qualifier)| qualifier == RESTATES);
+    let restates = facts(writes).any(|(_, fact)| fact == Fact::Restates);
     move |write| restates && is_restatable(write)
 }
 
-fn qualifiers(writes: &[Write]) -> impl Iterator<Item = (UniqueId, &str)> {
-    writes.iter().filter(|write| says_nothing(&write.key)).filter_map(|write| {
-        let KeyRef { id, qualifier, .. } = KeyRef::from_bytes(&write.key).ok()?;
-        Some((id, qualifier))
-    })
+fn facts(writes: &[Write]) -> impl Iterator<Item = (Entity, Fact<'_>)> {
+    writes.iter().filter_map(|write| fact_in(&write.key))
 }

@@ -23,10 +23,7 @@ use self::{
     marker::{Address, Item},
     removal::{Owner, Part, Removal, Target},
 };
-use super::{
-    preconditions::{MISSES, SPARES},
-    reliance, restated,
-};
+use super::{fact::Fact, reliance, restated};
 use crate::{
     Command, Ctx, Error, Identity, OrganizationRefusal, Outcome, Principal, Reply,
     authz::{
@@ -41,7 +38,7 @@ use crate::{
         entity::{Entity, arn},
         field::{
             FULL_ACCESS_DETACHED, GUARD_RAIL, GUARD_RAIL_EDGE, MEMBERSHIP, NAME,
-            OUTBOUND_FEDERATION, RELIED_ON,
+            OUTBOUND_FEDERATION,
         },
     },
     sts::outbound_federation::OutboundRefusal,
@@ -279,9 +276,9 @@ impl Missed<'_> {
             Part::MembersBut(listed) => {
                 self.claim(addresses, &Item::any_member());
                 self.claim(addresses, &Item::many_members());
-                for user in listed {
+                for &user in listed {
                     let root = UniqueId::root(account);
-                    self.writes.remove_of(&RELIED_ON, root, &format!("{SPARES}{user}"));
+                    self.writes.declare(root, Fact::Spares(user));
                 }
             }
             Part::ScpEdge { id, target } => {
@@ -314,8 +311,8 @@ impl Missed<'_> {
     fn claim(&mut self, addresses: &[Address], item: &Item) {
         for address in addresses.iter().filter(|_| self.identity.feature_level() >= FEATURE_LEVEL) {
             let account = self.ctx.caller.account;
-            let qualifier = [MISSES, &marker::hash(account, address, item)].concat();
-            self.writes.remove_of(&RELIED_ON, UniqueId::root(account), &qualifier);
+            let hash = marker::hash(account, address, item);
+            self.writes.declare(UniqueId::root(account), Fact::Misses(&hash));
         }
     }
 }

@@ -10,7 +10,7 @@ mod note;
 mod seal;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD_NO_PAD};
-use model::{AccountId, Key, KeyRef, Timestamp, UniqueId, UniqueIdKind};
+use model::{AccountId, Key, Timestamp, UniqueId, UniqueIdKind};
 use wire::{
     Message as _,
     v1::{self, authorization_record as message},
@@ -21,15 +21,18 @@ pub(crate) use self::note::{
     Grounds, keys_of, note_decision, note_described, note_issue, note_spared, note_trust,
 };
 pub(super) use self::seal::seal;
+use super::{
+    fact::Fact,
+    marker,
+    reliance::{fact_in, fact_key},
+};
 use crate::state::{
     entity::Entity,
-    field::{BOUNDARY, NAME, PATH, RELIED_ON, TAG},
+    field::{BOUNDARY, NAME, PATH, TAG},
 };
 
 /// The feature level from which transactions have records.
 pub(crate) const FEATURE_LEVEL: u32 = 4;
-/// Precedes an encoded record in a qualifier of [`RELIED_ON`].
-pub(super) const AUTHORIZED: &str = "authorized ";
 
 /// The records of so many milliseconds share an id.
 const SHARD_MS: u64 = 16;
@@ -97,8 +100,8 @@ impl Record {
             issues: self.issues,
             excluded: texts(&self.excluded),
         };
-        let qualifier = [AUTHORIZED, &STANDARD_NO_PAD.encode(message.encode_to_vec())].concat();
-        RELIED_ON.key_of(account, super::reliance::shard(message.at_ms / SHARD_MS), &qualifier)
+        let record = STANDARD_NO_PAD.encode(message.encode_to_vec());
+        fact_key(account, marker::shard(message.at_ms / SHARD_MS), Fact::Authorized(&record))
     }
 
     /// Returns the slots outside the principals' policies whose values can change the result.
@@ -167,8 +170,7 @@ impl Decision {
 }
 
 fn encoded(key: &[u8]) -> Option<&str> {
-    Key::tag_of(key).filter(|tag| *tag == RELIED_ON.tag())?;
-    KeyRef::from_bytes(key).ok()?.qualifier.strip_prefix(AUTHORIZED)
+    if let (_, Fact::Authorized(record)) = fact_in(key)? { Some(record) } else { None }
 }
 
 /// Returns the slots of an entity's name and path.

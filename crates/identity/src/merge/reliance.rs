@@ -1,28 +1,21 @@
-//! What a caller's right to a change rested on that its author's name does not tell.
+//! Declares the [facts](Fact) behind a caller's right that the transaction's author does not show.
 //!
-//! A policy may allow a change of some users and not of others, and a session may have been given
-//! policies. Whoever makes a change because of such a policy says so in the transaction
-//! ([`RELIED_ON`]), so that a concurrent change of the entity's name, path, tags or permissions
-//! boundary, or of the session's policies, casts doubt on it (`doubt`). So does a change of the
-//! right of whoever assumed the role that it acts as.
+//! A policy may allow a change of some users and not of others. The transaction then depends on its
+//! target's name, path, tags and permissions boundary. A session's call also depends on the
+//! session's policies, its sign-in and the principals that assumed its role.
 //!
-//! Who sets a password says that it found the one before, or none; who changes its own, that the
-//! account's password policy may have let it besides (`login_profile`). Who changes a guard rail's
-//! name alone says again what it says, as it found it (`guard_rail`). Who deletes a group, a policy
-//! or a version, or makes another the default, says that others had made that possible.
+//! **Invariants.** A transaction omits its target's description only if no description would have
+//! refused it.
 //!
-//! **Invariants.** Only a transaction whose right would stand whatever the entity is called says
-//! nothing of it.
-//!
-//! **Must not know:** who is doubted.
+//! **Must not know:** which transactions are doubted.
 
 use std::{cell::LazyCell, collections::BTreeSet};
 
 use crdt::Write;
-use model::{Arn, Credential, KeyRef, UniqueId, UniqueIdKind};
+use model::{AccountId, Arn, Credential, Key, KeyRef, UniqueId, UniqueIdKind};
 use policy::{Layers, rests_on_resource};
 
-use super::{copies, doubt::is_brief_issue, footprint, preconditions::NO_NEW_MFA, record};
+use super::{copies, doubt::is_brief_issue, fact::Fact, footprint, record};
 use crate::{
     Ctx, Error, Identity, Outcome,
     authz::{
@@ -37,52 +30,6 @@ use crate::{
         field::{self, ACCESS_KEY, MFA_OWNER, RELIED_ON},
     },
 };
-
-/// The qualifier of [`RELIED_ON`] where a right rests on all of an entity, not on its description.
-pub(crate) const THE_WHOLE: &str = "all";
-/// The same where a call would have done nothing at all, had the entity been deleted.
-pub(crate) const EXISTS: &str = "exists";
-/// The same where it rests on the password that a user has.
-pub(crate) const ITS_PASSWORD: &str = "password";
-/// The same where it rests on what an account's password policy, a field of the root user, lets
-/// users do.
-pub(crate) const PASSWORD_RULES: &str = "password-policy";
-/// The same where it rests on what others cleared away from a group or policy, or on which versions
-/// a policy has.
-pub(crate) const WHAT_WAS_CLEARED: &str = "cleared";
-/// The call adds or removes a member of this group, which a replacement of all members would undo.
-pub(crate) const NOT_REPLACED: &str = "members";
-/// Before a guard rail's id: the same where it rests on what that says, not on where it is.
-pub(crate) const SAYS: &str = "says ";
-/// Before a guard rail's id: the same where it rests on there being that.
-pub(crate) const IS_THERE: &str = "there ";
-/// Before a guard rail's id, or nothing for full access: the same where it rests on that being
-/// attached to a place.
-pub(crate) const STAYS: &str = "stays ";
-/// Before a guard rail's id: the same where it rests on how that is tagged.
-pub(crate) const TAGS_OF: &str = "tags of ";
-/// Before what tells one thing of an entity from others of its kind: the same where it rests on who
-/// made that.
-pub(crate) const WAS_MADE: &str = "made ";
-/// Before a name: the same where a call would have done nothing at all, had somebody else had that.
-pub(crate) const IS_FREE: &str = "free ";
-/// Before an account's number and a unique id: the same where it rests on the right of that user,
-/// role or identity provider to assume the role that the author acts as.
-pub(crate) const RIGHTS_IN: &str = "rights in ";
-/// Precedes a unique id: the call depends on the role that this instance profile contains.
-pub(crate) const ROLE_IN: &str = "role in ";
-/// Precedes a unique id: the author's console session depends on that principal's login profile.
-pub(crate) const SIGNED_IN_BY_PASSWORD: &str = "password of ";
-/// Precedes a unique id: the session depends on the removal of that principal's MFA devices.
-pub(crate) const SIGNED_IN_WITHOUT_MFA: &str = "no mfa of ";
-/// Precedes a unique id and a qualifier: that sign-out would end the author's console session.
-pub(crate) const SIGNED_IN: &str = "signed in ";
-/// Precedes the qualifier of an issue's record: the call used the credential of that issue.
-pub(crate) const ISSUED_AS: &str = "issued as ";
-/// The only write of a brief issue.
-pub(crate) const BRIEF_ISSUE: &str = "brief issue";
-/// Any concurrent change doubts the call.
-pub(crate) const NO_CHANGE: &str = "no change";
 
 /// What can be called otherwise, or moved: all else keeps its name and path.
 const RENAMED: [UniqueIdKind; 3] =
@@ -126,10 +73,10 @@ pub(crate) fn follow(
         }
         if footprint.needs_no_change && !writes.is_empty() {
             let author = Entity { account: ctx.caller.account, id: ctx.caller.unique_id() };
-            add(writes, vec![said(author, NO_CHANGE)]);
+            add(writes, vec![said(author, Fact::NoChange)]);
         }
         if !writes.is_empty() {
-            let needed = |&id| said(Entity { account: ctx.caller.account, id }, THE_WHOLE);
+            let needed = |&id| said(Entity { account: ctx.caller.account, id }, Fact::Whole);
             add(writes, footprint.preconditions.iter().map(needed).collect());
         }
         if !record::seal(identity, ctx, &mut footprint, writes) {
@@ -174,25 +121,24 @@ fn qualify(
     // It is said of the author, who is here: whoever assumed the role may be gone and forgotten, or
     // not have arrived.
     let author = Entity { account: ctx.caller.account, id: ctx.caller.unique_id() };
-    let assumers =
-        assumers.map(|(account, id)| said(author, &format!("{RIGHTS_IN}{account} {id}")));
-    let given = given.map(|policy| said(policy, THE_WHOLE));
+    let assumers = assumers.map(|&(account, id)| said(author, Fact::RightsOf(account, id)));
+    let given = given.map(|policy| said(policy, Fact::Whole));
     let mut relied: Vec<Write> = given.chain(assumers).collect();
     let sign_in = ctx.caller.console().into_iter().flat_map(|console| console.relied_on());
-    relied.extend(sign_in.map(|part| said(author, &part)));
+    relied.extend(sign_in.map(|fact| said(author, fact)));
     // A doubt reaches this write through its session's issue only if that issue counts here.
     // An enrolment needs its device to be the first.
     if ctx.caller.is_enrolling()
         || ctx.caller.authority().is_some_and(|own| !own.is_traced(identity))
     {
         let owner = ctx.caller.console().and_then(|console| console.owner_without_mfa());
-        relied.extend(owner.map(|owner| said(author, &format!("{NO_NEW_MFA}{owner}"))));
+        relied.extend(owner.map(|owner| said(author, Fact::NoNewMfaOf(owner))));
     }
     let issue = ctx.caller.authority().and_then(|own| own.relied_on(identity));
-    relied.extend(issue.map(|part| said(author, &part)));
+    relied.extend(issue.map(|record| said(author, Fact::IssuedAs(&record))));
     let instance = ctx.caller.session.as_ref().and_then(|session| session.instance());
     let profile = instance.and_then(|instance| instance::profile(identity, instance));
-    relied.extend(profile.map(|profile| said(author, &format!("{ROLE_IN}{}", profile.id))));
+    relied.extend(profile.map(|profile| said(author, Fact::RoleIn(profile.id))));
     if footprint::is_collecting() {
         // A record mostly makes the descriptions needless, so `follow` adds them.
         footprint::note(|footprint| {
@@ -208,21 +154,20 @@ fn qualify(
     Ok(())
 }
 
-/// A tombstone lasts exactly as long as a concurrent write can arrive.
-fn said(Entity { account, id }: Entity, qualifier: &str) -> Write {
-    Write { key: RELIED_ON.key_of(account, id, qualifier), value: None }
+/// Returns the key of the tombstone that declares a fact about an entity.
+pub(crate) fn fact_key(account: AccountId, id: UniqueId, fact: Fact<'_>) -> Box<[u8]> {
+    RELIED_ON.key_of(account, id, &fact.to_string())
 }
 
-/// Returns an id for qualifiers that concern no entity, and of which each call has its own.
-///
-/// The state keeps the slots of one id in one sorted list. While a node is away no tombstone is
-/// collected, so under a single id each write would move millions of entries. No reader uses it.
-pub(super) fn shard(number: u64) -> UniqueId {
-    let mut text = [b'W'; UniqueId::LENGTH_MAX];
-    for (letter, digit) in text.iter_mut().rev().zip(0..16) {
-        *letter = b'A' + (number >> (4 * digit)) as u8 % 16;
-    }
-    UniqueId::from_bytes(text).expect("21 capitals are an id")
+/// The inverse of [`fact_key`].
+pub(crate) fn fact_in(key: &[u8]) -> Option<(Entity, Fact<'_>)> {
+    Key::tag_of(key).filter(|tag| *tag == RELIED_ON.tag())?;
+    let KeyRef { account, id, qualifier, .. } = KeyRef::from_bytes(key).ok()?;
+    Some((Entity { account, id }, Fact::parse(qualifier)))
+}
+
+fn said(Entity { account, id }: Entity, fact: Fact<'_>) -> Write {
+    Write { key: fact_key(account, id, fact), value: None }
 }
 
 fn add(writes: &mut Vec<Write>, qualifiers: Vec<Write>) {
@@ -260,7 +205,7 @@ fn descriptions(
             if named.is_some() && identity.has_rival(entity) {
                 return Err(identity.contested(entity));
             }
-            relied.push(said(entity, ""));
+            relied.push(said(entity, Fact::Description));
         }
     }
     let asks_for_tags = |layers: &Layers| {
@@ -269,7 +214,7 @@ fn descriptions(
             .iter()
             .any(|action| rests_on_resource(layers, action, None, &context(action)))
     };
-    let tags = guard_rails(writes).map(|(of, id)| said(of, &format!("{TAGS_OF}{id}")));
+    let tags = guard_rails(writes).map(|(of, id)| said(of, Fact::ScpTags(id)));
     let tags: Vec<Write> = tags.collect();
     if !tags.is_empty() && (*layers).as_ref().is_some_and(asks_for_tags) {
         relied.extend(tags);

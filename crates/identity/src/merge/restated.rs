@@ -8,17 +8,10 @@
 use crdt::Write;
 use model::{Key, KeyRef, UniqueId, UniqueIdKind};
 
-use super::record::FEATURE_LEVEL;
-use crate::{
-    Caller, Command, Identity,
-    iam::timed::is_grant_write,
-    state::field::{self, RELIED_ON},
-};
+use super::{fact::Fact, record::FEATURE_LEVEL, reliance::fact_key};
+use crate::{Caller, Command, Identity, iam::timed::is_grant_write, state::field};
 
-/// The qualifier of [`RELIED_ON`] in a transaction whose [`is_restatable`] writes are no copies.
-pub(super) const RESTATES: &str = "restates";
-
-/// Adds [`RESTATES`] to a command's sorted writes if one of them repeats another author's.
+/// Adds [`Fact::Restates`] to a command's sorted writes if one of them repeats another author's.
 pub(crate) fn declare(
     identity: &Identity,
     caller: &Caller,
@@ -33,7 +26,7 @@ pub(crate) fn declare(
     if own().any(is_repeated) && sends_its_values(command) && !own().any(may_end) {
         let account = writes.first().and_then(|write| Key::account_of(&write.key));
         let Some(account) = account else { return };
-        let key = RELIED_ON.key_of(account, UniqueId::root(account), RESTATES);
+        let key = fact_key(account, UniqueId::root(account), Fact::Restates);
         let at = writes.partition_point(|write| write.key < key);
         writes.insert(at, Write { key, value: None });
     }
@@ -55,7 +48,7 @@ pub(crate) fn is_others_write(
         })
 }
 
-/// Returns true for a kind of write that [`RESTATES`] covers. A change here is a new merge rule.
+/// Returns true for a write that [`Fact::Restates`] covers. A change here is a new merge rule.
 pub(super) fn is_restatable(Write { key, value }: &Write) -> bool {
     let Ok(KeyRef { id, tag, .. }) = KeyRef::from_bytes(key) else { return false };
     let value = value.as_deref();

@@ -25,15 +25,12 @@ use crate::{
         effective::everything,
     },
     iam::tag::{self, Tag},
-    merge::{
-        record,
-        reliance::{IS_FREE, IS_THERE, SAYS, STAYS, WAS_MADE},
-    },
+    merge::{fact::Fact, record},
     organizations::root_access::managed,
     state::{
         Writes,
         entity::Entity,
-        field::{DESCRIPTION, FULL_ACCESS_DETACHED, GUARD_RAIL, GUARD_RAIL_EDGE, RELIED_ON},
+        field::{DESCRIPTION, FULL_ACCESS_DETACHED, GUARD_RAIL, GUARD_RAIL_EDGE},
     },
 };
 
@@ -275,7 +272,7 @@ pub(crate) fn bring_back(
     may_create(identity, ctx, &tags::shown(identity, organization, id))?;
     let v1::Document { name, .. } = v1::Document::decode(document).map_err(|_| contested(id))?;
     name_is_free(identity, organization, &name, Some(id))?;
-    writes.remove_of(&RELIED_ON, organization.entity().id, &format!("{IS_FREE}{name}"));
+    writes.declare(organization.entity().id, Fact::NameFree(&name));
     Ok(())
 }
 
@@ -309,7 +306,7 @@ pub(crate) fn create(
     let (text, name) = (document.clone(), name.clone());
     let made = v1::Document { text, created_ms: ctx.now.ms(), bindings: Vec::new(), name };
     writes.put_of(&GUARD_RAIL, place, &id, &made);
-    writes.remove_of(&RELIED_ON, place, &format!("{IS_FREE}{}", made.name));
+    writes.declare(place, Fact::NameFree(&made.name));
     writes.put_of(&DESCRIPTION, place, &id, &v1::Text { text: description.clone() });
     tags::put(&mut writes, organization, &id, tags);
     let shown = Scp {
@@ -373,20 +370,20 @@ pub(crate) fn update(
     let Entity { account, id: place } = organization.entity();
     let mut writes = Writes::new(account);
     // It says its name again, whoever gave it that, and had one before, whoever brought it back.
-    writes.remove_of(&RELIED_ON, place, &format!("{IS_FREE}{}", after.name));
+    writes.declare(place, Fact::NameFree(&after.name));
     if let Some(name) = name {
         name_is_free(identity, organization, name, Some(id))?;
         after.name.clone_from(name);
     }
-    writes.remove_of(&RELIED_ON, place, &format!("{IS_FREE}{}", after.name));
+    writes.declare(place, Fact::NameFree(&after.name));
     let mut shown = show(identity, organization, id)?;
     if let Some(text) = description {
         writes.put_of(&DESCRIPTION, place, id, &v1::Text { text: text.clone() });
         shown.description.clone_from(text);
     }
     writes.put_of(&GUARD_RAIL, place, id, &after);
-    let relied = if document.is_some() { WAS_MADE } else { SAYS };
-    writes.remove_of(&RELIED_ON, place, &format!("{relied}{id}"));
+    let relied = if document.is_some() { Fact::Made } else { Fact::ScpText };
+    writes.declare(place, relied(id));
     (shown.name, shown.document) = (after.name, after.text);
     Ok(Outcome::written(writes, Reply::DescribeGuardRail(shown)))
 }
@@ -407,7 +404,7 @@ pub(crate) fn delete(
     writes.remove_of(&DESCRIPTION, place, id);
     // Who attaches or changes it meanwhile may not have heard what it forbids: had the first come
     // before, this is refused, and so what it said last stands, and its tags.
-    writes.remove_of(&RELIED_ON, place, id);
+    writes.declare(place, Fact::ScpUnused(id));
     tags::remove_all(&mut writes, identity, organization, id);
     Ok(Outcome::written(writes, Reply::Done))
 }
@@ -471,7 +468,7 @@ pub(crate) fn attach(identity: &Identity, ctx: &Ctx<'_>, edge: &ScpEdge) -> Resu
             writes.reassert_of(identity, &GUARD_RAIL, whole, id);
         } else {
             // A copy of the document would conflict with a concurrent edit.
-            writes.remove_of(&RELIED_ON, whole, &format!("{IS_THERE}{id}"));
+            writes.declare(whole, Fact::ScpExists(id));
         }
     }
     Ok(Outcome::written(writes, Reply::Done))
@@ -506,10 +503,10 @@ pub(crate) fn detach(identity: &Identity, ctx: &Ctx<'_>, edge: &ScpEdge) -> Resu
     // This one was not the last because of who attached another, and of who made that.
     match stay.iter().copied().find(exists) {
         None => return Err(contested(id)),
-        Some(FULL_ACCESS) => writes.remove_of(&RELIED_ON, place.id, STAYS),
+        Some(FULL_ACCESS) => writes.declare(place.id, Fact::ScpAttached("")),
         Some(other) => {
-            writes.remove_of(&RELIED_ON, place.id, &format!("{STAYS}{other}"));
-            writes.remove_of(&RELIED_ON, whole.id, &format!("{IS_THERE}{other}"));
+            writes.declare(place.id, Fact::ScpAttached(other));
+            writes.declare(whole.id, Fact::ScpExists(other));
         }
     }
     for other in stay {

@@ -12,6 +12,7 @@ use wire::Message;
 
 use crate::{
     Identity,
+    merge::{fact::Fact, reliance::fact_key},
     state::field::{self, Field, HEAD},
 };
 
@@ -56,6 +57,11 @@ impl Writes {
     /// Removes a field that has a qualifier, in a way that others can see.
     pub(crate) fn remove_of<M>(&mut self, field: &Field<M>, id: UniqueId, qualifier: &str) {
         self.writes.insert(field.key_of(self.account, id, qualifier), None);
+    }
+
+    /// Declares a fact about an entity.
+    pub(crate) fn declare(&mut self, id: UniqueId, fact: Fact<'_>) {
+        self.writes.insert(fact_key(self.account, id, fact), None);
     }
 
     /// Removes an entity's fields, except those that are [kept](field::Deletion::Kept).

@@ -33,13 +33,13 @@ use crate::{
     Ctx, EntityType, Error, Identity, Listing, Outcome, Page, Quota, Reply,
     authority::Needs,
     authz::authorize::{Extra, demand, demand_granted},
-    merge::reliance::THE_WHOLE,
+    merge::fact::Fact,
     state::{
         Writes,
         entity::{Entity, arn},
         field::{
             DELEGATED_POLICY, DELEGATION_CHANGED, DELEGATION_DECISION, DELEGATION_NOTES,
-            DELEGATION_OWNER, DELEGATION_REQUEST, DELEGATION_TOKEN, HEAD, RELIED_ON,
+            DELEGATION_OWNER, DELEGATION_REQUEST, DELEGATION_TOKEN, HEAD,
         },
     },
 };
@@ -469,7 +469,7 @@ pub(crate) fn accept(
     let decision = v1::DelegationDecision { approval: Some(approval), reason: String::new() };
     writes.put(&DELEGATION_DECISION, half.id, &decision);
     // It ends with whatever it rested on, and does not come back when somebody else is the owner.
-    writes.remove_of(&RELIED_ON, half.id, THE_WHOLE);
+    writes.declare(half.id, Fact::Whole);
     writes.reassert_of(identity, &DELEGATION_OWNER, half.id, "");
     Ok(changed(identity, ctx, writes, half.id))
 }
@@ -518,7 +518,7 @@ pub(crate) fn send_token(
     let mut writes = Writes::new(half.account);
     let token = v1::DelegationToken { sent_ms: ctx.now.ms(), user_id };
     writes.put(&DELEGATION_TOKEN, half.id, &token);
-    writes.remove_of(&RELIED_ON, half.id, THE_WHOLE);
+    writes.declare(half.id, Fact::Whole);
     writes.reassert_of(identity, &DELEGATION_DECISION, half.id, "");
     writes.reassert_of(identity, &DELEGATION_OWNER, half.id, "");
     Ok(changed(identity, ctx, writes, half.id))

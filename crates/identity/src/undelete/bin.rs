@@ -14,7 +14,6 @@ use std::{
 
 use crdt::{Dot, VersionVector, Write, covers};
 use model::{AccountId, Key, UniqueId, UniqueIdKind, fold};
-use twox_hash::XxHash3_128;
 use wire::{
     Message as _,
     transaction::{decode_vector, encode_vector},
@@ -25,6 +24,7 @@ use crate::{
     Ctx, Identity,
     authz::effective::PolicyRef,
     iam::policy::aws::AwsPolicy,
+    merge::marker::Marker,
     state::{entity::Entity, field::BIN_ENTRY},
 };
 
@@ -82,8 +82,7 @@ impl Topic {
             Self::Target => "target",
             Self::Life => "life",
         };
-        let hash = XxHash3_128::oneshot(format!("{account} {word} {address}").as_bytes());
-        format!("W{:020X}", hash >> 48).parse().expect("21 capitals and digits are an id")
+        Marker::Bin(account, word, address).id().expect("21 capitals and digits are an id")
     }
 }
 

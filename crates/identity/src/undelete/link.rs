@@ -17,7 +17,7 @@ use crate::{
     authz::authorize::demand_entity,
     command::build::{Change, parse},
     iam::{instance_profile::RoleInProfile, role::put_trust, timed::Link},
-    merge::reliance,
+    merge::{fact::Fact, reliance},
     state::{Writes, entity::Entity, field},
 };
 
@@ -88,7 +88,7 @@ impl Step<'_> {
             self.writes.include(writes);
         }
         if let Some(target) = part.target() {
-            self.writes.remove_of(&field::RELIED_ON, bin.latest(target), reliance::EXISTS);
+            self.writes.declare(bin.latest(target), Fact::Exists);
         }
         self.keep_end(holder, part);
         Ok(())

@@ -18,7 +18,7 @@ use super::{
 use crate::{
     Ctx, Error, Identity, Outcome, Reply,
     iam::timed::Link,
-    merge::{footprint, preconditions::declare, reliance::THE_WHOLE},
+    merge::{fact::Fact, footprint, preconditions::declare},
     state::{Writes, entity::Entity, field},
 };
 
@@ -216,7 +216,7 @@ impl<'a> Step<'a> {
     pub(super) fn depend_on(&mut self, holders: impl IntoIterator<Item = String>) {
         for holder in holders {
             let marker = Topic::Holder.marker(self.bin.account, &holder);
-            declare(self.bin.identity, &mut self.writes, marker, THE_WHOLE);
+            declare(self.bin.identity, &mut self.writes, marker, Fact::Whole);
         }
     }
 

@@ -17,10 +17,7 @@ use super::{
 use crate::{
     Error, Identity,
     directory::Batch,
-    merge::{
-        footprint::without_copying,
-        preconditions::{FOLLOWS, RELEASES, declare},
-    },
+    merge::{fact::Fact, footprint::without_copying, preconditions::declare},
     state::{
         Writes,
         entity::Entity,
@@ -28,8 +25,8 @@ use crate::{
     },
 };
 
-/// Follows [`RELEASES`] in a call that changes the identifiers in a combined profile, and
-/// [`FOLLOWS`] in a call that copies them.
+/// A call releases this value if it changes the identifiers in a combined profile, and follows it
+/// if it copies them.
 const IDENTIFIERS: &str = "directory identifiers";
 
 /// The parts of a profile that a caller sent. The other parts stay as they are.
@@ -180,14 +177,14 @@ impl Batch<'_> {
         let is_user = entity.id.kind() == Some(UniqueIdKind::User);
         for identifier in Identifier::ALL.into_iter().filter(|_| is_user) {
             let stored = identifier.texts(identity, entity);
-            let prefix = match change.sent(identifier) {
+            let fact = match change.sent(identifier) {
                 Some(text) if stored == [&**text] => continue,
-                Some(_) => RELEASES,
+                Some(_) => Fact::Releases,
                 None if stored.len() > 1 => return Err(identity.contested(entity)),
-                None if identity.doubts().was_released(entity.id, IDENTIFIERS) => FOLLOWS,
+                None if identity.doubts().was_released(entity.id, IDENTIFIERS) => Fact::Follows,
                 None => continue,
             };
-            declare(identity, writes, entity.id, &format!("{prefix}{IDENTIFIERS}"));
+            declare(identity, writes, entity.id, fact(IDENTIFIERS));
         }
         writes.put(&DIRECTORY_PROFILE, entity.id, &change.applied_to(shown(identity, entity)));
         Ok(())

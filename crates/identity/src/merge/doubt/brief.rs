@@ -12,11 +12,17 @@ use std::{
 };
 
 use crdt::{Dot, NodeId, VersionVector, Write};
-use model::{KeyRef, UniqueId};
 use wire::v1;
 
-use super::{Doubts, Unsettled, says_nothing};
-use crate::{merge::reliance::BRIEF_ISSUE, state::field};
+use super::{Doubts, Unsettled};
+use crate::{
+    merge::{
+        fact::Fact,
+        marker::{self, anything},
+        reliance::fact_in,
+    },
+    state::field,
+};
 
 /// The unsettled transactions from which a writer makes brief issues. They take about 20 MB.
 const BACKLOG_MAX: usize = 4_096;
@@ -47,21 +53,13 @@ struct Runs {
 
 /// Returns true if a write is the tombstone of a brief issue.
 pub(crate) fn is_brief_issue(Write { key, .. }: &Write) -> bool {
-    says_nothing(key) && KeyRef::from_bytes(key).is_ok_and(|key| key.qualifier == BRIEF_ISSUE)
-}
-
-/// Returns the marker that every [change](Unsettled::is_change) may take.
-pub(super) fn anything() -> UniqueId {
-    static MARKER: std::sync::LazyLock<UniqueId> = std::sync::LazyLock::new(|| {
-        UniqueId::from_bytes([b'K'; UniqueId::LENGTH_MAX]).expect("capital letters make an id")
-    });
-    *MARKER
+    matches!(fact_in(key), Some((_, Fact::BriefIssue)))
 }
 
 impl Unsettled {
     /// Returns false only if it cannot be part of a cause of doubt about an issue.
     pub(super) fn is_change(&self) -> bool {
-        self.changes.iter().any(|(id, _)| !super::change::is_issue(*id))
+        self.changes.iter().any(|(id, _)| !marker::is_issue(*id))
             || self.keys.iter().any(|key| field::of(key).may_refuse_session())
     }
 }

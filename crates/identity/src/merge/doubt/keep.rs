@@ -24,6 +24,7 @@ use wire::{
 };
 
 use super::{Change, Doubts, Keys, Unsettled, name, note_owners, standing, when::Cause};
+use crate::merge::marker;
 
 type Slot = PastSlotWith<Meta, Cause>;
 
@@ -290,7 +291,7 @@ impl Doubts {
         });
         let mut changes = changes.collect::<Result<Vec<_>, UnstableSnapshotError>>()?;
         // A snapshot of feature level 1 lacks this marker, and all nodes must doubt alike.
-        if let Some(id) = changes.iter().find_map(|(id, _)| super::change::password_sessions(*id))
+        if let Some(id) = changes.iter().find_map(|(id, _)| marker::sessions_of(*id))
             && let Err(at) = changes.binary_search_by_key(&id, |(id, _)| *id)
         {
             changes.insert(at, (id, Change::MayTake));

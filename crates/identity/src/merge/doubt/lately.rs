@@ -7,8 +7,8 @@ use std::{collections::BTreeMap, ops::RangeInclusive, sync::Arc};
 use crdt::{Cause as _, Dot, Doubter, Name, Sibling, VersionVector};
 use wire::transaction::Meta;
 
-use super::{Doubts, Unsettled, change, name, says_nothing, when::Cause};
-use crate::state::entity::Entity;
+use super::{Doubts, Unsettled, name, says_nothing, when::Cause};
+use crate::{merge::marker::Marker, state::entity::Entity};
 
 impl Doubts {
     /// The keys of what a transaction wrote, if it is not settled, without what it relied on.
@@ -38,17 +38,19 @@ impl Doubts {
 
     /// Returns true if an unsettled transaction took this name from an entity of the same kind.
     pub(crate) fn was_vacated(&self, Entity { account, id }: Entity, name: &str) -> bool {
-        change::given_up(account, id, name).is_some_and(|id| self.changing.of(id).next().is_some())
+        Marker::FreedName(account, id, name)
+            .id()
+            .is_some_and(|id| self.changing.of(id).next().is_some())
     }
 
     /// Returns true if an unsettled transaction released this value within an entity.
     pub(crate) fn was_released(&self, scope: model::UniqueId, value: &str) -> bool {
-        change::exclusive(scope, value).is_some_and(|id| self.changing.of(id).next().is_some())
+        Marker::Exclusive(scope, value).id().is_some_and(|id| self.changing.of(id).next().is_some())
     }
 
     /// Returns true if an unsettled removal did not find the item with this hash.
     pub(crate) fn was_missed(&self, item: &str) -> bool {
-        change::missed(item).is_some_and(|id| self.changing.of(id).next().is_some())
+        Marker::Missed(item).id().is_some_and(|id| self.changing.of(id).next().is_some())
     }
 
     /// Returns true if a slot has a view or any metadata.
@@ -111,7 +113,7 @@ impl Doubts {
 
     /// Returns the keys of the unsettled transactions that removed a part or a member of an entity.
     pub(crate) fn keys_of_removals(&self, id: model::UniqueId) -> impl Iterator<Item = &[u8]> {
-        let dots = change::cleared(id).into_iter().flat_map(|marker| self.changing.of(marker));
+        let dots = Marker::Cleared(id).id().into_iter().flat_map(|marker| self.changing.of(marker));
         dots.filter_map(|dot| self.unsettled.get(&dot)).flat_map(|it| it.keys.iter())
     }
 

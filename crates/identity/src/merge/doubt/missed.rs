@@ -12,18 +12,20 @@ use model::{Credential, Key, KeyRef, UniqueId};
 use wire::{Message, transaction::Meta, v1};
 
 use super::{
-    Doubts, Unsettled, change, documents::Documents, possible::Outlook, reach::slots,
-    recheck::is_refused, says_nothing, when::Cause,
+    Doubts, Unsettled, documents::Documents, possible::Outlook, reach::slots, recheck::is_refused,
+    when::Cause,
 };
 use crate::{
     credentials::access_key::Status,
     merge::{
-        preconditions::{SPARES, UNLESS_MISSED},
+        fact::Fact,
+        marker::{self, Marker},
         record::{Decision, Record},
+        reliance::{fact_in, fact_key},
     },
     state::{
         entity::{Entity, arn},
-        field::{ACCESS_KEY, ACCESS_KEY_STATUS, NAME, PATH, RELIED_ON, TAG, USER_DISABLED},
+        field::{ACCESS_KEY, ACCESS_KEY_STATUS, NAME, PATH, TAG, USER_DISABLED},
     },
 };
 
@@ -36,7 +38,7 @@ impl Doubts {
         let (mut races, deps) = (BTreeSet::new(), &transaction.seen(dot));
         let claims = transaction.changes.iter().map(|(id, _)| (*id, &self.resting, true));
         let follows = transaction.rests.iter().map(|id| (*id, &self.changing, false));
-        for (id, others, is_removal) in claims.chain(follows).filter(|it| change::is_missed(it.0)) {
+        for (id, others, is_removal) in claims.chain(follows).filter(|it| marker::is_missed(it.0)) {
             let first = |node| deps.get(&node).max(self.stable.get(&node)) + 1;
             let unheard =
                 others.nodes(id).flat_map(|node| others.of_node(id, node, first(node)..=u64::MAX));
@@ -59,15 +61,12 @@ impl Doubts {
         let both = self.unsettled.get(&removal).cloned().zip(self.unsettled.get(&giver).cloned());
         let Some((claims, follows)) = both else { return };
         let cause = Cause::of(removal, &claims.meta);
-        for key in follows.keys.iter().filter(|key| says_nothing(key)) {
-            let Ok(KeyRef { account, id, qualifier, .. }) = KeyRef::from_bytes(key) else {
-                continue;
-            };
-            let Some(marker) = qualifier.strip_prefix(UNLESS_MISSED) else { continue };
-            let mut words = marker.splitn(4, ' ');
-            let claimed = words.next().and_then(change::missed);
+        for (owner @ Entity { account, .. }, fact) in follows.keys.iter().filter_map(fact_in) {
+            let Fact::UnlessMissed(item) = fact else { continue };
+            let mut words = item.splitn(4, ' ');
+            let claimed = words.next().and_then(|hash| Marker::Missed(hash).id());
             if !claims.changes.iter().any(|(id, _)| Some(*id) == claimed)
-                || self.is_out_of_reach(context, race, Entity { account, id })
+                || self.is_out_of_reach(context, race, owner)
             {
                 continue;
             }
@@ -129,7 +128,7 @@ impl Doubts {
 /// Returns true if a missed replacement lists the user of a membership's slot.
 fn spares(removal: &Unsettled, slot: &[u8]) -> bool {
     KeyRef::from_bytes(slot).is_ok_and(|KeyRef { account, id, .. }| {
-        let listed = RELIED_ON.key_of(account, UniqueId::root(account), &format!("{SPARES}{id}"));
+        let listed = fact_key(account, UniqueId::root(account), Fact::Spares(id));
         removal.keys.iter().any(|key| *key == *listed)
     })
 }

@@ -13,10 +13,10 @@ use model::{KeyRef, UniqueId};
 use wire::transaction::Meta;
 
 use super::{
-    Doubts, Unsettled, change, name,
+    Doubts, Unsettled, name,
     when::{Cause, When},
 };
-use crate::iam::group::is_permanent;
+use crate::{iam::group::is_permanent, merge::marker::Marker};
 
 /// A value, or its absence, and the condition on which a slot can have it.
 pub(super) type Possible<'a> = (Option<&'a Value>, When);
@@ -97,7 +97,7 @@ impl<'a> Outlook<'a> {
 
     /// Returns the condition on which a group or a policy may not exist.
     pub(super) fn missing(&self, id: UniqueId) -> When {
-        let Some(marker) = change::existence(id) else { return When::NEVER };
+        let Some(marker) = Marker::Existence(id).id() else { return When::NEVER };
         let of = |dot: Name| {
             let other = self.doubts.unsettled.get(&dot)?;
             let own = Cause::of(dot, &other.meta);

@@ -11,8 +11,8 @@ use std::collections::BTreeSet;
 use crdt::{Name, NodeId};
 use model::{KeyRef, UniqueId};
 
-use super::{Doubts, change, when::Cause};
-use crate::state::field;
+use super::{Doubts, when::Cause};
+use crate::{merge::marker, state::field};
 
 impl Doubts {
     /// Applies the rule between `dot` and the transactions that are concurrent with it. Those start
@@ -32,10 +32,10 @@ impl Doubts {
         };
         let mut races = Vec::new();
         for (id, _) in &transaction.changes {
-            if let Some(marker) = change::replacement(*id) {
+            if let Some(marker) = marker::import_of(*id) {
                 races.extend(concurrent(marker).map(|import| (dot, import, marker)));
             }
-            for part in change::replaced(*id).into_iter().flatten() {
+            for part in marker::imported_by(*id) {
                 races.extend(concurrent(part).map(|addition| (addition, dot, *id)));
             }
         }
@@ -56,7 +56,7 @@ impl Doubts {
         let keys = |dot: Name| self.unsettled.get(&dot).into_iter().flat_map(|it| it.keys.iter());
         let is_replaced = |key: &&[u8]| {
             KeyRef::from_bytes(key).is_ok_and(|KeyRef { id, tag, .. }| {
-                field::rules(tag).imported && change::replacement(id) == Some(marker)
+                field::rules(tag).imported && marker::import_of(id) == Some(marker)
             })
         };
         keys(addition).filter(is_replaced).any(|slot| keys(import).all(|key| key != slot))

@@ -10,9 +10,9 @@ use wire::{
     v1,
 };
 
-use super::{Doubts, change, owner, relied_on, standing};
+use super::{Doubts, change, declared::meaning, facts, owner, standing};
 use crate::{
-    merge::record::Record,
+    merge::{fact::Fact, marker::Marker, record::Record},
     organizations::organization::whole,
     state::{
         field::{ACCESS_KEY, ATTACHMENT, BOUNDARY, DELEGATION_DECISION, MEMBERSHIP, MFA_OWNER},
@@ -35,15 +35,13 @@ impl Doubts {
         let Some(account) = account else { return Vec::new() };
         let mut rests = freed_devices(writes);
         rests.extend(writes.iter().filter_map(|w| change::taken_over(&w.key, w.value.as_deref())));
-        for (id, part) in relied_on(writes) {
-            match change::relied_on_rights(part) {
-                Some(whose) => {
-                    rests.push(UniqueId::root(whose.0));
-                    rests.extend(change::root_access(whose.0));
-                    rests.extend(self.held_by(state, index, whose, deps));
-                    rests.extend(self.rights(state, whose, deps));
-                }
-                None => rests.extend(change::relied_on((account, id), part)),
+        for (about, fact) in facts(writes) {
+            rests.extend(meaning(about, fact).needs.into_iter().flatten());
+            if let Fact::RightsOf(account, id) = fact {
+                rests.push(UniqueId::root(account));
+                rests.extend(Marker::RootAccess(account).id());
+                rests.extend(self.held_by(state, index, (account, id), deps));
+                rests.extend(self.rights(state, (account, id), deps));
             }
         }
         if let Some(record) = record {
@@ -141,12 +139,12 @@ impl Doubts {
     }
 }
 
-/// What stands for the MFA devices that writes enable being free.
+/// Returns the markers of the calls that freed the MFA devices which these writes enable.
 fn freed_devices(writes: &[Write]) -> Vec<UniqueId> {
     let given = writes.iter().filter(|write| write.value.is_some());
     let owners = given.filter(|write| Key::tag_of(&write.key) == Some(MFA_OWNER.tag()));
     owners
         .filter_map(|write| KeyRef::from_bytes(&write.key).ok())
-        .filter_map(|key| change::cleared(key.id))
+        .filter_map(|key| Marker::Cleared(key.id).id())
         .collect()
 }

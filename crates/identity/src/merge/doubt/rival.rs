@@ -19,7 +19,10 @@ use wire::transaction::Meta;
 
 use super::{Change, Doubts, change, name, says_nothing, when::Cause};
 use crate::{
-    merge::reencrypted::{comparable, is_reencryption, is_same},
+    merge::{
+        marker,
+        reencrypted::{comparable, is_reencryption, is_same},
+    },
     state::field::{self, ACCESS_KEY_STATUS},
 };
 
@@ -53,7 +56,7 @@ impl Doubts {
     /// Who gave another entity a name that a transaction gave, of those of each node from a seq on.
     fn namesakes(&self, dot: Name, from: impl Fn(&crdt::NodeId) -> u64) -> Vec<Name> {
         let Some(transaction) = self.unsettled.get(&dot) else { return Vec::new() };
-        let gives_name = |id: &UniqueId| change::is_name(id) && transaction.may_take(*id);
+        let gives_name = |id: &UniqueId| marker::is_name(*id) && transaction.may_take(*id);
         let given = transaction.changes.iter().map(|(id, _)| *id).filter(gives_name);
         let of_node = |(id, node): (UniqueId, _)| {
             let all = self.changing.of_node(id, node, from(&node)..=u64::MAX);
@@ -117,7 +120,7 @@ impl Doubts {
         let written = ours.iter().filter_map(|dot| self.unsettled.get(dot));
         let keys = written.flat_map(|transaction| transaction.keys.iter());
         // Thousands may have written one slot, nearly all of them the same.
-        for key in keys.filter(|key| change::is_rested_on(key)).collect::<BTreeSet<_>>() {
+        for key in keys.filter(|key| change::has_rivals(key)).collect::<BTreeSet<_>>() {
             let standing = states.into_iter().flat_map(|state| state.get(key));
             let mut by_value: BTreeMap<_, [BTreeSet<Name>; 2]> = BTreeMap::new();
             let all = standing.chain(self.past.gone(key));

@@ -5,15 +5,19 @@
 //! **Invariants.** The markers follow from a transaction's keys and other markers, so a node can
 //! add them to a snapshot of an earlier release.
 
-use model::{AccountId, Author, Credential, KeyRef, UniqueId, UniqueIdKind};
+use model::{Author, Credential, KeyRef, UniqueId, UniqueIdKind};
 
-pub(crate) use super::change::existence;
-use super::change::{Change, hashed, part};
-use crate::state::field::{self, SESSIONS_REVOKED};
+use super::change::Change;
+use crate::{
+    merge::marker::Marker,
+    state::field::{self, SESSIONS_REVOKED},
+};
 
 /// Returns the markers of an entity's existence and of its other fields, such as "disabled".
 pub(crate) fn of(id: UniqueId) -> impl Iterator<Item = UniqueId> {
-    marker(id).into_iter().flat_map(move |marker| existence(id).into_iter().chain([marker]))
+    marker(id)
+        .into_iter()
+        .flat_map(move |marker| Marker::Existence(id).id().into_iter().chain([marker]))
 }
 
 /// Returns the markers of an author's principal and key.
@@ -25,23 +29,16 @@ pub(crate) fn of_author(author: &Author) -> impl Iterator<Item = UniqueId> + use
     of(author.principal).chain(key)
 }
 
-/// Returns the marker of the revocation of a role's sessions, by the qualifier of its mark.
-pub(crate) fn of_mark(qualifier: &str) -> Option<UniqueId> {
-    hashed('V', qualifier)
-}
-
-/// Returns the marker of an account's not requiring MFA.
-pub(crate) fn of_optional_mfa(account: AccountId) -> Option<UniqueId> {
-    hashed('K', &format!("optional mfa in {account}"))
-}
-
 /// Adds the markers that a transaction changes to its sorted changes.
 pub(super) fn add<'a>(keys: impl Iterator<Item = &'a [u8]>, changes: &mut Vec<(UniqueId, Change)>) {
     let counts = |tag: u16| tag == SESSIONS_REVOKED.tag() || field::rules(tag).is_standing();
     let keys = keys.filter(|key| model::Key::tag_of(key).is_some_and(counts));
     for KeyRef { id, tag, qualifier, .. } in keys.filter_map(|key| KeyRef::from_bytes(key).ok()) {
         let (id, marker) = if tag == SESSIONS_REVOKED.tag() {
-            (qualifier.split(' ').next().and_then(|role| role.parse().ok()), of_mark(qualifier))
+            (
+                qualifier.split(' ').next().and_then(|role| role.parse().ok()),
+                Marker::Revocation(qualifier).id(),
+            )
         } else {
             (Some(id), marker(id))
         };
@@ -57,5 +54,5 @@ pub(super) fn add<'a>(keys: impl Iterator<Item = &'a [u8]>, changes: &mut Vec<(U
 fn marker(id: UniqueId) -> Option<UniqueId> {
     use UniqueIdKind::{Instance, OidcProvider, Role, SamlProvider, User};
     id.kind().filter(|kind| [User, Role, OidcProvider, SamlProvider, Instance].contains(kind))?;
-    part(b'D', id)
+    Marker::Standing(id).id()
 }

@@ -13,19 +13,17 @@ use std::{
 
 use crdt::{Name, State, VersionVector};
 use model::{AccountId, Key, KeyRef, UniqueId};
-use twox_hash::XxHash3_128;
 use wire::transaction::Meta;
 
 use super::{
     Doubts, Unsettled,
     by_id::ById,
-    change,
     documents::{Documents, Parsed},
     missed::Race,
     when::Cause,
 };
 use crate::{
-    merge::record::Record,
+    merge::{marker::Marker, record::Record},
     organizations::organization::whole,
     state::{
         entity::Entity,
@@ -267,7 +265,7 @@ impl Doubts {
             let is_affected = |principal: &&UniqueId| {
                 let Some(watch) = self.watches.principals.get(*principal) else { return false };
                 if tag == HEAD.tag() {
-                    let existence = change::existence(id);
+                    let existence = Marker::Existence(id).id();
                     return transaction.changes.iter().any(|(id, _)| Some(*id) == existence);
                 }
                 is_removed
@@ -284,10 +282,11 @@ impl Doubts {
         let watches = record.decisions.iter().map(|decision| decision.principal.id);
         let watches = watches.filter_map(|id| self.watches.principals.get(&id));
         let slots = record.slots().filter_map(|key| Some(KeyRef::from_bytes(&key).ok()?.id));
-        let slots = slots.flat_map(|id| change::description(id).into_iter().chain([id]));
+        let slots = slots.flat_map(|id| Marker::Description(id).id().into_iter().chain([id]));
         let is_calm = self.watches.troubled.is_empty();
         let entities = watches.flat_map(|watch| watch.entities.iter().copied());
-        let names = entities.clone().filter(|_| !is_calm).filter_map(change::description);
+        let names =
+            entities.clone().filter(|_| !is_calm).filter_map(|id| Marker::Description(id).id());
         entities.chain(names).chain(slots).any(|id| {
             self.changing.nodes(id).any(|node| {
                 let first = if is_calm { deps.get(&node) + 1 } else { 0 };
@@ -318,9 +317,5 @@ fn marker(key: &[u8]) -> Option<UniqueId> {
     if field::rules(tag).is_in_arn() {
         return Some(id);
     }
-    let (hash, mut text) = (XxHash3_128::oneshot(key), [b'W'; UniqueId::LENGTH_MAX]);
-    for (at, letter) in text.iter_mut().enumerate().skip(1) {
-        *letter = b'A' + (hash >> (4 * at)) as u8 % 16;
-    }
-    UniqueId::from_bytes(text)
+    Marker::Slot(key).id()
 }

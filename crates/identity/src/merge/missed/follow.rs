@@ -16,12 +16,12 @@ use super::{
 use crate::{
     Command, Identity,
     iam::{policy::aws::AwsPolicy, service_linked_role::service_in, timed::is_grant_write},
-    merge::{creation, preconditions::UNLESS_MISSED},
+    merge::{creation, fact::Fact, reliance::fact_key},
     state::{
         entity::{Entity, arn},
         field::{
             self, ACCESS_KEY, ATTACHMENT, DEFAULT_VERSION, DELEGATION_DECISION, Field, HEAD,
-            MEMBERSHIP, MFA_OWNER, Missed, NAME, PATH, POLICY_VERSION, RELIED_ON, TAG,
+            MEMBERSHIP, MFA_OWNER, Missed, NAME, PATH, POLICY_VERSION, TAG,
         },
     },
 };
@@ -218,8 +218,8 @@ impl After<'_> {
     }
 
     fn add(&mut self, owner: UniqueId, address: &Address, item: &Item) {
-        let qualifier = [UNLESS_MISSED, &marker::hash(self.account, address, item), &self.slot];
-        self.markers.insert(RELIED_ON.key_of(self.account, owner, &qualifier.concat()));
+        let item = marker::hash(self.account, address, item) + &self.slot;
+        self.markers.insert(fact_key(self.account, owner, Fact::UnlessMissed(&item)));
     }
 
     /// Returns true if another node may lack the entity, or its present name.

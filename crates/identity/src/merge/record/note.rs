@@ -13,8 +13,8 @@ use crate::{
     authority::{Needs, revocation},
     authz::effective::PolicyRef,
     merge::{
-        doubt::standing,
         footprint::{self, Allowed},
+        marker::Marker,
     },
     organizations::scp,
     state::{
@@ -135,7 +135,9 @@ pub(super) fn note_credential(caller: &Caller) {
     footprint::note(|footprint| {
         footprint.is_incomplete |=
             marks.is_none() || session.delegation.is_some() || session.task.is_some();
-        footprint.markers.extend(marks.iter().flatten().filter_map(|it| standing::of_mark(it)));
+        footprint
+            .markers
+            .extend(marks.iter().flatten().filter_map(|it| Marker::Revocation(it).id()));
         footprint.markers.extend(session.parent_key.iter().chain(&device));
         footprint.markers.extend(&session.policy_ids);
         footprint.pinned.extend(caller.authority().into_iter().flat_map(|own| own.needs.slots()));

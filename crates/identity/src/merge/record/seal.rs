@@ -3,20 +3,19 @@
 //! **Invariants.** A record is stored only if it alone shows that the call is allowed here.
 
 use crdt::Write;
-use model::{Credential, Key, KeyRef, UniqueId, UniqueIdKind};
+use model::{Credential, Key, UniqueId, UniqueIdKind};
 
 use super::{Decision, Record, Target, arn_slots, note::note_credential};
 use crate::{
     Caller, Ctx, Identity, Principal,
     merge::{
-        doubt::{relied_on_rights, standing},
+        doubt::standing,
+        fact::Fact,
         footprint::{self, Allowed, Footprint},
-        reliance::{changed, is_renamable},
+        marker::Marker,
+        reliance::{changed, fact_in, is_renamable},
     },
-    state::{
-        entity::{Entity, arn_word},
-        field::RELIED_ON,
-    },
+    state::entity::{Entity, arn_word},
 };
 
 /// A transaction whose record would be longer gets the coarse rule.
@@ -126,8 +125,7 @@ fn with_target(
 
 /// Returns the principal, provider or policy behind a session, if the key names one.
 fn origin_in(key: &[u8]) -> Option<UniqueId> {
-    Key::tag_of(key).filter(|tag| *tag == RELIED_ON.tag())?;
-    relied_on_rights(KeyRef::from_bytes(key).ok()?.qualifier).map(|(_, id)| id)
+    if let (_, Fact::RightsOf(_, id)) = fact_in(key)? { Some(id) } else { None }
 }
 
 /// Returns the markers that stand for one origin of a session.
@@ -137,7 +135,7 @@ fn markers_of_origin(identity: &Identity, caller: &Caller, id: UniqueId) -> Vec<
     let is_traced = caller.authority().is_some_and(|own| own.is_traced(identity));
     if is_provider && is_traced {
         // The provider's settings decided only the issue.
-        standing::existence(id).into_iter().collect()
+        Marker::Existence(id).id().into_iter().collect()
     } else {
         standing::of(id).collect()
     }

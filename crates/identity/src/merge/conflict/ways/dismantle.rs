@@ -10,14 +10,11 @@ use super::{Slot, way};
 use crate::{
     Ctx, Error, Identity, Obstacle,
     credentials::mfa_device,
-    merge::{
-        conflict::removal,
-        reliance::{self, WHAT_WAS_CLEARED},
-    },
+    merge::{conflict::removal, fact::Fact, reliance},
     state::{
         Writes,
         entity::Entity,
-        field::{self, ACCESS_KEY, MFA_OWNER, POLICY_VERSION, RELIED_ON},
+        field::{self, ACCESS_KEY, MFA_OWNER, POLICY_VERSION},
     },
 };
 
@@ -75,7 +72,7 @@ pub(in crate::merge::conflict) fn dismantle(
         }
     }
     writes.remove_entity(identity, id);
-    writes.remove_of(&RELIED_ON, id, WHAT_WAS_CLEARED);
+    writes.declare(id, Fact::Cleared);
     let actions = way(identity, &slot, None).map(|way| way.actions()).unwrap_or_default();
     let actions: Vec<&str> = actions.iter().map(String::as_str).collect();
     let mut writes = writes.finish();

@@ -1,0 +1,79 @@
+//! Maps each declared fact to the markers that its transaction depends on and changes.
+//!
+//! **Invariants.** A change here is a new merge rule.
+
+use model::UniqueId;
+
+use super::change::Change::{self, Gives, MayTake};
+use crate::{
+    merge::{
+        fact::Fact,
+        marker::{self, Marker},
+    },
+    organizations::organization::whole,
+    state::entity::Entity,
+};
+
+/// The meaning of one fact.
+#[derive(Default)]
+pub(super) struct Meaning {
+    pub(super) needs: [Option<UniqueId>; 2],
+    pub(super) changes: Option<(UniqueId, Change)>,
+}
+
+pub(super) fn meaning(Entity { account, id }: Entity, fact: Fact<'_>) -> Meaning {
+    let needs_id = |id| Meaning { needs: [id, None], changes: None };
+    let needs = |marker: Marker<'_>| needs_id(marker.id());
+    let changes = |marker: Marker<'_>, change| Meaning {
+        changes: marker.id().zip(Some(change)),
+        needs: [None; 2],
+    };
+    match fact {
+        Fact::Whole => needs_id(Some(id)),
+        Fact::NoChange => needs_id(Some(marker::anything())),
+        Fact::ScpUnused(scp) if id == whole() => needs(Marker::ScpUses(scp)),
+        Fact::Description | Fact::ScpUnused(_) => needs(Marker::Description(id)),
+        Fact::Exists => needs(Marker::Existence(id)),
+        Fact::Password => needs(Marker::Password(id)),
+        Fact::PasswordPolicy => needs(Marker::PasswordPolicy(id)),
+        Fact::Cleared => needs(Marker::Cleared(id)),
+        Fact::MembersKept => needs(Marker::Members(id)),
+        Fact::Made(qualifier) => needs(Marker::Made(account, id, qualifier)),
+        Fact::NameFree(name) => {
+            let both = [Marker::Name(account, id, name), Marker::FreedName(account, id, name)];
+            Meaning { needs: both.map(Marker::id), changes: None }
+        }
+        Fact::NameVacated(name) => needs(Marker::FreedName(account, id, name)),
+        Fact::ScpText(scp) => needs(Marker::ScpText(scp)),
+        Fact::ScpExists(scp) => needs(Marker::ScpExistence(scp)),
+        Fact::ScpAttached(scp) => needs(Marker::ScpAttachment(account, id, scp)),
+        Fact::ScpTags(scp) => needs(Marker::ScpTags(scp)),
+        Fact::RoleIn(profile) => needs(Marker::ProfileRole(profile)),
+        Fact::PasswordOf(owner) => needs(Marker::PasswordSessions(owner)),
+        Fact::NoMfaOf(owner) => needs(Marker::Cleared(owner)),
+        Fact::NoNewMfaOf(owner) => needs(Marker::NewMfa(owner)),
+        Fact::SignedIn(owner, qualifier) => needs(Marker::SignOut(owner, qualifier)),
+        Fact::IssuedAs(record) => needs(Marker::Issue(record)),
+        Fact::Follows(value) => needs(Marker::Exclusive(id, value)),
+        Fact::UnlessMissed(item) => needs(Marker::Missed(item.split(' ').next().unwrap_or(item))),
+        Fact::Claims(value) => {
+            let claimed = Marker::Exclusive(id, value);
+            Meaning { needs: [claimed.id(), None], ..changes(claimed, MayTake) }
+        }
+        Fact::Overrules(value) => changes(Marker::Exclusive(id, value), MayTake),
+        Fact::Releases(value) => changes(Marker::Exclusive(id, value), Gives),
+        // `missed.rs` decides which concurrent calls it doubts.
+        Fact::Misses(item) => changes(Marker::Missed(item), Gives),
+        Fact::AddsMfa => changes(Marker::NewMfa(id), MayTake),
+        Fact::Clears => changes(Marker::Cleared(id), Gives),
+        Fact::Replaces => changes(Marker::Import(id), Gives),
+        // These have rules of their own, which read the state or other transactions.
+        Fact::Authorized(_)
+        | Fact::RightsOf(..)
+        | Fact::Copies(..)
+        | Fact::Spares(_)
+        | Fact::Lists(_)
+        | Fact::Restates
+        | Fact::BriefIssue => Meaning::default(),
+    }
+}
