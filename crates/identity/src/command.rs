@@ -1,39 +1,43 @@
-//! Every action: which command or query it is, who runs it, what it answers.
+//! Runs commands and queries, and lists the queries and replies. [`table`] lists the commands.
 //!
 //! **Invariants.** One variant per AWS action, named as the action, and one for each of Writ's own.
 //! A command writes, a query does not.
 //!
-//! **Must not know:** what an action does.
+//! **Must not know:** the effect of an action.
 
 pub(crate) mod build;
 pub(crate) mod operands;
 mod outcome;
+pub(crate) mod rules;
+pub(crate) mod table;
 
 use model::{
     AccountAlias, AccountId, GroupName, InstanceProfileName, RoleName, ServerCertificateName,
     UniqueId, UserName,
 };
 
-pub use self::outcome::{ControlChange, Outcome};
+use self::rules::Demands;
+pub use self::{
+    outcome::{ControlChange, Outcome},
+    table::Command,
+};
 use crate::{
-    Ctx, Error, Identity, ListByPath, Listing, Organization, Rename,
-    authority::{self, revocation},
+    Ctx, Error, Identity, ListByPath, Listing, Organization,
     authz::{authorization_message, simulate},
     console,
     credentials::{
-        access_key, instance, login_profile, mfa_device as mfa, password_policy, reencrypt,
+        access_key, instance, login_profile, mfa_device as mfa, password_policy,
         server_certificate, service_credential, signing_certificate, ssh_public_key,
     },
     directory,
     iam::{
-        access_request, account, account_property, attachment, boundary, group, inline,
-        instance_profile,
+        account, account_property, attachment, group, inline, instance_profile,
         oidc_provider::{self, OidcProviderArn},
         policy as managed,
         policy::PolicyArn,
         provider, role, role_template,
         saml_provider::{self, SamlProviderArn},
-        service_catalog, service_linked_role as linked, tag, timed, user, user_status,
+        service_linked_role as linked, tag, timed, user,
     },
     merge::{conflict, reliance},
     organizations::{
@@ -41,77 +45,60 @@ use crate::{
         root_access::{self, RootFeatures},
         scp,
     },
-    reports::{
-        accepted, credential_report, key_use, last_accessed as accessed, organization_access,
-        service_access,
-    },
+    reports::{credential_report, key_use, last_accessed as accessed, organization_access},
     sts::{
         self, delegation, federated_user, outbound_federation as outbound, root_session,
-        saml_assertion, second_factor::WithCode, web_identity,
+        saml_assertion, web_identity,
     },
     undelete,
 };
 
-macro_rules! commands {
-    ($($name:ident($parameters:ty) => $run:path;)*) => {
-        /// A writing action of IAM, one of STS that uses up a code, or one of Writ's own.
-        #[derive(Clone, Debug, PartialEq, Eq)]
-        pub enum Command {
-            $(
-                #[doc = concat!("The action `", stringify!($name), "`.")]
-                $name($parameters),
-            )*
-        }
+impl Command {
+    /// The action's name, such as `CreateUser`.
+    pub fn action(&self) -> &'static str {
+        self.rules().name
+    }
 
-        impl Command {
-            /// The action's name, such as `CreateUser`.
-            pub fn action(&self) -> &'static str {
-                match self { $(Self::$name(_) => stringify!($name),)* }
-            }
-        }
+    /// Returns true if [`crate::analysis::Preview`] covers the command.
+    pub fn has_preview(&self) -> bool {
+        self.rules().has_preview
+    }
+}
 
-        /// Runs a command on a state: authorizes the caller, checks preconditions, and says what to
-        /// write. Equal state and context give equal writes.
-        ///
-        /// # Errors
-        /// Each [`Error`].
-        pub fn execute(
-            identity: &Identity,
-            ctx: &Ctx<'_>,
-            command: &Command,
-        ) -> Result<Outcome, Error> {
-            let is_own_call = reliance::begins_footprint(identity);
-            let is_nested = crate::merge::footprint::is_collecting();
-            let mut outcome = reliance::follow(identity, ctx, || {
-                let mut outcome = match command {
-                    $(Command::$name(parameters) => $run(identity, ctx, parameters),)*
-                }?;
-                if let Outcome::Write { writes, reply: _ } = &mut outcome {
-                    if !is_nested {
-                        crate::merge::missed::check_rename(identity, command, writes)?;
-                    }
-                    if is_own_call {
-                        timed::repeat::check(identity, command, writes)?;
-                        crate::merge::restated::declare(identity, ctx.caller, command, writes);
-                    }
-                    let action = ["iam:", command.action()].concat();
-                    let actions = [Some(action.as_str()), second_action(command, writes)];
-                    let actions: Vec<&str> = actions.into_iter().flatten().collect();
-                    reliance::tell(identity, ctx, &actions, writes)?;
-                }
-                Ok(outcome)
-            })?;
-            if let Outcome::Write { writes, reply: _ } = &mut outcome {
-                crate::credentials::creator::record(identity, ctx, writes);
-                directory::released::record(identity, ctx.now, writes);
-                crate::merge::missed::follow(identity, command, writes);
-                if !is_nested {
-                    undelete::record::add((identity, ctx), command, Vec::new(), writes);
-                }
+/// Runs a command on a state: authorizes the caller, checks preconditions, and returns the
+/// writes. Equal state and context give equal writes.
+///
+/// # Errors
+/// Each [`Error`].
+pub fn execute(identity: &Identity, ctx: &Ctx<'_>, command: &Command) -> Result<Outcome, Error> {
+    let is_own_call = reliance::begins_footprint(identity);
+    let is_nested = crate::merge::footprint::is_collecting();
+    let mut outcome = reliance::follow(identity, ctx, || {
+        let mut outcome = command.run(identity, ctx)?;
+        if let Outcome::Write { writes, reply: _ } = &mut outcome {
+            if !is_nested {
+                crate::merge::missed::check_rename(identity, command, writes)?;
             }
-            Ok(outcome)
+            if is_own_call {
+                timed::repeat::check(identity, command, writes)?;
+                crate::merge::restated::declare(identity, ctx.caller, command, writes);
+            }
+            let action = ["iam:", command.action()].concat();
+            let actions = [Some(action.as_str()), second_action(command, writes)];
+            let actions: Vec<&str> = actions.into_iter().flatten().collect();
+            reliance::tell(identity, ctx, &actions, writes)?;
         }
-    };
+        Ok(outcome)
+    })?;
+    if let Outcome::Write { writes, reply: _ } = &mut outcome {
+        crate::credentials::creator::record(identity, ctx, writes);
+        directory::released::record(identity, ctx.now, writes);
+        crate::merge::missed::follow(identity, command, writes);
+        if !is_nested {
+            undelete::record::add((identity, ctx), command, Vec::new(), writes);
+        }
+    }
+    Ok(outcome)
 }
 
 macro_rules! queries {
@@ -125,6 +112,9 @@ macro_rules! queries {
                 $name($parameters),
             )*
         }
+
+        /// The name of each query.
+        pub static QUERIES: &[&str] = &[$(stringify!($name)),*];
 
         impl Query {
             /// The action's name, such as `GetUser`.
@@ -245,180 +235,6 @@ impl Reply {
             None
         }
     }
-}
-
-commands! {
-    CreateUser(user::CreateUser) => user::create;
-    UpdateUser(Rename<UserName>) => user::update;
-    DeleteUser(user::DeleteUser) => user::delete;
-    DisableUser(UserName) => user_status::disable;
-    EnableUser(UserName) => user_status::enable;
-    Provision(Box<directory::Provision>) => directory::provision::provision;
-    Deprovision(directory::Subject) => directory::deprovision::deprovision;
-    CreateGroup(group::CreateGroup) => group::create;
-    UpdateGroup(Rename<GroupName>) => group::update;
-    DeleteGroup(group::DeleteGroup) => group::delete;
-    AddUserToGroup(group::Membership) => group::add_user;
-    RemoveUserFromGroup(group::Membership) => group::remove_user;
-    CreateRole(role::CreateRole) => role::create;
-    UpdateRole(role::UpdateRole) => role::update;
-    UpdateRoleDescription(role::UpdateRoleDescription) => role::update_description;
-    UpdateAssumeRolePolicy(role::UpdateAssumeRolePolicy) => role::update_trust_policy;
-    DeleteRole(role::DeleteRole) => role::delete;
-    CreateInstanceProfile(instance_profile::CreateInstanceProfile) => instance_profile::create;
-    DeleteInstanceProfile(instance_profile::OneInstanceProfile) => instance_profile::delete;
-    AddRoleToInstanceProfile(instance_profile::RoleInProfile) => instance_profile::add_role;
-    RemoveRoleFromInstanceProfile(instance_profile::RoleInProfile)
-        => instance_profile::remove_role;
-    RegisterInstance(instance::RegisterInstance) => instance::register;
-    EnrolInstance(model::instance::SessionRequest) => sts::instance::enrol;
-    RevokeInstance(instance::RevokeInstance) => instance::revoke;
-    CreatePolicy(managed::CreatePolicy) => managed::create;
-    DeletePolicy(managed::DeletePolicy) => managed::delete;
-    CreatePolicyVersion(managed::CreatePolicyVersion) => managed::create_version;
-    DeletePolicyVersion(managed::VersionOf) => managed::delete_version;
-    SetDefaultPolicyVersion(managed::VersionOf) => managed::set_default_version;
-    PutUserPolicy(inline::Put<UserName>) => inline::put;
-    PutGroupPolicy(inline::Put<GroupName>) => inline::put;
-    PutRolePolicy(inline::Put<RoleName>) => inline::put;
-    DeleteUserPolicy(inline::OneOf<UserName>) => inline::delete;
-    DeleteGroupPolicy(inline::OneOf<GroupName>) => inline::delete;
-    DeleteRolePolicy(inline::OneOf<RoleName>) => inline::delete;
-    AttachUserPolicy(attachment::Edge<UserName>) => attachment::attach;
-    AttachGroupPolicy(attachment::Edge<GroupName>) => attachment::attach;
-    AttachRolePolicy(attachment::Edge<RoleName>) => attachment::attach;
-    DetachUserPolicy(attachment::Edge<UserName>) => attachment::detach;
-    DetachGroupPolicy(attachment::Edge<GroupName>) => attachment::detach;
-    DetachRolePolicy(attachment::Edge<RoleName>) => attachment::detach;
-    PutUserPermissionsBoundary(boundary::PutBoundary<UserName>) => boundary::put;
-    PutRolePermissionsBoundary(boundary::PutBoundary<RoleName>) => boundary::put;
-    DeleteUserPermissionsBoundary(boundary::DeleteBoundary<UserName>) => boundary::delete;
-    DeleteRolePermissionsBoundary(boundary::DeleteBoundary<RoleName>) => boundary::delete;
-    CreateLoginProfile(login_profile::CreateLoginProfile) => login_profile::create;
-    UpdateLoginProfile(login_profile::UpdateLoginProfile) => login_profile::update;
-    DeleteLoginProfile(login_profile::OneLoginProfile) => login_profile::delete;
-    ChangePassword(login_profile::ChangePassword) => login_profile::change_password;
-    UpdateAccountPasswordPolicy(password_policy::PasswordPolicy) => password_policy::update;
-    DeleteAccountPasswordPolicy(password_policy::DeletePasswordPolicy) => password_policy::delete;
-    CreateAccessKey(access_key::CreateAccessKey) => access_key::create;
-    UpdateAccessKey(access_key::UpdateAccessKey) => access_key::update;
-    DeleteAccessKey(access_key::DeleteAccessKey) => access_key::delete;
-    UploadSSHPublicKey(ssh_public_key::UploadSshPublicKey) => ssh_public_key::upload;
-    UpdateSSHPublicKey(ssh_public_key::UpdateSshPublicKey) => ssh_public_key::update;
-    DeleteSSHPublicKey(ssh_public_key::DeleteSshPublicKey) => ssh_public_key::delete;
-    UploadSigningCertificate(signing_certificate::UploadSigningCertificate)
-        => signing_certificate::upload;
-    UpdateSigningCertificate(signing_certificate::UpdateSigningCertificate)
-        => signing_certificate::update;
-    DeleteSigningCertificate(signing_certificate::DeleteSigningCertificate)
-        => signing_certificate::delete;
-    CreateServiceSpecificCredential(service_credential::CreateServiceCredential)
-        => service_credential::create;
-    UpdateServiceSpecificCredential(service_credential::UpdateServiceCredential)
-        => service_credential::update;
-    ResetServiceSpecificCredential(service_credential::OneServiceCredential)
-        => service_credential::reset;
-    DeleteServiceSpecificCredential(service_credential::OneServiceCredential)
-        => service_credential::delete;
-    UploadServerCertificate(server_certificate::UploadServerCertificate)
-        => server_certificate::upload;
-    UpdateServerCertificate(Rename<ServerCertificateName>) => server_certificate::update;
-    DeleteServerCertificate(server_certificate::OneServerCertificate)
-        => server_certificate::delete;
-    CreateOpenIDConnectProvider(oidc_provider::CreateOidcProvider) => oidc_provider::create;
-    DeleteOpenIDConnectProvider(oidc_provider::OneOidcProvider) => oidc_provider::delete;
-    UpdateOpenIDConnectProvider(oidc_provider::UpdateOidcProvider) => oidc_provider::update;
-    UpdateOpenIDConnectProviderThumbprint(oidc_provider::UpdateThumbprints)
-        => oidc_provider::update_thumbprints;
-    AddClientIDToOpenIDConnectProvider(oidc_provider::ClientOf) => oidc_provider::add_client;
-    RemoveClientIDFromOpenIDConnectProvider(oidc_provider::ClientOf)
-        => oidc_provider::remove_client;
-    TagOpenIDConnectProvider(tag::AddTags<OidcProviderArn>) => provider::tag;
-    UntagOpenIDConnectProvider(tag::RemoveTags<OidcProviderArn>) => provider::untag;
-    CreateSAMLProvider(saml_provider::CreateSamlProvider) => saml_provider::create;
-    UpdateSAMLProvider(saml_provider::UpdateSamlProvider) => saml_provider::update;
-    DeleteSAMLProvider(saml_provider::OneSamlProvider) => saml_provider::delete;
-    TagSAMLProvider(tag::AddTags<SamlProviderArn>) => provider::tag;
-    UntagSAMLProvider(tag::RemoveTags<SamlProviderArn>) => provider::untag;
-    CreateVirtualMFADevice(mfa::CreateVirtualMfaDevice) => mfa::create;
-    EnableMFADevice(mfa::TwoCodes) => mfa::enable;
-    ResyncMFADevice(mfa::TwoCodes) => mfa::resync;
-    DeactivateMFADevice(mfa::OwnMfaDevice) => mfa::deactivate;
-    DeleteVirtualMFADevice(mfa::DeleteVirtualMfaDevice) => mfa::delete;
-    TagUser(tag::AddTags<UserName>) => tag::add;
-    TagRole(tag::AddTags<RoleName>) => tag::add;
-    TagInstanceProfile(tag::AddTags<InstanceProfileName>) => tag::add;
-    TagServerCertificate(tag::AddTags<ServerCertificateName>) => tag::add;
-    TagMFADevice(tag::AddTags<mfa::SerialNumber>) => mfa::tag;
-    TagPolicy(tag::AddTags<PolicyArn>) => tag::add_to_policy;
-    UntagUser(tag::RemoveTags<UserName>) => tag::remove;
-    UntagRole(tag::RemoveTags<RoleName>) => tag::remove;
-    UntagInstanceProfile(tag::RemoveTags<InstanceProfileName>) => tag::remove;
-    UntagServerCertificate(tag::RemoveTags<ServerCertificateName>) => tag::remove;
-    UntagMFADevice(tag::RemoveTags<mfa::SerialNumber>) => mfa::untag;
-    UntagPolicy(tag::RemoveTags<PolicyArn>) => tag::remove_from_policy;
-    CreateDelegationRequest(Box<delegation::CreateDelegationRequest>) => delegation::create;
-    AssociateDelegationRequest(delegation::OneDelegationRequest) => delegation::associate;
-    UpdateDelegationRequest(delegation::AnswerDelegationRequest) => delegation::update;
-    AcceptDelegationRequest(delegation::OneDelegationRequest) => delegation::accept;
-    RejectDelegationRequest(delegation::AnswerDelegationRequest) => delegation::reject;
-    SendDelegationToken(delegation::OneDelegationRequest) => delegation::send_token;
-    CreateAccountAlias(account::Alias) => account::create_alias;
-    DeleteAccountAlias(account::Alias) => account::delete_alias;
-    AssumeRole(WithCode<sts::AssumeRole>) => sts::assume_role_with_code;
-    GetSessionToken(WithCode<sts::GetSessionToken>) => sts::session_token_with_code;
-    Issue(Box<authority::Issue>) => authority::issue;
-    RevokeRoleSessions(sts::RevokeRoleSessions) => revocation::revoke_role_sessions;
-    SetSecurityTokenServicePreferences(account::SetTokenVersion) => account::set_token_version;
-    EnableOrganizationsRootCredentialsManagement(RootFeatures)
-        => root_access::enable_credentials_management;
-    DisableOrganizationsRootCredentialsManagement(RootFeatures)
-        => root_access::disable_credentials_management;
-    EnableOrganizationsRootSessions(RootFeatures) => root_access::enable_sessions;
-    DisableOrganizationsRootSessions(RootFeatures) => root_access::disable_sessions;
-    CreateGuardRail(scp::CreateScp) => scp::create;
-    UpdateGuardRail(scp::UpdateScp) => scp::update;
-    DeleteGuardRail(scp::OneScp) => scp::delete;
-    AttachGuardRail(scp::ScpEdge) => scp::attach;
-    DetachGuardRail(scp::ScpEdge) => scp::detach;
-    TagGuardRail(tag::AddTags<String>) => scp::add_tags;
-    UntagGuardRail(tag::RemoveTags<String>) => scp::remove_tags;
-    ResolveConflict(conflict::Resolve) => conflict::resolve;
-    ResolveConflicts(Box<conflict::cause::ResolveConflicts>) => conflict::cause::resolve;
-    ConsoleLogin(console::login::Login) => console::login::login;
-    ConsoleLogout(console::session::SignOut) => console::session::sign_out;
-    RedeemLoginCode(console::terminal::RedeemLoginCode) => console::terminal::redeem;
-    SetRootPassword(console::root::SetRootPassword) => console::root::set_password;
-    RegisterPasskey(console::passkey::RegisterPasskey) => console::passkey::register;
-    ReencryptSecrets(reencrypt::ReencryptSecrets) => reencrypt::execute;
-    NoteKeyUse(key_use::NoteKeyUse) => key_use::note;
-    CreateServiceLinkedRole(linked::CreateServiceLinkedRole) => linked::create;
-    DeleteServiceLinkedRole(linked::DeleteServiceLinkedRole) => linked::delete;
-    ImportEntity(Box<crate::import::ImportEntity>) => crate::import::import;
-    NoteServiceUses(service_access::NoteServiceUses) => service_access::note;
-    EnableOutboundWebIdentityFederation(outbound::EnableOutboundFederation) => outbound::enable;
-    DisableOutboundWebIdentityFederation(outbound::DisableOutboundFederation)
-        => outbound::disable;
-    AcquireRole(role_template::AcquireRole) => role_template::acquire;
-    PutAccountProperties(account_property::PutProperties) => account_property::put;
-    PutService(service_catalog::PutService) => service_catalog::put;
-    DeleteService(service_catalog::DeleteService) => service_catalog::delete;
-    CreateGrant(Box<timed::Grant>) => timed::create;
-    ExtendGrant(Box<timed::Grant>) => timed::extend;
-    EndGrant(timed::Subject) => timed::end;
-    ExpireGrant(timed::EndedGrant) => timed::expire;
-    AcceptFinding(accepted::AcceptFinding) => accepted::accept;
-    ReopenFinding(accepted::FindingId) => accepted::reopen;
-    Undelete(Box<undelete::Undelete>) => undelete::undelete;
-    ExpireDeletions(undelete::ExpiredEntries) => undelete::expire;
-    CreateSignInLink(console::link::CreateSignInLink) => console::link::create;
-    UseSignInLink(console::link::UseSignInLink) => console::link::set_password;
-    UnlockUser(UserName) => console::lockout::unlock;
-    SetMfaRequirement(bool) => console::enrolment::set;
-    RequestAccess(access_request::RequestAccess) => access_request::create;
-    ApproveAccessRequest(access_request::Decision) => access_request::approve;
-    DenyAccessRequest(access_request::Decision) => access_request::deny;
-    CancelAccessRequest(access_request::Decision) => access_request::cancel;
 }
 
 queries! {
@@ -568,15 +384,12 @@ queries! {
 
 /// Returns the action that a command demands besides its own.
 fn second_action(command: &Command, writes: &[crdt::Write]) -> Option<&'static str> {
-    if matches!(command, Command::AddRoleToInstanceProfile(_) | Command::RegisterInstance(_)) {
-        return Some("iam:PassRole");
-    }
-    let makes_secret = matches!(
-        command,
-        Command::CreateServiceSpecificCredential(_) | Command::ResetServiceSpecificCredential(_)
-    );
     let is_key = |write: &crdt::Write| {
         crate::credentials::api_key::is_operations_record(&write.key, write.value.as_deref())
     };
-    (makes_secret && writes.iter().any(is_key)).then_some("iam:CreateAccessKey")
+    match command.rules().demands {
+        Demands::IamAndPassRole => Some("iam:PassRole"),
+        Demands::IamAndAccessKey => writes.iter().any(is_key).then_some("iam:CreateAccessKey"),
+        Demands::Iam | Demands::Sts | Demands::Organizations(_) | Demands::Others => None,
+    }
 }

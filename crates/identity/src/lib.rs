@@ -5,7 +5,7 @@
 //!
 //! **Invariants.** Equal state and context give equal results. An entity type has no merge code: it
 //! names its fields, the facts that a write re-asserts, and how a field with conflicting values
-//! reads (see the table in `state/field.rs`). No race widens access. Indexes are derived and never
+//! reads (see `state/field/table`). No race widens access. Indexes are derived and never
 //! replicated.
 //!
 //! **Must not know:** how transactions travel between nodes, or AWS's wire format and error texts.
@@ -51,6 +51,8 @@ pub use authz::principal::{
 pub use authz::profile::Profile;
 pub use authz::profile_cache::ProfileCache;
 pub use command::{Command, ControlChange, Outcome, Query, Reply, execute, query};
+#[doc(hidden)]
+pub use command::{QUERIES, rules::CommandRules, table::COMMANDS};
 pub use credentials::access_key::{NewAccessKey, first_root_key, is_untouched};
 pub use credentials::credential::{
     FoundKey, KeyRing, SessionError, authenticate_key, find_key, open_claims, open_session,

@@ -235,7 +235,7 @@ impl Script {
             };
             for operand in command.operands().ok_or_else(refusal)? {
                 let found = operand.find(identity, account);
-                if matches!(command, Command::DeleteGroup(_) | Command::DeletePolicy(_)) {
+                if command.rules().previews_links {
                     // Any link prevents a deletion, and each other command removes at most two.
                     let index = identity.index();
                     let ids = found.iter().flat_map(|it| {

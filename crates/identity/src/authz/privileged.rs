@@ -22,7 +22,8 @@ use super::{
     effective::{Applies, layers, layers_with},
 };
 use crate::{
-    Ctx, Identity,
+    COMMANDS, Ctx, Identity,
+    command::rules::Power,
     merge::{
         footprint::{depend_on, without_copying},
         marker::Marker,
@@ -44,39 +45,26 @@ const GUARDED: [&str; 7] = [
     "iam:UpdateLoginProfile",
 ];
 
-/// The actions that take over a principal.
-pub(crate) const TAKING: &str = "sts:AssumeRole iam:CreateAccessKey iam:CreateLoginProfile \
-    iam:UpdateLoginProfile iam:CreateServiceSpecificCredential iam:UpdateAssumeRolePolicy \
-    iam:PassRole iam:ResetServiceSpecificCredential";
-/// The actions that only prepare one of [`TAKING`] or [`EDITING`].
-pub(crate) const PREPARING: &str = "iam:DeleteAccessKey iam:DeleteLoginProfile \
-    iam:DeactivateMFADevice iam:CreateInstanceProfile iam:AddRoleToInstanceProfile \
-    iam:RemoveRoleFromInstanceProfile iam:RegisterInstance iam:DeletePolicyVersion \
-    iam:DeletePolicy iam:DeleteUser iam:DeleteRole iam:DeleteSAMLProvider sts:TagSession";
-/// The actions that change access, or that control the cluster.
-pub(crate) const EDITING: &str = "iam:AttachUserPolicy iam:AttachGroupPolicy \
-    iam:AttachRolePolicy iam:DetachUserPolicy iam:DetachGroupPolicy iam:DetachRolePolicy \
-    iam:PutUserPolicy iam:PutGroupPolicy iam:PutRolePolicy iam:DeleteUserPolicy \
-    iam:DeleteGroupPolicy iam:DeleteRolePolicy iam:AddUserToGroup iam:RemoveUserFromGroup \
-    iam:CreatePolicyVersion iam:SetDefaultPolicyVersion iam:PutUserPermissionsBoundary \
-    iam:PutRolePermissionsBoundary iam:DeleteUserPermissionsBoundary \
-    iam:DeleteRolePermissionsBoundary iam:TagUser iam:TagRole iam:TagPolicy iam:UntagUser \
-    iam:UntagRole iam:UntagPolicy iam:UpdateUser iam:UpdateGroup iam:CreateUser iam:CreateGroup \
-    iam:CreateRole iam:CreatePolicy iam:UpdateSAMLProvider iam:CreateSAMLProvider \
-    writ:CreateRootLink writ:CreateJoinToken writ:CreateBackup";
-/// Further actions that administer sign-ins, other accounts or the cluster.
-const ADMINISTERING: &str = "iam:AddClientIDToOpenIDConnectProvider \
-    iam:CreateOpenIDConnectProvider iam:DeleteAccountPasswordPolicy iam:EnableMFADevice \
-    iam:UpdateAccessKey iam:UpdateAccountPasswordPolicy iam:UpdateOpenIDConnectProvider \
-    iam:UpdateOpenIDConnectProviderThumbprint iam:UploadSSHPublicKey iam:UploadSigningCertificate \
-    organizations:AttachPolicy organizations:DetachPolicy organizations:UpdatePolicy \
-    sts:AssumeRoot writ:CreateAccount writ:LoadManagedPolicies writ:RemoveNode writ:RotateKey \
-    writ:SetClusterProfile";
+// The actions of each power, separated by spaces. These lines add those that no command has.
+pub(crate) static TAKING: LazyLock<String> =
+    LazyLock::new(|| with(Power::TakesOver, "iam:PassRole"));
+pub(crate) static PREPARING: LazyLock<String> =
+    LazyLock::new(|| with(Power::Prepares, "sts:TagSession"));
+pub(crate) static EDITING: LazyLock<String> = LazyLock::new(|| {
+    with(Power::Edits, "writ:CreateRootLink writ:CreateJoinToken writ:CreateBackup")
+});
+static ADMINISTERING: LazyLock<String> = LazyLock::new(|| {
+    with(
+        Power::Administers,
+        "sts:AssumeRoot writ:CreateAccount writ:LoadManagedPolicies writ:RemoveNode \
+         writ:RotateKey writ:SetClusterProfile",
+    )
+});
 
 /// Each action that makes its holder privileged, folded. True marks one that also counts on the
 /// holder's own user.
 static POWERS: LazyLock<Vec<(String, bool)>> = LazyLock::new(|| {
-    let lists = [(TAKING, false), (PREPARING, false), (ADMINISTERING, false), (EDITING, true)];
+    let lists = [(&TAKING, false), (&PREPARING, false), (&ADMINISTERING, false), (&EDITING, true)];
     let all =
         lists.into_iter().flat_map(|(list, is)| list.split(' ').map(move |it| (fold(it), is)));
     // These two count by the roles that they lead to.
@@ -229,4 +217,9 @@ fn patterns(statement: &Statement, keys: &Context) -> Vec<String> {
         })
     });
     patterns
+}
+
+fn with(power: Power, others: &str) -> String {
+    let rows = COMMANDS.iter().filter(|row| row.power == power);
+    String::from_iter(rows.map(|row| row.policy_action() + " ")) + others
 }

@@ -13,8 +13,8 @@ use policy::{Layer, Verdict};
 use wire::v1;
 
 use crate::{
-    Caller, Command, Ctx, EntityName, EntityType, Error, Identity, OrganizationRefusal, Outcome,
-    Principal, Read, Reply,
+    Command, Ctx, EntityName, EntityType, Error, Identity, OrganizationRefusal, Outcome, Principal,
+    Read, Reply,
     authz::authorize::{decide, decide_granted, demand_granted, denied, resource_tags},
     command::execute,
     console::SELF_SERVICE_LEVEL,
@@ -92,12 +92,16 @@ pub struct LoginProfile {
 }
 
 impl Command {
-    /// For whom the passwords that the command brings must be hashed; `None` if it brings none, or
-    /// is refused whatever they are: who may set none must not keep others waiting.
+    /// Returns the principal for which the command's passwords must be hashed. Returns `None` if it
+    /// has none, or is refused for any password: such a call must not keep others waiting.
     pub fn password_owner(&self, identity: &Identity, ctx: &Ctx<'_>) -> Option<UniqueId> {
-        let owner = self.named_owner(identity, ctx.caller)?;
-        let mut trial = self.clone();
-        let passwords = trial.passwords();
+        let (mut trial, caller) = (self.rules().has_passwords.then(|| self.clone())?, ctx.caller);
+        let (user, passwords) = trial.secrets();
+        let owner = match user {
+            Some(name) => identity.find(caller.account, UserName::KIND, name.as_str())?.id,
+            None if self.rules().guesses_password => caller.unique_id(),
+            None => caller.entity()?.id,
+        };
         if passwords.is_empty() {
             return None;
         }
@@ -106,37 +110,10 @@ impl Command {
         matches!(tried, Ok(_) | Err(Error::WrongPassword)).then_some(owner)
     }
 
-    fn named_owner(&self, identity: &Identity, caller: &Caller) -> Option<UniqueId> {
-        let own = caller.entity().map(|entity| entity.id);
-        let named = |name: &UserName| {
-            let found = identity.find(caller.account, UserName::KIND, name.as_str());
-            found.map(|entity| entity.id)
-        };
-        if let Self::CreateLoginProfile(create) = self {
-            return create.user.as_ref().map_or(own, named);
-        }
-        if let Self::UpdateLoginProfile(update) = self {
-            return named(&update.user);
-        }
-        if let Self::ChangePassword(_) = self {
-            return Some(caller.unique_id());
-        }
-        None
-    }
-
     /// The passwords that the command brings, which a shell may hash ahead
     /// ([`Password::hash_ahead`]).
     pub fn passwords(&mut self) -> Vec<&mut Password> {
-        if let Self::CreateLoginProfile(create) = self {
-            return create.password.iter_mut().collect();
-        }
-        if let Self::UpdateLoginProfile(update) = self {
-            return update.password.iter_mut().collect();
-        }
-        if let Self::ChangePassword(ChangePassword { old, new }) = self {
-            return vec![old, new];
-        }
-        Vec::new()
+        self.secrets().1
     }
 }
 

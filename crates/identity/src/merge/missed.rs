@@ -11,7 +11,7 @@
 mod binned;
 mod follow;
 mod marker;
-mod removal;
+pub(crate) mod removal;
 mod repeat;
 
 use crdt::Write;
@@ -30,6 +30,7 @@ use crate::{
         authorize::{Extra, context, demand},
         effective::layers,
     },
+    command::rules::Values,
     credentials::service_credential::unknown_service,
     iam::timed::GrantFault,
     organizations::scp,
@@ -52,7 +53,7 @@ pub(crate) const NOT_FOUND: &str = " (not found)";
 impl Command {
     /// Returns true if the command takes an item away, so that [`missed_removal`] applies to it.
     pub fn is_removal(&self) -> bool {
-        Removal::of(self).is_some()
+        self.removal().is_some()
     }
 
     /// Returns the action under which a node commits the writes of [`missed_removal`].
@@ -98,15 +99,18 @@ pub fn missed_removal(
     error: &Error,
 ) -> Vec<Write> {
     // INVARIANT: every command authorizes its caller before it reports that something is absent.
-    let removal = error.is_not_found().then(|| Removal::of(command)).flatten();
-    let Some(Removal { action, owner, parts }) = removal else { return Vec::new() };
+    let removal = error.is_not_found().then(|| command.removal()).flatten();
+    let Some(Removal { action, owner, parts, offboards }) = removal else { return Vec::new() };
+    let action = action.unwrap_or_else(|| command.rules().policy_action());
     let outcome = reliance::follow(identity, ctx, || {
         // The refused run adds its decisions to the footprint.
         let _refused = crate::execute(identity, ctx, command);
         let mut missed = Missed { identity, ctx, action, writes: Writes::new(ctx.caller.account) };
         let found = missed.find(&owner).ok_or_else(|| error.clone())?;
         parts.iter().for_each(|part| missed.remove(&found, part));
-        missed.disable_deleted_user(command, &owner);
+        if offboards {
+            missed.disable_deleted_user(&owner);
+        }
         let mut writes = missed.writes.finish();
         restated::declare(identity, ctx.caller, command, &mut writes);
         reliance::tell(identity, ctx, &[&missed.action], &mut writes)?;
@@ -131,7 +135,7 @@ pub(crate) fn check_rename(
     command: &Command,
     writes: &[Write],
 ) -> Result<(), Error> {
-    if matches!(command, Command::ResolveConflict(_) | Command::ResolveConflicts(_)) {
+    if command.rules().values == Values::Resolves {
         return Ok(());
     }
     let mut names = writes.iter().filter(|write| Key::tag_of(&write.key) == Some(NAME.tag()));

@@ -9,7 +9,9 @@ use crdt::Write;
 use model::{Key, KeyRef, UniqueId, UniqueIdKind};
 
 use super::{fact::Fact, record::FEATURE_LEVEL, reliance::fact_key};
-use crate::{Caller, Command, Identity, iam::timed::is_grant_write, state::field};
+use crate::{
+    Caller, Command, Identity, command::rules::Values, iam::timed::is_grant_write, state::field,
+};
 
 /// Adds [`Fact::Restates`] to a command's sorted writes if one of them repeats another author's.
 pub(crate) fn declare(
@@ -59,17 +61,5 @@ pub(super) fn is_restatable(Write { key, value }: &Write) -> bool {
 
 /// Any other command may write a stored value again without the permission to set it.
 fn sends_its_values(command: &Command) -> bool {
-    command.is_removal()
-        || matches!(
-            command,
-            Command::Provision(_)
-                | Command::AddUserToGroup(_)
-                | Command::AttachUserPolicy(_)
-                | Command::AttachGroupPolicy(_)
-                | Command::AttachRolePolicy(_)
-                | Command::PutUserPermissionsBoundary(_)
-                | Command::PutRolePermissionsBoundary(_)
-                | Command::TagUser(_)
-                | Command::TagRole(_)
-        )
+    command.is_removal() || command.rules().values == Values::SendsValues
 }

@@ -10,7 +10,7 @@ use model::{Key, KeyRef, UniqueIdKind};
 use wire::{
     Message as _,
     transaction::{TRANSACTION_BYTES_MAX, WRITES_MAX, encode_dot},
-    v1::{self, BinCause},
+    v1,
 };
 
 use super::{FEATURE_LEVEL, bin};
@@ -38,7 +38,7 @@ pub(crate) fn add(
     if identity.feature_level() < FEATURE_LEVEL {
         return;
     }
-    let (cause, account) = (cause(command), ctx.caller.account);
+    let (cause, account) = (command.rules().bin, ctx.caller.account);
     let mut entry = v1::BinEntry { cause: cause.into(), parts: missed, ..Default::default() };
     let mut slots = BTreeSet::new();
     for Write { key, .. } in writes.iter().filter(|write| write.value.is_none()) {
@@ -70,33 +70,6 @@ pub(crate) fn add(
             writes.extend(added);
             return writes.sort_by(|one, other| one.key.cmp(&other.key));
         }
-    }
-}
-
-#[expect(clippy::wildcard_enum_match_arm, reason = "any other removal is a revocation")]
-fn cause(command: &Command) -> BinCause {
-    match command {
-        Command::DeleteUser(_)
-        | Command::DeleteGroup(_)
-        | Command::DeleteRole(_)
-        | Command::DeletePolicy(_)
-        | Command::DeleteInstanceProfile(_) => BinCause::Deletion,
-        Command::Deprovision(_) | Command::DeleteServiceLinkedRole(_) => {
-            BinCause::DeletionWithParts
-        }
-        Command::Provision(_) => BinCause::DirectoryUpdate,
-        Command::RemoveUserFromGroup(_)
-        | Command::RemoveRoleFromInstanceProfile(_)
-        | Command::DetachUserPolicy(_)
-        | Command::DetachGroupPolicy(_)
-        | Command::DetachRolePolicy(_)
-        | Command::DeleteUserPolicy(_)
-        | Command::DeleteGroupPolicy(_)
-        | Command::DeleteRolePolicy(_)
-        | Command::DeleteUserPermissionsBoundary(_)
-        | Command::DeleteRolePermissionsBoundary(_)
-        | Command::DeletePolicyVersion(_) => BinCause::IamCall,
-        _ => BinCause::Revocation,
     }
 }
 

@@ -136,17 +136,14 @@ const EXEMPT: &[(&str, &str)] = &[
 
 #[test]
 fn every_command_that_takes_something_away_has_a_case() {
-    let (_, table) = include_str!("../../src/command.rs").split_once("\ncommands! {\n").unwrap();
-    let rows = table.split_once("\n}\n").unwrap().0.split(';');
-    let mut missing: BTreeSet<_> =
-        rows.filter_map(|row| Some(row.split_once('(')?.0.trim())).collect();
+    let mut missing = BTreeSet::from_iter(identity::COMMANDS.iter().map(|row| row.name));
     missing.retain(|action| !GIVING_VERBS.split_whitespace().any(|verb| action.starts_with(verb)));
     for action in EXEMPT.iter().flat_map(|(_reason, actions)| actions.split_whitespace()) {
         assert!(missing.remove(action), "{action} needs no exemption");
     }
     for (grants, removal) in cases() {
         let command = command(&apart(&grants, 0), removal);
-        assert!(command.is_removal(), "add {removal} to `merge/missed/removal.rs`");
+        assert!(command.is_removal(), "the row of {removal} lacks its removal");
         missing.remove(command.action());
     }
     assert!(missing.is_empty(), "add these to `CASES`, or exempt them with a reason: {missing:?}");

@@ -27,7 +27,7 @@
 
 mod answers;
 mod closed;
-pub(crate) mod coverage;
+mod coverage;
 mod crashes;
 pub(crate) mod directory;
 mod harmless;

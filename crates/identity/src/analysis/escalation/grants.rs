@@ -18,7 +18,7 @@ use crate::{
     iam::{
         boundary, group,
         policy::{PolicyArn, VersionOf, aws::AwsPolicy},
-        timed::{Grant, GrantDuration, Subject},
+        timed::{Grant, GrantDuration},
     },
     state::entity::Entity,
 };
@@ -45,7 +45,7 @@ impl World<'_> {
         let (judge, identity) = (self.search.judge, &self.draft.identity);
         let (gains, trades, listed, has_grants) = Default::default();
         let mut moves = Grants { gains, trades, world: self, listed, has_grants };
-        if !self.may(EDITING) {
+        if !self.may(&EDITING) {
             return moves;
         }
         moves.has_grants = self
@@ -196,21 +196,11 @@ impl Grants<'_> {
 }
 
 /// Returns the same change as the creation or the end of a grant.
-#[expect(clippy::wildcard_enum_match_arm, reason = "the other commands have no such form")]
 fn as_grant(call: &Call) -> Option<Call> {
     let Order::Run(command) = &call.order else { return None };
-    let subject = match Command::clone(command) {
-        Command::AddUserToGroup(it) | Command::RemoveUserFromGroup(it) => Subject::Membership(it),
-        Command::AttachUserPolicy(it) | Command::DetachUserPolicy(it) => Subject::UserPolicy(it),
-        Command::AttachGroupPolicy(it) | Command::DetachGroupPolicy(it) => Subject::GroupPolicy(it),
-        Command::AttachRolePolicy(it) | Command::DetachRolePolicy(it) => Subject::RolePolicy(it),
-        _ => return None,
-    };
+    let subject = command.link()?;
     let (duration, reason) = (GrantDuration::new(GRANT_SECS).ok()?, parse("")?);
-    let (command, secs) = match ["Add", "Attach"]
-        .iter()
-        .any(|verb| command.action().starts_with(verb))
-    {
+    let (command, secs) = match command.rules().adds_link {
         true => (Command::CreateGrant(Box::new(Grant { subject, duration, reason })), GRANT_SECS),
         false => (Command::EndGrant(subject), 0),
     };

@@ -51,7 +51,8 @@ pub(super) type Actions = u64;
 
 /// The bit of each action, and its name in lower case.
 static BITS: LazyLock<BTreeMap<&str, (Actions, String)>> = LazyLock::new(|| {
-    let all = [ANY_ACTION, TAKING, PREPARING, EDITING].into_iter().flat_map(str::split_whitespace);
+    let all =
+        [ANY_ACTION, &TAKING, &PREPARING, &EDITING].into_iter().flat_map(str::split_whitespace);
     all.enumerate().map(|(index, action)| (action, (1 << index, fold(action)))).collect()
 });
 

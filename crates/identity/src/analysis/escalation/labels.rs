@@ -207,7 +207,7 @@ impl World<'_> {
             TagSets::from_iter(RESOURCE_TAGS.iter().flat_map(|it| self.tag_sets(all, it, required)))
         };
         let (mut statements, editing) =
-            (self.statements(), model::fold(EDITING) + " sts:tagsession");
+            (self.statements(), model::fold(&EDITING) + " sts:tagsession");
         statements.retain(|(it, _)| it.read_keys().any(is_label));
         let of_others = of_resources(&statements);
         // The statements about takeovers do not matter for an actor or a policy.

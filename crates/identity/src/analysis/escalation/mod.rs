@@ -71,7 +71,7 @@ impl<'a> Search<'a> {
         let administrators: BTreeMap<_, _> =
             all.clone().filter_map(|it| Some((it.entity, judge.administers(it)?))).collect();
         let (editing, taking) =
-            (actions(EDITING), Vec::from_iter(TAKING.split(' ').map(|it| (it, actions(it)))));
+            (actions(&EDITING), Vec::from_iter(TAKING.split(' ').map(|it| (it, actions(it)))));
         let (mut frontier, mut rest): (Vec<_>, Vec<_>) =
             (all.clone().map(|it| (it, judge.powers(it))))
                 .partition(|(_, powers)| powers.iter().any(|(own, _)| own & editing != 0));

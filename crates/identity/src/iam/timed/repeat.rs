@@ -17,11 +17,7 @@ pub(crate) fn check(
     command: &Command,
     writes: &mut Vec<Write>,
 ) -> Result<(), Error> {
-    use Command::{AddUserToGroup, AttachGroupPolicy, AttachRolePolicy, AttachUserPolicy};
-    let repeats = matches!(
-        command,
-        AddUserToGroup(_) | AttachUserPolicy(_) | AttachGroupPolicy(_) | AttachRolePolicy(_)
-    );
+    let repeats = command.rules().adds_link;
     let is_copy = |write: &Write| repeats && is_grant_write(&write.key, write.value.as_deref());
     let Some((at, Write { key, value })) = writes.iter().enumerate().find(|(_, it)| is_copy(it))
     else {

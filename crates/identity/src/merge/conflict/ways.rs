@@ -87,7 +87,7 @@ impl Way {
     /// The actions that it needs the right to.
     pub(super) fn actions(&self) -> Vec<String> {
         match self {
-            Self::Call(command) => vec![organization::action(command)],
+            Self::Call(command) => vec![command.rules().policy_action()],
             Self::Rights(actions) => actions.iter().map(|action| (*action).to_owned()).collect(),
         }
     }

@@ -15,6 +15,7 @@ use super::{
 };
 use crate::{
     Command, Identity,
+    command::rules::Values,
     iam::{policy::aws::AwsPolicy, service_linked_role::service_in, timed::is_grant_write},
     merge::{creation, fact::Fact, reliance::fact_key},
     state::{
@@ -42,7 +43,7 @@ const BY_ID: [UniqueIdKind; 3] = [UniqueIdKind::User, UniqueIdKind::Group, Uniqu
 /// Adds the markers to a command's sorted writes.
 pub(crate) fn follow(identity: &Identity, command: &Command, writes: &mut Vec<Write>) {
     let account = writes.first().and_then(|write| Key::account_of(&write.key));
-    let gives = !matches!(command, Command::ReencryptSecrets(_));
+    let gives = command.rules().values != Values::Reencrypts;
     let Some(account) = account.filter(|_| gives && identity.feature_level() >= FEATURE_LEVEL)
     else {
         return;

@@ -9,7 +9,7 @@ use wire::{Message as _, v1};
 
 use super::{Missed, marker::Item, removal::Owner};
 use crate::{
-    Command, NameKey,
+    NameKey,
     authz::authorize::demand_entity,
     iam::user_status::{self, UserStatus},
     merge::restated::is_others_write,
@@ -45,18 +45,17 @@ impl Missed<'_> {
     }
 
     /// Disables the deleted user that an off-boarding call names, in case the user returns.
-    pub(super) fn disable_deleted_user(&mut self, command: &Command, owner: &Owner) {
+    pub(super) fn disable_deleted_user(&mut self, owner: &Owner) {
         let Self { identity, ctx, .. } = *self;
         let account = ctx.caller.account;
-        let (ids, write): (Vec<_>, fn(&mut _, _, _, _, _)) = match (command, owner) {
-            (Command::DisableUser(_) | Command::DeleteUser(_), Owner::Named(kind, name)) => {
+        let (ids, write): (Vec<_>, fn(&mut _, _, _, _, _)) = match owner {
+            Owner::Named(kind, name) => {
                 let named = identity.index().named(&NameKey::new(account, *kind, name));
                 (named.collect(), user_status::write)
             }
-            (Command::Provision(_) | Command::Deprovision(_), Owner::Id(id)) => {
-                (vec![*id], user_status::write_for_directory)
-            }
-            _ => return,
+            // Only a directory names a user by id.
+            Owner::Id(id) => (vec![*id], user_status::write_for_directory),
+            Owner::Account | Owner::Caller | Owner::Arn(..) | Owner::Scp(_) => return,
         };
         for id in ids.into_iter().filter(|id| id.kind() == Some(UniqueIdKind::User)) {
             let user = Entity { account, id };

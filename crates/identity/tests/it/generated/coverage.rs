@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::race::coverage::table;
+use identity::COMMANDS;
 
 const MOVES: &[&str] = &[
     include_str!("../../../src/analysis/escalation/grants.rs"),
@@ -13,7 +13,6 @@ const MOVES: &[&str] = &[
     include_str!("../../../src/analysis/escalation/takeovers.rs"),
 ];
 const BUILDER: &str = include_str!("../../../src/command/build.rs");
-const OPERANDS: &str = include_str!("../../../src/command/operands.rs");
 
 /// The commands that the moves build through a helper, each with the text of that use.
 const INDIRECT: [(&str, &str); 2] =
@@ -108,7 +107,8 @@ fn the_search_tries_or_exempts_every_command() {
         }
     }
     tried.extend(INDIRECT.iter().filter(|it| moves.contains(it.1)).map(|it| it.0));
-    let mut rest = BTreeSet::from_iter(table("commands").filter(|it| !tried.contains(it)));
+    let mut rest =
+        BTreeSet::from_iter(COMMANDS.iter().map(|row| row.name).filter(|it| !tried.contains(it)));
     for (_reason, actions) in EXEMPT.iter().chain(BEYOND_THE_SEARCH) {
         for action in actions.split_whitespace() {
             assert!(rest.remove(action), "{action} is tried, is exempt twice, or does not exist");
@@ -119,9 +119,7 @@ fn the_search_tries_or_exempts_every_command() {
 
 /// Returns the commands that have a preview.
 pub(super) fn previewed() -> impl Iterator<Item = &'static str> {
-    let named = BTreeSet::from_iter(names_after("Self::", OPERANDS));
-    assert!(named.contains("PutUserPolicy"), "the list of commands has moved");
-    table("commands").filter(move |action| named.contains(action))
+    COMMANDS.iter().filter(|row| row.has_preview).map(|row| row.name)
 }
 
 fn names_after<'a>(prefix: &'a str, source: &'a str) -> impl Iterator<Item = &'a str> {

@@ -1,11 +1,11 @@
 //! Every command and query either runs in the race plans, or has a reason here not to.
 //!
-//! The test reads the two tables in `command.rs`, so a new action fails it until it is classified.
+//! The test reads the tables of both, so a new action fails it until it is classified.
 //! An action counts as covered only once a node has accepted it in a history.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use identity::{Command, Issue, directory::Provision};
+use identity::{COMMANDS, Command, Issue, QUERIES, directory::Provision};
 
 use super::{
     instances,
@@ -14,8 +14,6 @@ use super::{
     world::World,
 };
 use crate::parse::Call;
-
-const TABLES: &str = include_str!("../../../src/command.rs");
 
 /// The commands that no plan has, each group with its reason.
 const EXEMPT_COMMANDS: &[(&str, &str)] = &[
@@ -102,8 +100,8 @@ const TRIES_MAX: usize = 200;
 #[test]
 fn every_call_that_changes_access_is_in_the_plans() {
     let mut wanted: BTreeSet<String> = KINDS.map(str::to_owned).into();
-    wanted.extend(table("commands").map(|action| format!("Command::{action}")));
-    let queries = table("queries").filter(|it| !READING_VERBS.iter().any(|v| it.starts_with(v)));
+    wanted.extend(COMMANDS.iter().map(|row| format!("Command::{}", row.name)));
+    let queries = QUERIES.iter().filter(|it| !READING_VERBS.iter().any(|v| it.starts_with(v)));
     wanted.extend(queries.map(|action| format!("Query::{action}")));
     let mut exempt = BTreeSet::new();
     for (kind, groups) in [("Command", EXEMPT_COMMANDS), ("Query", EXEMPT_QUERIES)] {
@@ -157,13 +155,6 @@ fn run_new_calls(
 /// Returns the first word of a call, without its caller.
 fn action(call: &str) -> &str {
     call.split(' ').next().unwrap().rsplit('!').next().unwrap()
-}
-
-/// Returns the actions in one of the tables of `command.rs`.
-pub(crate) fn table(name: &str) -> impl Iterator<Item = &'static str> {
-    let (_, rest) = TABLES.split_once(&format!("\n{name}! {{\n")).unwrap();
-    let rows = rest.split_once("\n}\n").unwrap().0.split(';');
-    rows.filter_map(|row| Some(row.split_once('(')?.0.trim()))
 }
 
 fn labels(call: &Call) -> Vec<String> {

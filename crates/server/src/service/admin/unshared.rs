@@ -14,9 +14,6 @@ use crate::{
     },
 };
 
-/// The verbs of the actions that usually take access away. They decide only the list's order.
-const REVOKING: [&str; 6] = ["Deactivate", "Delete", "Detach", "Disable", "Remove", "Revoke"];
-
 pub(crate) async fn list(
     call: Call,
     request: v1::ListUnsharedWritesRequest,
@@ -61,7 +58,9 @@ fn describe(Review { author, author_arn, at, action, writes, .. }: Review) -> v1
         format!("{noun} {name} ({arn}), {field}: {}", document.as_ref().unwrap_or(value))
     };
     v1::UnsharedWrite {
-        revokes: REVOKING.iter().any(|verb| action.starts_with(verb))
+        revokes: identity::COMMANDS
+            .iter()
+            .any(|row| row.revokes() && Some(row.name) == action.split(' ').next())
             || writes.iter().any(restricts),
         at_ms: at.ms(),
         action,

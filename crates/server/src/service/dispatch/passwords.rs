@@ -9,12 +9,12 @@ use tokio::sync::Semaphore;
 use super::{Dispatcher, Refused, with_ctx};
 use crate::{authn::throttle::Guess, engine::handle::Stopping};
 
-/// What a command tries that can be guessed. Two codes of an MFA device in a row cannot.
+/// Returns the kind of secret that a command can guess.
 pub(super) fn guess(command: &Command) -> Option<Guess> {
-    if matches!(command, Command::AssumeRole(_) | Command::GetSessionToken(_)) {
+    if command.rules().guesses_code {
         return Some(Guess::Code);
     }
-    matches!(command, Command::ChangePassword(_)).then_some(Guess::Password)
+    command.rules().guesses_password.then_some(Guess::Password)
 }
 
 pub(super) fn too_many(guess: Guess, wait: Duration) -> ApiError {

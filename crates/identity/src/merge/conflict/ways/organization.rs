@@ -62,13 +62,3 @@ fn switch(feature: &str, on: bool) -> Option<Command> {
     };
     Some(switch(RootFeatures))
 }
-
-/// The action that policies know a command by.
-pub(super) fn action(command: &Command) -> String {
-    let name = command.action();
-    match name.strip_suffix("GuardRail") {
-        Some(verb @ ("Tag" | "Untag")) => format!("organizations:{verb}Resource"),
-        Some(verb) => format!("organizations:{verb}Policy"),
-        None => format!("iam:{name}"),
-    }
-}

@@ -1,0 +1,304 @@
+//! The columns of the table of commands. `P` is the type of a command's parameters.
+//!
+//! **Invariants.** No column has a default, and no other module classifies commands.
+
+use model::UserName;
+use wire::v1::BinCause;
+
+use super::operands::Operand;
+use crate::{Password, iam::timed::Subject, merge::missed::removal::Removal};
+
+/// The actions that the command's function demands.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Demands {
+    /// The IAM action of the same name.
+    Iam,
+    IamAndPassRole,
+    /// Also `iam:CreateAccessKey`, if it writes an API key for operations.
+    IamAndAccessKey,
+    Sts,
+    Organizations(&'static str),
+    /// The actions of other commands, a `writ:` action, or none.
+    Others,
+}
+
+/// The part that the command's action plays in an escalation. Any power makes its holder
+/// [privileged](crate::authz::privileged).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(clippy::enum_variant_names, reason = "the table names the variants without their type")]
+pub(crate) enum Power {
+    NoPower,
+    /// It takes over a principal.
+    TakesOver,
+    /// It only prepares a takeover or an edit.
+    Prepares,
+    /// It changes access, or controls the cluster.
+    Edits,
+    /// It administers sign-ins, other accounts or the cluster. The search does not try it.
+    Administers,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Effect {
+    /// It usually takes access away. Such writes of a removed node are listed first.
+    Revokes,
+    Changes,
+}
+
+/// The origin of the values that a command writes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(clippy::enum_variant_names, reason = "the table names the variants without their type")]
+pub(crate) enum Values {
+    /// The caller sends each one, so the command can [restate](crate::merge::restated) it.
+    SendsValues,
+    /// It may write a stored value again without the permission to set it. A call that is a removal
+    /// still restates.
+    MayCopy,
+    /// An administrator chooses them among the sides of a conflict.
+    Resolves,
+    /// They mean the same as the stored ones.
+    Reencrypts,
+}
+
+/// The label of the command's removals in the bin. The table calls `Revocation` `Final`, because no
+/// undelete brings such a part back.
+pub(crate) type Bin = BinCause;
+
+/// The secret in a call of the AWS API, which the shell hashes ahead or throttles.
+#[derive(Debug)]
+#[expect(clippy::enum_variant_names, reason = "the table names the variants without their type")]
+pub(crate) enum Secret<P> {
+    NoSecret,
+    /// The password of a user, or else of the caller.
+    NewPassword(fn(&mut P) -> (Option<&UserName>, Option<&mut Password>)),
+    /// The caller's old and new password. The old one can be a guess.
+    OwnPasswords(fn(&mut P) -> [&mut Password; 2]),
+    /// One code, which can be a guess. Two codes in a row cannot.
+    MfaCode,
+}
+
+/// The permanent membership or attachment that a command changes. A grant can do the same.
+#[derive(Debug)]
+#[expect(clippy::enum_variant_names, reason = "the table names the variants without their type")]
+pub(crate) enum Link<P> {
+    NoLink,
+    Links(fn(&P) -> Subject),
+    Unlinks(fn(&P) -> Subject),
+}
+
+/// The entities that a preview copies before it runs the command.
+#[derive(Debug)]
+pub(crate) enum Operands<P> {
+    NoPreview,
+    Preview(fn(&P) -> Vec<Operand<'_>>),
+    /// It also copies entities that link to them, because any link refuses the command.
+    PreviewWithLinks(fn(&P) -> Vec<Operand<'_>>),
+}
+
+/// The items that a command takes away, even [if it finds none](crate::merge::missed).
+#[derive(Debug)]
+pub(crate) enum Removing<P> {
+    NoRemoval,
+    /// The function returns `None` for parameters that remove nothing.
+    Removes(fn(&P) -> Option<Removal>),
+}
+
+/// The answers that read a command's parameters.
+pub(super) struct Readers<P>(
+    pub(super) Secret<P>,
+    pub(super) Link<P>,
+    pub(super) Operands<P>,
+    pub(super) Removing<P>,
+);
+
+/// The answers of one row that hold for all parameters.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct CommandRules {
+    /// The name of the variant.
+    pub name: &'static str,
+    /// True if a preview of access covers it.
+    pub has_preview: bool,
+    /// True if it tries a password.
+    pub guesses_password: bool,
+    /// True if it tries an MFA code.
+    pub guesses_code: bool,
+    pub(crate) demands: Demands,
+    pub(crate) power: Power,
+    pub(crate) values: Values,
+    pub(crate) bin: Bin,
+    pub(crate) effect: Effect,
+    pub(crate) has_passwords: bool,
+    pub(crate) adds_link: bool,
+    pub(crate) previews_links: bool,
+}
+
+impl CommandRules {
+    pub(super) const fn new<P>(
+        name: &'static str,
+        (demands, power, effect, values, bin): (Demands, Power, Effect, Values, Bin),
+        Readers(secret, link, operands, _): &Readers<P>,
+    ) -> Self {
+        assert!(
+            !matches!(demands, Demands::Others) || matches!(power, Power::NoPower),
+            "a power belongs to the command's own action"
+        );
+        Self {
+            name,
+            demands,
+            power,
+            effect,
+            values,
+            bin,
+            has_preview: !matches!(operands, Operands::NoPreview),
+            previews_links: matches!(operands, Operands::PreviewWithLinks(_)),
+            guesses_password: matches!(secret, Secret::OwnPasswords(_)),
+            guesses_code: matches!(secret, Secret::MfaCode),
+            has_passwords: matches!(secret, Secret::NewPassword(_) | Secret::OwnPasswords(_)),
+            adds_link: matches!(link, Link::Links(_)),
+        }
+    }
+
+    /// Returns true if it usually takes access away.
+    pub fn revokes(&self) -> bool {
+        self.effect == Effect::Revokes
+    }
+
+    /// Returns the action by which policies know it.
+    pub(crate) fn policy_action(&self) -> String {
+        match self.demands {
+            Demands::Organizations(name) => format!("organizations:{name}"),
+            Demands::Sts => format!("sts:{}", self.name),
+            Demands::Iam | Demands::IamAndPassRole | Demands::IamAndAccessKey | Demands::Others => {
+                format!("iam:{}", self.name)
+            }
+        }
+    }
+}
+
+macro_rules! commands {
+    ($(
+        $name:ident($parameters:ty) => $run:path, $demands:expr, $power:expr, $effect:expr,
+        $values:expr, $bin:expr, $secret:expr, $link:expr, $operands:expr, $removal:expr;
+    )*) => {
+        /// A writing action of IAM, one of STS that uses up a code, or one of Writ's own.
+        #[derive(Clone, Debug, PartialEq, Eq)]
+        pub enum Command {
+            $(
+                #[doc = concat!("The action `", stringify!($name), "`.")]
+                $name($parameters),
+            )*
+        }
+
+        /// The row of each command.
+        pub static COMMANDS: &[&CommandRules] = &[$(&row::$name::RULES),*];
+
+        #[expect(non_snake_case, reason = "each module has its variant's name")]
+        mod row {$(
+            pub(super) mod $name {
+                use super::super::*;
+
+                pub(in super::super) const READERS: Readers<$parameters> =
+                    Readers($secret, $link, $operands, $removal);
+                pub(in super::super) static RULES: CommandRules = CommandRules::new(
+                    stringify!($name), ($demands, $power, $effect, $values, $bin), &READERS,
+                );
+            }
+        )*}
+
+        impl Command {
+            /// Returns its row in the table of commands.
+            #[doc(hidden)]
+            pub fn rules(&self) -> &'static CommandRules {
+                match self { $(Self::$name(_) => &row::$name::RULES,)* }
+            }
+
+            pub(super) fn run(
+                &self,
+                identity: &$crate::Identity,
+                ctx: &$crate::Ctx<'_>,
+            ) -> Result<$crate::Outcome, $crate::Error> {
+                match self { $(Self::$name(it) => $run(identity, ctx, it),)* }
+            }
+
+            /// Returns its passwords, and their user unless that is the caller.
+            pub(crate) fn secrets(&mut self) -> (Option<&UserName>, Vec<&mut $crate::Password>) {
+                let (user, passwords) = match self {$(
+                    Self::$name(it) => match row::$name::READERS.0 {
+                        NoSecret | MfaCode => (None, [None, None]),
+                        NewPassword(read) => {
+                            let (user, password) = read(it);
+                            (user, [password, None])
+                        }
+                        OwnPasswords(read) => (None, read(it).map(Some)),
+                    },
+                )*};
+                (user, passwords.into_iter().flatten().collect())
+            }
+
+            pub(crate) fn link(&self) -> Option<Subject> {
+                match self {$(
+                    Self::$name(it) => match row::$name::READERS.1 {
+                        NoLink => None,
+                        Links(read) | Unlinks(read) => Some(read(it)),
+                    },
+                )*}
+            }
+
+            /// Returns `None` for a command that has no preview.
+            pub(crate) fn operands(&self) -> Option<Vec<Operand<'_>>> {
+                match self {$(
+                    Self::$name(it) => match row::$name::READERS.2 {
+                        NoPreview => None,
+                        Preview(read) | PreviewWithLinks(read) => Some(read(it)),
+                    },
+                )*}
+            }
+
+            pub(crate) fn removal(&self) -> Option<Removal> {
+                match self {$(
+                    Self::$name(it) => match row::$name::READERS.3 {
+                        NoRemoval => None,
+                        Removes(read) => read(it),
+                    },
+                )*}
+            }
+        }
+
+        /// Returns each row's answers, without their functions.
+        #[cfg(test)]
+        pub(super) fn answers() -> Vec<String> {
+            vec![$(row::$name::RULES.in_words(&row::$name::READERS)),*]
+        }
+    };
+}
+
+pub(super) use commands;
+
+#[cfg(test)]
+mod tests {
+    use std::fmt::Debug;
+
+    use super::*;
+
+    /// `UPDATE_EXPECT` does not rewrite the file. A new command needs no line in it.
+    #[test]
+    fn released_commands_keep_their_answers() {
+        let answers = crate::command::table::answers();
+        for frozen in include_str!("../../testdata/command_answers.txt").lines() {
+            assert!(answers.iter().any(|row| row == frozen), "{frozen}");
+        }
+    }
+
+    impl CommandRules {
+        pub(in crate::command) fn in_words<P: Debug>(&self, readers: &Readers<P>) -> String {
+            self.line([&readers.0, &readers.1, &readers.2, &readers.3])
+        }
+
+        fn line(&self, readers: [&dyn Debug; 4]) -> String {
+            let Self { name, demands, power, effect, values, bin, .. } = self;
+            let rest = readers.map(|it| format!("{it:?}").split('(').next().unwrap().to_owned());
+            format!("{name} {demands:?} {power:?} {effect:?} {values:?} {bin:?} {}", rest.join(" "))
+        }
+    }
+}

@@ -1,0 +1,459 @@
+//! The table of commands. A row has the parameters, the function, and one answer for each column
+//! of [`super::rules`], in the order of that file. A missing answer does not compile.
+
+use model::{
+    GroupName, InstanceProfileName, RoleName, ServerCertificateName, UniqueIdKind, UserName,
+};
+use wire::v1::BinCause::{
+    Deletion, DeletionWithParts, DirectoryUpdate, IamCall, Revocation as Final,
+};
+
+use super::{
+    operands::{Operand::*, *},
+    rules::{
+        Demands::*, Effect::*, Link::*, Operands::*, Power::*, Removing::*, Secret::*, Values::*, *,
+    },
+};
+use crate::{
+    Rename,
+    authority::{self, revocation},
+    console,
+    credentials::{
+        access_key, instance, login_profile, mfa_device as mfa, password_policy, reencrypt,
+        server_certificate, service_credential, signing_certificate, ssh_public_key,
+    },
+    directory,
+    iam::{
+        access_request, account, account_property, attachment, boundary, group, inline,
+        instance_profile,
+        oidc_provider::{self, OidcProviderArn},
+        policy as managed,
+        policy::PolicyArn,
+        provider, role, role_template,
+        saml_provider::{self, SamlProviderArn},
+        service_catalog, service_linked_role as linked, tag,
+        timed::{self, Subject},
+        user, user_status,
+    },
+    merge::{conflict, missed::removal::*},
+    organizations::{
+        root_access::{self, RootFeatures},
+        scp,
+    },
+    reports::{accepted, key_use, service_access},
+    state::field::{
+        ACCESS_KEY, BOUNDARY, LOGIN_PROFILE, MFA_OWNER, OIDC_CLIENT_ID, PASSWORD_POLICY,
+        SAML_PRIVATE_KEY, SERVICE_CREDENTIAL, SIGNING_CERTIFICATE, SSH_PUBLIC_KEY,
+    },
+    sts::{self, delegation, outbound_federation as outbound, second_factor::WithCode},
+    undelete,
+};
+
+commands! {
+    CreateUser(user::CreateUser) => user::create,
+        Iam, Edits, Changes, MayCopy, Final, NoSecret, NoLink, Preview(new_user), NoRemoval;
+    UpdateUser(Rename<UserName>) => user::update,
+        Iam, Edits, Changes, MayCopy, Final, NoSecret, NoLink, Preview(renamed), NoRemoval;
+    DeleteUser(user::DeleteUser) => user::delete,
+        Iam, Prepares, Revokes, MayCopy, Deletion, NoSecret, NoLink,
+        Preview(|it| vec![name(&it.name)]), Removes(|it| offboarded(named(&it.name)));
+    DisableUser(UserName) => user_status::disable,
+        Others, NoPower, Revokes, MayCopy, Final, NoSecret, NoLink, Preview(|it| vec![name(it)]),
+        Removes(disabled_user);
+    EnableUser(UserName) => user_status::enable,
+        Others, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, Preview(|it| vec![name(it)]),
+        NoRemoval;
+    Provision(Box<directory::Provision>) => directory::provision::provision,
+        Others, NoPower, Changes, SendsValues, DirectoryUpdate, NoSecret, NoLink, NoPreview,
+        Removes(|it| provisioned(it));
+    Deprovision(directory::Subject) => directory::deprovision::deprovision,
+        Others, NoPower, Changes, MayCopy, DeletionWithParts, NoSecret, NoLink,
+        Preview(|it| vec![Id(it.id)]), Removes(deprovisioned);
+    CreateGroup(group::CreateGroup) => group::create,
+        Iam, Edits, Changes, MayCopy, Final, NoSecret, NoLink, Preview(|it| vec![name(&it.name)]),
+        NoRemoval;
+    UpdateGroup(Rename<GroupName>) => group::update,
+        Iam, Edits, Changes, MayCopy, Final, NoSecret, NoLink, Preview(renamed), NoRemoval;
+    DeleteGroup(group::DeleteGroup) => group::delete,
+        Iam, NoPower, Revokes, MayCopy, Deletion, NoSecret, NoLink,
+        PreviewWithLinks(|it| vec![name(&it.name)]), Removes(|it| entity(named(&it.name)));
+    AddUserToGroup(group::Membership) => group::add_user,
+        Iam, Edits, Changes, SendsValues, Final, NoSecret,
+        Links(|it| Subject::Membership(it.clone())), Preview(membership), NoRemoval;
+    RemoveUserFromGroup(group::Membership) => group::remove_user,
+        Iam, Edits, Revokes, MayCopy, IamCall, NoSecret,
+        Unlinks(|it| Subject::Membership(it.clone())), Preview(membership), Removes(member);
+    CreateRole(role::CreateRole) => role::create,
+        Iam, Edits, Changes, MayCopy, Final, NoSecret, NoLink, Preview(new_role), NoRemoval;
+    UpdateRole(role::UpdateRole) => role::update,
+        Iam, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    UpdateRoleDescription(role::UpdateRoleDescription) => role::update_description,
+        Iam, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    UpdateAssumeRolePolicy(role::UpdateAssumeRolePolicy) => role::update_trust_policy,
+        Iam, TakesOver, Changes, MayCopy, Final, NoSecret, NoLink,
+        Preview(|it| vec![name(&it.name), Trusted(&it.trust_policy)]), NoRemoval;
+    DeleteRole(role::DeleteRole) => role::delete,
+        Iam, Prepares, Revokes, MayCopy, Deletion, NoSecret, NoLink,
+        Preview(|it| vec![name(&it.name)]), Removes(|it| entity(named(&it.name)));
+    CreateInstanceProfile(instance_profile::CreateInstanceProfile) => instance_profile::create,
+        Iam, Prepares, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    DeleteInstanceProfile(instance_profile::OneInstanceProfile) => instance_profile::delete,
+        Iam, NoPower, Revokes, MayCopy, Deletion, NoSecret, NoLink, NoPreview,
+        Removes(|it| entity(named(&it.name)));
+    AddRoleToInstanceProfile(instance_profile::RoleInProfile) => instance_profile::add_role,
+        IamAndPassRole, Prepares, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    RemoveRoleFromInstanceProfile(instance_profile::RoleInProfile) => instance_profile::remove_role,
+        Iam, Prepares, Revokes, MayCopy, IamCall, NoSecret, NoLink,
+        Preview(|it| vec![name(&it.profile), name(&it.role)]), Removes(profile_role);
+    RegisterInstance(instance::RegisterInstance) => instance::register,
+        IamAndPassRole, Prepares, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    EnrolInstance(model::instance::SessionRequest) => sts::instance::enrol,
+        Others, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    RevokeInstance(instance::RevokeInstance) => instance::revoke,
+        Iam, NoPower, Revokes, MayCopy, Final, NoSecret, NoLink, NoPreview,
+        Removes(|it| entity(named(&it.name)));
+    CreatePolicy(managed::CreatePolicy) => managed::create,
+        Iam, Edits, Changes, MayCopy, Final, NoSecret, NoLink,
+        Preview(|it| vec![Name(UniqueIdKind::Policy, it.name.to_string())]), NoRemoval;
+    DeletePolicy(managed::DeletePolicy) => managed::delete,
+        Iam, Prepares, Revokes, MayCopy, Deletion, NoSecret, NoLink,
+        PreviewWithLinks(|it| vec![Policy(&it.arn)]), Removes(|it| entity(policy(&it.arn)));
+    CreatePolicyVersion(managed::CreatePolicyVersion) => managed::create_version,
+        Iam, Edits, Changes, MayCopy, Final, NoSecret, NoLink, Preview(|it| vec![Policy(&it.arn)]),
+        NoRemoval;
+    DeletePolicyVersion(managed::VersionOf) => managed::delete_version,
+        Iam, Prepares, Revokes, MayCopy, IamCall, NoSecret, NoLink,
+        Preview(|it| vec![Policy(&it.arn)]), Removes(version);
+    SetDefaultPolicyVersion(managed::VersionOf) => managed::set_default_version,
+        Iam, Edits, Changes, MayCopy, Final, NoSecret, NoLink, Preview(|it| vec![Policy(&it.arn)]),
+        NoRemoval;
+    PutUserPolicy(inline::Put<UserName>) => inline::put,
+        Iam, Edits, Changes, MayCopy, Final, NoSecret, NoLink, Preview(|it| vec![name(&it.owner)]),
+        NoRemoval;
+    PutGroupPolicy(inline::Put<GroupName>) => inline::put,
+        Iam, Edits, Changes, MayCopy, Final, NoSecret, NoLink, Preview(|it| vec![name(&it.owner)]),
+        NoRemoval;
+    PutRolePolicy(inline::Put<RoleName>) => inline::put,
+        Iam, Edits, Changes, MayCopy, Final, NoSecret, NoLink, Preview(|it| vec![name(&it.owner)]),
+        NoRemoval;
+    DeleteUserPolicy(inline::OneOf<UserName>) => inline::delete,
+        Iam, Edits, Revokes, MayCopy, IamCall, NoSecret, NoLink,
+        Preview(|it| vec![name(&it.owner)]), Removes(inline_policy);
+    DeleteGroupPolicy(inline::OneOf<GroupName>) => inline::delete,
+        Iam, Edits, Revokes, MayCopy, IamCall, NoSecret, NoLink,
+        Preview(|it| vec![name(&it.owner)]), Removes(inline_policy);
+    DeleteRolePolicy(inline::OneOf<RoleName>) => inline::delete,
+        Iam, Edits, Revokes, MayCopy, IamCall, NoSecret, NoLink,
+        Preview(|it| vec![name(&it.owner)]), Removes(inline_policy);
+    AttachUserPolicy(attachment::Edge<UserName>) => attachment::attach,
+        Iam, Edits, Changes, SendsValues, Final, NoSecret,
+        Links(|it| Subject::UserPolicy(it.clone())), Preview(edge), NoRemoval;
+    AttachGroupPolicy(attachment::Edge<GroupName>) => attachment::attach,
+        Iam, Edits, Changes, SendsValues, Final, NoSecret,
+        Links(|it| Subject::GroupPolicy(it.clone())), Preview(edge), NoRemoval;
+    AttachRolePolicy(attachment::Edge<RoleName>) => attachment::attach,
+        Iam, Edits, Changes, SendsValues, Final, NoSecret,
+        Links(|it| Subject::RolePolicy(it.clone())), Preview(edge), NoRemoval;
+    DetachUserPolicy(attachment::Edge<UserName>) => attachment::detach,
+        Iam, Edits, Revokes, MayCopy, IamCall, NoSecret,
+        Unlinks(|it| Subject::UserPolicy(it.clone())), Preview(edge), Removes(detach);
+    DetachGroupPolicy(attachment::Edge<GroupName>) => attachment::detach,
+        Iam, Edits, Revokes, MayCopy, IamCall, NoSecret,
+        Unlinks(|it| Subject::GroupPolicy(it.clone())), Preview(edge), Removes(detach);
+    DetachRolePolicy(attachment::Edge<RoleName>) => attachment::detach,
+        Iam, Edits, Revokes, MayCopy, IamCall, NoSecret,
+        Unlinks(|it| Subject::RolePolicy(it.clone())), Preview(edge), Removes(detach);
+    PutUserPermissionsBoundary(boundary::PutBoundary<UserName>) => boundary::put,
+        Iam, Edits, Changes, SendsValues, Final, NoSecret, NoLink,
+        Preview(|it| vec![name(&it.owner), Policy(&it.policy)]), NoRemoval;
+    PutRolePermissionsBoundary(boundary::PutBoundary<RoleName>) => boundary::put,
+        Iam, Edits, Changes, SendsValues, Final, NoSecret, NoLink,
+        Preview(|it| vec![name(&it.owner), Policy(&it.policy)]), NoRemoval;
+    DeleteUserPermissionsBoundary(boundary::DeleteBoundary<UserName>) => boundary::delete,
+        Iam, Edits, Revokes, MayCopy, IamCall, NoSecret, NoLink,
+        Preview(|it| vec![name(&it.owner)]), Removes(|it| slot(named(&it.owner), &BOUNDARY, ""));
+    DeleteRolePermissionsBoundary(boundary::DeleteBoundary<RoleName>) => boundary::delete,
+        Iam, Edits, Revokes, MayCopy, IamCall, NoSecret, NoLink,
+        Preview(|it| vec![name(&it.owner)]), Removes(|it| slot(named(&it.owner), &BOUNDARY, ""));
+    CreateLoginProfile(login_profile::CreateLoginProfile) => login_profile::create,
+        Iam, TakesOver, Changes, MayCopy, Final,
+        NewPassword(|it| (it.user.as_ref(), it.password.as_mut())), NoLink, NoPreview, NoRemoval;
+    UpdateLoginProfile(login_profile::UpdateLoginProfile) => login_profile::update,
+        Iam, TakesOver, Changes, MayCopy, Final,
+        NewPassword(|it| (Some(&it.user), it.password.as_mut())), NoLink, NoPreview, NoRemoval;
+    DeleteLoginProfile(login_profile::OneLoginProfile) => login_profile::delete,
+        Iam, Prepares, Revokes, MayCopy, Final, NoSecret, NoLink, NoPreview,
+        Removes(|it| slot(user_or_caller(it.user.as_ref()), &LOGIN_PROFILE, ""));
+    ChangePassword(login_profile::ChangePassword) => login_profile::change_password,
+        Iam, NoPower, Changes, MayCopy, Final, OwnPasswords(|it| [&mut it.old, &mut it.new]),
+        NoLink, NoPreview, NoRemoval;
+    UpdateAccountPasswordPolicy(password_policy::PasswordPolicy) => password_policy::update,
+        Iam, Administers, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    DeleteAccountPasswordPolicy(password_policy::DeletePasswordPolicy) => password_policy::delete,
+        Iam, Administers, Revokes, MayCopy, Final, NoSecret, NoLink, NoPreview,
+        Removes(|_| slot(Owner::Account, &PASSWORD_POLICY, ""));
+    CreateAccessKey(access_key::CreateAccessKey) => access_key::create,
+        Iam, TakesOver, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    UpdateAccessKey(access_key::UpdateAccessKey) => access_key::update,
+        Iam, Administers, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview,
+        Removes(|it| inactive(it.status, it.user.as_ref(), &ACCESS_KEY, &it.key_id));
+    DeleteAccessKey(access_key::DeleteAccessKey) => access_key::delete,
+        Iam, Prepares, Revokes, MayCopy, Final, NoSecret, NoLink, NoPreview,
+        Removes(|it| credential(it.user.as_ref(), &ACCESS_KEY, &it.key_id));
+    UploadSSHPublicKey(ssh_public_key::UploadSshPublicKey) => ssh_public_key::upload,
+        Iam, Administers, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    UpdateSSHPublicKey(ssh_public_key::UpdateSshPublicKey) => ssh_public_key::update,
+        Iam, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview,
+        Removes(|it| inactive(it.status, Some(&it.user), &SSH_PUBLIC_KEY, &it.key_id));
+    DeleteSSHPublicKey(ssh_public_key::DeleteSshPublicKey) => ssh_public_key::delete,
+        Iam, NoPower, Revokes, MayCopy, Final, NoSecret, NoLink, NoPreview,
+        Removes(|it| credential(Some(&it.user), &SSH_PUBLIC_KEY, &it.key_id));
+    UploadSigningCertificate(signing_certificate::UploadSigningCertificate)
+        => signing_certificate::upload,
+        Iam, Administers, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    UpdateSigningCertificate(signing_certificate::UpdateSigningCertificate)
+        => signing_certificate::update,
+        Iam, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview,
+        Removes(|it| inactive(it.status, it.user.as_ref(), &SIGNING_CERTIFICATE, &it.id));
+    DeleteSigningCertificate(signing_certificate::DeleteSigningCertificate)
+        => signing_certificate::delete,
+        Iam, NoPower, Revokes, MayCopy, Final, NoSecret, NoLink, NoPreview,
+        Removes(|it| credential(it.user.as_ref(), &SIGNING_CERTIFICATE, &it.id));
+    CreateServiceSpecificCredential(service_credential::CreateServiceCredential)
+        => service_credential::create,
+        IamAndAccessKey, TakesOver, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    UpdateServiceSpecificCredential(service_credential::UpdateServiceCredential)
+        => service_credential::update,
+        Iam, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview,
+        Removes(|it| inactive(it.status, it.user.as_ref(), &SERVICE_CREDENTIAL, &it.id));
+    ResetServiceSpecificCredential(service_credential::OneServiceCredential)
+        => service_credential::reset,
+        IamAndAccessKey, TakesOver, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    DeleteServiceSpecificCredential(service_credential::OneServiceCredential)
+        => service_credential::delete,
+        Iam, NoPower, Revokes, MayCopy, Final, NoSecret, NoLink, NoPreview,
+        Removes(|it| credential(it.user.as_ref(), &SERVICE_CREDENTIAL, &it.id));
+    UploadServerCertificate(server_certificate::UploadServerCertificate)
+        => server_certificate::upload,
+        Iam, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    UpdateServerCertificate(Rename<ServerCertificateName>) => server_certificate::update,
+        Iam, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    DeleteServerCertificate(server_certificate::OneServerCertificate) => server_certificate::delete,
+        Iam, NoPower, Revokes, MayCopy, Final, NoSecret, NoLink, NoPreview,
+        Removes(|it| entity(named(&it.name)));
+    CreateOpenIDConnectProvider(oidc_provider::CreateOidcProvider) => oidc_provider::create,
+        Iam, Administers, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    DeleteOpenIDConnectProvider(oidc_provider::OneOidcProvider) => oidc_provider::delete,
+        Iam, NoPower, Revokes, MayCopy, Final, NoSecret, NoLink, NoPreview,
+        Removes(|it| entity(oidc(&it.arn)));
+    UpdateOpenIDConnectProvider(oidc_provider::UpdateOidcProvider) => oidc_provider::update,
+        Iam, Administers, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    UpdateOpenIDConnectProviderThumbprint(oidc_provider::UpdateThumbprints)
+        => oidc_provider::update_thumbprints,
+        Iam, Administers, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    AddClientIDToOpenIDConnectProvider(oidc_provider::ClientOf) => oidc_provider::add_client,
+        Iam, Administers, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    RemoveClientIDFromOpenIDConnectProvider(oidc_provider::ClientOf)
+        => oidc_provider::remove_client,
+        Iam, NoPower, Revokes, MayCopy, Final, NoSecret, NoLink, NoPreview,
+        Removes(|it| slot(oidc(&it.arn), &OIDC_CLIENT_ID, &it.client_id.to_string()));
+    TagOpenIDConnectProvider(tag::AddTags<OidcProviderArn>) => provider::tag,
+        Iam, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    UntagOpenIDConnectProvider(tag::RemoveTags<OidcProviderArn>) => provider::untag,
+        Iam, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview,
+        Removes(|it| tags(oidc(&it.owner), it));
+    CreateSAMLProvider(saml_provider::CreateSamlProvider) => saml_provider::create,
+        Iam, Edits, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    UpdateSAMLProvider(saml_provider::UpdateSamlProvider) => saml_provider::update,
+        Iam, Edits, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview,
+        Removes(|it| slot(saml(&it.arn), &SAML_PRIVATE_KEY, it.remove_key.as_ref()?));
+    DeleteSAMLProvider(saml_provider::OneSamlProvider) => saml_provider::delete,
+        Iam, Prepares, Revokes, MayCopy, Final, NoSecret, NoLink, NoPreview,
+        Removes(|it| entity(saml(&it.arn)));
+    TagSAMLProvider(tag::AddTags<SamlProviderArn>) => provider::tag,
+        Iam, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    UntagSAMLProvider(tag::RemoveTags<SamlProviderArn>) => provider::untag,
+        Iam, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview,
+        Removes(|it| tags(saml(&it.owner), it));
+    CreateVirtualMFADevice(mfa::CreateVirtualMfaDevice) => mfa::create,
+        Iam, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    EnableMFADevice(mfa::TwoCodes) => mfa::enable,
+        Iam, Administers, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    ResyncMFADevice(mfa::TwoCodes) => mfa::resync,
+        Iam, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    DeactivateMFADevice(mfa::OwnMfaDevice) => mfa::deactivate,
+        Iam, Prepares, Revokes, MayCopy, Final, NoSecret, NoLink, NoPreview,
+        Removes(|it| credential(it.user.as_ref(), &MFA_OWNER, &it.serial.0));
+    DeleteVirtualMFADevice(mfa::DeleteVirtualMfaDevice) => mfa::delete,
+        Iam, NoPower, Revokes, MayCopy, Final, NoSecret, NoLink, NoPreview,
+        Removes(|it| entity(device(&it.serial.0)));
+    TagUser(tag::AddTags<UserName>) => tag::add,
+        Iam, Edits, Changes, SendsValues, Final, NoSecret, NoLink,
+        Preview(|it| vec![name(&it.owner)]), NoRemoval;
+    TagRole(tag::AddTags<RoleName>) => tag::add,
+        Iam, Edits, Changes, SendsValues, Final, NoSecret, NoLink,
+        Preview(|it| vec![name(&it.owner)]), NoRemoval;
+    TagInstanceProfile(tag::AddTags<InstanceProfileName>) => tag::add,
+        Iam, NoPower, Changes, MayCopy, Final, NoSecret, NoLink,
+        Preview(|it| vec![name(&it.owner)]), NoRemoval;
+    TagServerCertificate(tag::AddTags<ServerCertificateName>) => tag::add,
+        Iam, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    TagMFADevice(tag::AddTags<mfa::SerialNumber>) => mfa::tag,
+        Iam, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    TagPolicy(tag::AddTags<PolicyArn>) => tag::add_to_policy,
+        Iam, Edits, Changes, MayCopy, Final, NoSecret, NoLink,
+        Preview(|it| vec![Policy(&it.owner)]), NoRemoval;
+    UntagUser(tag::RemoveTags<UserName>) => tag::remove,
+        Iam, Edits, Changes, MayCopy, Final, NoSecret, NoLink, Preview(|it| vec![name(&it.owner)]),
+        Removes(|it| tags(named(&it.owner), it));
+    UntagRole(tag::RemoveTags<RoleName>) => tag::remove,
+        Iam, Edits, Changes, MayCopy, Final, NoSecret, NoLink, Preview(|it| vec![name(&it.owner)]),
+        Removes(|it| tags(named(&it.owner), it));
+    UntagInstanceProfile(tag::RemoveTags<InstanceProfileName>) => tag::remove,
+        Iam, NoPower, Changes, MayCopy, Final, NoSecret, NoLink,
+        Preview(|it| vec![name(&it.owner)]), Removes(|it| tags(named(&it.owner), it));
+    UntagServerCertificate(tag::RemoveTags<ServerCertificateName>) => tag::remove,
+        Iam, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview,
+        Removes(|it| tags(named(&it.owner), it));
+    UntagMFADevice(tag::RemoveTags<mfa::SerialNumber>) => mfa::untag,
+        Iam, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview,
+        Removes(|it| tags(device(&it.owner.0), it));
+    UntagPolicy(tag::RemoveTags<PolicyArn>) => tag::remove_from_policy,
+        Iam, Edits, Changes, MayCopy, Final, NoSecret, NoLink,
+        Preview(|it| vec![Policy(&it.owner)]), Removes(|it| tags(policy(&it.owner), it));
+    CreateDelegationRequest(Box<delegation::CreateDelegationRequest>) => delegation::create,
+        Iam, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    AssociateDelegationRequest(delegation::OneDelegationRequest) => delegation::associate,
+        Iam, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    UpdateDelegationRequest(delegation::AnswerDelegationRequest) => delegation::update,
+        Iam, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    AcceptDelegationRequest(delegation::OneDelegationRequest) => delegation::accept,
+        Iam, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    RejectDelegationRequest(delegation::AnswerDelegationRequest) => delegation::reject,
+        Iam, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview,
+        Removes(|it| delegation_decision(&it.id));
+    SendDelegationToken(delegation::OneDelegationRequest) => delegation::send_token,
+        Iam, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    CreateAccountAlias(account::Alias) => account::create_alias,
+        Iam, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    DeleteAccountAlias(account::Alias) => account::delete_alias,
+        Iam, NoPower, Revokes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    AssumeRole(WithCode<sts::AssumeRole>) => sts::assume_role_with_code,
+        Sts, TakesOver, Changes, MayCopy, Final, MfaCode, NoLink, NoPreview, NoRemoval;
+    GetSessionToken(WithCode<sts::GetSessionToken>) => sts::session_token_with_code,
+        Sts, NoPower, Changes, MayCopy, Final, MfaCode, NoLink, NoPreview, NoRemoval;
+    Issue(Box<authority::Issue>) => authority::issue,
+        Others, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    RevokeRoleSessions(sts::RevokeRoleSessions) => revocation::revoke_role_sessions,
+        Others, NoPower, Revokes, MayCopy, Final, NoSecret, NoLink, NoPreview,
+        Removes(|it| role_sessions(&it.role));
+    SetSecurityTokenServicePreferences(account::SetTokenVersion) => account::set_token_version,
+        Iam, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    EnableOrganizationsRootCredentialsManagement(RootFeatures)
+        => root_access::enable_credentials_management,
+        Iam, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    DisableOrganizationsRootCredentialsManagement(RootFeatures)
+        => root_access::disable_credentials_management,
+        Iam, NoPower, Revokes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    EnableOrganizationsRootSessions(RootFeatures) => root_access::enable_sessions,
+        Iam, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    DisableOrganizationsRootSessions(RootFeatures) => root_access::disable_sessions,
+        Iam, NoPower, Revokes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    CreateGuardRail(scp::CreateScp) => scp::create,
+        Organizations("CreatePolicy"), NoPower, Changes, MayCopy, Final, NoSecret, NoLink,
+        NoPreview, NoRemoval;
+    UpdateGuardRail(scp::UpdateScp) => scp::update,
+        Organizations("UpdatePolicy"), Administers, Changes, MayCopy, Final, NoSecret, NoLink,
+        Preview(|_| Vec::new()), NoRemoval;
+    DeleteGuardRail(scp::OneScp) => scp::delete,
+        Organizations("DeletePolicy"), NoPower, Revokes, MayCopy, Final, NoSecret, NoLink,
+        Preview(|_| Vec::new()), Removes(deleted_scp);
+    AttachGuardRail(scp::ScpEdge) => scp::attach,
+        Organizations("AttachPolicy"), Administers, Changes, MayCopy, Final, NoSecret, NoLink,
+        Preview(|_| Vec::new()), NoRemoval;
+    DetachGuardRail(scp::ScpEdge) => scp::detach,
+        Organizations("DetachPolicy"), Administers, Revokes, MayCopy, Final, NoSecret, NoLink,
+        Preview(|_| Vec::new()), Removes(scp_edge);
+    TagGuardRail(tag::AddTags<String>) => scp::add_tags,
+        Organizations("TagResource"), NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview,
+        NoRemoval;
+    UntagGuardRail(tag::RemoveTags<String>) => scp::remove_tags,
+        Organizations("UntagResource"), NoPower, Changes, MayCopy, Final, NoSecret, NoLink,
+        NoPreview, Removes(scp_tags);
+    ResolveConflict(conflict::Resolve) => conflict::resolve,
+        Others, NoPower, Changes, Resolves, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    ResolveConflicts(Box<conflict::cause::ResolveConflicts>) => conflict::cause::resolve,
+        Others, NoPower, Changes, Resolves, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    ConsoleLogin(console::login::Login) => console::login::login,
+        Others, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    ConsoleLogout(console::session::SignOut) => console::session::sign_out,
+        Others, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    RedeemLoginCode(console::terminal::RedeemLoginCode) => console::terminal::redeem,
+        Others, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    SetRootPassword(console::root::SetRootPassword) => console::root::set_password,
+        Others, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    RegisterPasskey(console::passkey::RegisterPasskey) => console::passkey::register,
+        Others, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    ReencryptSecrets(reencrypt::ReencryptSecrets) => reencrypt::execute,
+        Others, NoPower, Changes, Reencrypts, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    NoteKeyUse(key_use::NoteKeyUse) => key_use::note,
+        Others, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    CreateServiceLinkedRole(linked::CreateServiceLinkedRole) => linked::create,
+        Iam, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    DeleteServiceLinkedRole(linked::DeleteServiceLinkedRole) => linked::delete,
+        Iam, NoPower, Revokes, MayCopy, DeletionWithParts, NoSecret, NoLink, NoPreview,
+        Removes(|it| linked_role(&it.name));
+    ImportEntity(Box<crate::import::ImportEntity>) => crate::import::import,
+        Others, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    NoteServiceUses(service_access::NoteServiceUses) => service_access::note,
+        Others, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    EnableOutboundWebIdentityFederation(outbound::EnableOutboundFederation) => outbound::enable,
+        Iam, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    DisableOutboundWebIdentityFederation(outbound::DisableOutboundFederation) => outbound::disable,
+        Iam, NoPower, Revokes, MayCopy, Final, NoSecret, NoLink, NoPreview,
+        Removes(|_| outbound_federation());
+    AcquireRole(role_template::AcquireRole) => role_template::acquire,
+        Iam, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    PutAccountProperties(account_property::PutProperties) => account_property::put,
+        Iam, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    PutService(service_catalog::PutService) => service_catalog::put,
+        Others, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    DeleteService(service_catalog::DeleteService) => service_catalog::delete,
+        Others, NoPower, Revokes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    CreateGrant(Box<timed::Grant>) => timed::create,
+        Others, NoPower, Changes, MayCopy, Final, NoSecret, NoLink,
+        Preview(|it| grant(&it.subject)), NoRemoval;
+    ExtendGrant(Box<timed::Grant>) => timed::extend,
+        Others, NoPower, Changes, MayCopy, Final, NoSecret, NoLink,
+        Preview(|it| grant(&it.subject)), NoRemoval;
+    EndGrant(timed::Subject) => timed::end,
+        Others, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, Preview(grant),
+        Removes(ended_grant);
+    ExpireGrant(timed::EndedGrant) => timed::expire,
+        Others, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    AcceptFinding(accepted::AcceptFinding) => accepted::accept,
+        Others, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    ReopenFinding(accepted::FindingId) => accepted::reopen,
+        Others, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    Undelete(Box<undelete::Undelete>) => undelete::undelete,
+        Others, NoPower, Changes, MayCopy, Final, NoSecret, NoLink,
+        Preview(|it| it.linked.iter().copied().chain([it.id]).map(Deleted).collect()), NoRemoval;
+    ExpireDeletions(undelete::ExpiredEntries) => undelete::expire,
+        Others, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    CreateSignInLink(console::link::CreateSignInLink) => console::link::create,
+        Others, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    UseSignInLink(console::link::UseSignInLink) => console::link::set_password,
+        Others, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    UnlockUser(UserName) => console::lockout::unlock,
+        Others, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    SetMfaRequirement(bool) => console::enrolment::set,
+        Others, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    RequestAccess(access_request::RequestAccess) => access_request::create,
+        Others, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    ApproveAccessRequest(access_request::Decision) => access_request::approve,
+        Others, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    DenyAccessRequest(access_request::Decision) => access_request::deny,
+        Others, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+    CancelAccessRequest(access_request::Decision) => access_request::cancel,
+        Others, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+}
