@@ -29,29 +29,29 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "a right does not rest on what is said of who is changed",
         file: "crates/identity/src/merge/doubt/rests.rs",
-        from: "None => rests.extend(change::relied_on((account, id), part)),",
-        to: "None => {}",
+        from: "rests.extend(meaning(about, fact).needs.into_iter().flatten());",
+        to: "drop(meaning(about, fact));",
         caught_by: "-p identity --test it race::histories_that_once_widened",
     },
     Mutation {
         name: "a right does not rest on the name of who is changed",
         file: "crates/identity/src/merge/doubt/change.rs",
-        from: "let describes = [NAME.tag(), PATH.tag(), TAG.tag(), BOUNDARY.tag()].contains(&tag);",
-        to: "let describes = [TAG.tag(), BOUNDARY.tag()].contains(&tag);",
+        from: "add(differs, Marker::Description(id),",
+        to: "add(differs && !field::of(key).is_in_arn(), Marker::Description(id),",
         caught_by: "-p identity --test it race::histories_that_once_widened",
     },
     Mutation {
         name: "who changes its own password relies on nothing",
         file: "crates/identity/src/merge/doubt/change.rs",
-        from: "if tag == LOGIN_PROFILE.tag() {",
-        to: "if tag == LOGIN_PROFILE.tag() && value.is_none() {",
+        from: "MarkerRule::SetsPassword => {",
+        to: "MarkerRule::SetsPassword if is_set => {} MarkerRule::SetsPassword => {",
         caught_by: "-p identity --test it race::histories_that_once_widened",
     },
     Mutation {
         name: "who detaches a guard rail does not rely on another one staying",
-        file: "crates/identity/src/merge/doubt/change.rs",
-        from: "return stays(account, id, guard_rail);",
-        to: "return None;",
+        file: "crates/identity/src/merge/doubt/declared.rs",
+        from: "needs(Marker::ScpAttachment(account, id, scp))",
+        to: "needs_id(None)",
         caught_by: "-p identity --test it race::histories_that_once_widened",
     },
     Mutation {
@@ -64,15 +64,15 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "what a deleted guard rail said last is forgotten though it is attached",
         file: "crates/identity/src/organizations/scp.rs",
-        from: "writes.remove_of(&RELIED_ON, place, id);",
+        from: "writes.declare(place, Fact::ScpUnused(id));",
         to: "",
         caught_by: "-p identity --test it race::histories_that_once_widened",
     },
     Mutation {
         name: "a right does not rest on the device of a second factor",
-        file: "crates/identity/src/merge/doubt/change.rs",
-        from: "    ACCESS_KEY_STATUS.tag(),\n    MFA_OWNER.tag(),\n",
-        to: "    ACCESS_KEY_STATUS.tag(),\n",
+        file: "crates/identity/src/state/field/table/credentials.rs",
+        from: "MfaOwner),\n        authority: Standing(FirstOrConfirmed)",
+        to: "MfaOwner), authority: MarkersOnly",
         caught_by: "-p identity --test it mfa_devices::a_change_by_a_session",
     },
     Mutation {
@@ -422,9 +422,9 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "what a delegate did stands though its token was not sent",
-        file: "crates/identity/src/merge/doubt/change.rs",
-        from: "    DELEGATION_TOKEN.tag(),",
-        to: "",
+        file: "crates/identity/src/state/field/table/accounts.rs",
+        from: "authority: Standing(AnyValue)",
+        to: "authority: MarkersOnly",
         caught_by: "-p identity --test it delegation_races::what_a_delegate_did",
     },
     Mutation {
@@ -450,32 +450,30 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "whom a provider vouches for does not rely on whom it speaks to",
-        file: "crates/identity/src/merge/doubt/change.rs",
-        from: "    OIDC_CLIENT_ID.tag(),\n",
-        to: "",
+        file: "crates/identity/src/state/field/table/credentials.rs",
+        from: "OidcClientId), authority: Standing(AnyValue)",
+        to: "OidcClientId), authority: MarkersOnly",
         caught_by: "-p identity --test it race::histories_that_once_widened",
     },
     Mutation {
         name: "who acts in another account is not bound by its own's guard rails",
         file: "crates/identity/src/merge/doubt/rests.rs",
-        from: "rests.push(UniqueId::root(whose.0));",
+        from: "rests.push(UniqueId::root(account));",
         to: "",
         caught_by: "-p identity --test it race::histories_that_once_widened",
     },
     Mutation {
         name: "who is called and moved at once may move though the name is another's",
         file: "crates/identity/src/iam/user.rs",
-        from: "if new_path.is_some() {
-            writes.remove_of",
-        to: "if new_path.is_none() {
-            writes.remove_of",
+        from: "if new_path.is_some() {\n            writes.declare",
+        to: "if new_path.is_none() {\n            writes.declare",
         caught_by: "-p identity --test it race::histories_that_once_widened",
     },
     Mutation {
         name: "who deletes a group relies on nobody who emptied it",
         file: "crates/identity/src/iam/group.rs",
-        from: "    writes.remove_of(&RELIED_ON, group.id, WHAT_WAS_CLEARED);",
-        to: "    let _ = (&RELIED_ON, WHAT_WAS_CLEARED);",
+        from: "writes.declare(group.id, Fact::Cleared);",
+        to: "",
         caught_by: "-p identity --test it race::histories_that_once_widened",
     },
     Mutation {
@@ -544,10 +542,8 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "a trust policy with a deleted principal stands for the others",
         file: "crates/identity/src/merge/doubt/change.rs",
-        from: "let change = if value.is_some() { Change::Gives } else { Change::MayTake };
-    Some((existence(",
-        to: "let change = Change::Gives;
-    Some((existence(",
+        from: "Marker::Existence(id), removal_takes",
+        to: "Marker::Existence(id), Gives",
         caught_by: "-p identity --test it races::relied",
     },
 ];

@@ -29,7 +29,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "derived authority: a write does not depend on its session's issue",
         file: "crates/identity/src/merge/reliance.rs",
-        from: "relied.extend(issue.map(|part| said(author, &part)));",
+        from: "relied.extend(issue.map(|record| said(author, Fact::IssuedAs(&record))));",
         to: "drop(issue);",
         caught_by: DERIVED,
     },

@@ -233,8 +233,8 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "a session goes on writing about who is gone",
         file: "crates/identity/src/merge/reliance.rs",
-        from: "said(author, &format!(\"{RIGHTS_IN}",
-        to: "said(Entity { id: *id, ..author }, &format!(\"{RIGHTS_IN}",
+        from: "said(author, Fact::RightsOf",
+        to: "said(Entity { id, ..author }, Fact::RightsOf",
         caught_by: "-p identity --test it who_is_gone_is_forgotten_alike",
     },
     Mutation {

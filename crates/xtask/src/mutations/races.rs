@@ -3,36 +3,36 @@
 use crate::mutate::Mutation;
 
 const PRECONDITIONS: &str = "crates/identity/src/merge/preconditions.rs";
-const CHANGE: &str = "crates/identity/src/merge/doubt/change.rs";
+const DECLARED: &str = "crates/identity/src/merge/doubt/declared.rs";
 const CLOSED: &str = "-p identity --test it race::closed::";
 
 pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "a reused name does not depend on the call that freed it",
-        file: CHANGE,
-        from: "return given_up(account, id, text);",
-        to: "return given_up(account, id, text).filter(|_| false);",
+        file: DECLARED,
+        from: "needs(Marker::FreedName(account, id, name))",
+        to: "needs_id(None)",
         caught_by: CLOSED,
     },
     Mutation {
         name: "a deletion does not depend on the removal of a boundary or a profile's role",
-        file: CHANGE,
-        from: "CLEARS => cleared(id),",
-        to: "CLEARS => None,",
+        file: DECLARED,
+        from: "changes(Marker::Cleared(id), Gives)",
+        to: "Meaning::default()",
         caught_by: CLOSED,
     },
     Mutation {
         name: "concurrent uploads of one key both count",
-        file: CHANGE,
-        from: "(exclusive(id, value)?, Change::MayTake)",
-        to: "(exclusive(id, value)?, Change::Gives)",
+        file: DECLARED,
+        from: "changes(claimed, MayTake)",
+        to: "changes(claimed, Gives)",
         caught_by: CLOSED,
     },
     Mutation {
         name: "an upload does not depend on the deletion of its earlier copy",
-        file: CHANGE,
-        from: "return Some((exclusive(id, value)?, Change::Gives));",
-        to: "return exclusive(id, value).and(None);",
+        file: DECLARED,
+        from: "changes(Marker::Exclusive(id, value), Gives)",
+        to: "Meaning::default()",
         caught_by: CLOSED,
     },
     Mutation {
@@ -45,7 +45,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "an import does not depend on its groups and policies",
         file: "crates/identity/src/import/edit.rs",
-        from: "declare(self.job.identity, &mut self.writes, id, reliance::EXISTS);",
+        from: "declare(self.job.identity, &mut self.writes, id, Fact::Exists);",
         to: "",
         caught_by: CLOSED,
     },
@@ -65,9 +65,9 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     },
     Mutation {
         name: "a sign-in outlasts a concurrently enabled MFA device",
-        file: CHANGE,
-        from: "(new_mfa(id.as_str())?, Change::MayTake)",
-        to: "(new_mfa(id.as_str())?, Change::Gives)",
+        file: DECLARED,
+        from: "Marker::NewMfa(id), MayTake",
+        to: "Marker::NewMfa(id), Gives",
         caught_by: CLOSED,
     },
     Mutation {
