@@ -19,6 +19,7 @@ pub mod nouns;
 pub mod plant;
 pub mod purity;
 pub mod still_applies;
+mod tag_lists;
 mod unused;
 pub mod words;
 pub mod workspace;
@@ -38,6 +39,7 @@ pub fn tidy(workspace: &Workspace) -> Result<Vec<String>, Error> {
     findings.extend(lints::check(workspace)?);
     findings.extend(words::check(workspace)?);
     findings.extend(nouns::check(workspace)?);
+    findings.extend(tag_lists::check(workspace)?);
     findings.extend(links::check(workspace)?);
     Ok(findings)
 }

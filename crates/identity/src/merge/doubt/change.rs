@@ -62,7 +62,6 @@ impl Written<'_> {
         row.markers.iter().for_each(|rule| self.apply(*rule, slot, changes));
     }
 
-    #[expect(clippy::too_many_lines, reason = "a table: one arm for each rule")]
     fn apply(self, rule: MarkerRule, slot: KeyRef<'_>, changes: &mut Changes) {
         let (Self { key, value, found, is_made }, KeyRef { account, id, qualifier, .. }) =
             (self, slot);

@@ -219,7 +219,8 @@ pub(crate) enum Whole {
 /// The fate of a field when a call deletes its entity.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Deletion {
-    /// IAM refuses the deletion until another action has removed it.
+    /// IAM refuses the deletion until another action has removed it. The deleting command checks
+    /// that, in the order of AWS's errors.
     Blocks,
     Removed,
     /// Garbage collection removes it. Either a conflict on the entity needs its name and its
