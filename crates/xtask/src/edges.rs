@@ -31,10 +31,10 @@ const TABLE: &[(&str, May)] = &[
     ("aws-api", May::Use(&["identity", "model", "policy"])),
     ("web-console", May::Use(&["model", "policy"])),
     ("https", May::Use(&["model"])),
-    ("agent", May::Use(&["https", "model"])),
     ("store", May::Use(&["wire"])),
     ("rpc", May::Use(&["aws-api", "crdt", "identity", "model", "node", "policy", "wire"])),
     ("cli-common", May::Use(&["https", "model", "rpc", "wire"])),
+    ("agent", May::Use(&["cli-common", "https", "model"])),
     (
         "cli",
         May::Use(&["aws-api", "cli-common", "https", "identity", "model", "policy", "rpc", "wire"]),
