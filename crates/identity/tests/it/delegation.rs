@@ -427,6 +427,22 @@ fn whether_the_caller_has_what_is_asked_for_is_told() {
 }
 
 #[test]
+fn the_permission_check_finds_a_narrow_deny() {
+    let mut history = set_up(&["bob AssociateDelegationRequest key3"]);
+    for (step, wanted) in [
+        ("root AttachUserPolicy ann aws/ReadOnlyAccess", PermissionCheck::Allowed),
+        ("root PutUserPolicy ann no deny:s3:GetBucketAcl", PermissionCheck::Denied),
+    ] {
+        history.run(step);
+        let call = parse("GetDelegationRequest", &["key3", "check"], &history.made_keys);
+        let Ok(Reply::GetDelegationRequest(got)) = history.call(0, "ann", &call) else {
+            panic!("{step}")
+        };
+        assert_eq!(got.check, Some(wanted), "{step}");
+    }
+}
+
+#[test]
 fn what_ended_long_ago_makes_room_and_is_forgotten() {
     let mut history = set_up(&["bob AssociateDelegationRequest key3"]);
     let listed = |history: &mut History, by: &str| match history

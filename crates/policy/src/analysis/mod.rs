@@ -78,6 +78,7 @@ pub struct Analyzer {
     steps: Cell<u64>,
     wording: RefCell<Wording>,
     issuers: SharedIssuers,
+    steps_max: Option<u64>,
 }
 
 impl Analyzer {
@@ -90,6 +91,13 @@ impl Analyzer {
     #[must_use]
     pub fn with_shared_issuers(self, issuers: SharedIssuers) -> Self {
         Self { issuers, ..self }
+    }
+
+    /// Lowers the most steps that one question takes.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_steps_max(self, steps: u64) -> Self {
+        Self { steps_max: Some(steps.min(ANALYSIS_STEPS_MAX)), ..self }
     }
 
     /// Returns the steps that all questions have taken so far.
@@ -220,7 +228,8 @@ impl Analyzer {
         [requests, old_requests]: [&Requests; 2],
         answer: impl FnOnce(&mut Comparison<'_>) -> T,
     ) -> T {
-        let budget = Budget::new(ANALYSIS_STEPS_MAX);
+        let steps_max = self.steps_max.unwrap_or(ANALYSIS_STEPS_MAX);
+        let budget = Budget::new(steps_max);
         budget.spend(STEPS_PER_QUESTION);
         let mut encoder = Encoder::new(requests, &budget);
         encoder.old_requests = old_requests;
@@ -228,11 +237,7 @@ impl Analyzer {
         let (goal, oddity) = encoder.difference(new, old);
         let wording = &mut self.wording.borrow_mut();
         let answer = answer(&mut Comparison { encoder, goal, oddity, new, old, wording });
-        let taken = if budget.is_exhausted() {
-            ANALYSIS_STEPS_MAX
-        } else {
-            ANALYSIS_STEPS_MAX - budget.left()
-        };
+        let taken = if budget.is_exhausted() { steps_max } else { steps_max - budget.left() };
         self.steps.set(self.steps.get().saturating_add(taken));
         answer
     }

@@ -10,14 +10,14 @@ use std::{fmt::Write as _, sync::Arc};
 
 use model::{AccountId, Arn};
 use policy::{
-    Context, Document, DocumentKind, Grant, Layers, Request, Severity, Source, SourceLabel,
-    evaluate, examples, grants, lint,
+    Context, Document, DocumentKind, Grant, Layers, Severity, Source, SourceLabel,
+    analysis::{Analyzer, Answer, Policies, Requests, may_allow},
+    grants, lint,
 };
-use serde_json::{Value, json};
 
 use super::{By, DelegationRequest, Found, PermissionCheck, admit, missing};
 use crate::{
-    Ctx, DelegationFault, EXAMPLES_MAX, Error, Identity,
+    Ctx, DelegationFault, Error, Identity,
     authz::{
         authorize::{Extra, context, demand},
         effective::layers,
@@ -28,6 +28,8 @@ use crate::{
 const SUMMARY_CHARS_MAX: usize = 10_000;
 /// The most texts of one list that a line names.
 const NAMED_MAX: usize = 12;
+/// The node compares under its read lock, so the search must be short.
+const CHECK_STEPS_MAX: u64 = 1 << 22;
 
 /// What gives access that does not end with the delegate's.
 const LASTING: &[&str] = &[
@@ -121,12 +123,12 @@ fn summarize(request: &DelegationRequest) -> String {
         text.push_str("What it asks for cannot be read, and allows nothing.\n");
         return text;
     };
+    let lasting = Vec::from_iter(LASTING.iter().filter(|action| may_allow(&document, action)));
     let all = grants(&of(Arc::new(document)), &Context::new());
     text.push_str(if all.is_empty() { "It could do nothing.\n" } else { "It could:\n" });
     let lines = all
         .iter()
         .flat_map(|(service, grants)| grants.iter().map(move |grant| line(service, grant)));
-    let lasting = lasting(policy);
     let mut warnings: Vec<String> = Vec::new();
     if !lasting.is_empty() {
         let list = list(&lasting);
@@ -202,51 +204,20 @@ fn list<T: AsRef<str>>(texts: &[T]) -> String {
     named.join(", ")
 }
 
-/// The actions of [`LASTING`] that a policy may allow on something, whatever its conditions say.
-fn lasting(policy: &str) -> Vec<&'static str> {
-    let document: Value = serde_json::from_str(policy).unwrap_or_default();
-    let statements = match document.get("Statement") {
-        Some(Value::Array(statements)) => statements.clone(),
-        Some(one) => vec![one.clone()],
-        None => Vec::new(),
-    };
-    let allows = statements.into_iter().filter_map(|statement| {
-        let is_allow = statement.get("Effect").and_then(Value::as_str) == Some("Allow");
-        let name = if statement.get("Action").is_some() { "Action" } else { "NotAction" };
-        let actions = statement.get(name).filter(|_| is_allow)?;
-        Some(json!({"Effect": "Allow", name: actions, "Resource": "*"}))
-    });
-    let bare = json!({"Version": "2012-10-17", "Statement": allows.collect::<Vec<_>>()});
-    let Ok(bare) = Document::parse(&bare.to_string(), DocumentKind::Session) else {
-        return Vec::new();
-    };
-    let (layers, context) = (of(Arc::new(bare)), Context::new());
-    let may = |action: &&&str| {
-        evaluate(&layers, &Request { action, resource: "*", context: &context }).is_allowed()
-    };
-    LASTING.iter().filter(may).copied().collect()
-}
-
-/// Whether the caller has what is asked for, as far as examples tell.
+/// Compares the requested permissions with the caller's own.
 pub(super) fn check(identity: &Identity, ctx: &Ctx<'_>, found: &Found<'_>) -> PermissionCheck {
     let Some(own) = layers(identity, ctx.caller, ctx.now) else { return PermissionCheck::Allowed };
     let Ok(document) = Document::parse(&found.policy(), DocumentKind::Session) else {
         return PermissionCheck::Allowed;
     };
-    let context = context(identity, ctx, ("*", "*"), &Extra::new());
-    let conditional = |document: &Document| !document.context_keys().is_empty();
-    let asks_conditionally = conditional(&document);
-    let pairs = examples([&document], &context, EXAMPLES_MAX);
-    let asked = of(Arc::new(document));
-    let allows = |layers: &Layers, (action, resource): &(String, String)| {
-        evaluate(layers, &Request { action, resource, context: &context }).is_allowed()
-    };
-    let mut wanted = pairs.iter().filter(|pair| allows(&asked, pair));
-    if wanted.all(|pair| allows(&own, pair)) {
-        let known = pairs.len() < EXAMPLES_MAX && !asks_conditionally;
-        return if known { PermissionCheck::Allowed } else { PermissionCheck::Unsure };
+    let fixed = context(identity, ctx, ("*", "*"), &Extra::new());
+    let (asked, requests) = (Arc::new(document), Requests { fixed, ..Requests::default() });
+    let documents = own.sources().flat_map(|source| &source.alternatives);
+    let has_conditions = documents.chain([&asked]).any(|it| !it.context_keys().is_empty());
+    let analyzer = Analyzer::new().with_steps_max(CHECK_STEPS_MAX);
+    match analyzer.allows_more(&Policies::of(asked), &Policies::Principal(own), &requests) {
+        Answer::No => PermissionCheck::Allowed,
+        Answer::Yes(_) if !has_conditions => PermissionCheck::Denied,
+        Answer::Yes(_) | Answer::Undecided(_) => PermissionCheck::Unsure,
     }
-    let mut documents = own.sources().flat_map(|source| &source.alternatives);
-    let unsure = asks_conditionally || documents.any(|document| conditional(document));
-    if unsure { PermissionCheck::Unsure } else { PermissionCheck::Denied }
 }
