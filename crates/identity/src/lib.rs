@@ -65,6 +65,8 @@ pub use error::{
     Denial, EntityType, Error, KeyRefusal, Obstacle, Quota, SelfServiceFault, SimulationFault,
 };
 pub use merge::conflict::{Conflict, ConflictEvent, ConflictId, ConflictKind};
+#[doc(hidden)]
+pub use merge::doubt::observe;
 pub use merge::doubt::{UnstableSnapshot, UnstableSnapshotError};
 pub use merge::missed::missed_removal;
 pub use merge::name_claims::{ClaimScope, LostName, NameProposal, NameVerdict, NamesOf};

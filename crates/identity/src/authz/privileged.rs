@@ -136,11 +136,7 @@ pub(crate) fn assumable_roles(
 
 /// Returns the principals that a trust policy may admit by itself. The account's root user stands
 /// for everyone.
-pub(crate) fn trusted(
-    account: AccountId,
-    document: &Document,
-    stored: &v1::Document,
-) -> Vec<UniqueId> {
+pub fn trusted(account: AccountId, document: &Document, stored: &v1::Document) -> Vec<UniqueId> {
     let allowing = document.statements().iter().filter(|it| it.effect() == Effect::Allow);
     let id = |principal: &Principal| {
         if let Principal::UniqueId(id) = principal {

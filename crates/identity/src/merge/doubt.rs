@@ -27,6 +27,7 @@ mod keys;
 mod lately;
 mod missed;
 mod newly;
+pub mod observe;
 mod owner;
 mod pinned;
 mod possible;

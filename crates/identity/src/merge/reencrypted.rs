@@ -16,7 +16,7 @@ pub(crate) fn is_reencryption(meta: &Meta) -> bool {
 }
 
 /// Returns a form of the value that is equal for all encryptions of its secret.
-pub(super) fn comparable(key: &[u8], value: Option<&Value>) -> Option<Value> {
+pub fn comparable(key: &[u8], value: Option<&Value>) -> Option<Value> {
     value.map(|value| without_ciphertext(key, value).map_or_else(|| value.clone(), Value::from))
 }
 

@@ -181,7 +181,13 @@ fn when_a_removal_is_forgotten_makes_no_difference_to_who_is_doubted() {
 /// Somebody may come who relied on the one and has not heard of the other.
 #[test]
 fn who_wrote_one_thing_at_once_are_remembered_until_both_are_stable() {
+    // At level 4 a recheck finds the race too, so only level 3 depends on the rival alone.
+    [3, 4].into_iter().for_each(collect_one_rival);
+}
+
+fn collect_one_rival(level: u32) {
     let mut history = History::new();
+    history.run(&format!("level {level}"));
     history.run(
         "quiet root CreateUser ann
         quiet root CreateUser bob
@@ -197,9 +203,10 @@ fn who_wrote_one_thing_at_once_are_remembered_until_both_are_stable() {
     assert!(b.identity.collect(&barrier).is_some());
     history.run("quiet a: ann PutUserPolicy bob i allow:s3:*");
     history.exchange();
-    let [a, b] = &mut history.replicas.each_mut().map(|replica| &mut replica.identity);
-    assert!(a.collect(&barrier).is_some());
-    assert_eq!(a.digest(), b.digest());
+    assert!(history.replicas[0].identity.collect(&barrier).is_some());
+    history.sync();
+    let [a, b] = &history.replicas;
+    assert_eq!(a.identity.digest(), b.identity.digest());
 }
 
 /// A session outlives who assumed the role. What it still writes must not bring back a part of who

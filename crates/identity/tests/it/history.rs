@@ -17,6 +17,7 @@ use std::{
 };
 
 use crdt::{Barrier, Dot, Hlc, NodeId, covers};
+use data_encoding::HEXLOWER;
 use identity::{
     AccountInfo, Accounts, Caller, CheckRequest, ClaimScope, Command, Conflict, ConflictEvent,
     ConflictId, Ctx, Error, Identity, KeyRing, LostName, NameProposal, NameVerdict, Names, NamesOf,
@@ -623,15 +624,18 @@ impl History {
         }
     }
 
-    /// Exchanges what the replicas lack. Both then hold the same bytes.
+    /// Exchanges what the replicas lack. Both then hold the same bytes, and the model's doubts.
     pub(crate) fn sync(&mut self) {
         self.exchange();
         let [a, b] = &self.replicas;
         assert_eq!(a.identity.state().canonical_bytes(), b.identity.state().canonical_bytes());
+        let nodes = [&a.identity, &b.identity];
+        crate::doubt_model::assert_agrees(&Identity::default(), &a.log, &nodes, &"a script");
         for account in self.accounts.0.keys() {
             let all = |replica: &Replica| replica.identity.conflicts(*account, &Page::default());
             assert_eq!(all(a), all(b), "conflicts are the same at every node");
         }
+
         self.check_indexes();
     }
 
@@ -686,7 +690,7 @@ pub(crate) fn made_key(reply: &Reply) -> Option<String> {
         Reply::CreateDelegationRequest(id) => Some(id.to_string()),
         Reply::CreateSAMLProvider(made) => made.private_keys.first().map(|key| key.id.clone()),
         Reply::CreateVirtualMFADevice(new) => {
-            let hex: String = new.seed.expose().iter().map(|byte| format!("{byte:02x}")).collect();
+            let hex = HEXLOWER.encode(new.seed.expose());
             Some(format!("{SEED}{hex}"))
         }
         _ => None,

@@ -23,6 +23,7 @@ mod delegation;
 mod delegation_races;
 mod derived;
 mod directory;
+mod doubt_model;
 mod escalation;
 mod federated_users;
 mod federation;

@@ -5,6 +5,8 @@
 //! `AssumeRole` for each user and role, and so on (`answers.rs`). `serial.rs` then runs the same
 //! operations on one node in every order that respects what each had seen.
 //!
+//! Each history's doubts must also be those of the specification in `doubt_model.rs`.
+//!
 //! A call acts on the entity and the policy version that it named at its node, whatever an order
 //! calls them (`words.rs`). An order in which the caller lacks permission refuses the call.
 //! `serial.rs` excludes a few orders, and `docs/administer/conflicts.md` gives the reasons.
@@ -38,6 +40,7 @@ mod kept;
 mod nodes;
 pub(crate) mod plan;
 mod reencryption;
+mod replay;
 mod rules;
 mod self_service;
 mod serial;

@@ -67,7 +67,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         file: "crates/identity/src/merge/doubt/when.rs",
         from: "self.includes(other) && is_as_strong()",
         to: "self.includes(other) && (is_as_strong() || self.is_missed())",
-        caught_by: "-p identity --test it race::histories_that_once_widened",
+        caught_by: "-p identity --test it race::replay::",
     },
     Mutation {
         name: "recheck: a missed removal doubts nothing",

@@ -14,7 +14,7 @@ use crate::{
 };
 
 /// Returns true if a call that relied on `old` would also pass with `new`.
-pub(super) fn serves_as(tag: u16, new: Option<&Value>, old: Option<&Value>) -> bool {
+pub fn serves_as(tag: u16, new: Option<&Value>, old: Option<&Value>) -> bool {
     if tag == MAX_SESSION_DURATION.tag() {
         seconds(new).zip(seconds(old)).is_some_and(|(new, old)| new >= old)
     } else if tag == TRUST_POLICY.tag() {

@@ -76,7 +76,7 @@ impl KeyList {
 
 impl RecordedKeys {
     /// Returns `None` if a key has a number that this version does not know.
-    pub(super) fn read(common: String, others: Vec<Key>) -> Option<Self> {
+    pub(in crate::merge) fn read(common: String, others: Vec<Key>) -> Option<Self> {
         others.iter().all(|key| !name(key).is_empty()).then_some(Self { common, others })
     }
 

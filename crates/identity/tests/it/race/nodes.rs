@@ -20,7 +20,7 @@ use super::{
     words::{Names, Naming, Word},
     world::{Attempt, BASE, BASE_BARRIER, BEFORE, World},
 };
-use crate::{history::BEGIN_SECS, parse::Call};
+use crate::{doubt_model, history::BEGIN_SECS, parse::Call};
 
 /// Most operations of a history: they have at most a few hundred orders.
 const OPERATIONS_MAX: usize = 8;
@@ -209,6 +209,8 @@ impl World {
             pull(&mut nodes, to, from);
         }
         let [a, b, c] = nodes;
+        let all = [&a.identity, &b.identity, &c.identity, &joined];
+        assert!(doubt_model::assert_agrees(&before, &a.log, &all, plan), "too long: {plan}");
         self.assert_converged(plan, &a.identity, [&b.identity, &c.identity, &joined]);
         let logs = [a.log, b.log, c.log];
         let mut collected = b.identity;
