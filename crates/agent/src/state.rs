@@ -13,12 +13,13 @@
 
 use std::{
     fs::{self, DirBuilder, File, TryLockError},
-    io::{self, Read as _, Write as _},
-    os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _},
+    io::{self, Read as _},
+    os::unix::fs::DirBuilderExt as _,
     path::{Path, PathBuf},
 };
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
+use cli_common::whole_file;
 use model::{
     Secret,
     instance::{EnrolmentToken, PublicKey},
@@ -161,18 +162,7 @@ fn create_secret(path: &Path) -> Result<(), Error> {
 }
 
 fn write(path: &Path, text: &str) -> Result<(), Error> {
-    let temporary = path.with_extension("new");
-    let replace = || {
-        if !is_missing(&temporary) {
-            fs::remove_file(&temporary)?;
-        }
-        let mut file = File::options().write(true).create_new(true).mode(0o600).open(&temporary)?;
-        file.write_all(text.as_bytes())?;
-        file.sync_all()?;
-        fs::rename(&temporary, path)?;
-        File::open(path.with_file_name("."))?.sync_all()
-    };
-    replace().map_err(at(path))
+    whole_file::replace(path, &path.with_extension("new"), 0o600, text.as_bytes()).map_err(at(path))
 }
 
 fn at(path: &Path) -> impl FnOnce(io::Error) -> Error {

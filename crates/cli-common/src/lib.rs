@@ -20,6 +20,8 @@ mod profile;
 pub mod session;
 pub mod text_file;
 pub mod toml_file;
+#[doc(hidden)]
+pub mod whole_file;
 
 pub use backup::request_backup;
 pub use credentials::Credentials;

@@ -5,12 +5,12 @@
 
 use std::{
     fs::{self, DirBuilder},
-    io::{self, ErrorKind, Write as _},
+    io::{self, ErrorKind},
     os::unix::fs::DirBuilderExt as _,
     path::{Path, PathBuf},
 };
 
-use crate::{Environment, exit::Error, text_file};
+use crate::{Environment, exit::Error, text_file, whole_file};
 
 const NAME_CHARS_MAX: usize = 64;
 
@@ -115,11 +115,9 @@ impl Store {
 pub fn replace(path: &Path, text: &str) -> io::Result<()> {
     let directory = path.parent().ok_or(ErrorKind::InvalidInput)?;
     DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
-    let mut file = tempfile::NamedTempFile::new_in(directory)?;
-    file.write_all(text.as_bytes())?;
-    file.as_file().sync_all()?;
-    file.persist(path)?;
-    Ok(())
+    // Several commands can run at once, so each needs a name of its own.
+    let staged = tempfile::NamedTempFile::new_in(directory)?.into_temp_path();
+    whole_file::replace(path, &staged, 0o600, text.as_bytes())
 }
 
 /// Returns a function that adds the verb and the path to an I/O error.

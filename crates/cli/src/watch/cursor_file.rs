@@ -4,10 +4,12 @@
 //! uses it at a time, because a second one would move it past events that the first still owes.
 
 use std::{
-    fs::{self, File, TryLockError},
-    io::{self, ErrorKind, Write as _},
+    fs::{File, TryLockError},
+    io::{self, ErrorKind},
     path::{Path, PathBuf},
 };
+
+use cli_common::whole_file;
 
 use crate::{context::store::failed, exit::Error, text_file};
 
@@ -60,20 +62,16 @@ impl CursorFile {
     }
 
     fn replace(&self, cursor: &str) -> io::Result<()> {
-        let directory = self.path.parent().ok_or(ErrorKind::InvalidInput)?;
         // The lock protects this fixed name, so kills leave at most one such file behind.
         let staged = self.path.with_added_extension("new");
-        let _usually_absent = fs::remove_file(&staged);
-        let mut file = File::create_new(&staged)?;
-        file.write_all(format!("{cursor}\n").as_bytes())?;
-        file.sync_all()?;
-        fs::rename(staged, &self.path)?;
-        File::open(directory)?.sync_all()
+        whole_file::replace(&self.path, &staged, 0o666, format!("{cursor}\n").as_bytes())
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     #[test]

@@ -11,12 +11,13 @@ pub(crate) mod removed;
 pub(crate) mod reset;
 
 use std::{
-    fs::{self, DirBuilder, File, OpenOptions},
-    io::{self, Write as _},
-    os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _},
+    fs::{self, DirBuilder},
+    io,
+    os::unix::fs::DirBuilderExt as _,
     path::{Path, PathBuf},
 };
 
+use cli_common::whole_file;
 use model::Secret;
 use rpc::tls::Identity;
 use rustls::pki_types::{CertificateDer, pem::PemObject as _};
@@ -362,16 +363,7 @@ fn read(data_dir: &Path, name: &str) -> Result<String, DataDirError> {
 pub fn write(directory: &Path, name: &str, bytes: &[u8]) -> Result<(), DataDirError> {
     let path = directory.join(name);
     let temporary = directory.join(format!("{name}.new"));
-    let written = || {
-        let mut options = OpenOptions::new();
-        let mut file =
-            options.write(true).create(true).truncate(true).mode(0o600).open(&temporary)?;
-        file.write_all(bytes)?;
-        file.sync_all()?;
-        fs::rename(&temporary, &path)?;
-        File::open(directory)?.sync_all()
-    };
-    written().map_err(io_error("write", &path))
+    whole_file::replace(&path, &temporary, 0o600, bytes).map_err(io_error("write", &path))
 }
 
 // Names of release 0.1.0.
