@@ -57,6 +57,12 @@ pub(crate) async fn run(
     Ok(Called { result, token: answer.token, contested })
 }
 
+/// Returns true if the call is a query that issues no credential, and so writes nothing.
+pub(crate) fn is_query(service: Service, action: &str, parameters: Parameters<'_>) -> bool {
+    let call = form(service, action, parameters).map(|form| aws_api::parse(service, &form));
+    matches!(call, Ok(Ok(aws_api::Call::Query(query))) if !query.issues())
+}
+
 /// Returns the items of a listing that match `text`. It leaves no audit record, so the caller also
 /// runs the plain listing.
 pub(crate) async fn search(

@@ -68,6 +68,7 @@ pub(crate) type Function =
     for<'a> fn(Call, &'a [u8], &'a Resources) -> BoxFuture<'a, Result<Vec<u8>, Error>>;
 
 /// The parts of the node that only some operations need.
+#[derive(Clone)]
 pub(crate) struct Resources {
     pub(crate) dispatcher: Arc<Dispatcher>,
     /// `None` at a read replica.

@@ -66,23 +66,6 @@ pub(super) async fn list_findings(call: Call) -> Result<Value, Error> {
     }))
 }
 
-/// Returns the consistency token.
-pub(super) async fn accept(
-    call: Call,
-    id: &str,
-    reason: &str,
-    duration_seconds: u64,
-) -> Result<String, Error> {
-    let request =
-        v1::AcceptFindingRequest { id: id.into(), reason: reason.into(), duration_seconds };
-    Ok(findings::accept(call, request).await?.consistency_token)
-}
-
-/// Returns the consistency token.
-pub(super) async fn reopen(call: Call, id: &str) -> Result<String, Error> {
-    Ok(findings::reopen(call, v1::ReopenFindingRequest { id: id.into() }).await?.consistency_token)
-}
-
 fn finding(finding: &v1::AccessFinding) -> Value {
     let v1::AccessFinding { id, kind, severity, principal, summary, steps, remedy, accepted } =
         finding;

@@ -13,21 +13,14 @@ use aws_api::Service;
 use identity::{Caller, Command};
 use serde_json::{Value, json};
 use tokio::runtime::Handle;
-use web_console::{Backend, Call, Change, Failure, Grant, GrantStep, Parameters, Response};
-use wire::v1::{
-    self,
-    grant_subject::{Access, Holder},
-};
+use web_console::{Backend, Call, Change, Failure, Parameters, Response};
 
-use super::{WRITTEN_COOKIE, analysis, answers, causes, deletions, preview, views, visit::Visit};
+use super::{WRITTEN_COOKIE, answers, causes, deletions, preview, views, visit::Visit};
 use crate::{
     api::edge::check_messages,
     authz::check::{Check, Decided, Detail, Requester, Subject},
     runtime::random,
-    service::{
-        self, Error, admin::accounts, catalog, conflicts, directory::DirectoryCalls, grants, iam,
-        offboarding, status, trail, waits,
-    },
+    service::{Error, catalog, conflicts, directory::DirectoryCalls, iam, status, trail, waits},
 };
 
 /// The calls of one request. Use it only on a blocking thread.
@@ -64,10 +57,13 @@ impl<'a> Calls<'a> {
                 self.api(Service::Organizations, action, parameters).await?
             }
             Call::Ask(it) => Box::pin(answers::answer(call, it, &self.visit.services)).await?,
-            Call::Operation { name, request } => self.operation(call, name, request).await?,
-            Call::Grant(grant) => self.grant(call, grant).await?,
-            Call::RevokeSessions { role, subject } => self.revoke(call, role, subject).await?,
-            Call::CreateAccount { id } => self.create_account(call, id).await?,
+            Call::Operation { name, request } => self.operation(name, request).await?,
+            Call::Grant(grant) => self.grant(grant).await?,
+            Call::RevokeSessions { role, subject } => {
+                self.change("RevokeRoleSessions", json!({ "role": role, "subject": subject }))
+                    .await?
+            }
+            Call::CreateAccount { id } => self.create_account(id).await?,
             Call::Seal(secret) => self.sealed(secret, true).await?,
             Call::Unseal(sealed) => self.sealed(sealed, false).await?,
             Call::Search { action, parameters, text } => {
@@ -94,7 +90,7 @@ impl<'a> Calls<'a> {
             }
             Call::ShowConflict { id } => views::conflict(conflicts::show(call, id, "").await?.0),
             Call::ResolveConflict { id, choice } => {
-                self.wrote(conflicts::resolve(call, id, choice, String::new()).await?)
+                self.change("ResolveConflict", json!({ "id": id, "choice": choice })).await?
             }
             Call::ListConflictCauses => causes::list(call).await?,
             Call::PreviewConflictCause { id, decision, marker, preview } => {
@@ -113,10 +109,11 @@ impl<'a> Calls<'a> {
             }
             Call::Preview(change) => preview::effects(call, change).await?,
             Call::AcceptFinding { id, reason, seconds } => {
-                self.wrote(analysis::accept(call, id, reason, seconds).await?)
+                let request = json!({ "id": id, "reason": reason, "duration_seconds": seconds });
+                self.change("AcceptFinding", request).await?
             }
             Call::Undelete(it) => Box::pin(deletions::apply(call, it, |it| self.wrote(it))).await?,
-            Call::ReopenFinding { id } => self.wrote(analysis::reopen(call, id).await?),
+            Call::ReopenFinding { id } => self.change("ReopenFinding", json!({ "id": id })).await?,
         })
     }
 
@@ -133,68 +130,11 @@ impl<'a> Calls<'a> {
         parameters: Parameters<'_>,
     ) -> Result<Value, Failure> {
         let called = self.visit.call(self.caller, service, action, parameters).await?;
-        let reads = ["Get", "List", "Generate", "Describe", "Decode"];
-        if !reads.iter().any(|verb| action.starts_with(verb)) {
+        if !iam::is_query(service, action, parameters) {
             self.wrote(called.token);
         }
         self.contested.borrow_mut().extend(called.contested);
         Ok(called.result)
-    }
-
-    async fn operation(
-        &self,
-        call: service::Call,
-        name: &str,
-        request: &Value,
-    ) -> Result<Value, Error> {
-        let reply = Box::pin(operations::run(call, &self.visit.origin(), name, request)).await?;
-        if let Some(token) = reply["consistency_token"].as_str() {
-            self.wrote(token.to_owned());
-        }
-        Ok(reply)
-    }
-
-    async fn grant(&self, call: service::Call, grant: Grant<'_>) -> Result<Value, Error> {
-        let Grant { step, holder, access, seconds: duration_seconds, reason } = grant;
-        let holder = match holder {
-            ("UserName", name) => Holder::User(name.into()),
-            ("GroupName", name) => Holder::Group(name.into()),
-            (_, name) => Holder::Role(name.into()),
-        };
-        let access = match access {
-            ("GroupName", name) => Access::MemberOf(name.into()),
-            (_, arn) => Access::PolicyArn(arn.into()),
-        };
-        let subject = Some(v1::GrantSubject { holder: Some(holder), access: Some(access) });
-        let request = v1::GrantRequest { subject, duration_seconds, reason: reason.into() };
-        let reply = match step {
-            GrantStep::Create => grants::create(call, request).await?,
-            GrantStep::Extend => grants::extend(call, request).await?,
-            GrantStep::End => {
-                grants::end(call, v1::EndGrantRequest { subject: request.subject }).await?
-            }
-        };
-        self.wrote(reply.consistency_token);
-        Ok(reply.grant.as_ref().map(answers::grant).into())
-    }
-
-    async fn revoke(
-        &self,
-        call: service::Call,
-        role: &str,
-        subject: Option<&str>,
-    ) -> Result<Value, Error> {
-        let (role, subject) = (role.into(), subject.map(Into::into));
-        let request = v1::RevokeRoleSessionsRequest { role, subject };
-        Ok(self.wrote(offboarding::revoke_role_sessions(call, request).await?.consistency_token))
-    }
-
-    async fn create_account(&self, call: service::Call, id: &str) -> Result<Value, Error> {
-        let v1::CreateAccountReply { access_key_id, secret_access_key, consistency_token } =
-            accounts::create(call, v1::CreateAccountRequest { account_id: id.into() }).await?;
-        self.wrote(consistency_token);
-        let key = json!({ "AccessKeyId": access_key_id, "SecretAccessKey": secret_access_key });
-        Ok(json!({ "AccessKey": key }))
     }
 
     async fn sealed(&self, text: &str, seals: bool) -> Result<Value, Error> {

@@ -50,7 +50,7 @@ use crate::{
     cluster::{Cluster, writer_client::WriterClient},
     config::Role,
     engine::handle::NotReached,
-    service::{call::detached, dispatch::Dispatcher, sign_in::SignIn},
+    service::{call::detached, dispatch::Dispatcher, operations::Resources, sign_in::SignIn},
 };
 
 /// The `aws:RequestedRegion` of console calls. AWS reports this region for IAM.
@@ -73,6 +73,7 @@ pub struct Services {
     pub(crate) checks: Arc<Checks>,
     pub(crate) pages: pages::Pages,
     pub(crate) rate_limits: Arc<RateLimits>,
+    pub(crate) resources: Arc<Resources>,
 }
 
 /// The handler of `/console/`.
@@ -99,11 +100,6 @@ impl Console {
     /// Returns true if the path belongs to the console.
     pub fn serves(path: &str) -> bool {
         path == "/console" || path.starts_with("/console/")
-    }
-
-    /// Returns the origin for links to the console.
-    pub(crate) fn origin(&self) -> &str {
-        self.services.sign_in.origin()
     }
 
     async fn serve(self, client: Client, request: Request<Incoming>) -> render::HttpResponse {

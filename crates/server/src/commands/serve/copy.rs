@@ -89,8 +89,7 @@ impl Copier {
         let host = (config, Host::Process);
         let services =
             Services::start(&mut dropped, started, federation.clone(), host, limits, &stop);
-        let console = services.console(config, limits);
-        let resources = services.resources(config, &console, None);
+        let (console, resources) = services.console(config, limits, None);
         NodeCopy(services.http(console, resources))
     }
 

@@ -136,8 +136,7 @@ impl Listeners {
         let limits = self.http.limits;
         let services =
             Services::start(tasks, started, federation, (config, self.host), limits, stop);
-        let console = services.console(config, limits);
-        let resources = services.resources(config, &console, self.http.certificate.clone());
+        let (console, resources) = services.console(config, limits, self.http.certificate.clone());
         let router = services.grpc(config, console.clone(), resources.clone());
         let grpc = router::serve(self.grpc, router, self.budget.grpc, stop.clone());
         tasks.spawn("gRPC listener", async { grpc.await.map_err(ServerError::Grpc) });

@@ -134,36 +134,35 @@ impl Services {
     }
 
     /// Both listeners serve the console, because read replicas forward its requests over gRPC.
-    pub(super) fn console(&self, config: &Config, limits: Limits) -> Console {
-        let (Started { cluster, audit, .. }, dispatcher) = (&self.started, &self.dispatcher);
-        let console = console::Services {
-            cluster: cluster.clone(),
-            dispatcher: dispatcher.clone(),
-            sign_in: SignIn::new(cluster.clone(), dispatcher.clone(), audit.clone(), config),
-            audit: audit.clone(),
-            checks: self.checks.clone(),
-            pages: console::pages::Pages::default(),
-            rate_limits: self.callers.authenticator.rate_limits.clone(),
-        };
-        Console::new(console, limits)
-    }
-
     /// `tls` is the certificate of the HTTP listener.
-    pub(super) fn resources(
+    pub(super) fn console(
         &self,
         config: &Config,
-        console: &Console,
+        limits: Limits,
         tls: Option<Arc<ServerCertificate>>,
-    ) -> Arc<Resources> {
-        Arc::new(Resources {
+    ) -> (Console, Arc<Resources>) {
+        let (Started { cluster, audit, .. }, dispatcher) = (&self.started, &self.dispatcher);
+        let sign_in = SignIn::new(cluster.clone(), dispatcher.clone(), audit.clone(), config);
+        let resources = Arc::new(Resources {
             dispatcher: self.dispatcher.clone(),
             keks: self.started.kek.clone(),
             tls,
             ownership: self.checks.configured_ownership(),
             controls: node_controls::configured(config),
-            console_origin: console.origin().to_owned(),
+            console_origin: sign_in.origin().to_owned(),
             sign_in_limits: config.console.limits(),
-        })
+        });
+        let console = console::Services {
+            cluster: cluster.clone(),
+            dispatcher: dispatcher.clone(),
+            sign_in,
+            resources: resources.clone(),
+            audit: audit.clone(),
+            checks: self.checks.clone(),
+            pages: console::pages::Pages::default(),
+            rate_limits: self.callers.authenticator.rate_limits.clone(),
+        };
+        (Console::new(console, limits), resources)
     }
 
     pub(super) fn grpc(

@@ -1,55 +1,68 @@
-//! Runs the operations on sign-ins and access requests for a page, with their JSON messages.
+//! Runs a row of the table of operations for a page, with the JSON messages of `/v1/`.
 
-use identity::Command;
-use rpc::json::to_value;
-use serde_json::Value;
-use wire::v1;
+use rpc::json;
+use serde_json::{Value, json};
+use web_console::{Grant, GrantStep};
 
-use crate::service::{Call, Error, access_requests, sign_in::users};
+use super::Calls;
+use crate::service::{
+    Error,
+    operations::{Effect, Resources, Row, Serve},
+};
 
-/// `origin` is the start of a sign-in link.
-pub(super) async fn run(
-    call: Call,
-    origin: &str,
-    name: &str,
-    request: &Value,
-) -> Result<Value, Error> {
-    let text = |member: &str| request[member].as_str().unwrap_or_default().to_owned();
-    let (user, id, duration_seconds) =
-        (text("user"), text("id"), request["duration_seconds"].as_u64());
-    let decide = |call, command| {
-        let (id, comment) = (text("id"), text("comment"));
-        let decision = v1::DecideAccessRequest { id, comment, duration_seconds };
-        access_requests::decide(call, command, decision)
-    };
-    Ok(match name {
-        "GetOwnAccess" => to_value(&access_requests::own_access(call).await?),
-        "ListAccessRequests" => {
-            let filter = v1::ListAccessRequestsRequest { id, ..Default::default() };
-            to_value(&access_requests::list(call, filter).await?)
+impl Calls<'_> {
+    pub(super) async fn operation(&self, name: &str, request: &Value) -> Result<Value, Error> {
+        let missing = || Error::internal(format!("the console has no operation `{name}`"));
+        let row = Row::named(name).ok_or_else(missing)?;
+        let (Serve::Unary(function) | Serve::Parts(function)) = row.serve else {
+            return Err(missing());
+        };
+        let (input, output) = json::messages_of(row.service, row.name).ok_or_else(missing)?;
+        let request =
+            json::to_protobuf(input, request.to_string().as_bytes()).map_err(Error::invalid)?;
+        // A sign-in link starts with the address that the browser used.
+        let shared = Resources::clone(&self.visit.services.resources);
+        let resources = Resources { console_origin: self.visit.origin(), ..shared };
+        let call = self.visit.start(self.caller);
+        row.admit(&self.visit.services.dispatcher.guard, self.caller)?;
+        let reply = function(call, &request, &resources).await?;
+        let reply = json::from_protobuf(output, &reply).map_err(Error::internal)?;
+        if let (Effect::Change, Some(token)) = (row.effect, reply["consistency_token"].as_str()) {
+            self.wrote(token.to_owned());
         }
-        "RequestAccess" => {
-            let asked = v1::RequestAccessRequest {
-                group: text("group"),
-                duration_seconds: duration_seconds.unwrap_or(0),
-                reason: text("reason"),
-            };
-            to_value(&access_requests::create(call, asked).await?)
+        Ok(reply)
+    }
+
+    /// Runs an operation, and returns its consistency token.
+    pub(super) async fn change(&self, name: &str, request: Value) -> Result<Value, Error> {
+        Ok(self.operation(name, &request).await?["consistency_token"].take())
+    }
+
+    pub(super) async fn grant(&self, grant: Grant<'_>) -> Result<Value, Error> {
+        let Grant { step, holder, access, seconds, reason } = grant;
+        let holder_key = match holder.0 {
+            "UserName" => "user",
+            "GroupName" => "group",
+            _ => "role",
+        };
+        let access_key = if access.0 == "GroupName" { "member_of" } else { "policy_arn" };
+        let subject = json!({ holder_key: holder.1, access_key: access.1 });
+        let timed = json!({ "subject": subject, "duration_seconds": seconds, "reason": reason });
+        let (name, request) = match step {
+            GrantStep::Create => ("CreateGrant", timed),
+            GrantStep::Extend => ("ExtendGrant", timed),
+            GrantStep::End => ("EndGrant", json!({ "subject": subject })),
+        };
+        let mut grant = self.operation(name, &request).await?["grant"].take();
+        if let Some(ends_ms) = grant["ends_ms"].as_u64() {
+            grant["ends"] = (ends_ms / 1000).into();
         }
-        "ApproveAccessRequest" => to_value(&decide(call, Command::ApproveAccessRequest).await?),
-        "DenyAccessRequest" => to_value(&decide(call, Command::DenyAccessRequest).await?),
-        "CancelAccessRequest" => to_value(&decide(call, Command::CancelAccessRequest).await?),
-        "CreateSignInLink" => {
-            let reset_mfa = request["reset_mfa"] == true;
-            let asked = v1::CreateSignInLinkRequest { user, duration_seconds, reset_mfa };
-            to_value(&users::create_link(call, origin, asked).await?)
-        }
-        "UnlockUser" => to_value(&users::unlock(call, v1::UserRequest { user }).await?),
-        "GetMfaRequirement" => to_value(&users::mfa_requirement(call).await?),
-        "SetMfaRequirement" => {
-            let required = request["required"].as_bool();
-            to_value(&users::require_mfa(call, v1::MfaRequirement { required }).await?)
-        }
-        _ => return Err(Error::internal(format!("the console has no operation `{name}`"))),
-    })
+        Ok(grant)
+    }
+
+    pub(super) async fn create_account(&self, id: &str) -> Result<Value, Error> {
+        let reply = self.operation("CreateAccount", &json!({ "account_id": id })).await?;
+        let (id, secret) = (&reply["access_key_id"], &reply["secret_access_key"]);
+        Ok(json!({ "AccessKey": { "AccessKeyId": id, "SecretAccessKey": secret } }))
+    }
 }
