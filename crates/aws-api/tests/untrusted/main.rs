@@ -50,14 +50,8 @@ fn what_was_found_holds() {
 #[test]
 fn whatever_is_put_together_holds() {
     for seed in 0..CASES {
-        let mut number = seed;
-        let mut below = |end: usize| {
-            // SplitMix64, as the simulator's.
-            number = number.wrapping_add(0x9E37_79B9_7F4A_7C15);
-            let mut mixed = (number ^ (number >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-            mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
-            usize::try_from((mixed ^ (mixed >> 31)) % end as u64).unwrap()
-        };
+        let mut random = fastrand::Rng::with_seed(seed);
+        let mut below = |end: usize| random.usize(..end);
         let mut some = |parts: &'static str, between: char, most: usize| {
             let parts: Vec<&str> = parts.split(between).collect();
             let count = below(most);

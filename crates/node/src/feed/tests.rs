@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use crdt::{Dot, NodeId, VersionVector, advance, covers, dominates};
+use fastrand::Rng;
 use identity::feed::{CALL, DOUBT, RESET};
 use model::{AccountId, Timestamp};
 use wire::v1;
@@ -20,14 +21,14 @@ const WRITERS: usize = 3;
 #[test]
 fn a_consumer_that_hops_misses_nothing_and_gets_causes_first() {
     for seed in 0..300 {
-        let (mut world, mut random) = (World::new(2 + WRITERS), Random(seed));
+        let (mut world, mut random) = (World::new(2 + WRITERS), Rng::with_seed(seed));
         let (mut cursor, mut got) = (start(), Vec::new());
         for _ in 0..120 {
-            let node = random.below(world.journals.len());
-            match random.below(4) {
-                0 => world.write(node % WRITERS, [OWN, OWN, OTHER][random.below(3)], &mut random),
+            let node = random.usize(..world.journals.len());
+            match random.usize(..4) {
+                0 => world.write(node % WRITERS, [OWN, OWN, OTHER][random.usize(..3)], &mut random),
                 1 | 2 => _ = world.receive(node, &mut random),
-                _ => got.extend(world.read(node, &mut cursor, 1 + random.below(3))),
+                _ => got.extend(world.read(node, &mut cursor, 1 + random.usize(..3))),
             }
         }
         for node in 0..world.journals.len() {
@@ -125,11 +126,11 @@ fn a_busy_account_drops_only_its_own_entries() {
 #[test]
 fn after_any_trim_a_cursor_gets_every_event_or_expires() {
     for seed in 0..100 {
-        let (mut whole, mut trimmed, mut random) = (journal(1), journal(1), Random(seed));
+        let (mut whole, mut trimmed, mut random) = (journal(1), journal(1), Rng::with_seed(seed));
         let mut cursors = vec![start()];
         for seq in 1..60 {
-            let (id, count) = (seq.to_string(), 1 + random.below(2));
-            let event = |_| (CALL, &*id, [OWN, OTHER, OTHER, OTHER, THIRD, ALL][random.below(6)]);
+            let (id, count) = (seq.to_string(), 1 + random.usize(..2));
+            let event = |_| (CALL, &*id, [OWN, OTHER, OTHER, OTHER, THIRD, ALL][random.usize(..6)]);
             let events: Vec<_> = (0..count).map(event).collect();
             for journal in [&mut whole, &mut trimmed] {
                 append(journal, Some(Dot::new(NodeId(1), seq)), &events);
@@ -186,21 +187,21 @@ impl World {
         Self { writes: Vec::new(), journals: (1..).take(nodes).map(journal).collect() }
     }
 
-    fn write(&mut self, node: usize, account: u64, random: &mut Random) {
+    fn write(&mut self, node: usize, account: u64, random: &mut Rng) {
         let Mark { node: id, vector: deps, .. } = self.journals[node].head().clone();
         let mut concurrent = self.writes.iter().map(|it| it.dot).filter(|it| !covers(&deps, it));
-        let races = concurrent.nth(random.below(3));
+        let races = concurrent.nth(random.usize(..3));
         self.writes.push(Write { dot: deps.inc(id), deps, account, races });
         self.apply(node, self.writes.len() - 1);
     }
 
     /// Applies a random write whose dependencies the node has. Returns false if there is none.
-    fn receive(&mut self, node: usize, random: &mut Random) -> bool {
+    fn receive(&mut self, node: usize, random: &mut Rng) -> bool {
         let has = &self.journals[node].head().vector;
         let is_ready = |it: &Write| !covers(has, &it.dot) && dominates(has, &it.deps);
         let ready: Vec<_> =
             (0..self.writes.len()).filter(|it| is_ready(&self.writes[*it])).collect();
-        let chosen = ready.get(random.below(ready.len().max(1)));
+        let chosen = ready.get(random.usize(..ready.len().max(1)));
         chosen.map(|index| self.apply(node, *index)).is_some()
     }
 
@@ -241,15 +242,6 @@ impl World {
                 assert!(place(CALL, cause) < place(DOUBT, write.dot), "seed {seed}");
             }
         }
-    }
-}
-
-struct Random(u64);
-
-impl Random {
-    fn below(&mut self, bound: usize) -> usize {
-        self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-        usize::try_from(self.0 >> 33).unwrap() % bound
     }
 }
 

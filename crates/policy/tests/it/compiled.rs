@@ -137,7 +137,7 @@ const PRINCIPALS: [&str; 8] = [
 #[test]
 fn request_layers_and_the_mentioned_keys_give_the_interpreters_statements() {
     for seed in 1..=CASES / REQUESTS {
-        let mut random = Random(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1);
+        let mut random = Random(fastrand::Rng::with_seed(seed));
         let layers = layers(&mut random);
         let mut base = layers.clone();
         let added = RequestLayers { session: base.session.take(), resource: base.resource.take() };
@@ -167,7 +167,7 @@ fn the_compiled_form_decides_as_the_interpreter_does() {
     let mut seen = std::collections::BTreeMap::new();
     let mut refusing = BTreeSet::new();
     for seed in first..first + cases.div_ceil(REQUESTS) {
-        let mut random = Random(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1);
+        let mut random = Random(fastrand::Rng::with_seed(seed));
         let layers = layers(&mut random);
         let compiled = Compiled::new(&layers);
         for _ in 0..REQUESTS {
@@ -267,15 +267,11 @@ fn from_environment(name: &str) -> Option<u64> {
     std::env::var(name).ok().map(|text| text.parse().expect("the variable holds a number"))
 }
 
-/// A small generator of numbers: xorshift.
-struct Random(u64);
+struct Random(fastrand::Rng);
 
 impl Random {
     fn below(&mut self, bound: u64) -> u64 {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        (self.0 >> 11) % bound
+        self.0.u64(..bound)
     }
 
     fn one_in(&mut self, n: u64) -> bool {

@@ -284,7 +284,7 @@ fn at_most_so_many_conditions_and_misses() {
 /// allow does.
 #[test]
 fn an_explanation_is_true() {
-    let mut random = Random(7);
+    let mut random = Random(fastrand::Rng::with_seed(7));
     let (mut misses, mut refused) = (0, 0);
     for _ in 0..4_000 {
         let layers = generated_layers(&mut random);
@@ -472,8 +472,7 @@ fn generated_context(random: &mut Random) -> Context {
     context
 }
 
-/// A small generator of numbers: xorshift.
-struct Random(u64);
+struct Random(fastrand::Rng);
 
 impl Random {
     fn one_in(&mut self, n: u64) -> bool {
@@ -481,10 +480,7 @@ impl Random {
     }
 
     fn below(&mut self, bound: u64) -> u64 {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        (self.0 >> 11) % bound
+        self.0.u64(..bound)
     }
 
     fn pick(&mut self, from: &[&'static str]) -> &'static str {

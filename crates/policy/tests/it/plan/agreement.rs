@@ -98,7 +98,7 @@ fn a_row_passes_exactly_when_the_interpreter_allows_it() {
         (setting("PLAN_SEED").unwrap_or(0), setting("PLAN_CASES").unwrap_or(CASES));
     let (mut refused, mut mixed) = (0, 0);
     for seed in first..first + cases {
-        let mut random = Random(seed);
+        let mut random = Random(fastrand::Rng::with_seed(seed));
         let (action, prefix, templates) = random.pick(&SITES);
         let template = format!("{prefix}{}", random.pick(templates));
         let layers = random.layers(action, prefix);
@@ -155,14 +155,11 @@ fn context() -> Context {
     context
 }
 
-/// A linear congruential generator.
-struct Random(u64);
+struct Random(fastrand::Rng);
 
 impl Random {
     fn below(&mut self, bound: usize) -> usize {
-        self.0 =
-            self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (self.0 >> 33) as usize % bound
+        self.0.usize(..bound)
     }
 
     fn pick<T: Copy>(&mut self, items: &[T]) -> T {

@@ -13,19 +13,11 @@ use replication::{
 
 type Tx = Transaction<()>;
 
-/// Marsaglia, "Xorshift RNGs", 2003.
-struct Rng(u64);
+struct Rng(fastrand::Rng);
 
 impl Rng {
-    fn next(&mut self) -> u64 {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        self.0
-    }
-
     fn below(&mut self, end: usize) -> usize {
-        usize::try_from(self.next() % end as u64).unwrap()
+        self.0.usize(..end)
     }
 
     fn one_in(&mut self, n: usize) -> bool {
@@ -89,7 +81,7 @@ fn number(bytes: &[u8]) -> Option<u64> {
 
 impl World {
     pub(crate) fn new(seed: u64, size: usize) -> Self {
-        let mut rng = Rng(seed.wrapping_mul(0x9E37_79B9_7F4A_7C15) | 1);
+        let mut rng = Rng(fastrand::Rng::with_seed(seed));
         let nodes = (0..size)
             .map(|index| Node {
                 replication: Replication::new(id(index), "sim".into()),
@@ -97,7 +89,7 @@ impl World {
                 disk: Vec::new(),
                 unsynced: VecDeque::new(),
                 downs: VecDeque::new(),
-                clock_ahead_ms: rng.next() % 10_000,
+                clock_ahead_ms: rng.0.u64(..10_000),
             })
             .collect();
         let mut world = Self {
@@ -199,7 +191,8 @@ impl World {
         let writes = (0..=self.rng.below(2))
             .map(|_| Write {
                 key: vec![u8::try_from(self.rng.below(6)).unwrap()].into(),
-                value: (!self.rng.one_in(3)).then(|| self.rng.next().to_be_bytes().to_vec().into()),
+                value: (!self.rng.one_in(3))
+                    .then(|| self.rng.0.u64(..).to_be_bytes().to_vec().into()),
             })
             .collect();
         let tx = Tx { dot, deps: deps.clone(), meta: Arc::new(()), writes };
@@ -447,7 +440,7 @@ impl World {
                 95 => self.now_ms += 1_000,
                 _ => self.downs(a),
             }
-            self.now_ms += self.rng.next() % 20;
+            self.now_ms += self.rng.0.u64(..20);
         }
     }
 
@@ -467,7 +460,7 @@ impl World {
             _ => Scope::Nodes([id(self.rng.below(size)), id(self.rng.below(size))].into()),
         };
         let stage = [Stage::Received, Stage::Durable, Stage::Visible][self.rng.below(3)];
-        let timeout_ms = self.rng.next() % 5_000;
+        let timeout_ms = self.rng.0.u64(..5_000);
         self.begin_wait(at, scope, stage, timeout_ms);
     }
 

@@ -68,14 +68,6 @@ fn nothing_of_what_is_signed_can_be_changed() {
     }
 }
 
-/// Numbers that look random (`SplitMix64`).
-fn random(state: &mut u64, below: usize) -> usize {
-    *state = state.wrapping_add(0x9E37_79B9_7F4A_7C15);
-    let mixed = (*state ^ (*state >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-    let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
-    ((mixed ^ (mixed >> 31)) % below as u64) as usize
-}
-
 /// Parts of good responses are left out, repeated and put elsewhere, and what parsers trip over is
 /// put in between.
 #[test]
@@ -84,25 +76,25 @@ fn whatever_is_made_of_good_responses_what_was_signed_comes_of_it_or_nothing() {
     let words: Vec<&str> = words.split('|').collect();
     let (keys, good) = (keys(), golden());
     let signed_texts: BTreeSet<&String> = good.iter().filter_map(|one| one.2.as_ref()).collect();
-    let mut state = 1;
+    let mut random = fastrand::Rng::with_seed(1);
     for number in 0..2_000 {
-        let mut text = good[random(&mut state, good.len())].1.clone();
-        for _ in 0..=random(&mut state, 3) {
-            let cut = |state: &mut u64, text: &str| {
+        let mut text = good[random.usize(..good.len())].1.clone();
+        for _ in 0..=random.usize(..3) {
+            let cut = |random: &mut fastrand::Rng, text: &str| {
                 let tags: Vec<usize> = text.match_indices('<').map(|(at, _)| at).collect();
-                let at = match random(state, 2) {
-                    0 if !tags.is_empty() => tags[random(state, tags.len())],
-                    _ => random(state, text.len() + 1),
+                let at = match random.usize(..2) {
+                    0 if !tags.is_empty() => tags[random.usize(..tags.len())],
+                    _ => random.usize(..text.len() + 1),
                 };
                 text.floor_char_boundary(at)
             };
-            let (a, b) = (cut(&mut state, &text), cut(&mut state, &text));
+            let (a, b) = (cut(&mut random, &text), cut(&mut random, &text));
             let (from, to) = (a.min(b), a.max(b));
             let part = text[from..to].to_owned();
-            match random(&mut state, 3) {
+            match random.usize(..3) {
                 0 => text.replace_range(from..to, ""),
-                1 => text.insert_str(cut(&mut state, &text), &part),
-                _ => text.insert_str(from, words[random(&mut state, words.len())]),
+                1 => text.insert_str(cut(&mut random, &text), &part),
+                _ => text.insert_str(from, words[random.usize(..words.len())]),
             }
         }
         let found = signed(&text, &keys).map(|found| found.text);
