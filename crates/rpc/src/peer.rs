@@ -6,11 +6,9 @@
 //!
 //! **Must not know:** which fingerprint is which node; the caller looks that up in the roster.
 
-use std::{
-    fmt::Write as _,
-    net::{IpAddr, Ipv4Addr},
-};
+use std::net::{IpAddr, Ipv4Addr};
 
+use data_encoding::HEXLOWER;
 use sha2::{Digest as _, Sha256};
 use tonic::{
     Request, Status,
@@ -100,10 +98,7 @@ pub(crate) fn has_certificate<B>(request: &http::Request<B>) -> bool {
 
 /// Lower-case hex of the SHA-256 of `bytes`.
 pub fn sha256_hex(bytes: &[u8]) -> String {
-    Sha256::digest(bytes).iter().fold(String::with_capacity(64), |mut hex, byte| {
-        write!(hex, "{byte:02x}").expect("a String takes any text");
-        hex
-    })
+    HEXLOWER.encode(&Sha256::digest(bytes))
 }
 
 #[cfg(test)]

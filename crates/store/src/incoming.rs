@@ -9,12 +9,13 @@
 //! **Must not know:** what the bytes mean, who the peer is.
 
 use std::{
-    fmt::Write as _,
     fs::{self, File, OpenOptions},
     io::{self, Read as _},
     os::unix::fs::{FileExt as _, OpenOptionsExt as _},
     path::{Path, PathBuf},
 };
+
+use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 
 use crate::{
     Error, SnapshotHash, ahead::read_ahead, engine, hash::Sha256, manifest::sync_directory,
@@ -39,10 +40,7 @@ pub struct Incoming {
 }
 
 fn path_of(dir: &Path, hash: &SnapshotHash, bytes: u64) -> PathBuf {
-    let mut name = String::new();
-    for byte in hash {
-        write!(name, "{byte:02x}").expect("a string takes every text");
-    }
+    let name = HEXLOWER.encode(hash);
     dir.join(format!("{name}-{bytes}.{EXTENSION}"))
 }
 
@@ -51,9 +49,7 @@ fn parse(path: &Path) -> Option<(SnapshotHash, u64)> {
         return None;
     }
     let (hash, bytes) = path.file_stem()?.to_str()?.split_once('-')?;
-    let half = |half: &str| u128::from_str_radix(half, 16).ok().map(u128::to_be_bytes);
-    let (first, second) = hash.split_at_checked(32).filter(|_| hash.len() == 64)?;
-    let hash = [half(first)?, half(second)?].concat().try_into().ok()?;
+    let hash = HEXLOWER_PERMISSIVE.decode(hash.as_bytes()).ok()?.try_into().ok()?;
     Some((hash, bytes.parse().ok()?))
 }
 

@@ -28,6 +28,7 @@ use crate::{
     frame::{ChainHash, State},
     hash::Sha256,
 };
+use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use rustix::fs::Advice;
 
 /// The format of the data directory as a whole. The first had a record for each transaction, the
@@ -99,9 +100,9 @@ impl Manifest {
         let mut text = format!(
             "writ data directory\nformat {FORMAT}\ncluster {cluster_id}\nnode {node_id}\n\
              commit {commit}\nlsn {lsn}\nhash {}\n",
-            hex(hash)
+            HEXLOWER.encode(hash)
         );
-        let check = hex(&Sha256::of(&[text.as_bytes()]));
+        let check = HEXLOWER.encode(&Sha256::of(&[text.as_bytes()]));
         writeln!(text, "check {check}").expect("a string takes every text");
         text
     }
@@ -182,16 +183,8 @@ fn field<'a>(line: Option<&'a str>, name: &str) -> Option<&'a str> {
     line?.strip_prefix(name)?.strip_prefix(' ')
 }
 
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::new(), |mut text, byte| {
-        write!(text, "{byte:02x}").expect("a string takes every text");
-        text
-    })
-}
-
 fn unhex(text: &str) -> Option<ChainHash> {
-    let number = u128::from_str_radix(text, 16).ok()?;
-    (text.len() == 32).then(|| number.to_be_bytes())
+    HEXLOWER_PERMISSIVE.decode(text.as_bytes()).ok()?.try_into().ok()
 }
 
 /// MARK: two slots of `version u8 | commit u64 | lsn u64 | hash [16] | check [8]`, on two pages, so

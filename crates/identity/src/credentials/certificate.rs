@@ -4,6 +4,7 @@
 //!
 //! **Must not know:** whose a certificate is, who trusts it.
 
+use data_encoding::HEXLOWER;
 use model::{Timestamp, pem};
 use sha2::{Digest, Sha256, Sha384};
 use x509_cert::der::{Decode, DecodePem, Encode};
@@ -45,7 +46,7 @@ impl Certificate {
     /// Returns the SHA-384 of its DER-encoded public key, in hexadecimal.
     pub(crate) fn key_hash(&self) -> Option<String> {
         let key = self.0.tbs_certificate.subject_public_key_info.to_der().ok()?;
-        Some(Sha384::digest(key).iter().map(|byte| format!("{byte:02x}")).collect())
+        Some(HEXLOWER.encode(&Sha384::digest(key)))
     }
 
     /// The SHA-256 of the certificate.

@@ -125,7 +125,7 @@ mod tests {
         let other: UniqueId = "AIDAQ3EGRIM6LD2W5YX7B".parse().unwrap();
         let password = Password::new(Secret::new("correct horse".to_owned()));
         let hash = password.hash(owner);
-        let hex: String = hash.expose().iter().map(|byte| format!("{byte:02x}")).collect();
+        let hex = data_encoding::HEXLOWER.encode(hash.expose());
         // As argon2-cffi 25.1 computes it: argon2.low_level.hash_secret_raw(…, 2, 19456, 1, 32).
         expect_test::expect!["eb7a9029bab8038e9b351908823d4960bf0107b68ee006cfbbff57a13a739098"]
             .assert_eq(&hex);

@@ -21,6 +21,7 @@ mod withheld;
 use std::{collections::BTreeMap, fmt, str::FromStr};
 
 use crdt::{NodeId, Value};
+use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use model::{AccountId, Key, Timestamp, UniqueId};
 use wire::transaction::Transaction;
 
@@ -56,7 +57,7 @@ impl ConflictId {
 
 impl fmt::Display for ConflictId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.iter().try_for_each(|byte| write!(f, "{byte:02x}"))
+        HEXLOWER.encode_write(&self.0, f)
     }
 }
 
@@ -75,16 +76,8 @@ impl FromStr for ConflictId {
     type Err = NotAConflictId;
 
     fn from_str(text: &str) -> Result<Self, NotAConflictId> {
-        let digits = text.len() == 2 * Self::LENGTH && text.bytes().all(|b| b.is_ascii_hexdigit());
-        if !digits {
-            return Err(NotAConflictId);
-        }
-        let mut bytes = [0; Self::LENGTH];
-        for (index, to) in bytes.iter_mut().enumerate() {
-            let pair = text.get(2 * index..2 * index + 2).ok_or(NotAConflictId)?;
-            *to = u8::from_str_radix(pair, 16).map_err(|_| NotAConflictId)?;
-        }
-        Ok(Self(bytes))
+        let bytes = HEXLOWER_PERMISSIVE.decode(text.as_bytes()).map_err(|_| NotAConflictId)?;
+        bytes.try_into().map(Self).map_err(|_| NotAConflictId)
     }
 }
 

@@ -22,6 +22,7 @@ use std::{
 };
 
 use aws_api::audit::event::is_change;
+use data_encoding::HEXLOWER;
 use flate2::{Compression, GzBuilder};
 use model::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -352,7 +353,7 @@ impl Trail {
             hash(body.as_bytes()),
             previous.map_or("null", |last| last.signature.as_str())
         );
-        let signature = hex(&signer.sign(to_sign.as_bytes()));
+        let signature = HEXLOWER.encode(&signer.sign(to_sign.as_bytes()));
         LastDigest { key, body, signature, end_ms: end.ms() }
     }
 
@@ -437,11 +438,7 @@ pub(super) fn read(directory: &Path, name: &str) -> Result<Option<Vec<u8>>, Data
 }
 
 fn hash(bytes: &[u8]) -> String {
-    hex(&Sha256::digest(bytes))
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+    HEXLOWER.encode(&Sha256::digest(bytes))
 }
 
 #[cfg(test)]

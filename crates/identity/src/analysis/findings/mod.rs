@@ -6,6 +6,7 @@
 mod outsiders;
 mod unused;
 
+use data_encoding::HEXLOWER;
 use model::Arn;
 use policy::analysis::{Analyzer, Callers};
 use sha2::{Digest as _, Sha256};
@@ -139,7 +140,7 @@ impl Finding {
     /// `cause` tells it from the principal's other findings of this kind.
     fn new(kind: FindingKind, severity: Severity, principal: &Arn, cause: &str) -> Self {
         let hash = Sha256::digest(format!("{}\n{principal}\n{cause}", kind.word()));
-        let id = hash.iter().take(8).map(|byte| format!("{byte:02x}")).collect();
+        let id = format!("{:.16}", HEXLOWER.encode(&hash));
         let (principal, summary, remedy) = (principal.to_string(), String::new(), kind.remedy());
         Self { severity, kind, principal, id, summary, steps: Vec::new(), remedy }
     }

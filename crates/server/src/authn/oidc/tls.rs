@@ -11,6 +11,7 @@ use std::{
     sync::{Arc, Mutex, PoisonError},
 };
 
+use data_encoding::HEXLOWER;
 use identity::{iam::oidc_provider::Thumbprint, sts::web_identity::Voucher};
 use ring::digest;
 use rustls::{
@@ -156,7 +157,7 @@ impl ServerCertVerifier for Handshake {
 /// AWS: a thumbprint is the SHA-1 of a certificate.
 fn thumbprint(certificate: &CertificateDer<'_>) -> Option<Thumbprint> {
     let hash = digest::digest(&digest::SHA1_FOR_LEGACY_USE_ONLY, certificate);
-    let hex: String = hash.as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
+    let hex = HEXLOWER.encode(hash.as_ref());
     hex.parse().ok()
 }
 

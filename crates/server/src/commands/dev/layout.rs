@@ -15,6 +15,7 @@ use std::{
 };
 
 use cli_common::context::{Context, ContextNode};
+use data_encoding::HEXLOWER;
 use model::Secret;
 use serde_json::{Value, json};
 use tokio::net::TcpSocket;
@@ -88,7 +89,7 @@ impl Layout {
         layout.resumed = layout.places.iter().all(|place| layout.has_joined(place));
         if !layout.kek_file().exists() {
             let key: [u8; 32] = random::bytes();
-            let hex = key.iter().fold(String::new(), |hex, byte| format!("{hex}{byte:02x}"));
+            let hex = HEXLOWER.encode(&key);
             data_dir::write(&layout.directory, KEK_FILE, hex.as_bytes())?;
         }
         Ok(layout)
