@@ -443,6 +443,17 @@ fn the_permission_check_finds_a_narrow_deny() {
 }
 
 #[test]
+fn the_permission_check_is_unsure_of_a_request_for_another_region() {
+    let condition = r#""Condition":{"StringEquals":{"aws:RequestedRegion":"eu-west-1"}},"Action""#;
+    let mut history = History::new();
+    history.run(&SETUP.replace(r#""Action""#, condition));
+    history.run("bob AssociateDelegationRequest key3");
+    let call = parse("GetDelegationRequest", &["key3", "check"], &history.made_keys);
+    let Ok(Reply::GetDelegationRequest(got)) = history.call(0, "bob", &call) else { panic!() };
+    assert_eq!(got.check, Some(PermissionCheck::Unsure));
+}
+
+#[test]
 fn what_ended_long_ago_makes_room_and_is_forgotten() {
     let mut history = set_up(&["bob AssociateDelegationRequest key3"]);
     let listed = |history: &mut History, by: &str| match history

@@ -212,8 +212,12 @@ pub(super) fn check(identity: &Identity, ctx: &Ctx<'_>, found: &Found<'_>) -> Pe
     };
     let fixed = context(identity, ctx, ("*", "*"), &Extra::new());
     let (asked, requests) = (Arc::new(document), Requests { fixed, ..Requests::default() });
+    // The delegate's calls have other keys than this one, such as their time and address.
+    if !asked.context_keys().is_empty() {
+        return PermissionCheck::Unsure;
+    }
     let documents = own.sources().flat_map(|source| &source.alternatives);
-    let has_conditions = documents.chain([&asked]).any(|it| !it.context_keys().is_empty());
+    let has_conditions = documents.flat_map(|it| it.context_keys()).next().is_some();
     let analyzer = Analyzer::new().with_steps_max(CHECK_STEPS_MAX);
     match analyzer.allows_more(&Policies::of(asked), &Policies::Principal(own), &requests) {
         Answer::No => PermissionCheck::Allowed,
