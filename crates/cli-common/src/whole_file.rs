@@ -15,7 +15,11 @@ pub fn replace(path: &Path, staged: &Path, mode: u32, bytes: &[u8]) -> io::Resul
     file.write_all(bytes)?;
     file.sync_all()?;
     fs::rename(staged, path)?;
-    File::open(path.with_file_name("."))?.sync_all()
+    match File::open(path.with_file_name(".")) {
+        // A user who may not read the directory cannot sync it, but the file is replaced.
+        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => Ok(()),
+        directory => directory?.sync_all(),
+    }
 }
 
 #[cfg(test)]
