@@ -15,10 +15,7 @@ mod markers;
 mod recheck;
 mod stored_forms;
 
-use std::{
-    cell::RefCell,
-    collections::{BTreeMap, BTreeSet},
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 use crdt::Value;
 use model::{Author, Key, UniqueId};
@@ -38,8 +35,7 @@ struct Model {
     all: Vec<Tx>,
     /// The transactions that are concurrent with any other. Only these can cause a doubt.
     racing: Set,
-    /// The results of [`Self::doubts`] so far.
-    results: RefCell<BTreeMap<(Set, Set), bool>>,
+    results: compare::Results,
 }
 
 #[derive(Default)]
@@ -65,28 +61,23 @@ struct Tx {
 impl Model {
     /// Returns true if the transactions `by` are enough to doubt all of `tx`.
     fn doubts(&self, by: Set, tx: &Tx) -> bool {
-        let by = by & self.racing;
-        let known = self.results.borrow().get(&(by, tx.bit)).copied();
-        let result = by != 0
-            && known.unwrap_or_else(|| {
-                let refuses = |other: &Tx| {
-                    takes(other, tx)
-                        || replaces(other, tx)
-                        || replaces(tx, other)
-                        || self.missed(other, tx).contains(&None)
-                };
-                // A node that already knew of a doubt did not rely on the doubted transaction.
-                let passes_on = |earlier: &Tx| {
-                    relies_on(tx, earlier)
-                        && !self.doubts(tx.past, earlier)
-                        && (self.doubts(by, earlier) || self.rivals(by & !tx.past, earlier) != 0)
-                };
-                self.each(by & tx.concurrent).any(refuses)
-                    || self.each(tx.past).any(passes_on)
-                    || recheck::refuses(self, by, tx)
-            });
-        self.results.borrow_mut().insert((by, tx.bit), result);
-        result
+        self.cached(by, tx, None, || {
+            let refuses = |other: &Tx| {
+                takes(other, tx)
+                    || replaces(other, tx)
+                    || replaces(tx, other)
+                    || self.missed(other, tx).contains(&None)
+            };
+            // A node that already knew of a doubt did not rely on the doubted transaction.
+            let passes_on = |earlier: &Tx| {
+                relies_on(tx, earlier)
+                    && !self.doubts(tx.past, earlier)
+                    && (self.doubts(by, earlier) || self.rivals(by & !tx.past, earlier) != 0)
+            };
+            self.each(by & tx.concurrent).any(refuses)
+                || self.each(tx.past).any(passes_on)
+                || recheck::refuses(self, by, tx)
+        })
     }
 
     /// The same for one write. An unchanged value counts as a copy, and shares the original's doubt.
@@ -98,11 +89,12 @@ impl Model {
                 && !self.doubts_write(tx.past, old, key)
                 && self.stands(tx.past, old, key)
         };
-        self.doubts(by, tx)
-            || self.each(by & tx.concurrent).any(removes)
-            || by & self.racing != 0
-                && !markers::restates(tx, key)
-                && self.writers(tx.past, key).any(is_doubted_original)
+        self.cached(by, tx, Some(key), || {
+            self.doubts(by, tx)
+                || self.each(by & tx.concurrent).any(removes)
+                || !markers::restates(tx, key)
+                    && self.writers(tx.past, key).any(is_doubted_original)
+        })
     }
 
     /// Returns the writers of the values that a node with the transactions `has` reads in a slot.

@@ -1,6 +1,7 @@
 //! Loads a history into the model, and compares a node's doubts with it. This file has no rule.
 
 use std::{
+    cell::RefCell,
     collections::{BTreeMap, BTreeSet},
     fmt::Display,
     sync::{Arc, LazyLock},
@@ -16,6 +17,8 @@ use super::{Model, Set, Tx, fact::Fact, markers};
 
 /// The model tries each subset of the racing transactions.
 const RACING_MAX: u32 = 16;
+
+pub(super) type Results = RefCell<BTreeMap<(Set, Set, Option<Key>), bool>>;
 
 static TAGS: LazyLock<BTreeMap<&str, u16>> = LazyLock::new(|| observe::fields().collect());
 static NAMES: LazyLock<BTreeMap<u16, &str>> =
@@ -75,6 +78,23 @@ impl Model {
             (model.all[at].needs, model.all[at].changes) = (found.needs, found.changes);
         }
         Some(model)
+    }
+
+    /// Computes each answer once. The recursion would otherwise take exponential time.
+    pub(super) fn cached(
+        &self,
+        by: Set,
+        tx: &Tx,
+        key: Option<&Key>,
+        rule: impl Fn() -> bool,
+    ) -> bool {
+        let question = (by & self.racing, tx.bit, key.cloned());
+        let known = self.results.borrow().get(&question).copied();
+        known.unwrap_or_else(|| {
+            let result = question.0 != 0 && rule();
+            self.results.borrow_mut().insert(question, result);
+            result
+        })
     }
 
     /// Returns the slots of an entity's fields that any transaction wrote.
