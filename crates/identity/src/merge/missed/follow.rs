@@ -22,7 +22,7 @@ use crate::{
         entity::{Entity, arn},
         field::{
             self, ACCESS_KEY, ATTACHMENT, DEFAULT_VERSION, DELEGATION_DECISION, Field, HEAD,
-            MEMBERSHIP, MFA_OWNER, Missed, NAME, PATH, POLICY_VERSION, TAG,
+            MEMBERSHIP, MFA_OWNER, Missed, NAME, PATH, POLICY_VERSION,
         },
     },
 };
@@ -207,8 +207,7 @@ impl After<'_> {
     /// Follows the item under its owner's name, if another node may lack that name.
     fn by_name(&mut self, owner: UniqueId, item: &Item) {
         let Some(kind) = owner.kind().filter(|_| self.is_new(owner)) else { return };
-        if self.is_linked(owner) && ![HEAD.tag(), TAG.tag()].contains(&item.tag) {
-            // No call can remove a service-linked role's other parts.
+        if self.is_linked(owner) && !field::rules(item.tag).leaves_linked_role() {
             return;
         }
         let names = match BY_ARN.contains(&kind) {

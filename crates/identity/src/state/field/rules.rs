@@ -50,6 +50,7 @@ pub(crate) enum Kind {
     Head,
     Name,
     Path,
+    Tag,
     /// The qualifier is the id of an entity of this type.
     Link(UniqueIdKind),
     /// A link that can end. Its message is `v1::Tenure`.
@@ -289,6 +290,11 @@ impl Rules {
 
     pub(crate) fn can_end(&self) -> bool {
         matches!(self.kind, Kind::Tenure(_))
+    }
+
+    /// Returns true if a call can remove it from a service-linked role.
+    pub(crate) fn leaves_linked_role(&self) -> bool {
+        matches!(self.kind, Kind::Head | Kind::Tag)
     }
 
     pub(crate) fn names_owner(&self) -> bool {

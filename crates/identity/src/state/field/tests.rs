@@ -68,6 +68,7 @@ const QUESTIONS: &[Question] = &[
     ("names an SCP", |it| yes(it.names_scp())),
     ("places an SCP", |it| yes(it.places_scp())),
     ("part of a profile", |it| yes(it.is_profile_part())),
+    ("leaves a service-linked role", |it| yes(it.leaves_linked_role())),
 ];
 
 /// `UPDATE_EXPECT` does not rewrite the file, because released nodes act on these answers.

@@ -53,7 +53,7 @@ fields! {
     }
     /// An entity's tag, by its folded key.
     TAG: v1::Tag = 7 {
-        reads: "Unknown in conditions.", since: 1, kind: Value, content: Plain, purpose: Setting,
+        reads: "Unknown in conditions.", since: 1, kind: Tag, content: Plain, purpose: Setting,
         conflict: Inbox(K::Tag), authority: Input(NoWrite), markers: &[Describes],
         missed: DoubtsSlot, restates: Both, imported: true, creation: Separate, deletion: Kept,
         undelete: Part("tag"), preview: Decides, shown: Some(9), creator: None,
