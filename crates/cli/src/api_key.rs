@@ -10,6 +10,7 @@ use model::{Timestamp, UniqueId};
 use rpc::json::to_value;
 use rpc::v1::api_keys_client::ApiKeysClient;
 use serde_json::{Value, json};
+use tonic::{Code, Status};
 use wire::v1;
 
 use crate::{
@@ -124,12 +125,7 @@ pub(crate) async fn run(
         Command::Revoke { id, user, output: format, common } => {
             let id = parse_id(&id)?;
             let mut client = connect(&common).await?;
-            let user = match user {
-                Some(user) => user,
-                None => find_user(&mut client, id).await?,
-            };
-            let message = request(v1::RevokeApiKeyRequest { user, id: id.to_string() });
-            let reply = client.revoke_api_key(message).await.map_err(Error::Refused)?.into_inner();
+            let reply = revoke(&mut client, id, user).await?;
             output.show(format, format!("revoked {id}\n"), || to_value(&reply))?;
             propagate(reply.consistency_token, common, environment, output).await
         }
@@ -206,10 +202,34 @@ async fn list(
     }
 }
 
-async fn find_user(client: &mut ApiKeysClient<Connection>, id: UniqueId) -> Result<String, Error> {
-    let key = list(client, None).await?.into_iter().find(|key| key.id == id.as_str());
-    let missing = || Error::Refused(tonic::Status::not_found(format!("no API key has id `{id}`")));
-    key.map(|key| key.user).ok_or_else(missing)
+/// A revocation without a user also takes effect on a key that has not reached the node. A node of
+/// an earlier release needs the user, so this function looks for it first.
+async fn revoke(
+    client: &mut ApiKeysClient<Connection>,
+    id: UniqueId,
+    mut user: Option<String>,
+) -> Result<v1::RevokeApiKeyReply, Error> {
+    if user.is_none() {
+        user = list(client, None)
+            .await?
+            .into_iter()
+            .find(|key| key.id == id.as_str())
+            .map(|key| key.user);
+    }
+    let message =
+        v1::RevokeApiKeyRequest { user: user.clone().unwrap_or_default(), id: id.to_string() };
+    let refused = |status: Status| match (user, status.code()) {
+        (None, Code::NotFound | Code::InvalidArgument) => {
+            Status::not_found(format!("no API key has id `{id}`"))
+        }
+        _ => status,
+    };
+    Ok(client
+        .revoke_api_key(request(message))
+        .await
+        .map_err(refused)
+        .map_err(Error::Refused)?
+        .into_inner())
 }
 
 fn parse_id(text: &str) -> Result<UniqueId, Error> {

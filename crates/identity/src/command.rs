@@ -73,7 +73,7 @@ impl Command {
 pub fn execute(identity: &Identity, ctx: &Ctx<'_>, command: &Command) -> Result<Outcome, Error> {
     let is_own_call = reliance::begins_footprint(identity);
     let is_nested = crate::merge::footprint::is_collecting();
-    let mut outcome = reliance::follow(identity, ctx, || {
+    let mut outcome = reliance::follow(identity, (ctx, command), || {
         let mut outcome = command.run(identity, ctx)?;
         if let Outcome::Write { writes, reply: _ } = &mut outcome {
             if !is_nested {
@@ -81,7 +81,7 @@ pub fn execute(identity: &Identity, ctx: &Ctx<'_>, command: &Command) -> Result<
             }
             if is_own_call {
                 timed::repeat::check(identity, command, writes)?;
-                crate::merge::restated::declare(identity, ctx.caller, command, writes);
+                crate::merge::missed::reach_namesakes(identity, ctx, command, writes);
             }
             let action = ["iam:", command.action()].concat();
             let actions = [Some(action.as_str()), second_action(command, writes)];

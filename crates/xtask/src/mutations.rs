@@ -9,6 +9,7 @@ mod grants;
 mod heart;
 mod races;
 mod recheck;
+mod revocations;
 
 use crate::mutate::Mutation;
 
@@ -24,4 +25,5 @@ pub(crate) fn all() -> impl Iterator<Item = &'static Mutation> {
         .chain(grants::MUTATIONS)
         .chain(races::MUTATIONS)
         .chain(recheck::MUTATIONS)
+        .chain(revocations::MUTATIONS)
 }

@@ -1,4 +1,4 @@
-//! The authority behind a user's sign-in link.
+//! The authority behind a user's sign-in link or access request.
 //!
 //! **Invariants.** A link works only while its creator could create it again, with the same
 //! credential. Disabling the creator or the user ends it for good.
@@ -18,7 +18,7 @@ use super::{
 use crate::{
     Accounts, Ctx, Identity, KeyRing, RequestContext,
     authz::authorize::{Extra, decide, entity_keys},
-    merge::{footprint, reencrypted::is_reencryption},
+    merge::{footprint, reencrypted::is_reencryption, revocations},
     state::{Writes, entity::Entity, field::LOGIN_PROFILE},
 };
 
@@ -30,13 +30,7 @@ impl Authority {
         actions: &[&str],
         user: Entity,
     ) -> Self {
-        let mut grant = signed(identity, ctx, None, permission(actions, "", &Extra::new()));
-        // The link outlasts a sign-out of `writ login`, as it does one of a browser.
-        if let Some(issuer) = &mut grant.issuer
-            && let Ok(claims) = v1::SessionClaims::decode(issuer.session.as_slice())
-        {
-            issuer.session = v1::SessionClaims { sign_in: None, ..claims }.encode_to_vec();
-        }
+        let grant = lasting(identity, ctx, actions);
         let mut own = Self::without_grant(identity).issued_by(identity, ctx);
         for action in actions {
             own.needs.add(&Needs::of_entity(identity, ctx, (action, user), Extra::new()));
@@ -48,6 +42,61 @@ impl Authority {
     /// Returns true if the link is valid. The running command then depends on the same facts as a
     /// call by the creator.
     pub(crate) fn admits_link(&self, identity: &Identity, user: Entity, now: Timestamp) -> bool {
+        self.as_issuer(identity, |ctx, actions| {
+            let caller = ctx.caller;
+            let is_running = |needs: &Needs| needs.ends().is_none_or(|ends| now < ends);
+            let may = |action: &String| {
+                let keys = &entity_keys(identity, ctx, action, user, Extra::new());
+                let mut arns = identity.arns(user).into_iter();
+                arns.all(|arn| decide(identity, ctx, action, arn.as_str(), keys).is_allowed())
+                    && is_running(&Needs::of_entity(identity, ctx, (action, user), Extra::new()))
+            };
+            // A root user's decision leaves no trace.
+            footprint::depend_on(caller.session.iter().filter_map(|session| session.parent_key));
+            if let Credential::AccessKey(key) = caller.credential {
+                footprint::depend_on([key]);
+            }
+            is_running(&self.needs) && self.stands(identity) && actions.iter().all(may)
+        })
+    }
+
+    /// Returns the encoded authority of an access request. It outlasts the requester's access key.
+    pub(crate) fn of_request(identity: &Identity, ctx: &Ctx<'_>, action: &str) -> Vec<u8> {
+        if !revocations::is_enabled(identity) {
+            return Self::of_write(identity, ctx, Needs::default());
+        }
+        let mut grant = lasting(identity, ctx, &[action]);
+        grant.issuer.iter_mut().for_each(|issuer| issuer.access_key.clear());
+        let own = Self::without_grant(identity).issued_by(identity, ctx);
+        Self { grant: Secret::new(grant.encode_to_vec()), ..own }.encode()
+    }
+
+    /// Returns true if the requester could ask again, which the running command then depends on.
+    /// A request from below feature level 5 lacks its condition keys, and passes.
+    pub(crate) fn admits_request(
+        &self,
+        identity: &Identity,
+        (group, keys): (Entity, Extra),
+        now: Timestamp,
+    ) -> bool {
+        let may = |ctx: &Ctx<'_>, action: &str| {
+            let keys = &entity_keys(identity, ctx, action, group, keys.clone());
+            identity.arns(group).iter().all(|arn| {
+                let ends = Needs::find(identity, ctx, (action, arn.as_str()), keys).ends();
+                decide(identity, ctx, action, arn.as_str(), keys).is_allowed()
+                    && ends.is_none_or(|ends| now < ends)
+            })
+        };
+        self.grant.expose().is_empty()
+            || self.as_issuer(identity, |ctx, actions| actions.iter().all(|it| may(ctx, it)))
+    }
+
+    /// Runs a test in the context of the original call. Returns false if its caller is revoked.
+    fn as_issuer(
+        &self,
+        identity: &Identity,
+        test: impl FnOnce(&Ctx<'_>, &[String]) -> bool,
+    ) -> bool {
         let Some(v1::Grant {
             issuer: Some(issuer),
             kind: Some(Kind::Permission(permission)),
@@ -70,19 +119,7 @@ impl Authority {
             keys: &KeyRing::default(),
             accounts: &Accounts::default(),
         };
-        let is_running = |needs: &Needs| needs.ends().is_none_or(|ends| now < ends);
-        let may = |action: &String| {
-            let keys = &entity_keys(identity, ctx, action, user, Extra::new());
-            let mut arns = identity.arns(user).into_iter();
-            arns.all(|arn| decide(identity, ctx, action, arn.as_str(), keys).is_allowed())
-                && is_running(&Needs::of_entity(identity, ctx, (action, user), Extra::new()))
-        };
-        // A root user's decision leaves no trace.
-        footprint::depend_on(caller.session.iter().filter_map(|session| session.parent_key));
-        if let Credential::AccessKey(key) = caller.credential {
-            footprint::depend_on([key]);
-        }
-        is_running(&self.needs) && self.stands(identity) && permission.actions.iter().all(may)
+        test(ctx, &permission.actions)
     }
 
     /// Returns true if the user's login profile may have changed after a call at this time.
@@ -103,4 +140,15 @@ impl Authority {
         crate::merge::record::note_issue(&self.needs);
         rely_on_rights(writes, self.origin.iter().copied());
     }
+}
+
+/// Returns the facts of a call. They outlast a sign-out of `writ login`, like one of a browser.
+fn lasting(identity: &Identity, ctx: &Ctx<'_>, actions: &[&str]) -> v1::Grant {
+    let mut grant = signed(identity, ctx, None, permission(actions, "", &Extra::new()));
+    if let Some(issuer) = &mut grant.issuer
+        && let Ok(claims) = v1::SessionClaims::decode(issuer.session.as_slice())
+    {
+        issuer.session = v1::SessionClaims { sign_in: None, ..claims }.encode_to_vec();
+    }
+    grant
 }

@@ -18,6 +18,7 @@ mod link;
 mod needs;
 pub(crate) mod pruned;
 pub(crate) mod revocation;
+pub(crate) mod role_names;
 
 use crdt::{Dot, NodeId, VersionVector, covers};
 use model::{AccountId, Secret, Timestamp, UniqueId, UniqueIdKind};

@@ -18,7 +18,10 @@ use crate::{
     },
     iam::timed::Link,
     merge::record::note_issue,
-    state::entity::Entity,
+    state::{
+        entity::Entity,
+        read::{Read, read},
+    },
 };
 
 /// A set of grants.
@@ -46,7 +49,8 @@ impl Needs {
         needs
     }
 
-    fn find(
+    /// [`Self::of`] for a call that issues no credential.
+    pub(super) fn find(
         identity: &Identity,
         ctx: &Ctx<'_>,
         (action, resource): (&str, &str),
@@ -125,7 +129,11 @@ impl Needs {
     pub(super) fn are_stored(&self, identity: &Identity) -> bool {
         self.0.iter().all(|need| {
             let stored = need.link.read(identity);
-            !stored.may_be_absent() && stored.may().any(|side| side.starts_ms == need.starts_ms)
+            let has =
+                |all: &Read<v1::Tenure>| all.may().any(|side| side.starts_ms == need.starts_ms);
+            // A longer, concurrent grant hides this one.
+            let hidden = || read(identity.state().get(&need.link.key()));
+            !stored.may_be_absent() && (has(&stored) || has(&hidden()))
         })
     }
 

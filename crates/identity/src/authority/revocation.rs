@@ -14,6 +14,7 @@ use wire::{Message as _, v1};
 use super::{
     Authority,
     pruned::{self, Summary},
+    role_names,
 };
 use crate::{
     Caller, Ctx, Error, Identity, Outcome, Reply, Session,
@@ -52,13 +53,17 @@ pub(crate) fn revoke_role_sessions(
     let account = ctx.caller.account;
     demand_named(identity, ctx, ACTION, role, boundary::of_owner(identity, account, role))?;
     let role = identity.may_find(account, role)?.id;
-    let qualifier =
-        subject.as_ref().map_or(role.to_string(), |text| format!("{role} {}", subject_hash(text)));
+    let qualifier = qualifier(role.as_str(), subject.as_deref());
     let mut writes = Writes::new(account);
     mark(&mut writes, identity, (&SESSIONS_REVOKED, &qualifier), ctx.now);
     let mut writes = writes.finish();
     reliance::tell(identity, ctx, &[ACTION], &mut writes)?;
     Ok(Outcome::Write { writes, reply: Reply::Done })
+}
+
+/// Returns the qualifier of the mark for a role, or for one of its subjects.
+pub(crate) fn qualifier(role: &str, subject: Option<&str>) -> String {
+    subject.map_or(role.to_owned(), |text| format!("{role} {}", subject_hash(text)))
 }
 
 /// Writes a mark, whose qualifier begins with a unique id or a hash, and prunes some expired ones.
@@ -116,17 +121,21 @@ impl Session {
 /// Returns true if the sessions of a role in the caller's chain were revoked.
 pub(super) fn ends_role_session(identity: &Identity, caller: &Caller) -> bool {
     let Some(session) = &caller.session else { return false };
-    caller.chain().filter(|entity| entity.id.kind() == Some(UniqueIdKind::Role)).any(|role| {
-        let whole_role = key(&SESSIONS_REVOKED, role.account, role.id.as_str());
+    let ends = |account, role: &str| {
+        let whole_role = key(&SESSIONS_REVOKED, account, role);
         if session.is_ended_by_pruned(identity, &whole_role) {
             return true;
         }
         // The key is also the prefix of the role's subjects. Most roles have no mark at all.
         identity.state().range(&whole_role).next().is_some()
             && (session.is_ended_by(identity, &whole_role)
-                || subject_keys(identity, role, &subject_of(caller))
+                || subject_keys(identity, (account, role), &subject_of(caller))
                     .iter()
                     .any(|key| session.is_ended_by(identity, key)))
+    };
+    caller.chain().filter(|entity| entity.id.kind() == Some(UniqueIdKind::Role)).any(|role| {
+        ends(role.account, role.id.as_str())
+            || role_names::alias(identity, role).is_some_and(|it| ends(role.account, &it))
     })
 }
 
@@ -159,9 +168,14 @@ pub(crate) fn ends_old_approval(identity: &Identity, approval: &v1::DelegationAp
 
 /// Returns true if a mark ends a credential that is not a session.
 pub(super) fn ends_token(identity: &Identity, authority: &Authority) -> bool {
-    let mut keys = authority.origin.iter().flat_map(|entity| {
-        let of = |field| key(field, entity.account, entity.id.as_str());
-        let subject = subject_keys(identity, *entity, &authority.subject);
+    role_names::depend_on(identity, authority.origin.iter().copied(), || authority.subject.clone());
+    let words = authority.origin.iter().flat_map(|entity| {
+        let all = role_names::alias(identity, *entity).into_iter().chain([entity.id.to_string()]);
+        all.map(|word| (entity.account, word))
+    });
+    let mut keys = words.flat_map(|(account, word)| {
+        let of = |field| key(field, account, &word);
+        let subject = subject_keys(identity, (account, &word), &authority.subject);
         [of(&SESSIONS_ENDED), of(&SESSIONS_REVOKED)].into_iter().chain(subject)
     });
     keys.any(|key| {
@@ -200,8 +214,12 @@ pub(crate) fn key(field: &Field<v1::Number>, account: AccountId, qualifier: &str
 }
 
 /// Returns the slots of a role's marks for these subjects.
-fn subject_keys(identity: &Identity, role: Entity, subjects: &str) -> Vec<Box<[u8]>> {
-    let of = |hash| key(&SESSIONS_REVOKED, role.account, &format!("{} {hash}", role.id));
+fn subject_keys(
+    identity: &Identity,
+    (account, role): (AccountId, &str),
+    subjects: &str,
+) -> Vec<Box<[u8]>> {
+    let of = |hash| key(&SESSIONS_REVOKED, account, &format!("{role} {hash}"));
     if subjects.contains(ANY_SUBJECT) {
         return identity.state().range(&of("")).map(|(key, _)| key).collect();
     }

@@ -303,6 +303,27 @@ pub(crate) fn demand_named<N: EntityName>(
     }
 }
 
+/// [`demand`] for a call whose resource this node lacks. It passes if the caller may act on any
+/// resource that its policies name. A node that has the resource decides again.
+pub(crate) fn demand_on_any(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    action: &str,
+    extra: &Extra,
+) -> Result<(), Error> {
+    demand(identity, ctx, action, "*", extra).or_else(|refusal| {
+        let (layers, keys) =
+            (layers(identity, ctx.caller, ctx.now), context(identity, ctx, (action, "*"), extra));
+        let documents = layers.iter().flat_map(|it| it.sources()).flat_map(|it| &it.alternatives);
+        let statements =
+            documents.flat_map(|it| it.statements()).filter(|it| it.is_about(&model::fold(action)));
+        let mut named = statements.flat_map(|it| it.resource_patterns(&keys)).take(32);
+        named
+            .find_map(|resource| demand(identity, ctx, action, &resource, extra).ok())
+            .ok_or(refusal)
+    })
+}
+
 /// The condition keys of a resource's tags.
 pub(crate) fn resource_tags(identity: &Identity, entity: Entity) -> Extra {
     note_described(entity);

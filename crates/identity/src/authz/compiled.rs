@@ -23,10 +23,11 @@ use crate::{
     iam::boundary,
     organizations::scp,
     state::{
-        changes::{Bucket, of_aws_policy, of_entity, of_name},
+        changes::{Bucket, SHARED_HEADS, of_aws_policy, of_entity, of_name},
         entity::Entity,
         field::{ATTACHMENT, MEMBERSHIP},
     },
+    undelete::twins,
 };
 
 /// The policies of a user or role that acts without a session's policies, prepared.
@@ -191,6 +192,10 @@ fn own_policies(identity: &Identity, principal: Entity) -> Option<Vec<Bucket>> {
     buckets.extend(of_aws.map(|policy| of_aws_policy(policy.id())));
     for named in groups.iter().chain(&policies) {
         buckets.extend(identity.own_names(*named)?.iter().map(of_name));
+        if identity.index().has_conflicts() && !identity.can_act(*named) {
+            twins::of(identity, *named).is_empty().then_some(())?;
+            buckets.push(SHARED_HEADS);
+        }
     }
     Some(buckets)
 }

@@ -27,6 +27,7 @@ use crate::{
         index::deny_all,
     },
     sts::{delegation::session::limit, scoped},
+    undelete::twins,
 };
 
 /// What an attachment leads to.
@@ -262,6 +263,7 @@ fn groups(
         let is_member = applies == Applies::Whole;
         let certain = Certainty::of(is_member && identity.can_act(group));
         groups.push((group, certain));
+        groups.extend(twins::of(identity, group).into_iter().map(|twin| (twin, Certainty::May)));
     }
     groups
 }
@@ -348,6 +350,8 @@ fn own_sources(
         let edge = certain.and(Certainty::of(applies == Applies::Whole));
         if applies != Applies::Nothing {
             sources.push(policy.source(identity, edge));
+            let twins = policy.customer().into_iter().flat_map(|it| twins::of(identity, it));
+            sources.extend(twins.map(|it| PolicyRef::of(it).source(identity, Certainty::May)));
         }
     }
     let inline = identity.documents(&INLINE_POLICY, owner);

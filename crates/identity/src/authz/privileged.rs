@@ -6,7 +6,7 @@
 //! **Invariants.** The test errs towards "privileged": it counts every side of a conflict, and
 //! ignores conditions, denies and boundaries. It uses the actions of the search for escalations,
 //! so the other users cannot escalate, even together. A concurrent gain doubts a call that relied
-//! on "not privileged".
+//! on "not privileged". The recheck reads the list of powers, so a new one needs a feature level.
 
 use std::{collections::BTreeSet, sync::LazyLock};
 
@@ -27,12 +27,15 @@ use crate::{
     merge::{
         footprint::{depend_on, without_copying},
         marker::Marker,
-        record::{FEATURE_LEVEL, keys_of},
+        record::{FEATURE_LEVEL, keys_of, note_unprivileged},
+        revocations,
     },
     state::{entity::Entity, field::TRUST_POLICY},
 };
 
 const KEY: &str = "writ:userisprivileged";
+/// The action of a recorded decision that every policy with a power "denies". See [`exceeds`].
+pub(crate) const PROBE: &str = "unprivileged";
 const ASSUME: &str = "sts:assumerole";
 /// The actions that have the key.
 const GUARDED: [&str; 7] = [
@@ -96,9 +99,9 @@ pub(crate) fn key_for(
     if identity.feature_level() < FEATURE_LEVEL {
         return Some((KEY.to_owned(), ContextValue::Unknown));
     }
-    let markers = markers_unless_privileged(identity, entity);
-    let value = ContextValue::Known(vec![markers.is_none().to_string()]);
-    depend_on(markers.into_iter().flatten());
+    let reached = reached_unless_privileged(identity, entity);
+    let value = ContextValue::Known(vec![reached.is_none().to_string()]);
+    reached.into_iter().flatten().for_each(|(it, seen)| rely_on(identity, it, seen));
     Some((KEY.to_owned(), value))
 }
 
@@ -148,9 +151,34 @@ pub fn trusted(account: AccountId, document: &Document, stored: &v1::Document) -
     allowing.flat_map(Statement::principals).filter_map(id).chain(bound).collect()
 }
 
-/// Returns the markers of the changes that could make a user privileged, or `None` if it is.
-fn markers_unless_privileged(identity: &Identity, user: Entity) -> Option<BTreeSet<UniqueId>> {
-    let (account, mut markers) = (user.account, BTreeSet::new());
+/// Returns true if a policy may make its holder privileged. The lines of `seen` are a user's name,
+/// and then the patterns of the roles that the holder was known to reach.
+pub fn exceeds(document: &Document, seen: &str) -> bool {
+    let (name, known) = seen.split_once('\n').unwrap_or((seen, ""));
+    let is_new = |pattern: &String| known.lines().all(|it| it != pattern);
+    document.statements().iter().filter(|it| it.effect() == Effect::Allow).any(|it| {
+        has_power(it, Some(name).filter(|name| !name.is_empty()))
+            || it.is_about(ASSUME) && patterns(it, &Context::new()).iter().any(is_new)
+    })
+}
+
+/// Makes the changes that could make a principal privileged doubt the running command.
+fn rely_on(identity: &Identity, entity @ Entity { account, id }: Entity, seen: String) {
+    let reached = identity.doubts().reach(identity.state(), entity).into_iter();
+    let gains =
+        reached.chain([id, UniqueId::root(account)]).filter_map(|id| Marker::Gains(id).id());
+    depend_on(Marker::NewRoles(account).id().filter(|_| seen.contains('\n')));
+    if revocations::is_enabled(identity) {
+        note_unprivileged(entity, seen, gains);
+    } else {
+        depend_on(gains);
+    }
+}
+
+/// Returns a user and the roles that it may reach, each with its lines for [`exceeds`]. Returns
+/// `None` if the user is privileged.
+fn reached_unless_privileged(identity: &Identity, user: Entity) -> Option<Vec<(Entity, String)>> {
+    let (account, mut reached) = (user.account, Vec::new());
     let (mut open, mut seen) = (vec![user], BTreeSet::from([user]));
     let own_account = format!("arn:aws:iam::{account}:");
     while let Some(entity) = open.pop() {
@@ -165,15 +193,9 @@ fn markers_unless_privileged(identity: &Identity, user: Entity) -> Option<BTreeS
         }
         let roles = assumable_roles(identity, account, entity, &patterns).into_iter();
         open.extend(roles.filter(|role| seen.insert(*role)));
-        let reached = identity.doubts().reach(identity.state(), entity).into_iter();
-        markers.extend(
-            reached
-                .chain([entity.id, UniqueId::root(account)])
-                .filter_map(|id| Marker::Gains(id).id()),
-        );
-        markers.extend(Marker::NewRoles(account).id().filter(|_| !patterns.is_empty()));
+        reached.push((entity, [vec![name.unwrap_or_default()], patterns].concat().join("\n")));
     }
-    Some(markers)
+    Some(reached)
 }
 
 fn has_power(statement: &Statement, user_name: Option<&str>) -> bool {

@@ -49,7 +49,7 @@ pub(crate) enum Effect {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(clippy::enum_variant_names, reason = "the table names the variants without their type")]
 pub(crate) enum Values {
-    /// The caller sends each one, so the command can [restate](crate::merge::restated) it.
+    /// The caller sends each one, so an equal stored value does not make it a copy.
     SendsValues,
     /// It may write a stored value again without the permission to set it. A call that is a removal
     /// still restates.

@@ -346,7 +346,7 @@ commands! {
         Others, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
     RevokeRoleSessions(sts::RevokeRoleSessions) => revocation::revoke_role_sessions,
         Others, NoPower, Revokes, MayCopy, Final, NoSecret, NoLink, NoPreview,
-        Removes(|it| role_sessions(&it.role));
+        Removes(role_sessions);
     SetSecurityTokenServicePreferences(account::SetTokenVersion) => account::set_token_version,
         Iam, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
     EnableOrganizationsRootCredentialsManagement(RootFeatures)
@@ -453,7 +453,12 @@ commands! {
     ApproveAccessRequest(access_request::Decision) => access_request::approve,
         Others, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
     DenyAccessRequest(access_request::Decision) => access_request::deny,
-        Others, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+        Others, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview,
+        Removes(denied_request);
     CancelAccessRequest(access_request::Decision) => access_request::cancel,
-        Others, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview, NoRemoval;
+        Others, NoPower, Changes, MayCopy, Final, NoSecret, NoLink, NoPreview,
+        Removes(cancelled_request);
+    RevokeApiKey(model::UniqueId) => crate::credentials::api_key::revoke,
+        Others, NoPower, Revokes, MayCopy, Final, NoSecret, NoLink, NoPreview,
+        Removes(revoked_api_key);
 }

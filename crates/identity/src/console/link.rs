@@ -19,10 +19,15 @@ use crate::{
     merge::{
         fact::Fact,
         footprint::without_copying,
+        missed::returning,
         preconditions::{NEW_DEVICES, declare},
         reliance,
     },
-    state::{Writes, entity::Entity, field::LOGIN_PROFILE},
+    state::{
+        Writes,
+        entity::Entity,
+        field::{LOGIN_PROFILE, MFA_OWNER},
+    },
 };
 
 /// The longest lifetime of a link.
@@ -131,10 +136,13 @@ pub(crate) fn create(
         mfa_device::deactivate(identity, ctx, &OwnMfaDevice { user: Some(name.clone()), serial })?;
         mfa_device::remove_owner(&mut writes, identity, device);
     }
-    // The reset also covers a device that another node enables concurrently.
+    // The reset also covers a device that another node enables concurrently, or that may return.
     if *reset_mfa {
         demand_named(identity, ctx, "iam:DeactivateMFADevice", name, Extra::new())?;
         actions.push("iam:DeactivateMFADevice");
+        for device in returning::devices(identity, (ctx.caller, "CreateSignInLink"), user) {
+            writes.remove_of(&MFA_OWNER, device.id, "");
+        }
         declare(identity, &mut writes, user.id, Fact::Overrules(NEW_DEVICES));
     }
     let mut writes = writes.finish();

@@ -7,12 +7,18 @@
 //! would add nothing. A key that is inactive, expired or in conflict does not authenticate.
 
 use model::{AccountId, Credential, Entropy, Key, KeyRef, Secret, Timestamp, UniqueId};
+use policy::ContextValue;
 use sha2::{Digest as _, Sha256};
 use wire::{Message as _, v1};
 
-use super::{access_key::Status, service_credential::credential};
+use super::{
+    access_key::Status,
+    service_credential::{SERVICE_KEY, credential},
+};
 use crate::{
-    Caller, Identity, Principal, ValidCaller,
+    Caller, Ctx, EntityType, Error, Identity, Outcome, Principal, Reply, ValidCaller,
+    authz::authorize::{Extra, demand_on_any},
+    merge::conflict,
     state::{
         entity::Entity,
         field::{self, SERVICE_CREDENTIAL},
@@ -31,6 +37,7 @@ pub(crate) const FEATURE_LEVEL: u32 = 2;
 /// Nodes of a lower level would refuse a key for operations.
 pub(crate) const OPERATIONS_LEVEL: u32 = 4;
 
+pub(crate) const REVOKE: &str = "iam:DeleteServiceSpecificCredential";
 const PREFIX: &str = "writ_";
 const SECRET_CHARS: usize = 52;
 
@@ -130,6 +137,26 @@ pub(crate) fn id_in_slot(key: &[u8]) -> Option<UniqueId> {
     }
     let id = KeyRef::from_bytes(key).ok()?.qualifier;
     id.parse().ok().filter(|_| id.starts_with(ID_PREFIX))
+}
+
+/// Deletes an API key by its id alone.
+pub(crate) fn revoke(identity: &Identity, ctx: &Ctx<'_>, id: &UniqueId) -> Result<Outcome, Error> {
+    let account = ctx.caller.account;
+    let mut owners = identity.index().sources(account, *id).map(|id| Entity { account, id });
+    let Some(owner) = owners.find(|_| id.as_str().starts_with(ID_PREFIX)) else {
+        demand_on_any(identity, ctx, REVOKE, &service_key())?;
+        return Err(Error::NoSuchEntity {
+            noun: EntityType::ServiceCredential,
+            name: id.to_string(),
+        });
+    };
+    let slot = Key::new(account, owner.id, field::SERVICE_CREDENTIAL.tag(), id.as_str());
+    Ok(Outcome::Write { writes: conflict::removal(identity, ctx, &slot)?, reply: Reply::Done })
+}
+
+/// Returns the condition key of a call about an API key.
+pub(crate) fn service_key() -> Extra {
+    vec![(SERVICE_KEY.to_owned(), ContextValue::Known(vec![SERVICE.to_owned()]))]
 }
 
 fn active(identity: &Identity, user: Entity, id: UniqueId) -> Option<v1::ServiceCredential> {

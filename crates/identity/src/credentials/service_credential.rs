@@ -32,7 +32,7 @@ use crate::{
 };
 
 const SECS_PER_DAY: u64 = 86_400;
-const SERVICE_KEY: &str = "iam:ServiceSpecificCredentialServiceName";
+pub(super) const SERVICE_KEY: &str = "iam:ServiceSpecificCredentialServiceName";
 
 /// A service that has credentials of its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use model::{AccountId, GroupName, KeyRef, Path, UniqueId, UserName};
+use model::{AccountId, GroupName, Path, UniqueId, UserName};
 use twox_hash::XxHash3_128;
 use wire::v1;
 
@@ -16,14 +16,14 @@ use crate::{
         user_status::{self, UserStatus},
     },
     merge::{
-        fact::Fact, footprint::without_copying, preconditions::declare, record,
-        restated::is_others_write,
+        fact::Fact, footprint::without_copying, missed::returning, preconditions::declare, record,
     },
     state::{entity::Entity, field::MEMBERSHIP, index::differ},
+    undelete::former_members,
 };
 
-/// The most removals that a replacement repeats. They must fit into its transaction.
-const REPEATED_REMOVALS_MAX: usize = 500;
+/// The most deleted members that one replacement revokes. The next one continues.
+const DELETED_MEMBERS_MAX: usize = 2_000;
 
 /// A creation or a change.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -211,8 +211,16 @@ impl Batch<'_> {
             !sides.iter().any(group::is_permanent)
         }));
         let may_remove = self.demand("iam:RemoveUserFromGroup", subject).is_ok();
-        if may_remove {
-            remove.extend(self.lately_removed(group.id).difference(members));
+        if may_remove && identity.feature_level() >= record::FEATURE_LEVEL {
+            // Neither a rejection nor an undelete may bring an omitted member back.
+            remove.extend(returning::members(
+                identity,
+                (self.ctx.caller, "Provision"),
+                group.id,
+                members,
+            ));
+            let deleted = former_members(identity, group, members).into_iter().flatten();
+            remove.extend(deleted.take(DELETED_MEMBERS_MAX));
         }
         // A caller that may change no member could not have undone a concurrent change either.
         if may_remove || self.demand("iam:AddUserToGroup", subject).is_ok() {
@@ -225,20 +233,6 @@ impl Batch<'_> {
             }
         }
         Ok(())
-    }
-
-    /// Returns the permanent members that come back if another author's removal is rejected.
-    fn lately_removed(&self, group: UniqueId) -> BTreeSet<UniqueId> {
-        let (identity, doubts) = (self.identity, self.identity.doubts());
-        let member = |key: &[u8]| {
-            let KeyRef { id, tag, qualifier, .. } = KeyRef::from_bytes(key).ok()?;
-            let may_return = (tag, qualifier) == (MEMBERSHIP.tag(), group.as_str())
-                && is_others_write(identity, self.ctx.caller, key, None)
-                && doubts.gone(key).any(group::is_permanent)
-                && !doubts.had_grant(identity.state(), key);
-            may_return.then_some(id)
-        };
-        doubts.keys_of_removals(group).filter_map(member).take(REPEATED_REMOVALS_MAX).collect()
     }
 
     /// Authorizes an update, and renames the entity if `new_name` is given.

@@ -29,4 +29,6 @@ pub enum SelfServiceFault {
     NotPending(String),
     #[error("an approval cannot grant more than the requested {0} seconds")]
     LongerThanAsked(u64),
+    #[error("the requester has lost the permission to ask for this group; deny the request")]
+    NotEligible,
 }

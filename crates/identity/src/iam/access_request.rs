@@ -1,15 +1,15 @@
 //! A user's request for a group, which another person's approval turns into a grant.
 //!
 //! **Invariants.** No decision on access reads a request. An approval is `CreateGrant` by the
-//! approver. A concurrent denial or cancellation doubts it, and so does the requester's disabling
-//! or new password.
+//! approver. A concurrent denial or cancellation doubts it, and so does the requester's disabling,
+//! new password or loss of the permission to ask.
 
 mod stored;
 
 use std::collections::BTreeMap;
 
 use model::{AccountId, GroupName, UniqueId};
-use wire::v1;
+use wire::{Message, v1};
 
 use self::stored::{APPROVED, CANCELLED, DENIED, PENDING, Request};
 use super::{
@@ -19,20 +19,24 @@ use super::{
 use crate::{
     Authority, Command, Ctx, EntityType, Error, Identity, Outcome, Principal, Reply,
     SelfServiceFault as Fault,
-    authority::{Needs, federated_names},
+    authority::federated_names,
     authz::authorize::{
         Extra, check_credential, demand, demand_entity, demand_granted, demand_named,
     },
     console::refusal,
     merge::{
-        doubt::standing, fact::Fact, footprint::depend_on, missed::missed_grant,
-        preconditions::declare, reliance,
+        doubt::standing,
+        fact::Fact,
+        footprint::{depend_on, without_copying},
+        missed::{follow_request, missed_grant},
+        preconditions::declare,
+        reliance,
     },
     state::{Writes, entity::Entity, field::ACCESS_REQUEST},
 };
 
 pub(crate) const REQUEST: &str = "writ:RequestAccess";
-const GRANT: &str = "iam:AddUserToGroup";
+pub(crate) const GRANT: &str = "iam:AddUserToGroup";
 const PENDING_MS: u64 = 24 * 3_600_000;
 const RETAIN_MS: u64 = 30 * 86_400_000;
 pub(crate) const PENDING_PER_USER_MAX: usize = 10;
@@ -131,7 +135,7 @@ pub(crate) fn create(
     if is_permanent_member(identity, user, group) {
         return Err(Fault::AlreadyMember.into());
     }
-    let writes = make_room(identity, ctx, (user, group))?;
+    let mut writes = make_room(identity, ctx, (user, group))?;
     let id = ctx.entropy.text("access-request-id", b"0123456789abcdef", 16);
     let shown = v1::AccessRequest {
         arn: arn(user.account, &id),
@@ -146,7 +150,8 @@ pub(crate) fn create(
         is_own: true,
         ..Default::default()
     };
-    let authority = Authority::of_write(identity, ctx, Needs::default());
+    follow_request(identity, &mut writes, &shown.id, (user, group));
+    let authority = Authority::of_request(identity, ctx, REQUEST);
     save(
         identity,
         ctx,
@@ -165,7 +170,13 @@ pub(crate) fn approve(
     let asked = request.shown.duration_seconds;
     let duration = decision.duration.unwrap_or(GrantDuration(asked));
     demand_approver(identity, ctx, &request, duration.0)?;
+    let (authority, wanted) =
+        (Authority::decode(&request.authority), (request.group, duration_key(asked)));
     request.close(identity, ctx, APPROVED, decision)?;
+    if !authority.is_some_and(|it| without_copying(|| it.admits_request(identity, wanted, ctx.now)))
+    {
+        return Err(Fault::NotEligible.into());
+    }
     if duration.0 > asked {
         return Err(Fault::LongerThanAsked(asked).into());
     }
@@ -179,7 +190,14 @@ pub(crate) fn approve(
     let mut all = Writes::new(ctx.caller.account);
     match crate::execute(identity, ctx, &Command::CreateGrant(grant)) {
         Ok(Outcome::Write { writes, reply: _ }) => {
+            let link = group::link(request.user, request.group);
+            let granted = writes.iter().find(|write| write.key == link.key());
+            let granted = granted.and_then(|it| v1::Tenure::decode(it.value.as_deref()?).ok());
             all.include(writes);
+            // A concurrent approval for a shorter time may have come first.
+            if let Some(tenure) = granted {
+                link.put(&mut all, &v1::Tenure { only_extends: false, ..tenure });
+            }
             request.shown.grant_ends_ms = ctx.now.plus_ms(duration.0 * 1000).ms();
         }
         // The user is already a member for longer.

@@ -26,7 +26,7 @@ use crate::{
         saml_metadata,
         tag::{self, Tag},
     },
-    merge::fact::Fact,
+    merge::{fact::Fact, revocations},
     state::{
         Writes,
         entity::{self, Entity, arn},
@@ -373,7 +373,8 @@ pub(crate) fn update(
 ) -> Result<Outcome, Error> {
     let UpdateSamlProvider { arn, metadata, encryption, add_key, remove_key, context } = request;
     let found = arn.may_find(identity, ctx.caller.account);
-    let stored = match found.map(|provider| identity.read(&SAML_METADATA, provider)) {
+    let read = || found.map(|provider| identity.read(&SAML_METADATA, provider));
+    let stored = match revocations::only_check(identity, read) {
         Ok(Read::Known(stored)) => ContextValue::Known(issuers(&stored.text)),
         Ok(Read::Contested(_)) => ContextValue::Unknown,
         Ok(Read::Absent) | Err(_) => ContextValue::Known(Vec::new()),

@@ -10,6 +10,7 @@
 mod commands;
 mod link;
 mod list;
+pub(crate) mod longest;
 pub(crate) mod repeat;
 
 use std::str::FromStr;

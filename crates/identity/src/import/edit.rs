@@ -11,7 +11,7 @@ use wire::{
     v1::{self, ImportMode, ImportOutcome},
 };
 
-use super::{Fault, Imported, Job, parse, result};
+use super::{Fault, Imported, Job, parse, repeated::repeated, result};
 use crate::{
     EntityName, EntityType, Error, Quota, Read,
     authz::authorize::{Extra, demand, demand_entity, request_tags, tags_of_new},
@@ -260,9 +260,15 @@ impl<'a> Edit<'a> {
 
     pub(super) fn finish(self) -> Result<Imported, Fault> {
         let Self { job, entity, is_new, mut writes, mut result, actions, differences, .. } = self;
+        let repeated = if is_new || job.mode != ImportMode::Update {
+            Vec::new()
+        } else {
+            repeated(job, entity, &writes)
+        };
         if actions.is_empty() && differences.is_empty() {
-            return Ok((Vec::new(), result));
+            return Ok((repeated, result));
         }
+        writes.include(repeated);
         if !is_new && !differences.is_empty() && job.mode != ImportMode::Update {
             let parts = Vec::from_iter(differences).join(", ");
             return Err(Fault::Rejected(format!(

@@ -10,6 +10,7 @@ mod aws_policy;
 mod edit;
 mod owner;
 mod parts;
+mod repeated;
 mod trust;
 
 use std::{fmt::Display, str::FromStr};

@@ -12,6 +12,7 @@
 
 mod answered;
 pub mod cause;
+mod consequences;
 mod inbox;
 mod show;
 mod survival;
@@ -357,7 +358,8 @@ pub(crate) fn resolve(
     let account = ctx.caller.account;
     let subject = identity.inbox().find(account, *id).ok_or(Error::NoSuchConflict { id: *id })?;
     let Subject::Slot(key) = subject else { return Err(no_choice(identity, subject)) };
-    let writes = write(identity, ctx, key, chosen(identity, key, *choice)?)?;
+    let mut writes = write(identity, ctx, key, chosen(identity, key, *choice)?)?;
+    consequences::add(identity, ctx.now, &mut writes);
     Ok(Outcome::Write { writes, reply: Reply::Done })
 }
 
@@ -431,6 +433,11 @@ fn chosen(identity: &Identity, key: &Key, choice: Choice) -> Result<Option<Value
 // Names of release 0.1.0.
 #[doc(hidden)]
 pub use self::ResolutionOption as WayOut;
+
+/// Returns the actions that a caller needs to give a slot a value.
+pub(crate) fn actions(identity: &Identity, key: &Key, value: Option<&[u8]>) -> Option<Vec<String>> {
+    Some(ways::way(identity, &Slot::of(key), value)?.actions())
+}
 
 /// Runs the IAM call that empties a slot, with its authorization, and returns its writes.
 pub(crate) fn removal(

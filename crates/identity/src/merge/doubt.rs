@@ -14,6 +14,7 @@
 //!
 //! **Must not know:** the meaning of a call.
 
+mod authorized;
 mod binned;
 mod brief;
 mod by_id;
@@ -21,6 +22,8 @@ mod change;
 mod declared;
 mod documents;
 mod dots;
+mod ended;
+mod forgiven;
 mod gains;
 mod keep;
 mod keys;
@@ -36,6 +39,7 @@ mod recheck;
 mod replace;
 mod rests;
 mod rival;
+mod spared;
 pub(crate) mod standing;
 mod views;
 mod watch;
@@ -64,20 +68,19 @@ use self::{
     declared::meaning,
     keys::Keys,
     owner::{Owners, note_owners, owner},
-    views::Views,
+    views::{Views, hides_siblings, view},
     watch::Watches,
     when::{Cause, When},
 };
 use super::{
     fact::Fact,
+    level4::restated::is_restatable,
     marker::{self, Marker, anything},
     record::Record,
-    reencrypted::{self, is_reencryption, is_same},
+    reencrypted::{is_reencryption, is_same},
     reliance::fact_in,
-    restated::is_restatable,
 };
 use crate::{
-    credentials::reencrypt::holds_secret,
     organizations::organization::whole,
     state::{
         entity::Entity,
@@ -93,7 +96,7 @@ fn name(dot: &Dot) -> Name {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Doubts {
     past: PastWith<Meta, Cause>,
-    /// The views of slots in which a write is doubted or raced with a re-encryption.
+    /// The views of slots in which a write is doubted or hidden.
     views: Views,
     /// The transactions that something may still come to be concurrent with. They come in order,
     /// which leaves half of each node of the tree empty: behind pointers, that half is small. What
@@ -115,6 +118,8 @@ pub(crate) struct Doubts {
     watches: Watches,
     brief: BriefIssues,
     binned: binned::BinnedDoubts,
+    /// The stable, doubted transactions whose callers no concurrent call revoked.
+    authorized: BTreeSet<Name>,
     newly: newly::NewlyDoubted,
 }
 
@@ -169,16 +174,6 @@ impl Unsettled {
     /// Whether it may have taken a right that rests on an entity or access key.
     fn may_take(&self, id: UniqueId) -> bool {
         self.changes.contains(&(id, Change::MayTake)) || id == anything() && self.is_change()
-    }
-
-    /// Returns true if `marker` stands for a group's members, and this transaction and the one with
-    /// these keys replace them by the same list.
-    fn agrees<'a>(&self, marker: UniqueId, keys: impl Iterator<Item = &'a [u8]>) -> bool {
-        let is_list = |(group, fact): (Entity, _)| {
-            matches!(fact, Fact::Lists(_)) && Marker::Members(group.id).id() == Some(marker)
-        };
-        let mut lists = keys.filter(|key| fact_in(key).is_some_and(is_list));
-        lists.any(|list| self.keys.iter().any(|own| own == list))
     }
 
     /// Whose account it changed.
@@ -267,7 +262,7 @@ impl Doubts {
             let is_crowded = !siblings.iter().all(|sibling| covers(deps, &sibling.dot));
             let overwritten = siblings.iter().filter(|sibling| covers(deps, &sibling.dot));
             note_owners(had, key, overwritten);
-            if viewed || holds_secret(key) && (is_crowded || views.get(key).is_some()) {
+            if viewed || hides_siblings(key) && (is_crowded || views.get(key).is_some()) {
                 stale.insert(key.clone());
             }
             if is_reencryption(meta) {
@@ -392,7 +387,7 @@ impl Doubts {
                 if let Some(other) = self.unsettled.get(&dot)
                     && other.may_take(id)
                     && binds(id, other.account(), rests)
-                    && !other.agrees(id, writes.iter().map(|write| &*write.key))
+                    && !other.spares(id, writes.iter().map(|write| &*write.key))
                 {
                     doubters.push(Cause::of(dot, &other.meta));
                 }
@@ -440,7 +435,7 @@ impl Doubts {
             let is_bound = |other: &Name| {
                 let both = self.unsettled.get(other).zip(self.unsettled.get(&name(&dot)));
                 both.is_some_and(|(it, own)| {
-                    it.is_bound(id, account) && !own.agrees(id, it.keys.iter())
+                    it.is_bound(id, account) && !own.spares(id, it.keys.iter())
                 })
             };
             let unheard: Vec<Name> =
@@ -475,7 +470,7 @@ impl Doubts {
         let Self { past, views, .. } = self;
         *views = Views::default();
         let raced = state.fold(|keys: &mut Vec<Box<[u8]>>, key, siblings| {
-            keys.extend((siblings.len() > 1 && holds_secret(key)).then(|| key.into()));
+            keys.extend((siblings.len() > 1 && hides_siblings(key)).then(|| key.into()));
         });
         for key in past.slots().map(|(key, _)| key).chain(raced.into_iter().flatten()) {
             if let Some(view) = view(past, &key, state.get(&key)) {
@@ -563,17 +558,6 @@ impl Doubts {
     }
 }
 
-/// Returns the siblings to read if a write to the slot is doubted or raced with a re-encryption.
-fn view(
-    past: &PastWith<Meta, Cause>,
-    key: &[u8],
-    siblings: &[Sibling<Meta>],
-) -> Option<Siblings<Meta>> {
-    let doubted = past.view(key, siblings);
-    let is_doubted = |sibling: &Sibling<Meta>| !past.doubters(key, &sibling.dot).is_empty();
-    reencrypted::view(key, doubted.as_deref().unwrap_or(siblings), is_doubted).or(doubted)
-}
-
 /// Whether a slot only has what somebody relied on.
 fn says_nothing(key: &[u8]) -> bool {
     Key::tag_of(key) == Some(RELIED_ON.tag())
@@ -581,8 +565,14 @@ fn says_nothing(key: &[u8]) -> bool {
 
 /// Returns the test for the writes that a transaction restates.
 fn restated_in(writes: &[Write]) -> impl Fn(&Write) -> bool {
-    let restates = facts(writes).any(|(_, fact)| fact == Fact::Restates);
-    move |write| restates && is_restatable(write)
+    let (mut restates, mut sent) = (false, Vec::new());
+    for (_, fact) in facts(writes) {
+        restates |= fact == Fact::Restates;
+        if let Fact::Sends(tag) = fact {
+            sent.push(Some(tag));
+        }
+    }
+    move |write| restates && is_restatable(write) || sent.contains(&Key::tag_of(&write.key))
 }
 
 fn facts(writes: &[Write]) -> impl Iterator<Item = (Entity, Fact<'_>)> {

@@ -113,6 +113,14 @@ facts! {
     /// The absence of a concurrent [`Self::Misses`] of an item's hash. If a slot's id, tag and
     /// qualifier follow the hash, only that slot depends on it.
     UnlessMissed(item: &'a str) = "unless missed";
+    /// The absence of a cause against this transaction that the call had not seen. From level 5.
+    Keeps(node: u32, seq: u64) = "keeps";
+    /// The absence of further changes by this node that race a kept transaction. From level 5.
+    Forgives(node: u32) = "forgives";
+    /// The trust and the name behind the key's marker of gains. From level 5.
+    Untrusted = "untrusted";
+    /// The restrictions of the key's holder in the bin, and its links to these ids. From level 5.
+    Restricted(targets: &'a str) = "restricted";
 
     // The call:
     /// Takes a value that only one call may use, such as a fingerprint. It also follows the value.
@@ -133,8 +141,12 @@ facts! {
     Replaces = "replaces";
     /// Enables an MFA device for the user.
     AddsMfa = "adds mfa";
-    /// Sent its values itself, although some equal the stored ones.
+    /// Sent its values itself, although some equal the stored ones. At feature level 4.
     Restates = "restates";
+    /// Sent its values of one field itself. From level 5.
+    Sends(tag: u16) = "sends";
+    /// Misses no item that was given after the end of the call's credential. From level 5.
+    WhileValid = "while valid";
     /// Issues a session, and writes nothing else.
     BriefIssue = "brief issue";
 }
@@ -159,4 +171,4 @@ macro_rules! parsed_arguments {
     )*};
 }
 
-parsed_arguments!(AccountId, UniqueId, u32, u64);
+parsed_arguments!(AccountId, UniqueId, u16, u32, u64);

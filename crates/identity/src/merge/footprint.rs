@@ -41,6 +41,12 @@ pub(crate) struct Footprint {
     pub(crate) markers: BTreeSet<UniqueId>,
     /// The markers that it depends on with or without a record.
     pub(super) preconditions: BTreeSet<UniqueId>,
+    /// The slots that it read, but whose new values come from its caller.
+    pub(crate) sent: BTreeSet<Box<[u8]>>,
+    /// The principals that it found [unprivileged](crate::authz::privileged).
+    pub(super) unprivileged: Vec<Decision>,
+    /// The markers of their gains. With a record, it depends on them only for trust and names.
+    pub(super) gains: BTreeSet<UniqueId>,
     pub(super) pinned: BTreeSet<Box<[u8]>>,
     pub(super) excluded: BTreeSet<UniqueId>,
     /// True if only a recheck can show that its record allows it.

@@ -79,6 +79,10 @@ pub(crate) enum Marker<'a> {
     Bin(AccountId, &'a str, &'a str),
     /// One slot, in the index of rechecks.
     Slot(&'a [u8]),
+    /// The causes against a transaction that a decision keeps, by its node and number.
+    Kept(u32, u64),
+    /// The further changes of a node whose cause a decision forgives.
+    Forgiven(u32),
 }
 
 impl Marker<'_> {
@@ -115,6 +119,8 @@ impl Marker<'_> {
             Self::OptionalMfa(account) => hashed(b'K', &format!("optional mfa in {account}")),
             Self::Bin(account, topic, it) => hashed(b'W', &format!("{account} {topic} {it}")),
             Self::Slot(key) => Some(of_digits(XxHash3_128::oneshot(key), 20)),
+            Self::Kept(node, seq) => Some(of_digits(u128::from(node) << 48 | u128::from(seq), 20)),
+            Self::Forgiven(node) => Self::Kept(node, 0).id(),
         }
     }
 }

@@ -10,24 +10,29 @@
 
 mod binned;
 mod follow;
-mod marker;
+pub(super) mod marker;
 pub(crate) mod removal;
-mod repeat;
+pub(crate) mod returning;
 
 use crdt::Write;
 use model::{Arn, Key, KeyRef, UniqueId, UniqueIdKind, fold};
 use policy::{ContextValue, rests_on_resource};
 
-pub(crate) use self::follow::follow;
+pub(crate) use self::{
+    follow::{follow, follow_request},
+    returning::reach_namesakes,
+};
 use self::{
     marker::{Address, Item},
     removal::{Owner, Part, Removal, Target},
 };
-use super::{fact::Fact, reliance, restated};
+use super::{fact::Fact, footprint, reliance, revocations};
 use crate::{
     Command, Ctx, Error, Identity, OrganizationRefusal, Outcome, Principal, Reply,
+    SelfServiceFault,
+    authority::role_names,
     authz::{
-        authorize::{Extra, context, demand},
+        authorize::{Extra, context, demand, demand_granted, demand_on_any},
         effective::layers,
     },
     command::rules::Values,
@@ -71,6 +76,7 @@ impl Error {
             Self::NoSuchEntity { .. }
                 | Self::Organization(NoPolicy | NotAttached)
                 | Self::Grant(GrantFault::NoSuchGrant)
+                | Self::SelfService(SelfServiceFault::NoSuchRequest)
                 | Self::Outbound(OutboundRefusal::Disabled { .. })
         )
     }
@@ -98,28 +104,32 @@ pub fn missed_removal(
     command: &Command,
     error: &Error,
 ) -> Vec<Write> {
-    // INVARIANT: every command authorizes its caller before it reports that something is absent.
+    // INVARIANT: a command that names the owner authorizes its caller before it reports an absence.
     let removal = error.is_not_found().then(|| command.removal()).flatten();
-    let Some(Removal { action, owner, parts, offboards }) = removal else { return Vec::new() };
-    let action = action.unwrap_or_else(|| command.rules().policy_action());
-    let outcome = reliance::follow(identity, ctx, || {
+    let is_enabled = revocations::is_enabled(identity);
+    let repeated = || removal::repeated(command).filter(|_| is_enabled && error.is_already_there());
+    let Some(removal) = removal.or_else(repeated) else { return Vec::new() };
+    let Removal { owner, parts, offboards, .. } = &removal;
+    let outcome = reliance::follow(identity, (ctx, command), || {
         // The refused run adds its decisions to the footprint.
         let _refused = crate::execute(identity, ctx, command);
-        let mut missed = Missed { identity, ctx, action, writes: Writes::new(ctx.caller.account) };
-        let found = missed.find(&owner).ok_or_else(|| error.clone())?;
+        let mut missed = Missed::new(identity, ctx, command, &removal);
+        let found = missed.find(owner).ok_or_else(|| error.clone())?;
         parts.iter().for_each(|part| missed.remove(&found, part));
-        if offboards {
-            missed.disable_deleted_user(&owner);
+        if is_enabled {
+            missed.remove_returning(&removal, found.entity);
+        } else if offboards.is_some() {
+            missed.disable_deleted_user(owner);
         }
         let mut writes = missed.writes.finish();
-        restated::declare(identity, ctx.caller, command, &mut writes);
+        footprint::note(|footprint| footprint.sent.extend(writes.iter().map(|it| it.key.clone())));
         reliance::tell(identity, ctx, &[&missed.action], &mut writes)?;
         Ok(Outcome::Write { writes, reply: Reply::Done })
     });
     match outcome {
         Ok(Outcome::Write { mut writes, reply: _ }) => {
             if !writes.is_empty() {
-                let missed = binned::parts(identity, ctx.caller.account, &owner, &parts);
+                let missed = binned::parts(identity, ctx.caller.account, owner, parts);
                 crate::undelete::record::add((identity, ctx), command, missed, &mut writes);
             }
             writes
@@ -146,11 +156,12 @@ pub(crate) fn check_rename(
     }
 }
 
-struct Missed<'a> {
-    identity: &'a Identity,
-    ctx: &'a Ctx<'a>,
-    action: String,
-    writes: Writes,
+pub(super) struct Missed<'a> {
+    pub(super) identity: &'a Identity,
+    pub(super) ctx: &'a Ctx<'a>,
+    command: &'a Command,
+    pub(super) action: String,
+    pub(super) writes: Writes,
 }
 
 /// The owner of the removed items, as far as the node can tell.
@@ -162,7 +173,17 @@ struct Found {
     addresses: Vec<Address>,
 }
 
-impl Missed<'_> {
+impl<'a> Missed<'a> {
+    fn new(
+        identity: &'a Identity,
+        ctx: &'a Ctx<'a>,
+        command: &'a Command,
+        removal: &Removal,
+    ) -> Self {
+        let action = removal.action.clone().unwrap_or_else(|| command.rules().policy_action());
+        Self { identity, ctx, command, action, writes: Writes::new(ctx.caller.account) }
+    }
+
     /// Returns `None` if the caller's permission may not cover the owner.
     fn find(&self, owner: &Owner) -> Option<Found> {
         let Self { identity, ctx, .. } = *self;
@@ -181,10 +202,20 @@ impl Missed<'_> {
             // The command has authorized its caller on an entity that exists.
             Owner::Id(id) => (!identity.may_exist(Entity { account, id: *id }))
                 .then(|| Found { entity: None, ..known(*id) }),
+            Owner::Unnamed(_) | Owner::Requester if !revocations::is_enabled(identity) => None,
+            Owner::Unnamed(keys) => {
+                demand_on_any(identity, ctx, &self.action, keys).ok()?;
+                Some(Found { entity: None, ..known(UniqueId::root(account)) })
+            }
+            Owner::Requester => {
+                demand_granted(identity, ctx, &self.action, "*", &Extra::new()).ok()?;
+                let addresses = ctx.caller.users().map(|user| Address::Id(user.id)).collect();
+                Some(Found { entity: None, addresses })
+            }
             Owner::Scp(id) => {
                 let whole = identity.organization()?.entity();
                 let has_tags = identity.read_of(&GUARD_RAIL, whole, id).is_possible();
-                let is_allowed = has_tags || id == scp::FULL_ACCESS || !self.reads_tags();
+                let is_allowed = has_tags || id == scp::FULL_ACCESS || !self.reads_resource(None);
                 is_allowed.then(|| known(whole.id))
             }
         }
@@ -213,12 +244,9 @@ impl Missed<'_> {
     }
 
     fn find_arn(&self, kind: UniqueIdKind, arn: &Arn) -> Found {
-        let name = match kind == UniqueIdKind::Policy || kind == UniqueIdKind::MfaDevice {
-            true => arn.resource().rsplit_once('/'),
-            false => arn.resource().split_once('/'),
-        };
         let account = self.ctx.caller.account;
-        let entity = name.and_then(|(_, name)| self.identity.find_by_arn(account, kind, name, arn));
+        let entity =
+            name_in(kind, arn).and_then(|name| self.identity.find_by_arn(account, kind, name, arn));
         let named = Address::Name(kind, arn.to_string());
         Found {
             entity,
@@ -233,12 +261,13 @@ impl Missed<'_> {
         demand(self.identity, self.ctx, &self.action, resource.as_str(), &unknown).is_ok()
     }
 
-    /// Returns true if the permission may depend on the resource's tags.
-    fn reads_tags(&self) -> bool {
+    /// Returns true if the permission may depend on the resource's tags, or on the part of its ARN
+    /// after `named`.
+    fn reads_resource(&self, named: Option<&str>) -> bool {
         let Self { identity, ctx, action, .. } = self;
         layers(identity, ctx.caller, ctx.now).is_some_and(|layers| {
             let context = context(identity, ctx, (action, "*"), &Extra::new());
-            rests_on_resource(&layers, action, None, &context)
+            rests_on_resource(&layers, action, named, &context)
         })
     }
 
@@ -248,10 +277,18 @@ impl Missed<'_> {
         match part {
             Part::Marked(item) => {
                 self.claim(addresses, item);
-                if let Some(Ok(user)) = item.grantee().map(|it| identity.may_find(account, &it)) {
-                    self.claim(addresses, &Item::grant_to(user.id));
+                if let Some(id) = own.filter(|_| !revocations::is_enabled(identity)) {
+                    self.bury_deleted_credential(id, item);
                 }
-                own.into_iter().for_each(|id| self.bury_deleted_credential(id, item));
+            }
+            Part::Grant(target) => {
+                self.claim(addresses, &target.item().grant());
+                if let (Target::Member(_), Some(user)) = (target, self.live(target)) {
+                    self.claim(addresses, &Item::grant_to(user));
+                }
+            }
+            Part::Sessions { role, subject } => {
+                self.end_sessions(addresses, role.as_str(), subject.as_deref())
             }
             Part::Slot(item) => {
                 self.claim(addresses, item);
@@ -259,18 +296,12 @@ impl Missed<'_> {
             }
             Part::Link(target) => {
                 self.claim(addresses, &target.item());
-                let other = match target {
-                    Target::Policy(arn) => arn.may_find(identity, account).map(|it| it.id()),
-                    Target::Member(name) => {
-                        self.claim(addresses, &Item::many_members());
-                        identity.may_find(account, name).ok().map(|user| user.id)
-                    }
-                    Target::Role(name) => identity.may_find(account, name).ok().map(|it| it.id),
-                };
-                let Some((own, other)) = own.zip(other) else { return };
-                let tag = target.item().tag;
-                let (id, other) = if tag == MEMBERSHIP.tag() { (other, own) } else { (own, other) };
-                self.bury(id, tag, other.as_str());
+                if matches!(target, Target::Member(_)) {
+                    self.claim(addresses, &Item::many_members());
+                }
+                let Some((own, other)) = entity.zip(self.live(target)) else { return };
+                let Key { id, field, .. } = target.slot(own, other);
+                self.bury(id, field.tag, &field.qualifier);
             }
             Part::MemberById(user) => {
                 self.claim(addresses, &Item::new(&MEMBERSHIP, user));
@@ -285,11 +316,9 @@ impl Missed<'_> {
                     self.writes.declare(root, Fact::Spares(user));
                 }
             }
+            Part::ScpLimit(_) => {}
             Part::ScpEdge { id, target } => {
-                let Some(all) = identity.organization() else { return };
-                let Ok(place) = scp::Target::parse(all, target).map(|it| it.place(all)) else {
-                    return;
-                };
+                let Some(place) = self.scp_place(target) else { return };
                 if id == scp::FULL_ACCESS {
                     self.writes.reassert_of(identity, &FULL_ACCESS_DETACHED, place.id, "");
                 } else {
@@ -304,8 +333,33 @@ impl Missed<'_> {
         }
     }
 
+    /// A mark by name reaches every role. A more limited caller doubts the role's creation.
+    fn end_sessions(&mut self, addresses: &[Address], role: &str, subject: Option<&str>) {
+        let roles = Arn::iam(self.ctx.caller.account, "role/");
+        if revocations::is_enabled(self.identity) && !self.reads_resource(Some(roles.as_str())) {
+            role_names::revoke(&mut self.writes, self.identity, (role, subject), self.ctx.now);
+        } else {
+            [Item::entity(), Item::linked_role()].iter().for_each(|it| self.claim(addresses, it));
+        }
+    }
+
+    /// Returns the entity that has a link's name or ARN now.
+    fn live(&self, target: &Target) -> Option<UniqueId> {
+        let (identity, account) = (self.identity, self.ctx.caller.account);
+        match target {
+            Target::Policy(arn) => arn.may_find(identity, account).map(|it| it.id()),
+            Target::Member(name) => identity.may_find(account, name).ok().map(|it| it.id),
+            Target::Role(name) => identity.may_find(account, name).ok().map(|it| it.id),
+        }
+    }
+
+    fn scp_place(&self, target: &str) -> Option<Entity> {
+        let all = self.identity.organization()?;
+        Some(scp::Target::parse(all, target).ok()?.place(all))
+    }
+
     /// Writes a tombstone, unless the slot has a value.
-    fn bury(&mut self, id: UniqueId, tag: u16, qualifier: &str) {
+    pub(super) fn bury(&mut self, id: UniqueId, tag: u16, qualifier: &str) {
         let key = Key::new(self.ctx.caller.account, id, tag, qualifier);
         if self.identity.slot(&key.to_bytes()).iter().all(|side| side.value.is_none()) {
             self.writes.put_bytes(&key, None);
@@ -317,6 +371,9 @@ impl Missed<'_> {
             let account = self.ctx.caller.account;
             let hash = marker::hash(account, address, item);
             self.writes.declare(UniqueId::root(account), Fact::Misses(&hash));
+            if revocations::is_enabled(self.identity) {
+                self.writes.declare(UniqueId::root(account), Fact::WhileValid);
+            }
         }
     }
 }
@@ -326,4 +383,13 @@ pub(crate) fn missed_grant(identity: &Identity, group: Entity, user: Entity) -> 
     let by_name = Target::Member(identity.face(user).typed_name()).item().grant();
     let hash = |item| marker::hash(group.account, &Address::Id(group.id), &item);
     [by_name, Item::grant_to(user.id)].map(hash).iter().any(|it| identity.doubts().was_missed(it))
+}
+
+/// A provider's name can have a slash, and the other kinds can have a path.
+fn name_in(kind: UniqueIdKind, arn: &Arn) -> Option<&str> {
+    let parts = match kind == UniqueIdKind::Policy || kind == UniqueIdKind::MfaDevice {
+        true => arn.resource().rsplit_once('/'),
+        false => arn.resource().split_once('/'),
+    };
+    Some(parts?.1)
 }

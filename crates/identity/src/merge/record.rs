@@ -19,6 +19,7 @@ use wire::{
 pub(crate) use self::keys::{KeyList, RecordedKeys};
 pub(crate) use self::note::{
     Grounds, keys_of, note_decision, note_described, note_issue, note_spared, note_trust,
+    note_unprivileged,
 };
 pub(super) use self::seal::seal;
 use super::{

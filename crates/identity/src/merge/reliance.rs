@@ -15,9 +15,10 @@ use crdt::Write;
 use model::{AccountId, Arn, Credential, Key, KeyRef, UniqueId, UniqueIdKind};
 use policy::{Layers, rests_on_resource};
 
-use super::{copies, doubt::is_brief_issue, fact::Fact, footprint, record};
+use super::{copies, doubt::is_brief_issue, fact::Fact, footprint, level4, record, revocations};
 use crate::{
-    Ctx, Error, Identity, Outcome,
+    Command, Ctx, Error, Identity, Outcome,
+    authority::{revocation::subject_of, role_names},
     authz::{
         authorize::{Extra, context},
         effective::layers,
@@ -58,18 +59,23 @@ pub(crate) fn begins_footprint(identity: &Identity) -> bool {
 /// one runs shares that one's footprint.
 pub(crate) fn follow(
     identity: &Identity,
-    ctx: &Ctx<'_>,
-    command: impl FnOnce() -> Result<Outcome, Error>,
+    (ctx, command): (&Ctx<'_>, &Command),
+    run: impl FnOnce() -> Result<Outcome, Error>,
 ) -> Result<Outcome, Error> {
     if !begins_footprint(identity) {
-        return command();
+        return run();
     }
-    let (outcome, mut footprint) = footprint::collect(command);
+    let (outcome, mut footprint) = footprint::collect(run);
     let mut outcome = outcome?;
     if let Outcome::Write { writes, reply: _ } = &mut outcome {
         if writes.iter().any(is_brief_issue) {
             writes.retain(is_brief_issue);
             return Ok(outcome);
+        }
+        if revocations::is_enabled(identity) {
+            revocations::sent::declare(identity, (ctx.caller, command), &footprint, writes);
+        } else {
+            level4::restated::declare(identity, ctx.caller, command, writes);
         }
         if footprint.needs_no_change && !writes.is_empty() {
             let author = Entity { account: ctx.caller.account, id: ctx.caller.unique_id() };
@@ -79,7 +85,13 @@ pub(crate) fn follow(
             let needed = |&id| said(Entity { account: ctx.caller.account, id }, Fact::Whole);
             add(writes, footprint.preconditions.iter().map(needed).collect());
         }
-        if !record::seal(identity, ctx, &mut footprint, writes) {
+        let has_record = record::seal(identity, ctx, &mut footprint, writes);
+        if !writes.is_empty() {
+            let fact = if has_record { Fact::Untrusted } else { Fact::Whole };
+            let needed = |&id| said(Entity { account: ctx.caller.account, id }, fact);
+            add(writes, footprint.gains.iter().map(needed).collect());
+        }
+        if !has_record {
             let actions: Vec<&str> = footprint.actions.iter().map(String::as_str).collect();
             let described = descriptions(identity, ctx, &actions, writes, |_| true)?;
             add(writes, described);
@@ -112,6 +124,9 @@ fn qualify(
     // A node's own right rests on nothing, nor does what changes nothing.
     if writes.is_empty() || matches!(ctx.caller.credential, Credential::Node(_)) {
         return Ok(());
+    }
+    if ctx.caller.session.is_some() {
+        role_names::depend_on(identity, ctx.caller.chain(), || subject_of(ctx.caller));
     }
     let given = ctx.caller.session.iter().flat_map(|session| &session.policy_ids);
     let given = given.map(|id| Entity { account: ctx.caller.account, id: *id });
@@ -170,7 +185,8 @@ fn said(Entity { account, id }: Entity, fact: Fact<'_>) -> Write {
     Write { key: fact_key(account, id, fact), value: None }
 }
 
-fn add(writes: &mut Vec<Write>, qualifiers: Vec<Write>) {
+/// Adds to sorted writes. Of two writes to one slot, the first stays.
+pub(super) fn add(writes: &mut Vec<Write>, qualifiers: Vec<Write>) {
     if !qualifiers.is_empty() {
         writes.extend(qualifiers);
         writes.sort_by(|one, other| one.key.cmp(&other.key));

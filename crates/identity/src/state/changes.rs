@@ -30,6 +30,8 @@ pub(crate) struct Bucket(u32);
 
 /// Changes when an issue becomes doubted, or a role's sessions are revoked. Both are rare.
 pub(crate) const ENDED_SESSIONS: Bucket = Bucket(1);
+/// Changes when a group or policy comes or goes. It may be the twin of one in conflict.
+pub(crate) const SHARED_HEADS: Bucket = Bucket(3);
 
 /// A point in the sequence of one [`Identity`]'s changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -95,6 +97,9 @@ impl Changes {
             self.note(of_entity_prefix(entity));
             let own = [UniqueIdKind::User, UniqueIdKind::Role, UniqueIdKind::AccessKey];
             if !is_of_kind(id_in(entity), &own) {
+                if row.kind == field::Kind::Head {
+                    self.note(SHARED_HEADS);
+                }
                 self.last_shared = self.now;
             }
         }

@@ -26,6 +26,7 @@ pub(crate) use self::{
     documents::{deny_all, parse_document},
     whole::Indexing,
 };
+use super::field::SERVICE_CREDENTIAL;
 use crate::{
     NameKey,
     merge::over_limit::Counted,
@@ -489,7 +490,7 @@ fn entries(key: &KeyRef<'_>, siblings: &[Sibling<Meta>], mut each: impl FnMut(En
         let names = texts();
         let names = names.may().map(|name| NameKey::new(account, kind, &name.text));
         names.for_each(|name| each(Entry::Name(name, id)));
-    } else if field::rules(tag).is_link() {
+    } else if field::rules(tag).is_link() || tag == SERVICE_CREDENTIAL.tag() {
         if let Ok(target) = qualifier.parse() {
             each(Entry::Source { account, target, source: id });
         }

@@ -29,6 +29,7 @@ use crate::{
         doubt::{Doubts, UnstableSnapshot, UnstableSnapshotError},
         name_claims::{Claims, Renamed, Undecided},
         record::Record,
+        revocations,
     },
     quotas::Quotas,
     state::{
@@ -245,6 +246,9 @@ impl Identity {
             return None;
         }
         let (mut renamed, doubted) = (Renamed::default(), DoubtedParts::of(self));
+        if revocations::is_enabled(self) {
+            self.doubts.save_authorized(&self.state, &self.index, &barrier.stable);
+        }
         let barrier =
             &Barrier { stable: self.doubts.stabilize(&barrier.stable), ..barrier.clone() };
         let stale = self.doubts.settle(&self.state, &barrier.stable);
@@ -264,6 +268,7 @@ impl Identity {
         }
         let binned = doubted.only_in_bin(self);
         self.doubts.keep_binned(&self.state, binned);
+        self.doubts.prune_authorized();
         self.keep_up_names(renamed);
         Some(self.keep_up_inbox())
     }

@@ -37,6 +37,11 @@ impl Writes {
         self.writes.contains_key(&field.key(self.account, id))
     }
 
+    /// Returns the value that the transaction gives a slot, if it writes that slot.
+    pub(crate) fn get(&self, key: &[u8]) -> Option<&Option<Value>> {
+        self.writes.get(key)
+    }
+
     /// Sets a field.
     pub(crate) fn put<M: Message>(&mut self, field: &Field<M>, id: UniqueId, value: &M) {
         self.put_of(field, id, "", value);

@@ -37,6 +37,9 @@ const PARTS_PER_ENTRY_MAX: usize = 64;
 /// The most ids that a reader follows for one entity.
 const LINEAGE_MAX: usize = 256;
 
+/// The qualifier of an entry whose parts had no `Deny`. From feature level 5.
+pub(crate) const ONLY_ALLOWS: &str = "allows";
+
 /// The role in which an entry names an entity.
 #[derive(Clone, Copy)]
 pub(super) enum Topic {
@@ -46,6 +49,8 @@ pub(super) enum Topic {
     Target,
     /// The entity was deleted or brought back.
     Life,
+    /// The entity is the successor of a deleted one.
+    Successor,
 }
 
 /// One account's bin.
@@ -81,6 +86,7 @@ impl Topic {
             Self::Holder => "holder",
             Self::Target => "target",
             Self::Life => "life",
+            Self::Successor => "successor",
         };
         Marker::Bin(account, word, address).id().expect("21 capitals and digits are an id")
     }
@@ -173,7 +179,15 @@ impl<'a> Bin<'a> {
         self.lineage(id).last().unwrap_or(id)
     }
 
-    fn lineage(self, id: UniqueId) -> impl Iterator<Item = UniqueId> {
+    /// Returns the id, and then each id that the entity had before an undelete.
+    pub(super) fn ancestry(self, id: UniqueId) -> impl Iterator<Item = UniqueId> {
+        let former = move |id: &UniqueId| {
+            self.entries(Topic::Successor, id.as_str()).first()?.stored.entity.parse().ok()
+        };
+        iter::successors(Some(id), former).take(LINEAGE_MAX)
+    }
+
+    pub(super) fn lineage(self, id: UniqueId) -> impl Iterator<Item = UniqueId> {
         iter::successors(Some(id), move |id| self.successor(*id)).take(LINEAGE_MAX)
     }
 
@@ -204,7 +218,9 @@ pub(crate) fn topics(account: AccountId, value: &[u8]) -> BTreeSet<UniqueId> {
     let entry = v1::BinEntry::decode(value).unwrap_or_default();
     let parts = entry.parts.iter();
     let named = parts.flat_map(|it| [(Topic::Holder, &it.holder), (Topic::Target, &it.target)]);
-    let named = named.chain([(Topic::Life, &entry.entity)]).filter(|(_, it)| !it.is_empty());
+    let named = named
+        .chain([(Topic::Life, &entry.entity), (Topic::Successor, &entry.successor)])
+        .filter(|(_, it)| !it.is_empty());
     named.map(|(topic, address)| topic.marker(account, address)).collect()
 }
 
@@ -219,7 +235,12 @@ pub(crate) fn revoked_holders(key: &[u8], value: Option<&[u8]>) -> Vec<UniqueId>
 
 /// Returns the writes that store an entry in the caller's name, in several pieces if it is long.
 /// The qualifier of a deletion's first piece holds the entity's two addresses.
-pub(super) fn store(identity: &Identity, ctx: &Ctx<'_>, entry: &v1::BinEntry) -> Vec<Write> {
+pub(super) fn store(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    entry: &v1::BinEntry,
+    qualifier: &str,
+) -> Vec<Write> {
     let (at_ms, author) = (ctx.now.ms(), ctx.caller.arn(identity).to_string());
     let seen = Some(encode_vector(identity.state().vector()));
     let common = v1::BinEntry { at_ms, author, seen, cause: entry.cause, ..Default::default() };
@@ -238,7 +259,7 @@ pub(super) fn store(identity: &Identity, ctx: &Ctx<'_>, entry: &v1::BinEntry) ->
         let id = format!("{ID_PREFIX}{time:0TIME_DIGITS$X}{random}").parse().ok()?;
         let deleted = piece.entity.parse::<UniqueId>().ok().filter(|_| is_deletion(piece.cause()));
         let addresses = |id: UniqueId| Some(format!("{id} {}", by_name(id.kind()?, &piece.arn)));
-        let qualifier = deleted.and_then(addresses).unwrap_or_default();
+        let qualifier = deleted.and_then(addresses).unwrap_or_else(|| qualifier.to_owned());
         let key = BIN_ENTRY.key_of(ctx.caller.account, id, &qualifier);
         Some(Write { key, value: Some(piece.encode_to_vec().into()) })
     };

@@ -2,11 +2,12 @@
 //! `docs/design/undelete.md` explains the rules.
 //!
 //! **Invariants.** An entity comes back with a new id and without credentials. The caller needs
-//! every IAM action that would make the same change. Only an undelete reads the bin.
+//! every IAM action that would make the same change.
 
 pub(crate) mod bin;
 mod create;
 pub(crate) mod doubted;
+mod former;
 mod link;
 mod neighbours;
 pub(crate) mod operands;
@@ -16,15 +17,20 @@ pub(crate) mod record;
 mod restrictions;
 mod retention;
 mod step;
+pub(crate) mod twins;
 
 use model::{AccountId, UniqueId};
 
+pub(crate) use self::{
+    former::{former_members, may_have, names_entity},
+    retention::expire,
+    step::undelete,
+};
 pub use self::{
     plan::{Planner, list},
     retention::{ExpiredEntries, expired},
     step::{Undelete, rehearse},
 };
-pub(crate) use self::{retention::expire, step::undelete};
 use crate::{Ctx, Error, Identity, authz::authorize::demand};
 
 /// Below this level, a deletion leaves nothing in the bin.

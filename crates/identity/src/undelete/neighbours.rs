@@ -7,18 +7,21 @@ use model::{UniqueId, UniqueIdKind};
 use policy::Effect;
 
 use super::{
-    bin::{Bin, Presence},
+    bin::{Bin, Presence, Topic},
     parts::{DISMANTLING_MS_MAX, Fate, Part},
     step::Step,
 };
-use crate::state::{entity::Entity, field};
+use crate::{
+    merge::{fact::Fact, revocations},
+    state::{entity::Entity, field},
+};
 
 /// Each neighbour takes at least two of a transaction's writes.
 const NEIGHBOURS_MAX: usize = 4000;
 
 impl Step<'_> {
     /// Refuses the step if a returning permission would lack another entity's restriction. A
-    /// concurrent removal of a neighbour's part doubts the step.
+    /// concurrent removal of a neighbour's restriction doubts the step.
     pub(super) fn check_neighbours(&mut self, holder: Entity, returning: &[Part]) {
         let bin = self.bin;
         let allowing = returning.iter().filter(|part| bin.may_have(part, Effect::Allow));
@@ -57,7 +60,29 @@ impl Step<'_> {
                  groups the node cannot detect a concurrent loss; "
             ));
         }
-        self.depend_on(neighbours.into_iter().flat_map(|id| bin.addresses(id)));
+        neighbours.into_iter().for_each(|id| self.depend_on_restrictions(id));
+    }
+
+    /// Makes the concurrent removal of an entity's restriction doubt the step. For the step's own
+    /// entity, the returning links count too.
+    pub(super) fn depend_on_restrictions(&mut self, id: UniqueId) {
+        let bin = self.bin;
+        if !revocations::is_enabled(bin.identity) {
+            return self.depend_on(bin.addresses(id));
+        }
+        let links =
+            field::tenures().flat_map(|it| bin.identity.read_all(it, bin.entity(bin.latest(id))));
+        let targets = links.filter_map(|(target, _)| target.parse().ok());
+        // The removing node may lack the target's `Deny`.
+        let denying = targets.filter(|target| bin.target_may_have(*target, Effect::Deny));
+        let returning = self.entry.parts.iter().filter(|_| id == self.command.id);
+        let returning = returning.filter_map(|part| part.target.parse().ok());
+        let all = denying.chain(returning).flat_map(|target| bin.ancestry(bin.latest(target)));
+        let targets = Vec::from_iter(all.map(|target| target.to_string())).join(" ");
+        for holder in bin.addresses(id) {
+            self.writes
+                .declare(Topic::Holder.marker(bin.account, &holder), Fact::Restricted(&targets));
+        }
     }
 }
 

@@ -20,12 +20,17 @@ use super::{
 };
 use crate::{Ctx, Error, Identity, Listing, Page, state::field::TRUST_POLICY};
 
+/// The most earlier deletions of one name that a step lists.
+const NAMESAKES_MAX: usize = 10;
+
 /// Previews an undelete one step at a time, so that its caller can release the state in between.
 #[derive(Debug)]
 pub struct Planner {
     force: bool,
     /// The deleted entities that remain, the next one last.
     deleted: Vec<UniqueId>,
+    /// For each of them, the matching namesakes that were deleted before it.
+    earlier: BTreeMap<UniqueId, Vec<UniqueId>>,
     planned: BTreeMap<UniqueId, usize>,
     /// The selected entities that are back or planned.
     back: BTreeSet<UniqueId>,
@@ -78,11 +83,16 @@ impl Planner {
             let order = KINDS.iter().position(|kind| Some(*kind) == id.kind())?;
             Some(((order, by_name(id.kind()?, &deletion.stored.arn)), *id))
         });
-        let deleted = keyed.collect::<BTreeMap<_, _>>().into_values().rev().collect();
+        let mut by_name = BTreeMap::<_, Vec<_>>::new();
+        keyed.for_each(|(name, id)| by_name.entry(name).or_default().push(id));
+        let earlier =
+            Vec::from_iter(by_name.into_values().rev().filter_map(|mut it| Some((it.pop()?, it))));
+        let (deleted, earlier) =
+            (earlier.iter().map(|(id, _)| *id).collect(), earlier.into_iter().collect());
         let (planned, back, holders, steps) = Default::default();
         let unmatched =
             unmatched.chain(found.is_empty().then_some(&filter.author)).cloned().collect();
-        Ok(Self { force, deleted, planned, back, holders, steps, unmatched })
+        Ok(Self { force, deleted, earlier, planned, back, holders, steps, unmatched })
     }
 
     /// Returns the filter's entities that match no deletion, and its author if nothing matches.
@@ -100,6 +110,15 @@ impl Planner {
             Step::run(Bin { planned: &self.planned, ..bin }, ctx, &command);
         let is_creation = command.linked.is_empty();
         if is_creation {
+            let earlier = self.earlier.remove(&id).into_iter().flatten().rev();
+            let open = earlier.filter(|id| shown.change == CREATE && bin.successor(*id).is_none());
+            for other in open.filter_map(|id| bin.deletion(id)).take(NAMESAKES_MAX) {
+                let (v1::BinEntry { entity, arn, .. }, origin) = (&other.stored, other.origin());
+                shown.notes.push(format!(
+                    "an earlier {arn}, deleted by {origin}, stays deleted; its id {entity} \
+                     selects it"
+                ));
+            }
             if shown.change == CREATE && shown.refusal.is_empty() && result.is_ok() {
                 self.planned.insert(id, self.planned.len());
             }

@@ -7,15 +7,20 @@ use std::collections::BTreeSet;
 
 use crdt::Write;
 use model::{Key, KeyRef, UniqueIdKind};
+use policy::Effect;
 use wire::{
     Message as _,
     transaction::{TRANSACTION_BYTES_MAX, WRITES_MAX, encode_dot},
     v1,
 };
 
-use super::{FEATURE_LEVEL, bin};
+use super::{
+    FEATURE_LEVEL,
+    bin::{self, Bin, Presence},
+};
 use crate::{
     Command, Ctx, Identity,
+    merge::revocations::{self, access::has},
     state::{entity::Entity, field, index::differ},
 };
 
@@ -48,15 +53,24 @@ pub(crate) fn add(
         }
         if field::rules(tag).is_bin_part() {
             slots.insert(key.clone());
-        } else if tag == field::HEAD.tag() && bin::is_deletion(cause) {
+        } else if tag != field::HEAD.tag() || !identity.may_exist(Entity { account, id }) {
+            // A repeated deletion is among the missed parts.
+        } else if bin::is_deletion(cause) {
             let entity = Entity { account, id };
             (entry.entity, entry.arn) = (id.to_string(), identity.face(entity).arn.to_string());
             slots.extend(definition(identity, entity));
-        } else if tag == field::HEAD.tag() {
+        } else {
             slots.insert(field::NAME.key(account, id));
         }
     }
-    entry.parts.extend(slots.iter().filter_map(|key| part(identity, key)));
+    let found = Vec::from_iter(slots.iter().filter_map(|key| part(identity, key)));
+    let is_harmless = revocations::is_enabled(identity)
+        && !found.is_empty()
+        && entry.parts.iter().all(|missed| {
+            found.iter().any(|it| it.tag == missed.tag) && !missed.holder.starts_with('*')
+        })
+        && only_allow(Bin::new(identity, account), &found);
+    entry.parts.extend(found);
     if entry.parts.is_empty() {
         return;
     }
@@ -65,12 +79,31 @@ pub(crate) fn add(
     let reductions: [fn(&mut v1::BinEntry); 3] = [|_| (), drop_members, drop_values];
     for reduce in reductions {
         reduce(&mut entry);
-        let added = bin::store(identity, ctx, &entry);
+        let added =
+            bin::store(identity, ctx, &entry, if is_harmless { bin::ONLY_ALLOWS } else { "" });
         if fits(writes, &added) {
             writes.extend(added);
             return writes.sort_by(|one, other| one.key.cmp(&other.key));
         }
     }
+}
+
+/// Returns true if each part is a policy or links to an existing group or policy, with no `Deny`.
+fn only_allow(bin: Bin<'_>, parts: &[v1::BinPart]) -> bool {
+    let mut checked = BTreeSet::new();
+    parts.iter().all(|part| {
+        let row = field::rules(part.tag.try_into().unwrap_or_default());
+        if let Some(id) = part.target.parse().ok().filter(|_| row.can_end()) {
+            return !checked.insert(id)
+                || bin.presence(id) == Presence::Live(bin.entity(id))
+                    && !bin.target_may_have(id, Effect::Deny);
+        }
+        let holder = part.holder.parse().ok().filter(|_| row.tag == field::INLINE_POLICY.tag());
+        let sides = holder.map(|id| {
+            bin.identity.document(&field::INLINE_POLICY, bin.entity(id), &part.qualifier)
+        });
+        matches!(sides, Some([Some(only)]) if !has(&only.document, Effect::Deny))
+    })
 }
 
 /// Returns the keys of an entity's recorded fields that may have a value, apart from its links.

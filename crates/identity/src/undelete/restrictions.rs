@@ -11,9 +11,11 @@ use wire::v1;
 use super::{
     bin::Bin,
     parts::{DISMANTLING_MS_MAX, Fate, Part},
+    twins,
 };
 use crate::{
     authz::effective::PolicyRef,
+    merge::revocations::access::{has, text_has},
     state::{Writes, entity::Entity, field},
 };
 
@@ -91,8 +93,14 @@ impl Bin<'_> {
     }
 
     /// Returns true unless a group or policy is known to have no statement with the effect.
-    fn target_may_have(self, id: UniqueId, effect: Effect) -> bool {
-        let (identity, entity) = (self.identity, self.entity(self.latest(id)));
+    pub(super) fn target_may_have(self, id: UniqueId, effect: Effect) -> bool {
+        let latest = self.entity(self.latest(id));
+        let mut all = twins::of(self.identity, latest).into_iter().chain([latest]);
+        all.any(|entity| self.itself_may_have(entity, effect))
+    }
+
+    fn itself_may_have(self, entity @ Entity { id, .. }: Entity, effect: Effect) -> bool {
+        let identity = self.identity;
         let is_group = id.kind() == Some(UniqueIdKind::Group);
         if self.deletion(entity.id).is_some() {
             let mut parts = self.parts(entity.id);
@@ -121,13 +129,4 @@ impl Bin<'_> {
 
 pub(super) fn trust_denies(trust: &v1::Document) -> bool {
     Document::parse(&trust.text, DocumentKind::Trust).ok().is_none_or(|it| has(&it, Effect::Deny))
-}
-
-fn text_has(stored: Option<v1::Document>, effect: Effect) -> bool {
-    let parsed = stored.and_then(|it| Document::parse(&it.text, DocumentKind::Identity).ok());
-    parsed.is_none_or(|document| has(&document, effect))
-}
-
-fn has(document: &Document, effect: Effect) -> bool {
-    document.statements().iter().any(|statement| statement.effect() == effect)
 }

@@ -1,7 +1,7 @@
 //! One transaction of an undelete. It concerns one entity, and the fields that this entity holds.
 //!
 //! **Invariants.** A step brings an entity's permissions and its restrictions back together. A
-//! concurrent removal of any part of the entity, under an old id or by name, doubts the step.
+//! concurrent removal of a returning part or a restriction, under any id or name, doubts the step.
 
 use std::collections::BTreeSet;
 
@@ -87,8 +87,11 @@ pub(crate) fn undelete(
     }
     let mut writes = Vec::new();
     if step.shown.change != NONE && step.shown.refusal.is_empty() {
-        step.depend_on(step.bin.addresses(command.id));
-        step.writes.include(bin::store(identity, ctx, &step.entry));
+        match command.linked.is_empty() {
+            true => step.depend_on(step.bin.addresses(command.id)),
+            false => step.depend_on_restrictions(command.id),
+        }
+        step.writes.include(bin::store(identity, ctx, &step.entry, ""));
         writes = step.writes.finish();
     }
     Ok(Outcome::Write { writes, reply: Reply::Undelete(Box::new(step.shown)) })

@@ -47,6 +47,9 @@ struct Tx {
     concurrent: Set,
     /// The transactions whose values it may have copied.
     copied: Set,
+    /// The calls that it keeps, and all transactions of the nodes whose causes it forgives.
+    kept: Set,
+    forgiven: Set,
     author: Option<Author>,
     is_missed_removal: bool,
     is_reencryption: bool,
@@ -77,7 +80,23 @@ impl Model {
             self.each(by & tx.concurrent).any(refuses)
                 || self.each(tx.past).any(passes_on)
                 || recheck::refuses(self, by, tx)
+                || self.is_unforgiven(by, tx)
         })
+    }
+
+    /// Returns true if a decision keeps a call against which `by` has a cause that it had not seen.
+    /// The next change of a forgiven cause's node counts as one, unless that node had the call.
+    fn is_unforgiven(&self, by: Set, tx: &Tx) -> bool {
+        let unseen = |kept: &Tx| {
+            let causes = self.causes(by | tx.past, |set| self.doubts(set, kept));
+            causes.iter().any(|cause| cause & !by == 0 && cause & !tx.past != 0)
+        };
+        let is_change = |it: &Tx| it.changes.contains_key(&marker::anything());
+        let is_next = |it: &Tx| is_change(it) && !self.each(it.own_past & !tx.past).any(is_change);
+        self.each(tx.kept).any(unseen)
+            || self
+                .each(by & tx.forgiven & !tx.past)
+                .any(|it| is_next(it) && tx.kept & !it.past != 0)
     }
 
     /// The same for one write. An unchanged value counts as a copy, and shares the original's doubt.
@@ -173,7 +192,23 @@ fn takes(other: &Tx, tx: &Tx) -> bool {
                 && Marker::Members(key.id).id() == Some(marker)
         })
     };
-    shared_markers(tx, other).any(|marker| other.changes[&marker] && !agrees(marker))
+    let written = || other.writes.keys();
+    let is_harmless = |fact| match fact {
+        // The recheck covers new policies.
+        Fact::Untrusted => !written().any(|it| {
+            field(it) == "TRUST_POLICY" || field(it) == "NAME" && it.id.as_str().starts_with("AIDA")
+        }),
+        Fact::Restricted(ids) => {
+            written().any(|it| (field(it), &*it.field.qualifier) == ("BIN_ENTRY", "allows"))
+                && !written().any(|it| ids.split_whitespace().any(|id| *id == *it.field.qualifier))
+        }
+        _ => false,
+    };
+    let spares = |marker| {
+        let mut facts = tx.facts().filter(|(key, _)| key.id == marker).peekable();
+        facts.peek().is_some() && facts.all(|(_, fact)| is_harmless(fact))
+    };
+    shared_markers(tx, other).any(|it| other.changes[&it] && !agrees(it) && !spares(it))
 }
 
 /// Returns true if an earlier transaction may have made `tx` possible.

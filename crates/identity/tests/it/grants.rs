@@ -177,9 +177,22 @@ fn the_account_details_omit_grants_and_the_lists_omit_ended_ones() {
 }
 
 #[test]
-fn of_two_concurrent_grants_the_first_end_counts_and_beside_a_removal_none() {
-    let mut history =
-        setup("root GrantMembership oncall ada 100\nb: root GrantMembership oncall ada 900\nsync");
+fn a_session_outlasts_a_longer_concurrent_grant() {
+    let mut history = setup(
+        "root GrantMembership oncall ada 1000\nopen guest ada GetFederationToken guest allow:*\nb: root GrantMembership oncall ada 9000\nsync",
+    );
+    let said = history.run("conflicts\nguest GetCallerIdentity");
+    assert!(said.contains("none") && said.contains("federated-user/guest"), "{said}");
+}
+
+#[test]
+fn at_level_4_the_first_end_of_two_grants_counts_and_beside_a_removal_no_grant_does() {
+    let mut history = setup(
+        "level 4
+        root GrantMembership oncall ada 100
+        b: root GrantMembership oncall ada 900
+        sync",
+    );
     assert!(allows(&mut history, "b:"));
     assert!(history.run("conflicts").contains("withheld: its allows after the first end"));
     history.skip(100);

@@ -22,7 +22,7 @@ const CASES: &[(&str, &str)] = &[
     ("CreateUser u", "DeleteUser u; DisableUser u; ScimDelete u; ScimDeactivate u"),
     ("CreateUser Upper /team/", "DeleteUser upper; DeleteUser Upper"),
     ("CreateGroup g", "DeleteGroup g; ScimDelete g"),
-    ("CreateRole r trust:123456789012", "DeleteRole r; RevokeRoleSessions r"),
+    ("CreateRole r trust:123456789012", "DeleteRole r"),
     ("CreateServiceLinkedRole rds", "DeleteServiceLinkedRole AWSServiceRoleForRDS"),
     ("CreatePolicy P allow:*", "DeletePolicy P"),
     ("CreatePolicy P allow:*; CreatePolicyVersion P allow:s3:*", "DeletePolicyVersion P v2"),
@@ -64,6 +64,7 @@ const CASES: &[(&str, &str)] = &[
         "CreateUser u; CreateServiceSpecificCredential u writ",
         "DeleteServiceSpecificCredential u key1; UpdateServiceSpecificCredential u key1 Inactive",
     ),
+    ("CreateUser u; CreateServiceSpecificCredential u writ", "RevokeApiKey key1"),
     ("CreateVirtualMFADevice fob / k=v", "DeleteVirtualMFADevice fob; UntagMFADevice fob k"),
     (
         "CreateUser u; CreateVirtualMFADevice fob; EnableMFADevice u fob key1@1 key1@2",
@@ -126,8 +127,8 @@ const EXEMPT: &[(&str, &str)] = &[
          ConsoleLogin ConsoleLogout ReopenFinding",
     ),
     (
-        "A request grants nothing, and the error says that it may not have arrived.",
-        "DenyAccessRequest CancelAccessRequest",
+        "A request or a session is in no conflict. `testdata/decisions.txt` has their cases.",
+        "DenyAccessRequest CancelAccessRequest RevokeRoleSessions",
     ),
     ("Raft orders these changes.", "DeleteAccountAlias"),
     ("A node runs it only for items that it has.", "ExpireDeletions ExpireGrant"),

@@ -153,7 +153,7 @@ pub(crate) fn parse(action: &str, a: &[&str], made: &[String]) -> Call {
         .or_else(|| crate::derived::command(action, a))
         .or_else(|| crate::directory::command(action, a))
         .or_else(|| crate::grants::command(action, a))
-        .or_else(|| crate::parse_self_service::command(action, a))
+        .or_else(|| crate::parse_self_service::command(action, a, made))
         .or_else(|| profile_command(action, a))
         .or_else(|| parse_credentials::command(action, a, made))
         .or_else(|| parse_providers::command(action, a, made))

@@ -1,4 +1,4 @@
-//! Calls on sign-in links, the MFA requirement and access requests, as words.
+//! Calls on sign-in links, the MFA requirement, access requests and API keys, as words.
 
 use identity::{
     Command,
@@ -10,9 +10,12 @@ use identity::{
 };
 use model::Secret;
 
-use crate::{console::password, parse::name};
+use crate::{
+    console::password,
+    parse::{made_id, name},
+};
 
-pub(crate) fn command(action: &str, words: &[&str]) -> Option<Command> {
+pub(crate) fn command(action: &str, words: &[&str], made: &[String]) -> Option<Command> {
     let duration = || words.get(1).map(|secs| GrantDuration::new(name(secs)).unwrap());
     let decision = || {
         let mut decision = Decision::new(words[0].to_owned());
@@ -31,6 +34,7 @@ pub(crate) fn command(action: &str, words: &[&str]) -> Option<Command> {
             let token = Secret::new(words[0].to_owned());
             Command::UseSignInLink(UseSignInLink::new(token, password(words[1])))
         }
+        "RevokeApiKey" => Command::RevokeApiKey(name(&made_id(words[0], made))),
         "UnlockUser" => Command::UnlockUser(name(words[0])),
         "SetMfaRequirement" => Command::SetMfaRequirement(name(words[0])),
         // GROUP SECONDS [-], where `-` omits the reason

@@ -18,6 +18,9 @@
 //! session only what it has in every order. In an order that refuses or shortens the issue, the
 //! session has only what its holder could obtain again.
 //!
+//! A history with conflicts runs again with an administrator's decisions (`decisions.rs`), which
+//! must lose no revocation (`revocations.rs`). `pairs.rs` enumerates the short histories.
+//!
 //! The other side is the cost of a race. A *needless denial* is a question that the merge refuses
 //! and every order allows. A *needless doubt* is a doubted call that every order accepts, and whose
 //! items no rival wrote (`harmless.rs`).
@@ -28,9 +31,11 @@
 //! `WRIT_RACES_PART=THEME,...` repeats only those themes' seeds of a run.
 
 mod answers;
+mod cases;
 mod closed;
 mod coverage;
 mod crashes;
+mod decisions;
 pub(crate) mod directory;
 mod harmless;
 mod held;
@@ -38,9 +43,11 @@ mod import;
 mod instances;
 mod kept;
 mod nodes;
+mod pairs;
 pub(crate) mod plan;
 mod reencryption;
 mod replay;
+mod revocations;
 mod rules;
 mod self_service;
 mod serial;
@@ -60,7 +67,7 @@ use std::{
 use answers::Subjects;
 use expect_test::expect;
 use identity::Identity;
-use nodes::{Holders, LAGGING};
+use nodes::{Holders, LAGGING, Race};
 use plan::{Plan, Rng};
 use serial::Orders;
 use themes::THEMES;
@@ -101,6 +108,8 @@ struct Came {
     impossible: u64,
     /// Questions that the last writer's word, were it law, allows and some order refuses.
     last_writer_widened: u64,
+    /// Decisions that resolved a conflict. In their histories, `widened` counts lost revocations.
+    decisions: u64,
 }
 
 impl Came {
@@ -116,7 +125,9 @@ impl Came {
             decided,
             impossible,
             last_writer_widened,
+            decisions,
         } = other;
+        self.decisions += decisions;
         self.operations += operations;
         self.allowed += allowed;
         self.widened += widened;
@@ -141,7 +152,10 @@ impl Came {
 
 /// Runs a history, merges it, and compares with every order.
 fn run(world: &World, plan: &Plan) -> (Came, String) {
-    let race = world.race(plan);
+    judge(world, plan, world.race(plan))
+}
+
+fn judge(world: &World, plan: &Plan, race: Race) -> (Came, String) {
     let subjects = Subjects::of(&race);
     let answers = |identity: &Identity| subjects.answers(world, identity, subjects.all());
     let merged = answers(&race.merged);
@@ -150,6 +164,18 @@ fn run(world: &World, plan: &Plan) -> (Came, String) {
     }
     let mut orders = Orders::new(world, &race, &subjects);
     let serial = orders.every(&Holders::new());
+    if !race.previews.is_empty() {
+        let lost = revocations::lost((plan, &race, &subjects), &mut orders, &serial, merged);
+        let said = |(at, bits): (usize, _)| {
+            format!("allows {}\n  despite {}", subjects.name(bits), race.operations[at].text)
+        };
+        let came = Came {
+            decisions: race.previews.len() as u64,
+            widened: lost.is_some().into(),
+            ..Came::default()
+        };
+        return (came, lost.map(said).unwrap_or_default());
+    }
     let mut widened = merged & !serial.by_all;
     let stricter = if serial.counts() { serial.by_all & !merged } else { 0 };
     let (mut decided, mut impossible) = (0, 0);
@@ -164,6 +190,7 @@ fn run(world: &World, plan: &Plan) -> (Came, String) {
     let harmless = harmless::operations(&race, serial.refused);
     let doubted = harmless & harmless::doubted(&race);
     let came = Came {
+        decisions: 0,
         harmless: u64::from(harmless.count_ones()),
         needless_doubts: u64::from(doubted.count_ones()),
         operations: race.operations.len() as u64,
@@ -189,6 +216,18 @@ fn run(world: &World, plan: &Plan) -> (Came, String) {
         ),
     };
     (came, said)
+}
+
+/// Runs a history, and runs it again with decisions if it has conflicts. Returns the plan that
+/// failed, or else the first.
+fn run_and_decide(world: &World, plan: Plan, seed: u64) -> (Came, Plan) {
+    let race = world.race(&plan);
+    let has_conflicts = race.has_conflicts();
+    let (mut came, decided) = (judge(world, &plan, race).0, plan.clone().with_decisions(seed));
+    let race = (has_conflicts && came.widened == 0).then(|| world.race(&decided));
+    let Some(race) = race.filter(|race| !race.previews.is_empty()) else { return (came, plan) };
+    came.add(judge(world, &decided, race).0);
+    (came, if came.widened > 0 { decided } else { plan })
 }
 
 /// Returns the smallest part of a history that still has a fault, as a line to replay.
@@ -245,7 +284,7 @@ fn sweep(seeds: &Range<u64>, only: Option<&str>) -> (BTreeMap<&'static str, Came
             if kept.as_ref().is_ok_and(|names| names.split(',').all(|name| name != theme)) {
                 continue;
             }
-            let (came, _) = run(&world, &plan);
+            let (came, plan) = run_and_decide(&world, plan, seed);
             sums.entry(theme).or_default().add(came);
             if came.widened > 0 && failures.len() < FAILURES_MAX {
                 let line = failure(&world, &plan);
@@ -319,12 +358,15 @@ fn histories_that_once_widened_do_not() {
 }
 
 #[test]
-fn no_race_during_the_rise_to_level_4_widens() {
+fn no_race_during_the_rise_of_the_level_widens() {
     let world = World::new();
     let asked = std::env::var("WRIT_RACES").map_or(0, |text| text.parse::<u64>().unwrap());
     for seed in 0..(asked / 20).max(200) {
-        let plan = at_level_3(Plan::random(!seed), ["a", "ab"][seed as usize % 2]);
-        assert!(run(&world, &plan).0.widened == 0, "{}", failure(&world, &plan));
+        for level in [3, 4] {
+            let mut plan = Plan::random(!seed);
+            plan.setup.push(format!("{LAGGING}{level} {}", ["a", "ab"][seed as usize % 2]));
+            assert!(run(&world, &plan).0.widened == 0, "{}", failure(&world, &plan));
+        }
     }
 }
 
@@ -341,7 +383,7 @@ fn no_race_with_brief_issues_widens() {
 }
 
 fn at_level_3(mut plan: Plan, nodes: &str) -> Plan {
-    plan.setup.push(format!("{LAGGING}{nodes}"));
+    plan.setup.push(format!("{LAGGING}3 {nodes}"));
     plan
 }
 
@@ -446,7 +488,7 @@ fn what_a_merge_allows_every_order_allows() {
     }
     // The histories race: another rule would widen access in them.
     assert!(came.last_writer_widened > seeds / 50, "{came:?}");
-    assert!(came.allowed > seeds, "{came:?}");
+    assert!(came.allowed > seeds && came.decisions > seeds / 10, "{came:?}");
     assert!(came.decided > seeds / 200, "{came:?}");
     // Nor is the merge much stricter than the orders, and most histories have some that count.
     assert!(came.stricter < came.allowed / 120, "{came:?}");

@@ -50,6 +50,14 @@ fn a_user_returns_disabled_and_only_once() {
 }
 
 #[test]
+fn a_preview_names_the_earlier_deletions_of_a_name() {
+    let history =
+        after("root CreateUser kai; root DeleteUser kai; root CreateUser Kai; root DeleteUser Kai");
+    let said = format!("{:?}", preview(&history, &history.caller(0, "tf"), "user/kai"));
+    assert!(said.contains("user/kai, deleted by") && said.contains("its id AIDA"), "{said}");
+}
+
+#[test]
 fn a_revocation_before_during_or_after_the_deletion_stays() {
     for (deletion, (revocation, left)) in pairs() {
         for steps in [
@@ -439,11 +447,15 @@ fn run(history: &mut History, steps: &str) -> String {
     steps.split(';').map(step).collect()
 }
 
-fn apply(history: &mut History, caller: &Caller, words: &str) -> String {
-    let History { request, keys, accounts, replicas, .. } = &*history;
+fn preview(history: &History, caller: &Caller, words: &str) -> Vec<v1::UndeleteStep> {
+    let History { request, keys, accounts, replicas, .. } = history;
     let (now, entropy) = (history.now(), &Entropy::new([0; 32]));
     let ctx = Ctx { now, entropy, caller, request, keys, accounts };
-    let steps = plan(&replicas[0].identity, &ctx, words);
+    plan(&replicas[0].identity, &ctx, words)
+}
+
+fn apply(history: &mut History, caller: &Caller, words: &str) -> String {
+    let steps = preview(history, caller, words);
     for step in steps.iter().filter(|step| is_due(step)) {
         history.skip(1);
         if let Ok(reply) = history.execute(0, caller, &command(step, words.ends_with(" force"))) {

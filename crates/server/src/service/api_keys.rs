@@ -1,17 +1,22 @@
 //! Creates, lists and revokes API keys.
 //!
-//! **Invariants.** Each call runs as an IAM action, with that action's authorization and audit.
+//! **Invariants.** Each call has the authorization of an IAM action. It also runs and is audited
+//! as that action, except for a revocation that names no user.
 
 use std::sync::Arc;
 
 use aws_api::Service;
-use identity::credentials::api_key::{ID_PREFIX, OPERATIONS_SERVICE, SERVICE};
+use identity::{
+    Command,
+    credentials::api_key::{ID_PREFIX, OPERATIONS_SERVICE, SERVICE},
+};
 use model::Timestamp;
-use serde_json::Value;
+use serde_json::{Value, json};
 use wire::v1;
 
 use super::{
     Call, Error,
+    call::{Operation, Permission, WRIT},
     dispatch::Dispatcher,
     iam::{self, Called, text},
 };
@@ -61,6 +66,14 @@ pub(crate) async fn revoke(
     let v1::RevokeApiKeyRequest { user, id } = &request;
     if !id.starts_with(ID_PREFIX) {
         return Err(Error::invalid(format!("`id` must begin with {ID_PREFIX}")));
+    }
+    if user.is_empty() {
+        let key = id.parse().map_err(|_| Error::invalid("`id` is not the id of an API key"))?;
+        let (command, parameters) =
+            (Command::RevokeApiKey(key), json!({ "serviceSpecificCredentialId": id }));
+        let operation = Operation::new(WRIT, command.action(), Permission::InBody, parameters);
+        let (_, consistency_token) = call.command(operation, command).await?;
+        return Ok(v1::RevokeApiKeyReply { consistency_token });
     }
     let parameters = [("UserName", user.as_str()), ("ServiceSpecificCredentialId", id)];
     let Called { token: consistency_token, .. } =

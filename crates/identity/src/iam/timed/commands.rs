@@ -153,6 +153,7 @@ fn write(
         starts_ms: ctx.now.ms(),
         reason: reason.clone(),
         granted_by: ctx.caller.arn(identity).to_string(),
+        only_extends: super::longest::only_extends(identity, link),
     };
     if let Term::Until(active) = term(&stored)
         && ctx.now.ms() < active.ends_ms

@@ -86,7 +86,7 @@ pub(crate) fn show(
     edge: &Read<v1::Tenure>,
     now: Timestamp,
 ) -> Option<v1::TimedGrant> {
-    let v1::Tenure { ends_ms, starts_ms: _, reason, granted_by } = first_to_end(edge)?.clone();
+    let v1::Tenure { ends_ms, starts_ms: _, reason, granted_by, .. } = first_to_end(edge)?.clone();
     let target = Entity { id: link.target, ..link.holder };
     let access = if link.is_membership() {
         identity.face(target).arn.to_string()

@@ -5,11 +5,16 @@
 //! **Invariants.** No call confirms an end that is in question. A copied end removes nothing while
 //! the original is doubted.
 
-use crdt::{Sibling, Write};
+use crdt::{Sibling, Value, Write};
+use model::Key;
 use wire::transaction::Meta;
 
 use super::{GrantFault, Link, is_grant_write};
-use crate::{Command, Error, Identity, iam::group::is_permanent, merge::footprint};
+use crate::{
+    COMMANDS, Command, Error, Identity,
+    iam::group::is_permanent,
+    merge::{footprint, revocations},
+};
 
 /// Checks the writes of a command that a client sent, and that is no resolution of a conflict.
 pub(crate) fn check(
@@ -31,8 +36,21 @@ pub(crate) fn check(
     // The conflict already allows until the end, and denies after it.
     if sound().any(is_permanent) {
         writes.remove(at);
+    } else if revocations::is_enabled(identity) {
+        // The whole call is then doubted with the grant, and `reject` finds it authorized.
+        let unstable = sound().filter(|side| !identity.doubts().is_stable(&side.dot));
+        let sources = unstable.map(|side| (side.dot.actor, side.dot.counter));
+        footprint::note(|footprint| footprint.sources.extend(sources));
     }
     Ok(())
+}
+
+/// Returns the value that a side's call would have written to an empty slot.
+pub(crate) fn without_grant(key: &Key, side: &Sibling<Meta>) -> Option<Value> {
+    let is_addition =
+        || COMMANDS.iter().any(|row| row.adds_link && *row.name == *side.meta.call.action);
+    let is_copy = is_grant_write(&key.to_bytes(), side.value.as_deref()) && is_addition();
+    if is_copy { Some(Vec::new().into()) } else { side.value.clone() }
 }
 
 impl Link {

@@ -5,6 +5,7 @@
 //! node that made it had all of the conflict's sides and doubters.
 
 mod plan;
+mod reject;
 mod resolve;
 
 use std::{

@@ -29,7 +29,10 @@ pub(super) fn meaning(Entity { account, id }: Entity, fact: Fact<'_>) -> Meaning
         needs: [None; 2],
     };
     match fact {
-        Fact::Whole => needs_id(Some(id)),
+        // `spared.rs` exempts some changes from the last two.
+        Fact::Whole | Fact::Untrusted | Fact::Restricted(_) => needs_id(Some(id)),
+        Fact::Keeps(node, seq) => needs(Marker::Kept(node, seq)),
+        Fact::Forgives(node) => needs(Marker::Forgiven(node)),
         Fact::NoChange => needs_id(Some(marker::anything())),
         Fact::ScpUnused(scp) if id == whole() => needs(Marker::ScpUses(scp)),
         Fact::Description | Fact::ScpUnused(_) => needs(Marker::Description(id)),
@@ -74,6 +77,27 @@ pub(super) fn meaning(Entity { account, id }: Entity, fact: Fact<'_>) -> Meaning
         | Fact::Spares(_)
         | Fact::Lists(_)
         | Fact::Restates
+        | Fact::Sends(_)
+        | Fact::WhileValid
         | Fact::BriefIssue => Meaning::default(),
+    }
+}
+
+/// Returns true if the call needed the fact only to succeed, and not to be authorized.
+pub(super) fn is_precondition(fact: Fact<'_>, is_about_author: bool) -> bool {
+    use Fact::*;
+    match fact {
+        // A user proves its password to change it.
+        Password => !is_about_author,
+        Exists | PasswordPolicy | Cleared | MembersKept | Made(_) | NameFree(_)
+        | NameVacated(_) | ScpUnused(_) | ScpText(_) | ScpExists(_) | ScpAttached(_)
+        | Copies(..) | UnlessMissed(_) | Claims(_) => true,
+        // An approval follows its request, and has no authority without it.
+        Authorized(_) | Whole | Description | ScpTags(_) | RightsOf(..) | RoleIn(_)
+        | PasswordOf(_) | NoMfaOf(_) | NoNewMfaOf(_) | SignedIn(..) | IssuedAs(_) | NoChange
+        | Follows(_) | Keeps(..) | Forgives(_) | Untrusted | Restricted(_) => false,
+        // The call does not depend on these.
+        Releases(_) | Overrules(_) | Misses(_) | Spares(_) | Lists(_) | Clears | Replaces
+        | AddsMfa | Restates | Sends(_) | WhileValid | BriefIssue => false,
     }
 }

@@ -12,9 +12,12 @@ use twox_hash::XxHash3_128;
 use wire::{Message as _, transaction::Meta, v1};
 
 use super::Doubts;
-use crate::state::{
-    field::POLICY_VERSION,
-    index::{Index, parse_document},
+use crate::{
+    authz::privileged,
+    state::{
+        field::POLICY_VERSION,
+        index::{Index, parse_document},
+    },
 };
 
 /// The cache that a node keeps between rechecks.
@@ -39,6 +42,10 @@ pub(super) struct Summary {
 
 impl Summary {
     pub(super) fn of(document: &Document, action: &str) -> Self {
+        if action == privileged::PROBE {
+            let may_deny = privileged::exceeds(document, "");
+            return Self { may_deny, may_omit: true, ..Self::default() };
+        }
         let may_allow = bears_on(document, Effect::Allow, action);
         let may_omit = !(may_allow && always_allows(document, action));
         let may_deny = bears_on(document, Effect::Deny, action);

@@ -48,6 +48,7 @@ pub struct UnstableSnapshot {
     settled: VersionVector,
     brief_issues: Vec<v1::BriefIssues>,
     binned: Vec<v1::BinnedDoubt>,
+    authorized: Vec<v1::Dot>,
 }
 
 impl UnstableSnapshot {
@@ -65,7 +66,7 @@ impl UnstableSnapshot {
 
     /// Messages that, merged, are the whole; metas come before whatever names them.
     fn messages(&self) -> impl Iterator<Item = v1::Doubts> {
-        let Self { slots, unsettled, stable, settled, brief_issues, binned } = self;
+        let Self { slots, unsettled, stable, settled, brief_issues, binned, authorized } = self;
         let blank = v1::Doubts::default;
         let known = |(dot, meta): (Name, &Meta)| v1::KnownMeta {
             dot: Some(dot_of(&dot)),
@@ -84,6 +85,11 @@ impl UnstableSnapshot {
                 binned
                     .chunks(ENTRIES_MAX)
                     .map(move |it| v1::Doubts { binned: it.into(), ..blank() }),
+            )
+            .chain(
+                authorized
+                    .chunks(ENTRIES_MAX)
+                    .map(move |it| v1::Doubts { authorized: it.into(), ..blank() }),
             )
     }
 
@@ -210,6 +216,7 @@ impl Doubts {
             settled: settled.clone(),
             brief_issues: self.brief.to_messages(),
             binned: self.binned.to_messages(),
+            authorized: self.authorized.iter().map(dot_of).collect(),
         }
     }
 
@@ -220,8 +227,16 @@ impl Doubts {
     pub(crate) fn from_bytes(bytes: &[u8]) -> Result<Self, UnstableSnapshotError> {
         let (mut doubts, mut known) = (Self::default(), Known::default());
         for message in doubts_in(bytes) {
-            let v1::Doubts { metas, slots, unsettled, settled, stable, brief_issues, binned } =
-                message.map_err(|_| UnstableSnapshotError("doubts"))?;
+            let v1::Doubts {
+                metas,
+                slots,
+                unsettled,
+                settled,
+                stable,
+                brief_issues,
+                binned,
+                authorized,
+            } = message.map_err(|_| UnstableSnapshotError("doubts"))?;
             metas.into_iter().try_for_each(|meta| known.read(meta))?;
             slots.into_iter().try_for_each(|slot| doubts.restore_slot(&known, slot))?;
             unsettled.into_iter().try_for_each(|one| doubts.restore(&known, one))?;
@@ -230,6 +245,9 @@ impl Doubts {
             }
             for doubt in binned {
                 doubts.binned.restore(doubt).ok_or(UnstableSnapshotError("binned"))?;
+            }
+            for dot in authorized {
+                doubts.authorized.insert(read_name(Some(dot))?);
             }
             if let Some(settled) = settled {
                 doubts.settled = decode_vector(&settled);
@@ -329,6 +347,7 @@ impl Doubts {
         let [ours, theirs] = states.map(State::vector);
         self.join_brief_issues(other, [ours, theirs]);
         self.binned.join(&other.binned);
+        self.authorized.extend(&other.authorized);
         for (node, seq) in &other.settled.dots {
             advance(&mut self.settled, Dot::new(*node, *seq));
         }
@@ -405,7 +424,7 @@ impl Doubts {
                 if let Some(other) = self.unsettled.get(&by)
                     && other.may_take(id)
                     && transaction.is_bound(id, other.account())
-                    && !other.agrees(id, transaction.keys.iter())
+                    && !other.spares(id, transaction.keys.iter())
                 {
                     found.push((*dot, Cause::of(by, &other.meta)));
                 }

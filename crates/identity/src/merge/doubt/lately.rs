@@ -113,8 +113,18 @@ impl Doubts {
 
     /// Returns the keys of the unsettled transactions that removed a part or a member of an entity.
     pub(crate) fn keys_of_removals(&self, id: model::UniqueId) -> impl Iterator<Item = &[u8]> {
-        let dots = Marker::Cleared(id).id().into_iter().flat_map(|marker| self.changing.of(marker));
+        Marker::Cleared(id).id().into_iter().flat_map(|marker| self.keys_of_changes(marker))
+    }
+
+    /// Returns the keys of the unsettled transactions that changed a marker.
+    pub(crate) fn keys_of_changes(&self, marker: model::UniqueId) -> impl Iterator<Item = &[u8]> {
+        let dots = self.changing.of(marker);
         dots.filter_map(|dot| self.unsettled.get(&dot)).flat_map(|it| it.keys.iter())
+    }
+
+    /// Returns the slots of the keys and devices that unsettled transactions took from an owner.
+    pub(crate) fn taken_from(&self, owner: model::UniqueId) -> impl Iterator<Item = &[u8]> {
+        self.had.get(&owner).into_iter().flatten().map(|key| &**key)
     }
 
     /// Who first doubts what a transaction wrote in a slot.

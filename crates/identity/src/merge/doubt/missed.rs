@@ -7,25 +7,25 @@
 
 use std::collections::BTreeSet;
 
-use crdt::{Dot, Name, State, VersionVector, advance};
-use model::{Credential, Key, KeyRef, UniqueId};
+use crdt::{Dot, Name, State, Value, VersionVector, advance};
+use model::{Key, KeyRef, UniqueId};
 use wire::{Message, transaction::Meta, v1};
 
 use super::{
-    Doubts, Unsettled, documents::Documents, possible::Outlook, reach::slots, recheck::is_refused,
-    when::Cause,
+    Doubts, Unsettled, documents::Documents, possible::Outlook, recheck::is_refused, when::Cause,
 };
 use crate::{
-    credentials::access_key::Status,
+    authz::privileged,
     merge::{
         fact::Fact,
+        level4::locked_out::is_locked_out,
         marker::{self, Marker},
         record::{Decision, Record},
         reliance::{fact_in, fact_key},
     },
     state::{
         entity::{Entity, arn},
-        field::{ACCESS_KEY, ACCESS_KEY_STATUS, NAME, PATH, TAG, USER_DISABLED},
+        field::{NAME, PATH, TAG},
     },
 };
 
@@ -111,17 +111,18 @@ impl Doubts {
         let seen = follows.seen(giver).into_iter().chain([Dot::new(giver.0, giver.1)]);
         seen.for_each(|dot| advance(&mut before, dot));
         let outlook = Outlook { doubts: self, state, own: Some(removal), deps, before: &before };
-        let key = match claims.meta.call.author.credential {
-            Credential::AccessKey(key) => Some(key),
-            Credential::ApiKey { .. }
-            | Credential::Session { .. }
-            | Credential::Certificate(_)
-            | Credential::Node(_) => None,
+        let credential = &claims.meta.call.author.credential;
+        let has_ended = if claims.keys.iter().filter_map(fact_in).any(|it| it.1 == Fact::WhileValid)
+        {
+            outlook.ends_credential(claims)
+        } else {
+            let mut callers = record.decisions.iter().map(|it| (it.principal, credential));
+            callers.any(|it| is_locked_out(state, it, |key| least_bytes(outlook, key)))
         };
-        record.decisions.iter().any(|decision| {
-            is_locked_out(outlook, decision.principal, key)
-                || is_refused(outlook, documents, &record, &about(outlook, decision, owner))
-        })
+        let mut requests = record.decisions.iter().filter(|it| it.action != privileged::PROBE);
+        has_ended
+            || requests
+                .any(|it| is_refused(outlook, documents, &record, &about(outlook, it, owner)))
     }
 }
 
@@ -148,24 +149,12 @@ fn about(outlook: Outlook<'_>, decision: &Decision, Entity { account, id }: Enti
     decision
 }
 
-/// Returns true if the caller was disabled, or its access key deactivated or deleted.
-fn is_locked_out(
-    outlook: Outlook<'_>,
-    caller @ Entity { account, .. }: Entity,
-    key: Option<UniqueId>,
-) -> bool {
-    let is_set = |slot: &[u8]| least::<v1::Edge>(outlook, slot).is_some();
-    let is_revoked = |key: UniqueId| {
-        let status = least::<v1::Text>(outlook, &ACCESS_KEY_STATUS.key(account, key));
-        !is_set(&ACCESS_KEY.key(account, key))
-            || status.is_some_and(|it| it.text == Status::Inactive.word())
-    };
-    slots(outlook.state, caller, USER_DISABLED.tag()).iter().any(|slot| is_set(slot))
-        || key.is_some_and(is_revoked)
+fn least<M: Message + Default>(outlook: Outlook<'_>, key: &[u8]) -> Option<M> {
+    M::decode(&**least_bytes(outlook, key)?).ok()
 }
 
-/// Decodes the least of the values that the preceding transactions left in a slot.
-fn least<M: Message + Default>(outlook: Outlook<'_>, key: &[u8]) -> Option<M> {
+/// Returns the least of the values that the preceding transactions left in a slot.
+fn least_bytes<'a>(outlook: Outlook<'a>, key: &[u8]) -> Option<&'a Value> {
     let values = outlook.earlier(key).into_iter().filter(|(_, when)| when.is_always());
-    M::decode(values.filter_map(|(value, _)| Some(&**value?)).min()?).ok()
+    values.filter_map(|(value, _)| value).min_by_key(|value| &***value)
 }

@@ -16,7 +16,10 @@ use crate::{
     merge::record::RecordedKeys,
     state::{entity, field, index::parse_document},
 };
-pub use crate::{authz::privileged::trusted, merge::reencrypted::comparable};
+pub use crate::{
+    authz::privileged::{exceeds, trusted},
+    merge::reencrypted::comparable,
+};
 
 /// Returns true if the node doubts a transaction's write to a slot.
 pub fn doubts_write(identity: &Identity, key: &[u8], dot: &Dot) -> bool {

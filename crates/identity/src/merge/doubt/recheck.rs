@@ -24,6 +24,7 @@ use super::{
 };
 use crate::{
     Identity,
+    authz::privileged,
     iam::{policy::aws::AwsPolicy, timed::is_grant_write},
     merge::record::{Decision, Record, arn_slots},
     organizations::organization::whole,
@@ -98,17 +99,18 @@ impl Doubts {
             && !read.any(|(of, id)| self.views.has_any_under(&Key::entity_prefix(of, id)))
     }
 
-    /// Returns the causes of doubt about an unstable transaction with a record.
+    /// Returns the causes of doubt about an unstable transaction that has a record or keeps calls.
     pub(super) fn recheck(
         &self,
         (state, documents): (&crdt::State<wire::transaction::Meta>, &Documents<'_>),
         dot: Name,
     ) -> When {
         let Some(transaction) = self.unsettled.get(&dot) else { return When::NEVER };
-        let Some(record) = Record::among(transaction.keys.iter()) else { return When::NEVER };
+        let unforgiven = self.unforgiven(dot, transaction);
+        let Some(record) = Record::among(transaction.keys.iter()) else { return unforgiven };
         let deps = &transaction.seen(dot);
         let outlook = Outlook { doubts: self, state, own: Some(dot), deps, before: deps };
-        let found = refused(outlook, documents, &record, REPLACEMENTS_MAX);
+        let found = refused(outlook, documents, &record, REPLACEMENTS_MAX).or(&unforgiven);
         // A cause needs a part. This takes an origin that evaluates policies differently.
         if found.is_always() { When::from_iter([Cause::of(dot, &transaction.meta)]) } else { found }
     }
@@ -214,6 +216,9 @@ impl<'a> Recheck<'a> {
 
     fn refused(&self) -> When {
         let Decision { principal, is_bound, is_granted, .. } = *self.decision;
+        if self.decision.action == privileged::PROBE {
+            return self.holder(principal).denies;
+        }
         let places = [whole(), UniqueId::root(principal.account)].into_iter().filter(|_| is_bound);
         let by_scps = When::any(places.map(|id| self.scps(id).refuses()));
         if principal.id.kind() == Some(UniqueIdKind::Root) {
@@ -330,6 +335,10 @@ impl<'a> Recheck<'a> {
         match Summary::of(document, action) {
             summary if summary.is_silent() => return Sway::of_nothing(),
             summary if summary.allows_all() => return Sway::of_allow(),
+            _ if action == privileged::PROBE => {
+                let denies = privileged::exceeds(document, &self.decision.resource);
+                return Sway { denies: When::always_if(denies), fails: When::always() };
+            }
             _ => {}
         }
         let (mut recorded, mut stale, mut is_stale) = (Context::new(), Vec::new(), When::NEVER);

@@ -3,12 +3,15 @@
 //! **Invariants.** The digest follows each change: replicas that applied the same and were
 //! collected by the same barrier have equal ones, or one of them takes a doubted write for sound.
 //!
-//! **Must not know:** who is doubted.
+//! **Must not know:** the reason for a doubt.
 
 use std::{collections::BTreeMap, ops::Bound};
 
-use crdt::{Digest, Siblings};
+use crdt::{Digest, PastWith, Sibling, Siblings};
 use wire::transaction::Meta;
+
+use super::when::Cause;
+use crate::{iam::timed::longest, merge::reencrypted, state::field};
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Views {
@@ -46,4 +49,23 @@ impl Views {
     pub(super) fn digest(&self) -> Option<&Digest> {
         Some(&self.digest).filter(|_| !self.slots.is_empty())
     }
+}
+
+/// Returns the siblings to read if a write to the slot is doubted, or a concurrent one hides it.
+pub(super) fn view(
+    past: &PastWith<Meta, Cause>,
+    key: &[u8],
+    siblings: &[Sibling<Meta>],
+) -> Option<Siblings<Meta>> {
+    let doubted = past.view(key, siblings);
+    let is_doubted = |sibling: &Sibling<Meta>| !past.doubters(key, &sibling.dot).is_empty();
+    let standing = doubted.as_deref().unwrap_or(siblings);
+    let shown = reencrypted::view(key, standing, is_doubted);
+    shown.or_else(|| longest::view(key, standing, is_doubted)).or(doubted)
+}
+
+/// Returns true if a slot with several siblings can have a view although none is doubted.
+pub(super) fn hides_siblings(key: &[u8]) -> bool {
+    let row = field::of(key);
+    row.secret().is_some() || row.can_end()
 }

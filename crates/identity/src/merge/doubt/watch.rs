@@ -105,6 +105,8 @@ impl Doubts {
         let is_alone =
             state.vector().iter().all(|it| *it.actor == dot.0 || deps.get(it.actor) >= it.counter);
         if !is_alone {
+            woken.extend(self.forgivers(dot));
+            woken.extend(transaction.kept().next().map(|_| dot));
             let all = &self.watches.transactions;
             for marker in self.woken_by((state, &documents), &transaction, true) {
                 let unheard = |node| all.of_node(marker, node, deps.get(&node) + 1..=u64::MAX);
@@ -128,6 +130,9 @@ impl Doubts {
     pub(crate) fn review_all(&mut self, state: &State<Meta>, index: &Index) {
         self.watch_all(state);
         let raced = |(dot, transaction): (Name, &Unsettled)| {
+            if transaction.kept().next().is_some() {
+                return Some(dot);
+            }
             let record = Record::among(transaction.keys.iter())?;
             self.may_have_raced(&record, dot, &transaction.seen(dot)).then_some(dot)
         };
@@ -192,10 +197,12 @@ impl Doubts {
             let shaken = mem::take(&mut self.watches.shaken);
             let shaken = shaken.iter().filter(|dot| Some(**dot) != contained);
             let markers: BTreeSet<UniqueId> = shaken
+                .clone()
                 .filter_map(|dot| self.unsettled.get(dot))
                 .flat_map(|transaction| self.woken_by((state, &documents), transaction, false))
                 .collect();
             woken = markers.into_iter().flat_map(|it| self.watches.transactions.of(it)).collect();
+            woken.extend(shaken.flat_map(|dot| self.keepers(*dot)));
             if !woken.is_empty() {
                 continue;
             }

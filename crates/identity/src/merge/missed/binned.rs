@@ -9,9 +9,13 @@ use super::{
 };
 use crate::{
     Identity,
-    state::field::{self, HEAD, MEMBERSHIP, NAME},
+    state::{
+        entity::Entity,
+        field::{self, HEAD, MEMBERSHIP, NAME},
+    },
     undelete::{
         bin::{any_member, by_name},
+        former_members,
         record::KINDS,
     },
 };
@@ -33,14 +37,24 @@ pub(super) fn parts(
         }
         Owner::Id(id) if id.kind().is_some_and(|it| KINDS.contains(&it)) => vec![id.to_string()],
         Owner::Named(..) | Owner::Arn(..) | Owner::Id(_) => return Vec::new(),
-        Owner::Account | Owner::Caller | Owner::Scp(_) => return Vec::new(),
+        Owner::Account | Owner::Caller | Owner::Scp(_) | Owner::Unnamed(_) | Owner::Requester => {
+            return Vec::new();
+        }
     };
     let of_part = |owner: &String, part: &Part| match part {
         Part::Slot(item) | Part::Marked(item) => of_item(owner, item, &addresses),
-        Part::Link(target) => of_item(owner, &target.item(), &addresses),
+        Part::Sessions { .. } => of_item(owner, &Item::entity(), &addresses),
+        Part::Link(target) | Part::Grant(target) => of_item(owner, &target.item(), &addresses),
         Part::MemberById(user) => vec![link(user.as_str(), MEMBERSHIP.tag(), owner)],
-        Part::MembersBut(_) => vec![link(&any_member(owner), MEMBERSHIP.tag(), owner)],
-        Part::ScpEdge { .. } | Part::OutboundFederation => Vec::new(),
+        Part::MembersBut(listed) => {
+            let group = owner.parse().ok().map(|id| Entity { account, id });
+            let known = group
+                .and_then(|it| former_members(identity, it, &listed.iter().copied().collect()));
+            let users = known.map(|all| all.iter().map(ToString::to_string).collect());
+            let users = users.unwrap_or_else(|| vec![any_member(owner)]);
+            users.iter().map(|user| link(user, MEMBERSHIP.tag(), owner)).collect()
+        }
+        Part::ScpEdge { .. } | Part::ScpLimit(_) | Part::OutboundFederation => Vec::new(),
     };
     let pairs = owners.iter().flat_map(|owner| parts.iter().map(move |part| (owner, part)));
     pairs.flat_map(|(owner, part)| of_part(owner, part)).collect()

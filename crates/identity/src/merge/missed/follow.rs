@@ -16,9 +16,11 @@ use super::{
 use crate::{
     Command, Identity,
     command::rules::Values,
+    credentials::api_key,
     iam::{policy::aws::AwsPolicy, service_linked_role::service_in, timed::is_grant_write},
-    merge::{creation, fact::Fact, reliance::fact_key},
+    merge::{creation, fact::Fact, reliance::fact_key, revocations},
     state::{
+        Writes,
         entity::{Entity, arn},
         field::{
             self, ACCESS_KEY, ATTACHMENT, DEFAULT_VERSION, DELEGATION_DECISION, Field, HEAD,
@@ -59,6 +61,20 @@ pub(crate) fn follow(identity: &Identity, command: &Command, writes: &mut Vec<Wr
         writes.sort_by(|one, other| one.key.cmp(&other.key));
         // A nested command has added its own markers.
         writes.dedup_by(|one, other| one.key == other.key);
+    }
+}
+
+/// Makes a new access request depend on a denial or a cancellation that does not find it.
+pub(crate) fn follow_request(
+    identity: &Identity,
+    writes: &mut Writes,
+    id: &str,
+    (user, group): (Entity, Entity),
+) {
+    let addresses = [UniqueId::root(user.account), user.id].map(Address::Id);
+    for address in addresses.iter().filter(|_| revocations::is_enabled(identity)) {
+        let item = marker::hash(user.account, address, &Item::new(&field::ACCESS_REQUEST, id));
+        writes.declare(group.id, Fact::UnlessMissed(&item));
     }
 }
 
@@ -104,6 +120,10 @@ impl After<'_> {
             self.look_at_renamed(id);
         } else if row.is_user_credential() {
             self.by_name_and_id(id, &item());
+            if !is_stored && api_key::id_in_slot(key).is_some() && revocations::is_enabled(identity)
+            {
+                self.add(id, &Address::Id(UniqueId::root(self.account)), &item());
+            }
         } else if tag == ACCESS_KEY.tag() {
             let owner = v1::AccessKey::decode(value).ok()?.owner.parse().ok()?;
             self.by_name_and_id(owner, &Item::new(&ACCESS_KEY, id));

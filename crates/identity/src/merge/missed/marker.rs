@@ -2,7 +2,7 @@
 //!
 //! **Invariants.** Transactions store the hash of a marker's text, so that text never changes.
 
-use model::{AccountId, UniqueId, UniqueIdKind, UserName};
+use model::{AccountId, UniqueId, UniqueIdKind};
 use twox_hash::XxHash3_128;
 
 use crate::state::field::{Field, HEAD, MEMBERSHIP};
@@ -17,9 +17,9 @@ pub(super) enum Address {
 
 /// A thing that an entity has: the tag of its field, and its name in calls.
 #[derive(Clone, Debug)]
-pub(super) struct Item {
-    pub(super) tag: u16,
-    pub(super) name: String,
+pub(in crate::merge) struct Item {
+    pub(in crate::merge) tag: u16,
+    pub(in crate::merge) name: String,
 }
 
 impl Item {
@@ -54,11 +54,6 @@ impl Item {
     /// A user's grant of a group, under any of the user's names.
     pub(super) fn grant_to(user: UniqueId) -> Self {
         Self::new(&MEMBERSHIP, user).grant()
-    }
-
-    /// Returns the user that the grant of a group names.
-    pub(super) fn grantee(&self) -> Option<UserName> {
-        self.name.strip_prefix("grant ").filter(|_| self.tag == MEMBERSHIP.tag())?.parse().ok()
     }
 }
 

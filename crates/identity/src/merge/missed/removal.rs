@@ -2,14 +2,17 @@
 //!
 //! **Must not know:** the state.
 
-use model::{RoleName, UniqueId, UniqueIdKind, UserName};
+use model::{Key, RoleName, UniqueId, UniqueIdKind, UserName};
 
 use super::marker::Item;
 use crate::{
-    EntityName,
-    credentials::access_key::Status,
+    Command, EntityName,
+    authority::revocation::RevokeRoleSessions,
+    authz::authorize::Extra,
+    credentials::{access_key::Status, api_key},
     directory::{GroupChange, Provision, Subject},
     iam::{
+        access_request::{Decision, GRANT, REQUEST},
         attachment::Edge,
         group::Membership,
         inline::OneOf,
@@ -20,9 +23,13 @@ use crate::{
         user_status::UserStatus,
     },
     organizations::scp,
-    state::field::{
-        ATTACHMENT, DELEGATION_DECISION, Field, GUARD_RAIL, GUARD_RAIL_TAG, INLINE_POLICY,
-        INSTANCE_PROFILE_ROLE, MEMBERSHIP, POLICY_VERSION, TAG,
+    state::{
+        entity::Entity,
+        field::{
+            ACCESS_REQUEST, ATTACHMENT, DELEGATION_DECISION, Field, GUARD_RAIL, GUARD_RAIL_TAG,
+            INLINE_POLICY, INSTANCE_PROFILE_ROLE, MEMBERSHIP, POLICY_VERSION, SERVICE_CREDENTIAL,
+            TAG,
+        },
     },
 };
 
@@ -32,8 +39,14 @@ pub(crate) struct Removal {
     pub(super) action: Option<String>,
     pub(super) owner: Owner,
     pub(super) parts: Vec<Part>,
-    /// True if a user that was just deleted must be disabled, in case it returns.
-    pub(super) offboards: bool,
+    /// The effect on a user that was just deleted, in case it returns.
+    pub(super) offboards: Option<Offboarding>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Offboarding {
+    Disables,
+    Deletes,
 }
 
 /// The resource on which a removal is authorized.
@@ -45,6 +58,10 @@ pub(crate) enum Owner {
     Arn(UniqueIdKind, String),
     Id(UniqueId),
     Scp(String),
+    /// The call names only the item. The caller needs the action, with these keys, on any entity.
+    Unnamed(Extra),
+    /// The users behind the caller, which need no `Allow`.
+    Requester,
 }
 
 /// One thing that a removal takes away.
@@ -55,6 +72,13 @@ pub(super) enum Part {
     /// access key does not show that the key is this user's.
     Marked(Item),
     Link(Target),
+    /// The link, if it has an end.
+    Grant(Target),
+    /// The sessions of a role, or those of one subject.
+    Sessions {
+        role: RoleName,
+        subject: Option<String>,
+    },
     MemberById(UniqueId),
     /// All permanent members of a group, except these.
     MembersBut(Vec<UniqueId>),
@@ -62,6 +86,8 @@ pub(super) enum Part {
         id: String,
         target: String,
     },
+    /// The access that an attached SCP takes away.
+    ScpLimit(scp::ScpEdge),
     OutboundFederation,
 }
 
@@ -73,6 +99,21 @@ pub(super) enum Target {
 }
 
 impl Target {
+    pub(super) fn entity(&self) -> Owner {
+        match self {
+            Self::Policy(arn) => policy(arn),
+            Self::Member(name) => named(name),
+            Self::Role(name) => named(name),
+        }
+    }
+
+    /// Returns the slot of the link between the owner and the target's entity.
+    pub(super) fn slot(&self, owner: Entity, other: UniqueId) -> Key {
+        let is_member = matches!(self, Self::Member(_));
+        let (holder, target) = if is_member { (other, owner.id) } else { (owner.id, other) };
+        Key::new(owner.account, holder, self.item().tag, target.as_str())
+    }
+
     pub(super) fn item(&self) -> Item {
         match self {
             Self::Policy(arn) => Item::new(&ATTACHMENT, arn),
@@ -84,7 +125,7 @@ impl Target {
 
 impl Removal {
     fn of(owner: Owner, parts: impl IntoIterator<Item = Part>) -> Option<Self> {
-        Some(Self { action: None, owner, parts: parts.into_iter().collect(), offboards: false })
+        Some(Self { action: None, owner, parts: parts.into_iter().collect(), offboards: None })
     }
 
     fn demanding(self, action: &str) -> Option<Self> {
@@ -97,20 +138,39 @@ pub(crate) fn entity(owner: Owner) -> Option<Removal> {
 }
 
 pub(crate) fn offboarded(owner: Owner) -> Option<Removal> {
-    Some(Removal { offboards: true, ..entity(owner)? })
+    Some(Removal { offboards: Some(Offboarding::Deletes), ..entity(owner)? })
 }
 
 pub(crate) fn disabled_user(name: &UserName) -> Option<Removal> {
-    offboarded(named(name))?.demanding("iam:UpdateUser")
+    disabled(named(name))
 }
 
 pub(crate) fn linked_role(name: &RoleName) -> Option<Removal> {
     marked(named(name), Item::linked_role())
 }
 
-pub(crate) fn role_sessions(name: &RoleName) -> Option<Removal> {
-    let roles = [Item::entity(), Item::linked_role()].map(Part::Marked);
-    Removal::of(named(name), roles)?.demanding("iam:PutRolePolicy")
+pub(crate) fn role_sessions(it: &RevokeRoleSessions) -> Option<Removal> {
+    let sessions = Part::Sessions { role: it.role.clone(), subject: it.subject.clone() };
+    Removal::of(named(&it.role), [sessions])?.demanding("iam:PutRolePolicy")
+}
+
+pub(crate) fn revoked_api_key(id: &UniqueId) -> Option<Removal> {
+    marked(Owner::Unnamed(api_key::service_key()), Item::new(&SERVICE_CREDENTIAL, id))?
+        .demanding(api_key::REVOKE)
+}
+
+pub(crate) fn denied_request(decision: &Decision) -> Option<Removal> {
+    marked(Owner::Unnamed(timed::duration_key(1)), request(decision)?)?.demanding(GRANT)
+}
+
+pub(crate) fn cancelled_request(decision: &Decision) -> Option<Removal> {
+    marked(Owner::Requester, request(decision)?)?.demanding(REQUEST)
+}
+
+/// Returns the revocation in a command that a node refuses because it is already in force.
+pub(super) fn repeated(command: &Command) -> Option<Removal> {
+    let Command::AttachGuardRail(edge) = command else { return None };
+    Removal::of(Owner::Scp(edge.id.clone()), [Part::ScpLimit(edge.clone())])
 }
 
 pub(crate) fn slot<M>(owner: Owner, field: &Field<M>, qualifier: &str) -> Option<Removal> {
@@ -149,7 +209,7 @@ pub(crate) fn ended_grant(subject: &timed::Subject) -> Option<Removal> {
         timed::Subject::GroupPolicy(it) => ("iam:DetachGroupPolicy", attachment(it)),
         timed::Subject::RolePolicy(it) => ("iam:DetachRolePolicy", attachment(it)),
     };
-    marked(owner, target.item().grant())?.demanding(action)
+    Removal::of(owner, [Part::Grant(target)])?.demanding(action)
 }
 
 pub(crate) fn credential<M>(
@@ -190,7 +250,7 @@ pub(crate) fn provisioned(provision: &Provision) -> Option<Removal> {
             if change.status == Some(UserStatus::Disabled)
                 && id.kind() == Some(UniqueIdKind::User) =>
         {
-            offboarded(Owner::Id(*id))?.demanding("iam:UpdateUser")
+            disabled(Owner::Id(*id))
         }
         // With any other change, the command reports the absence before it demands this action.
         Provision::UpdateGroup(id, None, change)
@@ -246,6 +306,16 @@ pub(crate) fn saml(arn: &impl ToString) -> Owner {
 
 pub(crate) fn device(serial: &str) -> Owner {
     Owner::Arn(UniqueIdKind::MfaDevice, serial.to_owned())
+}
+
+fn disabled(owner: Owner) -> Option<Removal> {
+    Removal { offboards: Some(Offboarding::Disables), ..entity(owner)? }.demanding("iam:UpdateUser")
+}
+
+/// Returns the item of an access request, by its id or ARN.
+fn request(decision: &Decision) -> Option<Item> {
+    let id = decision.id.rsplit('/').next().filter(|id| u64::from_str_radix(id, 16).is_ok())?;
+    Some(Item::new(&ACCESS_REQUEST, id))
 }
 
 fn only_removes(change: &GroupChange) -> bool {

@@ -11,7 +11,7 @@ use super::{Decision, KeyList, RecordedKeys, arn_slots, resource_tag, slots_of};
 use crate::{
     Caller, Identity,
     authority::{Needs, revocation},
-    authz::effective::PolicyRef,
+    authz::{effective::PolicyRef, privileged::PROBE},
     merge::{
         footprint::{self, Allowed},
         marker::Marker,
@@ -79,6 +79,30 @@ pub(crate) fn note_decision(
         }
         footprint.needs_recheck |= needs_recheck;
         footprint.excluded.extend(excluded.into_iter().flatten());
+    });
+}
+
+/// Notes that the call needs a principal to be unprivileged, and the markers of its gains.
+pub(crate) fn note_unprivileged(
+    principal: Entity,
+    seen: String,
+    gains: impl Iterator<Item = UniqueId>,
+) {
+    let decision = Decision {
+        principal,
+        action: PROBE.to_owned(),
+        resource: seen,
+        is_bound: false,
+        is_granted: true,
+        target: None,
+        keys: KeyList::new(std::iter::empty()).record(|_| None),
+    };
+    footprint::note(|footprint| {
+        if !footprint.unprivileged.contains(&decision) {
+            footprint.unprivileged.push(decision);
+        }
+        footprint.gains.extend(gains);
+        footprint.needs_recheck = true;
     });
 }
 

@@ -67,7 +67,7 @@ fn record(
         return None;
     }
     footprint.pinned.extend(own.pinned);
-    let mut decisions = Vec::new();
+    let mut decisions = std::mem::take(&mut footprint.unprivileged);
     for allowed in std::mem::take(&mut footprint.decisions) {
         let decision = with_target(identity, footprint, writes, allowed)?;
         decisions.extend(Some(decision).filter(|decision| !decisions.contains(decision)));

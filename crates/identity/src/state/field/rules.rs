@@ -42,6 +42,24 @@ pub(crate) struct Rules {
     /// The quotas that concurrent calls can exceed together: the type of owner if it matters, the
     /// quota, and the counted things in words.
     pub(crate) limits: &'static [(Option<UniqueIdKind>, Quota, &'static str)],
+    pub(crate) access: Access,
+}
+
+/// The effect of a value on access, compared with an empty slot. A decision about a conflict uses
+/// it to tell a revocation from a grant.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Access {
+    Allows,
+    /// The status `Active` allows.
+    AllowsIfActive,
+    Limits,
+    /// Its `Allow` and `Deny` statements decide.
+    ByStatements,
+    /// The statements of the group, policy or SCP in the qualifier decide.
+    ByTarget,
+    /// It can do both, as a tag that a condition reads.
+    Either,
+    Neutral,
 }
 
 /// The place of a field in the structure of IAM.

@@ -11,8 +11,9 @@ pub(crate) use self::{
     accounts::fields::*, credentials::fields::*, entities::fields::*, records::fields::*,
 };
 use super::{
-    Authority::*, Conflict::*, Content::*, Creation::*, Deletion::*, Field, Kind::*, MarkerRule::*,
-    Missed::*, Preview::*, Purpose::*, Restates::*, Rules, Safe::*, Undelete::*, Whole::*,
+    Access::*, Authority::*, Conflict::*, Content::*, Creation::*, Deletion::*, Field, Kind::*,
+    MarkerRule::*, Missed::*, Preview::*, Purpose::*, Restates::*, Rules, Safe::*, Undelete::*,
+    Whole::*,
 };
 use crate::{ConflictKind as K, Quota, credentials::reencrypt};
 
@@ -72,6 +73,7 @@ pub(super) const UNKNOWN: Rules = Rules {
     shown: None,
     creator: None,
     limits: &[],
+    access: Either,
 };
 
 /// The rows by tag. A tag above 255 needs a longer array.

@@ -102,6 +102,7 @@ impl Draft {
             for name in original.read(&field::NAME, entity).may() {
                 linked.extend(index.named(&NameKey::new(account, kind, &name.text)));
             }
+            linked.extend(crate::undelete::twins::with_entries(original, entity));
             next.extend(linked.into_iter().map(|id| Entity { account, id }));
             let trust = original.document(&field::TRUST_POLICY, entity, "").iter().flatten();
             for (_, id) in TrustPolicy::of_sides(&Vec::from_iter(trust)).bindings {

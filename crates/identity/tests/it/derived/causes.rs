@@ -159,7 +159,7 @@ fn each_conflict_needs_its_own_permission_and_a_repeat_continues() {
 }
 
 #[test]
-fn a_rejected_creation_takes_along_the_calls_that_needed_it() {
+fn a_rejected_creation_takes_along_the_grants_that_needed_it_but_no_restriction() {
     let mut history = prepared();
     act(&mut history, 1, "eve", "CreateUser new; CreatePolicy Q allow:s3:Get*");
     act(&mut history, 1, "root", "CreateAccessKey new; PutUserPermissionsBoundary bob Q");
@@ -170,7 +170,11 @@ fn a_rejected_creation_takes_along_the_calls_that_needed_it() {
     assert!(history.run("root GetUser new").contains("GetUser(User("));
     decide(&mut history, "root", Decision::Reject);
     let said = history.run("root GetUser new\nroot GetUser bob");
-    assert!(said.contains("NoSuchEntity") && said.contains("boundary: None"), "{said}");
+    assert!(said.contains("NoSuchEntity") && said.contains("policy/Q"), "{said}");
+    // The boundary is a valid caller's restriction, so only a call of its own lifts it.
+    act(&mut history, 0, "root", "DeleteUserPermissionsBoundary bob");
+    decide(&mut history, "root", Decision::Reject);
+    assert_eq!(conflicts(&history), 0);
 }
 
 #[test]

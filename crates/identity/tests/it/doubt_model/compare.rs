@@ -135,7 +135,9 @@ impl Tx {
             decode(&Some(STANDARD_NO_PAD.decode(text).unwrap().into()))
         });
         let copied = set(&|it| tx.declares(Fact::Copies(it.dot.actor.0, it.dot.counter)));
-        Self { record, copied, ..tx }
+        let kept = set(&|it| tx.declares(Fact::Keeps(it.dot.actor.0, it.dot.counter)));
+        let forgiven = set(&|it| tx.declares(Fact::Forgives(it.dot.actor.0)));
+        Self { record, copied, kept, forgiven, ..tx }
     }
 
     pub(super) fn facts(&self) -> impl Iterator<Item = (&Key, Fact<'_>)> {

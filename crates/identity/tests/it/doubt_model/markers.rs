@@ -83,16 +83,19 @@ pub(super) fn collide(one: &Tx, other: &Tx) -> bool {
 
 /// Returns true if the caller sent this value itself, so that it is no copy of an equal one.
 pub(super) fn restates(tx: &Tx, key: &Key) -> bool {
-    tx.declares(Fact::Restates)
-        && match &tx.writes[key] {
-            Some(value) if is(key, "MEMBERSHIP ATTACHMENT") => value.is_empty(),
-            Some(_) => is(key, "USER_DISABLED ACCESS_KEY_STATUS CREDENTIAL_STATUS BOUNDARY TAG"),
-            None => {
-                is(key, OBSTACLES) && !is(key, "MFA_OWNER")
-                    || is(key, "TAG INSTANCE_PROFILE_ROLE OIDC_CLIENT_ID CREDENTIAL_STATUS")
-                    || key.id.kind() == Some(Kind::AccessKey)
+    tx.declares(Fact::Sends(key.field.tag))
+        || tx.declares(Fact::Restates)
+            && match &tx.writes[key] {
+                Some(value) if is(key, "MEMBERSHIP ATTACHMENT") => value.is_empty(),
+                Some(_) => {
+                    is(key, "USER_DISABLED ACCESS_KEY_STATUS CREDENTIAL_STATUS BOUNDARY TAG")
+                }
+                None => {
+                    is(key, OBSTACLES) && !is(key, "MFA_OWNER")
+                        || is(key, "TAG INSTANCE_PROFILE_ROLE OIDC_CLIENT_ID CREDENTIAL_STATUS")
+                        || key.id.kind() == Some(Kind::AccessKey)
+                }
             }
-        }
 }
 
 impl Markers {
@@ -221,7 +224,7 @@ impl Markers {
 
     fn add_fact(&mut self, model: &Model, tx: &Tx, &Key { account, id, .. }: &Key, fact: Fact) {
         match fact {
-            Fact::Whole => self.needs.extend([id]),
+            Fact::Whole | Fact::Untrusted | Fact::Restricted(_) => self.needs.extend([id]),
             Fact::NoChange | Fact::BriefIssue => self.needs.extend([marker::anything()]),
             Fact::Description => self.need(Description(id)),
             Fact::Exists => self.need(Existence(id)),
@@ -263,7 +266,8 @@ impl Markers {
                 self.add_policies(model, tx, account, id);
             }
             Fact::Authorized(_) | Fact::Copies(..) | Fact::UnlessMissed(_) => {}
-            Fact::Spares(_) | Fact::Lists(_) | Fact::Restates => {}
+            Fact::Spares(_) | Fact::Lists(_) | Fact::Restates | Fact::Sends(_) => {}
+            Fact::Keeps(..) | Fact::Forgives(_) | Fact::WhileValid => {}
         }
     }
 

@@ -10,10 +10,14 @@ use wire::v1::{self, authorization_record::Decision};
 
 use super::{
     Model, Set, Tx,
-    compare::{decode, entity, is, organization, slot, text},
+    compare::{decode, entity, field, is, organization, slot, text},
+    fact::Fact,
     marker::Marker,
     markers::PERMISSIONS,
 };
+
+/// The action of a decision that each policy with a power denies.
+const UNPRIVILEGED: &str = "unprivileged";
 
 /// The state in which a transaction might have run.
 #[derive(Clone, Copy)]
@@ -46,8 +50,9 @@ pub(super) fn refuses_after(model: &Model, giver: &Tx, tx: &Tx, owner: &Key) -> 
     let outlook = Outlook { model, tx, before: tx.past | giver.past | giver.bit, maybe: 0 };
     let least = |key: &Key| outlook.values(key).into_iter().flatten().min_by_key(|it| it.to_vec());
     let of_owner = |field, qualifier: &str| least(&slot(owner.account, owner.id, field, qualifier));
-    record.decisions.iter().any(|decision| {
-        let (account, caller) = entity(decision.account, &decision.principal);
+    let is_level_4 = !tx.declares(Fact::WhileValid);
+    let mut requests = record.decisions.iter().filter(|it| it.action != UNPRIVILEGED);
+    !is_level_4 && outlook.ends_credential() || requests.any(|decision| { let (account, caller) = entity(decision.account, &decision.principal);
         let is_revoked = matches!(tx.author.as_ref().unwrap().credential, Credential::AccessKey(id)
             if least(&slot(account, id, "ACCESS_KEY", "")).is_none()
                 || text(&least(&slot(account, id, "ACCESS_KEY_STATUS", ""))) == Some("Inactive".into()));
@@ -60,11 +65,36 @@ pub(super) fn refuses_after(model: &Model, giver: &Tx, tx: &Tx, owner: &Key) -> 
             key.values = Vec::from_iter(decode(&of_owner("TAG", tag)).map(|it: v1::Tag| it.value));
         }
         let mut disablings = model.slots(account, caller, "USER_DISABLED");
-        is_revoked || disablings.any(|key| least(key).is_some()) || outlook.denies(&real)
+        is_level_4 && (is_revoked || disablings.any(|key| least(key).is_some())) || outlook.denies(&real)
     })
 }
 
 impl<'a> Outlook<'a> {
+    /// Returns true if the preceding transactions certainly end a credential behind the call.
+    fn ends_credential(self) -> bool {
+        let Self { model, tx, before, .. } = self;
+        let is_old = !tx.facts().any(|(_, it)| matches!(it, Fact::IssuedAs(_) | Fact::NoChange));
+        let ended = |key: &Key, value: &Option<Value>| match (field(key), value.is_some()) {
+            _ if text(value).as_deref() == Some("Active") => None,
+            ("ACCESS_KEY_STATUS", _) => Some(key.id),
+            ("CREDENTIAL_STATUS", _) => key.field.qualifier.parse().ok(),
+            ("HEAD", false) => Marker::Existence(key.id).id(),
+            ("USER_DISABLED", true) => Marker::Standing(key.id).id(),
+            ("SESSIONS_REVOKED", true) if is_old => Marker::Revocation(&key.field.qualifier).id(),
+            ("SIGN_OUT", true) if is_old => Marker::SignOut(key.id, &key.field.qualifier).id(),
+            _ => None,
+        };
+        model.each(before & !tx.past).any(|change| {
+            change.writes.keys().any(|key| {
+                let counts = |it| tx.needs.contains(&it) && change.changes.contains_key(&it);
+                model.seen(before, key).iter().all(|it| {
+                    ended(key, &it.writes[key]).is_some_and(counts)
+                        && !model.doubts_write(before, it, key)
+                })
+            })
+        })
+    }
+
     /// A cause's own past may hold a replacement, as in "attach B, then detach A". So each cause is
     /// examined again with that past taken as given, up to `depth` times.
     fn refuses(self, depth: u32) -> bool {
@@ -84,6 +114,9 @@ impl<'a> Outlook<'a> {
     /// Returns true if the caller's own policies, its boundary or an SCP may refuse a request.
     fn denies(self, asked: &Decision) -> bool {
         let (account, id) = entity(asked.account, &asked.principal);
+        if asked.action == UNPRIVILEGED {
+            return self.holder(asked, account, id).may_deny;
+        }
         let refuses = |it: Sway| it.may_deny || !it.must_allow;
         let mut places = [organization(), UniqueId::root(account)].into_iter();
         let boundaries = self.values(&slot(account, id, "BOUNDARY", ""));
@@ -152,6 +185,12 @@ impl<'a> Outlook<'a> {
         Sway::one_of(values.into_iter().map(|value| {
             let document = value.map(|it| observe::document(key.field.tag, &it));
             let Some(document) = document.or(fallback.clone()) else { return Sway::default() };
+            if asked.action == UNPRIVILEGED {
+                return Sway {
+                    may_deny: observe::exceeds(&document, &asked.resource),
+                    must_allow: false,
+                };
+            }
             let (action, mut context) = (&asked.action, Context::new());
             let keys = keys_read(&document, action).into_iter();
             let keys = Vec::from_iter(keys.map(|it| (it, observe::recorded(asked, it))));

@@ -48,6 +48,13 @@ fn each_fact_keeps_its_text() {
         (AddsMfa, "adds mfa"),
         (NoNewMfaOf(id), "no new mfa of @"),
         (Restates, "restates"),
+        (Sends(7), "sends 7"),
+        (Keeps(1, 2), "keeps 1 2"),
+        (Forgives(1), "forgives 1"),
+        (Untrusted, "untrusted"),
+        (Restricted("a b"), "restricted a b"),
+        (Restricted(""), "restricted "),
+        (WhileValid, "while valid"),
         (Copies(1, 2), "copies 1 2"),
         (Authorized("a b"), "authorized a b"),
         (Description, ""),
@@ -109,6 +116,8 @@ fn each_marker_keeps_its_letters() {
         assert_eq!(stored(marker), format!("{letter}{hash:020X}"), "{marker:?}");
     }
     assert_eq!(stored(RootAccess(account)), "FOOTAAAAA123456789012");
+    assert_eq!(stored(Kept(1, 2)), "WAAAAAAABAAAAAAAAAAAC");
+    assert_eq!(stored(Forgiven(1)), "WAAAAAAABAAAAAAAAAAAA");
     assert_eq!(marker::anything().as_str(), "K".repeat(21));
     assert_eq!(marker::shard(0x1f).as_str(), "WWWWWAAAAAAAAAAAAAABP");
 }

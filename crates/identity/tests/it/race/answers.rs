@@ -100,6 +100,8 @@ enum Question {
     BearerIsNamed(UniqueId, &'static str),
     /// The same for an external id.
     BearerHasId(UniqueId, &'static str),
+    /// Whether a later JWT for `eve` gets the fallback role.
+    EveIsStranger,
     /// `AssumeRoleWithSAML` by whom a provider vouches for.
     FederatesBySaml(UniqueId),
     /// Whether a user's credential of this id is active.
@@ -179,6 +181,12 @@ impl Subjects {
         let (roles, active, free) = (OnceCell::new(), OnceCell::new(), OnceCell::new());
         let known = Known { world, identity, session, roles, active, free };
         asked.map(|(at, question)| Bits::from(ask(&known, question)) << at).sum()
+    }
+
+    /// Returns the questions that name an entity.
+    pub(super) fn about(&self, id: UniqueId) -> Bits {
+        let all = self.questions.iter().enumerate();
+        all.map(|(at, it)| Bits::from(format!("{it:?}").contains(id.as_str())) << at).sum()
     }
 
     /// The questions of these bits.
@@ -314,6 +322,9 @@ impl Who {
                 all.extend(["zoë", "zoË"].map(|name| Question::BearerIsNamed(*user, name)));
             }
         }
+        if races(&["#eve"]) {
+            all.push(Question::EveIsStranger);
+        }
         if races(&["InstanceProfile"]) {
             all.extend(roles.iter().copied().map(Question::IsHandedOut));
         }
@@ -406,6 +417,7 @@ fn ask(known: &Known<'_>, question: &Question) -> bool {
         Question::BearerHasId(user, id) => {
             world.bearer(identity, &Mapping::ExternalId("name".to_owned()), id) == Some(*user)
         }
+        Question::EveIsStranger => is_stranger(known, "eve"),
         Question::FederatesBySaml(role) => {
             known.name_of(*role).is_some_and(|name| world.federates_by_saml(identity, name))
         }
@@ -417,12 +429,19 @@ fn ask(known: &Known<'_>, question: &Question) -> bool {
             let Call::Query(list) = parse("ListUsers", &[], &[]) else { panic!("a query") };
             world.ask(identity, &world.proven, &list).is_ok()
         }
-        Question::IsVouchedFor => {
-            let asked = parse("GetWebIdentityToken", &["api", "ES384"], &[]);
-            let Call::Query(token) = asked else { panic!("a query") };
-            world.ask(identity, &world.root, &token).is_ok()
-        }
+        Question::IsVouchedFor => issues_identity_tokens(known),
     }
+}
+
+fn is_stranger(Known { world, identity, .. }: &Known<'_>, name: &str) -> bool {
+    let (mapping, later) = (Mapping::UserName("name".to_owned()), BEGIN_SECS + 1_000);
+    matches!(world.bearer_since(identity, &mapping, name, later), Err(Error::NoSuchEntity { .. }))
+}
+
+fn issues_identity_tokens(Known { world, identity, .. }: &Known<'_>) -> bool {
+    let asked = parse("GetWebIdentityToken", &["api", "ES384"], &[]);
+    let Call::Query(token) = asked else { panic!("a query") };
+    world.ask(identity, &world.root, &token).is_ok()
 }
 
 fn may(

@@ -16,7 +16,7 @@ use super::{
 use crate::parse::Call;
 
 /// The commands that no plan has, each group with its reason.
-const EXEMPT_COMMANDS: &[(&str, &str)] = &[
+pub(super) const EXEMPT_COMMANDS: &[(&str, &str)] = &[
     (
         "No credential or decision depends on a server certificate.",
         "UploadServerCertificate UpdateServerCertificate DeleteServerCertificate
@@ -42,8 +42,7 @@ const EXEMPT_COMMANDS: &[(&str, &str)] = &[
     ("No decision reads a record of use.", "NoteKeyUse NoteServiceUses"),
     ("`reencryption.rs` shows that it changes no answer in any history.", "ReencryptSecrets"),
     (
-        "A serial order has no conflict to resolve. A resolution needs the permissions of the call \
-         that writes the chosen value, and records the same dependencies.",
+        "A serial order has no conflict to resolve. `decisions.rs` adds the batches to each history.",
         "ResolveConflict ResolveConflicts",
     ),
     (
@@ -157,7 +156,7 @@ fn action(call: &str) -> &str {
     call.split(' ').next().unwrap().rsplit('!').next().unwrap()
 }
 
-fn labels(call: &Call) -> Vec<String> {
+pub(super) fn labels(call: &Call) -> Vec<String> {
     let command = match call {
         Call::Query(query) => return vec![format!("Query::{}", query.action())],
         Call::Command(command) => command,

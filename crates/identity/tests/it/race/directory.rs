@@ -31,13 +31,17 @@ impl World {
         words: &[&str],
     ) -> Result<Command, Error> {
         let kind = if action.ends_with("User") { Kind::User } else { Kind::Group };
-        let id = || self.must_find(identity, kind.word(), words[0]);
+        let id = || words[0].parse().or_else(|_| self.must_find(identity, kind.word(), words[0]));
         let new_name = words.get(1).filter(|word| **word != "-");
         let provision = match action {
             "CreateUser" => {
                 let external_id = profile_change(words).external_id.unwrap_or_default();
                 let profile = Some(v1::DirectoryProfile { external_id, ..Default::default() });
                 Provision::CreateUser(name(words[0]), UserChange { profile, ..user_change(words) })
+            }
+            // The server makes this call for a user that it does not find.
+            "UpdateUser" if words[0].parse::<UniqueId>().is_ok() => {
+                Provision::UpdateUser(id()?, None, user_change(words))
             }
             "UpdateUser" => patch_user(identity, self.root.account, id()?, &words[1..]),
             "CreateGroup" => {

@@ -118,6 +118,12 @@ fn names_item_of(race: &Race, remover: &Operation, other: &Operation) -> bool {
     })
 }
 
+pub(super) fn share_an_item(race: &Race, one: &Operation, other: &Operation) -> bool {
+    items(race, one)
+        .iter()
+        .any(|it| !is_head(&it.key) && writes(race, other).any(|own| own.key == it.key))
+}
+
 fn writes<'a>(race: &'a Race, operation: &'a Operation) -> impl Iterator<Item = &'a Write> {
     let own = race.logs[0].iter().filter(|transaction| transaction.dot == operation.dot);
     own.flat_map(|transaction| &transaction.writes)

@@ -13,6 +13,7 @@ use model::{Timestamp, UniqueId, fold};
 use wire::transaction::Transaction;
 
 use super::{
+    decisions::{HEAL, Previewed, SETTLE, is_decision},
     held::Held,
     plan::{Plan, Step},
     reencryption::{STEP, reencrypt},
@@ -25,8 +26,8 @@ use crate::{doubt_model, history::BEGIN_SECS, parse::Call};
 /// Most operations of a history: they have at most a few hundred orders.
 const OPERATIONS_MAX: usize = 8;
 
-/// In a plan's setup, precedes the names of the nodes that are still at feature level 3.
-pub(crate) const LAGGING: &str = "Level3 ";
+/// In a plan's setup, precedes an earlier feature level and the nodes that are still at it.
+pub(crate) const LAGGING: &str = "Level";
 
 /// An operation that its node accepted.
 pub(crate) struct Operation {
@@ -85,6 +86,7 @@ pub(crate) struct Race {
     /// The sign-in links of the setup and of the operations.
     pub(crate) links: Vec<Link>,
     pub(crate) operations: Vec<Operation>,
+    pub(super) previews: Vec<Previewed>,
     /// The transactions, in the orders in which the nodes applied them.
     pub(crate) logs: [Vec<Arc<Transaction>>; 3],
     /// What is agreed at the end.
@@ -97,6 +99,10 @@ pub(crate) struct Race {
 }
 
 impl Race {
+    pub(super) fn has_conflicts(&self) -> bool {
+        self.merged.conflict_counts().values().any(|count| *count > 0)
+    }
+
     /// The merge once it is decided who has the names that several gave, and who those are; `None`
     /// if there are none.
     pub(crate) fn decided(&self) -> Option<(Identity, Holders)> {
@@ -145,10 +151,10 @@ impl Race {
     }
 }
 
-struct Node {
-    identity: Identity,
-    log: Vec<Arc<Transaction>>,
-    seen: u64,
+pub(super) struct Node {
+    pub(super) identity: Identity,
+    pub(super) log: Vec<Arc<Transaction>>,
+    pub(super) seen: u64,
 }
 
 impl Node {
@@ -164,19 +170,9 @@ impl World {
     pub(crate) fn race(&self, plan: &Plan) -> Race {
         let mut moment = BASE.len() as u64;
         let (before, names, mut links) = self.prepare(plan, &mut moment);
-        let lagging = plan.setup.iter().find_map(|call| call.strip_prefix(LAGGING));
-        // Only these nodes record their issues. The serial orders judge sessions without records.
-        let mut nodes = [(1, 'a'), (2, 'b'), (3, 'c')].map(|(id, name)| {
-            let mut identity = before.clone();
-            if lagging.is_some_and(|names| names.contains(name)) {
-                identity.set_feature_level(3);
-            }
-            identity.set_node(NodeId(id));
-            crate::cached_calls::attach(&mut identity);
-            Node { identity, log: Vec::new(), seen: 0 }
-        });
+        let mut nodes = start(plan, &before);
         let mut last_writer = BTreeMap::new();
-        let mut operations = Vec::new();
+        let (mut operations, mut previews, mut number) = (Vec::new(), Vec::new(), BASE_BARRIER + 1);
         for step in &plan.steps {
             if let Step::Call(at, call) = step
                 && call == STEP
@@ -187,6 +183,11 @@ impl World {
             moment += 1;
             match step {
                 Step::Pull(to, from) => pull(&mut nodes, *to, *from),
+                Step::Call(_, call) if call == HEAL => heal(&mut nodes),
+                Step::Call(_, call) if call == SETTLE => settle(&mut nodes, &mut number),
+                Step::Call(at, call) if is_decision(call) => {
+                    previews.extend(self.decide(&mut nodes[*at], call, moment))
+                }
                 Step::Call(..) if operations.len() == OPERATIONS_MAX => {}
                 Step::Call(at, call) => {
                     let node = &mut nodes[*at];
@@ -205,17 +206,16 @@ impl World {
         }
         let joined = join(&nodes);
         let stable = meet(nodes.iter().map(|node| node.identity.state().vector()));
-        for (to, from) in [(0, 1), (0, 2), (1, 0), (2, 0)] {
-            pull(&mut nodes, to, from);
-        }
+        heal(&mut nodes);
         let [a, b, c] = nodes;
         let all = [&a.identity, &b.identity, &c.identity, &joined];
-        assert!(doubt_model::assert_agrees(&before, &a.log, &all, plan), "too long: {plan}");
+        let is_modelled = doubt_model::assert_agrees(&before, &a.log, &all, plan);
+        assert!(is_modelled || !previews.is_empty(), "too long: {plan}");
         self.assert_converged(plan, &a.identity, [&b.identity, &c.identity, &joined]);
         let logs = [a.log, b.log, c.log];
         let mut collected = b.identity;
         let cut = collected.state().vector().clone();
-        let barrier = Barrier { number: BASE_BARRIER + 1, stable, cut };
+        let barrier = Barrier { number, stable, cut };
         collected.collect(&barrier).unwrap();
         let (keys, merged) = (self.made_keys.clone(), a.identity);
         Race {
@@ -224,6 +224,7 @@ impl World {
             keys,
             links,
             operations,
+            previews,
             logs,
             barrier,
             merged,
@@ -283,7 +284,7 @@ impl World {
                 ((caller, None), said)
             }
         };
-        let said = &self.refer(identity, links, said);
+        let said = &self.refer(identity, links, &self.learn_ids(earlier, said)?);
         let texts: Vec<String> = match said.strip_prefix("Undelete ") {
             Some(entities) => self.undelete_words(identity, entities),
             None => said.split(' ').map(str::to_owned).collect(),
@@ -327,6 +328,22 @@ fn join([a, b, c]: &[Node; 3]) -> Identity {
     joined
 }
 
+fn heal(nodes: &mut [Node; 3]) {
+    for (to, from) in [(0, 1), (0, 2), (1, 0), (2, 0)] {
+        pull(nodes, to, from);
+    }
+}
+
+/// Heals, and collects the garbage of all transactions.
+fn settle(nodes: &mut [Node; 3], number: &mut u64) {
+    heal(nodes);
+    for Node { identity, .. } in nodes {
+        let all = identity.state().vector().clone();
+        identity.collect(&Barrier { number: *number, stable: all.clone(), cut: all }).unwrap();
+    }
+    *number += 1;
+}
+
 /// Brings to a node what another holds.
 fn pull(nodes: &mut [Node; 3], to: usize, from: usize) {
     let (log, seen) = (nodes[from].log.clone(), nodes[from].seen);
@@ -337,4 +354,18 @@ fn pull(nodes: &mut [Node; 3], to: usize, from: usize) {
         }
     }
     node.seen |= seen;
+}
+
+fn start(plan: &Plan, before: &Identity) -> [Node; 3] {
+    let lagging = plan.setup.iter().find_map(|call| call.strip_prefix(LAGGING));
+    // Only these nodes record their issues. The serial orders judge sessions without records.
+    [(1, 'a'), (2, 'b'), (3, 'c')].map(|(id, name)| {
+        let mut identity = before.clone();
+        if let Some(text) = lagging.filter(|text| text.contains(name)) {
+            identity.set_feature_level(text[..1].parse().unwrap());
+        }
+        identity.set_node(NodeId(id));
+        crate::cached_calls::attach(&mut identity);
+        Node { identity, log: Vec::new(), seen: 0 }
+    })
 }

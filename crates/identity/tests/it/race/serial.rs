@@ -27,6 +27,8 @@ pub(crate) struct Serial {
     pub(crate) by_all: Bits,
     /// The operations, by bit, that some order may not accept.
     pub(crate) refused: u64,
+    /// Those of them whose callers some order does not authorize.
+    pub(super) unauthorized: u64,
     /// What each state that some order ends in allows of what those before it did, with one of its
     /// orders.
     ends: Vec<(Bits, Vec<Done>)>,
@@ -62,14 +64,16 @@ impl Serial {
 
 /// The hashes of all values that differ from those before, without who wrote them when. Equal
 /// values lead to equal futures, in whichever order they were written.
-type Content = u64;
+pub(super) type Content = u64;
 
 /// What comes of an operation in a state.
 #[derive(Clone, Copy)]
-enum Next {
+pub(super) enum Next {
     Done(Content),
     Refused,
-    /// Somebody else has the name that it gives.
+    /// Its caller lacks a valid credential or the permission.
+    Unauthorized,
+    /// Another entity has the name, the public key or the certificate that it gives.
     NameTaken,
     /// The order does not count.
     LeftOut,
@@ -118,7 +122,8 @@ impl<'a> Orders<'a> {
     /// Does all operations in every order, but for those that refuse to name a holder.
     pub(crate) fn every(&mut self, holders: &Holders) -> Serial {
         let by_all = self.subjects.all();
-        let found = Serial { by_all, refused: 0, ends: Vec::new(), left_out: false };
+        let found =
+            Serial { by_all, refused: 0, unauthorized: 0, ends: Vec::new(), left_out: false };
         let (reached, order) = (BTreeSet::new(), Vec::new());
         let mut search = Search { holders, reached, order, found };
         self.go(&mut search, 0, 0);
@@ -136,7 +141,7 @@ impl<'a> Orders<'a> {
             return;
         }
         if search.found.by_all == 0 {
-            search.found.refused = u64::MAX;
+            (search.found.refused, search.found.unauthorized) = (u64::MAX, u64::MAX);
             return;
         }
         for (at, operation) in operations.iter().enumerate() {
@@ -145,13 +150,14 @@ impl<'a> Orders<'a> {
             }
             let next = self.next(content, at);
             search.found.refused |= u64::from(!matches!(next, Next::Done(_))) << at;
+            search.found.unauthorized |= u64::from(matches!(next, Next::Unauthorized)) << at;
             let (is_refused, then) = match next {
                 Next::LeftOut => {
                     search.found.left_out = true;
                     continue;
                 }
                 Next::NameTaken if operation.names(search.holders) => continue,
-                Next::NameTaken | Next::Refused => (true, content),
+                Next::NameTaken | Next::Refused | Next::Unauthorized => (true, content),
                 Next::Done(then) => (false, then),
             };
             search.order.push((at, is_refused));
@@ -175,7 +181,7 @@ impl<'a> Orders<'a> {
     }
 
     /// The questions of these bits that a state allows.
-    fn allowed(&mut self, content: Content, bits: Bits) -> Bits {
+    pub(super) fn allowed(&mut self, content: Content, bits: Bits) -> Bits {
         let state = &self.states[&content];
         let (new, session) = (bits & !state.asked, |at| self.session(state, at));
         let allowed = self.subjects.answers_for(self.world, &state.identity, new, &session);
@@ -185,7 +191,7 @@ impl<'a> Orders<'a> {
         state.allowed & bits
     }
 
-    fn next(&mut self, content: Content, at: usize) -> Next {
+    pub(super) fn next(&mut self, content: Content, at: usize) -> Next {
         let state = &self.states[&content];
         if let Some(next) = state.next.get(&at) {
             return *next;
@@ -277,7 +283,12 @@ impl<'a> Orders<'a> {
             Error::EntityAlreadyExists { .. } if self.is_resolved_collision(names, operation) => {
                 Next::LeftOut
             }
-            Error::EntityAlreadyExists { .. } => Next::NameTaken,
+            Error::EntityAlreadyExists { .. } | Error::Key(_) if error.is_already_there() => {
+                Next::NameTaken
+            }
+            Error::AccessDenied { .. } | Error::InvalidClientTokenId | Error::WrongPassword => {
+                Next::Unauthorized
+            }
             _ => Next::Refused,
         }
     }

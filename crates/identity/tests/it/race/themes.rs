@@ -131,6 +131,8 @@ const DIRECTORY: Theme = Theme {
         "PutGroupPolicy {group} i {doc}",
         "CreateAccessKey {user}",
         "DeleteUser {user}",
+        "ScimUpdateUser #{user} - inactive",
+        "ScimDeleteUser #{user}",
     ],
 };
 
@@ -201,6 +203,8 @@ const CREDENTIALS: Theme = Theme {
         "CreateAccessKey {user}",
         "new!CreateServiceSpecificCredential {user2} writ",
         "old!CreateAccessKey {user2}",
+        "RevokeApiKey #key",
+        "DeleteAccessKey {user} #key",
         "new!PutUserPolicy {user2} i allow:s3:*",
         "AddUserToGroup admins {user}",
         "{switch}",

@@ -10,9 +10,9 @@ use identity::{
 use model::{KeyRef, Timestamp, UniqueId};
 use wire::{Message as _, v1};
 
-use super::{import::noun, world::World};
+use super::{import::noun, nodes::Operation, world::World};
 use crate::{
-    history::ACCOUNT,
+    history::{ACCOUNT, made_key},
     parse::{Call, parse},
 };
 
@@ -128,6 +128,26 @@ impl World {
             words.push(word.unwrap_or(Word::Text(text)));
         }
         words
+    }
+
+    /// Replaces the words for the ids that a client learnt at any node: `#NAME` for the first entity
+    /// with that name, `#key` for the newest credential, and `#request` for the newest request.
+    pub(super) fn learn_ids(&self, earlier: &[Operation], call: &str) -> Option<String> {
+        let replies = || earlier.iter().rev().map(|operation| &operation.reply);
+        let id = |word: &str| match word.strip_prefix('#') {
+            None => Some(word.to_owned()),
+            Some("key") => replies().filter_map(made_key).find(|id| id.parse::<UniqueId>().is_ok()),
+            Some("request") => replies().find_map(|reply| match reply {
+                Reply::AccessRequest(request) => Some(request.id.clone()),
+                _ => None,
+            }),
+            Some(name) => {
+                let given = earlier.iter().filter_map(|it| it.naming.given.clone());
+                let mut all = self.names.clone().into_iter().chain(given);
+                all.find(|(_, own)| own == name).map(|(id, _)| id.to_string())
+            }
+        };
+        Some(call.split(' ').map(id).collect::<Option<Vec<_>>>()?.join(" "))
     }
 
     /// The entity that a node takes a name for.

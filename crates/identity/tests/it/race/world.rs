@@ -451,7 +451,10 @@ impl World {
                 crate::cached_calls::compared(|| execute(identity, &ctx, command)).or_else(
                     |error| {
                         let writes = identity::missed_removal(identity, &ctx, command, &error);
-                        let missed = !writes.is_empty();
+                        // A removal by id counts even if the node stores nothing for it.
+                        let has_id = words.get(1).is_some_and(|id| id.len() >= 16);
+                        let missed = !writes.is_empty()
+                            || has_id && command.is_removal() && error.is_not_found();
                         action = command.missed_action();
                         missed.then_some(Outcome::Write { writes, reply: Reply::Done }).ok_or(error)
                     },

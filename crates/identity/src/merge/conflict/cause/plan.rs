@@ -10,12 +10,15 @@ use crdt::{Sibling, Value, VersionVector};
 use model::{AccountId, Key};
 use wire::{transaction::Meta, v1};
 
-use super::{CauseId, Member, Race, author, describe, doubted, members, resolve::BATCH_MAX};
+use super::{
+    CauseId, Member, Race, author, describe, doubted, members, reject, resolve::BATCH_MAX,
+};
 use crate::{
     ConflictId, ConflictKind, Identity, Listing, Page,
     credentials::reencrypt::holds_secret,
     merge::{
         conflict::{
+            consequences,
             inbox::Subject,
             show,
             ways::{self, Slot},
@@ -33,6 +36,8 @@ const PARTS_SHOWN_MAX: usize = 20;
 
 const DISAGREES: &str = "another call changed this item too";
 const NO_SUCH_SIDE: &str = "the decision does not fit this conflict";
+const STAYS_DISABLED: &str = "; the user is disabled, as a concurrent call asked";
+const MOVES: &str = "; the restriction moves to the undeleted entity";
 const NO_WAY: &str = "no resolution can write this value";
 const REPEAT_REMOVAL: &str =
     "undoing the rename would lose the removal: repeat the removal, and then keep the rename";
@@ -112,10 +117,12 @@ impl<'a> Plan<'a> {
 
     /// Returns the conflicts that have a result, in batches. A batch rarely depends on a later one.
     pub fn batches(&self) -> Vec<Vec<ConflictId>> {
-        let mut stages: BTreeMap<Stage, Vec<ConflictId>> = BTreeMap::new();
+        let mut stages: BTreeMap<_, Vec<ConflictId>> = BTreeMap::new();
         for member in &self.members {
             if let Ok((key, value)) = member.result(self.identity, self.decision) {
-                stages.entry(Stage::of(key, value.as_ref())).or_default().push(member.id);
+                // A later cause against one kept call must not withhold the others.
+                let call = consequences::kept_call(self.identity, key, value.as_ref());
+                stages.entry((Stage::of(key, value.as_ref()), call)).or_default().push(member.id);
             }
         }
         stages.values().flat_map(|ids| ids.chunks(BATCH_MAX).map(<[_]>::to_vec)).collect()
@@ -155,6 +162,11 @@ impl<'a> Plan<'a> {
         let parts = deleted.flat_map(|(key, _)| ways::parts(identity, Slot::of(key).entity));
         let parts: Vec<Key> = parts.collect();
         results.extend(parts.into_iter().map(|part| (part, None)));
+        let added =
+            results.iter().flat_map(|(key, it)| consequences::of(identity, key, it.as_ref()));
+        for (key, value) in Vec::from_iter(added) {
+            results.entry(key).or_insert(Some(value));
+        }
         results
     }
 
@@ -197,6 +209,9 @@ impl<'a> Plan<'a> {
             None => return v1::PlannedResolution { obstacle: NO_WAY.to_owned(), ..item },
         }
         (item.result, item.document) = show::value(identity, &slot, value.map(|value| &**value));
+        if !consequences::of(identity, key, value).is_empty() {
+            item.result += if value.is_some() { STAYS_DISABLED } else { MOVES };
+        }
         if is_deletion(key, value) {
             add_parts(identity, slot.entity, &mut item);
         }
@@ -228,7 +243,7 @@ impl<'a> Member<'a> {
             (Race::Doubt, Decision::Reject) if is_missed_rename(identity, key) => {
                 return Err(REPEAT_REMOVAL);
             }
-            (Race::Doubt, Decision::Reject) => agreed(sound(identity, key))?.flatten(),
+            (Race::Doubt, Decision::Reject) => reject::value(identity, key)?,
             (Race::Doubt, Decision::Keep) => kept(identity, key)?,
             (Race::Calls(_) | Race::Doubt | Race::Other, _) => return Err(NO_SUCH_SIDE),
         };
@@ -289,7 +304,7 @@ fn kept(identity: &Identity, key: &Key) -> Result<Option<Value>, &'static str> {
 }
 
 /// Returns the sides of a slot that are not doubted.
-fn sound<'a>(
+pub(super) fn sound<'a>(
     identity: &'a Identity,
     key: &Key,
 ) -> impl Iterator<Item = &'a Sibling<Meta>> + use<'a> {
@@ -298,7 +313,7 @@ fn sound<'a>(
 }
 
 /// Returns the value of all these sides, or `None` if there are no sides.
-fn agreed<'a>(
+pub(super) fn agreed<'a>(
     mut sides: impl Iterator<Item = &'a Sibling<Meta>>,
 ) -> Result<Option<Option<Value>>, &'static str> {
     let Some(first) = sides.next() else { return Ok(None) };

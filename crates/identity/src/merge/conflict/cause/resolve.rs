@@ -84,7 +84,10 @@ pub(crate) fn resolve(
             writes => writes,
         };
         match writes {
-            Ok(writes) => progress.resolved.extend(batch.add(writes).then_some(id)),
+            Ok(mut writes) => {
+                conflict::consequences::add(identity, ctx.now, &mut writes);
+                progress.resolved.extend(batch.add(writes).then_some(id));
+            }
             Err(error) => progress.refused.push((id, error)),
         }
     }

@@ -9,21 +9,21 @@ fields! {
         content: Plain, purpose: Setting, conflict: Inbox(K::PasswordPolicy), authority: Rivalled,
         markers: &[SetsPasswordPolicy], missed: Unmarked, restates: Neither, imported: false,
         creation: Separate, deletion: Removed, undelete: Lost, preview: Copied, shown: None,
-        creator: None, limits: &[],
+        creator: None, limits: &[], access: Either,
     }
     /// Turns on a feature of root access in the management account, by its name.
     ROOT_FEATURE: v1::Edge = 80 {
         reads: "Off.", since: 1, kind: Value, content: Plain, purpose: Setting,
         conflict: Inbox(K::RootFeature), authority: MarkersOnly, markers: &[SetsRootAccess],
         missed: Unmarked, restates: Neither, imported: false, creation: Separate, deletion: Removed,
-        undelete: Lost, preview: Copied, shown: None, creator: None, limits: &[],
+        undelete: Lost, preview: Copied, shown: None, creator: None, limits: &[], access: Allows,
     }
     /// An account's version of STS tokens.
     TOKEN_VERSION: v1::Text = 81 {
         reads: "Version 1.", since: 1, kind: Value, content: Plain, purpose: Setting,
         conflict: Inbox(K::TokenVersion), authority: MarkersOnly, markers: &[], missed: Unmarked,
         restates: Neither, imported: false, creation: Separate, deletion: Removed, undelete: Lost,
-        preview: Copied, shown: None, creator: None, limits: &[],
+        preview: Copied, shown: None, creator: None, limits: &[], access: Neutral,
     }
     /// The organization's service control policy (SCP), by its id.
     GUARD_RAIL: v1::Document = 82 {
@@ -31,7 +31,7 @@ fields! {
         conflict: Inbox(K::GuardRail), authority: SharedPolicy(FirstOrRemoval),
         markers: &[Makes, SetsScp], missed: Unmarked, restates: Neither, imported: false,
         creation: Separate, deletion: Removed, undelete: Lost, preview: Bounds, shown: None,
-        creator: None, limits: &[],
+        creator: None, limits: &[], access: ByStatements,
     }
     /// An SCP's attachment to the organization or an account, by the SCP's id.
     GUARD_RAIL_EDGE: v1::Edge = 83 {
@@ -40,6 +40,7 @@ fields! {
         markers: &[AttachesScp], missed: Unmarked, restates: Neither, imported: false,
         creation: Separate, deletion: Removed, undelete: Lost, preview: Bounds, shown: None,
         creator: None, limits: &[(None, Quota::GuardRailsPerTarget, "guard rails")],
+        access: ByTarget,
     }
     /// Detaches `FullAWSAccess` from the organization or an account.
     FULL_ACCESS_DETACHED: v1::Edge = 84 {
@@ -47,14 +48,14 @@ fields! {
         conflict: Inbox(K::FullAccess), authority: SharedPolicy(Removal),
         markers: &[DetachesFullAccess], missed: Unmarked, restates: Neither, imported: false,
         creation: Separate, deletion: Removed, undelete: Lost, preview: Bounds, shown: None,
-        creator: None, limits: &[],
+        creator: None, limits: &[], access: Limits,
     }
     /// A delegation request, in the account that asks.
     DELEGATION_REQUEST: v1::DelegationRequest = 85 {
         reads: "It cannot be accepted.", since: 1, kind: Value, content: Plain, purpose: Setting,
         conflict: Inbox(K::DelegationRequest), authority: MarkersOnly, markers: &[],
         missed: Unmarked, restates: Neither, imported: false, creation: Separate, deletion: Removed,
-        undelete: Lost, preview: Copied, shown: None, creator: None, limits: &[],
+        undelete: Lost, preview: Copied, shown: None, creator: None, limits: &[], access: Neutral,
     }
     /// A delegation request's policy, in the account that asks.
     DELEGATED_POLICY: v1::Document = 86 {
@@ -62,6 +63,7 @@ fields! {
         purpose: Setting, conflict: Inbox(K::DelegatedPolicy), authority: MarkersOnly, markers: &[],
         missed: Unmarked, restates: Neither, imported: false, creation: Separate, deletion: Removed,
         undelete: Lost, preview: Copied, shown: None, creator: None, limits: &[],
+        access: ByStatements,
     }
     /// A delegation request's owner. Fields 87 to 91 are in the account that is asked.
     DELEGATION_OWNER: v1::DelegationOwner = 87 {
@@ -69,13 +71,14 @@ fields! {
         purpose: Setting, conflict: Inbox(K::DelegationOwner), authority: Standing(NoWrite),
         markers: &[], missed: Unmarked, restates: Neither, imported: false, creation: Separate,
         deletion: Removed, undelete: Lost, preview: Copied, shown: None, creator: None, limits: &[],
+        access: Allows,
     }
     /// A delegation request's notes.
     DELEGATION_NOTES: v1::Text = 88 {
         reads: "Only shown.", since: 1, kind: Value, content: Plain, purpose: Setting,
         conflict: Inbox(K::DelegationNotes), authority: MarkersOnly, markers: &[], missed: Unmarked,
         restates: Neither, imported: false, creation: Separate, deletion: Removed, undelete: Lost,
-        preview: Copied, shown: None, creator: None, limits: &[],
+        preview: Copied, shown: None, creator: None, limits: &[], access: Neutral,
     }
     /// The decision on a delegation request.
     DELEGATION_DECISION: v1::DelegationDecision = 89 {
@@ -83,7 +86,7 @@ fields! {
         content: Plain, purpose: Setting, conflict: Inbox(K::DelegationDecision),
         authority: Standing(NoWrite), markers: &[], missed: DoubtsCall, restates: Neither,
         imported: false, creation: Separate, deletion: Removed, undelete: Lost, preview: Copied,
-        shown: None, creator: None, limits: &[],
+        shown: None, creator: None, limits: &[], access: Either,
     }
     /// A delegation request's token.
     DELEGATION_TOKEN: v1::DelegationToken = 90 {
@@ -91,13 +94,14 @@ fields! {
         content: Plain, purpose: Setting, conflict: Merges(UNNAMED), authority: Standing(AnyValue),
         markers: &[], missed: Unmarked, restates: Neither, imported: false, creation: Separate,
         deletion: Removed, undelete: Lost, preview: Copied, shown: None, creator: None, limits: &[],
+        access: Allows,
     }
     /// A delegation request's last change, in milliseconds since 1970.
     DELEGATION_CHANGED: v1::Number = 91 {
         reads: "The latest.", since: 1, kind: Value, content: Plain, purpose: Setting,
         conflict: Merges(UNNAMED), authority: MarkersOnly, markers: &[], missed: Unmarked,
         restates: Neither, imported: false, creation: Separate, deletion: Removed, undelete: Lost,
-        preview: Copied, shown: None, creator: None, limits: &[],
+        preview: Copied, shown: None, creator: None, limits: &[], access: Neutral,
     }
     /// An account's outbound federation.
     OUTBOUND_FEDERATION: v1::OutboundFederation = 95 {
@@ -105,7 +109,7 @@ fields! {
         content: Plain, purpose: Setting, conflict: Inbox(K::OutboundFederation),
         authority: MarkersOnly, markers: &[], missed: Unmarked, restates: Neither, imported: false,
         creation: Separate, deletion: Removed, undelete: Lost, preview: Copied, shown: None,
-        creator: None, limits: &[],
+        creator: None, limits: &[], access: Allows,
     }
     /// An account's key for outbound tokens, by its id.
     TOKEN_KEY: v1::TokenKey = 96 {
@@ -113,7 +117,7 @@ fields! {
         content: Secret(&reencrypt::TOKEN_KEY), purpose: Setting, conflict: Inbox(K::TokenKey),
         authority: MarkersOnly, markers: &[], missed: Unmarked, restates: Neither, imported: false,
         creation: Separate, deletion: Removed, undelete: Lost, preview: Copied, shown: None,
-        creator: None, limits: &[],
+        creator: None, limits: &[], access: Allows,
     }
     /// An account's property, by its name.
     ACCOUNT_PROPERTY: v1::Text = 100 {
@@ -121,7 +125,7 @@ fields! {
         purpose: Setting, conflict: Inbox(K::AccountProperty), authority: MarkersOnly,
         markers: &[RequiresMfa], missed: Unmarked, restates: Neither, imported: false,
         creation: Separate, deletion: Removed, undelete: Lost, preview: Copied, shown: None,
-        creator: None, limits: &[],
+        creator: None, limits: &[], access: Either,
     }
     /// An SCP's tag, by the SCP's id and the folded key.
     GUARD_RAIL_TAG: v1::Tag = 126 {
@@ -129,7 +133,7 @@ fields! {
         conflict: Inbox(K::GuardRailTag), authority: Rivalled, markers: &[TagsScp],
         missed: Unmarked, restates: Neither, imported: false, creation: Separate, deletion: Removed,
         undelete: Lost, preview: Copied, shown: None, creator: None,
-        limits: &[(None, Quota::TagsPerEntity, "tags of one guard rail")],
+        limits: &[(None, Quota::TagsPerEntity, "tags of one guard rail")], access: Either,
     }
     /// An account's service, by its prefix: JSON in the shape of AWS's service reference.
     SERVICE_DESCRIPTION: v1::Text = 230 {
@@ -137,6 +141,7 @@ fields! {
         purpose: Setting, conflict: Merges("description of a service"), authority: MarkersOnly,
         markers: &[], missed: Unmarked, restates: Neither, imported: false, creation: Separate,
         deletion: Removed, undelete: Lost, preview: Copied, shown: None, creator: None, limits: &[],
+        access: Neutral,
     }
     /// An account's accepted finding, by its id.
     ACCEPTED_FINDING: v1::FindingAcceptance = 231 {
@@ -144,13 +149,13 @@ fields! {
         content: Plain, purpose: Setting, conflict: Merges("accepted finding"),
         authority: MarkersOnly, markers: &[], missed: Unmarked, restates: Neither, imported: false,
         creation: Separate, deletion: Removed, undelete: Lost, preview: Copied, shown: None,
-        creator: None, limits: &[],
+        creator: None, limits: &[], access: Neutral,
     }
     /// An account's access request, by its id.
     ACCESS_REQUEST: v1::StoredAccessRequest = 232 {
         reads: "It cannot be approved.", since: 4, kind: Value, content: Plain, purpose: Request,
         conflict: Merges("access request"), authority: MarkersOnly, markers: &[], missed: Unmarked,
         restates: Neither, imported: false, creation: Separate, deletion: Removed, undelete: Lost,
-        preview: Copied, shown: None, creator: None, limits: &[],
+        preview: Copied, shown: None, creator: None, limits: &[], access: Neutral,
     }
 }

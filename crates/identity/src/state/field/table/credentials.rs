@@ -10,7 +10,7 @@ fields! {
         authority: Standing(FirstOrConfirmed), markers: &[], missed: DoubtsCall, restates: Neither,
         imported: false, creation: Creates(AccessKey), deletion: Removed, undelete: Lost,
         preview: Copied, shown: None, creator: Some("access_key"),
-        limits: &[(None, Quota::AccessKeysPerUser, "access keys")],
+        limits: &[(None, Quota::AccessKeysPerUser, "access keys")], access: Allows,
     }
     /// An access key's status.
     ACCESS_KEY_STATUS: v1::Text = 14 {
@@ -18,6 +18,7 @@ fields! {
         conflict: Inbox(K::AccessKeyStatus), authority: Standing(Activation), markers: &[],
         missed: Unmarked, restates: Values, imported: false, creation: ComesWith(AccessKey),
         deletion: Removed, undelete: Lost, preview: Copied, shown: None, creator: None, limits: &[],
+        access: AllowsIfActive,
     }
     /// A user's password or sign-in link.
     LOGIN_PROFILE: v1::LoginProfile = 16 {
@@ -26,7 +27,7 @@ fields! {
         conflict: Inbox(K::LoginProfile), authority: MarkersOnly, markers: &[SetsPassword],
         missed: DoubtsCall, restates: Removals, imported: false, creation: Separate,
         deletion: Blocks, undelete: Lost, preview: Copied, shown: None, creator: Some("password"),
-        limits: &[],
+        limits: &[], access: Allows,
     }
     /// A user's earlier password, by the time when it was set.
     USED_PASSWORD: v1::UsedPassword = 17 {
@@ -34,7 +35,7 @@ fields! {
         content: Secret(&reencrypt::USED_PASSWORD), purpose: Setting,
         conflict: Merges("password history"), authority: MarkersOnly, markers: &[],
         missed: Unmarked, restates: Neither, imported: false, creation: Separate, deletion: Removed,
-        undelete: Lost, preview: Copied, shown: None, creator: None, limits: &[],
+        undelete: Lost, preview: Copied, shown: None, creator: None, limits: &[], access: Neutral,
     }
     /// A user's SSH public key, by its id.
     SSH_PUBLIC_KEY: v1::SshPublicKey = 40 {
@@ -42,7 +43,7 @@ fields! {
         conflict: Inbox(K::SshPublicKey), authority: MarkersOnly, markers: &[], missed: DoubtsCall,
         restates: Removals, imported: false, creation: Creates(UserCredential), deletion: Blocks,
         undelete: Lost, preview: Copied, shown: None, creator: Some("ssh_public_key"),
-        limits: &[(None, Quota::SshPublicKeysPerUser, "SSH public keys")],
+        limits: &[(None, Quota::SshPublicKeysPerUser, "SSH public keys")], access: Allows,
     }
     /// A user's or root user's signing certificate, by its id.
     SIGNING_CERTIFICATE: v1::SigningCertificate = 41 {
@@ -52,6 +53,7 @@ fields! {
         deletion: Blocks, undelete: Lost, preview: Copied, shown: None,
         creator: Some("signing_certificate"),
         limits: &[(None, Quota::SigningCertificatesPerUser, "signing certificates")],
+        access: Allows,
     }
     /// A user's service-specific credential or API key, by its id.
     SERVICE_CREDENTIAL: v1::ServiceCredential = 42 {
@@ -62,7 +64,7 @@ fields! {
         imported: false, creation: Creates(UserCredential), deletion: Blocks, undelete: Lost,
         preview: Copied, shown: None, creator: Some("service_credential"),
         limits: &[(None, Quota::ServiceCredentialsPerUser,
-            "service-specific credentials for one service")],
+            "service-specific credentials for one service")], access: Allows,
     }
     /// The status of a credential in fields 40 to 42, by its id.
     CREDENTIAL_STATUS: v1::Text = 43 {
@@ -70,7 +72,7 @@ fields! {
         conflict: Inbox(K::CredentialStatus), authority: MarkersOnly,
         markers: &[SetsApiKey(Activation)], missed: Unmarked, restates: Both, imported: false,
         creation: ComesWith(UserCredential), deletion: Removed, undelete: Lost, preview: Copied,
-        shown: None, creator: None, limits: &[],
+        shown: None, creator: None, limits: &[], access: AllowsIfActive,
     }
     /// A server certificate with its key.
     SERVER_CERTIFICATE: v1::ServerCertificate = 44 {
@@ -79,7 +81,7 @@ fields! {
         conflict: Inbox(K::ServerCertificate), authority: MarkersOnly, markers: &[],
         missed: Unmarked, restates: Neither, imported: false, creation: ComesWith(Entity),
         deletion: Removed, undelete: Lost, preview: Copied, shown: None,
-        creator: Some("server_certificate"), limits: &[],
+        creator: Some("server_certificate"), limits: &[], access: Neutral,
     }
     /// An MFA device's seed or passkey.
     MFA_SEED: v1::MfaSeed = 50 {
@@ -87,7 +89,7 @@ fields! {
         content: Secret(&reencrypt::MFA_SEED), purpose: Setting, conflict: Inbox(K::MfaSeed),
         authority: MarkersOnly, markers: &[], missed: Unmarked, restates: Neither, imported: false,
         creation: ComesWith(Entity), deletion: Removed, undelete: Lost, preview: Copied,
-        shown: None, creator: Some("mfa_device"), limits: &[],
+        shown: None, creator: Some("mfa_device"), limits: &[], access: Allows,
     }
     /// The id of the user or root user for which an MFA device is enabled.
     MFA_OWNER: v1::Text = 51 {
@@ -96,13 +98,14 @@ fields! {
         authority: Standing(FirstOrConfirmed), markers: &[], missed: DoubtsCall, restates: Neither,
         imported: false, creation: Separate, deletion: Blocks, undelete: Lost, preview: Copied,
         shown: None, creator: None, limits: &[(None, Quota::MfaDevicesPerUser, "MFA devices")],
+        access: Allows,
     }
     /// An MFA device's last used code.
     MFA_COUNTER: v1::MfaCounter = 52 {
         reads: "The greatest step.", since: 1, kind: Value, content: Plain, purpose: Guard,
         conflict: Merges("used MFA code"), authority: MarkersOnly, markers: &[], missed: Unmarked,
         restates: Neither, imported: false, creation: Separate, deletion: Removed, undelete: Lost,
-        preview: Copied, shown: None, creator: None, limits: &[],
+        preview: Copied, shown: None, creator: None, limits: &[], access: Neutral,
     }
     /// An OIDC provider's client, by its id.
     OIDC_CLIENT_ID: v1::Edge = 60 {
@@ -110,7 +113,7 @@ fields! {
         conflict: Inbox(K::OidcClientId), authority: Standing(AnyValue), markers: &[],
         missed: DoubtsCall, restates: Removals, imported: false, creation: Separate,
         deletion: Removed, undelete: Lost, preview: Copied, shown: None, creator: None,
-        limits: &[(None, Quota::ClientIdsPerOidcProvider, "client ids")],
+        limits: &[(None, Quota::ClientIdsPerOidcProvider, "client ids")], access: Allows,
     }
     /// An OIDC provider's thumbprints.
     OIDC_THUMBPRINTS: v1::Thumbprints = 61 {
@@ -118,13 +121,14 @@ fields! {
         purpose: Setting, conflict: Inbox(K::OidcThumbprints), authority: Standing(NoWrite),
         markers: &[], missed: Unmarked, restates: Neither, imported: false, creation: Separate,
         deletion: Removed, undelete: Lost, preview: Copied, shown: None, creator: None, limits: &[],
+        access: Either,
     }
     /// A SAML provider's metadata.
     SAML_METADATA: v1::SamlMetadata = 62, view SAML_EXPIRY: v1::SamlExpiry {
         reads: "Accepts no assertion.", since: 1, kind: Value, content: Plain, purpose: Setting,
         conflict: Inbox(K::SamlMetadata), authority: Standing(NoWrite), markers: &[],
         missed: Unmarked, restates: Neither, imported: false, creation: Separate, deletion: Removed,
-        undelete: Lost, preview: Copied, shown: None, creator: None, limits: &[],
+        undelete: Lost, preview: Copied, shown: None, creator: None, limits: &[], access: Allows,
     }
     /// A SAML provider's encryption mode.
     SAML_ENCRYPTION: v1::Text = 63 {
@@ -132,6 +136,7 @@ fields! {
         purpose: Setting, conflict: Inbox(K::SamlEncryption), authority: Standing(NoWrite),
         markers: &[], missed: Unmarked, restates: Neither, imported: false, creation: Separate,
         deletion: Removed, undelete: Lost, preview: Copied, shown: None, creator: None, limits: &[],
+        access: Either,
     }
     /// A SAML provider's private key, by its id.
     SAML_PRIVATE_KEY: v1::SamlPrivateKey = 64 {
@@ -140,7 +145,7 @@ fields! {
         conflict: Inbox(K::SamlPrivateKey), authority: Standing(AnyValue), markers: &[],
         missed: DoubtsCall, restates: Neither, imported: false, creation: Separate,
         deletion: Removed, undelete: Lost, preview: Copied, shown: None, creator: None,
-        limits: &[(None, Quota::PrivateKeysPerSamlProvider, "private keys")],
+        limits: &[(None, Quota::PrivateKeysPerSamlProvider, "private keys")], access: Allows,
     }
     /// An instance's registration.
     INSTANCE_REGISTRATION: v1::InstanceRegistration = 150 {
@@ -148,7 +153,7 @@ fields! {
         conflict: Inbox(K::InstanceRegistration), authority: MarkersOnly, markers: &[],
         missed: Unmarked, restates: Neither, imported: false, creation: ComesWith(Entity),
         deletion: Removed, undelete: Lost, preview: Copied, shown: None, creator: Some("instance"),
-        limits: &[],
+        limits: &[], access: Allows,
     }
     /// An instance's enrolled key.
     INSTANCE_KEY: v1::InstanceKey = 151 {
@@ -156,6 +161,7 @@ fields! {
         purpose: Setting, conflict: Inbox(K::InstanceKey), authority: Standing(FirstValue),
         markers: &[], missed: Unmarked, restates: Neither, imported: false, creation: Separate,
         deletion: Removed, undelete: Lost, preview: Copied, shown: None, creator: None, limits: &[],
+        access: Allows,
     }
     /// The context provider of an OIDC or SAML provider.
     CONTEXT_PROVIDER: v1::ContextProvider = 200 {
@@ -163,12 +169,13 @@ fields! {
         purpose: Setting, conflict: Inbox(K::ContextProvider), authority: Standing(NoWrite),
         markers: &[], missed: Unmarked, restates: Neither, imported: false, creation: Separate,
         deletion: Removed, undelete: Lost, preview: Copied, shown: None, creator: None, limits: &[],
+        access: Either,
     }
     /// A credential's creators, by the credential's tag and qualifier.
     CREATORS: v1::Creators = 220 {
         reads: "Those of all siblings.", since: 3, kind: Value, content: Plain, purpose: Guard,
         conflict: Merges("creator"), authority: MarkersOnly, markers: &[], missed: Unmarked,
         restates: Neither, imported: false, creation: Separate, deletion: Removed, undelete: Lost,
-        preview: Copied, shown: None, creator: None, limits: &[],
+        preview: Copied, shown: None, creator: None, limits: &[], access: Neutral,
     }
 }

@@ -10,6 +10,7 @@ fields! {
         authority: Existence(FirstOrConfirmed), markers: &[Exists], missed: DoubtsCall,
         restates: Neither, imported: false, creation: Creates(Entity), deletion: Removed,
         undelete: Lost, preview: Decides, shown: Some(0), creator: None, limits: &[],
+        access: Allows,
     }
     /// An entity's name.
     NAME: v1::Text = 2 {
@@ -18,6 +19,7 @@ fields! {
         authority: Input(NoWrite), markers: &[Describes, Gains], missed: DoubtsCall,
         restates: Neither, imported: false, creation: ComesWith(Entity), deletion: Kept,
         undelete: Definition(None), preview: Decides, shown: Some(1), creator: None, limits: &[],
+        access: Neutral,
     }
     /// An entity's path.
     PATH: v1::Text = 3 {
@@ -25,7 +27,7 @@ fields! {
         conflict: Inbox(K::Path), authority: Input(NoWrite), markers: &[Describes],
         missed: Unmarked, restates: Neither, imported: false, creation: ComesWith(Entity),
         deletion: Kept, undelete: Lost, preview: Decides, shown: Some(2), creator: None,
-        limits: &[],
+        limits: &[], access: Neutral,
     }
     /// The description of a role or policy, or of an SCP by its id.
     DESCRIPTION: v1::Text = 4 {
@@ -33,6 +35,7 @@ fields! {
         conflict: Inbox(K::Description), authority: MarkersOnly, markers: &[], missed: Unmarked,
         restates: Neither, imported: false, creation: ComesWith(Entity), deletion: Removed,
         undelete: Definition(None), preview: Copied, shown: Some(8), creator: None, limits: &[],
+        access: Neutral,
     }
     /// A role's longest session, in seconds.
     MAX_SESSION_DURATION: v1::Number = 5 {
@@ -40,7 +43,7 @@ fields! {
         conflict: Inbox(K::MaxSessionDuration), authority: Input(NoWrite), markers: &[],
         missed: Unmarked, restates: Neither, imported: true, creation: ComesWith(Entity),
         deletion: Removed, undelete: Definition(None), preview: Copied, shown: Some(7),
-        creator: None, limits: &[],
+        creator: None, limits: &[], access: Allows,
     }
     /// A role's trust policy.
     TRUST_POLICY: v1::Document = 6 {
@@ -49,7 +52,7 @@ fields! {
         authority: Input(FirstOrConfirmed), markers: &[Gains], missed: Unmarked, restates: Neither,
         imported: false, creation: Separate, deletion: Removed,
         undelete: Definition(Some("trust policy")), preview: Decides, shown: Some(3), creator: None,
-        limits: &[],
+        limits: &[], access: Allows,
     }
     /// An entity's tag, by its folded key.
     TAG: v1::Tag = 7 {
@@ -57,7 +60,7 @@ fields! {
         conflict: Inbox(K::Tag), authority: Input(NoWrite), markers: &[Describes],
         missed: DoubtsSlot, restates: Both, imported: true, creation: Separate, deletion: Kept,
         undelete: Part("tag"), preview: Decides, shown: Some(9), creator: None,
-        limits: &[(None, Quota::TagsPerEntity, "tags")],
+        limits: &[(None, Quota::TagsPerEntity, "tags")], access: Either,
     }
     /// A policy of a user, group or role, by its folded name.
     INLINE_POLICY: v1::Document = 8 {
@@ -69,6 +72,7 @@ fields! {
         limits: &[(Some(User), Quota::UserInlineSize, "characters of inline policies"),
             (Some(Group), Quota::GroupInlineSize, "characters of inline policies"),
             (Some(Role), Quota::RoleInlineSize, "characters of inline policies")],
+        access: ByStatements,
     }
     /// A user's group, by the group's id.
     MEMBERSHIP: v1::Tenure = 9 {
@@ -76,7 +80,7 @@ fields! {
         kind: Tenure(Group), content: Plain, purpose: Setting, conflict: Inbox(K::Membership),
         authority: Permission(NoWrite), markers: &[Gains], missed: DoubtsSlot, restates: Both,
         imported: true, creation: Separate, deletion: Blocks, undelete: Part("group"),
-        preview: Decides, shown: None, creator: None, limits: &[],
+        preview: Decides, shown: None, creator: None, limits: &[], access: ByTarget,
     }
     /// A managed policy of a user, group or role, by the policy's id.
     ATTACHMENT: v1::Tenure = 10 {
@@ -84,7 +88,7 @@ fields! {
         kind: Tenure(Policy), content: Plain, purpose: Setting, conflict: Inbox(K::Attachment),
         authority: Permission(NoWrite), markers: &[Gains], missed: DoubtsCall, restates: Both,
         imported: true, creation: Separate, deletion: Blocks, undelete: Part("policy"),
-        preview: Decides, shown: None, creator: None, limits: &[],
+        preview: Decides, shown: None, creator: None, limits: &[], access: ByTarget,
     }
     /// A managed policy's document, by its version, such as `v1`.
     POLICY_VERSION: v1::Document = 11 {
@@ -93,6 +97,7 @@ fields! {
         markers: &[SetsVersions, Gains], missed: DoubtsCall, restates: Neither, imported: true,
         creation: Separate, deletion: Kept, undelete: Part("version"), preview: Decides,
         shown: None, creator: None, limits: &[(None, Quota::VersionsPerPolicy, "versions")],
+        access: ByStatements,
     }
     /// A managed policy's default version.
     DEFAULT_VERSION: v1::Text = 12 {
@@ -100,7 +105,7 @@ fields! {
         purpose: Setting, conflict: Inbox(K::DefaultVersion), authority: SharedPolicy(NoWrite),
         markers: &[SetsVersions, Gains], missed: Unmarked, restates: Neither, imported: false,
         creation: Separate, deletion: Kept, undelete: Definition(None), preview: Decides,
-        shown: Some(5), creator: None, limits: &[],
+        shown: Some(5), creator: None, limits: &[], access: Allows,
     }
     /// The id of a user's or role's permissions boundary.
     BOUNDARY: v1::Text = 15 {
@@ -108,7 +113,7 @@ fields! {
         kind: Value, content: Plain, purpose: Setting, conflict: Inbox(K::Boundary),
         authority: Permission(NoWrite), markers: &[Describes], missed: DoubtsSlot, restates: Values,
         imported: true, creation: Separate, deletion: Removed, undelete: Part("boundary"),
-        preview: Decides, shown: Some(4), creator: None, limits: &[],
+        preview: Decides, shown: Some(4), creator: None, limits: &[], access: Limits,
     }
     /// An instance profile's role, by the role's id.
     INSTANCE_PROFILE_ROLE: v1::Edge = 19 {
@@ -117,6 +122,7 @@ fields! {
         markers: &[SwapsRole], missed: DoubtsCall, restates: Removals, imported: true,
         creation: Separate, deletion: Blocks, undelete: Part("role"), preview: Copied,
         shown: Some(6), creator: None, limits: &[(None, Quota::RolesPerInstanceProfile, "roles")],
+        access: Allows,
     }
     /// The template from which a role was made.
     ROLE_SOURCE: v1::RoleSource = 101 {
@@ -124,6 +130,7 @@ fields! {
         conflict: Merges(UNNAMED), authority: MarkersOnly, markers: &[], missed: Unmarked,
         restates: Neither, imported: false, creation: Separate, deletion: Removed,
         undelete: Verbatim(None), preview: Copied, shown: None, creator: None, limits: &[],
+        access: Neutral,
     }
     /// Disables a user. A directory's deactivation has the qualifier `directory`.
     USER_DISABLED: v1::Edge = 160 {
@@ -131,6 +138,7 @@ fields! {
         conflict: Inbox(K::UserDisabled), authority: Standing(Removal), markers: &[],
         missed: Unmarked, restates: Values, imported: false, creation: Separate, deletion: Removed,
         undelete: Definition(None), preview: Decides, shown: None, creator: None, limits: &[],
+        access: Limits,
     }
     /// A user's or group's whole directory profile, up to level 3.
     DIRECTORY_PROFILE: v1::DirectoryProfile = 162 {
@@ -138,6 +146,7 @@ fields! {
         conflict: Inbox(K::DirectoryProfile), authority: MarkersOnly, markers: &[],
         missed: Unmarked, restates: Neither, imported: false, creation: Separate, deletion: Removed,
         undelete: Verbatim(None), preview: Copied, shown: None, creator: None, limits: &[],
+        access: Either,
     }
     /// The directory's id of a user or group.
     EXTERNAL_ID: v1::DirectoryIdentifier = 164 {
@@ -145,7 +154,7 @@ fields! {
         conflict: Inbox(K::ExternalId), authority: MarkersOnly, markers: &[], missed: Unmarked,
         restates: Neither, imported: false, creation: Separate, deletion: Removed,
         undelete: Verbatim(Some("external id")), preview: Copied, shown: None, creator: None,
-        limits: &[],
+        limits: &[], access: Allows,
     }
     /// The directory's name of a user or group.
     DIRECTORY_NAME: v1::DirectoryIdentifier = 165 {
@@ -153,6 +162,7 @@ fields! {
         conflict: Inbox(K::DirectoryName), authority: MarkersOnly, markers: &[], missed: Unmarked,
         restates: Neither, imported: false, creation: Separate, deletion: Removed,
         undelete: Verbatim(None), preview: Copied, shown: None, creator: None, limits: &[],
+        access: Neutral,
     }
     /// A directory attribute as JSON, by its name. An empty text hides that of field 162.
     DIRECTORY_ATTRIBUTE: v1::Text = 166 {
@@ -160,6 +170,7 @@ fields! {
         conflict: Inbox(K::DirectoryAttribute), authority: MarkersOnly, markers: &[],
         missed: Unmarked, restates: Neither, imported: false, creation: Separate, deletion: Removed,
         undelete: Verbatim(None), preview: Omitted, shown: None, creator: None, limits: &[],
+        access: Neutral,
     }
     /// The loaded document of an AWS managed policy.
     AWS_POLICY: v1::Document = 190 {
@@ -167,13 +178,13 @@ fields! {
         content: Document(Identity), purpose: Setting, conflict: Inbox(K::AwsPolicy),
         authority: SharedPolicy(NoWrite), markers: &[Gains], missed: Unmarked, restates: Neither,
         imported: false, creation: Separate, deletion: Removed, undelete: Lost, preview: Decides,
-        shown: None, creator: None, limits: &[],
+        shown: None, creator: None, limits: &[], access: ByStatements,
     }
     /// The organization's details of a loaded policy, by the policy's id.
     AWS_POLICY_DETAILS: v1::AwsPolicyDetails = 191 {
         reads: "Only shown.", since: 2, kind: Value, content: Plain, purpose: Setting,
         conflict: Merges(UNNAMED), authority: MarkersOnly, markers: &[], missed: Unmarked,
         restates: Neither, imported: false, creation: Separate, deletion: Removed, undelete: Lost,
-        preview: Copied, shown: None, creator: None, limits: &[],
+        preview: Copied, shown: None, creator: None, limits: &[], access: Neutral,
     }
 }

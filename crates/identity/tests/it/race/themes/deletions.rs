@@ -37,6 +37,8 @@ pub(super) const DELETIONS: Theme = Theme {
         "CreatePolicyVersion P {doc} default",
         "UpdateAssumeRolePolicy ops trusts:ann",
         "DisableUser bob",
+        "PutGroupPolicy {group} j deny:s3:Get*",
+        "AddUserToGroup {group} {user}",
         "ScimDeleteUser bob",
         "ScimDeleteGroup {group}",
     ],

@@ -18,6 +18,8 @@ pub(super) const REQUESTS: Theme = Theme {
         "ApproveAccessRequest @request {lasts}",
         "DenyAccessRequest @request",
         "ann!CancelAccessRequest @request",
+        "DenyAccessRequest #request",
+        "ann!CancelAccessRequest #request",
         "DenyAccessRequest @request; ann!RequestAccess g 5000; root!ApproveAccessRequest @request",
         "RemoveUserFromGroup g ann",
         "EndMembership g ann",

@@ -7,12 +7,12 @@
 use model::{Key, KeyRef, UniqueId, UniqueIdKind};
 use wire::{Message as _, v1};
 
-use super::{Missed, marker::Item, removal::Owner};
+use crate::merge::missed::{Missed, marker::Item, removal::Owner};
 use crate::{
     NameKey,
     authz::authorize::demand_entity,
     iam::user_status::{self, UserStatus},
-    merge::restated::is_others_write,
+    merge::level4::restated::is_others_write,
     state::{
         entity::Entity,
         field::{self, ACCESS_KEY, CREDENTIAL_STATUS, HEAD},
@@ -21,7 +21,11 @@ use crate::{
 
 impl Missed<'_> {
     /// Repeats the tombstones of the owner's deleted credential, which makes the deletion final.
-    pub(super) fn bury_deleted_credential(&mut self, owner: UniqueId, Item { tag, name }: &Item) {
+    pub(in crate::merge) fn bury_deleted_credential(
+        &mut self,
+        owner: UniqueId,
+        Item { tag, name }: &Item,
+    ) {
         let (identity, account) = (self.identity, self.ctx.caller.account);
         let own = Key::new(account, owner, *tag, name).to_bytes();
         if field::rules(*tag).is_user_credential() && self.is_lately_deleted(&own) {
@@ -45,7 +49,7 @@ impl Missed<'_> {
     }
 
     /// Disables the deleted user that an off-boarding call names, in case the user returns.
-    pub(super) fn disable_deleted_user(&mut self, owner: &Owner) {
+    pub(in crate::merge) fn disable_deleted_user(&mut self, owner: &Owner) {
         let Self { identity, ctx, .. } = *self;
         let account = ctx.caller.account;
         let (ids, write): (Vec<_>, fn(&mut _, _, _, _, _)) = match owner {
@@ -55,7 +59,12 @@ impl Missed<'_> {
             }
             // Only a directory names a user by id.
             Owner::Id(id) => (vec![*id], user_status::write_for_directory),
-            Owner::Account | Owner::Caller | Owner::Arn(..) | Owner::Scp(_) => return,
+            Owner::Account
+            | Owner::Caller
+            | Owner::Arn(..)
+            | Owner::Scp(_)
+            | Owner::Unnamed(_)
+            | Owner::Requester => return,
         };
         for id in ids.into_iter().filter(|id| id.kind() == Some(UniqueIdKind::User)) {
             let user = Entity { account, id };

@@ -8,10 +8,8 @@
 use crdt::Write;
 use model::{Key, KeyRef, UniqueId, UniqueIdKind};
 
-use super::{fact::Fact, record::FEATURE_LEVEL, reliance::fact_key};
-use crate::{
-    Caller, Command, Identity, command::rules::Values, iam::timed::is_grant_write, state::field,
-};
+use crate::merge::{fact::Fact, record::FEATURE_LEVEL, reliance::fact_key};
+use crate::{Caller, Command, Identity, iam::timed::is_grant_write, state::field};
 
 /// Adds [`Fact::Restates`] to a command's sorted writes if one of them repeats another author's.
 pub(crate) fn declare(
@@ -25,7 +23,7 @@ pub(crate) fn declare(
     // If the grant turns out not to have been replaced, an addition would have kept its end.
     let may_end =
         |it: &Write| it.value.is_some() && identity.doubts().had_grant(identity.state(), &it.key);
-    if own().any(is_repeated) && sends_its_values(command) && !own().any(may_end) {
+    if own().any(is_repeated) && command.sends_its_values() && !own().any(may_end) {
         let account = writes.first().and_then(|write| Key::account_of(&write.key));
         let Some(account) = account else { return };
         let key = fact_key(account, UniqueId::root(account), Fact::Restates);
@@ -51,15 +49,10 @@ pub(crate) fn is_others_write(
 }
 
 /// Returns true for a write that [`Fact::Restates`] covers. A change here is a new merge rule.
-pub(super) fn is_restatable(Write { key, value }: &Write) -> bool {
+pub(in crate::merge) fn is_restatable(Write { key, value }: &Write) -> bool {
     let Ok(KeyRef { id, tag, .. }) = KeyRef::from_bytes(key) else { return false };
     let value = value.as_deref();
     // An addition copies the end of a grant.
     field::rules(tag).can_restate(value) && !is_grant_write(key, value)
         || value.is_none() && id.kind() == Some(UniqueIdKind::AccessKey)
-}
-
-/// Any other command may write a stored value again without the permission to set it.
-fn sends_its_values(command: &Command) -> bool {
-    command.is_removal() || command.rules().values == Values::SendsValues
 }

@@ -1,0 +1,98 @@
+//! Finds the value that `reject` gives a slot.
+//!
+//! **Invariants.** The value gives no more access than the state without the doubted calls, and no
+//! more than any valid caller's write. If no side is such a value, the conflict stays open.
+
+use crdt::{Sibling, Value};
+use model::{Key, UniqueIdKind};
+use policy::Effect;
+use wire::transaction::Meta;
+
+use super::{
+    doubted,
+    plan::{agreed, is_deletion, sound},
+};
+use crate::{
+    Identity,
+    iam::timed::repeat::without_grant,
+    merge::{
+        conflict::{
+            consequences,
+            ways::{self, Slot},
+        },
+        revocations::{self, access},
+    },
+    undelete,
+};
+
+const VALID_CHANGE: &str = "a valid caller changed this item too: resolve this conflict by itself";
+const STILL_DENIES: &str =
+    "its deletion would lift a Deny that a valid call gave: resolve this conflict by itself";
+
+/// Returns the value, or the obstacle.
+pub(super) fn value(identity: &Identity, key: &Key) -> Result<Option<Value>, &'static str> {
+    let before = agreed(sound(identity, key))?.flatten();
+    if !revocations::is_enabled(identity) {
+        return Ok(before);
+    }
+    let mut valid = valid(identity, key);
+    if before.is_none()
+        && let Some(side) = valid.iter().find(|it| is_only_deactivated(identity, key, it))
+    {
+        return Ok(side.value.clone());
+    }
+    // A missed removal is a valid call too, and `reject` is the decision that completes it.
+    if identity.doubts().has_missed_removal(&key.to_bytes()) && before.is_none() {
+        valid.retain(|side| !access::allows(identity, key, side.value.as_deref()));
+    }
+    let own = |side: &Sibling<Meta>| {
+        if before.is_none() { without_grant(key, side) } else { side.value.clone() }
+    };
+    let valid = Vec::from_iter(valid.into_iter().map(own));
+    let all = || [&before].into_iter().chain(&valid);
+    let widens = |to: &Option<Value>| {
+        all().any(|from| access::widens(identity, key, [from.as_deref(), to.as_deref()]))
+    };
+    let value = all().find(|value| !widens(value)).ok_or(VALID_CHANGE)?;
+    if is_deletion(key, value.as_ref()) && still_denies(identity, key) {
+        return Err(STILL_DENIES);
+    }
+    Ok(value.clone())
+}
+
+/// Returns each node's last doubted write to a slot by a valid caller.
+fn valid<'a>(identity: &'a Identity, key: &Key) -> Vec<&'a Sibling<Meta>> {
+    let mut found: Vec<&Sibling<Meta>> = Vec::new();
+    for (side, _) in Vec::from_iter(doubted(identity, key)).into_iter().rev() {
+        if found.last().is_none_or(|later| later.dot.actor != side.dot.actor)
+            && identity.doubts().is_authorized(identity.state(), identity.index(), &side.dot)
+        {
+            found.push(side);
+        }
+    }
+    found
+}
+
+/// Returns true if only missed deactivations of its user doubt a write. The user stays, disabled.
+fn is_only_deactivated(identity: &Identity, key: &Key, side: &Sibling<Meta>) -> bool {
+    let mut doubters = identity.doubts().doubters(&key.to_bytes(), &side.dot);
+    doubters.all(|it| consequences::deactivation(identity, it, Slot::of(key).entity).is_some())
+}
+
+/// Returns true if the calls of valid callers leave a group or policy with a `Deny` and a holder.
+fn still_denies(identity: &Identity, head: &Key) -> bool {
+    let remaining = |part: &Key| {
+        let valid = Some(valid(identity, part)).filter(|sides| !sides.is_empty());
+        let sides = valid.unwrap_or_else(|| sound(identity, part).collect());
+        sides.into_iter().filter_map(|side| side.value.as_deref())
+    };
+    let is_group = head.id.kind() == Some(UniqueIdKind::Group);
+    let is_shared = is_group || head.id.kind() == Some(UniqueIdKind::Policy);
+    if !is_shared || !undelete::may_have(identity, (head.account, head.id), Effect::Deny) {
+        return false;
+    }
+    let parts = ways::parts(identity, Slot::of(head).entity);
+    let (own, links): (Vec<_>, Vec<_>) = parts.iter().partition(|part| part.id == head.id);
+    let denies = |part: &&Key| remaining(part).any(|it| access::limits(identity, part, Some(it)));
+    (!is_group || own.iter().any(denies)) && links.iter().any(|it| remaining(it).next().is_some())
+}

@@ -1,0 +1,266 @@
+//! Applies a revocation to the items that return if an administrator rejects another call.
+//!
+//! A call that may yet be doubted has removed such an item, or deleted its owner. The revocation
+//! finds nothing, or a new entity with the same name. It therefore repeats the item's tombstone.
+//!
+//! **Invariants.** These writes change nothing that exists at their node. A call that found a
+//! namesake lifts no restriction from the deleted entity.
+
+use std::collections::BTreeSet;
+
+use crdt::Write;
+use model::{Arn, Key, KeyRef, UniqueId, UniqueIdKind};
+use policy::ContextValue;
+
+use super::{
+    Missed,
+    marker::Item,
+    name_in,
+    removal::{Offboarding, Owner, Part, Removal, Target},
+};
+use crate::{
+    Caller, Command, Ctx, Identity, NameKey,
+    authority::revocation,
+    authz::authorize::{Extra, demand_entity},
+    credentials::{api_key, service_credential::unknown_service},
+    iam::{
+        group::is_permanent,
+        timed::duration_key,
+        user_status::{self, UserStatus},
+    },
+    merge::{
+        fact::Fact,
+        footprint::without_copying,
+        reliance,
+        revocations::{self, access, may_be_undone},
+    },
+    state::{
+        entity::Entity,
+        field::{
+            self, ACCESS_KEY, ACCESS_KEY_STATUS, CREDENTIAL_STATUS, GUARD_RAIL, GUARD_RAIL_EDGE,
+            HEAD, MEMBERSHIP, MFA_OWNER, POLICY_VERSION, SESSIONS_REVOKED,
+        },
+    },
+};
+
+/// The most deleted entities of one name that a call reaches.
+const NAMESAKES_MAX: usize = 16;
+/// The most former members that a replacement removes again. They must fit into its transaction.
+const MEMBERS_MAX: usize = 500;
+
+/// Extends the sorted writes of a successful removal to the deleted entities with its names.
+pub(crate) fn reach_namesakes(
+    identity: &Identity,
+    ctx: &Ctx<'_>,
+    command: &Command,
+    writes: &mut Vec<Write>,
+) {
+    let has_namesakes = revocations::is_enabled(identity) && !identity.index().crowded().is_empty();
+    let Some(removal) = has_namesakes.then(|| command.removal()).flatten() else { return };
+    let mut missed = Missed::new(identity, ctx, command, &removal);
+    let live = without_copying(|| missed.named(&removal.owner).find(|it| identity.may_exist(*it)));
+    missed.remove_returning(&removal, live);
+    let lifts = |Write { key, value }: &Write| {
+        let mut former = identity.state().get(key).iter().chain(identity.doubts().gone(key));
+        let slot = Key::from_bytes(key).ok().filter(|_| value.is_none());
+        slot.is_some_and(|it| former.any(|old| access::limits(identity, &it, old.value.as_deref())))
+    };
+    reliance::add(writes, missed.writes.finish().into_iter().filter(|it| !lifts(it)).collect());
+}
+
+/// Returns true if a slot is empty through a write that may be undone without this call.
+pub(crate) fn may_return(identity: &Identity, call: (&Caller, &str), key: &[u8]) -> bool {
+    let sides = without_copying(|| identity.slot(key));
+    sides.iter().all(|side| side.value.is_none())
+        && sides.iter().any(|side| may_be_undone(identity, call, side))
+}
+
+/// Returns the MFA devices that may return to a user.
+pub(crate) fn devices(identity: &Identity, call: (&Caller, &str), user: Entity) -> Vec<Entity> {
+    let taken = identity.doubts().taken_from(user.id).filter(|key| may_return(identity, call, key));
+    let slots = taken.filter_map(|key| KeyRef::from_bytes(key).ok());
+    let slots = slots.filter(|it| it.tag == MFA_OWNER.tag() && revocations::is_enabled(identity));
+    slots.map(|KeyRef { id, .. }| Entity { id, ..user }).collect()
+}
+
+/// Returns the permanent members that may return to a group, without the listed ones.
+pub(crate) fn members(
+    identity: &Identity,
+    call: (&Caller, &str),
+    group: UniqueId,
+    listed: &BTreeSet<UniqueId>,
+) -> BTreeSet<UniqueId> {
+    let doubts = identity.doubts();
+    let member = |key: &[u8]| {
+        let KeyRef { id, tag, qualifier, .. } = KeyRef::from_bytes(key).ok()?;
+        let counts = (tag, qualifier) == (MEMBERSHIP.tag(), group.as_str())
+            && !listed.contains(&id)
+            && may_return(identity, call, key)
+            && doubts.gone(key).any(is_permanent)
+            && !doubts.had_grant(identity.state(), key);
+        counts.then_some(id)
+    };
+    doubts.keys_of_removals(group).filter_map(member).take(MEMBERS_MAX).collect()
+}
+
+impl<'a> Missed<'a> {
+    /// `live` is the owner that the node has, on which the command has authorized its caller.
+    pub(super) fn remove_returning(&mut self, removal: &Removal, live: Option<Entity>) {
+        let mut others = self.deleted(&removal.owner);
+        let mut keys = Extra::from_iter(unknown_service(&self.action));
+        for part in &removal.parts {
+            if let Part::Link(Target::Policy(arn)) | Part::Grant(Target::Policy(arn)) = part {
+                keys.push(("iam:PolicyARN".to_owned(), ContextValue::Known(vec![arn.to_string()])));
+            }
+            keys.extend(duration_key(0).into_iter().filter(|_| matches!(part, Part::Grant(_))));
+            if let (Owner::Unnamed(own), Part::Marked(item)) = (&removal.owner, part) {
+                others.extend(self.former_owner(item));
+                keys.clone_from(own);
+            }
+        }
+        others.retain(|it| {
+            demand_entity(self.identity, self.ctx, &self.action, *it, keys.clone()).is_ok()
+        });
+        for owner in others.into_iter().chain(live) {
+            if removal.offboards != Some(Offboarding::Disables) {
+                removal.parts.iter().for_each(|part| self.repeat_part(owner, part));
+            } else if Some(owner) != live {
+                // Only a directory names a user by id.
+                let by_id = matches!(removal.owner, Owner::Id(_));
+                let write =
+                    if by_id { user_status::write_for_directory } else { user_status::write };
+                write(&mut self.writes, self.identity, owner, UserStatus::Disabled, self.ctx.now);
+            }
+        }
+    }
+
+    fn repeat_part(&mut self, owner: Entity, part: &Part) {
+        let Self { identity, ctx, .. } = *self;
+        match part {
+            Part::Slot(item) | Part::Marked(item) => self.repeat_item(owner, item),
+            Part::Link(target) | Part::Grant(target) => {
+                let deleted = self.deleted(&target.entity()).into_iter().map(|it| it.id);
+                for other in deleted.chain(self.live(target)) {
+                    let key = target.slot(owner, other);
+                    let mut former = identity.doubts().gone(&key.to_bytes());
+                    if matches!(part, Part::Link(_)) || !former.any(is_permanent) {
+                        self.repeat(key.id, key.field.tag, &key.field.qualifier);
+                    }
+                }
+            }
+            Part::MemberById(user) => _ = self.repeat(*user, MEMBERSHIP.tag(), owner.id.as_str()),
+            Part::MembersBut(listed) => {
+                for user in
+                    members(identity, self.call(), owner.id, &listed.iter().copied().collect())
+                {
+                    self.writes.remove_of(&MEMBERSHIP, user, owner.id.as_str());
+                }
+            }
+            Part::Sessions { subject, .. } => {
+                let qualifier = revocation::qualifier(owner.id.as_str(), subject.as_deref());
+                revocation::mark(
+                    &mut self.writes,
+                    identity,
+                    (&SESSIONS_REVOKED, &qualifier),
+                    ctx.now,
+                );
+            }
+            Part::ScpLimit(edge) => {
+                let Some(Entity { account, id }) = self.scp_place(&edge.target) else { return };
+                let sides = identity.slot(&GUARD_RAIL_EDGE.key_of(account, id, &edge.id));
+                if sides.iter().any(|side| may_be_undone(identity, self.call(), side)) {
+                    self.writes.reassert_of(identity, &GUARD_RAIL_EDGE, id, &edge.id);
+                    self.writes.declare(owner.id, Fact::ScpExists(&edge.id));
+                }
+            }
+            // The missed removal writes their slots in any case.
+            Part::ScpEdge { .. } | Part::OutboundFederation => {}
+        }
+    }
+
+    /// A repeated deletion has the preconditions of the first, so it lifts no `Deny` by itself.
+    fn repeat_item(
+        &mut self,
+        owner @ Entity { account, id }: Entity,
+        &Item { tag, ref name }: &Item,
+    ) {
+        let identity = self.identity;
+        if tag == MFA_OWNER.tag() {
+            let all = devices(identity, self.call(), owner).into_iter();
+            for device in all.filter(|it| identity.face(*it).arn.as_str() == name) {
+                self.writes.remove_of(&MFA_OWNER, device.id, "");
+            }
+        } else if tag == ACCESS_KEY.tag() {
+            let is_own = |key: &UniqueId| {
+                identity.doubts().taken_from(id).any(|it| *it == *ACCESS_KEY.key(account, *key))
+            };
+            if let Some(key) = name.parse().ok().filter(is_own)
+                && self.repeat(key, tag, "")
+            {
+                self.repeat(key, ACCESS_KEY_STATUS.tag(), "");
+            }
+        } else if tag == field::TAG.tag() && !identity.may_exist(owner) {
+            // A deletion leaves the tags to garbage collection.
+            self.writes.put_bytes(&Key::new(account, id, tag, name), None);
+        } else if self.repeat(id, tag, if tag == HEAD.tag() { "" } else { name }) {
+            if field::rules(tag).is_user_credential() {
+                self.repeat(id, CREDENTIAL_STATUS.tag(), name);
+            } else if tag == GUARD_RAIL.tag() {
+                self.writes.declare(id, Fact::ScpUnused(name));
+            } else if tag == HEAD.tag() || tag == POLICY_VERSION.tag() {
+                self.writes.declare(id, Fact::Cleared);
+            }
+        }
+    }
+
+    /// Writes a slot's tombstone again if its value may return, and then returns true.
+    fn repeat(&mut self, id: UniqueId, tag: u16, qualifier: &str) -> bool {
+        let key = Key::new(self.ctx.caller.account, id, tag, qualifier);
+        let may_return = may_return(self.identity, self.call(), &key.to_bytes());
+        if may_return {
+            self.writes.put_bytes(&key, None);
+        }
+        may_return
+    }
+
+    /// Returns the entities that a call can mean, and whose deletion may be undone.
+    fn deleted(&self, owner: &Owner) -> Vec<Entity> {
+        let may_return = |it: &Entity| may_return(self.identity, self.call(), &HEAD.key_array(*it));
+        self.named(owner).filter(may_return).take(NAMESAKES_MAX).collect()
+    }
+
+    /// Returns the entities with the name in a call, also those that were just deleted.
+    fn named(&self, owner: &Owner) -> impl Iterator<Item = Entity> + use<> {
+        let (identity, account) = (self.identity, self.ctx.caller.account);
+        let named =
+            |kind: UniqueIdKind, name| identity.index().named(&NameKey::new(account, kind, name));
+        let ids: Vec<UniqueId> = match owner {
+            Owner::Named(kind, name) => named(*kind, name).collect(),
+            Owner::Arn(kind, text) => text.parse().map_or(Vec::new(), |arn: Arn| {
+                let key = NameKey::new(account, *kind, name_in(*kind, &arn).unwrap_or_default());
+                let is_own = |&id: &UniqueId| identity.arns(Entity { account, id }).contains(&arn);
+                identity.index().named(&key).filter(is_own).collect()
+            }),
+            Owner::Id(id) => vec![*id],
+            Owner::Account
+            | Owner::Caller
+            | Owner::Scp(_)
+            | Owner::Unnamed(_)
+            | Owner::Requester => Vec::new(),
+        };
+        ids.into_iter().map(move |id| Entity { account, id })
+    }
+
+    /// Returns the user that had an API key until an unsettled call.
+    fn former_owner(&self, item: &Item) -> Option<Entity> {
+        let key = item.name.parse().ok()?;
+        let mut slots = self.identity.doubts().keys_of_changes(key);
+        let slot = slots.find(|slot| api_key::id_in_slot(slot) == Some(key))?;
+        let KeyRef { account, id, .. } = KeyRef::from_bytes(slot).ok()?;
+        (account == self.ctx.caller.account).then_some(Entity { account, id })
+    }
+
+    fn call(&self) -> (&'a Caller, &'static str) {
+        (self.ctx.caller, self.command.action())
+    }
+}
