@@ -164,6 +164,7 @@ async fn run_scenarios(arguments: &RunArgs) -> Result<ExitCode> {
             has_feed,
             has_work: scenario.has_work,
             has_removals: scenario.has_removals,
+            has_decisions: scenario.has_decisions,
             has_models: scenario.has_models && has_strict,
             is_control: arguments.control,
             has_standing_checks,

@@ -47,6 +47,9 @@ pub(crate) struct Plan {
     /// Whether the scenario has the workload of removals without a token.
     #[serde(default)]
     pub(crate) has_removals: bool,
+    /// Whether an operator decides on conflicts.
+    #[serde(default)]
+    pub(crate) has_decisions: bool,
     /// Whether those two workloads avoid the races that they test.
     #[serde(default)]
     pub(crate) is_control: bool,

@@ -15,6 +15,7 @@ pub(crate) struct Scenario {
     pub(crate) freshness: Freshness,
     pub(crate) has_work: bool,
     pub(crate) has_removals: bool,
+    pub(crate) has_decisions: bool,
     pub(crate) has_models: bool,
 }
 
@@ -47,6 +48,12 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
         &[&[DropHalves], &[Delay]],
     )
     .with_removals(),
+    Scenario::new(
+        "decisions",
+        "An operator keeps and rejects doubted calls, during and after a partition",
+        &[&[DropHalves, Delay], &[DropOneWay], &[DropHalves, KillOne]],
+    )
+    .with_decisions(),
     Scenario::new(
         "models",
         "Clients overwrite and delete through each prefix, during a partition or a delay",
@@ -239,12 +246,17 @@ impl Scenario {
             freshness,
             has_work: false,
             has_removals: false,
+            has_decisions: false,
             has_models: false,
         }
     }
 
     const fn with_work(self) -> Self {
         Self { has_work: true, ..self }
+    }
+
+    const fn with_decisions(self) -> Self {
+        Self { has_decisions: true, ..self }
     }
 
     const fn with_removals(self) -> Self {

@@ -111,6 +111,16 @@ const BUGS: &[Bug] = &[
         edits: &[("crates/identity/src/merge/missed.rs", "error.is_not_found()", "false")],
     },
     Bug {
+        name: "rejection-undoes-deletion",
+        scenario: "decisions",
+        checker: "decisions",
+        edits: &[(
+            "crates/identity/src/merge/conflict/cause/reject.rs",
+            "!revocations::is_enabled(identity)",
+            "revocations::is_enabled(identity)",
+        )],
+    },
+    Bug {
         name: "lease-never-expires",
         scenario: "leases",
         checker: "freshness",

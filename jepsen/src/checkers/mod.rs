@@ -7,6 +7,7 @@ mod access;
 mod archive;
 mod availability;
 mod control;
+mod decisions;
 mod excuse;
 mod feed;
 mod grants;
@@ -52,6 +53,7 @@ const CHECKERS: &[Checker] = &[
     checker("revocation", "No node allows after an awaited revocation", access::revocation),
     checker("races", "No race with a revocation widens access", access::races),
     checker("removals", "No revocation is lost to `NoSuchEntity`", removals::removals),
+    checker("decisions", "A revocation survives every decision", decisions::decisions),
     checker("work", "A harmless race costs no access", work::work),
     checker("offboarding", "A disabled user keeps no access", access::offboarding),
     checker("grants", "No node allows after a grant's end", grants::grants),
@@ -78,6 +80,7 @@ pub(crate) fn check(history: &History) -> Vec<(&'static Checker, Verdict<'_>)> {
         "freshness" => history.plan.freshness.limit_ms().is_some(),
         "grants" => history.plan.has_grants,
         "feed" => history.plan.has_feed,
+        "decisions" => history.plan.has_decisions,
         "removals" => history.plan.has_removals,
         "models" => history.plan.has_models,
         "work" => history.plan.has_work,

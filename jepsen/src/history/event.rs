@@ -101,6 +101,15 @@ pub(crate) enum Function {
     SetAlias,
     /// Deletes the alias of that account if it equals `text`.
     DeleteAlias,
+    /// Creates the access key of the service `key`, for the story in `text`.
+    Equip,
+    /// A valid caller deletes that key. `result` is false for `NoSuchEntity`.
+    Retire,
+    /// An operator makes the decision in `text` about the service's cause. `result` says whether
+    /// that resolved a conflict, and `keys` has the actions that the preview listed as the cause.
+    Decide,
+    /// Tests whether the service's key works, after the last decision and convergence.
+    Verify,
     /// Sets the register `key`, a user's inline policy, to the number in `text`.
     Put,
     /// Deletes that policy. `text` numbers the call, and `result` is false for `NoSuchEntity`.

@@ -116,11 +116,11 @@ impl Call {
 
     fn interpret(&self, reply: &Reply, value: &mut Value) -> Result<(), Failure> {
         use Function::*;
-        if matches!(self.f, Read | FinalOwner | DeleteAlias | Withdraw | Delete | Get) {
+        if matches!(self.f, Read | FinalOwner | DeleteAlias | Withdraw | Retire | Delete | Get) {
             value.result = Some(reply.true_unless("NoSuchEntity")?);
         } else if self.f == SetAlias {
             value.result = Some(reply.true_unless("EntityAlreadyExists")?);
-        } else if matches!(self.f, Check | FinalCheck | Use) {
+        } else if matches!(self.f, Check | FinalCheck | Use | Verify) {
             value.result = Some(super::access::is_allowed(&self.request, reply)?);
             value.staleness_ms = reply.field("staleness_ms").as_u64();
         } else if self.f == Inspect && value.by.is_empty() {

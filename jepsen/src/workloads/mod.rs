@@ -3,6 +3,7 @@
 mod access;
 mod archive;
 mod call;
+mod decisions;
 mod feed;
 mod final_reads;
 mod grants;

@@ -18,7 +18,8 @@ use crate::{
     system::retry,
 };
 
-const ADMINISTRATOR: (&str, &str) = ("PolicyArn", "arn:aws:iam::aws:policy/AdministratorAccess");
+pub(super) const ADMINISTRATOR: (&str, &str) =
+    ("PolicyArn", "arn:aws:iam::aws:policy/AdministratorAccess");
 /// A role that trusts the account and may do everything.
 pub(super) const OPS: &str = "ops";
 /// A user without policies, which a leaver can name in a trust policy.

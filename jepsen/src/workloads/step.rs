@@ -7,7 +7,7 @@ use anyhow::Result;
 use futures_util::future::join_all;
 use tokio::{sync::watch, time::timeout};
 
-use super::{Workloads, access::Escalation, removals::Subject, work::Shift};
+use super::{Workloads, access::Escalation, decisions::Incident, removals::Subject, work::Shift};
 
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Phase {
@@ -47,6 +47,7 @@ pub(crate) struct Cast {
     shift: Option<Shift>,
     escalations: Vec<Escalation>,
     subjects: Vec<Subject>,
+    incidents: Vec<Incident>,
 }
 
 impl Workloads<'_> {
@@ -59,7 +60,10 @@ impl Workloads<'_> {
         if plan.has_removals {
             cast.subjects = self.create_subjects().await?;
         }
-        if plan.has_work || plan.has_removals {
+        if plan.has_decisions {
+            cast.incidents = self.create_incidents().await?;
+        }
+        if plan.has_work || plan.has_removals || plan.has_decisions {
             self.run.converge().await?;
         }
         Ok(cast)
@@ -73,11 +77,15 @@ impl Workloads<'_> {
             join_all(cast.shift.iter().map(|shift| self.work(shift, progress))),
             join_all(cast.escalations.iter().map(|escalation| self.escalate(escalation))),
             join_all(cast.subjects.iter().map(|subject| self.removal_round(subject, progress))),
+            join_all(cast.incidents.iter().map(|incident| self.play(incident, progress))),
         );
     }
 
     /// Reads the results of the step's work.
     pub(crate) async fn review(&self, cast: Cast) -> Result<()> {
+        if !cast.incidents.is_empty() {
+            self.close_incidents(&cast.incidents).await?;
+        }
         let Some(shift) = cast.shift else { return Ok(()) };
         self.run.converge().await?;
         self.inspect(shift).await
