@@ -16,7 +16,12 @@ use crate::{
         user_status::{self, UserStatus},
     },
     merge::{
-        fact::Fact, footprint::without_copying, missed::returning, preconditions::declare, record,
+        fact::Fact,
+        footprint::without_copying,
+        missed::returning,
+        preconditions::declare,
+        record,
+        revocations::{self, may_be_undone},
     },
     state::{entity::Entity, field::MEMBERSHIP, index::differ},
     undelete::former_members,
@@ -200,25 +205,31 @@ impl Batch<'_> {
         let others = group::members(identity, group).filter(|user| !members.contains(&user.id));
         let leaving = others.filter(|user| group::link(*user, group).may_be_permanent(identity));
         remove.extend(leaving.map(|user| user.id));
+        let (call, mut repeated) = ((self.ctx.caller, "Provision"), Vec::new());
         add.extend(members.iter().filter(|&&id| {
             // The new value is the same whatever the old one is, so the call must not depend on it.
             let key = MEMBERSHIP.key_of(group.account, id, group.id.as_str());
             let sides = without_copying(|| identity.slot(&key));
+            let can_add = || identity.can_act(Entity { id, ..group }) && identity.can_act(group);
             if differ(sides) {
                 // Adding the user again resolves the conflict, unless the call would be refused.
-                return identity.can_act(Entity { id, ..group }) && identity.can_act(group);
+                return can_add();
             }
-            !sides.iter().any(group::is_permanent)
+            let is_member = sides.iter().any(group::is_permanent);
+            let may_leave = is_member
+                && revocations::is_enabled(identity)
+                && sides.iter().all(|side| may_be_undone(identity, call, side));
+            repeated.extend((may_leave && can_add()).then_some(id));
+            !is_member
         }));
+        // A listed member stays if an administrator rejects the call that added it.
+        if !repeated.is_empty() && self.demand("iam:AddUserToGroup", subject).is_ok() {
+            add.extend(repeated.into_iter().take(returning::MEMBERS_MAX));
+        }
         let may_remove = self.demand("iam:RemoveUserFromGroup", subject).is_ok();
         if may_remove && identity.feature_level() >= record::FEATURE_LEVEL {
             // Neither a rejection nor an undelete may bring an omitted member back.
-            remove.extend(returning::members(
-                identity,
-                (self.ctx.caller, "Provision"),
-                group.id,
-                members,
-            ));
+            remove.extend(returning::members(identity, call, group.id, members));
             let deleted = former_members(identity, group, members).into_iter().flatten();
             remove.extend(deleted.take(DELETED_MEMBERS_MAX));
         }

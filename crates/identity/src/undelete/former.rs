@@ -25,6 +25,16 @@ pub(crate) fn may_have(
     Bin::new(identity, account).target_may_have(id, effect)
 }
 
+/// Returns an entity's ids before and after each undelete, newest first.
+pub(crate) fn all_ids(identity: &Identity, Entity { account, id }: Entity) -> Vec<UniqueId> {
+    let bin = Bin::new(identity, account);
+    if revocations::is_enabled(identity) {
+        bin.ancestry(bin.latest(id)).collect()
+    } else {
+        vec![id]
+    }
+}
+
 /// Returns true if a missed removal named this entity as a whole.
 pub(crate) fn names_entity(
     identity: &Identity,

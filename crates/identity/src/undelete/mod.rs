@@ -22,7 +22,7 @@ pub(crate) mod twins;
 use model::{AccountId, UniqueId};
 
 pub(crate) use self::{
-    former::{former_members, may_have, names_entity},
+    former::{all_ids, former_members, may_have, names_entity},
     retention::expire,
     step::undelete,
 };

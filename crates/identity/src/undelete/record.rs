@@ -20,6 +20,7 @@ use super::{
 };
 use crate::{
     Command, Ctx, Identity,
+    command::rules::Values,
     merge::revocations::{self, access::has},
     state::{entity::Entity, field, index::differ},
 };
@@ -46,9 +47,14 @@ pub(crate) fn add(
     let (cause, account) = (command.rules().bin, ctx.caller.account);
     let mut entry = v1::BinEntry { cause: cause.into(), parts: missed, ..Default::default() };
     let mut slots = BTreeSet::new();
+    let is_decision =
+        command.rules().values == Values::Resolves && revocations::is_enabled(identity);
     for Write { key, .. } in writes.iter().filter(|write| write.value.is_none()) {
         let Ok(KeyRef { account: own, id, tag, .. }) = KeyRef::from_bytes(key) else { continue };
         if own != account || !id.kind().is_some_and(|kind| KINDS.contains(&kind)) {
+            continue;
+        }
+        if is_decision && is_on_record(identity, key) {
             continue;
         }
         if field::rules(tag).is_bin_part() {
@@ -86,6 +92,13 @@ pub(crate) fn add(
             return writes.sort_by(|one, other| one.key.cmp(&other.key));
         }
     }
+}
+
+/// Returns true if earlier calls removed a slot's sound value. A decision only confirms that.
+fn is_on_record(identity: &Identity, key: &[u8]) -> bool {
+    let mut values = identity.slot(key).iter().filter(|side| side.value.is_some());
+    identity.state().get(key).iter().all(|side| side.value.is_none())
+        && values.all(|side| identity.doubter(key, &side.dot).is_none())
 }
 
 /// Returns true if each part is a policy or links to an existing group or policy, with no `Deny`.

@@ -187,9 +187,11 @@ fn a_session_outlasts_a_longer_concurrent_grant() {
 
 #[test]
 fn at_level_4_the_first_end_of_two_grants_counts_and_beside_a_removal_no_grant_does() {
-    let mut history = setup(
-        "level 4
-        root GrantMembership oncall ada 100
+    let mut history = setup("sync");
+    history.run("level 4");
+    must(
+        &mut history,
+        "root GrantMembership oncall ada 100
         b: root GrantMembership oncall ada 900
         sync",
     );

@@ -245,28 +245,29 @@ pub(crate) fn deprovisioned(Subject { kind, id }: &Subject) -> Option<Removal> {
 }
 
 pub(crate) fn provisioned(provision: &Provision) -> Option<Removal> {
+    // With any other change, the command reports the absence before it demands this action.
+    let is_authorized = matches!(provision, Provision::UpdateUser(..))
+        || matches!(provision, Provision::UpdateGroup(_, None, change) if only_removes(change));
+    in_provision(provision).filter(|_| is_authorized)
+}
+
+/// Returns the removal among a directory's changes.
+pub(super) fn in_provision(provision: &Provision) -> Option<Removal> {
     match provision {
-        Provision::UpdateUser(id, _, change)
-            if change.status == Some(UserStatus::Disabled)
-                && id.kind() == Some(UniqueIdKind::User) =>
-        {
+        Provision::UpdateUser(id, _, change) | Provision::PatchUser(id, _, change, _) => {
+            (id.kind()? == UniqueIdKind::User && change.status? == UserStatus::Disabled)
+                .then_some(())?;
             disabled(Owner::Id(*id))
         }
-        // With any other change, the command reports the absence before it demands this action.
-        Provision::UpdateGroup(id, None, change)
-            if id.kind() == Some(UniqueIdKind::Group) && only_removes(change) =>
-        {
+        Provision::UpdateGroup(id, _, change) | Provision::PatchGroup(id, _, change, _) => {
+            (id.kind()? == UniqueIdKind::Group).then_some(())?;
             let members = change.remove.iter().copied().map(Part::MemberById);
-            let listed = change.replace_with.iter().map(|it| it.iter().copied().collect());
+            let listed =
+                change.replace_with.iter().map(|it| it.union(&change.add).copied().collect());
             let parts = members.chain(listed.map(Part::MembersBut));
             Removal::of(Owner::Id(*id), parts)?.demanding("iam:RemoveUserFromGroup")
         }
-        Provision::CreateUser(..)
-        | Provision::UpdateUser(..)
-        | Provision::PatchUser(..)
-        | Provision::CreateGroup(..)
-        | Provision::UpdateGroup(..)
-        | Provision::PatchGroup(..) => None,
+        Provision::CreateUser(..) | Provision::CreateGroup(..) => None,
     }
 }
 

@@ -16,7 +16,7 @@ use super::{
     Missed,
     marker::Item,
     name_in,
-    removal::{Offboarding, Owner, Part, Removal, Target},
+    removal::{Offboarding, Owner, Part, Removal, Target, in_provision},
 };
 use crate::{
     Caller, Command, Ctx, Identity, NameKey,
@@ -41,12 +41,13 @@ use crate::{
             HEAD, MEMBERSHIP, MFA_OWNER, POLICY_VERSION, SESSIONS_REVOKED,
         },
     },
+    undelete::all_ids,
 };
 
 /// The most deleted entities of one name that a call reaches.
 const NAMESAKES_MAX: usize = 16;
-/// The most former members that a replacement removes again. They must fit into its transaction.
-const MEMBERS_MAX: usize = 500;
+/// The most members that a replacement removes, or adds, again. They must fit into its transaction.
+pub(crate) const MEMBERS_MAX: usize = 500;
 
 /// Extends the sorted writes of a successful removal to the deleted entities with its names.
 pub(crate) fn reach_namesakes(
@@ -56,9 +57,16 @@ pub(crate) fn reach_namesakes(
     writes: &mut Vec<Write>,
 ) {
     let has_namesakes = revocations::is_enabled(identity) && !identity.index().crowded().is_empty();
-    let Some(removal) = has_namesakes.then(|| command.removal()).flatten() else { return };
+    let removal =
+        || if let Command::Provision(it) = command { in_provision(it) } else { command.removal() };
+    let Some(removal) = has_namesakes.then(removal).flatten() else { return };
     let mut missed = Missed::new(identity, ctx, command, &removal);
     let live = without_copying(|| missed.named(&removal.owner).find(|it| identity.may_exist(*it)));
+    // A replacement that removes no member succeeds without the permission to remove one.
+    let is_list = removal.parts.iter().any(|part| matches!(part, Part::MembersBut(_)));
+    let live = live.filter(|it| {
+        !is_list || demand_entity(identity, ctx, &missed.action, *it, Vec::new()).is_ok()
+    });
     missed.remove_returning(&removal, live);
     let lifts = |Write { key, value }: &Write| {
         let mut former = identity.state().get(key).iter().chain(identity.doubts().gone(key));
@@ -92,9 +100,9 @@ pub(crate) fn members(
 ) -> BTreeSet<UniqueId> {
     let doubts = identity.doubts();
     let member = |key: &[u8]| {
-        let KeyRef { id, tag, qualifier, .. } = KeyRef::from_bytes(key).ok()?;
+        let KeyRef { account, id, tag, qualifier } = KeyRef::from_bytes(key).ok()?;
         let counts = (tag, qualifier) == (MEMBERSHIP.tag(), group.as_str())
-            && !listed.contains(&id)
+            && all_ids(identity, Entity { account, id }).iter().all(|id| !listed.contains(id))
             && may_return(identity, call, key)
             && doubts.gone(key).any(is_permanent)
             && !doubts.had_grant(identity.state(), key);
@@ -148,7 +156,11 @@ impl<'a> Missed<'a> {
                     }
                 }
             }
-            Part::MemberById(user) => _ = self.repeat(*user, MEMBERSHIP.tag(), owner.id.as_str()),
+            Part::MemberById(user) => {
+                for id in all_ids(identity, Entity { id: *user, ..owner }) {
+                    self.repeat(id, MEMBERSHIP.tag(), owner.id.as_str());
+                }
+            }
             Part::MembersBut(listed) => {
                 for user in
                     members(identity, self.call(), owner.id, &listed.iter().copied().collect())
@@ -241,7 +253,7 @@ impl<'a> Missed<'a> {
                 let is_own = |&id: &UniqueId| identity.arns(Entity { account, id }).contains(&arn);
                 identity.index().named(&key).filter(is_own).collect()
             }),
-            Owner::Id(id) => vec![*id],
+            Owner::Id(id) => all_ids(identity, Entity { account, id: *id }),
             Owner::Account
             | Owner::Caller
             | Owner::Scp(_)

@@ -88,7 +88,7 @@ const BEYOND_THE_SEARCH: &[(&str, &str)] = &[
     ),
     (
         "It matters only if it frees the one name, or the last place, for a creation.",
-        "DeleteGroup DeleteInstanceProfile DeleteServiceSpecificCredential",
+        "DeleteGroup DeleteInstanceProfile DeleteServiceSpecificCredential RevokeApiKey",
     ),
     (
         "It matters only if a user has an inactive API key, and the caller may create none.",

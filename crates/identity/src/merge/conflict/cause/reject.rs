@@ -13,7 +13,7 @@ use super::{
     plan::{agreed, is_deletion, sound},
 };
 use crate::{
-    Identity,
+    ConflictKind, Identity, NameKey,
     iam::timed::repeat::without_grant,
     merge::{
         conflict::{
@@ -22,15 +22,71 @@ use crate::{
         },
         revocations::{self, access},
     },
+    state::{
+        entity::Entity,
+        field::{self, HEAD},
+    },
     undelete,
 };
 
 const VALID_CHANGE: &str = "a valid caller changed this item too: resolve this conflict by itself";
 const STILL_DENIES: &str =
     "its deletion would lift a Deny that a valid call gave: resolve this conflict by itself";
+const REPLACED: &str = "a valid call restricted the newer entity of this name, and the older one \
+    would return without that: resolve by itself whether the newer one exists";
 
 /// Returns the value, or the obstacle.
 pub(super) fn value(identity: &Identity, key: &Key) -> Result<Option<Value>, &'static str> {
+    let target = key.field.qualifier.parse().ok().filter(|_| field::rules(key.field.tag).is_link());
+    let mut entities =
+        target.into_iter().chain([key.id]).map(|id| Entity { account: key.account, id });
+    if revocations::is_enabled(identity) && entities.any(|it| loses_restriction(identity, it)) {
+        return Err(REPLACED);
+    }
+    narrowest(identity, key)
+}
+
+/// Returns true if an entity of this name would return in place of a more restricted one.
+fn loses_restriction(identity: &Identity, entity @ Entity { account, id }: Entity) -> bool {
+    let Some(kind) = id.kind().filter(|_| !identity.index().crowded().is_empty()) else {
+        return false;
+    };
+    let name = NameKey::new(account, kind, &identity.face(entity).name);
+    let all = identity.index().named(&name).map(|id| Entity { account, id });
+    let is_deleted = |it: &Entity| {
+        identity.state().get(&HEAD.key_array(*it)).iter().all(|side| side.value.is_none())
+    };
+    let (old, new): (Vec<_>, Vec<_>) =
+        all.filter(|it| identity.may_exist(*it)).partition(is_deleted);
+    let returns = |it: &&Entity| {
+        matches!(narrowest(identity, &Key::new(account, it.id, HEAD.tag(), "")), Ok(Some(_)))
+    };
+    let mut old = old.iter().filter(returns);
+    !new.is_empty() && old.any(|old| new.iter().any(|new| is_restricted(identity, *new, *old)))
+}
+
+/// Returns true if a valid call gave `new` a value beside which that of `old` may allow more.
+fn is_restricted(identity: &Identity, new: Entity, old: Entity) -> bool {
+    let prefix = Key::entity_prefix(new.account, new.id);
+    let keys = identity.state().range(&prefix).filter_map(|it| Key::from_bytes(&it.0).ok());
+    keys.filter(|key| ConflictKind::of(key.field.tag) != ConflictKind::Unknown).any(|key| {
+        let mut sides = valid(identity, &key).into_iter().chain(sound(identity, &key));
+        let former = narrowest(identity, &Key { id: old.id, ..key.clone() });
+        sides.any(|side| match (&*side.meta.call.action, side.value.as_deref()) {
+            // A removal has reached both entities, and an undelete only copies.
+            (_, None) | ("Undelete", _) => false,
+            // An import also revokes each part that it omits.
+            (action, _) if action.starts_with("Import") => true,
+            _ if key.field.tag == HEAD.tag() => false,
+            (_, value) => former
+                .as_ref()
+                .is_ok_and(|to| access::widens(identity, &key, [value, to.as_deref()])),
+        })
+    })
+}
+
+/// Returns the side that gives no more access than any other.
+fn narrowest(identity: &Identity, key: &Key) -> Result<Option<Value>, &'static str> {
     let before = agreed(sound(identity, key))?.flatten();
     if !revocations::is_enabled(identity) {
         return Ok(before);
