@@ -67,7 +67,7 @@ pub(super) struct Entry {
     pub(super) dot: Dot,
     pub(super) stored: v1::BinEntry,
     seen: VersionVector,
-    is_doubted: bool,
+    pub(super) is_doubted: bool,
 }
 
 /// The present state of an entity that a part names by a former id.
@@ -128,7 +128,8 @@ impl<'a> Bin<'a> {
         let ids = identity.index().sources(account, topic.marker(account, address));
         let read = |id| {
             let (key, sides) = identity.state().range(&Key::entity_prefix(account, id)).next()?;
-            let side = sides.first()?;
+            // A draft stores the view of a doubted entry, which also has an empty side.
+            let side = sides.iter().find(|side| side.value.is_some())?;
             let stored = v1::BinEntry::decode(side.value.as_deref()?).ok()?;
             let seen = stored.seen.as_ref().map(decode_vector).unwrap_or_default();
             let is_doubted = identity.doubter(&key, &side.dot).is_some();
@@ -154,6 +155,13 @@ impl<'a> Bin<'a> {
             (exists || !entry.is_doubted || self.deletion(new).is_some()).then_some((exists, new))
         });
         successors.max().map(|(_, new)| new)
+    }
+
+    /// Returns true if an undelete created the entity, and a decision undid that.
+    pub(super) fn is_rejected(self, id: UniqueId) -> bool {
+        !self.identity.may_exist(self.entity(id))
+            && self.entries(Topic::Successor, id.as_str()).iter().any(|entry| entry.is_doubted)
+            && self.deletion(id).is_none()
     }
 
     pub(super) fn presence(self, id: UniqueId) -> Presence {

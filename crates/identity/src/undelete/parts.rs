@@ -23,7 +23,7 @@ pub(super) struct Part {
     pub(super) stored: v1::BinPart,
     pub(super) removal: Rc<Entry>,
     pub(super) fate: Fate,
-    /// True if an undelete has brought it back before.
+    /// True if an undelete that is not doubted has brought it back before.
     pub(super) has_returned: bool,
     /// True for a restriction that applied beside a permission which comes back.
     pub(super) is_needed: bool,
@@ -119,6 +119,8 @@ impl Bin<'_> {
         }
         let mut found = Vec::from_iter(&removals);
         found.retain(|(part, _)| part.holder == holder.as_str() && part.value.is_some());
+        // The link to the original entity stands for one to its rejected copy.
+        found.retain(|(part, _)| !part.target.parse().is_ok_and(|id| self.is_rejected(id)));
         let is_seen = |entry| own.as_ref().is_some_and(|own| own.deletion.follows(entry));
         found.sort_by_key(|(_, entry)| (is_seen(entry), entry.rank()));
         let last: BTreeMap<_, _> = found.into_iter().map(|it| (slot(&it.0), it)).collect();
@@ -183,7 +185,7 @@ impl Bin<'_> {
                         && (part.is(&field::NAME)
                             || deletions.iter().any(|it| entry.prepares(it))));
             if entry.stored.cause() == BinCause::Undelete {
-                part.has_returned = true;
+                part.has_returned |= !entry.is_doubted;
             } else if !is_repetition {
                 part.fate = Fate::RemovedAgain(Rc::clone(entry));
             }

@@ -30,6 +30,15 @@ pub(crate) fn of(identity: &Identity, entity: Entity) -> Vec<Entity> {
     all.filter(|other| *other != entity && identity.may_exist(*other)).collect()
 }
 
+/// Maps the slot for the existence of an old twin to that of the new one.
+pub(crate) fn newer_head(identity: &Identity, key: &Key) -> Option<Key> {
+    (key.field.tag == field::HEAD.tag() && revocations::is_enabled(identity)).then_some(())?;
+    identity.state().get(&key.to_bytes()).iter().find(|side| side.value.is_none())?;
+    let bin = Bin::new(identity, key.account);
+    let id = bin.latest(key.id);
+    (id != key.id && identity.may_exist(bin.entity(id))).then(|| Key { id, ..key.clone() })
+}
+
 /// Returns the ids that a copy of the state needs to find an entity's twins.
 pub(crate) fn with_entries(identity: &Identity, entity: Entity) -> Vec<UniqueId> {
     let (bin, twins) = (Bin::new(identity, entity.account), of(identity, entity));

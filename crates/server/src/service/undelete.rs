@@ -116,7 +116,8 @@ async fn plan(
         call.query(|node, ctx| Planner::new(node.identity(), ctx, filter, force)).await?;
     if let Some(name) = planner.unmatched().first() {
         return Err(Error::not_found(format!(
-            "no recent deletion matches `{name:.200}`; an IAM name has the form user/ada"
+            "no recent deletion matches `{name:.200}`; an IAM name has the form user/ada, and \
+             a deletion in `writ conflicts causes` needs its decision first"
         )));
     }
     while cluster

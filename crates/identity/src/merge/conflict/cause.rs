@@ -36,6 +36,7 @@ use crate::{
         field::{self, HEAD},
         index::differ,
     },
+    undelete::twins,
 };
 
 /// The most pairs of an author and an action that the description of a cause lists.
@@ -163,7 +164,15 @@ fn members(identity: &Identity, account: Option<AccountId>) -> impl Iterator<Ite
 /// Returns the slots whose writes make up a conflict.
 fn slots(identity: &Identity, subject: &Subject) -> Vec<Key> {
     match subject {
-        Subject::Slot(key) => vec![key.clone()],
+        Subject::Slot(key) => {
+            // An undelete can stay only if the deletion does, so one decision covers both.
+            let is_sound = |_: &Key| doubted(identity, key).next().is_none();
+            twins::newer_head(identity, key)
+                .filter(is_sound)
+                .into_iter()
+                .chain([key.clone()])
+                .collect()
+        }
         Subject::Limit(counted) => counted.over(identity),
         Subject::Rivals(name) => {
             let ids: Vec<UniqueId> = match identity.contenders(name) {

@@ -1,5 +1,13 @@
 //! Runs the histories of `testdata/decisions.txt`, each with its right answer.
 
+use identity::{
+    Page,
+    analysis::DecisionPreview,
+    merge::conflict::cause::{self, Decision},
+};
+use model::Timestamp;
+use policy::analysis::Analyzer;
+
 use super::{
     Subjects,
     decisions::{HEAL, SETTLE},
@@ -8,7 +16,7 @@ use super::{
     run,
     world::World,
 };
-use crate::history::made_key;
+use crate::history::{BEGIN_SECS, made_key};
 
 #[test]
 fn each_case_has_its_right_answer_also_after_garbage_collection() {
@@ -37,6 +45,45 @@ fn each_case_has_a_wrong_answer_at_level_4() {
         noticed += usize::from(run(&world, &plan).0.widened > 0);
     }
     assert!(passed.is_empty() && noticed >= 21, "{passed:#?}, {noticed} noticed");
+}
+
+#[test]
+fn a_second_undelete_brings_back_the_links_of_a_rejected_one_unless_they_were_revoked() {
+    let (world, setup) = (World::new(), "PutGroupPolicy g i allow:s3:*; AddUserToGroup g bob");
+    for (call, sign) in [
+        ("TagUser ann a=b", '+'),
+        ("RemoveUserFromGroup g bob", '-'),
+        ("ScimUpdateGroup g - only:ann", '-'),
+    ] {
+        for heal in [HEAL, SETTLE] {
+            let plan = format!(
+                "{setup}; ScimDeleteGroup g | b Undelete group/g; b Undelete group/g; b {call}; \
+                 a DetachGroupPolicy g P; a {heal}; a Reject *; a Undelete group/g; a Undelete group/g"
+            );
+            let expected = format!(r#"{sign}May(bob, "s3:GetObject"); -conflicts"#);
+            let wrong = wrong_answers(&world, &plan.parse().unwrap(), &expected);
+            assert!(wrong.is_empty(), "{plan}: {wrong:?}");
+        }
+    }
+}
+
+#[test]
+fn a_preview_shows_that_rejecting_an_undelete_lifts_the_deny_of_the_old_group() {
+    let plan = "PutUserPolicy bob i allow:s3:*; AddUserToGroup g bob | b ScimDeleteGroup g; \
+        b Undelete group/g; b Undelete group/g; a PutGroupPolicy g no deny:*";
+    let world = World::new();
+    let (merged, account) = (world.race(&plan.parse().unwrap()).merged, world.root.account);
+    let [only] = &merged.conflict_causes(None, &Page::default()).items[..] else {
+        panic!("causes")
+    };
+    let gains = |decision| {
+        let id = (account, only.id.parse().unwrap());
+        let plan = cause::Plan::new(&merged, id, decision, merged.state().vector());
+        let preview = DecisionPreview::read(&plan, (account, Timestamp::from_secs(BEGIN_SECS)));
+        let all = preview.answer(&Analyzer::new(), 10).principals;
+        all.iter().any(|it| !it.effect.gained.found.is_empty())
+    };
+    assert_eq!([Decision::Keep, Decision::Reject].map(gains), [false, true]);
 }
 
 fn cases() -> impl Iterator<Item = (&'static str, &'static str)> {

@@ -29,6 +29,7 @@ use crate::{
         entity::Entity,
         field::{ACCESS_KEY, HEAD, NAME, POLICY_VERSION},
     },
+    undelete::twins,
 };
 
 /// The most parts that the preview of one deletion names.
@@ -244,6 +245,7 @@ impl<'a> Member<'a> {
                 return Err(REPEAT_REMOVAL);
             }
             (Race::Doubt, Decision::Reject) => reject::value(identity, key)?,
+            (Race::Doubt, Decision::Keep) if twins::newer_head(identity, key).is_some() => None,
             (Race::Doubt, Decision::Keep) => kept(identity, key)?,
             (Race::Calls(_) | Race::Doubt | Race::Other, _) => return Err(NO_SUCH_SIDE),
         };
