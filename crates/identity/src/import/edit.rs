@@ -11,7 +11,11 @@ use wire::{
     v1::{self, ImportMode, ImportOutcome},
 };
 
-use super::{Fault, Imported, Job, parse, repeated::repeated, result};
+use super::{
+    Fault, Imported, Job, parse,
+    repeated::{permitted_removal, repeated},
+    result,
+};
 use crate::{
     EntityName, EntityType, Error, Quota, Read,
     authz::authorize::{Extra, demand, demand_entity, request_tags, tags_of_new},
@@ -259,13 +263,19 @@ impl<'a> Edit<'a> {
     }
 
     pub(super) fn finish(self) -> Result<Imported, Fault> {
-        let Self { job, entity, is_new, mut writes, mut result, actions, differences, .. } = self;
-        let repeated = if is_new || job.mode != ImportMode::Update {
-            Vec::new()
+        let Self { job, entity, is_new, mut writes, mut result, mut actions, differences, .. } =
+            self;
+        let is_update = !is_new && job.mode == ImportMode::Update;
+        let repeated = if is_update { repeated(job, entity, &writes) } else { Vec::new() };
+        if !actions.is_empty() || !differences.is_empty() {
+            result.set_outcome(if is_new {
+                ImportOutcome::Created
+            } else {
+                ImportOutcome::Updated
+            });
+        } else if is_update && let Some(action) = permitted_removal(job, entity, self.word) {
+            actions.insert(action);
         } else {
-            repeated(job, entity, &writes)
-        };
-        if actions.is_empty() && differences.is_empty() {
             return Ok((repeated, result));
         }
         writes.include(repeated);
@@ -275,7 +285,7 @@ impl<'a> Edit<'a> {
                 "it exists and differs in its {parts}; pass --update to overwrite it"
             )));
         }
-        if !is_new && job.mode == ImportMode::Update {
+        if is_update {
             declare(job.identity, &mut writes, entity.id, Fact::Replaces);
             // The actions that the caller needed depend on the entity's stored parts.
             declare(job.identity, &mut writes, entity.id, Fact::Whole);
@@ -283,7 +293,6 @@ impl<'a> Edit<'a> {
         let mut writes = writes.finish();
         let actions: Vec<&str> = actions.iter().map(String::as_str).collect();
         reliance::tell(job.identity, job.ctx, &actions, &mut writes)?;
-        result.set_outcome(if is_new { ImportOutcome::Created } else { ImportOutcome::Updated });
         Ok((writes, result))
     }
 }

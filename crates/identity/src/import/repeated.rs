@@ -1,4 +1,4 @@
-//! Keeps an update in force where it finds no difference only because of another caller's write.
+//! Keeps an update in force where it finds no difference at its node.
 //!
 //! **Invariants.** The update repeats a write only if its caller could make that write itself.
 
@@ -23,7 +23,7 @@ const UNKNOWN_KEYS: [&str; 3] = ["iam:PolicyARN", "iam:PermissionsBoundary", "aw
 
 /// Returns the unstable writes of other callers with which the dump agrees.
 pub(super) fn repeated(
-    Job { identity, ctx, .. }: Job<'_>,
+    job @ Job { identity, ctx, .. }: Job<'_>,
     entity: Entity,
     writes: &Writes,
 ) -> Vec<Write> {
@@ -42,10 +42,8 @@ pub(super) fn repeated(
         let group =
             slot.field.qualifier.parse().ok().filter(|_| slot.field.tag == MEMBERSHIP.tag());
         let on = Entity { id: group.unwrap_or(entity.id), ..entity };
-        for action in conflict::actions(identity, &slot, value.as_deref())? {
-            let keys = UNKNOWN_KEYS.map(|key| (key.to_owned(), ContextValue::Unknown));
-            demand_entity(identity, ctx, &action, on, keys.into()).ok()?;
-        }
+        let actions = conflict::actions(identity, &slot, value.as_deref())?;
+        actions.iter().all(|action| is_permitted(job, action, on)).then_some(())?;
         // The update stays doubted with that write, but a rejection upholds its revocations.
         let sources = sides.iter().map(|side| (side.dot.actor, side.dot.counter));
         footprint::note(|footprint| footprint.sources.extend(sources));
@@ -54,4 +52,20 @@ pub(super) fn repeated(
     let prefix = Key::entity_prefix(entity.account, entity.id);
     let slots = identity.state().range(&prefix).filter(|_| revocations::is_enabled(identity));
     slots.filter_map(|(key, _)| repeat(key)).collect()
+}
+
+/// Returns the action with which the caller could take access from the entity. An update by such a
+/// caller races with concurrent changes, even if the entity matches. Any other caller only reads.
+pub(super) fn permitted_removal(job: Job<'_>, entity: Entity, word: &str) -> Option<String> {
+    let action = match entity.id.kind().filter(|_| revocations::is_enabled(job.identity))? {
+        UniqueIdKind::Policy => "iam:SetDefaultPolicyVersion".to_owned(),
+        UniqueIdKind::InstanceProfile => "iam:RemoveRoleFromInstanceProfile".to_owned(),
+        _ => format!("iam:Detach{word}Policy"),
+    };
+    is_permitted(job, &action, entity).then_some(action)
+}
+
+fn is_permitted(Job { identity, ctx, .. }: Job<'_>, action: &str, on: Entity) -> bool {
+    let keys = UNKNOWN_KEYS.map(|key| (key.to_owned(), ContextValue::Unknown));
+    demand_entity(identity, ctx, action, on, keys.into()).is_ok()
 }

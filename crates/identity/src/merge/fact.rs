@@ -133,6 +133,8 @@ facts! {
     Misses(item: &'a str) = "misses";
     /// Missed a group whose members it replaces, and lists this one.
     Spares(member: UniqueId) = "spares";
+    /// Changes only a grant of the entity, which an import leaves as it is.
+    Timed = "timed";
     /// Gives the group the members with this hash. Equal lists do not doubt each other.
     Lists(members: &'a str) = "lists";
     /// Removes an obstacle to the entity's deletion.

@@ -243,6 +243,7 @@ fn replaces(import: &Tx, other: &Tx) -> bool {
         let markers = [id, Marker::ProfileRole(id).id().unwrap()];
         let mut parts = other.writes.keys().filter(|it| it.id == id && PARTS.contains(&field(it)));
         markers.iter().any(|it| other.changes.contains_key(it))
+            && !other.declares(Fact::Timed)
             && parts.any(|key| !import.writes.contains_key(key))
     })
 }

@@ -76,6 +76,7 @@ pub(super) fn meaning(Entity { account, id }: Entity, fact: Fact<'_>) -> Meaning
         | Fact::Copies(..)
         | Fact::Spares(_)
         | Fact::Lists(_)
+        | Fact::Timed
         | Fact::Restates
         | Fact::Sends(_)
         | Fact::WhileValid
@@ -98,6 +99,6 @@ pub(super) fn is_precondition(fact: Fact<'_>, is_about_author: bool) -> bool {
         | Follows(_) | Keeps(..) | Forgives(_) | Untrusted | Restricted(_) => false,
         // The call does not depend on these.
         Releases(_) | Overrules(_) | Misses(_) | Spares(_) | Lists(_) | Clears | Replaces
-        | AddsMfa | Restates | Sends(_) | WhileValid | BriefIssue => false,
+        | AddsMfa | Timed | Restates | Sends(_) | WhileValid | BriefIssue => false,
     }
 }

@@ -12,7 +12,10 @@ use crdt::{Name, NodeId};
 use model::{KeyRef, UniqueId};
 
 use super::{Doubts, when::Cause};
-use crate::{merge::marker, state::field};
+use crate::{
+    merge::{fact::Fact, marker, reliance::fact_in},
+    state::field,
+};
 
 impl Doubts {
     /// Applies the rule between `dot` and the transactions that are concurrent with it. Those start
@@ -51,7 +54,8 @@ impl Doubts {
         }
     }
 
-    /// Returns true if the addition wrote a replaced slot that the import did not write.
+    /// Returns true if the addition wrote a replaced slot that the import did not write. An import
+    /// leaves the grants that it does not list.
     fn is_missed(&self, addition: Name, import: Name, marker: UniqueId) -> bool {
         let keys = |dot: Name| self.unsettled.get(&dot).into_iter().flat_map(|it| it.keys.iter());
         let is_replaced = |key: &&[u8]| {
@@ -60,5 +64,6 @@ impl Doubts {
             })
         };
         keys(addition).filter(is_replaced).any(|slot| keys(import).all(|key| key != slot))
+            && !keys(addition).any(|key| matches!(fact_in(key), Some((_, Fact::Timed))))
     }
 }

@@ -267,7 +267,7 @@ impl Markers {
             }
             Fact::Authorized(_) | Fact::Copies(..) | Fact::UnlessMissed(_) => {}
             Fact::Spares(_) | Fact::Lists(_) | Fact::Restates | Fact::Sends(_) => {}
-            Fact::Keeps(..) | Fact::Forgives(_) | Fact::WhileValid => {}
+            Fact::Keeps(..) | Fact::Forgives(_) | Fact::WhileValid | Fact::Timed => {}
         }
     }
 

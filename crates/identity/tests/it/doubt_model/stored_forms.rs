@@ -43,6 +43,7 @@ fn each_fact_keeps_its_text() {
         (UnlessMissed("a b"), "unless missed a b"),
         (Spares(id), "spares @"),
         (Lists("a b"), "lists a b"),
+        (Timed, "timed"),
         (Clears, "clears"),
         (Replaces, "replaces"),
         (AddsMfa, "adds mfa"),

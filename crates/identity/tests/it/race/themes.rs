@@ -149,6 +149,8 @@ const IMPORT: Theme = Theme {
         "DisableUser {user}",
     ],
     calls: &[
+        "ImportUser {user}",
+        "GrantMembership {group} {user} 5000",
         "ImportUser {user} {part}",
         "ImportUser {user} {part} group:{group}",
         "ImportUser {user} {part} limit:{own} team={value}",
