@@ -5,6 +5,7 @@ use model::Timestamp;
 use rpc::json::to_value;
 use rpc::v1::grants_client::GrantsClient;
 use serde_json::{Value, json};
+use tonic::{Code, Response};
 use wire::v1::{
     self,
     grant_subject::{Access, Holder},
@@ -110,11 +111,7 @@ pub(crate) async fn run(
             let mut client = change.connect(environment).await?;
             (client.extend_grant(request(change.request(term)?)).await, change)
         }
-        Some(Command::End(mut change)) => {
-            let mut client = change.connect(environment).await?;
-            let message = request(v1::EndGrantRequest { subject: Some(change.subject()?) });
-            (client.end_grant(message).await, change)
-        }
+        Some(Command::End(mut change)) => (Ok(change.end(environment).await?), change),
     };
     let v1::GrantReply { grant, consistency_token } = reply.map_err(Error::Refused)?.into_inner();
     let grant = grant.unwrap_or_default();
@@ -130,16 +127,35 @@ pub(crate) async fn run(
 }
 
 impl Change {
-    /// Checks the options, connects to a writer, and replaces the policy's name with its ARN.
+    /// Connects to a writer, and replaces the policy's name with its ARN.
     async fn connect(
         &mut self,
         environment: &Environment,
     ) -> Result<GrantsClient<Connection>, Error> {
-        self.subject()?;
-        let connection =
-            Session::new(environment)?.connect_any(&self.common, Prefer::Writers).await?;
+        let connection = self.connect_if_valid(environment).await?;
         names::policies(&connection, self.policy.iter_mut().collect()).await?;
         Ok(GrantsClient::new(connection))
+    }
+
+    async fn connect_if_valid(&self, environment: &Environment) -> Result<Connection, Error> {
+        self.subject()?;
+        Session::new(environment)?.connect_any(&self.common, Prefer::Writers).await
+    }
+
+    /// Also sends the call for a policy that the node lacks, because another node may have it.
+    async fn end(&mut self, environment: &Environment) -> Result<Response<v1::GrantReply>, Error> {
+        let connection = self.connect_if_valid(environment).await?;
+        let found = names::policies(&connection, self.policy.iter_mut().collect()).await;
+        let missing = match (found, &mut self.policy) {
+            (Err(Error::Refused(status)), Some(name)) if status.code() == Code::NotFound => {
+                *name = names::guess_policy(&connection, name).await?;
+                Some(status)
+            }
+            (found, _) => found.map(|()| None)?,
+        };
+        let message = request(v1::EndGrantRequest { subject: Some(self.subject()?) });
+        let reply = GrantsClient::new(connection).end_grant(message).await;
+        reply.map_err(|status| Error::Refused(missing.unwrap_or(status)))
     }
 
     fn subject(&self) -> Result<v1::GrantSubject, Error> {

@@ -78,6 +78,13 @@ pub(crate) async fn policies(
     Ok(())
 }
 
+/// Returns the ARN that a policy of the caller's account would have at the root path.
+pub(crate) async fn guess_policy(connection: &Connection, name: &str) -> Result<String, Error> {
+    let xml = query(connection, Service::Sts, &[("Action", "GetCallerIdentity")], "").await?;
+    let account = element(&xml, "Account").ok_or_else(|| not_found("managed policy", name))?;
+    Ok(format!("arn:aws:iam::{account}:policy/{name}"))
+}
+
 /// `kind` is `User` or `Role`.
 async fn get_principal(
     connection: &Connection,

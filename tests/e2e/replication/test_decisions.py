@@ -89,6 +89,25 @@ def test_a_revocation_by_id_reaches_an_api_key_and_a_request_that_its_node_lacks
     assert left["ServiceSpecificCredentials"] == []
 
 
+def test_the_end_of_a_grant_reaches_a_policy_that_its_node_lacks(cluster):
+    iam = cluster.iam(1)
+    iam.create_user(UserName="guest")
+    cluster.wait()
+
+    cut(cluster, 3)
+    statement = {"Effect": "Allow", "Action": "s3:*", "Resource": "*"}
+    document = json.dumps({"Version": "2012-10-17", "Statement": [statement]})
+    iam.create_policy(PolicyName="visit", PolicyDocument=document)
+    subject = ("--user", "guest", "--policy", "visit", "--endpoint")
+    assert "granted" in cluster.writ("grant", "--for", "1h", *subject, cluster.grpc(1)).stdout
+    ended = cluster.writ("grant", "end", *subject, cluster.grpc(3))
+    assert ended.returncode == 1 and "no managed policy is named `visit`" in ended.stderr
+    heal(cluster)
+
+    decide(cluster, "reject")
+    assert iam.list_attached_user_policies(UserName="guest")["AttachedPolicies"] == []
+
+
 def causes(cluster):
     done = cluster.writ("conflicts", "causes", "-o", "json", "--endpoint", cluster.grpc(1))
     assert done.returncode == 0, done.stderr
