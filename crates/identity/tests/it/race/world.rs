@@ -481,9 +481,9 @@ impl World {
             Outcome::Write { writes, reply: Reply::Undelete(step) } if writes.is_empty() => {
                 Err(super::undelete::refusal(&step))
             }
-            // A call that changes nothing, such as an import that finds no difference, only reads.
+            // A successful call that writes nothing only reads.
             Outcome::Write { writes, reply: Reply::ImportEntity(_) | Reply::Done }
-                if writes.is_empty() =>
+                if writes.is_empty() && action.is_empty() =>
             {
                 Err(identity::Error::NoSuchEntity { noun: EntityType::User, name: String::new() })
             }
