@@ -40,7 +40,9 @@ pub(crate) fn record(identity: &Identity, now: Timestamp, writes: &mut Vec<Write
     for user in users {
         let texts =
             |of: Identifier| of.texts(identity, user).into_iter().filter(|it| !it.is_empty());
-        let names = texts(Identifier::Name).chain([identity.face(user).name]).map(UserKey::Name);
+        // A name that is in conflict has several sides, and a token may have any of them.
+        let own = Vec::from_iter(identity.read(&field::NAME, user).may().map(|it| it.text.clone()));
+        let names = texts(Identifier::Name).chain(own).map(UserKey::Name);
         for key in names.chain(texts(Identifier::ExternalId).map(UserKey::ExternalId)) {
             if find_user(identity, user.account, &key).is_none_or(|it| it.unique_id() == user.id) {
                 let qualifier = prefix(&key) + user.id.as_str();

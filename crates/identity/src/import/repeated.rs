@@ -57,10 +57,11 @@ pub(super) fn repeated(
 /// Returns the action with which the caller could take access from the entity. An update by such a
 /// caller races with concurrent changes, even if the entity matches. Any other caller only reads.
 pub(super) fn permitted_removal(job: Job<'_>, entity: Entity, word: &str) -> Option<String> {
-    let action = match entity.id.kind().filter(|_| revocations::is_enabled(job.identity))? {
-        UniqueIdKind::Policy => "iam:SetDefaultPolicyVersion".to_owned(),
-        UniqueIdKind::InstanceProfile => "iam:RemoveRoleFromInstanceProfile".to_owned(),
-        _ => format!("iam:Detach{word}Policy"),
+    revocations::is_enabled(job.identity).then_some(())?;
+    let action = match entity.id.kind() {
+        Some(UniqueIdKind::Policy) => "iam:SetDefaultPolicyVersion".to_owned(),
+        Some(UniqueIdKind::InstanceProfile) => "iam:RemoveRoleFromInstanceProfile".to_owned(),
+        Some(_) | None => format!("iam:Detach{word}Policy"),
     };
     is_permitted(job, &action, entity).then_some(action)
 }

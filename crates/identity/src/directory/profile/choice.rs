@@ -53,8 +53,12 @@ pub(crate) fn complete_choice(
         Some(bytes) if key.field.tag == DIRECTORY_PROFILE.tag() => {
             let profile = v1::DirectoryProfile::decode(bytes).unwrap_or_default();
             for identifier in Identifier::ALL {
-                let mut newer = identifier.sides(identity, entity).into_iter().flatten();
-                if newer.any(|new| !new.replaces.contains(identifier.of(&profile))) {
+                let newer =
+                    Vec::from_iter(identifier.sides(identity, entity).into_iter().flatten());
+                // A call that saw the chosen text and replaced it stays in force.
+                let is_replaced =
+                    newer.iter().any(|it| it.replaces.contains(identifier.of(&profile)));
+                if !newer.is_empty() && !is_replaced {
                     writes.remove_of(identifier.field(), entity.id, "");
                 }
             }

@@ -9,18 +9,21 @@
 use std::collections::BTreeSet;
 
 use crdt::{Dot, Name, NodeId, State, VersionVector};
-use model::UniqueId;
+use model::{KeyRef, UniqueId};
 use wire::transaction::Meta;
 
 use super::{
     Doubts, Unsettled,
     declared::{is_precondition, meaning},
     documents::{Documents, Parsed},
-    name, standing,
+    name,
+    possible::Outlook,
+    recheck::{REPLACEMENTS_MAX, refused},
+    standing,
 };
 use crate::{
     merge::{fact::Fact, marker, record::Record, reliance::fact_in},
-    state::index::Index,
+    state::{field, index::Index},
 };
 
 impl Doubts {
@@ -81,7 +84,35 @@ impl Doubts {
         let issues =
             sources.flat_map(|it| &it.changes).map(|it| it.0).filter(|id| marker::is_issue(*id));
         !issues.chain(own.authority()).any(|id| self.changing.of(id).any(|at| revokes(id, at)))
-            && self.recheck(context, dot).is_never()
+            && self.unforgiven(dot, own).is_never()
+            && Record::among(own.keys.iter())
+                .is_none_or(|it| self.permits(context, (dot, &seen), it))
+    }
+
+    /// Rechecks a record without the parts that doubt a call although no permission was removed.
+    /// A wrong `true` only upholds a revocation.
+    fn permits(
+        &self,
+        (state, documents): (&State<Meta>, &Documents<'_>),
+        (dot, deps): (Name, &VersionVector),
+        mut record: Record,
+    ) -> bool {
+        // A rename pins its target's name and path.
+        let is_callers = |id| record.decisions.iter().any(|it| it.principal.id == id);
+        record.pinned.retain(|key| {
+            !field::of(key).is_in_arn() || KeyRef::from_bytes(key).is_ok_and(|it| is_callers(it.id))
+        });
+        // The password policy can permit this call too, and the record does not show that.
+        record.decisions.retain(|it| !it.action.eq_ignore_ascii_case("iam:ChangePassword"));
+        let outlook = Outlook {
+            doubts: self,
+            state,
+            own: Some(dot),
+            deps,
+            before: deps,
+            counts_rivals: false,
+        };
+        refused(outlook, documents, &record, REPLACEMENTS_MAX).is_never()
     }
 }
 

@@ -110,7 +110,14 @@ impl Doubts {
         let mut before: VersionVector = deps.clone();
         let seen = follows.seen(giver).into_iter().chain([Dot::new(giver.0, giver.1)]);
         seen.for_each(|dot| advance(&mut before, dot));
-        let outlook = Outlook { doubts: self, state, own: Some(removal), deps, before: &before };
+        let outlook = Outlook {
+            doubts: self,
+            state,
+            own: Some(removal),
+            deps,
+            before: &before,
+            counts_rivals: true,
+        };
         let credential = &claims.meta.call.author.credential;
         let has_ended = if claims.keys.iter().filter_map(fact_in).any(|it| it.1 == Fact::WhileValid)
         {

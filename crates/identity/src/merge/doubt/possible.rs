@@ -32,6 +32,8 @@ pub(super) struct Outlook<'a> {
     pub(super) deps: &'a VersionVector,
     /// The transactions that are taken to precede it. They include `deps`.
     pub(super) before: &'a VersionVector,
+    /// False to take an earlier write for accepted although it has a rival.
+    pub(super) counts_rivals: bool,
 }
 
 impl<'a> Outlook<'a> {
@@ -125,7 +127,7 @@ impl<'a> Outlook<'a> {
             };
             Some(self.unknown(dot, other.rivals.iter().filter(is_missed)))
         };
-        let rivalled = self.doubts.watches.rivalled.of(id);
+        let rivalled = self.doubts.watches.rivalled.of(id).filter(|_| self.counts_rivals);
         When::any(rivalled.filter(|(node, seq)| self.before.get(node) >= *seq).filter_map(of))
     }
 

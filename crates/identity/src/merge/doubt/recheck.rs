@@ -38,7 +38,7 @@ use crate::{
 };
 
 /// How many replacements of one permission by another a call outlasts.
-const REPLACEMENTS_MAX: usize = 3;
+pub(super) const REPLACEMENTS_MAX: usize = 3;
 
 /// The part that some policies play in a decision.
 struct Sway {
@@ -80,7 +80,8 @@ impl Doubts {
         let (state, documents) =
             (identity.state(), &Documents::new(identity.index(), Parsed::default()));
         let deps = state.vector();
-        let outlook = Outlook { doubts: self, state, own: None, deps, before: deps };
+        let outlook =
+            Outlook { doubts: self, state, own: None, deps, before: deps, counts_rivals: true };
         refused(outlook, documents, record, 0).is_never()
     }
 
@@ -109,7 +110,14 @@ impl Doubts {
         let unforgiven = self.unforgiven(dot, transaction);
         let Some(record) = Record::among(transaction.keys.iter()) else { return unforgiven };
         let deps = &transaction.seen(dot);
-        let outlook = Outlook { doubts: self, state, own: Some(dot), deps, before: deps };
+        let outlook = Outlook {
+            doubts: self,
+            state,
+            own: Some(dot),
+            deps,
+            before: deps,
+            counts_rivals: true,
+        };
         let found = refused(outlook, documents, &record, REPLACEMENTS_MAX).or(&unforgiven);
         // A cause needs a part. This takes an origin that evaluates policies differently.
         if found.is_always() { When::from_iter([Cause::of(dot, &transaction.meta)]) } else { found }
@@ -130,7 +138,12 @@ pub(super) fn is_refused(
 ///
 /// The transactions before a cause may have given the caller another permission. So each cause is
 /// examined again with its own past taken as given, up to `depth` times.
-fn refused(outlook: Outlook<'_>, documents: &Documents<'_>, record: &Record, depth: usize) -> When {
+pub(super) fn refused(
+    outlook: Outlook<'_>,
+    documents: &Documents<'_>,
+    record: &Record,
+    depth: usize,
+) -> When {
     let inputs = Outlook { before: outlook.deps, ..outlook };
     let pinned = record.pinned.iter().map(|key| changed(inputs, key));
     let decisions = record.decisions.iter();

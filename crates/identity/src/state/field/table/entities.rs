@@ -19,7 +19,7 @@ fields! {
         authority: Input(NoWrite), markers: &[Describes, Gains], missed: DoubtsCall,
         restates: Neither, imported: false, creation: ComesWith(Entity), deletion: Kept,
         undelete: Definition(None), preview: Decides, shown: Some(1), creator: None, limits: &[],
-        access: Neutral,
+        access: Allows,
     }
     /// An entity's path.
     PATH: v1::Text = 3 {
@@ -27,7 +27,7 @@ fields! {
         conflict: Inbox(K::Path), authority: Input(NoWrite), markers: &[Describes],
         missed: Unmarked, restates: Neither, imported: false, creation: ComesWith(Entity),
         deletion: Kept, undelete: Lost, preview: Decides, shown: Some(2), creator: None,
-        limits: &[], access: Neutral,
+        limits: &[], access: Allows,
     }
     /// The description of a role or policy, or of an SCP by its id.
     DESCRIPTION: v1::Text = 4 {
@@ -162,7 +162,7 @@ fields! {
         conflict: Inbox(K::DirectoryName), authority: MarkersOnly, markers: &[], missed: Unmarked,
         restates: Neither, imported: false, creation: Separate, deletion: Removed,
         undelete: Verbatim(None), preview: Copied, shown: None, creator: None, limits: &[],
-        access: Neutral,
+        access: Allows,
     }
     /// A directory attribute as JSON, by its name. An empty text hides that of field 162.
     DIRECTORY_ATTRIBUTE: v1::Text = 166 {
