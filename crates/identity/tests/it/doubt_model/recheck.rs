@@ -296,7 +296,16 @@ impl<'a> Outlook<'a> {
     /// The possible values: the earlier ones, and each that a concurrent transaction wrote.
     fn values(self, key: &Key) -> Vec<Option<Value>> {
         let concurrent = self.model.writers(self.maybe & !self.before, key);
-        concurrent.map(|tx| tx.writes[key].clone()).chain(self.earlier(key)).collect()
+        // A missed removal that repeats its node's tombstone is no further cause.
+        let repeats = |tx: &Tx| {
+            let mut earlier = self.model.writers(tx.own_past & !tx.bit & !self.before, key);
+            self.model.has_missed(tx.bit) && earlier.any(|it| it.writes[key] == tx.writes[key])
+        };
+        concurrent
+            .filter(|tx| !repeats(tx))
+            .map(|tx| tx.writes[key].clone())
+            .chain(self.earlier(key))
+            .collect()
     }
 
     fn certain(self, key: &Key) -> Vec<Option<Value>> {

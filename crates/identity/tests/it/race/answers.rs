@@ -183,10 +183,10 @@ impl Subjects {
         asked.map(|(at, question)| Bits::from(ask(&known, question)) << at).sum()
     }
 
-    /// Returns the questions that name an entity.
-    pub(super) fn about(&self, id: UniqueId) -> Bits {
+    /// Returns the questions whose text has this word, such as an id.
+    pub(super) fn about(&self, word: &str) -> Bits {
         let all = self.questions.iter().enumerate();
-        all.map(|(at, it)| Bits::from(format!("{it:?}").contains(id.as_str())) << at).sum()
+        all.map(|(at, it)| Bits::from(format!("{it:?}").contains(word)) << at).sum()
     }
 
     /// The questions of these bits.

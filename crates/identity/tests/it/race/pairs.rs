@@ -192,8 +192,10 @@ impl Run {
         let found = read(&race);
         let (came, said) = judge(world, &plan, race);
         if came.widened > 0 {
-            // A long run shows it at once.
-            eprintln!("a pair widens: {plan}\n  {said}");
+            // A long run shows it at once. The rules of an earlier level are expected to fail.
+            if !text.starts_with(LAGGING) {
+                writeln!(std::io::stderr().lock(), "a pair widens: {plan}\n  {said}").unwrap();
+            }
             self.failures.push(text.to_owned());
         }
         self.histories += 1;

@@ -11,6 +11,9 @@
 //! A decision may lose a call in two cases. It overrode the call, which the preview listed as a
 //! cause or a side. Or it had the call, whose own caller was concurrently revoked. Where a node
 //! cannot tell that, any doubt counts.
+//!
+//! Some grants refuse a request as a side effect, as a first MFA device does. They are no
+//! revocations, so a rejection may undo those that it listed.
 
 use std::collections::BTreeSet;
 
@@ -26,6 +29,9 @@ use super::{
     words::Word,
 };
 
+/// The calls that give a credential or a grant, and replace none.
+const GRANTS: [&str; 3] = ["EnableMFADevice", "RegisterPasskey", "ApproveAccessRequest"];
+
 /// Returns a lost operation, with the questions that it should have refused.
 pub(super) fn lost(
     (plan, race, subjects): (&Plan, &Race, &Subjects),
@@ -33,19 +39,11 @@ pub(super) fn lost(
     serial: &Serial,
     allowed: Bits,
 ) -> Option<(usize, Bits)> {
-    let (mut excused, mut listed) = (0, 0);
-    let uncertain = bits(race, |at| is_uncertain(plan, &race.operations[at]));
-    for preview in &race.previews {
-        let [changes, doubted] = [&preview.cause.changes, &preview.cause.doubted_calls]
-            .map(|it| operations(race, it) & preview.seen);
-        let overridden = match preview.decision {
-            Decision::Keep => changes,
-            Decision::Side(_) => changes | overwritten(race, changes),
-            _ => 0,
-        };
-        excused |= overridden | serial.unauthorized & preview.seen | doubted & uncertain;
-        listed |= doubted;
-    }
+    let (excused, listed) = excuses(plan, race, serial);
+    // A help desk's link stops at a promotion. Half of a rejected import can end that promotion.
+    let is_demoted = plan.to_string().contains("lim!CreateSignInLink")
+        && listed & with_word(race, &["ImportUser"]) != 0;
+    let allowed = allowed & !if is_demoted { subjects.about("Opens(") } else { 0 };
     let all = race.operations.iter().enumerate().filter(|(at, _)| excused >> at & 1 == 0);
     all.map(|(at, call)| {
         // A call that names a new entity by its id follows the creation.
@@ -67,9 +65,52 @@ pub(super) fn lost(
             .deleted
             .iter()
             .filter(|_| !call.is_missed && serial.unauthorized >> at & 1 == 0);
-        (at, deleted.fold(lost, |lost, id| lost | allowed & subjects.about(*id)))
+        (at, deleted.fold(lost, |lost, id| lost | allowed & subjects.about(id.as_str())))
     })
     .find(|(_, lost)| *lost != 0)
+}
+
+/// Returns the operations that the decisions may lose, and those that their previews listed.
+fn excuses(plan: &Plan, race: &Race, serial: &Serial) -> (u64, u64) {
+    let (mut excused, mut listed, all) = (0, 0, &race.operations);
+    let uncertain = bits(race, |at| is_uncertain(plan, &all[at]));
+    // A second user with an external id makes that id ambiguous.
+    let takes_id = with_word(race, &["ScimCreateUser"]) & with_word(race, &[" id:"]);
+    for preview in &race.previews {
+        let [changes, doubted] = [&preview.cause.changes, &preview.cause.doubted_calls]
+            .map(|it| operations(race, it) & preview.seen);
+        // An earlier decision that is a side stands for the calls that it listed.
+        let has_decision = preview.cause.changes.iter().any(|it| it.action == "ResolveConflicts");
+        let decided = if has_decision { listed & preview.seen } else { 0 };
+        let overridden = match preview.decision {
+            Decision::Keep => changes,
+            Decision::Side(_) => changes | overwritten(race, changes) | decided,
+            _ => doubted & (with_word(race, &GRANTS) | takes_id),
+        };
+        // The same caller's repetition finds nothing, so no preview lists it.
+        let repeated =
+            bits(race, |at| doubted & bits(race, |it| all[it].text == all[at].text) != 0);
+        excused |= overridden | (serial.unauthorized | repeated & uncertain) & preview.seen;
+        excused |= doubted & ordered_by_a_client(race, changes);
+        listed |= doubted;
+    }
+    (excused, listed)
+}
+
+/// Returns the operations that precede these changes only because a client took a session to
+/// another node. For the nodes, they are concurrent.
+fn ordered_by_a_client(race: &Race, changes: u64) -> u64 {
+    let all = &race.operations;
+    let each = |set: u64| (0..all.len()).filter(move |at| set >> at & 1 == 1).map(|at| &all[at]);
+    let hidden = each(changes).flat_map(|change| {
+        let issues = each(change.seen).chain([change]).filter_map(|it| it.issuer);
+        issues.map(|issue| all[issue].seen & !change.seen)
+    });
+    hidden.fold(0, |all, more| all | more)
+}
+
+fn with_word(race: &Race, words: &[&str]) -> u64 {
+    bits(race, |at| words.iter().any(|word| race.operations[at].text.contains(word)))
 }
 
 /// Returns true for the callers under "Where the rule cannot tell" in `doubted-writes.md`: a session
@@ -138,10 +179,11 @@ impl Search<'_, '_> {
             self.open &= !with.iter().fold(self.open, |open, end| self.orders.allowed(*end, open));
         }
         for at in left.into_iter().filter(|at| before(*at) & !(done | own) == 0) {
-            // Taking a name revokes nothing.
-            let is_free = !matches!(self.orders.next(without, at), Next::NameTaken);
+            // Taking a name revokes nothing. Nor does a membership that makes a grant needless.
+            let is_free =
+                !matches!(self.orders.next(without, at), Next::NameTaken | Next::Needless);
             let then = with.iter().filter_map(|state| match self.orders.next(*state, at) {
-                Next::NameTaken if is_free => None,
+                Next::NameTaken | Next::Needless if is_free => None,
                 _ => self.after(*state, at),
             });
             let then = then.collect();
@@ -158,8 +200,7 @@ impl Search<'_, '_> {
         match self.orders.next(state, at) {
             Next::Done(then) => Some(then),
             Next::LeftOut => None,
-
-            Next::NameTaken | Next::Refused | Next::Unauthorized => Some(state),
+            Next::NameTaken | Next::Needless | Next::Refused | Next::Unauthorized => Some(state),
         }
     }
 }

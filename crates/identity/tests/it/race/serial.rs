@@ -8,7 +8,7 @@ use std::{
 use crdt::Write;
 use identity::{
     Caller, Command, ConflictKind, Error, Identity, MfaRefusal, Reply, SelfServiceFault,
-    credentials::instance::InstanceRefusal,
+    credentials::instance::InstanceRefusal, iam::timed::GrantFault,
 };
 use model::{Key, KeyRef, Timestamp, UniqueId, UniqueIdKind};
 
@@ -75,6 +75,8 @@ pub(super) enum Next {
     Unauthorized,
     /// Another entity has the name, the public key or the certificate that it gives.
     NameTaken,
+    /// It is a grant or a request, and its holder has the access permanently.
+    Needless,
     /// The order does not count.
     LeftOut,
 }
@@ -157,7 +159,9 @@ impl<'a> Orders<'a> {
                     continue;
                 }
                 Next::NameTaken if operation.names(search.holders) => continue,
-                Next::NameTaken | Next::Refused | Next::Unauthorized => (true, content),
+                Next::NameTaken | Next::Needless | Next::Refused | Next::Unauthorized => {
+                    (true, content)
+                }
                 Next::Done(then) => (false, then),
             };
             search.order.push((at, is_refused));
@@ -289,6 +293,8 @@ impl<'a> Orders<'a> {
             Error::AccessDenied { .. } | Error::InvalidClientTokenId | Error::WrongPassword => {
                 Next::Unauthorized
             }
+            Error::Grant(GrantFault::Permanent(_))
+            | Error::SelfService(SelfServiceFault::AlreadyMember) => Next::Needless,
             _ => Next::Refused,
         }
     }
