@@ -146,9 +146,12 @@ impl Change {
     async fn end(&mut self, environment: &Environment) -> Result<Response<v1::GrantReply>, Error> {
         let connection = self.connect_if_valid(environment).await?;
         let found = names::policies(&connection, self.policy.iter_mut().collect()).await;
+        let holders = [("User", &self.user), ("Role", &self.role), ("Group", &self.group)];
+        let holder = holders.iter().find_map(|(kind, name)| Some((*kind, name.as_deref()?)));
         let missing = match (found, &mut self.policy) {
             (Err(Error::Refused(status)), Some(name)) if status.code() == Code::NotFound => {
-                *name = names::guess_policy(&connection, name).await?;
+                let arn = names::guess_policy(&connection, holder.unwrap_or_default(), name).await;
+                *name = arn.ok_or_else(|| Error::Refused(status.clone()))?;
                 Some(status)
             }
             (found, _) => found.map(|()| None)?,

@@ -78,14 +78,18 @@ pub(crate) async fn policies(
     Ok(())
 }
 
-/// Returns the ARN that a policy of the caller's account would have at the root path.
-pub(crate) async fn guess_policy(connection: &Connection, name: &str) -> Result<String, Error> {
-    let xml = query(connection, Service::Sts, &[("Action", "GetCallerIdentity")], "").await?;
-    let account = element(&xml, "Account").ok_or_else(|| not_found("managed policy", name))?;
-    Ok(format!("arn:aws:iam::{account}:policy/{name}"))
+/// Returns the ARN that a policy would have at the root path of an entity's account. Returns `None`
+/// if the caller cannot read that entity.
+pub(crate) async fn guess_policy(
+    connection: &Connection,
+    (kind, holder): (&str, &str),
+    name: &str,
+) -> Option<String> {
+    let holder = get_principal(connection, kind, holder, "").await.ok()??;
+    Some(format!("arn:aws:iam::{}:policy/{name}", holder.arn.split(':').nth(4)?))
 }
 
-/// `kind` is `User` or `Role`.
+/// `kind` is `User`, `Role` or `Group`.
 async fn get_principal(
     connection: &Connection,
     kind: &str,
