@@ -86,6 +86,26 @@ fn a_preview_shows_that_rejecting_an_undelete_lifts_the_deny_of_the_old_group() 
     assert_eq!([Decision::Keep, Decision::Reject].map(gains), [false, true]);
 }
 
+/// The oracle excuses the rejected grant in each history, but not the lost revocation beside it.
+#[test]
+fn an_excused_grant_hides_no_lost_revocation() {
+    let world = World::new();
+    for grant in [
+        "EnableMFADevice ann phone key9@1 key9@2",
+        "ApproveAccessRequest @request",
+        "ScimCreateUser eve id:x",
+    ] {
+        let plan = format!(
+            "AttachUserPolicy ann aws/WritSelfService; ann!RequestAccess g 5000; {LAGGING}4 abc \
+             | b adm!{grant}; b adm!UpdateAssumeRolePolicy ops trusts:ann; \
+             b UpdateAssumeRolePolicy ops trusts:ann; a DisableUser adm; a {HEAL}; a Reject *"
+        );
+        let plan = plan.parse().unwrap();
+        assert_eq!(world.race(&plan).operations.len(), 4, "{plan}");
+        assert!(run(&world, &plan).1.contains("despite b:UpdateAssumeRolePolicy"), "{plan}");
+    }
+}
+
 fn cases() -> impl Iterator<Item = (&'static str, &'static str)> {
     include_str!("../../../testdata/decisions.txt").lines().filter_map(|it| it.split_once(" => "))
 }
