@@ -19,6 +19,7 @@ pub mod nouns;
 pub mod plant;
 pub mod purity;
 pub mod still_applies;
+mod switch;
 mod tag_lists;
 mod unused;
 pub mod words;

@@ -2,20 +2,20 @@
 //! promise, and names the tests that must fail with it.
 //!
 //! **Invariants.** The checkout is only read: mutations are made in a copy below Cargo's target
-//! directory, one at a time, and taken back. A mutation is caught only by a test that ran, passed
+//! directory, and one is in effect at a time. A mutation is caught only by a test that ran, passed
 //! without it and fails with it.
 //!
 //! **Must not know:** what a mutation breaks.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     fmt, fs,
     path::{Path, PathBuf},
     process::{ExitStatus, Stdio},
 };
 
 use crate::{
-    mutations,
+    mutations, switch,
     workspace::{Error, Workspace, cargo_program, command},
 };
 
@@ -48,12 +48,18 @@ impl Mutation {
 /// When the copy cannot be made, or Cargo cannot be run.
 pub fn run(workspace: &Workspace, word: &str, tell: &mut dyn FnMut(&str)) -> Result<usize, Error> {
     let copy = Copy::of(workspace)?;
-    let chosen: Vec<&Mutation> = mutations::all()
+    let mut chosen: Vec<&Mutation> = mutations::all()
         .filter(|it| it.name.contains(word) || it.caught_by.contains(word))
         .collect();
+    let mut files = BTreeMap::new();
+    let others = switch::add(workspace, &chosen, &mut files)?;
+    files.iter().try_for_each(|(path, text)| copy.write(path, text))?;
+    // A build for one mutation drops the switches of its file, so those come last.
+    let is_switched = |mutation: &Mutation| others.iter().all(|it| it.name != mutation.name);
+    chosen.sort_by_key(|it| (!is_switched(it), it.file));
     let mut unfit = BTreeSet::new();
     for tests in chosen.iter().map(|mutation| mutation.caught_by).collect::<BTreeSet<_>>() {
-        let outcome = copy.test(tests)?;
+        let outcome = copy.test(tests, "")?;
         if outcome != Outcome::Passed {
             tell(&format!("UNCHANGED   cargo test {tests}: {outcome}"));
             unfit.insert(tests);
@@ -61,8 +67,13 @@ pub fn run(workspace: &Workspace, word: &str, tell: &mut dyn FnMut(&str)) -> Res
     }
     let mut survivors = 0;
     for mutation @ Mutation { name, caught_by, .. } in chosen.iter().copied() {
-        let outcome =
-            if unfit.contains(caught_by) { None } else { copy.judge(workspace, mutation)? };
+        let outcome = if unfit.contains(caught_by) {
+            None
+        } else if is_switched(mutation) {
+            Some(copy.test(caught_by, name)?)
+        } else {
+            copy.test_alone(workspace, mutation)?
+        };
         if let Some(Outcome::Failed(test)) = &outcome {
             tell(&format!("caught      {name}: {test}"));
             continue;
@@ -140,12 +151,16 @@ impl Copy {
         Ok(copy)
     }
 
-    /// What its tests make of a mutation; `None` if it does not apply.
-    fn judge(&self, workspace: &Workspace, mutation: &Mutation) -> Result<Option<Outcome>, Error> {
+    /// Builds and tests a mutation without a switch. Returns `None` if it does not apply.
+    fn test_alone(
+        &self,
+        workspace: &Workspace,
+        mutation: &Mutation,
+    ) -> Result<Option<Outcome>, Error> {
         let text = workspace.text(mutation.file)?.unwrap_or_default();
         let Some(changed) = mutation.applied(&text) else { return Ok(None) };
         self.write(mutation.file, &changed)?;
-        let outcome = self.test(mutation.caught_by);
+        let outcome = self.test(mutation.caught_by, "");
         self.write(mutation.file, &text)?;
         outcome.map(Some)
     }
@@ -169,10 +184,11 @@ impl Copy {
         Ok((!output.status.success()).then(|| Vec::from_iter(errors).join("\n")))
     }
 
-    fn test(&self, tests: &str) -> Result<Outcome, Error> {
+    /// Runs tests with the switch of this name on.
+    fn test(&self, tests: &str, name: &str) -> Result<Outcome, Error> {
         let program = cargo_program();
         let mut command = command(&program);
-        command.arg("test").args(tests.split_whitespace());
+        command.arg("test").args(tests.split_whitespace()).env(switch::VARIABLE, name);
         command.current_dir(&self.root).env("CARGO_TARGET_DIR", &self.target);
         let output = command.stdin(Stdio::null()).output();
         let output = output.map_err(|source| Error::Start { program, source })?;

@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, process::Command};
 
 use crate::{
     mutate::{Copy, Mutation},
-    mutations, plant,
+    mutations, plant, switch,
     workspace::{Error, Workspace},
 };
 
@@ -23,7 +23,8 @@ pub fn check(workspace: &Workspace) -> Result<Vec<String>, Error> {
     let version = concat!("version = \"", env!("CARGO_PKG_VERSION"), "\"");
     copy.write("Cargo.toml", &manifest.replacen(version, "version = \"0.0.0-mutated\"", 1))?;
     let mut files = plant::edited_files(workspace)?;
-    let (mut left, mut changed) = (Vec::from_iter(mutations::all()), Vec::<&str>::new());
+    let mut left = switch::add(workspace, &Vec::from_iter(mutations::all()), &mut files)?;
+    let mut changed = Vec::<&str>::new();
     // Mutations of the same text cannot be in one build, so some wait for a later round.
     loop {
         let count = left.len();
