@@ -120,6 +120,11 @@ pub fn error_of(error: &Error) -> ApiError {
         Error::NoSuchSide { number, sides } => ApiError::validation(format!(
             "The conflict has the sides 1 to {sides}, and no side {number}."
         )),
+        Error::NotSettledByChoice { actions } if actions.is_empty() => ApiError::validation(
+            "That choice cannot resolve the conflict by itself. Resolve the conflict on the \
+             existence of its entity first."
+                .to_owned(),
+        ),
         Error::NotSettledByChoice { actions } => ApiError::validation(format!(
             "That choice cannot resolve the conflict. Call one of: {}.",
             actions.join(", ")
