@@ -37,7 +37,7 @@ use crate::{
         field::{ACCESS_KEY, FEATURE_LEVEL, HEAD, NAME, POLICY_VERSION},
         index::{Index, Indexing},
     },
-    undelete::doubted::DoubtedParts,
+    undelete::{doubted::DoubtedParts, raced::DroppedWrites},
 };
 
 /// All accounts' identities: the replicated map, and what is derived from it.
@@ -256,9 +256,10 @@ impl Identity {
         self.view_again(stale, &mut renamed);
         let Self { state, doubts, index, undecided, changes, .. } = self;
         let mut followers = Followers { index, undecided, changes, renamed: &mut renamed };
-        let mut forgotten = Vec::new();
+        let (mut forgotten, mut dropped) = (Vec::new(), DroppedWrites::default());
         let fate = |key: &[u8]| fate(key, doubts.view(key).is_some());
         state.collect(barrier, fate, |moment, key, siblings| {
+            dropped.note(key, siblings);
             let siblings = doubts.view(key).map_or(siblings, Vec::as_slice);
             followers.follow(moment, key, siblings);
             forgotten.extend(doubts.remembers(key).then(|| Box::<[u8]>::from(key)));
@@ -266,7 +267,7 @@ impl Identity {
         for key in forgotten {
             doubts.forget(&key);
         }
-        let binned = doubted.only_in_bin(self);
+        let binned = [doubted.only_in_bin(self), dropped.raced(self)].concat();
         self.doubts.keep_binned(&self.state, binned);
         self.doubts.prune_authorized();
         self.keep_up_names(renamed);

@@ -9,7 +9,7 @@ use wire::v1::{self, ImportMode};
 
 use super::{
     bin::{Entry, Presence, name_in},
-    parts::{Fate, Part},
+    parts::{Fate, Part, slot},
     step::{CREATE, Step},
 };
 use crate::{
@@ -34,6 +34,7 @@ impl Step<'_> {
             return Ok(());
         };
         let mut parts = bin.parts(old);
+        bin.raced(old).iter().for_each(|(key, _)| self.report_raced(key, &mut parts));
         parts.retain(|part| self.comes_back(part, &deletion));
         let mut trust = parts.iter().find_map(|part| part.value(&field::TRUST_POLICY));
         trust.iter_mut().for_each(|trust| _ = self.rebind(trust, |_| true));
@@ -61,12 +62,34 @@ impl Step<'_> {
         Ok(())
     }
 
+    /// The bin lacks the value of a write that raced the deletion, and has the one before it.
+    fn report_raced(&mut self, key: &Key, parts: &mut [Part]) {
+        let (row, name) = (field::rules(key.field.tag), &*key.field.qualifier);
+        if row.tag == field::USER_DISABLED.tag() {
+            return self.note_disabled();
+        }
+        let stale = parts.iter_mut().filter(|it| slot(&it.stored) == (row.tag.into(), name));
+        stale.filter(|_| row.is_bin_part()).for_each(|part| part.fate = Fate::Uncertain);
+        let label = format!("{} {name}", row.bin_noun().unwrap_or("settings"));
+        self.refuse_unless_forced(&format!(
+            "a call that raced its deletion changed its {}, and that change is lost; ",
+            label.trim_end()
+        ));
+    }
+
+    fn note_disabled(&mut self) {
+        let note = "it was already disabled when it was deleted".to_owned();
+        if !self.shown.notes.contains(&note) {
+            self.shown.notes.push(note);
+        }
+    }
+
     fn comes_back(&mut self, part: &Part, deletion: &Entry) -> bool {
         let is_current = part.removal.dot == deletion.dot;
         if part.is(&field::USER_DISABLED) {
-            let note = "it was already disabled when it was deleted".to_owned();
-            let is_news = is_current && !self.shown.notes.contains(&note);
-            self.shown.notes.extend(is_news.then_some(note));
+            if is_current {
+                self.note_disabled();
+            }
         } else if part.is(&field::NAME) {
             let doubt = match &part.fate {
                 Fate::Dismantled => {

@@ -13,6 +13,7 @@ mod neighbours;
 pub(crate) mod operands;
 mod parts;
 mod plan;
+pub(crate) mod raced;
 pub(crate) mod record;
 mod restrictions;
 mod retention;

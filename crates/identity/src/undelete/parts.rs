@@ -144,7 +144,10 @@ impl Bin<'_> {
         parts
     }
 
-    fn removals(self, holders: impl IntoIterator<Item = String>) -> Vec<(v1::BinPart, Rc<Entry>)> {
+    pub(super) fn removals(
+        self,
+        holders: impl IntoIterator<Item = String>,
+    ) -> Vec<(v1::BinPart, Rc<Entry>)> {
         let mut removals = Vec::new();
         for holder in holders {
             for entry in self.entries(Topic::Holder, &holder) {

@@ -61,8 +61,9 @@ pub(crate) fn inherit(identity: &Identity, key: &Key) -> Option<(Key, Value)> {
     let sound =
         identity.state().get(&old).iter().filter(|it| identity.doubter(&old, &it.dot).is_none());
     let value = sound.filter_map(|side| side.value.as_ref()).next_back()?;
-    // A later change of the new twin stays.
-    let is_untouched = present.iter().all(|side| &*side.meta.call.action == "Undelete");
+    // A later change of the new twin stays. Enabling it is only the end of an undelete.
+    let is_untouched = row.tag == field::USER_DISABLED.tag()
+        || present.iter().all(|side| &*side.meta.call.action == "Undelete");
     let present = present.first().and_then(|side| side.value.as_deref());
     let is_version = row.kind == field::Kind::Version && present.is_none();
     (is_untouched && (is_version || access::widens(identity, key, [Some(value), present])))

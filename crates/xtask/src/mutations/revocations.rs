@@ -75,4 +75,25 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         to: "return When::NEVER;",
         caught_by: CASES,
     },
+    Mutation {
+        name: "keeping an undelete overrides the removal of a part",
+        file: "crates/identity/src/undelete/raced.rs",
+        from: "&& !entry.is_deletion()",
+        to: "&& entry.is_deletion()",
+        caught_by: CASES,
+    },
+    Mutation {
+        name: "keeping an undelete overrides a deactivation",
+        file: "crates/identity/src/merge/conflict/consequences.rs",
+        from: ".filter(|_| is_user(id))",
+        to: ".filter(|_| false)",
+        caught_by: CASES,
+    },
+    Mutation {
+        name: "garbage collection drops a tag that raced a deletion",
+        file: "crates/identity/src/state/replicated.rs",
+        from: "dropped.note(key, siblings);",
+        to: "dropped.note(key, &[]);",
+        caught_by: CASES,
+    },
 ];

@@ -16,7 +16,7 @@ use crate::{
         field::{HEAD, NAME, USER_DISABLED},
         index::differ,
     },
-    undelete::{self, twins},
+    undelete::{self, raced::DoubtedStep, twins},
 };
 
 /// Completes the sorted writes of one resolution.
@@ -70,11 +70,13 @@ pub(super) fn of(identity: &Identity, key: &Key, value: Option<&Value>) -> Vec<(
                 .slot(&bytes)
                 .iter()
                 .flat_map(|it| identity.doubts().doubters(&bytes, &it.dot));
-            let slots =
+            let missed =
                 doubters.filter_map(|it| deactivation(identity, it, Entity { account, id }));
-            slots
-                .map(|by| (Key::new(account, id, USER_DISABLED.tag(), by), Vec::new().into()))
-                .collect()
+            let step = DoubtedStep::of(identity, key).filter(|_| is_user(id));
+            let mut all = step.map(|it| it.deactivations()).unwrap_or_default();
+            all.extend(missed.map(Box::from));
+            let status = |by| (Key::new(account, id, USER_DISABLED.tag(), by), Vec::new().into());
+            all.iter().map(|by| status(by)).collect()
         }
         Some(_) => Vec::new(),
     }

@@ -1,10 +1,11 @@
 //! The doubts about values that remain only in the bin.
 //!
 //! A node can remove a value before it learns that the write of that value is doubted. The bin's
-//! entry then names the write as sound, and outlives the doubt, which garbage collection drops.
+//! entry then names the write as sound, and outlives the doubt, which garbage collection drops. A
+//! write that raced its entity's deletion is kept in the same way, beside the deletion's entry.
 //!
 //! **Invariants.** A doubt moves here when garbage collection drops it, and stays as long as the
-//! entry. Only an undelete reads it.
+//! entry. Only an undelete and a decision about it read it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -51,6 +52,13 @@ impl Doubts {
     /// Returns true if a write is doubted, also if only the bin still has its value.
     pub(crate) fn doubts_binned(&self, key: &[u8], dot: &Dot) -> bool {
         self.doubter(key, dot).is_some() || self.binned.0.contains_key(&(key.into(), name(dot)))
+    }
+
+    /// Returns the writes to the slots under a prefix that only the bin still needs.
+    pub(crate) fn binned_under(&self, prefix: &[u8]) -> impl Iterator<Item = (&[u8], Dot)> {
+        let later = self.binned.0.range((Box::from(prefix), (NodeId(0), 0))..);
+        let all = later.map(|((key, (node, seq)), _)| (&**key, Dot::new(*node, *seq)));
+        all.take_while(move |(key, _)| key.starts_with(prefix))
     }
 
     /// Returns the doubted writes to the slots that `counts` accepts.

@@ -26,11 +26,16 @@ impl crdt::Cause<Meta> for Cause {
         }
     }
 
-    /// A write keeps the first cause of each action, so that an administrator sees a revocation
-    /// that followed a routine change. INVARIANT: no doubt depends on a cause that [`When`] drops.
+    /// A write keeps the first cause of each action and author, so that an administrator sees a
+    /// revocation that followed a routine change.
+    ///
+    /// INVARIANT: no doubt depends on a cause that [`When`] drops.
     fn implies(&self, other: &Self) -> bool {
         let is_alike = match (self, other) {
-            (Self::One(own), Self::One(its)) => own.meta.call.action == its.meta.call.action,
+            (Self::One(own), Self::One(its)) => {
+                let (own, its) = (&own.meta.call, &its.meta.call);
+                own.action == its.action && own.author.principal == its.author.principal
+            }
             (Self::Joint(_), _) | (_, Self::Joint(_)) => true,
         };
         is_alike && self.adds_nothing_to(other)

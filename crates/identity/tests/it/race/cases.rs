@@ -1,7 +1,7 @@
 //! Runs the histories of `testdata/decisions.txt`, each with its right answer.
 
 use identity::{
-    Page,
+    Identity, Page,
     analysis::DecisionPreview,
     merge::conflict::cause::{self, Decision},
 };
@@ -84,6 +84,52 @@ fn a_preview_shows_that_rejecting_an_undelete_lifts_the_deny_of_the_old_group() 
         all.iter().any(|it| !it.effect.gained.found.is_empty())
     };
     assert_eq!([Decision::Keep, Decision::Reject].map(gains), [false, true]);
+}
+
+#[test]
+fn a_preview_of_keeping_an_undelete_shows_the_narrower_policy_of_the_old_entity() {
+    let plan = "PutUserPolicy bob i allow:s3:* | b ScimDeleteUser bob; b Undelete user/bob; \
+        b EnableUser bob; a PutUserPolicy bob i allow:ec2:*";
+    let merged = World::new().race(&plan.parse().unwrap()).merged;
+    let mut documents = Vec::new();
+    for listed in merged.conflict_causes(None, &Page::default()).items {
+        let id = (listed.account_id.parse().unwrap(), listed.id.parse().unwrap());
+        let plan = cause::Plan::new(&merged, id, Decision::Keep, merged.state().vector());
+        documents.extend(plan.items(&Page::default()).items.into_iter().map(|it| it.document));
+    }
+    let text = format!("{documents:?}");
+    assert!(text.contains("ec2:*") && !text.contains("s3:*"), "{text}");
+}
+
+#[test]
+fn a_preview_lists_a_second_caller_of_one_action() {
+    let plan = "AddUserToGroup g bob; AddUserToGroup h bob | b ScimDeleteUser bob; \
+        b Undelete user/bob; a adm!RemoveUserFromGroup g bob; a sub!RemoveUserFromGroup h bob";
+    let merged = World::new().race(&plan.parse().unwrap()).merged;
+    let causes = format!("{:?}", merged.conflict_causes(None, &Page::default()).items);
+    assert!(causes.contains("user/adm") && causes.contains("user/sub"), "{causes}");
+}
+
+#[test]
+fn an_undelete_reports_the_changes_that_raced_the_deletion() {
+    let world = World::new();
+    for (call, note, refusal) in [
+        ("DisableUser bob", "already disabled", ""),
+        ("TagUser bob team=y", "tag team stays removed", "changed its tag team"),
+        ("TagUser bob hold=y", "", "changed its tag hold"),
+        ("TagUser bob team=x", "", ""),
+    ] {
+        for heal in [HEAL, SETTLE] {
+            let plan = format!("TagUser bob team=x | b ScimDeleteUser bob; a {call}; a {heal}");
+            let merged = world.race(&plan.parse().unwrap()).merged;
+            let kept = merged.keep().to_bytes();
+            let merged = Identity::restore(merged.state().clone(), kept).unwrap();
+            let step = &world.undelete_steps(&merged, "user/bob")[0];
+            let has =
+                |text: &str, part: &str| text.contains(part) && text.is_empty() == part.is_empty();
+            assert!(has(&step.notes.concat(), note) && has(&step.refusal, refusal), "{step:?}");
+        }
+    }
 }
 
 /// The oracle excuses the rejected grant in each history, but not the lost revocation beside it.

@@ -13,11 +13,18 @@ use crate::{history::root, parse::name, undelete};
 impl World {
     /// Returns the action and the ids of the step, so that every order takes the same step.
     pub(super) fn undelete_words(&self, identity: &Identity, entities: &str) -> Vec<String> {
-        let (node, entropy) = (root(self.root.account), entropy(0));
-        let steps = undelete::plan(identity, &self.ctx(&node, 0, &entropy), entities);
-        let step = steps.into_iter().find(undelete::is_due);
+        let step = self.undelete_steps(identity, entities).into_iter().find(undelete::is_due);
         let ids = step.into_iter().flat_map(|step| [step.id].into_iter().chain(step.linked_ids));
         ["Undelete".to_owned()].into_iter().chain(ids).collect()
+    }
+
+    pub(super) fn undelete_steps(
+        &self,
+        identity: &Identity,
+        entities: &str,
+    ) -> Vec<v1::UndeleteStep> {
+        let (node, entropy) = (root(self.root.account), entropy(0));
+        undelete::plan(identity, &self.ctx(&node, 0, &entropy), entities)
     }
 }
 

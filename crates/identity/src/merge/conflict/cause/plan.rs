@@ -27,9 +27,9 @@ use crate::{
     },
     state::{
         entity::Entity,
-        field::{ACCESS_KEY, HEAD, NAME, POLICY_VERSION},
+        field::{ACCESS_KEY, HEAD, NAME, POLICY_VERSION, USER_DISABLED},
     },
-    undelete::twins,
+    undelete::{raced::DoubtedStep, twins},
 };
 
 /// The most parts that the preview of one deletion names.
@@ -39,6 +39,8 @@ const DISAGREES: &str = "another call changed this item too";
 const NO_SUCH_SIDE: &str = "the decision does not fit this conflict";
 const STAYS_DISABLED: &str = "; the user is disabled, as a concurrent call asked";
 const MOVES: &str = "; the restriction moves to the undeleted entity";
+const LOSES_CHANGE: &str = "the undelete lacks a concurrent change of the deleted entity, such as \
+    a tag: reject it, and undelete again";
 const NO_WAY: &str = "no resolution can write this value";
 const REPEAT_REMOVAL: &str =
     "undoing the rename would lose the removal: repeat the removal, and then keep the rename";
@@ -166,7 +168,10 @@ impl<'a> Plan<'a> {
         let added =
             results.iter().flat_map(|(key, it)| consequences::of(identity, key, it.as_ref()));
         for (key, value) in Vec::from_iter(added) {
-            results.entry(key).or_insert(Some(value));
+            // These replace a kept value. A removal stays, unless it enables a user.
+            if key.field.tag == USER_DISABLED.tag() || results.get(&key) != Some(&None) {
+                results.insert(key, Some(value));
+            }
         }
         results
     }
@@ -246,7 +251,7 @@ impl<'a> Member<'a> {
             }
             (Race::Doubt, Decision::Reject) => reject::value(identity, key)?,
             (Race::Doubt, Decision::Keep) if twins::newer_head(identity, key).is_some() => None,
-            (Race::Doubt, Decision::Keep) => kept(identity, key)?,
+            (Race::Doubt, Decision::Keep) => kept_unless_revoked(identity, key)?,
             (Race::Calls(_) | Race::Doubt | Race::Other, _) => return Err(NO_SUCH_SIDE),
         };
         Ok((key, value))
@@ -285,6 +290,16 @@ fn is_missed_rename(identity: &Identity, key: &Key) -> bool {
     key.field.tag == NAME.tag()
         && identity.doubts().has_missed_removal(&key.to_bytes())
         && identity.read(&HEAD, Slot::of(key).entity).must().is_some()
+}
+
+/// An undelete is kept as if it had followed the concurrent revocations.
+fn kept_unless_revoked(identity: &Identity, key: &Key) -> Result<Option<Value>, &'static str> {
+    let creation = DoubtedStep::of(identity, &Key::new(key.account, key.id, NAME.tag(), ""));
+    if creation.is_some_and(|step| step.loses_change()) {
+        return Err(LOSES_CHANGE);
+    }
+    let (value, step) = (kept(identity, key)?, DoubtedStep::of(identity, key));
+    Ok(value.filter(|value| step.is_none_or(|step| !step.is_revoked(key, value))))
 }
 
 /// Returns the value that a slot would have if no call were doubted.

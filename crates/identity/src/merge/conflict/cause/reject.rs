@@ -110,7 +110,11 @@ fn narrowest(identity: &Identity, key: &Key) -> Result<Option<Value>, &'static s
         all().any(|from| access::widens(identity, key, [from.as_deref(), to.as_deref()]))
     };
     let value = all().find(|value| !widens(value)).ok_or(VALID_CHANGE)?;
-    if is_deletion(key, value.as_ref()) && still_denies(identity, key) {
+    // The `Deny` of a rejected group stays with the group.
+    let head = Key::new(key.account, key.id, HEAD.tag(), "");
+    let is_groups_deny =
+        || value.is_none() && is_new_group(identity, &head) && limits(identity, key);
+    if (is_deletion(key, value.as_ref()) || is_groups_deny()) && still_denies(identity, &head) {
         return Err(STILL_DENIES);
     }
     Ok(value.clone())
@@ -135,7 +139,22 @@ fn is_only_deactivated(identity: &Identity, key: &Key, side: &Sibling<Meta>) -> 
     doubters.all(|it| consequences::deactivation(identity, it, Slot::of(key).entity).is_some())
 }
 
-/// Returns true if the calls of valid callers leave a group or policy with a `Deny` and a holder.
+/// Returns true for the head of a group that only doubted calls created.
+fn is_new_group(identity: &Identity, head: &Key) -> bool {
+    head.id.kind() == Some(UniqueIdKind::Group)
+        && sound(identity, head).all(|side| side.value.is_none())
+        && valid(identity, head).iter().all(|side| side.value.is_some())
+        && doubted(identity, head).all(|(side, _)| &*side.meta.call.action != "Undelete")
+}
+
+/// Returns true if any side of a slot may limit access.
+fn limits(identity: &Identity, key: &Key) -> bool {
+    let mut sides = identity.slot(&key.to_bytes()).iter();
+    sides.any(|side| access::limits(identity, key, side.value.as_deref()))
+}
+
+/// Returns true if the calls of valid callers leave a group or policy with a holder and a `Deny`.
+/// In a new group or a policy, any author's `Deny` counts, because the holder's caller saw it.
 fn still_denies(identity: &Identity, head: &Key) -> bool {
     let remaining = |part: &Key| {
         let valid = Some(valid(identity, part)).filter(|sides| !sides.is_empty());
@@ -149,6 +168,9 @@ fn still_denies(identity: &Identity, head: &Key) -> bool {
     }
     let parts = ways::parts(identity, Slot::of(head).entity);
     let (own, links): (Vec<_>, Vec<_>) = parts.iter().partition(|part| part.id == head.id);
-    let denies = |part: &&Key| remaining(part).any(|it| access::limits(identity, part, Some(it)));
+    let denies = |part: &&Key| {
+        remaining(part).any(|it| access::limits(identity, part, Some(it)))
+            || is_new_group(identity, head) && limits(identity, part)
+    };
     (!is_group || own.iter().any(denies)) && links.iter().any(|it| remaining(it).next().is_some())
 }
