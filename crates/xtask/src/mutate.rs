@@ -188,7 +188,9 @@ impl Copy {
     fn test(&self, tests: &str, name: &str) -> Result<Outcome, Error> {
         let program = cargo_program();
         let mut command = command(&program);
-        command.arg("test").args(tests.split_whitespace()).env(switch::VARIABLE, name);
+        // Naming `server` selects the same features each time, so Cargo builds each crate once.
+        command.args(["test", "-p", "server"]).args(tests.split_whitespace());
+        command.env(switch::VARIABLE, name);
         command.current_dir(&self.root).env("CARGO_TARGET_DIR", &self.target);
         let output = command.stdin(Stdio::null()).output();
         let output = output.map_err(|source| Error::Start { program, source })?;
