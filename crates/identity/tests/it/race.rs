@@ -437,7 +437,7 @@ fn another_rule_for_any_kind_of_field_widens_access() {
     }
     let said = found.iter().map(|(kind, winners)| format!("{}: {winners:?}\n", kind.word()));
     expect![[r#"
-        existence: {LastWriter, Adding}
+        existence: {LastWriter, Adding, Removing}
         name: {LastWriter, Adding, Removing}
         max_session_duration: {LastWriter, Adding, Removing}
         trust_policy: {LastWriter, Adding, Removing}
