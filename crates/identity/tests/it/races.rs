@@ -84,6 +84,32 @@ fn what_a_revoked_key_did_meanwhile_is_doubted_until_somebody_settles_it() {
     );
 }
 
+/// `eve`'s own policy is beyond doubt, so only the marker of her key passes the doubt on.
+#[test]
+fn a_call_that_is_signed_with_a_doubted_key_is_doubted() {
+    check_history(
+        "quiet root CreateUser adm
+        quiet root PutUserPolicy adm admin allow:iam:*
+        quiet root CreateAccessKey adm
+        quiet root CreateUser eve
+        quiet root PutUserPolicy eve admin allow:iam:*
+        quiet root CreateUser bob
+        quiet sync
+        quiet a: root DeleteUserPolicy adm admin
+        quiet b: adm CreateAccessKey eve
+        quiet b: eve PutUserPolicy bob i allow:s3:*
+        b: may arn:aws:iam::123456789012:user/bob s3:GetObject *
+        quiet sync
+        b: may arn:aws:iam::123456789012:user/bob s3:GetObject *",
+        expect![[r#"
+            b: may arn:aws:iam::123456789012:user/bob s3:GetObject *
+                Allow
+            b: may arn:aws:iam::123456789012:user/bob s3:GetObject *
+                ImplicitDeny { layer: Identity }
+        "#]],
+    );
+}
+
 #[test]
 fn who_relied_on_what_a_revoked_key_gave_is_doubted_with_it() {
     check_history(

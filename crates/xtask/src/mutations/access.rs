@@ -17,7 +17,7 @@ pub(super) const MUTATIONS: &[Mutation] = &[
         file: "crates/identity/src/merge/doubt.rs",
         from: "names.extend(&transaction.leads);",
         to: "",
-        caught_by: "-p identity --test it who_relied_on_what",
+        caught_by: "-p identity --test it a_call_that_is_signed_with_a_doubted_key",
     },
     Mutation {
         name: "a right does not rest on policies",
