@@ -29,8 +29,8 @@ pub(super) const MUTATIONS: &[Mutation] = &[
     Mutation {
         name: "a rejection lifts a valid Deny",
         file: "crates/identity/src/merge/conflict/cause/reject.rs",
-        from: "&& still_denies(identity, key)",
-        to: "&& still_denies(identity, key) && false",
+        from: "&& still_denies(identity, &head)",
+        to: "&& false",
         caught_by: CASES,
     },
     Mutation {
