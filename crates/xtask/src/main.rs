@@ -12,7 +12,7 @@ use xtask::Workspace;
 const USAGE: &str = "\
 usage: cargo xtask tidy           check crate edges, purity, files, words, nouns and links
        cargo xtask mutate [WORD]  inject the known bugs with WORD in their name or tests into a
-                                  copy, and see whether the tests notice; takes some minutes
+                                  copy, and see whether the tests notice; all take an hour
        cargo xtask plant          make the copy that `jepsen/planted-bugs` builds
        cargo xtask still-applies  compile the mutations and planted bugs, and find their tests";
 
