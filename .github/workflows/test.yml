@@ -26,7 +26,12 @@ jobs:
           persist-credentials: false
       - uses: ./.github/actions/setup
       - run: ./test all
-      - run: WRIT_BIN=$PWD/target/optimized/writ tests/soak programs
+      - run: cargo xtask still-applies
+      - run: SOAK_PROFILE=dev tests/soak races 10000
+      - run: |
+          for part in programs pages scenarios; do
+            WRIT_BIN=$PWD/target/optimized/writ tests/soak "$part"
+          done
       - if: failure()
         uses: actions/upload-artifact@v4
         with:

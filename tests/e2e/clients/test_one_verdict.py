@@ -31,7 +31,14 @@ def node(tmp_path_factory, installed):
         yield node
 
 
-@pytest.fixture(scope="module", params=DATABASES)
+@pytest.fixture(
+    scope="module",
+    # MariaDB stands for MySQL in `./test all`.
+    params=[
+        pytest.param(name, marks=pytest.mark.soak("WRIT_PROGRAMS")) if name == "mysql" else name
+        for name in DATABASES
+    ],
+)
 def db(request):
     with open_engine(request.param) as engine, Session(engine) as db:
         typed_notes.Base.metadata.create_all(engine)

@@ -494,6 +494,7 @@ def test_markup_in_any_field_stays_text_under_a_strict_policy(cluster, table):
             assert "default-src 'none'; script-src 'self';" in csp and "unsafe" not in csp
 
 
+@pytest.mark.soak("WRIT_PAGES")
 def test_every_page_is_accessible_and_every_form_saves(cluster, table, new_page):
     client = signed_in(cluster, "admin")
     page = page_of(client, new_page)

@@ -12,6 +12,8 @@ from support.relays import Relays, relayed_cluster
 from support.sign_in import ADMINISTRATOR
 from support.terraform import Terraform
 
+pytestmark = pytest.mark.soak("WRIT_PROGRAMS")
+
 # The configuration has ten resources for each.
 SERVICES = 20
 DELAY_SECONDS = 0.04

@@ -59,6 +59,7 @@ def create_and_delete(iam, name):
     iam.delete_user(UserName=name)
 
 
+@pytest.mark.soak("WRIT_PROGRAMS")
 @pytest.mark.parametrize(
     "resources", [20, pytest.param(200, marks=pytest.mark.soak("WRIT_LARGE_DESTROY"))]
 )

@@ -105,6 +105,7 @@ def get_token(site, key, cluster="demo"):
     return json.loads(printed)["status"]["token"]
 
 
+@pytest.mark.soak("WRIT_PROGRAMS")
 def test_policies_decide_until_the_key_is_revoked(site, kube):
     ada = site.user("ada", LIST_PODS, allow("kubernetes:get", f"{DEMO}:/livez/ping"))
     token = get_token(site, ada.credentials)
@@ -118,6 +119,7 @@ def test_policies_decide_until_the_key_is_revoked(site, kube):
     eventually(lambda: kube(token, PODS).status_code == 401, 60, "the cached token expires")
 
 
+@pytest.mark.soak("WRIT_PROGRAMS")
 def test_a_role_binding_applies_unless_a_policy_denies_the_session(site, kube):
     of_intern = {"StringEquals": {"aws:SourceIdentity": "intern"}}
     assume = site.role(
@@ -176,6 +178,7 @@ def test_a_malformed_review_gets_an_error_that_names_the_field(site):
         assert (reply.status_code, message in reply.json()["message"]) == (400, True), reply.text
 
 
+@pytest.mark.soak("WRIT_PROGRAMS")
 def test_a_service_account_token_becomes_role_credentials(site, kube, directory):
     """Follows the recipe for pods in docs/integrate/workloads.md."""
     site.writer.stop()
@@ -222,6 +225,7 @@ def test_a_service_account_token_becomes_role_credentials(site, kube, directory)
     assert "InvalidIdentityToken" in as_pod("javascript", "shop", "vault").stderr
 
 
+@pytest.mark.soak("WRIT_PROGRAMS")
 def test_a_stale_or_unreachable_writ_denies(site, kube):
     bob = site.user("bob", LIST_PODS)
     token = get_token(site, bob.credentials)

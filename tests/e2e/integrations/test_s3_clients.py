@@ -17,6 +17,8 @@ from support.gateways import User, allow, deny, send, sign
 from support.s3_example import S3, error_code, open_example
 from support.servers import ACCOUNT
 
+pytestmark = pytest.mark.soak("WRIT_PROGRAMS")
+
 SSE = "s3:x-amz-server-side-encryption"
 PRESIGN = """
 const { S3Client, PutObjectCommand } = require("@aws-sdk/client-s3");

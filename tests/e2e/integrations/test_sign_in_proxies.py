@@ -13,6 +13,8 @@ from support import programs
 from support.cluster import START_SECONDS, eventually
 from support.gateways import EXAMPLES, allow, echo_backend, open_site, proxy_command, send
 
+pytestmark = pytest.mark.soak("WRIT_PROGRAMS")
+
 HEADER = "X-Auth-Request-User"
 ALICE, BOB = (f"arn:aws:iam::123456789012:user/{name}" for name in ("alice", "bob"))
 # Each forgery, and the proxies at which it gets a signed-in user refused.

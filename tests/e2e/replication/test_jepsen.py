@@ -1,4 +1,8 @@
-"""Seven short `jepsen` scenarios against the real binary, and the clean-up after Ctrl-C."""
+"""Short `jepsen` scenarios against the real binary, and the clean-up after Ctrl-C.
+
+`./test all` runs one scenario with network namespaces and one without. `tests/soak scenarios` runs
+the others.
+"""
 
 import contextlib
 import json
@@ -29,6 +33,7 @@ def disks(namespaces):
         pytest.skip("there are no loop devices")
 
 
+@pytest.mark.soak("WRIT_SCENARIOS")
 def test_partitions(namespaces, tmp_path):
     assert_valid(tmp_path, "partitions")
     events = map(json.loads, (tmp_path / "history.jsonl").read_text().splitlines())
@@ -37,6 +42,7 @@ def test_partitions(namespaces, tmp_path):
     assert tried >= {"new-user-session", "trust-policy", "join-token"}
 
 
+@pytest.mark.soak("WRIT_SCENARIOS")
 def test_ordinary_work(namespaces, tmp_path):
     assert_valid(tmp_path, "ordinary-work")
     events = map(json.loads, (tmp_path / "history.jsonl").read_text().splitlines())
@@ -49,6 +55,7 @@ def test_removals(namespaces, tmp_path):
     assert_valid(tmp_path, "removals")
 
 
+@pytest.mark.soak("WRIT_SCENARIOS")
 def test_models(namespaces, tmp_path):
     assert_valid(tmp_path, "models")
     events = [json.loads(line) for line in (tmp_path / "history.jsonl").read_text().splitlines()]
@@ -60,6 +67,7 @@ def test_models(namespaces, tmp_path):
     assert "File descriptors" in (tmp_path / "report.html").read_text()
 
 
+@pytest.mark.soak("WRIT_SCENARIOS")
 def test_power_loss(disks, tmp_path):
     assert_valid(tmp_path, "power-loss")
 
@@ -73,6 +81,7 @@ def test_leases_without_namespaces(tmp_path):
     assert methods >= {"group", "attachment", "inline-policy", "deny", "access-key"}
 
 
+@pytest.mark.soak("WRIT_SCENARIOS")
 def test_replicas_outlive_the_writers(tmp_path):
     assert_valid(tmp_path, "majority", "--loopback", "--trade-off=static", rate=20)
     events = map(json.loads, (tmp_path / "history.jsonl").read_text().splitlines())
