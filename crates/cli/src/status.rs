@@ -141,7 +141,7 @@ fn json(reply: &GetStatusReply) -> Value {
 }
 
 fn node_json(status: &NodeStatus) -> Value {
-    let NodeStatus { entry, connected, visible, durable, heard_ms, lag, digest: _ } = status;
+    let NodeStatus { entry, connected, visible, durable, heard_ms, lag, .. } = status;
     let entry = entry.clone().unwrap_or_default();
     json!({
         "node": entry.node,
@@ -189,6 +189,7 @@ mod tests {
             heard_ms: 12,
             lag: 3,
             digest: digest.into(),
+            age_ms: None,
         };
         GetStatusReply {
             cluster_id: "c".to_owned(),

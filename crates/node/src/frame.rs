@@ -137,6 +137,7 @@ fn progress_message(node: NodeId, progress: &Progress, silent_ms: Option<u64>) -
         visible: Some(encode_vector(visible)),
         epoch: *epoch,
         silent_ms,
+        age_ms: None,
     }
 }
 
@@ -232,7 +233,7 @@ fn heartbeat_of(message: v1::Heartbeat) -> Result<Heartbeat, FrameError> {
 fn progress_of(message: &v1::NodeProgress) -> (NodeId, Progress) {
     let vector =
         |vector: &Option<v1::VersionVector>| vector.as_ref().map(decode_vector).unwrap_or_default();
-    let v1::NodeProgress { node, received, durable, visible, epoch, silent_ms: _ } = message;
+    let v1::NodeProgress { node, received, durable, visible, epoch, .. } = message;
     let progress = Progress {
         received: vector(received),
         durable: vector(durable),

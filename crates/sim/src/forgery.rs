@@ -31,5 +31,6 @@ pub(crate) fn forge(replica: NodeId, receiver: NodeId, frame: &mut v1::Frame) {
         visible: everything.clone(),
         epoch: 0,
         silent_ms: Some(0),
+        age_ms: Some(0),
     }));
 }

@@ -210,7 +210,8 @@ async fn report(connection: Connection) -> Result<Report, Status> {
 async fn sample(client: &mut ClusterClient<Connection>) -> Result<Report, Status> {
     let started = Instant::now();
     let sent = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    let reply = client.get_node_report(request(GetNodeReportRequest {})).await?.into_inner();
+    let reply =
+        client.get_node_report(request(GetNodeReportRequest::default())).await?.into_inner();
     let half = started.elapsed() / 2;
     let middle_ms = i64::try_from((sent + half).as_millis()).unwrap_or(i64::MAX);
     Ok(Report {

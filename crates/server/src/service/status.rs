@@ -75,6 +75,7 @@ pub(crate) async fn node(
         writer,
         withholding_conflicts: Some(withholding),
         emergency_left_ms: cluster.core.peek(|node| node.emergency_left_ms(cluster.core.now()))?,
+        ..GetNodeReportReply::default()
     })
 }
 
@@ -131,5 +132,6 @@ fn node_status(status: NodeStatus) -> v1::NodeStatus {
         heard_ms,
         lag,
         digest: digest.into(),
+        age_ms: None,
     }
 }

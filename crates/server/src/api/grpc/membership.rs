@@ -61,6 +61,10 @@ impl Member for MembershipCalls {
         .await
     }
 
+    async fn drain(&self, _: Request<v1::DrainRequest>) -> Reply<v1::DrainReply> {
+        Err(Status::unimplemented("Drain"))
+    }
+
     async fn serve_stale(
         &self,
         request: Request<v1::ServeStaleRequest>,

@@ -188,6 +188,13 @@ impl raft_server::Raft for RaftService {
         })
     }
 
+    async fn take_lead(
+        &self,
+        _: Request<wire::v1::TakeLeadRequest>,
+    ) -> Result<Response<wire::v1::TakeLeadReply>, Status> {
+        Err(Status::unimplemented("TakeLead"))
+    }
+
     async fn propose(
         &self,
         request: Request<ProposeRequest>,

@@ -157,6 +157,13 @@ impl Raft for Lossy {
         self.inner.install_snapshot(request).await
     }
 
+    async fn take_lead(
+        &self,
+        request: Request<v1::TakeLeadRequest>,
+    ) -> Result<Response<v1::TakeLeadReply>, Status> {
+        self.inner.take_lead(request).await
+    }
+
     async fn propose(
         &self,
         request: Request<v1::ProposeRequest>,
