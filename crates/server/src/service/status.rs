@@ -1,5 +1,6 @@
 //! Reports on the cluster for `writ status`, and on this node for `writ doctor`.
 
+mod faults;
 pub(crate) mod signals;
 
 use std::{os::unix::fs::MetadataExt as _, path::Path};
@@ -75,6 +76,7 @@ pub(crate) async fn node(
         writer,
         withholding_conflicts: Some(withholding),
         emergency_left_ms: cluster.core.peek(|node| node.emergency_left_ms(cluster.core.now()))?,
+        faults: faults::list(cluster),
         ..GetNodeReportReply::default()
     })
 }
