@@ -87,10 +87,18 @@ pub fn none_answered(failures: &[Error]) -> Error {
 
 /// Whether another node, or the same one later, may answer.
 pub fn is_unavailable(status: &Status) -> bool {
-    [Code::Unavailable, Code::DeadlineExceeded].contains(&status.code())
+    [Code::Unavailable, Code::DeadlineExceeded].contains(&status.code()) || is_timeout(status)
+}
+
+/// tonic reports the end of a request's time as a cancellation, at both ends.
+pub(crate) fn is_timeout(status: &Status) -> bool {
+    status.code() == Code::Cancelled && status.message() == tonic::TimeoutExpired(()).to_string()
 }
 
 fn status_text(status: &Status) -> String {
+    if is_timeout(status) {
+        return "the node did not answer in time".to_owned();
+    }
     if status.message().is_empty() {
         return status.code().to_string();
     }

@@ -37,10 +37,10 @@ fn render(findings: &[Finding]) -> String {
             Level::Problem => "PROBLEM",
         };
         let node = node.map_or("-".to_owned(), |node| node.to_string());
-        rows.push([check, level, &node, detail].map(str::to_owned));
-        rows.extend(
-            action.map(|action| ["", "", "", &format!("fix: {action}")].map(str::to_owned)),
-        );
+        // A node's text must not add a row, or steer the reader's terminal.
+        let cell = |text: &str| text.replace(char::is_control, " ");
+        rows.push([check.as_str(), level, &node, detail].map(cell));
+        rows.extend(action.iter().map(|action| ["", "", "", &format!("fix: {action}")].map(cell)));
     }
     table::render(&rows)
 }

@@ -35,6 +35,15 @@ pub(crate) async fn run(
     Ok(Exit::Ok)
 }
 
+/// A node that has lacked writes of a running writer for longer makes no progress.
+const AGE_MS_MAX: u64 = 15_000;
+
+/// Returns the writers whose writes the view's node has lacked for too long, each with that time.
+pub(crate) fn stale_writers(view: &GetStatusReply) -> impl Iterator<Item = (u32, u64)> {
+    let ages = view.nodes.iter().filter_map(|it| Some((it.entry.as_ref()?.node, it.age_ms?)));
+    ages.filter(|(_, age_ms)| *age_ms > AGE_MS_MAX)
+}
+
 const STALLED: &str = "warning: the control plane is stalled, so names stay unconfirmed and the \
     membership cannot change. Check that most writers are up, and that their round trip is below \
     `cluster.round_trip_ms_max`.\n";

@@ -8,10 +8,12 @@ use std::collections::BTreeSet;
 
 use serde::Serialize;
 use tonic::Code;
-use wire::v1::{CertificateReport, DiskReport, NodeState, Role, node_status::DigestState};
+use wire::v1::{
+    CertificateReport, DiskReport, NodeFault, NodeState, Role, node_status::DigestState,
+};
 
 use super::survey::Survey;
-use crate::Error;
+use crate::{Error, Exit, status::stale_writers};
 
 const SKEW_WARNING_MS: u64 = 1_000;
 const SKEW_PROBLEM_MS: u64 = 30_000;
@@ -38,20 +40,39 @@ pub(super) enum Level {
 
 #[derive(Debug, Serialize)]
 pub(super) struct Finding {
-    pub(super) check: &'static str,
+    pub(super) check: String,
     #[serde(rename = "status")]
     pub(super) level: Level,
     pub(super) node: Option<u32>,
     pub(super) detail: String,
-    pub(super) action: Option<&'static str>,
+    pub(super) action: Option<String>,
 }
 
 pub(super) fn run(survey: &Survey) -> Vec<Finding> {
-    [members, quorum, lag, clocks, disks, certificates, versions, conflicts]
-        .into_iter()
-        .flat_map(|check| check(survey))
-        .chain(safety::run(survey))
-        .collect()
+    let checks = [members, quorum, lag, clocks, disks, certificates, versions, conflicts];
+    let mut findings: Vec<_> =
+        checks.into_iter().flat_map(|check| check(survey)).chain(safety::run(survey)).collect();
+    for (node, report) in survey.reported() {
+        for fault in &report.reply.faults {
+            add_fault(&mut findings, node, fault);
+        }
+    }
+    findings
+}
+
+/// Lists a fault that a node has found itself under its check, which then does not pass.
+fn add_fault(findings: &mut Vec<Finding>, node: u32, fault: &NodeFault) {
+    let NodeFault { check, text, remedy, is_warning } = fault;
+    let last = findings.iter().rposition(|finding| finding.check == *check);
+    let finding = Finding {
+        check: check.clone(),
+        level: grade(true, !is_warning),
+        node: Some(node),
+        detail: text.clone(),
+        action: Some(remedy.clone()).filter(|remedy| !remedy.is_empty()),
+    };
+    findings.insert(last.map_or(findings.len(), |last| last + 1), finding);
+    findings.retain(|finding| finding.check != *check || finding.level != Level::Ok);
 }
 
 /// The findings of one check.
@@ -80,11 +101,11 @@ impl Check {
     fn add(&mut self, level: Level, node: Option<u32>, detail: String, action: &'static str) {
         if level != Level::Ok {
             self.findings.push(Finding {
-                check: self.name,
+                check: self.name.to_owned(),
                 level,
                 node,
                 detail,
-                action: Some(action),
+                action: Some(action.to_owned()),
             });
         }
     }
@@ -94,7 +115,8 @@ impl Check {
         if !self.findings.is_empty() {
             return self.findings;
         }
-        vec![Finding { check: self.name, level: Level::Ok, node: None, detail, action: None }]
+        let check = self.name.to_owned();
+        vec![Finding { check, level: Level::Ok, node: None, detail, action: None }]
     }
 }
 
@@ -125,6 +147,8 @@ fn members(survey: &Survey) -> Vec<Finding> {
             ToString::to_string,
         );
         let failure = failure.trim_start_matches("no node answered: ");
+        let refusal = survey.failures.get(&entry.grpc_address);
+        let refusal = refusal.filter(|error| matches!(error, Error::Refused(_)));
         match survey.reports.get(&node) {
             Some(Ok(_)) => {}
             Some(Err(status)) if status.code() == Code::Unimplemented => {
@@ -147,13 +171,16 @@ fn members(survey: &Survey) -> Vec<Finding> {
                 format!("its certificate is not renewed, or its clock is far behind: {failure}"),
                 "check the node's clock and log",
             ),
-            None if matches!(survey.failures.get(&entry.grpc_address), Some(Error::Refused(_))) => {
-                add(
-                    grade(true, !is_up(survey, node)),
-                    format!("up, but it refuses the call: {failure}"),
-                    "see the other checks, and read the node's log",
-                )
-            }
+            None if refusal.is_some_and(|it| it.exit() == Exit::Unavailable) => add(
+                Level::Problem,
+                format!("up, but it does not serve: {failure}"),
+                "read the node's `/readyz` and its log, and check its disk",
+            ),
+            None if refusal.is_some() => add(
+                grade(true, !is_up(survey, node)),
+                format!("up, but it refuses the call: {failure}"),
+                "see the other checks, and read the node's log",
+            ),
             None if is_up(survey, node) => add(
                 Level::Warning,
                 format!("up according to its peers, but not checked: {failure}"),
@@ -244,6 +271,16 @@ fn lag(survey: &Survey) -> Vec<Finding> {
                 format!("its data differs from node {differing} at the same version"),
                 "replace the node that differs from the others, and keep its data directory",
             );
+        }
+    }
+    for view in survey.views.values() {
+        let stale = stale_writers(view).filter(|(writer, _)| is_up(survey, *writer));
+        for (writer, age_ms) in stale {
+            let detail =
+                format!("it last had every write of node {writer} {} s ago", age_ms / 1000);
+            let action = "it may allow revoked access: check the link's MTU and bandwidth, and \
+                          both nodes' disks and logs";
+            check.add(Level::Problem, Some(view.node), detail, action);
         }
     }
     check.or_pass(format!("at most {largest} transactions behind"))

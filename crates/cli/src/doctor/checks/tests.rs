@@ -82,6 +82,40 @@ fn writes_are_lost_only_if_every_writer_lacks_them() {
     assert_eq!(faults(&survey), "writes Problem 4");
 }
 
+#[test]
+fn a_fault_that_a_node_reports_replaces_the_pass_of_its_check() {
+    let fault = |check: &str, is_warning| NodeFault {
+        check: check.into(),
+        is_warning,
+        ..NodeFault::default()
+    };
+    let mut survey = healthy();
+    let report = survey.reports.get_mut(&3).unwrap().as_mut().unwrap();
+    report.reply.faults = vec![fault("progress", false), fault("disks", true)];
+    assert_eq!(faults(&survey), "disks Warning 3, progress Problem 3");
+    assert_eq!(run(&survey).iter().filter(|finding| finding.check == "disks").count(), 1);
+}
+
+#[test]
+fn a_member_that_is_up_but_does_not_serve_is_a_problem() {
+    let refusing = |status| {
+        let mut survey = healthy();
+        survey.reports.remove(&3);
+        survey.views.remove(&3);
+        survey.failures.insert("h:3".into(), Error::Refused(status));
+        faults(&survey).split(',').next().unwrap().to_owned()
+    };
+    assert_eq!(refusing(Status::unavailable("stalled")), "members Problem 3");
+    assert_eq!(refusing(Status::cancelled("Timeout expired")), "members Problem 3");
+    assert_eq!(refusing(Status::permission_denied("no")), "members Warning 3");
+}
+
+#[test]
+fn a_node_that_lacks_a_running_writers_writes_for_long_is_a_problem() {
+    assert_eq!(with_view(|view| view.age_ms = Some(15_000)), "");
+    assert_eq!(with_view(|view| view.age_ms = Some(15_001)), "lag Problem 1");
+}
+
 fn with_report(change: impl FnOnce(&mut Report)) -> String {
     let mut survey = healthy();
     change(survey.reports.get_mut(&3).unwrap().as_mut().unwrap());
