@@ -17,7 +17,8 @@ use crate::{
     text_file,
 };
 
-/// Connects to `endpoint` (`host:port`) as the node whose directory this is.
+/// Connects to `endpoint` (`host:port`) as the node whose directory this is. That node itself is
+/// reachable even after its certificate has expired.
 pub(crate) async fn connect(directory: &Path, endpoint: &str) -> Result<Channel, Error> {
     let read = |name| read(directory, name);
     let target = Target {
@@ -29,7 +30,13 @@ pub(crate) async fn connect(directory: &Path, endpoint: &str) -> Result<Channel,
             key_pem: Secret::new(read("node.key")?),
         }),
     };
-    dial(&target, &[]).await
+    match dial(&target, &[]).await {
+        Err(Error::Unreachable(cause)) if cause.contains("invalid peer certificate") => {
+            let own = Target { trust: Trust::Exactly(read("node.pem")?), ..target };
+            dial(&own, &[]).await.map_err(|_| Error::Unreachable(cause))
+        }
+        connected => connected,
+    }
 }
 
 /// Reads a text file in a node's data directory.

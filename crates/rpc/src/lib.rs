@@ -16,6 +16,7 @@ pub mod codec;
 mod compat;
 pub mod json;
 pub mod node_tls;
+mod own_certificate;
 pub mod peer;
 pub mod shares;
 pub mod sigv4;

@@ -30,7 +30,10 @@ use tower::{BoxError, ServiceExt as _, service_fn, util::BoxService};
 
 use self::links::Link;
 pub use self::links::{Links, Peers};
-use crate::tls::{HANDSHAKE_TIMEOUT, Identity, provider};
+use crate::{
+    own_certificate::OwnClient,
+    tls::{HANDSHAKE_TIMEOUT, Identity, provider},
+};
 
 /// One version of a node's certificate and trusted CAs.
 pub struct Credentials {
@@ -53,9 +56,10 @@ impl Credentials {
         let key = PrivateKeyDer::from_pem_slice(identity.key_pem.expose().as_bytes())
             .map_err(|_| unusable("the private key is not PEM"))?;
         let clients = WebPkiClientVerifier::builder_with_provider(roots.clone(), provider());
+        let others = clients.allow_unauthenticated().build().map_err(unusable)?;
         let mut server = ServerConfig::builder_with_provider(provider())
             .with_safe_default_protocol_versions()?
-            .with_client_cert_verifier(clients.allow_unauthenticated().build().map_err(unusable)?)
+            .with_client_cert_verifier(Arc::new(OwnClient { own: chain.first().cloned(), others }))
             .with_single_cert(chain.clone(), key.clone_key())?;
         let client = ClientConfig::builder_with_provider(provider())
             .with_safe_default_protocol_versions()?

@@ -27,7 +27,7 @@ use tonic::transport::{
     Certificate, Endpoint, Error, Identity as TonicIdentity, Server, ServerTlsConfig,
 };
 
-use crate::{node_tls::NodeTls, peer::sha256_hex};
+use crate::{node_tls::NodeTls, own_certificate::OwnServer, peer::sha256_hex};
 
 /// The name that every node's certificate carries.
 pub const ANY_NODE: &str = "writ";
@@ -118,6 +118,9 @@ pub enum Trust {
     Unverified,
     /// A running node's current CAs. The client also shows that node's current certificate.
     Member(NodeTls),
+    /// Only the first certificate in this PEM text, even after its expiry. An operator uses it to
+    /// reach a node with that node's own files.
+    Exactly(String),
 }
 
 /// Whom a client expects at an address.
@@ -181,6 +184,9 @@ pub(crate) fn endpoint(
         Trust::Unverified => {
             let verifier = HashVerifier { ca_hash: None, provider: provider() };
             endpoint.tls_config_with_verifier(tls, Arc::new(verifier))
+        }
+        Trust::Exactly(pem) => {
+            endpoint.tls_config_with_verifier(tls, Arc::new(OwnServer::new(pem)))
         }
     }
 }
