@@ -12,6 +12,14 @@ use crate::Error;
 const SUGGESTIONS_MAX: usize = 4;
 /// The name that rustls gives to an answer that is not TLS, such as an HTTP listener's.
 const NOT_TLS: &str = "InvalidContentType";
+/// Its names for a certificate of another CA. The second applies if both CAs have the same name.
+const OTHER_ISSUER: [&str; 2] = ["UnknownIssuer", "BadSignature"];
+const OTHER_CA: &str = "its certificate is from another CA";
+
+/// Whether the server at an address showed a certificate of another CA.
+pub fn is_from_other_ca(error: &Error) -> bool {
+    matches!(error, Error::Unreachable(cause) if cause.contains(OTHER_CA))
+}
 
 /// Removes the parts of `https://HOST:PORT/` that a gRPC address does not have.
 pub(crate) fn authority(endpoint: &str) -> String {
@@ -31,7 +39,10 @@ pub(crate) async fn dial(target: &Target, known: &[String]) -> Result<Channel, E
         Err(ConnectError::Connect { source, .. }) => {
             let cause = https::root_cause(&source).to_string();
             if !cause.contains(NOT_TLS) {
-                return Err(Error::Unreachable(format!("cannot connect to `{address}`: {cause}")));
+                let is_foreign = OTHER_ISSUER.iter().any(|name| cause.contains(name));
+                let hint = if is_foreign { format!(" ({OTHER_CA})") } else { String::new() };
+                let text = format!("cannot connect to `{address}`: {cause}{hint}");
+                return Err(Error::Unreachable(text));
             }
             format!("`{address}` answers without TLS, as a node's HTTP ports do")
         }

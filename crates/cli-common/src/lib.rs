@@ -14,6 +14,7 @@ mod environment;
 pub mod exit;
 mod known;
 pub mod logins;
+pub mod members;
 pub mod node;
 pub mod options;
 mod profile;
@@ -25,6 +26,7 @@ pub mod whole_file;
 
 pub use backup::request_backup;
 pub use credentials::Credentials;
+pub use dial::is_from_other_ca;
 pub use environment::Environment;
 pub use exit::{Error, Exit};
 pub use known::{Known, known};

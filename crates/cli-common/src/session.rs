@@ -1,8 +1,9 @@
 //! Connections to the cluster's nodes, with signed calls.
 //!
 //! **Invariants.** A node is verified by the context's CA before anything is sent. A node that
-//! cannot be reached, or does not serve, is passed over for the next. A change is
-//! repeated only if the node refused it for its rate limit.
+//! cannot be reached, does not answer in time or does not serve is passed over for the next. That
+//! happens before a change is sent: a change is repeated only if the node refused it for its rate
+//! limit.
 //!
 //! **Must not know:** what is called.
 
@@ -13,7 +14,10 @@ use rpc::{
     sigv4::{Signed, Signer},
     v1::cluster_client::ClusterClient,
 };
-use tonic::{Request, Status, transport::Channel};
+use tokio::time::timeout;
+use tonic::{
+    Request, Status, body::Body, client::GrpcService, codegen::StdError, transport::Channel,
+};
 use tonic_health::pb::{
     HealthCheckRequest, health_check_response::ServingStatus, health_client::HealthClient,
 };
@@ -33,6 +37,9 @@ pub const CALL_WITHIN: Duration = Duration::from_secs(15);
 /// The time in which a node must say that it serves, while there are others to try.
 const HEALTH_WITHIN: Duration = Duration::from_secs(2);
 
+/// The time in which a node must give its view of the cluster, while there are others to try.
+pub const STATUS_WITHIN: Duration = Duration::from_secs(5);
+
 /// Connections to try at one endpoint. A load balancer may pick another node for each.
 const ENDPOINT_DIALS: usize = 4;
 
@@ -50,7 +57,7 @@ pub enum Prefer {
 
 /// The context and the credentials of this run.
 pub struct Session {
-    context: Context,
+    pub(crate) context: Context,
     credentials: Credentials,
     region: String,
     avoided: Option<u32>,
@@ -99,26 +106,26 @@ impl Session {
     }
 
     /// Connects to the first suitable node that serves. If none does, it returns the first
-    /// connection, so that the command shows that node's refusal.
+    /// connection to a node that answered, so that the command shows that node's refusal.
     pub async fn connect_any(&self, common: &Common, prefer: Prefer) -> Result<Connection, Error> {
         let addresses = self.addresses(common, prefer);
         let must_identify = self.follows_roster() || self.avoided.is_some();
         if must_identify && prefer == Prefer::Writers && common.endpoint.is_none() {
             return self.find_writer(addresses).await;
         }
-        let (mut fallback, mut failures) = (None, Vec::new());
+        let (mut fallback, mut silent, mut failures) = (None, None, Vec::new());
         for address in &addresses {
             match self.connect(address).await {
-                Ok(connection) => {
-                    if addresses.len() == 1 || serves(connection.clone()).await {
-                        return Ok(connection);
-                    }
-                    fallback.get_or_insert(connection);
-                }
+                Ok(connection) if addresses.len() == 1 => return Ok(connection),
+                Ok(connection) => match health(connection.clone()).await {
+                    Health::Serving => return Ok(connection),
+                    Health::Unfit => fallback = fallback.or(Some(connection)),
+                    Health::Silent => silent = silent.or(Some(connection)),
+                },
                 Err(error) => failures.push(error),
             }
         }
-        fallback.ok_or_else(|| none_answered(&failures))
+        fallback.or(silent).ok_or_else(|| none_answered(&failures))
     }
 
     /// Repeats a read at each node, replicas first, until one is available for it. A healthy
@@ -144,10 +151,10 @@ impl Session {
     }
 
     /// Asks each address for its node's id and role, which change when a node is replaced. If no
-    /// node is known to be suitable, returns the first connection, so that its node answers.
+    /// writer is known to serve, returns the connection whose refusal says most.
     async fn find_writer(&self, mut addresses: Vec<String>) -> Result<Connection, Error> {
-        let (mut fallback, mut failures) = (None, Vec::new());
-        let mut next = 0;
+        let (mut unfit, mut fallback, mut silent) = (None, None, None);
+        let (mut next, mut failures) = (0, Vec::new());
         while let Some(address) = addresses.get(next).cloned() {
             next += 1;
             let dials = if self.context.endpoints.contains(&address) { ENDPOINT_DIALS } else { 1 };
@@ -156,12 +163,19 @@ impl Session {
                 let Ok(connection) = connected.map_err(|error| failures.push(error)) else {
                     break;
                 };
+                // A stalled or draining node still gives its status, so its health counts too.
+                let status = timeout(STATUS_WITHIN, get_status(connection.clone()));
+                let (Ok(status), serves) = tokio::join!(status, serves(connection.clone())) else {
+                    silent.get_or_insert(connection);
+                    break;
+                };
                 fallback.get_or_insert_with(|| connection.clone());
-                let status = match get_status(connection.clone()).await {
+                let status = match status {
                     Ok(status) => status,
                     Err(refusal) if is_unavailable(&refusal) || self.is_replica(&address) => break,
                     // The command itself may not need `writ:GetClusterStatus`.
-                    Err(_) => return Ok(connection),
+                    Err(_) if serves => return Ok(connection),
+                    Err(_) => break,
                 };
                 // This node's refusal says more than that of a node that does not serve.
                 if self.avoided == Some(status.node) {
@@ -169,16 +183,17 @@ impl Session {
                 }
                 let entries = status.nodes.into_iter().filter_map(|node| node.entry);
                 for writer in entries.filter(|entry| self.is_suitable(entry)) {
-                    if writer.node == status.node {
+                    if writer.node == status.node && serves {
                         return Ok(connection);
-                    }
-                    if !addresses.contains(&writer.grpc_address) {
+                    } else if writer.node == status.node {
+                        unfit.get_or_insert_with(|| connection.clone());
+                    } else if !addresses.contains(&writer.grpc_address) {
                         addresses.push(writer.grpc_address);
                     }
                 }
             }
         }
-        fallback.ok_or_else(|| none_answered(&failures))
+        unfit.or(fallback).or(silent).ok_or_else(|| none_answered(&failures))
     }
 
     fn is_replica(&self, address: &str) -> bool {
@@ -193,6 +208,10 @@ impl Session {
 
     /// Connects to one node.
     pub async fn connect(&self, address: &str) -> Result<Connection, Error> {
+        Ok(self.sign(self.dial(address).await?, address))
+    }
+
+    pub(crate) async fn dial(&self, address: &str) -> Result<Channel, Error> {
         let target = Target {
             address: address.to_owned(),
             trust: Trust::Ca(self.context.ca_pem.clone()),
@@ -200,27 +219,49 @@ impl Session {
             identity: None,
         };
         let known = self.addresses(&Common::default(), Prefer::Writers);
-        let channel = dial(&target, &known).await?;
+        dial(&target, &known).await
+    }
+
+    pub(crate) fn sign(&self, channel: Channel, address: &str) -> Connection {
         let Credentials { access_key_id, secret_access_key, session_token } =
             self.credentials.clone();
         let authority = address.to_owned();
         let region = self.region.clone();
         let signer = Signer { access_key_id, secret_access_key, session_token, region, authority };
-        Ok(Signed::new(channel, signer))
+        Signed::new(channel, signer)
     }
+}
+
+/// The answer of a node's health service.
+#[derive(PartialEq, Eq)]
+enum Health {
+    Serving,
+    Unfit,
+    Silent,
 }
 
 /// Asks a node's health service. A release without that service counts as serving.
-async fn serves(connection: Connection) -> bool {
+async fn health<S>(connection: S) -> Health
+where
+    S: GrpcService<Body, ResponseBody = Body, Error: Into<StdError>>,
+{
     let mut health = HealthClient::new(connection);
-    match tokio::time::timeout(HEALTH_WITHIN, health.check(HealthCheckRequest::default())).await {
-        Ok(Ok(reply)) => reply.get_ref().status() == ServingStatus::Serving,
-        Ok(Err(refusal)) => !is_unavailable(&refusal),
-        Err(_) => false,
+    match timeout(HEALTH_WITHIN, health.check(HealthCheckRequest::default())).await {
+        Ok(Ok(reply)) if reply.get_ref().status() == ServingStatus::Serving => Health::Serving,
+        Ok(Err(refusal)) if !is_unavailable(&refusal) => Health::Serving,
+        Ok(_) => Health::Unfit,
+        Err(_) => Health::Silent,
     }
 }
 
-fn order(endpoints: &[String], nodes: &[ContextNode], prefer: Prefer) -> Vec<String> {
+pub(crate) async fn serves<S>(connection: S) -> bool
+where
+    S: GrpcService<Body, ResponseBody = Body, Error: Into<StdError>>,
+{
+    health(connection).await == Health::Serving
+}
+
+pub(crate) fn order(endpoints: &[String], nodes: &[ContextNode], prefer: Prefer) -> Vec<String> {
     let writers = nodes.iter().filter(|node| !node.is_replica()).map(|node| &node.grpc);
     let replicas = nodes.iter().filter(|node| node.is_replica()).map(|node| &node.grpc);
     match prefer {

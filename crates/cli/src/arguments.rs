@@ -20,6 +20,11 @@ pub struct Status {
     /// Connection options.
     #[command(flatten)]
     pub common: Common,
+    /// Authenticate with the node certificate in this data directory, which needs no access key and
+    /// no writer. A writer's certificate works at every member, and a replica's only at that
+    /// replica.
+    #[arg(long, value_name = "DATA_DIR")]
+    pub as_node: Option<PathBuf>,
 }
 
 /// How far a write has progressed on a node.

@@ -13,8 +13,13 @@ use crate::{
 pub enum Command {
     /// Show the cluster's nodes: roles, feature levels, lag, leader and digest agreement.
     Status(Status),
-    /// Check every member's clock, disks, certificates, version and lag, and the quorum. Exits
-    /// with 1 on a problem. Requires writ:GetClusterStatus.
+    /// Check every member's progress, clock, disks, certificates, version and settings, and the
+    /// quorum. Exits with 1 on a problem. Requires writ:GetClusterStatus.
+    #[command(name = "doctor")]
+    Diagnose(crate::doctor::Arguments),
+    /// The released form of [`Self::Diagnose`], without its further options.
+    #[doc(hidden)]
+    #[command(skip)]
     Doctor(Status),
     /// Check an account and the nodes against PCI DSS v4.0.1, and apply a preset.
     #[command(subcommand)]

@@ -1,30 +1,54 @@
 //! `writ doctor`: checks every member of a cluster and recommends a fix for each fault.
 //!
-//! **Invariants.** The command changes nothing. A check that could not run is reported as a
-//! warning, never as passed.
+//! **Invariants.** The command changes nothing in the cluster. A check that could not run is
+//! reported as a warning, never as passed.
 
+mod bundle;
 mod checks;
 mod survey;
 
+use std::path::PathBuf;
+
+use clap::Args;
+use cli_common::members::Members;
 use serde_json::json;
 
 use self::checks::{Finding, Level};
-use crate::{
-    Environment, Exit, Output, arguments, exit::Error, options::Format, session::Session, table,
-};
+use crate::{Environment, Exit, Output, arguments, exit::Error, table};
+
+/// The options of `writ doctor`.
+#[derive(Clone, Debug, Args)]
+pub struct Arguments {
+    #[command(flatten)]
+    status: arguments::Status,
+    /// Also write a support bundle: a .tar.gz file with the findings and each node's status,
+    /// report, settings, metrics and recent log. It holds no secrets. Without writ:CreateBackup or
+    /// --as-node, it lacks the metrics, the log and most settings.
+    #[arg(long, value_name = "FILE")]
+    bundle: Option<PathBuf>,
+}
+
+impl From<arguments::Status> for Arguments {
+    fn from(status: arguments::Status) -> Self {
+        Self { status, bundle: None }
+    }
+}
 
 pub(crate) async fn run(
-    arguments: arguments::Status,
+    Arguments { status: arguments, bundle }: Arguments,
     environment: &Environment,
     output: &mut Output<'_>,
 ) -> Result<Exit, Error> {
-    let survey = survey::collect(Session::new(environment)?, &arguments.common).await?;
+    let bundle = bundle.map(bundle::Bundle::create).transpose()?;
+    let members = Members::new(arguments.as_node, environment)?;
+    let (survey, reached) = survey::collect(&members, &arguments.common).await?;
     let findings = checks::run(&survey);
     let worst = findings.iter().map(|finding| finding.level).max().unwrap_or(Level::Ok);
-    output.result(&match arguments.output {
-        Format::Table => render(&findings),
-        Format::Json => format!("{:#}\n", json!({ "status": worst, "findings": findings })),
-    })?;
+    let (text, json) = (render(&findings), json!({ "status": worst, "findings": findings }));
+    output.show(arguments.output, &text, || json.clone())?;
+    if let Some(bundle) = bundle {
+        bundle.write(&survey, &reached, (text, json), output).await?;
+    }
     Ok(if worst == Level::Problem { Exit::Error } else { Exit::Ok })
 }
 

@@ -119,7 +119,8 @@ pub async fn run(
 ) -> Result<Exit, Error> {
     match command {
         Command::Status(arguments) => status::run(arguments, environment, output).await,
-        Command::Doctor(arguments) => doctor::run(arguments, environment, output).await,
+        Command::Diagnose(arguments) => doctor::run(arguments, environment, output).await,
+        Command::Doctor(status) => doctor::run(status.into(), environment, output).await,
         Command::Compliance(command) => compliance::run(command, environment, output).await,
         Command::Context(command) => context::command::run(command, environment, output).await,
         Command::Login(arguments) => login::login(arguments, environment, output).await,

@@ -12,6 +12,7 @@ use crate::{
     exit::Error,
     options::Format,
     session::{CALL_WITHIN, request},
+    table::plain,
 };
 
 pub(crate) async fn run(
@@ -22,6 +23,9 @@ pub(crate) async fn run(
     output: &mut Output<'_>,
 ) -> Result<Exit, Error> {
     let v1::RemoveNodeRequest { node, stopped, .. } = message;
+    if let Some(address) = address_of(node, caller.clone()).await {
+        output.progress(&format!("node {node} has the address {}\n", plain(&address)))?;
+    }
     if let Some(id) = resubmit {
         let list = request(v1::ResubmitWritesRequest { node, id });
         MembershipClient::new(caller.clone())
@@ -60,6 +64,13 @@ pub(crate) async fn run(
         ))?;
     }
     Ok(Exit::Ok)
+}
+
+/// Returns `None` if the caller may remove nodes but not list them.
+async fn address_of(node: u32, caller: Caller) -> Option<String> {
+    let status = ClusterClient::new(caller).get_status(request(v1::GetStatusRequest {})).await;
+    let mut entries = status.ok()?.into_inner().nodes.into_iter().filter_map(|it| it.entry);
+    entries.find(|entry| entry.node == node).map(|entry| entry.grpc_address)
 }
 
 async fn show_unshared(

@@ -1,42 +1,120 @@
-//! `writ status`: the cluster as one node sees it.
+//! `writ status`: the cluster as one node sees it, and the members that make no progress.
 //!
 //! **Must not know:** how a node knows.
 
-use std::fmt::Write as _;
+use std::{cmp::Reverse, time::Duration};
 
+use cli_common::members::{Member, Members};
+use futures_util::future::join_all;
 use rpc::v1::cluster_client::ClusterClient;
 use serde_json::{Value, json};
+use tokio::time::timeout;
+use tonic::{Code, Status};
 use wire::v1::{
     GetStatusReply, GetStatusRequest, NodeState, NodeStatus, Role, RosterEntry, VersionVector,
     node_status::DigestState,
 };
 
 use crate::{
-    Environment, Exit, Output, arguments,
-    exit::Error,
-    options::Format,
-    session::{Prefer, Session, request},
+    Common, Environment, Exit, Output, arguments,
+    exit::{Error, is_unavailable, none_answered},
+    session::{CALL_WITHIN, STATUS_WITHIN, unique},
 };
+
+/// A running member sends several heartbeats in this time.
+pub(crate) const HEARD_WITHIN_MS: u64 = 5_000;
+/// A node that has lacked writes of a running writer for longer makes no progress.
+const AGE_MS_MAX: u64 = 15_000;
+/// The most lagging members that the command asks for their own view.
+const LAGGING_MAX: usize = 16;
+const LAGGING_WITHIN: Duration = Duration::from_secs(2);
+
+/// A node that has lacked a running writer's writes for too long.
+struct Stale {
+    node: u32,
+    writer: u32,
+    age_ms: u64,
+}
 
 pub(crate) async fn run(
     arguments: arguments::Status,
     environment: &Environment,
     output: &mut Output<'_>,
 ) -> Result<Exit, Error> {
-    let session = Session::new(environment)?;
-    let connection = session.connect_any(&arguments.common, Prefer::Writers).await?;
-    let reply = ClusterClient::new(connection).get_status(request(GetStatusRequest {})).await;
-    let reply = reply.map_err(Error::Refused)?.into_inner();
-    let text = match arguments.output {
-        Format::Table => table(&reply),
-        Format::Json => format!("{:#}\n", json(&reply)),
-    };
-    output.result(&text)?;
+    let members = Members::new(arguments.as_node, environment)?;
+    let reply = best_view(&members, &arguments.common).await?;
+    let stale = find_stale(&members, &reply).await;
+    output.show(arguments.output, table(&reply, &stale), || json(&reply, &stale))?;
     Ok(Exit::Ok)
 }
 
-/// A node that has lacked writes of a running writer for longer makes no progress.
-const AGE_MS_MAX: u64 = 15_000;
+/// Returns the view of the first writer that serves, or else of the first node that answers.
+async fn best_view(members: &Members, common: &Common) -> Result<GetStatusReply, Error> {
+    let mut addresses = members.addresses(common);
+    let (mut fallback, mut refusals, mut failures) = (None, Vec::new(), Vec::new());
+    let mut next = 0;
+    while let Some(address) = addresses.get(next).cloned() {
+        next += 1;
+        let Ok(member) = members.connect(&address).await.map_err(|it| failures.push(it)) else {
+            continue;
+        };
+        if common.endpoint.is_some() {
+            return view(&member, CALL_WITHIN).await.map_err(Error::Refused);
+        }
+        let is_last = next == addresses.len() && fallback.is_none();
+        let within = if is_last { CALL_WITHIN } else { STATUS_WITHIN };
+        let (reply, serves) = match tokio::join!(view(&member, within), member.answers_checks()) {
+            (Ok(reply), serves) => (reply, serves),
+            // Another node may accept a certificate that this one refuses.
+            (Err(it), _) if is_unavailable(&it) || it.code() == Code::PermissionDenied => {
+                refusals.push(it);
+                continue;
+            }
+            (Err(refusal), _) => return fallback.ok_or(Error::Refused(refusal)),
+        };
+        let entries = reply.nodes.iter().filter_map(|status| status.entry.as_ref());
+        let writers = entries.filter(|it| it.role() == Role::Writer);
+        if !writers.clone().any(|it| it.node == reply.node) {
+            let active = writers.filter(|it| it.state() == NodeState::Active);
+            addresses = unique(addresses.iter().chain(active.map(|it| &it.grpc_address)));
+        } else if serves {
+            return Ok(reply);
+        }
+        fallback.get_or_insert(reply);
+    }
+    let refusal = refusals.into_iter().min_by_key(is_unavailable).map(Error::Refused);
+    fallback.ok_or_else(|| refusal.unwrap_or_else(|| none_answered(&failures)))
+}
+
+async fn view(member: &Member, within: Duration) -> Result<GetStatusReply, Status> {
+    let mut request = tonic::Request::new(GetStatusRequest {});
+    request.set_timeout(within);
+    Ok(ClusterClient::new(member.caller.clone()).get_status(request).await?.into_inner())
+}
+
+/// Only a node itself knows its age, so this also asks the running members that lag.
+async fn find_stale(members: &Members, reply: &GetStatusReply) -> Vec<Stale> {
+    let is_running = |it: &&NodeStatus| it.connected || it.heard_ms <= HEARD_WITHIN_MS;
+    let running = reply.nodes.iter().filter(is_running);
+    let running = running.filter_map(|it| Some((it.entry.as_ref()?, it.lag)));
+    let mut running: Vec<_> = running.filter(|(it, _)| it.state() == NodeState::Active).collect();
+    running.sort_by_key(|(_, lag)| Reverse(*lag));
+    let lagging = running.iter().filter(|(entry, lag)| *lag > 0 && entry.node != reply.node);
+    let asked = lagging.take(LAGGING_MAX).map(|(entry, _)| async move {
+        let ask = async {
+            view(&members.connect(&entry.grpc_address).await.ok()?, LAGGING_WITHIN).await.ok()
+        };
+        timeout(LAGGING_WITHIN, ask).await.ok().flatten()
+    });
+    let views = join_all(asked).await;
+    let mut stale = Vec::new();
+    for view in [reply].into_iter().chain(views.iter().flatten()) {
+        let runs = |writer: u32| running.iter().any(|(entry, _)| entry.node == writer);
+        let writers = stale_writers(view).filter(|(writer, _)| runs(*writer));
+        stale.extend(writers.map(|(writer, age_ms)| Stale { node: view.node, writer, age_ms }));
+    }
+    stale
+}
 
 /// Returns the writers whose writes the view's node has lacked for too long, each with that time.
 pub(crate) fn stale_writers(view: &GetStatusReply) -> impl Iterator<Item = (u32, u64)> {
@@ -48,10 +126,13 @@ const STALLED: &str = "warning: the control plane is stalled, so names stay unco
     membership cannot change. Check that most writers are up, and that their round trip is below \
     `cluster.round_trip_ms_max`.\n";
 
-const HEADINGS: [&str; 10] =
-    ["NODE", "ROLE", "STATE", "REGION", "LEVEL", "LINK", "HEARD", "LAG", "DIGEST", "VISIBLE"];
+/// Scripts rely on the order, so a new column goes last.
+const HEADINGS: [&str; 11] = [
+    "NODE", "ROLE", "STATE", "REGION", "LEVEL", "LINK", "HEARD", "LAG", "DIGEST", "VISIBLE",
+    "ADDRESS",
+];
 
-fn table(reply: &GetStatusReply) -> String {
+fn table(reply: &GetStatusReply, stale: &[Stale]) -> String {
     let GetStatusReply { cluster_id, node, leader, term, nodes, control_plane_stalled, .. } = reply;
     let leader_text = if *leader == 0 { "none".to_owned() } else { format!("node {leader}") };
     let mut text = format!(
@@ -59,22 +140,21 @@ fn table(reply: &GetStatusReply) -> String {
     );
     let mut rows = vec![HEADINGS.map(str::to_owned)];
     rows.extend(nodes.iter().map(|status| row(status, *node, *leader)));
-    let width = |column: usize| {
-        rows.iter().filter_map(|row| row.get(column)).map(|cell| cell.chars().count()).max()
-    };
-    let widths: Vec<usize> = (0..HEADINGS.len()).filter_map(width).collect();
-    for row in &rows {
-        let cells = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:width$}"));
-        let line = cells.collect::<Vec<_>>().join("  ");
-        writeln!(text, "{}", line.trim_end()).expect("a String takes any text");
-    }
+    text += &crate::table::render(&rows);
     if *control_plane_stalled {
         text += STALLED;
+    }
+    for Stale { node, writer, age_ms } in stale {
+        text += &format!(
+            "warning: node {node} last had every write of node {writer} {} s ago, so it may allow \
+             revoked access. Run `writ doctor`.\n",
+            age_ms / 1000
+        );
     }
     text
 }
 
-fn row(status: &NodeStatus, me: u32, leader: u32) -> [String; 10] {
+fn row(status: &NodeStatus, me: u32, leader: u32) -> [String; 11] {
     let entry = status.entry.clone().unwrap_or_default();
     let is_me = entry.node == me;
     let mark = if entry.node == leader { "*" } else { "" };
@@ -97,6 +177,7 @@ fn row(status: &NodeStatus, me: u32, leader: u32) -> [String; 10] {
         status.lag.to_string(),
         digest(status).to_owned(),
         vector(status.visible.as_ref()),
+        crate::table::plain(&entry.grpc_address),
     ]
 }
 
@@ -137,7 +218,7 @@ fn vector(vector: Option<&VersionVector>) -> String {
     dots.collect::<Vec<_>>().join(" ")
 }
 
-fn json(reply: &GetStatusReply) -> Value {
+fn json(reply: &GetStatusReply, stale: &[Stale]) -> Value {
     let GetStatusReply { cluster_id, node, leader, term, nodes, control_plane_stalled, .. } = reply;
     json!({
         "cluster_id": cluster_id,
@@ -146,7 +227,12 @@ fn json(reply: &GetStatusReply) -> Value {
         "term": term,
         "control_plane_stalled": control_plane_stalled,
         "nodes": nodes.iter().map(node_json).collect::<Vec<_>>(),
+        "stale": stale.iter().map(stale_json).collect::<Vec<_>>(),
     })
+}
+
+fn stale_json(Stale { node, writer, age_ms }: &Stale) -> Value {
+    json!({ "node": node, "writer": writer, "age_ms": age_ms })
 }
 
 fn node_json(status: &NodeStatus) -> Value {
@@ -166,6 +252,7 @@ fn node_json(status: &NodeStatus) -> Value {
         "durable": vector_json(durable.as_ref()),
         "heard_ms": heard_ms,
         "lag": lag,
+        "age_ms": status.age_ms,
         "digest": digest(status).to_lowercase(),
     })
 }
@@ -190,6 +277,7 @@ mod tests {
                 state: NodeState::Active.into(),
                 region: "eu".to_owned(),
                 feature_level: node % 3,
+                grpc_address: format!("h:{node}"),
                 ..RosterEntry::default()
             }),
             connected: node == 2,
@@ -219,17 +307,18 @@ mod tests {
     fn the_table_shows_who_leads_and_who_differs() {
         expect![[r#"
             cluster c, as node 1 sees it; leader: node 2, term 5
-            NODE  ROLE     STATE   REGION  LEVEL  LINK  HEARD  LAG  DIGEST     VISIBLE
-            1     writer   active  eu      1      self  -      3    equal      1:40
-            2*    writer   active  eu      2      up    12 ms  3    DIFFERENT  1:40
-            3     replica  active  eu      1      down  12 ms  3    unknown    1:40
+            NODE  ROLE     STATE   REGION  LEVEL  LINK  HEARD  LAG  DIGEST     VISIBLE  ADDRESS
+            1     writer   active  eu      1      self  -      3    equal      1:40     h:1
+            2*    writer   active  eu      2      up    12 ms  3    DIFFERENT  1:40     h:2
+            3     replica  active  eu      1      down  12 ms  3    unknown    1:40     h:3
+            warning: node 3 last had every write of node 1 75 s ago, so it may allow revoked access. Run `writ doctor`.
         "#]]
-        .assert_eq(&table(&reply()));
+        .assert_eq(&table(&reply(), &[Stale { node: 3, writer: 1, age_ms: 75_000 }]));
     }
 
     #[test]
     fn the_json_has_every_field() {
-        let value = json(&GetStatusReply { nodes: reply().nodes.split_off(1), ..reply() });
-        expect![[r#"{"cluster_id":"c","control_plane_stalled":false,"leader":2,"node":1,"nodes":[{"aws_address":"","connected":true,"digest":"different","durable":{},"epoch":0,"feature_level":2,"grpc_address":"","heard_ms":12,"lag":3,"node":2,"region":"eu","role":"writer","state":"active","visible":{"1":40}},{"aws_address":"","connected":false,"digest":"unknown","durable":{},"epoch":0,"feature_level":1,"grpc_address":"","heard_ms":12,"lag":3,"node":3,"region":"eu","role":"replica","state":"active","visible":{"1":40}}],"term":5}"#]].assert_eq(&value.to_string());
+        let value = json(&GetStatusReply { nodes: reply().nodes.split_off(1), ..reply() }, &[]);
+        expect![[r#"{"cluster_id":"c","control_plane_stalled":false,"leader":2,"node":1,"nodes":[{"age_ms":null,"aws_address":"","connected":true,"digest":"different","durable":{},"epoch":0,"feature_level":2,"grpc_address":"h:2","heard_ms":12,"lag":3,"node":2,"region":"eu","role":"writer","state":"active","visible":{"1":40}},{"age_ms":null,"aws_address":"","connected":false,"digest":"unknown","durable":{},"epoch":0,"feature_level":1,"grpc_address":"h:3","heard_ms":12,"lag":3,"node":3,"region":"eu","role":"replica","state":"active","visible":{"1":40}}],"stale":[],"term":5}"#]].assert_eq(&value.to_string());
     }
 }

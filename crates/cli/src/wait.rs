@@ -217,12 +217,17 @@ pub(crate) async fn wait(
     let mut client = PropagationClient::new(connection);
     let mut request = tonic::Request::new(message.clone());
     // The node ends the wait itself; this ends it if the node does not.
-    request.set_timeout(Duration::from_millis(u64::from(message.timeout_ms)) + CALL_WITHIN);
+    let within = Duration::from_millis(u64::from(message.timeout_ms)) + CALL_WITHIN;
+    request.set_timeout(within);
+    let deadline = tokio::time::Instant::now() + within;
     let stream = client.wait_for_propagation(request).await.map_err(Error::Refused)?;
     let mut stream = stream.into_inner();
     let mut shown = Vec::new();
     loop {
-        let event = stream.message().await.map_err(lost)?;
+        // The request's timeout covers only the start of the reply.
+        let late = |_| Error::Unreachable("the node did not end the wait in time".to_owned());
+        let event = tokio::time::timeout_at(deadline, stream.message()).await.map_err(late)?;
+        let event = event.map_err(lost)?;
         let Some(WaitEvent { event }) = event else {
             return Err(Error::Unreachable("the node ended the wait without a result".to_owned()));
         };

@@ -1,6 +1,7 @@
 """Checks and signals while writers are down, and nodes that start at such a time."""
 
 import json
+import re
 import signal
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -84,6 +85,44 @@ def test_the_log_and_the_doctor_explain_the_loss_of_all_writers(servers):
         done = servers.writ("doctor", *flags)
         assert done.returncode == 7 and all(f"writer {n} at " in done.stderr for n in "123")
     site.replica.logs("this node refuses checks")
+
+
+def test_the_doctor_names_a_static_replica_that_answers_without_a_writer(servers):
+    site = Site(servers, 1, "--profile-static-for=1h", replica_flags=["--checks-static=true"])
+    site.replica.logs("this replica is static")
+    site.writers[0].kill()
+    signed = servers.writ("doctor")
+    assert f"replica 2 at {site.replica.grpc}: it ANSWERS CHECKS" in signed.stderr
+    as_node = "--as-node", site.replica.data_dir
+
+    def is_named():
+        done = servers.writ("doctor", *as_node)
+        return done.returncode == 1 and re.search(
+            r"emergency +PROBLEM +2 .*last state", done.stdout
+        )
+
+    eventually(is_named, START_SECONDS, "the replica")
+    assert "as node 2" in servers.writ("status", *as_node).stdout
+
+
+@pytest.mark.expects_alarm("emergency: this node serves")
+def test_an_emergency_works_after_the_certificate_has_expired(servers):
+    site = Site(servers, 1, "--cluster-certificate-lifetime-s=10")
+    replica, (writer,) = site.replica, site.writers
+    eventually(lambda: metric_at(replica.ops, "writ_certificate_lifetime_seconds") == 10, 60)
+    writer.kill()
+    eventually(lambda: "certificate expired" in servers.writ("doctor").stderr, 60, "the expiry")
+    site.refuses(replica, "no serving lease")
+    at = "--as-node", replica.data_dir, "--endpoint", replica.grpc
+    done = servers.writ("node", "serve-stale", *at, "--for=1h", "--reason=flood")
+    assert done.returncode == 0 and site.check(replica)["allowed"], done.stderr
+    report = servers.writ("doctor", *at).stdout
+    assert "no deadline for revocations" in report and "certificate has expired" in report
+    # The exception is for the node's own certificate only.
+    other = servers.writ("status", "--as-node", writer.data_dir, "--endpoint", replica.grpc)
+    assert other.returncode == 7 and "certificate expired" in other.stderr
+    assert servers.writ("node", "serve-stale", *at, "--end").returncode == 0
+    site.refuses(replica, "no serving lease")
 
 
 def test_a_replica_that_cannot_join_refuses_at_once(servers):

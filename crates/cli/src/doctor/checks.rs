@@ -1,19 +1,18 @@
 //! Judges a survey of the cluster. These functions do no I/O and read no clock.
 
+mod members;
 mod safety;
+mod settings;
 #[cfg(test)]
 mod tests;
 
 use std::collections::BTreeSet;
 
 use serde::Serialize;
-use tonic::Code;
-use wire::v1::{
-    CertificateReport, DiskReport, NodeFault, NodeState, Role, node_status::DigestState,
-};
+use wire::v1::{CertificateReport, DiskReport, NodeFault, Role, node_status::DigestState};
 
 use super::survey::Survey;
-use crate::{Error, Exit, status::stale_writers};
+use crate::status::stale_writers;
 
 const SKEW_WARNING_MS: u64 = 1_000;
 const SKEW_PROBLEM_MS: u64 = 30_000;
@@ -49,7 +48,17 @@ pub(super) struct Finding {
 }
 
 pub(super) fn run(survey: &Survey) -> Vec<Finding> {
-    let checks = [members, quorum, lag, clocks, disks, certificates, versions, conflicts];
+    let checks = [
+        members::run,
+        quorum,
+        lag,
+        clocks,
+        disks,
+        certificates,
+        versions,
+        settings::run,
+        conflicts,
+    ];
     let mut findings: Vec<_> =
         checks.into_iter().flat_map(|check| check(survey)).chain(safety::run(survey)).collect();
     for (node, report) in survey.reported() {
@@ -133,85 +142,6 @@ fn conflicts(survey: &Survey) -> Vec<Finding> {
         None => check.add(Level::Warning, None, "not checked".to_owned(), "upgrade the nodes"),
     }
     check.or_pass("no conflict withholds access".to_owned())
-}
-
-fn members(survey: &Survey) -> Vec<Finding> {
-    let mut check = Check::new("members");
-    for (&node, entry) in &survey.members {
-        let mut add = |level, detail, action| check.add(level, Some(node), detail, action);
-        if entry.state() == NodeState::Joining {
-            add(Level::Warning, "still joining".to_owned(), "read its log if this persists");
-        }
-        let failure = survey.failures.get(&entry.grpc_address).map_or_else(
-            || format!("another node answers at {}", entry.grpc_address),
-            ToString::to_string,
-        );
-        let failure = failure.trim_start_matches("no node answered: ");
-        let refusal = survey.failures.get(&entry.grpc_address);
-        let refusal = refusal.filter(|error| matches!(error, Error::Refused(_)));
-        match survey.reports.get(&node) {
-            Some(Ok(_)) => {}
-            Some(Err(status)) if status.code() == Code::Unimplemented => {
-                let detail = "its release cannot report clock, disks, certificates or version";
-                add(Level::Warning, detail.to_owned(), "upgrade the node");
-            }
-            Some(Err(status)) => {
-                add(Level::Problem, format!("no report: {}", status.message()), "read its log");
-            }
-            None if safety::is_forked(survey, node) => add(
-                Level::Problem,
-                "stopped, because the writers lost writes that it has, as in a rollback".to_owned(),
-                "keep its data directory, run `writ recover` on it, and repeat the revocations",
-            ),
-            None if far_clock(survey, node).is_some() => {
-                add(Level::Problem, format!("its clock is far off: {failure}"), SYNC_CLOCK);
-            }
-            None if failure.contains("certificate expired") => add(
-                Level::Problem,
-                format!("its certificate is not renewed, or its clock is far behind: {failure}"),
-                "check the node's clock and log",
-            ),
-            None if refusal.is_some_and(|it| it.exit() == Exit::Unavailable) => add(
-                Level::Problem,
-                format!("up, but it does not serve: {failure}"),
-                "read the node's `/readyz` and its log, and check its disk",
-            ),
-            None if refusal.is_some() => add(
-                grade(true, !is_up(survey, node)),
-                format!("up, but it refuses the call: {failure}"),
-                "see the other checks, and read the node's log",
-            ),
-            None if is_up(survey, node) => add(
-                Level::Warning,
-                format!("up according to its peers, but not checked: {failure}"),
-                "run `writ doctor` on the cluster's network, or add an endpoint for the node",
-            ),
-            None => add(
-                Level::Problem,
-                format!("down: {failure}"),
-                "start the node, or run `writ node remove ID` if it is lost",
-            ),
-        }
-    }
-    links(survey, &mut check);
-    check.or_pass(format!("{0} of {0} members answered", survey.members.len()))
-}
-
-/// Finds running members that have lost contact with writers.
-fn links(survey: &Survey, check: &mut Check) {
-    for &node in survey.members.keys().filter(|node| is_up(survey, **node)) {
-        let writers = || survey.views_of(node).filter(|(viewer, _)| is_writer(survey, *viewer));
-        let unlinked = list(writers().filter(|(_, view)| !view.connected).map(|(id, _)| id));
-        let silent =
-            list(writers().filter(|(_, view)| view.heard_ms > SILENT_MS).map(|(id, _)| id));
-        if !silent.is_empty() {
-            let detail = format!("its heartbeats do not reach node {silent}");
-            check.add(Level::Problem, Some(node), detail, CHECK_LINKS);
-        } else if is_writer(survey, node) && !unlinked.is_empty() {
-            let detail = format!("no direct link to node {unlinked}");
-            check.add(Level::Warning, Some(node), detail, CHECK_LINKS);
-        }
-    }
 }
 
 fn quorum(survey: &Survey) -> Vec<Finding> {
@@ -411,7 +341,7 @@ fn versions(survey: &Survey) -> Vec<Finding> {
 
 /// Whether a member answered, or its peers show that it runs.
 fn is_up(survey: &Survey, node: u32) -> bool {
-    // A replica links to only some writers, so the others know of it from relayed heartbeats.
+    // A node knows of a member to which it has no link from relayed heartbeats.
     let is_unasked = |other: &u32| is_writer(survey, *other) && !survey.views.contains_key(other);
     survey.views.contains_key(&node)
         || survey.views_of(node).any(|(_, view)| view.connected)

@@ -5,26 +5,29 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::Arc,
     time::{Instant, SystemTime, UNIX_EPOCH},
 };
 
+use cli_common::members::{Member, Members};
+use futures_util::future::join_all;
 use rpc::v1::{cluster_client::ClusterClient, compliance_client::ComplianceClient};
-use tokio::task::JoinSet;
-use tonic::Status;
+use tonic::{Code, Status};
 use wire::v1::{
-    GetNodeReportReply, GetNodeReportRequest, GetStatusReply, ListNodeControlsRequest,
-    MemberControls, NodeState, NodeStatus, Role, RosterEntry,
+    GetNodeReportReply, GetNodeReportRequest, GetStatusReply, GetStatusRequest,
+    ListNodeControlsRequest, MemberControls, NodeState, NodeStatus, Role, RosterEntry,
 };
 
 use crate::{
     Common, Exit,
+    admin::Caller,
     exit::{Error, cause},
-    session::{Connection, Prefer, Session, get_status, request},
+    session::request,
 };
 
 /// Clock readings per node. The one with the shortest round trip is the most exact.
 const SAMPLES: usize = 3;
+/// A node that takes this long for a report has a hung disk, and would only delay the command.
+const SLOW_MS: u64 = 1_000;
 /// A refusal's date is exact to a second and a round trip. A larger difference is a wrong clock.
 const FAR_OFF_S: u64 = 60;
 
@@ -40,6 +43,10 @@ pub(super) struct Survey {
     pub(super) failures: BTreeMap<String, Error>,
     /// The differences from this machine's clock that refusals showed, by address.
     pub(super) far_clocks: BTreeMap<String, String>,
+    /// The addresses whose nodes say that they answer checks.
+    pub(super) serving: BTreeSet<String>,
+    /// The ids of the other clusters that answered, by address.
+    pub(super) foreign: BTreeMap<String, String>,
     /// A writer's id, and the results of its calls to all members.
     pub(super) probes: Option<(u32, Vec<MemberControls>)>,
 }
@@ -52,22 +59,35 @@ pub(super) struct Report {
     pub(super) error_ms: u64,
 }
 
-/// Asks the context's addresses, and then the advertised addresses of the remaining members.
-pub(super) async fn collect(session: Session, common: &Common) -> Result<Survey, Error> {
-    let session = Arc::new(session);
+/// The result of asking one address.
+struct Answer {
+    address: String,
+    at: SystemTime,
+    answers_checks: bool,
+    result: Result<(GetStatusReply, Result<Report, Status>, Member), Error>,
+}
+
+/// Asks the context's addresses, and then the advertised addresses of the remaining members. Also
+/// returns the connections to the members that answered.
+pub(super) async fn collect(
+    members: &Members,
+    common: &Common,
+) -> Result<(Survey, BTreeMap<u32, Member>), Error> {
     let mut survey = Survey::default();
-    let (mut tried, mut reached) = (BTreeSet::new(), BTreeMap::new());
-    let mut addresses = session.addresses(common, Prefer::Replicas);
+    let (mut tried, mut reached, mut cluster_id) = (BTreeSet::new(), BTreeMap::new(), None);
+    let mut addresses = members.addresses(common);
     while !addresses.is_empty() {
-        let mut calls = JoinSet::new();
-        for address in addresses.into_iter().filter(|address| tried.insert(address.clone())) {
-            let session = Arc::clone(&session);
-            calls.spawn(async move { (ask(&session, &address).await, SystemTime::now(), address) });
-        }
-        for (answer, at, address) in calls.join_all().await {
-            match answer {
-                Ok((view, report, connection)) => {
-                    reached.insert(view.node, connection);
+        addresses.retain(|address| tried.insert(address.clone()));
+        let answers = join_all(addresses.into_iter().map(|address| ask(members, address))).await;
+        cluster_id = cluster_id.or_else(|| commonest_cluster(&answers));
+        for Answer { address, at, answers_checks, result } in answers {
+            survey.serving.extend(answers_checks.then(|| address.clone()));
+            match result {
+                Ok((view, ..)) if cluster_id.as_ref() != Some(&view.cluster_id) => {
+                    survey.foreign.insert(address, view.cluster_id);
+                }
+                Ok((view, report, member)) => {
+                    reached.insert(view.node, member);
                     survey.reports.insert(view.node, report);
                     survey.views.insert(view.node, view);
                 }
@@ -84,7 +104,7 @@ pub(super) async fn collect(session: Session, common: &Common) -> Result<Survey,
         // A node that refuses for lack of writers cannot list them.
         if survey.is_outage() && survey.failures.values().any(|it| matches!(it, Error::Refused(_)))
         {
-            addresses.extend(session.known_nodes().iter().map(|node| node.grpc.clone()));
+            addresses.extend(members.known_nodes().iter().map(|node| node.grpc.clone()));
         }
         addresses.retain(|address| !tried.contains(address));
     }
@@ -95,8 +115,8 @@ pub(super) async fn collect(session: Session, common: &Common) -> Result<Survey,
             let text = format!("{address} refuses the call, and its clock is {by}");
             return Err(Error::Refused(Status::unauthenticated(text)));
         }
-        if survey.is_outage() && survey.failures.len() > 1 {
-            return Err(outage(&session, &survey.failures));
+        if survey.is_outage() && (survey.failures.len() > 1 || !survey.serving.is_empty()) {
+            return Err(outage(members, &survey));
         }
         let refusal_first = |error: &Error| !matches!(error, Error::Refused(_));
         let error = survey.failures.into_values().min_by_key(refusal_first);
@@ -105,19 +125,31 @@ pub(super) async fn collect(session: Session, common: &Common) -> Result<Survey,
         );
     }
     survey.probes = probe(&survey, &reached).await;
-    Ok(survey)
+    Ok((survey, reached))
+}
+
+/// Returns the id of the cluster to which most answers belong. Of equal ones, the first wins.
+fn commonest_cluster(answers: &[Answer]) -> Option<String> {
+    let ids = || answers.iter().filter_map(|it| Some(&it.result.as_ref().ok()?.0.cluster_id));
+    ids().rev().max_by_key(|id| ids().filter(|other| other == id).count()).cloned()
 }
 
 /// Names each node that gave no view of the cluster, with its own failure.
-fn outage(session: &Session, failures: &BTreeMap<String, Error>) -> Error {
-    let lines = failures.iter().map(|(address, error)| {
-        let known = session.known_nodes().iter().find(|node| node.grpc == *address);
+fn outage(members: &Members, survey: &Survey) -> Error {
+    let lines = survey.failures.iter().map(|(address, error)| {
+        let known = members.known_nodes().iter().find(|node| node.grpc == *address);
         let name = known.map(|node| format!("{} {} at ", node.role, node.id)).unwrap_or_default();
-        format!("\n  {name}{address}: {}", cause(error))
+        let state = if survey.serving.contains(address) {
+            "it ANSWERS CHECKS from its last state, but not this call: "
+        } else {
+            ""
+        };
+        format!("\n  {name}{address}: {state}{}", cause(error))
     });
     Error::Unreachable(format!(
-        "each is down or refuses calls{}\nfix: start or reconnect the writers. Until then, `writ \
-         node serve-stale` at a running node brings its checks back",
+        "each is down or refuses this call{}\nfix: start or reconnect the writers. Until then, \
+         `writ doctor --as-node DATA_DIR` checks a running node, and `writ node serve-stale` \
+         brings back the checks of a node that refuses them",
         lines.collect::<String>()
     ))
 }
@@ -164,13 +196,20 @@ impl Survey {
     }
 }
 
-async fn ask(
-    session: &Session,
-    address: &str,
-) -> Result<(GetStatusReply, Result<Report, Status>, Connection), Error> {
-    let connection = session.connect(address).await?;
-    let view = get_status(connection.clone()).await.map_err(Error::Refused)?;
-    Ok((view, report(connection.clone()).await, connection))
+async fn ask(members: &Members, address: String) -> Answer {
+    let (mut at, mut answers_checks) = (SystemTime::now(), false);
+    let result = async {
+        let member = members.connect(&address).await?;
+        let mut client = ClusterClient::new(member.caller.clone());
+        let view;
+        (view, answers_checks) =
+            tokio::join!(client.get_status(request(GetStatusRequest {})), member.answers_checks());
+        at = SystemTime::now();
+        let view = view.map_err(Error::Refused)?.into_inner();
+        Ok::<_, Error>((view, report(client).await, member))
+    };
+    let result = result.await;
+    Answer { address, at, answers_checks, result }
 }
 
 /// Compares a refusal's `date` header with `now`. A node whose clock is far off refuses every
@@ -185,29 +224,41 @@ fn far_clock(error: &Error, now: SystemTime) -> Option<String> {
     (seconds > FAR_OFF_S).then(|| format!("{seconds} s {side} this machine's"))
 }
 
-/// Has a writer, preferably the leader, call every member at its advertised address.
+/// Has a writer, preferably a leader that serves, call every member at its advertised address.
 async fn probe(
     survey: &Survey,
-    reached: &BTreeMap<u32, Connection>,
+    reached: &BTreeMap<u32, Member>,
 ) -> Option<(u32, Vec<MemberControls>)> {
     let writers = survey.members.values().filter(|entry| entry.role() == Role::Writer);
     let views = writers.filter_map(|entry| survey.views.get(&entry.node));
-    let writer = views.max_by_key(|view| (view.leader == view.node, view.term))?.node;
-    let mut client = ComplianceClient::new(reached.get(&writer)?.clone());
-    let reply = client.list_node_controls(request(ListNodeControlsRequest {})).await.ok()?;
-    Some((writer, reply.into_inner().members))
+    let is_sound = |node: u32| {
+        let report = survey.reports.get(&node).and_then(|report| report.as_ref().ok());
+        report.is_some_and(|it| it.reply.faults.iter().all(|fault| fault.is_warning))
+    };
+    let mut views: Vec<_> = views.collect();
+    views.sort_by_key(|view| (is_sound(view.node), view.leader == view.node, view.term));
+    // With `--as-node`, only the certificate's own writer accepts the call.
+    for writer in views.iter().rev().map(|view| view.node) {
+        let mut client = ComplianceClient::new(reached.get(&writer)?.caller.clone());
+        match client.list_node_controls(request(ListNodeControlsRequest {})).await {
+            Ok(reply) => return Some((writer, reply.into_inner().members)),
+            Err(refusal) if refusal.code() == Code::PermissionDenied => {}
+            Err(_) => break,
+        }
+    }
+    None
 }
 
-async fn report(connection: Connection) -> Result<Report, Status> {
-    let mut client = ClusterClient::new(connection);
+async fn report(mut client: ClusterClient<Caller>) -> Result<Report, Status> {
     let mut best = sample(&mut client).await?;
-    for _ in 1..SAMPLES {
+    let samples = if best.error_ms < SLOW_MS { SAMPLES } else { 1 };
+    for _ in 1..samples {
         best = std::cmp::min_by_key(best, sample(&mut client).await?, |report| report.error_ms);
     }
     Ok(best)
 }
 
-async fn sample(client: &mut ClusterClient<Connection>) -> Result<Report, Status> {
+async fn sample(client: &mut ClusterClient<Caller>) -> Result<Report, Status> {
     let started = Instant::now();
     let sent = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let reply =

@@ -70,6 +70,8 @@ pub struct Cluster {
     s3_keys_shared: AtomicBool,
     /// Ends the dialers' pauses, because a writer without a stream has called.
     pub(crate) redial: Notify,
+    /// Held while a report reads the disk, so that a hung disk blocks one thread at most.
+    pub(crate) report_turn: Arc<Mutex<()>>,
     /// Orders the changes of an emergency.
     pub(super) emergency_turn: Mutex<()>,
     pub(super) emergency_changed: Notify,
@@ -99,6 +101,7 @@ impl Cluster {
             keks: None,
             archive: None,
             redial: Notify::new(),
+            report_turn: Arc::default(),
             emergency_turn: Mutex::default(),
             emergency_changed: Notify::new(),
             writers: WriterClient::default(),

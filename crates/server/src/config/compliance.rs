@@ -29,10 +29,12 @@ pub struct ComplianceFlags {
     /// give every writer the same settings.
     #[arg(long, env = "WRIT_COMPLIANCE_ACCOUNTS", value_delimiter = ',')]
     pub compliance_accounts: Option<Vec<String>>,
-    /// The interval between scheduled runs of the preset, in seconds.
+    /// The interval between scheduled runs of the preset, in seconds. Give every writer the same
+    /// value.
     #[arg(long, env = "WRIT_COMPLIANCE_EVERY_S")]
     pub compliance_every_s: Option<u64>,
-    /// The ARNs of users whose credentials the scheduled preset leaves alone.
+    /// The ARNs of users whose credentials the scheduled preset leaves alone. Give every writer the
+    /// same list.
     #[arg(long, env = "WRIT_COMPLIANCE_EXEMPT_USERS", value_delimiter = ',')]
     pub compliance_exempt_users: Option<Vec<String>>,
 }

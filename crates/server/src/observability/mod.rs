@@ -3,6 +3,7 @@
 mod collector;
 mod exporter;
 pub mod metrics;
+pub(crate) mod recent_log;
 mod released_targets;
 pub mod telemetry;
 pub(crate) mod traces;

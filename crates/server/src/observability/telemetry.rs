@@ -10,7 +10,10 @@ use opentelemetry_sdk::trace::SdkTracerProvider;
 use thiserror::Error;
 use tracing::{Level, Subscriber};
 use tracing_subscriber::{
-    EnvFilter, Layer, filter::Targets, fmt::MakeWriter, layer::SubscriberExt as _,
+    EnvFilter, Layer,
+    filter::Targets,
+    fmt::{MakeWriter, writer::Tee},
+    layer::SubscriberExt as _,
     util::SubscriberInitExt as _,
 };
 
@@ -70,7 +73,8 @@ where
 {
     let filter = EnvFilter::try_new(super::released_targets::translate(&log.filter))
         .map_err(|error| TelemetryError::Filter(log.filter.clone(), error))?;
-    let lines = tracing_subscriber::fmt::layer().with_writer(writer);
+    let lines =
+        tracing_subscriber::fmt::layer().with_writer(Tee::new(super::recent_log::writer(), writer));
     let lines = match log.format {
         LogFormat::Human => lines.with_ansi(false).boxed(),
         LogFormat::Json => lines.json().flatten_event(true).boxed(),

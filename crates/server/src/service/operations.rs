@@ -77,6 +77,7 @@ pub(crate) struct Resources {
     pub(crate) tls: Option<Arc<ServerCertificate>>,
     pub(crate) ownership: identity::authz::question::Ownership,
     pub(crate) controls: v1::NodeControls,
+    pub(crate) process: Arc<super::status::Process>,
     /// The origin for links to the console.
     pub(crate) console_origin: String,
     pub(crate) sign_in_limits: identity::console::Limits,
@@ -85,6 +86,11 @@ pub(crate) struct Resources {
 impl Row {
     pub(crate) fn named(name: &str) -> Option<&'static Self> {
         OPERATIONS.iter().find(|row| row.name == name)
+    }
+
+    /// Whether `writ status` and `writ doctor` need this operation from every member.
+    pub(crate) fn is_diagnosis(&self) -> bool {
+        self.service == "Cluster" && self.effect == Effect::Read
     }
 
     /// Refuses an API key that this operation does not accept.

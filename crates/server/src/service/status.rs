@@ -1,23 +1,37 @@
 //! Reports on the cluster for `writ status`, and on this node for `writ doctor`.
 
+pub(crate) mod disks;
 mod faults;
+mod settings;
 pub(crate) mod signals;
 
-use std::{os::unix::fs::MetadataExt as _, path::Path};
+use std::sync::Arc;
 
 use node::{DigestState, NodeState, NodeStatus, RosterEntry};
 use wire::{
     transaction::encode_vector,
-    v1::{self, CertificateReport, DiskReport, GetNodeReportReply},
+    v1::{self, CertificateReport, GetNodeReportReply},
 };
 
 use super::{Call, Error, call::Permission};
 use crate::{
+    config::{Config, Role},
     crypto::{chain::Validity, server_certificate::ServerCertificate},
+    observability::recent_log,
     runtime::clock,
 };
 
 pub(super) const GET_STATUS: Permission = Permission::Cluster("writ:GetClusterStatus");
+/// The log and the settings can name users of every account, so they need a permission that
+/// counts as control of the cluster.
+const GET_DETAILS: Permission = Permission::Cluster("writ:CreateBackup");
+
+/// The parts of a node's report that only a running server has.
+pub(crate) struct Process {
+    pub(crate) config: Arc<Config>,
+    /// Returns the text of `/metrics`.
+    pub(crate) scrape: Box<dyn Fn() -> String + Send + Sync>,
+}
 
 pub(crate) async fn cluster(call: Call) -> Result<v1::GetStatusReply, Error> {
     call.authorize(&GET_STATUS, "").await?;
@@ -47,6 +61,32 @@ pub(crate) async fn cluster(call: Call) -> Result<v1::GetStatusReply, Error> {
     })
 }
 
+/// Adds the settings to [`node`], and on request the metrics and the log.
+pub(crate) async fn node_and_process(
+    call: Call,
+    v1::GetNodeReportRequest { with_details }: v1::GetNodeReportRequest,
+    tls: Option<&ServerCertificate>,
+    process: &Process,
+) -> Result<GetNodeReportReply, Error> {
+    let mut reply = node(call.clone(), tls).await?;
+    if with_details {
+        call.authorize(&GET_DETAILS, "").await?;
+        reply.settings = settings::all(&process.config);
+        (reply.metrics, reply.log_lines) = ((process.scrape)(), recent_log::lines());
+    } else {
+        reply.settings = settings::shared(&process.config);
+    }
+    if process.config.node.role == Role::Writer && !process.config.audit.enabled {
+        reply.faults.push(v1::NodeFault {
+            check: "settings".to_owned(),
+            text: "this writer records no audit trail".to_owned(),
+            remedy: "restart it with `audit.enabled = true`".to_owned(),
+            is_warning: true,
+        });
+    }
+    Ok(reply)
+}
+
 /// Reports on this node. `tls` is the certificate of the AWS listener.
 pub(crate) async fn node(
     call: Call,
@@ -54,9 +94,8 @@ pub(crate) async fn node(
 ) -> Result<GetNodeReportReply, Error> {
     call.authorize(&GET_STATUS, "").await?;
     let cluster = &call.guard.cluster;
-    let data_dir = cluster.data_dir.clone();
-    let disks = tokio::task::spawn_blocking(move || disks(&data_dir)).await;
-    let writer = signals::writer_report(cluster).await?;
+    let disks::Reading { disks, last_backup_ms } = disks::read(cluster).await;
+    let writer = signals::writer_report(cluster, last_backup_ms).await?;
     let withholding = cluster.core.peek(|node| node.identity().withholding_conflicts())?;
     let own = cluster.tls().current();
     let validity = Validity::of(&own.identity.chain_pem);
@@ -70,38 +109,16 @@ pub(crate) async fn node(
         node: cluster.local.node,
         wall_ms: clock::wall().ms(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
-        disks: disks.map_err(|_| Error::unavailable("the node is stopping"))?,
+        disks,
         certificates,
         voters: cluster.control.metrics().voters,
         writer,
         withholding_conflicts: Some(withholding),
         emergency_left_ms: cluster.core.peek(|node| node.emergency_left_ms(cluster.core.now()))?,
+        serves_last_state: cluster.core.peek(|node| node.serves_last_state(cluster.core.now()))?,
         faults: faults::list(cluster),
         ..GetNodeReportReply::default()
     })
-}
-
-fn disks(data_dir: &Path) -> Vec<DiskReport> {
-    let device = |path: &Path| path.metadata().ok().map(|metadata| metadata.dev());
-    let audit = data_dir.join("audit");
-    let mut disks = vec![disk("data", data_dir)];
-    if audit.exists() && device(&audit) != device(data_dir) {
-        disks.push(disk("audit", &audit));
-    }
-    disks
-}
-
-fn disk(name: &str, path: &Path) -> DiskReport {
-    let name = name.to_owned();
-    match rustix::fs::statvfs(path) {
-        Ok(stat) => DiskReport {
-            name,
-            free_bytes: stat.f_bavail.saturating_mul(stat.f_frsize),
-            total_bytes: stat.f_blocks.saturating_mul(stat.f_frsize),
-            error: String::new(),
-        },
-        Err(error) => DiskReport { name, error: error.to_string(), ..DiskReport::default() },
-    }
 }
 
 /// Reports on the first certificate in `pem`.

@@ -5,9 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use wire::v1::{NodeState, ReplicaOnlyCount, WriterReport};
 
 use super::{CHECK_LINKS, Check, DAY_MS, Finding, Level, Survey, is_up, is_writer, list};
+use crate::status::HEARD_WITHIN_MS;
 
-/// A running writer sends several heartbeats in this time.
-const HEARD_WITHIN_MS: u64 = 5_000;
 const BACKUP_WARNING_DAYS: u64 = 7;
 
 pub(super) fn run(survey: &Survey) -> impl Iterator<Item = Finding> {
@@ -98,7 +97,7 @@ fn removed(survey: &Survey) -> Vec<Finding> {
     check.or_pass("no removed node is known to serve".to_owned())
 }
 
-/// Has no line unless a node is in an emergency.
+/// Has no line unless a node answers checks without a deadline for revocations.
 fn emergency(survey: &Survey) -> Vec<Finding> {
     let mut check = Check::new("emergency");
     for (node, report) in survey.reported().filter(|(_, it)| it.reply.emergency_left_ms > 0) {
@@ -106,6 +105,18 @@ fn emergency(survey: &Survey) -> Vec<Finding> {
         let detail = format!("it has no deadline for revocations for {minutes} min more");
         let action = "after the outage, run `writ node serve-stale --end` at the node";
         check.add(Level::Problem, Some(node), detail, action);
+    }
+    let has_writer = survey.members.keys().any(|&it| is_writer(survey, it) && is_up(survey, it));
+    for (&node, entry) in &survey.members {
+        let report = survey.reported().find(|(id, _)| *id == node).map(|(_, it)| &it.reply);
+        let is_alone = !has_writer && survey.serving.contains(&entry.grpc_address);
+        if report.is_none_or(|it| it.emergency_left_ms == 0)
+            && (is_alone || report.is_some_and(|it| it.serves_last_state))
+        {
+            let detail = "it answers checks from its last state, which no revocation reaches";
+            let action = "start or reconnect the writers, or stop the node";
+            check.add(Level::Problem, Some(node), detail.to_owned(), action);
+        }
     }
     check.findings
 }

@@ -1,10 +1,12 @@
 //! Runs the checks on surveys of three writers with one fault each.
 
 use tonic::Status;
-use wire::v1::{GetNodeReportReply, GetStatusReply, NodeStatus, RosterEntry};
+use wire::v1::{
+    GetNodeReportReply, GetStatusReply, NodeSetting, NodeState, NodeStatus, RosterEntry,
+};
 
 use super::*;
-use crate::doctor::survey::Report;
+use crate::{Error, doctor::survey::Report};
 
 #[test]
 fn a_slow_round_trip_is_not_clock_skew() {
@@ -59,7 +61,8 @@ fn one_member_is_enough_to_show_withheld_access() {
 #[test]
 fn checks_that_cannot_run_are_warnings() {
     let unchecked = "members Warning 3, clocks Warning, disks Warning, certificates Warning, \
-                     versions Warning, writes Warning, kek Warning, backups Warning";
+                     versions Warning, settings Warning, writes Warning, kek Warning, \
+                     backups Warning";
     let mut survey = healthy();
     survey.reports.insert(3, Err(Status::unimplemented("")));
     assert_eq!(faults(&survey), unchecked);
@@ -116,6 +119,31 @@ fn a_node_that_lacks_a_running_writers_writes_for_long_is_a_problem() {
     assert_eq!(with_view(|view| view.age_ms = Some(15_001)), "lag Problem 1");
 }
 
+#[test]
+fn only_the_nodes_that_differ_from_most_are_blamed_for_a_setting() {
+    let with_values = |values: [&str; 3], is_shared| {
+        let mut survey = healthy();
+        for (report, value) in survey.reports.values_mut().flatten().zip(values) {
+            report.reply.settings =
+                vec![NodeSetting { name: "quotas".into(), value: value.into(), is_shared }];
+        }
+        faults(&survey)
+    };
+    assert_eq!(with_values(["a", "a", "a"], true), "");
+    assert_eq!(with_values(["b", "a", "a"], true), "settings Warning 1");
+    assert_eq!(with_values(["a", "b", "c"], true), "settings Warning 2, settings Warning 3");
+    assert_eq!(with_values(["a", "b", "c"], false), "");
+    assert_eq!(with_report(|report| report.reply.settings.clear()), "settings Warning");
+}
+
+#[test]
+fn a_replica_without_a_link_to_a_running_writer_is_a_warning() {
+    let mut survey = healthy();
+    survey.members.get_mut(&3).unwrap().set_role(Role::Replica);
+    survey.views.get_mut(&3).unwrap().nodes[0].connected = false;
+    assert_eq!(faults(&survey), "members Warning 3");
+}
+
 fn with_report(change: impl FnOnce(&mut Report)) -> String {
     let mut survey = healthy();
     change(survey.reports.get_mut(&3).unwrap().as_mut().unwrap());
@@ -166,6 +194,7 @@ fn healthy() -> Survey {
                 lifetime_ms: 0,
             }],
             voters: vec![1, 2, 3],
+            settings: vec![NodeSetting::default()],
             writer: Some(wire::v1::WriterReport { last_backup_ms: Some(1), ..Default::default() }),
             ..Default::default()
         };

@@ -13,10 +13,13 @@ use rpc::codec::Encoded;
 use tonic::{Status, body::Body, server::Grpc};
 use tower::Service;
 
-use super::{Guard, counted, of_somebody, requester};
-use crate::service::{
-    Call,
-    operations::{Function, Resources, Row, Serve},
+use super::{Guard, counted, of_somebody, peer::member, requester};
+use crate::{
+    authz::check::Requester,
+    service::{
+        Call,
+        operations::{Function, Resources, Row, Serve},
+    },
 };
 
 #[derive(Clone)]
@@ -48,13 +51,13 @@ impl<S: Service<Request<Body>, Response = Response<Body>>> Service<Request<Body>
     }
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
-        let Some(&Row { name, serve: Serve::Unary(function), .. }) = row_at(request.uri().path())
+        let Some(row @ &Row { serve: Serve::Unary(function), .. }) = row_at(request.uri().path())
         else {
             return Either::Right(self.others.call(request));
         };
         let (guard, resources) = (self.guard.clone(), self.resources.clone());
         Either::Left(Box::pin(async move {
-            Ok(answer(&guard, &resources, (name, function), request).await)
+            Ok(answer(&guard, &resources, (row, function), request).await)
         }))
     }
 }
@@ -62,10 +65,10 @@ impl<S: Service<Request<Body>, Response = Response<Body>>> Service<Request<Body>
 async fn answer(
     guard: &Arc<Guard>,
     resources: &Resources,
-    (name, function): (&'static str, Function),
+    (row, function): (&'static Row, Function),
     request: Request<Body>,
 ) -> Response<Body> {
-    let (head, body) = request.into_parts();
+    let (name, (head, body)) = (row.name, request.into_parts());
     let sender = match of_somebody(tonic::Request::from_http(Request::from_parts(head.clone(), ())))
     {
         Ok(sender) => sender,
@@ -73,6 +76,7 @@ async fn answer(
     };
     let requester = match requester(guard, &sender) {
         Ok(requester) => requester,
+        Err(_) if row.is_diagnosis() && may_diagnose(guard, &sender) => Requester::Own,
         Err(status) => {
             let refusal = status.clone();
             drop(counted::<()>(guard, name, async { Err(status) }).await);
@@ -86,4 +90,11 @@ async fn answer(
         })
     });
     Grpc::new(Encoded).unary(method, Request::from_parts(head, body)).await
+}
+
+/// A writer's certificate may diagnose every member. A replica's may diagnose only that replica.
+fn may_diagnose(guard: &Guard, sender: &tonic::Request<()>) -> bool {
+    member(guard, sender).is_ok_and(|entry| {
+        entry.role == node::Role::Writer || entry.node.0 == guard.cluster.local.node
+    })
 }

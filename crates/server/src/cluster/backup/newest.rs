@@ -1,5 +1,7 @@
 //! The time of this writer's newest backup, for `writ doctor`.
 
+use std::path::Path;
+
 use tokio::task::spawn_blocking;
 
 use crate::{cluster::Cluster, engine::data_dir};
@@ -16,9 +18,7 @@ pub(crate) async fn record_download(cluster: &Cluster, created_ms: u64) {
     }
 }
 
-/// Returns the time of the newest downloaded, scheduled or archived backup, or 0.
-pub(crate) async fn time_ms(cluster: &Cluster) -> u64 {
-    let text = tokio::fs::read_to_string(cluster.data_dir.join(FILE)).await.unwrap_or_default();
-    let automatic_ms = cluster.core.metrics().backup_last_success.get().saturating_mul(1000);
-    automatic_ms.max(text.parse().unwrap_or_default())
+/// Returns the time of the newest downloaded backup, or 0. Blocks.
+pub(crate) fn download_ms(data_dir: &Path) -> u64 {
+    std::fs::read_to_string(data_dir.join(FILE)).unwrap_or_default().parse().unwrap_or_default()
 }

@@ -21,6 +21,7 @@ use crate::{
     crypto::kek::Keks,
     engine::{huge_pages, last_contact, scrub, snapshots},
     runtime::{shutdown::Stop, supervisor::Supervisor},
+    service::status::disks,
 };
 
 pub(super) fn spawn(
@@ -90,6 +91,7 @@ pub(super) fn spawn(
     let scrubbed = scrub::scrub(cluster.core.clone(), store.clone(), every, stop.clone());
     tasks.spawn("scrub", done(scrubbed));
     spawn_last_contact(&mut tasks, cluster, config, stop);
+    tasks.spawn("disk space", until(stop.clone(), disks::watch(cluster.clone())));
     tasks.spawn("old stores", until(stop.clone(), last_copy::release(cluster.clone())));
     tasks
 }

@@ -16,6 +16,7 @@ use crate::{
         http::Routes,
         listener::{Limits, Proxies},
         operations::OperationsHttp,
+        ops::health,
         scim::ScimHttp,
     },
     audit::{Audit, bucket::Bucket},
@@ -33,6 +34,7 @@ use crate::{
     runtime::{shutdown::Stop, supervisor::Supervisor},
     service::{
         compliance::node_controls, dispatch::Dispatcher, operations::Resources, sign_in::SignIn,
+        status,
     },
     usage::{
         decision_log::{self, DecisionLog},
@@ -149,6 +151,7 @@ impl Services {
             tls,
             ownership: self.checks.configured_ownership(),
             controls: node_controls::configured(config),
+            process: Arc::new(self.process(config)),
             console_origin: sign_in.origin().to_owned(),
             sign_in_limits: config.console.limits(),
         });
@@ -163,6 +166,16 @@ impl Services {
             rate_limits: self.callers.authenticator.rate_limits.clone(),
         };
         (Console::new(console, limits), resources)
+    }
+
+    fn process(&self, config: &Config) -> status::Process {
+        let (cluster, store) = (self.started.cluster.clone(), self.started.store.clone());
+        let scrape = Box::new(move || {
+            health::refresh_gauges(&cluster, &store);
+            status::signals::refresh_gauges(&cluster);
+            cluster.core.metrics().render()
+        });
+        status::Process { config: Arc::new(config.clone()), scrape }
     }
 
     pub(super) fn grpc(

@@ -1,16 +1,25 @@
 //! Metrics for the faults that `writ doctor` finds, and for background work that can fail.
 
 use prometheus_client::{
+    encoding::EncodeLabelSet,
     metrics::{counter::Counter, family::Family},
     registry::Registry,
 };
 
 use super::{Count, Peer, Seconds, add};
 
+/// A file system, by its name in a `DiskReport`.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct Disk {
+    disk: String,
+}
+
 /// `docs/reference/metrics.md` describes each field.
 #[derive(Default)]
 pub(crate) struct Signals {
     pub(crate) clock: Seconds,
+    disk_free: Family<Disk, Count>,
+    disk_total: Family<Disk, Count>,
     pub(crate) kek_missing: Count,
     pub(crate) profile_missing: Count,
     pub(crate) may_still_serve: Count,
@@ -30,8 +39,16 @@ pub(crate) struct Signals {
 }
 
 impl Signals {
+    pub(crate) fn set_disk(&self, name: &str, free_bytes: u64, total_bytes: u64) {
+        let disk = Disk { disk: name.to_owned() };
+        self.disk_free.get_or_create(&disk).set(free_bytes);
+        self.disk_total.get_or_create(&disk).set(total_bytes);
+    }
+
     pub(super) fn register(&self, r: &mut Registry) {
         add(r, "clock_timestamp_seconds", "The wall clock", &self.clock);
+        add(r, "disk_free_bytes", "The space that the node can still use", &self.disk_free);
+        add(r, "disk_total_bytes", "The size of the file system", &self.disk_total);
         add(r, "kek_missing", "1: a restart would not find the KEK", &self.kek_missing);
         add(r, "profile_missing", "1: the production profile is off", &self.profile_missing);
         let help = "Removed replicas that may still serve";

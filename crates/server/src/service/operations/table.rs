@@ -224,7 +224,8 @@ operations! { |call, request, node|
     Cluster.GetStatus(GetStatusRequest) -> GetStatusReply, Read, OperationsKey,
         "writ:GetClusterStatus", unary(status::cluster(call));
     Cluster.GetNodeReport(GetNodeReportRequest) -> GetNodeReportReply, Read, OperationsKey,
-        "writ:GetClusterStatus", unary(status::node(call, node.tls.as_deref()));
+        "writ:GetClusterStatus",
+        unary(status::node_and_process(call, request, node.tls.as_deref(), &node.process));
     Cluster.CreateJoinToken(CreateJoinTokenRequest) -> CreateJoinTokenReply, Change, NoKey,
         "writ:CreateJoinToken", unary(members::create_join_token(call, request));
     Cluster.CreateAccount(CreateAccountRequest) -> CreateAccountReply, Change, NoKey,

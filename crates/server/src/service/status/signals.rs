@@ -8,11 +8,12 @@ use tokio::time::{sleep, timeout};
 use wire::v1;
 
 use crate::{
-    cluster::{Cluster, backup, membership::unshared::holder},
+    cluster::{Cluster, membership::unshared::holder},
     crypto::kek::{Keks, Source},
     engine::handle::Stopping,
     observability::metrics::Peer,
     runtime::clock,
+    service::call::detached,
 };
 
 /// A running writer sends several heartbeats in this time.
@@ -20,6 +21,8 @@ const HEARD_WITHIN_MS: u64 = 5_000;
 const READ_KEK_FILE_EVERY: Duration = Duration::from_secs(30);
 /// Each run may be a billed call to a key service.
 const RUN_KEK_COMMAND_EVERY: Duration = Duration::from_secs(600);
+/// `kek_command` gets 10 seconds, and `writ doctor` waits for 15.
+const KEK_WITHIN: Duration = Duration::from_secs(11);
 /// The interval for replicas that are joining, or that failed their last probe.
 const PROBE_EVERY: Duration = Duration::from_secs(3);
 /// The number of such rounds after which the leader probes every replica.
@@ -89,15 +92,22 @@ pub(crate) async fn probe_replicas(cluster: Arc<Cluster>) {
 }
 
 /// Returns `None` at a read replica.
-pub(super) async fn writer_report(cluster: &Cluster) -> Result<Option<v1::WriterReport>, Stopping> {
-    let Some(keks) = &cluster.keks else { return Ok(None) };
-    let kek_error = kek_error(cluster, keks).await.unwrap_or_default();
+pub(super) async fn writer_report(
+    cluster: &Arc<Cluster>,
+    last_backup_ms: Option<u64>,
+) -> Result<Option<v1::WriterReport>, Stopping> {
+    let Some(keks) = cluster.keks.clone() else { return Ok(None) };
+    // The check keeps its lock until its thread ends, so a hung source blocks one thread at most.
+    let own = Arc::clone(cluster);
+    let check = detached(async move { kek_error(&own, &keks).await });
+    let late = |_| Ok(Some("the source of the key-encryption key does not answer".to_owned()));
+    let kek_error = timeout(KEK_WITHIN, check).await.unwrap_or_else(late)?.unwrap_or_default();
     let replica_only = cluster.core.peek(|node| replica_only(cluster, node))?;
     let forked = |node: &Node| node.forked_replicas().map(|replica| replica.0).collect();
     Ok(Some(v1::WriterReport {
         kek_error,
         replica_only,
-        last_backup_ms: Some(backup::newest::time_ms(cluster).await),
+        last_backup_ms,
         archive_error: cluster.archive.as_ref().map(|it| it.fault().unwrap_or_default()),
         forked_replicas: cluster.core.peek(forked)?,
     }))
