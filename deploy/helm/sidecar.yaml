@@ -43,6 +43,8 @@ spec:
                 writ-writer-2.writ-peers.writ.svc.cluster.local:7401"
             - {name: WRIT_BOOTSTRAP_SECRET_FILE, value: /etc/writ/bootstrap/secret}
             - {name: WRIT_CLUSTER_LEAVE_ON_STOP, value: "true"}
+            # 1 GiB. Keep the request for ephemeral-storage above it.
+            - {name: WRIT_AUDIT_BYTES_MAX, value: "1073741824"}
           # The application starts when the replica has caught up.
           startupProbe:
             httpGet: {path: /readyz, port: 7402}
@@ -52,14 +54,14 @@ spec:
           # The pod gets no traffic while its replica refuses checks.
           readinessProbe:
             httpGet: {path: /readyz, port: 7402}
-            periodSeconds: 2
+            periodSeconds: 1
             timeoutSeconds: 3
           livenessProbe:
             httpGet: {path: /livez, port: 7402}
             timeoutSeconds: 5
             failureThreshold: 6
           resources:
-            requests: {cpu: 100m, memory: 1Gi}
+            requests: {cpu: 100m, memory: 1Gi, ephemeral-storage: 2Gi}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

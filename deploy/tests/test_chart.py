@@ -28,6 +28,16 @@ pytestmark = pytest.mark.skipif(
 )
 EVERYTHING = f"-f '{DEPLOY}/tests/values.yaml'"
 STATIC = "replicas.static=true,replicas.storage.enabled=true"
+APART = (
+    "--set writers.spread.zones=DoNotSchedule,writers.spread.hosts=DoNotSchedule,"
+    "replicas.spread.hosts=DoNotSchedule"
+)
+REPLICAS = re.compile("(Deployment|StatefulSet)/writ-replica")
+
+
+def documented(path: Path, title: str) -> str:
+    """The options that pass the values of a document's section."""
+    return f"-f - <<'END'\n{values_in(path, title)}END"
 
 
 @pytest.mark.parametrize("options", ["", EVERYTHING], ids=["defaults", "everything"])
@@ -262,6 +272,90 @@ def test_persistent_replicas_keep_their_address_and_membership():
     assert "Deployment" not in str(objects)
 
 
+def test_the_writers_affinity_can_be_turned_off_for_a_load_balancer():
+    assert render()["Service/writ"]["spec"]["sessionAffinity"] == "ClientIP"
+    service = render(documented(CHART / "README.md", "A load balancer"))["Service/writ"]["spec"]
+    assert (service["type"], service["sessionAffinity"]) == ("LoadBalancer", "None")
+
+
+@pytest.mark.parametrize(
+    ("options", "writers", "replicas"),
+    [
+        ("", {}, {}),
+        (APART, {"zone": 3, "hostname": 3}, {"hostname": 2}),
+        (f"{APART},writers.count=5,replicas.count=9", {"zone": 3, "hostname": 3}, {"hostname": 2}),
+        (f"{APART},writers.count=1,replicas.count=0", {"zone": 1, "hostname": 1}, {"hostname": 1}),
+        (f"{APART},writers.spread.minZones=2", {"zone": 2, "hostname": 3}, {"hostname": 2}),
+        ("--set writers.spread.minZones=3", {}, {}),
+        (documented(CHART / "README.md", "Production values"), {"zone": 3, "hostname": 3}, {}),
+    ],
+    ids=["default", "apart", "many", "few", "two zones", "preferred", "production"],
+)
+def test_a_required_spread_demands_enough_zones_and_machines(options, writers, replicas):
+    objects = render(options)
+    assert min_domains(objects["StatefulSet/writ-writer"]) == writers
+    assert min_domains(objects["Deployment/writ-replica"]) == replicas
+
+
+def test_an_upgrade_demands_no_zone_that_the_release_did_without(chart, released):
+    set_live(chart, render(APART, chart=released))
+    upgraded = render(f"--is-upgrade {APART}", chart=chart)
+    assert not min_domains(upgraded["StatefulSet/writ-writer"])
+    assert not min_domains(upgraded["Deployment/writ-replica"])
+    asked = render(f"--is-upgrade {APART},writers.spread.minZones=3", chart=chart)
+    assert min_domains(asked["StatefulSet/writ-writer"]) == {"zone": 3}
+    for live in render(APART), render(chart=released):
+        set_live(chart, live)
+        writers = render(f"--is-upgrade {APART}", chart=chart)["StatefulSet/writ-writer"]
+        assert min_domains(writers) == {"zone": 3, "hostname": 3}
+
+
+@pytest.mark.parametrize("role", ["writer", "replica"])
+def test_a_pod_that_is_not_ready_does_not_block_a_drain(role):
+    budget = render()[f"PodDisruptionBudget/writ-{role}"]["spec"]
+    assert budget["unhealthyPodEvictionPolicy"] == "AlwaysAllow"
+
+
+def test_a_replica_without_a_volume_requests_its_disk_space():
+    def requests(options: str) -> dict:
+        workload = next(it for name, it in render(options).items() if REPLICAS.fullmatch(name))
+        return pod(workload)["containers"][0]["resources"]["requests"]
+
+    assert requests("") == {"cpu": "250m", "memory": "1Gi", "ephemeral-storage": "12Gi"}
+    own = "--set replicas.resources.requests.ephemeral-storage=3Gi"
+    assert requests(own)["ephemeral-storage"] == "3Gi"
+    assert "ephemeral-storage" not in requests("--set replicas.storage.enabled=true")
+    assert "ephemeral" not in str(render()["StatefulSet/writ-writer"])
+    assert sidecar()["resources"]["requests"]["ephemeral-storage"]
+    objects = render(documented(CHART / "README.md", "Production values"))
+    data = volume_of(objects["Deployment/writ-replica"], Path("/var/lib/writ"))
+    assert data["emptyDir"] == {"sizeLimit": "20Gi"}
+
+
+@pytest.mark.parametrize(
+    ("options", "drain_ms"), [("", 5000), ("--set reconnectSeconds=30", 30000)]
+)
+def test_the_grace_period_covers_the_drain_and_the_stop(options, drain_ms):
+    objects = render(options)
+    for workload in objects["StatefulSet/writ-writer"], objects["Deployment/writ-replica"]:
+        assert environment(workload)["WRIT_HEALTH_DRAIN_MS"] == str(drain_ms)
+        sleep = pod(workload)["containers"][0]["lifecycle"]["preStop"]["sleep"]["seconds"]
+        assert pod(workload)["terminationGracePeriodSeconds"] >= sleep + drain_ms / 1000 + 40
+
+
+def test_a_stalled_node_leaves_rotation_soon_and_is_not_killed():
+    def seconds(probe: dict) -> int:
+        return probe.get("periodSeconds", 10) * probe.get("failureThreshold", 3)
+
+    objects = render()
+    workloads = objects["StatefulSet/writ-writer"], objects["Deployment/writ-replica"]
+    for container in sidecar(), *(pod(each)["containers"][0] for each in workloads):
+        # A node reports its stall after ten seconds.
+        assert 10 + seconds(container["readinessProbe"]) < 15
+        assert container["livenessProbe"]["httpGet"]["path"] == "/livez"
+        assert seconds(container["livenessProbe"]) >= 60
+
+
 def test_a_region_of_replicas_has_no_writer_and_no_kek():
     objects = render(documented(ROOT / "docs/operate/deployment.md", "A region of replicas only"))
     assert pod(objects["StatefulSet/writ-replica"])
@@ -375,11 +469,6 @@ def set_live(chart: Path, objects: dict[str, dict]) -> None:
     """)
 
 
-def documented(path: Path, title: str) -> str:
-    """The options that pass the values of a document's section."""
-    return f"-f - <<'END'\n{values_in(path, title)}END"
-
-
 def render(options: str = "", release: str = "writ", chart: Path = CHART) -> dict[str, dict]:
     text = sh(f"helm template {release} '{chart}' --kube-version 1.30.0 {options}")
     objects = filter(None, yaml.safe_load_all(text))
@@ -388,6 +477,16 @@ def render(options: str = "", release: str = "writ", chart: Path = CHART) -> dic
 
 def pod(workload: dict) -> dict:
     return workload["spec"]["template"]["spec"]
+
+
+def sidecar() -> dict:
+    deployment = next(yaml.safe_load_all((DEPLOY / "helm/sidecar.yaml").read_text()))
+    return pod(deployment)["initContainers"][0]
+
+
+def min_domains(workload: dict) -> dict[str, int]:
+    rules = [it for it in pod(workload)["topologySpreadConstraints"] if "minDomains" in it]
+    return {it["topologyKey"].split("/")[1]: it["minDomains"] for it in rules}
 
 
 def volume_of(workload: dict, path: Path) -> dict:

@@ -15,8 +15,9 @@ serviceAccount: {create: true, annotations: {team: identity}, automountToken: tr
 writers:
   count: 5
   storage: {size: 50Gi, className: fast}
-  spread: {zones: DoNotSchedule}
-  service: {type: LoadBalancer, annotations: {team: identity}, loadBalancerSourceRanges: [10.0.0.0/8]}
+  spread: {zones: DoNotSchedule, minZones: 3}
+  unhealthyPodEvictionPolicy: IfHealthyBudget
+  service: {type: LoadBalancer, sessionAffinity: None, annotations: {team: identity}, loadBalancerSourceRanges: [10.0.0.0/8]}
   podLabels: {team: identity}
   initContainers: [{name: prepare, image: localhost/prepare}]
   extraContainers: [{name: logs, image: localhost/logs}]
@@ -33,6 +34,7 @@ writers:
   extraVolumeMounts: [{name: backups, mountPath: /backups}]
 replicas:
   serviceAccountName: own
+  emptyDir: {sizeLimit: 30Gi}
   autoscaling: {enabled: true}
 networkPolicy:
   clients: [{ipBlock: {cidr: 10.0.0.0/8}}]

@@ -106,6 +106,10 @@ serviceAccount:
 extraEnv: []
 # How long a terminating pod keeps serving, so that Services and load balancers can drop it first.
 drainSeconds: 5
+# How long the node then asks the clients of its open connections to reconnect: `health.drain_ms`.
+reconnectSeconds: 5
+# A stalled node reports that after 10 s. With this timing, it leaves its Service 3 s later.
+readinessProbe: {periodSeconds: 1, timeoutSeconds: 3, failureThreshold: 3}
 
 writers:
   # 0, with seeds, gives a release of replicas only.
@@ -121,8 +125,15 @@ writers:
   resources:
     requests: {cpu: 250m, memory: 1Gi}
   # ScheduleAnyway prefers an even spread. DoNotSchedule requires it.
-  spread: {zones: ScheduleAnyway, hosts: ScheduleAnyway}
-  service: {type: ClusterIP, annotations: {}, loadBalancerSourceRanges: []}
+  # With DoNotSchedule, pods wait until there are minZones zones and minHosts machines. `auto` means
+  # 3 for writers and 2 for replicas, at most `count`. It adds no minimum to a workload that already
+  # has DoNotSchedule without one.
+  spread: {zones: ScheduleAnyway, hosts: ScheduleAnyway, minZones: auto, minHosts: auto}
+  # ClientIP keeps a client on one writer, so that it reads its own writes. A LoadBalancer of AWS's
+  # cloud provider needs None.
+  service: {type: ClusterIP, sessionAffinity: ClientIP, annotations: {}, loadBalancerSourceRanges: []}
+  # With IfHealthyBudget, two pods that are not ready block the drain of their machines.
+  unhealthyPodEvictionPolicy: AlwaysAllow
   serviceAccountName: ""
   podLabels: {}
   podAnnotations: {}
@@ -141,6 +152,10 @@ replicas:
   count: 2
   # Gives each replica a volume, in a StatefulSet. It then restarts as the same member, with its data.
   storage: {enabled: false, size: 20Gi, className: ""}
+  # The machine's disk space for a replica without a volume. The audit trail alone may grow to 10 GiB.
+  # On a full disk, Kubernetes first evicts the pods that exceed their request. It always evicts a pod
+  # that exceeds sizeLimit.
+  emptyDir: {request: 12Gi, sizeLimit: ""}
   autoscaling: {enabled: false, min: 2, max: 10, cpuPercent: 70}
   # The writers remove a replica that has been silent this long: at least 10, or 0 for never.
   # They keep a static replica until profile.staticFor has passed too.
@@ -152,8 +167,9 @@ replicas:
   static: false
   resources:
     requests: {cpu: 250m, memory: 1Gi}
-  spread: {zones: ScheduleAnyway, hosts: ScheduleAnyway}
+  spread: {zones: ScheduleAnyway, hosts: ScheduleAnyway, minZones: auto, minHosts: auto}
   service: {type: ClusterIP, annotations: {}, loadBalancerSourceRanges: []}
+  unhealthyPodEvictionPolicy: AlwaysAllow
   serviceAccountName: ""
   podLabels: {}
   podAnnotations: {}

@@ -9,6 +9,12 @@
 {{- $persistent := or $writer ($group.storage).enabled -}}
 {{- $kekFile := and $writer (not $values.kek.command) -}}
 {{- $archive := and $writer $values.archive | default dict -}}
+{{- $emptyDir := and (not $persistent) $group.emptyDir | default dict -}}
+{{- $resources := deepCopy ($group.resources | default dict) -}}
+{{- /* Kubernetes takes a limit as the request, and refuses a request above it. */ -}}
+{{- if and $emptyDir.request (not (hasKey ($resources.limits | default dict) "ephemeral-storage")) -}}
+{{- $resources = merge $resources (dict "requests" (dict "ephemeral-storage" $emptyDir.request)) -}}
+{{- end -}}
 {{- $host := "$(POD_IP)" -}}
 {{- if $persistent -}}
 {{- $host = printf "$(POD_NAME).%s" (include (ternary "writ.peers" "writ.replicaPeers" $writer) $root) -}}
@@ -31,7 +37,7 @@ spec:
   # Service links would add WRIT_* variables, which Writ uses for settings.
   enableServiceLinks: false
   # After the drain, a node takes up to 15 s to finish its calls. A replica also leaves the cluster.
-  terminationGracePeriodSeconds: {{ add $values.drainSeconds 40 }}
+  terminationGracePeriodSeconds: {{ add $values.drainSeconds (int $values.reconnectSeconds) 40 }}
   securityContext: {{- toYaml $values.podSecurityContext | nindent 4 }}
   {{- with $values.image.pullSecrets }}
   imagePullSecrets: {{- toYaml . | nindent 4 }}
@@ -42,15 +48,7 @@ spec:
   {{- end }}
   {{- end }}
   topologySpreadConstraints:
-    {{- range $key, $rule := dict "topology.kubernetes.io/zone" $group.spread.zones "kubernetes.io/hostname" $group.spread.hosts }}
-    - topologyKey: {{ $key }}
-      maxSkew: 1
-      whenUnsatisfiable: {{ $rule }}
-      labelSelector:
-        matchLabels:
-          {{- include "writ.selector" $root | nindent 10 }}
-          app.kubernetes.io/component: {{ $role }}
-    {{- end }}
+    {{- include "writ.spread" . | trim | nindent 4 }}
   containers:
     - name: writ
       {{- include "writ.image" $root | nindent 6 }}
@@ -98,20 +96,20 @@ spec:
         - {name: aws, containerPort: 7400}
         - {name: grpc, containerPort: 7401}
         - {name: ops, containerPort: 7402}
-      # /livez answers while the node loads or joins, so a slow start needs no startup probe.
+      # /livez answers while the node loads, joins or waits for its disk. So a slow start needs no
+      # startup probe, and a stall of shared storage does not restart all nodes.
       livenessProbe:
         httpGet: {path: /livez, port: ops}
         timeoutSeconds: 5
         failureThreshold: 6
       readinessProbe:
         httpGet: {path: /readyz, port: ops}
-        periodSeconds: 2
-        timeoutSeconds: 3
+        {{- merge (dict) ($values.readinessProbe | default dict) (dict "periodSeconds" 2 "timeoutSeconds" 3) | toYaml | nindent 8 }}
       lifecycle:
         preStop:
           sleep: {seconds: {{ int $values.drainSeconds }}}
       terminationMessagePolicy: FallbackToLogsOnError
-      resources: {{- toYaml $group.resources | nindent 8 }}
+      resources: {{- toYaml $resources | nindent 8 }}
       securityContext: {{- toYaml $values.securityContext | nindent 8 }}
       volumeMounts:
         - {name: data, mountPath: /var/lib/writ}
@@ -150,7 +148,8 @@ spec:
         defaultMode: 0440
     {{- end }}
     {{- if not $persistent }}
-    - {name: data, emptyDir: {}}
+    - name: data
+      emptyDir: { {{- with $emptyDir.sizeLimit }}sizeLimit: {{ quote . }}{{ end -}} }
     {{- end }}
     {{- with $values.tls.existingSecret }}
     - name: tls
@@ -212,6 +211,9 @@ WRIT_CONSOLE_URL: "https://{{ $values.ingress.host }}"
 {{- end }}
 {{- else if $values.replicas.static }}
 WRIT_CHECKS_STATIC: "true"
+{{- end }}
+{{- with $values.reconnectSeconds }}
+WRIT_HEALTH_DRAIN_MS: "{{ mul . 1000 }}"
 {{- end }}
 {{- if ($values.auditDelivery).url }}
 WRIT_AUDIT_DELIVERY_URL: {{ quote $values.auditDelivery.url }}

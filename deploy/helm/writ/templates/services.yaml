@@ -42,9 +42,8 @@ spec:
   {{- with $service.loadBalancerSourceRanges }}
   loadBalancerSourceRanges: {{- toYaml . | nindent 4 }}
   {{- end }}
-  {{- if not $suffix }}
-  # A client stays on one writer while that writer is ready, and so reads its own writes.
-  sessionAffinity: ClientIP
+  {{- with $service.sessionAffinity | default (ternary "ClientIP" "" (not $suffix)) }}
+  sessionAffinity: {{ . }}
   {{- end }}
   selector:
     {{- include "writ.selector" $ | nindent 4 }}
