@@ -15,8 +15,8 @@ x-writ: &writ
 x-node: &node
   <<: *writ
   restart: unless-stopped
-  # A node takes up to 15 s to finish its calls.
-  stop_grace_period: 30s
+  # After the drain, a node takes up to 15 s to finish its calls.
+  stop_grace_period: 40s
   depends_on:
     kek: {condition: service_completed_successfully}
     bootstrap-secret: {condition: service_completed_successfully}
@@ -25,6 +25,8 @@ x-settings: &settings
   WRIT_BOOTSTRAP_SEEDS: writer-1:7401,writer-2:7401,writer-3:7401
   WRIT_BOOTSTRAP_SECRET_FILE: /etc/writ/bootstrap/secret
   WRIT_TRUSTED_PROXIES: ${WRIT_SUBNET:-172.29.74}.2/32
+  # A stopping node serves on until the balancer's probe has seen that it is not ready.
+  WRIT_HEALTH_DRAIN_MS: "5000"
 
 x-writer-settings: &writer-settings
   <<: *settings

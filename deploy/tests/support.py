@@ -1,9 +1,11 @@
 """Runs commands, daemons and the shell blocks of the documents for the deployment tests."""
 
+import contextlib
 import json
 import os
 import re
 import shutil
+import signal
 import subprocess
 import tempfile
 import time
@@ -25,19 +27,31 @@ GIT = f"git -c safe.directory='{ROOT}' -C '{ROOT}'"
 LOGS = Path("/var/log")
 
 
-def sh(script: str, *, cwd: Path | None = None, prefix: tuple[str, ...] = ()) -> str:
-    """Returns the standard output of a script, which must succeed."""
-    done = subprocess.run(
+def sh(
+    script: str, *, cwd: Path | None = None, prefix: tuple[str, ...] = (), seconds: float = 300
+) -> str:
+    """Returns the standard output of a script, which must succeed within `seconds`."""
+    with subprocess.Popen(
         [*prefix, "bash", "-euo", "pipefail", "-c", script],
         cwd=cwd or Path.home(),
         stdin=subprocess.DEVNULL,
-        capture_output=True,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
         text=True,
-        timeout=600,
-    )
-    if done.returncode != 0:
-        raise AssertionError(f"exit {done.returncode}: {script}\n{done.stdout}{done.stderr}")
-    return done.stdout.strip()
+        process_group=0,
+    ) as process:
+        try:
+            output, errors = process.communicate(timeout=seconds)
+        except BaseException as error:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(process.pid, signal.SIGKILL)
+            if not isinstance(error, subprocess.TimeoutExpired):
+                raise
+            printed = ((error.stdout or b"") + (error.stderr or b"")).decode(errors="replace")
+            raise AssertionError(f"no end after {seconds} s: {script}\n{printed}") from None
+    if process.returncode != 0:
+        raise AssertionError(f"exit {process.returncode}: {script}\n{output}{errors}")
+    return output.strip()
 
 
 def daemon(name: str, command: str) -> subprocess.Popen:

@@ -1,6 +1,5 @@
 """Runs the image and the Compose file on a real Docker daemon. The tests run in order."""
 
-import contextlib
 import json
 import math
 import re
@@ -10,11 +9,10 @@ import urllib.request
 from pathlib import Path
 
 import boto3
+import grpc
 import pytest
 import yaml
-from botocore.config import Config
-from botocore.exceptions import ConnectionClosedError
-from load import Load
+from load import Channel, Load
 from support import (
     DEPLOY,
     LOGS,
@@ -119,20 +117,27 @@ def test_every_dashboard_query_returns_data(load, figures):
     figures["dashboard queries with data"] = str(len(queries))
 
 
-def test_the_balancer_hides_the_restart_of_each_writer(load, monkeypatch):
-    once = boto3.client("iam", endpoint_url=BALANCER, config=Config(retries={"max_attempts": 0}))
-
-    def read_once():
-        # A stopping writer closes its idle connections, and the balancer passes that on.
-        with contextlib.suppress(ConnectionClosedError):
-            once.list_account_aliases()
-
-    monkeypatch.setattr(load, "repeated", [*load.repeated, read_once])
-    with load:
-        for writer in ("writer-1", "writer-2", "writer-3"):
-            compose(f"restart --no-deps {writer}")
-            compose(f"up --wait --no-deps {writer}")
+def test_the_balancer_hides_the_restart_of_each_node(load):
+    with load.without_retries(PROJECT / "ca.pem"):
+        # The replica goes first, so that the open channel then has to move between writers.
+        for node in ("replica", "writer-1", "writer-2", "writer-3"):
+            compose(f"restart --no-deps {node}")
+            compose(f"up --wait --no-deps {node}")
             healthy(writers=3, replicas=1)
+
+
+def test_an_open_channel_leaves_a_replica_that_hangs(load):
+    with Channel(load, PROJECT / "ca.pem") as channel:
+        channel.channel_check()
+        compose("pause replica")
+        try:
+            with pytest.raises(grpc.RpcError, match="UNAVAILABLE"):
+                channel.channel_check()
+            for _ in range(30):
+                channel.channel_check()
+        finally:
+            compose("unpause replica")
+    healthy(writers=3, replicas=1)
 
 
 def test_a_stopped_replica_triggers_an_alert_and_writers_take_its_checks(load):

@@ -46,6 +46,7 @@ WRITERS = [f"writ-writer-{number}.writ-peers.{DOMAIN}" for number in range(3)]
 # The release to upgrade from. `deploy/test` sets the variable.
 RELEASE = os.environ["WRIT_RELEASE"]
 OUTAGE_SECONDS = 300
+CA_FILE = Path.home() / "ca.pem"
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -58,9 +59,9 @@ def kubernetes(sandbox, figures):
     sh(f'{DEPLOY}/docker/build "$WRIT_RELEASED_BIN" localhost/writ:{RELEASED_VERSION}')
     sh("docker save -o images.tar localhost/writ localhost/pause localhost/shop")
     docker.terminate()
-    docker.wait()
-    sh(f"""
-        {DEPLOY}/tests/kubernetes-node images.tar
+    docker.wait(timeout=120)
+    sh(f"{DEPLOY}/tests/kubernetes-node images.tar", seconds=600)
+    sh("""
         kubectl create namespace writ
         kubectl label namespace writ pod-security.kubernetes.io/enforce=restricted
         kubectl config set-context --current --namespace writ
@@ -121,7 +122,7 @@ def test_a_replica_that_is_cut_off_past_its_eviction_allows_nothing_revoked():
     eventually(rejoined)
     assert "allowed" not in answers
     # Its container has restarted, which `settle` would take for a crash.
-    sh(f"kubectl delete pod {replica['metadata']['name']}")
+    delete(f"pod/{replica['metadata']['name']}")
     settle()
 
 
@@ -154,7 +155,7 @@ def test_no_check_fails_while_two_writers_are_down_for_five_minutes(figures):
 
 def test_checks_go_on_while_the_replicas_are_drained(load):
     before = ids(settle())
-    with load:
+    with load.without_retries(CA_FILE):
         for pod in replica_pods():
             name = pod["metadata"]["name"]
             eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": name}}
@@ -196,8 +197,8 @@ def test_an_upgrade_that_would_break_the_cluster_is_refused(values, message):
 
 def test_a_deleted_leader_returns_as_the_same_member(load):
     before = settle()
-    with load:
-        sh(f"kubectl delete pod {leader_pod(before)}")
+    with load.without_retries(CA_FILE):
+        delete(f"pod/{leader_pod(before)}")
         assert ids(settle()) == ids(before)
     assert_nothing_lost(load)
 
@@ -206,7 +207,7 @@ def test_a_writer_that_loses_its_volume_joins_as_a_new_member(load):
     before = settle()
     with load:
         # The first seed is the writer most likely to found a second cluster.
-        sh("kubectl delete pvc/data-writ-writer-0 pod/writ-writer-0")
+        delete("pvc/data-writ-writer-0 pod/writ-writer-0")
         after = settle()
     assert after["cluster_id"] == before["cluster_id"]
     assert len(ids(after) - ids(before)) == 1
@@ -230,10 +231,13 @@ def test_replicas_scale_to_three_and_back(load):
 
 
 def test_a_rolling_upgrade_fails_no_call(load):
-    with load:
+    before = load.reconnects
+    with load.without_retries(CA_FILE):
         # Without eviction, the old replica must leave by itself while the writers restart.
         upgrade("image.tag=next,replicas.evictAfterSeconds=0")
         settle()
+    # A node that closed an idle connection without notice would fail a call only now and then.
+    assert load.reconnects > before
     assert images() == {"localhost/writ:next"}
     assert_nothing_lost(load)
 
@@ -250,7 +254,7 @@ def test_a_replica_that_dies_without_leaving_is_evicted(load):
     container = replica["status"]["containerStatuses"][0]["containerID"].split("//")[1]
     # A stopped process cannot handle SIGTERM.
     sh(f"ctr -n k8s.io task kill --signal SIGSTOP {container}")
-    sh(f"kubectl delete pod {replica['metadata']['name']} --grace-period=1")
+    delete(f"pod/{replica['metadata']['name']}", "--grace-period=1")
     settle(writers=5)
     assert_nothing_lost(load)
 
@@ -299,7 +303,7 @@ def test_a_scheduled_backup_restores_the_cluster_after_all_volumes_are_lost(load
 
 
 def test_the_archive_restores_the_cluster_after_all_volumes_are_lost(load):
-    sh(f"helm upgrade writ {CHART} --reuse-values --set archive.existingClaim=writ-backups --wait")
+    upgrade("archive.existingClaim=writ-backups")
     with load:
         settle()
     sh("writ wait --stage archived")
@@ -353,7 +357,7 @@ def test_a_region_of_persistent_replicas_restarts_while_it_is_cut_off():
     # Pod addresses rise, so the range holds this region's pods and their successors.
     first = min(ip_address(pod["status"]["podIP"]) for pod in pods())
     with cut_off(*(f"-m iprange --{end}-range {first}-10.244.0.254" for end in ("src", "dst"))):
-        sh("kubectl delete pod writ-replica-0")
+        delete("pod/writ-replica-0")
         user.await_answer(replica, "unavailable")
     user.await_answer(replica, "allowed")
     await_pods(2)
@@ -365,11 +369,11 @@ def test_an_upgrade_from_the_release_fails_no_call_and_keeps_the_profile(figures
     install_alone("released", unpack_released_chart(RELEASE, Path.home()))
     before = settle(replicas=replicas)
     with load_on("released") as load:
-        sh(f"helm upgrade writ {CHART} --reuse-values --wait --timeout 8m")
+        helm_upgrade("--reuse-values")
         settle(replicas=replicas)
         assert images() == {f"localhost/writ:{VERSION}"}
         assert profile() == kept
-        sh(f"helm upgrade writ {CHART} --reset-values --wait --timeout 8m")
+        helm_upgrade("--reset-values")
         assert settle()["cluster_id"] == before["cluster_id"]
         assert profile() == kept
     figures["load during the upgrade"] = str(load)
@@ -396,7 +400,7 @@ def test_a_cluster_with_a_deadline_for_all_rolls_stops_and_returns():
         sh(f"kubectl exec writ-writer-0 -- writ node serve-stale --end --data-dir {DATA}")
         user.await_answer(survivor, "unavailable")
         # All writers get new addresses, and must find each other while none is ready.
-        sh("kubectl delete pod writ-writer-0")
+        delete("pod/writ-writer-0")
     assert ids(settle()) == ids(before)
     user.await_answer("writ-read.deadline.svc.cluster.local", "allowed")
 
@@ -408,8 +412,8 @@ def test_static_replicas_restart_without_any_writer_and_scale_down():
     sh("""
         kubectl scale statefulset/writ-writer --replicas=0
         kubectl wait --for=delete pod -l app.kubernetes.io/component=writer --timeout=2m
-        kubectl delete pod writ-replica-0 writ-replica-1
     """)
+    delete("pod writ-replica-0 writ-replica-1")
     await_pods(2)
     user.await_answer("writ-read.static.svc.cluster.local", "allowed")
     sh("kubectl scale statefulset/writ-writer --replicas=3")
@@ -490,7 +494,7 @@ def lost(*names: str) -> Iterator[None]:
     sh("kubectl cordon sandbox")
     try:
         with cut_off(f"-s {addresses}", f"-d {addresses}"):
-            sh(f"kubectl delete pod {' '.join(names)} --grace-period=1")
+            delete(f"pod {' '.join(names)}", "--grace-period=1")
             eventually(are_pending)
             yield
             are_pending()
@@ -544,7 +548,30 @@ def uninstall() -> None:
 
 
 def upgrade(values: str) -> None:
-    sh(f"helm upgrade writ {CHART} --reuse-values --set {values} --wait --timeout 8m")
+    helm_upgrade(f"--reuse-values --set {values}")
+
+
+def helm_upgrade(options: str) -> None:
+    sh(f"helm upgrade writ {CHART} {options} --wait --timeout 8m", seconds=540)
+
+
+def delete(objects: str, options: str = "") -> None:
+    """Deletes objects, and waits until each is gone or has a successor with its name.
+
+    kubectl 1.34 waits by name. If a StatefulSet replaces a pod just before kubectl starts to watch
+    it, kubectl waits a week for the deletion of the successor.
+    """
+
+    def uids() -> set[str]:
+        columns = "--no-headers -o custom-columns=:metadata.uid"
+        return set(sh(f"kubectl get {objects} --ignore-not-found {columns}", seconds=60).split())
+
+    def are_gone() -> None:
+        assert not old & uids(), f"{objects} did not end"
+
+    old = uids()
+    sh(f"kubectl delete {objects} {options} --wait=false", seconds=60)
+    eventually(are_gone)
 
 
 def pods() -> list[dict]:
