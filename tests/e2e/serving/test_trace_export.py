@@ -1,16 +1,19 @@
 """A node exports traces to the collector that its settings name."""
 
 import contextlib
+import http.client
 import os
 import socket
 import subprocess
 
+import grpc
 import pytest
 from support import nodes
 from support.cluster import START_SECONDS, answers_200, binary, end, eventually, free_base_port
 from support.collector import Collector
 
 PROTOCOLS = ["grpc", "http/protobuf"]
+SERVER_KIND = 2
 
 
 class Server:
@@ -23,7 +26,8 @@ class Server:
         kek.write_text(os.urandom(32).hex())
         kek.chmod(0o600)
         self.command = [binary(), "server", "--init", "--kek-file", kek]
-        self.command += ["--data-dir", directory / "data"]
+        self.data_dir = directory / "data"
+        self.command += ["--data-dir", self.data_dir]
         for offset, name in enumerate(("aws", "grpc", "ops")):
             self.command += [f"--listen-{name}", f"127.0.0.1:{self.port + offset}"]
 
@@ -41,6 +45,13 @@ class Server:
         finally:
             end(process)
         assert process.returncode == 0, self.log.read_text()
+
+    def own_channel(self) -> grpc.Channel:
+        """A channel with the node's own certificate."""
+        files = [(self.data_dir / name).read_bytes() for name in ("ca.pem", "node.key", "node.pem")]
+        options = [("grpc.ssl_target_name_override", "writ")]
+        address = f"127.0.0.1:{self.port + 1}"
+        return grpc.secure_channel(address, grpc.ssl_channel_credentials(*files), options)
 
     def run(self, **variables) -> str:
         """Serves one request, and returns the log."""
@@ -74,12 +85,13 @@ def test_the_standard_variables_configure_the_export(server, tmp_path, protocol)
             **otlp(ENDPOINT=collector.url, PROTOCOL=protocol, CERTIFICATE=collector.ca_file),
             **otlp(HEADERS="api-key=canary%20key,team=iam", COMPRESSION="gzip", TIMEOUT="0"),
             OTEL_SERVICE_NAME="iam",
-            OTEL_RESOURCE_ATTRIBUTES="service.name=overridden,cloud.region=north",
+            OTEL_RESOURCE_ATTRIBUTES="service.name=overridden,cloud.region=north%20east%2C1",
             OTEL_TRACES_EXPORTER="otlp",
             WRIT_LOG="trace,openraft=off,sled=off",
         )
     resource = collector.named("aws")[0].resource
-    assert (resource["service.name"], resource["cloud.region"]) == ("iam", "north")
+    assert (resource["service.name"], resource["cloud.region"]) == ("iam", "north east,1")
+    assert resource["service.instance.id"]
     assert (collector.headers["api-key"], collector.headers["team"]) == ("canary key", "iam")
     assert "canary" not in log
 
@@ -136,28 +148,108 @@ def test_a_node_that_exports_nothing_does_not_connect(server, variables):
 
 
 def test_no_exporter_is_built_without_an_endpoint(server):
-    # An exporter would refuse the protocol. The sampler keeps a regression from dialling a default.
+    # An exporter would warn of the protocol. The sampler keeps a bug from dialling a default.
     variables = otlp(ENDPOINT="", PROTOCOL="invalid") | {"OTEL_TRACES_SAMPLER": "always_off"}
     log = server.run(OTEL_TRACES_EXPORTER="otlp", WRIT_LOG="opentelemetry=debug", **variables)
-    assert "opentelemetry" not in log
+    assert "opentelemetry" not in log.lower()
+
+
+def test_variables_that_the_node_cannot_follow_are_named_and_ignored(server):
+    ignored = otlp(PROTOCOL="http/json", TIMEOUT="10s", CLIENT_CERTIFICATE="canary", CLIENT_KEY="k")
+    ignored |= {f"OTEL_{signal}_EXPORTER": "console" for signal in ("TRACES", "METRICS", "LOGS")}
+    ignored |= {"OTEL_SDK_DISABLED": "yes", "OTEL_PROPAGATORS": "b3"}
+    ignored |= {"OTEL_RESOURCE_ATTRIBUTES": "team=iam,canary"}
+    with Collector("http/protobuf") as collector:
+        log = server.run(**otlp(ENDPOINT=collector.url, COMPRESSION="brotli"), **ignored)
+    assert "team" not in collector.named("aws")[0].resource
+    warnings = "".join(line for line in log.splitlines() if " WARN " in line)
+    assert [name for name in ignored if f'"{name}"' not in warnings] == []
+    assert "OTEL_EXPORTER_OTLP_COMPRESSION" in warnings and "canary" not in log
+
+
+def test_an_ignored_variable_for_traces_leaves_the_general_one_in_force(server):
+    with Collector("grpc") as collector:
+        server.run(**otlp(ENDPOINT=collector.url, PROTOCOL="grpc", TRACES_PROTOCOL="thrift"))
+    assert collector.named("aws")
 
 
 @pytest.mark.parametrize(
     ("name", "value", "cause"),
     [
         ("OTEL_EXPORTER_OTLP_ENDPOINT", "not a canary", "expected an `http://` or `https://` URL"),
-        ("OTEL_EXPORTER_OTLP_PROTOCOL", "http/json", "expected `grpc` or `http/protobuf`"),
-        ("OTEL_EXPORTER_OTLP_TIMEOUT", "10s", "expected a number of milliseconds"),
         ("OTEL_EXPORTER_OTLP_CERTIFICATE", __file__, "holds no PEM certificate"),
-        ("OTEL_TRACES_EXPORTER", "zipkin", "expected `otlp` or `none`"),
     ],
 )
-def test_an_invalid_variable_is_named(server, name, value, cause):
+def test_a_node_serves_without_traces_if_it_has_no_safe_way_to_the_collector(
+    server, name, value, cause
+):
     with Collector("http/protobuf") as collector:
-        env = os.environ | otlp(ENDPOINT=collector.url) | {name: value}
-        done = subprocess.run(server.command, env=env, capture_output=True, text=True, timeout=30)
+        log = server.run(**otlp(ENDPOINT=collector.url) | {name: value})
+    assert not collector.spans
+    assert name in log and cause in log and "canary" not in log
+
+
+def test_a_bad_endpoint_in_the_nodes_own_settings_stops_it(server):
+    env = os.environ | {"WRIT_OTLP_ENDPOINT": "not a canary"}
+    done = subprocess.run(server.command, env=env, capture_output=True, text=True, timeout=30)
     assert done.returncode == 1
-    assert name in done.stderr and cause in done.stderr and "canary" not in done.stderr
+    assert "otlp.endpoint" in done.stderr and "canary" not in done.stderr
+
+
+# A request, and its span's default and standard names.
+REQUESTS = [
+    ("POST /v1/check", "http", "POST /v1/check"),
+    ("POST /v1/CreateGrant", "http", "POST /v1/CreateGrant"),
+    ("GET /v1/forward-auth/canary", "http", "GET /v1/forward-auth/*"),
+    ("GET /scim/v2/Users/canary", "scim", "GET /scim/v2/*"),
+    ("GET /console/assets/canary", "console", "GET /console/assets/{name}"),
+    ("GET /scim/v2/Bulk", "scim", "GET"),
+    ("CANARY /console/canary", "console", "HTTP"),
+    ("GET /?Action=Canary", "aws", "GET /"),
+]
+
+
+@pytest.mark.parametrize("opt_in", ["", "database, http"])
+def test_each_http_request_has_a_standard_server_span(server, opt_in):
+    statuses = []
+    with Collector("grpc") as collector:
+        variables = {"WRIT_OTLP_ENDPOINT": collector.url, "OTEL_SEMCONV_STABILITY_OPT_IN": opt_in}
+        with server.running(**variables):
+            for number, (request, *_) in enumerate(REQUESTS, start=1):
+                connection = http.client.HTTPConnection("127.0.0.1", server.port, timeout=30)
+                with contextlib.closing(connection):
+                    connection.request(*request.split(), headers=dict([traceparent(number)]))
+                    statuses.append(connection.getresponse().status)
+    for number, (request, api, name) in enumerate(REQUESTS, start=1):
+        [span] = [span for span in collector.spans if int(span.trace, 16) == number]
+        assert (span.name, span.kind) == (name if opt_in else api, SERVER_KIND)
+        method, _, route = name.replace("HTTP", "_OTHER").partition(" ")
+        assert span.attributes["http.request.method"] == method
+        assert span.attributes.get("http.route", "") == route
+        assert span.attributes["http.response.status_code"] == statuses[number - 1], request
+        is_fault = statuses[number - 1] >= 500
+        assert span.attributes.get("error.type") == ("501" if is_fault else None)
+        assert (span.attributes["url.scheme"], span.attributes["writ.api"]) == ("http", api)
+    assert "canary" not in repr(collector.spans).lower()
+
+
+@pytest.mark.parametrize("opt_in", ["http", "rpc/dup"])
+def test_a_grpc_call_has_a_standard_server_span(server, opt_in):
+    method = "writ.v1.Cluster/CreateAccount"
+    with Collector("grpc") as collector:
+        variables = {"WRIT_OTLP_ENDPOINT": collector.url, "OTEL_SEMCONV_STABILITY_OPT_IN": opt_in}
+        refused = pytest.raises(grpc.RpcError, match="INVALID_ARGUMENT")
+        with server.running(**variables), server.own_channel() as channel, refused:
+            channel.unary_unary(f"/{method}")(b"", metadata=[traceparent(1)], timeout=30)
+    [span] = [span for span in collector.spans if int(span.trace, 16) == 1]
+    assert (span.name, span.kind) == ("grpc" if opt_in == "http" else method, SERVER_KIND)
+    assert (span.attributes["rpc.system.name"], span.attributes["rpc.method"]) == ("grpc", method)
+    assert span.attributes["rpc.response.status_code"] == "INVALID_ARGUMENT"
+    assert "error.type" not in span.attributes
+
+
+def traceparent(trace: int) -> tuple[str, str]:
+    return "traceparent", f"00-{trace:032x}-{1:016x}-01"
 
 
 def otlp(**variables) -> dict[str, str]:

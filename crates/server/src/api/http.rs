@@ -4,6 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use aws_api::ApiError;
 use bytes::Bytes;
+use futures_util::future::Either;
 use http::{HeaderValue, Method, Request, Response, StatusCode, header, request::Parts};
 use http_body_util::{BodyExt as _, Full};
 use hyper::body::Incoming;
@@ -18,7 +19,11 @@ use super::{
     operations::{OperationsHttp, Route},
     scim::ScimHttp,
 };
-use crate::{authn::rate_limits::RateLimits, runtime::random};
+use crate::{
+    authn::rate_limits::RateLimits,
+    observability::{conventions::HttpRequest, traces},
+    runtime::random,
+};
 
 /// The time for which the node discards a refused request's body.
 const DISCARD_WITHIN: Duration = Duration::from_secs(1);
@@ -51,8 +56,22 @@ impl Handler for CheckRoutes {
 }
 
 impl Handler for Routes {
+    fn handle(
+        &self,
+        client: Client,
+        request: Request<Incoming>,
+    ) -> impl Future<Output = Response<Full<Bytes>>> + Send {
+        if traces::is_exported() {
+            let traced = HttpRequest::new(&request, client.secure);
+            return Either::Left(Box::pin(traced.serve(self.route(client, request))));
+        }
+        Either::Right(self.route(client, request))
+    }
+}
+
+impl Routes {
     // Each branch is boxed, so that a request allocates only the future that it needs.
-    async fn handle(&self, client: Client, request: Request<Incoming>) -> Response<Full<Bytes>> {
+    async fn route(&self, client: Client, request: Request<Incoming>) -> Response<Full<Bytes>> {
         if let Err(throttled) = self.rate_limits.admit_address(client.address.ip()) {
             return Box::pin(refuse(request, &throttled.into(), &throttled.for_query_api())).await;
         }

@@ -6,7 +6,7 @@ use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use http::{Request, Response};
-use opentelemetry::{KeyValue, trace::SpanKind};
+use opentelemetry::KeyValue;
 use opentelemetry_http::{HttpClient, HttpError};
 use opentelemetry_otlp::{
     ExporterBuildError, Protocol, SpanExporter, WithExportConfig as _, WithHttpConfig as _,
@@ -15,22 +15,38 @@ use opentelemetry_otlp::{
 use opentelemetry_sdk::{
     Resource,
     error::{OTelSdkError, OTelSdkResult},
-    resource::{EnvResourceDetector, TelemetryResourceDetector},
+    resource::TelemetryResourceDetector,
     trace::{SdkTracerProvider, SpanData},
 };
+use percent_encoding::percent_decode_str;
 use tokio::runtime::Handle;
 use tonic::transport::ClientTlsConfig;
 
 use super::{
-    collector::{Collector, Setting},
+    collector::{Collector, OWN_ENDPOINT, Setting},
+    conventions::Naming,
     telemetry::TelemetryError,
 };
+use crate::{config::Otlp, runtime::random};
 
-/// The spans of the listeners. An `otel.kind` field on them would also appear in log lines.
-const SERVER_SPANS: [&str; 2] = ["aws", "grpc"];
+/// Builds the pipeline, or returns `None` if tracing is off. Needs a tokio runtime.
+///
+/// Only Writ's own setting can cause an error. A platform may set `OTEL_*` for all its processes.
+pub(super) fn configured(otlp: &Otlp) -> Result<Option<SdkTracerProvider>, TelemetryError> {
+    let built = Collector::configured(otlp).and_then(|found| found.map(provider).transpose());
+    match &built {
+        Err(error @ (TelemetryError::Setting { name, .. } | TelemetryError::Exporter(name, _)))
+            if name != OWN_ENDPOINT =>
+        {
+            tracing::warn!(%error, "the node exports no traces");
+            Ok(None)
+        }
+        Ok(_) | Err(_) => built,
+    }
+}
 
-/// Builds the pipeline. It connects when it exports the first batch. Needs a tokio runtime.
-pub(super) fn provider(collector: Collector) -> Result<SdkTracerProvider, TelemetryError> {
+/// The pipeline connects when it exports the first batch.
+fn provider(collector: Collector) -> Result<SdkTracerProvider, TelemetryError> {
     let Collector { source, url, protocol, timeout, roots } = collector;
     let builder = SpanExporter::builder();
     let otlp = if protocol == Protocol::Grpc {
@@ -49,7 +65,8 @@ pub(super) fn provider(collector: Collector) -> Result<SdkTracerProvider, Teleme
             .and_then(|client| builder.with_endpoint(url).with_http_client(client).build())
     };
     let otlp = Arc::new(otlp.map_err(|error| TelemetryError::Exporter(source, error))?);
-    let exporter = Exporter { otlp, timeout, runtime: Handle::current() };
+    let naming = Naming::configured();
+    let exporter = Exporter { otlp, timeout, naming, runtime: Handle::current() };
     Ok(SdkTracerProvider::builder().with_resource(resource()).with_batch_exporter(exporter).build())
 }
 
@@ -59,10 +76,25 @@ fn resource() -> Resource {
     Resource::builder_empty()
         .with_service_name("writ")
         .with_attribute(KeyValue::new("service.version", env!("CARGO_PKG_VERSION")))
+        .with_attribute(KeyValue::new("service.instance.id", random::uuid()))
         .with_detector(Box::new(TelemetryResourceDetector))
-        .with_detector(Box::new(EnvResourceDetector::new()))
+        .with_attributes(resource_attributes().unwrap_or_default())
         .with_attributes(name.map(|name| KeyValue::new("service.name", name.value)))
         .build()
+}
+
+/// The SDK's own reader does not decode the pairs. One bad pair voids the whole variable.
+fn resource_attributes() -> Option<Vec<KeyValue>> {
+    let setting = Setting::variable("OTEL_RESOURCE_ATTRIBUTES")?;
+    let decode =
+        |text: &str| Some(percent_decode_str(text.trim()).decode_utf8().ok()?.into_owned());
+    let pair = |text: &str| {
+        let (key, value) = text.split_once('=')?;
+        Some(KeyValue::new(decode(key)?, decode(value)?))
+    };
+    setting.parse("expected `key=value,key=value`", |value| {
+        value.split(',').filter(|text| !text.trim().is_empty()).map(pair).collect()
+    })
 }
 
 /// Runs each export on the tokio runtime, because the SDK's batch thread has no timers or I/O.
@@ -71,13 +103,14 @@ struct Exporter {
     otlp: Arc<SpanExporter>,
     /// Covers connecting and all retries.
     timeout: Duration,
+    naming: Naming,
     runtime: Handle,
 }
 
 impl opentelemetry_sdk::trace::SpanExporter for Exporter {
     async fn export(&self, mut batch: Vec<SpanData>) -> OTelSdkResult {
-        for span in batch.iter_mut().filter(|span| SERVER_SPANS.contains(&&*span.name)) {
-            span.span_kind = SpanKind::Server;
+        for span in &mut batch {
+            self.naming.apply(span);
         }
         let (otlp, timeout) = (Arc::clone(&self.otlp), self.timeout);
         let export = self.runtime.spawn(async move {

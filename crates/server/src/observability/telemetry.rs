@@ -17,7 +17,7 @@ use tracing_subscriber::{
     util::SubscriberInitExt as _,
 };
 
-use super::{collector::Collector, exporter, traces::TRACER};
+use super::{exporter, traces::TRACER};
 use crate::config::{Log, LogFormat, Otlp};
 
 /// What must be told when the process ends.
@@ -50,11 +50,9 @@ pub enum TelemetryError {
 /// Installs the subscriber. Logs go to standard error. Call within a tokio runtime: the exporter
 /// needs one.
 pub fn install(log: &Log, otlp: &Otlp) -> Result<Telemetry, TelemetryError> {
-    let collector = Collector::configured(otlp)?;
-    // The SDK warns of invalid variables while it builds the provider.
+    // Invalid variables cause warnings while the provider is built.
     let logs = subscriber(log, None, std::io::stderr)?;
-    let build = || collector.map(exporter::provider).transpose();
-    let traces = tracing::subscriber::with_default(logs, build)?;
+    let traces = tracing::subscriber::with_default(logs, || exporter::configured(otlp))?;
     let subscriber = subscriber(log, traces.as_ref(), std::io::stderr)?;
     subscriber.try_init().map_err(|_| TelemetryError::Twice)?;
     if let Some(provider) = &traces {
@@ -198,8 +196,7 @@ mod tests {
         let incoming = tonic::transport::server::TcpIncoming::from(listener);
         let server = Server::builder().add_service(Collector(sender));
         let server = tokio::spawn(server.serve_with_incoming(incoming));
-        let collector = super::Collector::configured(&Otlp { endpoint }).unwrap().unwrap();
-        let traces = Some(exporter::provider(collector).unwrap());
+        let traces = exporter::configured(&Otlp { endpoint }).unwrap();
         let subscriber = subscriber(&log(LogFormat::Human), traces.as_ref(), io::sink).unwrap();
         tracing::subscriber::with_default(subscriber, || {
             tracing::info_span!("aws", request_id = "r-1", action = "GetUser").in_scope(|| ());

@@ -30,6 +30,8 @@ use tower::{
 use tracing_opentelemetry::OpenTelemetrySpanExt as _;
 use wire::v1;
 
+use super::conventions::GrpcPath;
+
 /// The node ignores a longer `traceparent` or `tracestate`.
 const HEADER_BYTES_MAX: usize = 512;
 
@@ -41,11 +43,10 @@ pub(crate) fn is_exported() -> bool {
     TRACER.get().is_some()
 }
 
-/// Makes `span` a child of the caller's span. Call this before entering `span`.
+/// Makes `span` a child of the caller's span. Call this before entering `span`, and only if
+/// tracing is on.
 pub(crate) fn continue_trace(span: &tracing::Span, headers: &HeaderMap) {
-    if TRACER.get().is_some() {
-        let _disabled = span.set_parent(Parent::of(headers).context());
-    }
+    let _disabled = span.set_parent(Parent::of(headers).context());
 }
 
 /// The `traceparent` of the current span, if that span is sampled.
@@ -93,7 +94,8 @@ impl<S: Service<Request<B>>, B> Service<Request<B>> for Continue<S> {
 
     fn call(&mut self, request: Request<B>) -> Self::Future {
         let parent = Parent::of(request.headers()).context();
-        self.0.call(request).with_context(parent)
+        let path = GrpcPath(request.uri().path().to_owned());
+        self.0.call(request).with_context(parent.with_value(path))
     }
 }
 

@@ -27,6 +27,7 @@ use bytes::Bytes;
 use http::{Method, Request};
 use http_body_util::Full;
 use hyper::body::Incoming;
+use opentelemetry::context::FutureExt as _;
 use rpc::bodies::{Bodies, BodyError, Held};
 use tracing::Instrument as _;
 use web_console::{Body, Failure, Response, Templates};
@@ -169,7 +170,7 @@ impl Handler for Console {
         client: Client,
         request: Request<Incoming>,
     ) -> http::Response<Full<Bytes>> {
-        let served = detached(self.clone().serve(client, request));
+        let served = detached(self.clone().serve(client, request).with_current_context());
         served.await.unwrap_or_else(|_| render::internal_error())
     }
 }

@@ -6,6 +6,7 @@ use http::HeaderMap;
 use tracing::{Span, field::Empty, info_span};
 
 use crate::observability::{
+    conventions::{self, Route},
     metrics::{self, Metrics},
     traces,
 };
@@ -27,35 +28,42 @@ impl Observation {
     pub(crate) fn aws(request_id: &str, headers: &HeaderMap) -> Self {
         let span =
             info_span!(target: "server::api::aws", "aws", request_id, action = Empty, code = Empty);
-        Self::start("aws", UNKNOWN, span).continuing(headers)
+        Self::start("aws", UNKNOWN, span).over_http(Route::Unmatched, headers)
     }
 
     /// A layer of the gRPC listener has already read `traceparent`.
     pub(crate) fn grpc(op: &'static str) -> Self {
         let span = || info_span!(target: "server::api::grpc", "grpc", op, code = Empty);
-        Self::start("grpc", op, if op == "Check" { if_exported(span) } else { span() })
+        let span = if op == "Check" { if_exported(span) } else { span() };
+        if traces::is_exported() {
+            conventions::grpc(&span, op != UNKNOWN);
+        }
+        Self::start("grpc", op, span)
     }
 
-    /// For the JSON API and the gateways.
+    /// For the JSON API, whose paths are constants.
     pub(crate) fn http(op: &'static str, headers: &HeaderMap) -> Self {
-        let span = || info_span!(target: "server::api::checks", "http", op, code = Empty);
-        Self::start("http", op, if_exported(span)).continuing(headers)
+        Self::check(op).over_http(Route::Whole, headers)
+    }
+
+    pub(crate) fn gateway(op: &'static str, headers: &HeaderMap) -> Self {
+        Self::check(op).over_http(Route::Prefix, headers)
     }
 
     /// For the operations under `/v1/` that are not checks.
     pub(crate) fn operation(op: &'static str, headers: &HeaderMap) -> Self {
         let span = info_span!(target: "server::api::operations", "http", op, code = Empty);
-        Self::start("http", op, span).continuing(headers)
+        Self::start("http", op, span).over_http(Route::Whole, headers)
     }
 
     pub(crate) fn scim(op: &'static str, headers: &HeaderMap) -> Self {
         let span = info_span!(target: "server::api::scim", "scim", op, code = Empty);
-        Self::start("scim", op, span).continuing(headers)
+        Self::start("scim", op, span).over_http(if_known(op, Route::Prefix), headers)
     }
 
     pub(crate) fn console(op: &'static str, headers: &HeaderMap) -> Self {
         let span = info_span!(target: "server::api::console", "console", op, code = Empty);
-        Self::start("console", op, span).continuing(headers)
+        Self::start("console", op, span).over_http(if_known(op, Route::Template(op)), headers)
     }
 
     pub(crate) fn span(&self) -> Span {
@@ -73,6 +81,11 @@ impl Observation {
         // No log line follows in this span, so only a trace can show the code.
         if traces::is_exported() {
             span.record("code", code);
+            match api {
+                "aws" => conventions::aws_action(&span, (op != UNKNOWN).then_some(op)),
+                "grpc" => conventions::grpc_status(&span, code),
+                _ => (),
+            }
         }
         metrics.answered(metrics::Request { api, op, code }, started.elapsed());
     }
@@ -93,14 +106,26 @@ impl Observation {
         self.finish(metrics, code);
     }
 
+    fn check(op: &'static str) -> Self {
+        let span = || info_span!(target: "server::api::checks", "http", op, code = Empty);
+        Self::start("http", op, if_exported(span))
+    }
+
     fn start(api: &'static str, op: &'static str, span: Span) -> Self {
         Self { api, op, span, started: Instant::now() }
     }
 
-    fn continuing(self, headers: &HeaderMap) -> Self {
-        traces::continue_trace(&self.span, headers);
+    fn over_http(self, route: Route, headers: &HeaderMap) -> Self {
+        if traces::is_exported() {
+            traces::continue_trace(&self.span, headers);
+            conventions::http(&self.span, self.api, route);
+        }
         self
     }
+}
+
+fn if_known(op: &str, route: Route) -> Route {
+    if op == UNKNOWN { Route::Unmatched } else { route }
 }
 
 /// A check is so short that a span which only the log could show is not worth its cost.

@@ -98,7 +98,7 @@ impl GatewaysHttp {
         request: Request<Incoming>,
     ) -> HttpResponse {
         let (parts, body) = request.into_parts();
-        let observation = Observation::http(protocol.label(), &parts.headers);
+        let observation = Observation::gateway(protocol.label(), &parts.headers);
         let answer = async {
             match protocol {
                 Protocol::AuthZen => self.authzen(&client, &parts, body).await.map(json),
