@@ -1,6 +1,7 @@
 """Installs the Debian package on three machines that boot systemd. The tests run in order."""
 
 import os
+import time
 from pathlib import Path
 
 import pytest
@@ -79,6 +80,23 @@ def machines(sandbox, figures):
         (LOGS / f"{machine.name}.log").write_text(machine.sh("journalctl -u writ"))
 
 
+@pytest.fixture
+def single(machines):
+    """A machine that runs a new node with the shipped settings."""
+    machine = machines[0]
+    machine.sh("""
+        for file in /etc/writ/{kek,bootstrap-secret}; do writ secret $file; chown writ $file; done
+        systemctl start writ
+    """)
+    eventually(lambda: machine.sh("writ health"))
+    yield machine
+    machine.sh("""
+        systemctl stop writ
+        systemctl reset-failed
+        rm -rf /var/lib/writ /etc/default/writ /etc/writ/{kek,bootstrap-secret}
+    """)
+
+
 def test_the_package_installs_its_files_and_starts_nothing(machines):
     for machine in machines:
         machine.sh("dpkg --install /mnt/first/*.deb")
@@ -94,14 +112,53 @@ def test_the_package_installs_its_files_and_starts_nothing(machines):
     """)
 
 
-def test_the_shipped_settings_run_a_single_node(machines):
-    machines[0].sh("""
-        for file in /etc/writ/{kek,bootstrap-secret}; do writ secret $file; chown writ $file; done
-        systemctl start writ
+def test_the_shipped_settings_run_a_single_node(single):
+    single.sh("systemctl stop writ")
+    assert single.unit("Result") == "success"
+
+
+@pytest.mark.parametrize(
+    ("fault", "status"),
+    [
+        ("echo WRIT_QUOTAS=Unknown=1 > /etc/default/writ", "2"),
+        ("echo it was removed > /var/lib/writ/data/fenced", "8"),
+    ],
+    ids=["settings", "fenced"],
+)
+def test_a_node_that_cannot_start_stays_failed(single, fault, status):
+    single.sh(f"{fault}; systemctl restart writ || true")
+    assert (single.unit("ActiveState"), single.unit("ExecMainStatus")) == ("failed", status)
+
+
+def test_a_node_restarts_until_its_key_is_back(single):
+    single.sh("mv /etc/writ/kek kek; systemctl restart writ || true")
+    assert (single.unit("ActiveState"), single.unit("ExecMainStatus")) == ("activating", "1")
+    single.sh("mv kek /etc/writ/kek")
+    eventually(lambda: single.sh("writ health"))
+
+
+def test_a_node_does_not_start_without_the_mount_of_its_archive(single):
+    single.sh("""
+        systemctl stop writ
+        echo /missing.img /var/backups/writ ext4 nofail > /etc/fstab
+        systemctl daemon-reload
     """)
-    eventually(lambda: machines[0].sh("writ health"))
-    machines[0].sh("systemctl stop writ; rm -r /var/lib/writ /etc/writ/{kek,bootstrap-secret}")
-    assert machines[0].unit("Result") == "success"
+    try:
+        with pytest.raises(AssertionError, match=r"dependency job for writ\.service failed"):
+            single.sh("systemctl start writ")
+    finally:
+        single.sh(": > /etc/fstab; systemctl daemon-reload; systemctl reset-failed")
+
+
+def test_a_reload_keeps_the_process_and_a_stop_drains(single):
+    pid = single.unit("MainPID")
+    single.sh("systemctl reload writ")
+    eventually(lambda: single.sh("journalctl -u writ -t writ | grep -i reload"))
+    assert single.unit("MainPID") == pid
+    started = time.monotonic()
+    single.sh("systemctl stop writ")
+    assert time.monotonic() - started >= 5
+    assert single.unit("Result") == "success"
 
 
 def test_three_machines_form_a_cluster_as_the_readme_says(machines):
@@ -151,9 +208,15 @@ def test_the_agent_enrols_and_restarts_without_its_token(machines):
     """)
     last = machines[-1]
     assert last.sh("systemd-analyze verify --man=no writ-agent.service 2>&1") == ""
+    last.sh("""
+        echo WRIT_AGENT_ENDPOINT=http://writ-1:7400 > /etc/default/writ-agent
+        systemctl start --no-block writ-agent
+    """)
+    # Without a token, no restart can help.
+    eventually(lambda: last.sh("systemctl is-failed writ-agent"))
     # The unit starts only when the agent has credentials.
     last.sh(f"""
-        echo WRIT_AGENT_ENDPOINT=http://writ-1:7400 > /etc/default/writ-agent
+        systemctl reset-failed writ-agent
         echo WRIT_AGENT_TOKEN={token} >> /etc/default/writ-agent
         systemctl start writ-agent
         sed -i /TOKEN/d /etc/default/writ-agent

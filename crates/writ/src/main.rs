@@ -1,6 +1,7 @@
 //! The binary `writ`: a node, a development cluster, and the operator's commands.
 
 mod help;
+mod server_exit;
 #[cfg(test)]
 mod tests;
 
@@ -23,6 +24,8 @@ use server::{
     config::{Config, Flags, Log, LogFormat, Otlp},
     observability::telemetry,
 };
+
+use self::server_exit::Supervision;
 
 /// Transactions, records and replies are many small pieces that one thread makes and another lets
 /// go of, which the system's allocator is slow at.
@@ -51,8 +54,13 @@ enum Command {
         command: Option<DevCommand>,
     },
     /// Run a node.
+    ///
+    /// With `--detailed-exit-status`, it exits with 2 if its settings are wrong, and with 8 if its
+    /// data directory can never start. A supervisor should not restart it after those.
     #[command(args_conflicts_with_subcommands = true)]
     Server {
+        #[command(flatten)]
+        supervision: Supervision,
         #[command(flatten)]
         flags: Box<Flags>,
         #[command(subcommand)]
@@ -156,14 +164,14 @@ fn main() -> ExitCode {
     };
     match command {
         Command::Version { output } => show(&version(output)),
-        Command::Server { flags: _, command: Some(ServerCommand::Config { flags }) } => {
+        Command::Server { command: Some(ServerCommand::Config { flags }), .. } => {
             match Config::load(*flags) {
                 Ok(config) => show_config(config),
                 Err(error) => fail(&error.to_string()),
             }
         }
-        Command::Server { flags, command: None } => {
-            let exit = runtime.block_on(serve(*flags));
+        Command::Server { supervision, flags, command: None } => {
+            let exit = runtime.block_on(serve(*flags, supervision));
             // After a signal during start-up, a thread may still be replaying the log.
             runtime.shutdown_background();
             exit
@@ -256,14 +264,14 @@ fn fail(text: &str) -> ExitCode {
     ExitCode::FAILURE
 }
 
-async fn serve(flags: Flags) -> ExitCode {
+async fn serve(flags: Flags, supervision: Supervision) -> ExitCode {
     let config = match Config::load(flags).and_then(Config::checked) {
         Ok(config) => config,
-        Err(error) => return fail(&error.to_string()),
+        Err(error) => return supervision.fail(&error),
     };
     let telemetry = match telemetry::install(&config.log, &config.otlp) {
         Ok(telemetry) => telemetry,
-        Err(error) => return fail(&error.to_string()),
+        Err(error) => return supervision.fail(&error),
     };
     let result = server::commands::serve::run_boxed(config).await;
     if let Err(error) = &result {
@@ -274,7 +282,7 @@ async fn serve(flags: Flags) -> ExitCode {
     match (result, flushed) {
         (Ok(()), Ok(())) => ExitCode::SUCCESS,
         (Ok(()), Err(error)) => fail(&error.to_string()),
-        (Err(error), _) => fail(&error.to_string()),
+        (Err(error), _) => supervision.fail(&error),
     }
 }
 
