@@ -25,6 +25,7 @@ mod network;
 pub(crate) mod offline;
 mod progress;
 mod replicas;
+mod restart;
 mod service;
 mod timing;
 mod types;
@@ -169,6 +170,7 @@ pub struct Metrics {
 pub(crate) struct Local {
     raft: Opaque<Raft>,
     progress: Arc<progress::Progress>,
+    floor: restart::Floor,
 }
 
 impl Local {
@@ -226,10 +228,11 @@ impl<M: ControlMachine> ControlPlane<M> {
         let me = RaftId::from(node);
         let (mut machine, state) = Machine::open(store.clone(), machine).await?;
         let indexed = machine.indexed.subscribe();
-        let mut log = LogStore::new(store);
+        let mut log = LogStore::new(store.clone());
         let known = StorageHelper::new(&mut log, &mut machine).get_membership().await;
         let known = known.map_err(|error| StartError::Raft(error.to_string()))?;
         let voters: Vec<RaftId> = known.effective().voter_ids().collect();
+        let floor = restart::distrust_log(store, me, &voters).await?;
         let config = config(&cluster_id, timing, rank(me, &voters))?;
         let ca_pem = crate::crypto::pki::to_pem(&ca_certificate);
         let tls = NodeTls::new(Credentials::new(identity, ca_pem)?);
@@ -239,14 +242,21 @@ impl<M: ControlMachine> ControlPlane<M> {
         let is_replica = Arc::new(move |id| roles.borrow().is_replica(self::node(id)));
         let (timeout, (clients, moves)) = (timing.call_timeout(), Default::default());
         let network =
-            Network { me, cluster_id, tls, addresses, is_replica, timeout, clients, moves };
+            Network { me, cluster_id, tls, addresses, is_replica, timeout, clients, moves, floor };
         let raft = Raft::new(me, Arc::new(config), network.clone(), log, machine).await;
         let raft = raft.map_err(|error| StartError::Raft(error.to_string()))?;
         let (stop, stopped) = watch::channel(false);
         let keeper = keep_members(raft.clone(), state.clone(), stopped);
-        let keeper = Mutex::new(Some(tokio::spawn(keeper)));
         let unheard_ms_max = ELECTIONS_UNHEARD_MAX * timing.election_ms;
-        let local = Local { raft: Opaque::new(raft), progress: Arc::default() };
+        let floor = network.floor.clone();
+        let local = Local { raft: Opaque::new(raft), progress: Arc::default(), floor };
+        let voters = restart::follow_voters(local.clone(), network.clone());
+        let keeper = Mutex::new(Some(tokio::spawn(async {
+            tokio::select! {
+                () = keeper => {}
+                () = voters => {}
+            }
+        })));
         Ok(Self { me, local, network, state, indexed, unheard_ms_max, stop, keeper })
     }
 

@@ -66,6 +66,7 @@ pub(crate) struct Network {
     /// election, whose time limit may be too short for a handshake.
     pub(crate) clients: Arc<Mutex<Clients>>,
     pub(crate) moves: super::moves::Moves,
+    pub(crate) floor: super::restart::Floor,
 }
 
 impl Network {
@@ -242,10 +243,14 @@ impl RaftNetwork<TypeConfig> for Peer {
         option: RPCOption,
     ) -> Result<VoteResponse<RaftId>, RPCError<RaftId, RaftNode, RaftError<RaftId>>> {
         let (action, limit) = (RPCTypes::Vote, option.hard_ttl());
+        let own_log = rpc.last_log_id;
         // If openraft gives up, the task still completes the handshake for the next election.
         let answer = tokio::spawn(self.call(action, rpc, limit)).await;
         let answer = answer.unwrap_or_else(|error| Err(error.into()));
-        answer.map_err(|error| self.failed(&error, action, limit))
+        let mut answer: VoteResponse<RaftId> =
+            answer.map_err(|error| self.failed(&error, action, limit))?;
+        answer.vote_granted &= self.network.floor.admits(own_log);
+        Ok(answer)
     }
 
     fn backoff(&self) -> Backoff {

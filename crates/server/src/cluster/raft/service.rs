@@ -168,6 +168,8 @@ impl raft_server::Raft for RaftService {
         let sender = self.identify_voter(&request)?;
         let rpc: VoteRequest<RaftId> = decode(request.get_ref())?;
         check_sender(sender, &rpc.vote)?;
+        let is_admitted = self.local.floor.admits(rpc.last_log_id);
+        let rpc = if is_admitted { rpc } else { super::restart::hopeless(sender) };
         encode(&self.raft().vote(rpc).await.map_err(|error| stopped(&error))?)
     }
 
