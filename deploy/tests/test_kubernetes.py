@@ -318,6 +318,7 @@ def lose_volumes_and_restore(manifest: str, load: Load) -> None:
     sh(blocks(CHART / "README.md", "Restore a backup")[0])
     sh(f"helm install writ {CHART} --set kek.existingSecret=own-kek --wait")
     connect("writ")
+    sh("writ node confirm-old-stopped")
     settle()
     assert profile() == "production"
     assert_nothing_lost(load)

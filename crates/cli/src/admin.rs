@@ -144,6 +144,10 @@ pub(crate) async fn node(
             let caller = caller(&admin, environment, Some(node)).await?;
             removal::run(message, resubmit, caller, format, output).await
         }
+        arguments::Node::ConfirmOldStopped { output: format, admin } => {
+            let caller = caller(&admin, environment, None).await?;
+            removal::confirm_old_stopped(caller, format, output).await
+        }
         arguments::Node::ServeStale(arguments) => {
             crate::emergency::run(arguments, environment, output).await
         }

@@ -491,6 +491,16 @@ pub enum Node {
         #[command(flatten)]
         admin: Admin,
     },
+    /// After a restore, confirm that no node of the old cluster runs, so that waits stop naming
+    /// those nodes.
+    ConfirmOldStopped {
+        /// The output format.
+        #[arg(short, long, default_value = "table")]
+        output: Format,
+        /// Connection and authentication options.
+        #[command(flatten)]
+        admin: Admin,
+    },
     /// In an emergency, make one node serve its last state for a stated time. This voids the
     /// deadline for revocations there. Run it on that node's machine; it needs no other node.
     ServeStale(crate::emergency::ServeStale),

@@ -73,6 +73,53 @@ async fn address_of(node: u32, caller: Caller) -> Option<String> {
     entries.find(|entry| entry.node == node).map(|entry| entry.grpc_address)
 }
 
+/// Does `writ node remove --stopped` for each unconfirmed node from before a restore.
+pub(crate) async fn confirm_old_stopped(
+    caller: Caller,
+    format: Format,
+    output: &mut Output<'_>,
+) -> Result<Exit, Error> {
+    let mut client = ClusterClient::new(caller);
+    let status = client.get_status(request(v1::GetStatusRequest {})).await;
+    let mut old = status.map_err(Error::Refused)?.into_inner().may_still_serve;
+    old.retain(predates_restore);
+    let mut text = String::new();
+    for v1::RosterEntry { node, grpc_address, .. } in &old {
+        let message = v1::RemoveNodeRequest { node: *node, discard: false, stopped: true };
+        client.remove_node(request(message)).await.map_err(Error::Refused)?;
+        text += &format!("recorded the stop of node {node} at {}\n", plain(grpc_address));
+    }
+    if old.is_empty() {
+        text += "no node from before a restore is unconfirmed\n";
+    }
+    let nodes: Vec<u32> = old.iter().map(|entry| entry.node).collect();
+    output.show(format, text, || serde_json::json!({ "stopped": nodes }))?;
+    Ok(Exit::Ok)
+}
+
+/// Returns a warning for each removed node that is not known to have stopped.
+pub(crate) fn warnings(may_still_serve: &[v1::RosterEntry]) -> String {
+    let lines = may_still_serve.iter().map(|entry| {
+        let v1::RosterEntry { node, grpc_address, .. } = entry;
+        let (state, command) = if predates_restore(entry) {
+            ("is from before the restore", "confirm-old-stopped".to_owned())
+        } else {
+            ("was removed", format!("remove {node} --stopped"))
+        };
+        format!(
+            "warning: node {node} at {} {state}, and may still serve. Stop it, and run \
+             `writ node {command}`.\n",
+            plain(grpc_address)
+        )
+    });
+    lines.collect()
+}
+
+/// A restore deletes the fingerprints of the old cluster's nodes.
+fn predates_restore(entry: &v1::RosterEntry) -> bool {
+    entry.certificate.is_empty()
+}
+
 async fn show_unshared(
     node: u32,
     caller: Caller,

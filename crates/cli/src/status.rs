@@ -151,6 +151,7 @@ fn table(reply: &GetStatusReply, stale: &[Stale]) -> String {
             age_ms / 1000
         );
     }
+    text += &crate::removal::warnings(&reply.may_still_serve);
     text
 }
 

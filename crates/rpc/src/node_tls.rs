@@ -7,6 +7,7 @@
 //! A replacement closes no connection, and no earlier TLS session can be resumed after it.
 
 mod links;
+mod presented;
 
 use std::{
     fmt, io,
@@ -29,7 +30,10 @@ use tokio_rustls::{TlsAcceptor, TlsConnector, client, server};
 use tower::{BoxError, ServiceExt as _, service_fn, util::BoxService};
 
 use self::links::Link;
-pub use self::links::{Links, Peers};
+pub use self::{
+    links::{Links, Peers},
+    presented::Presented,
+};
 use crate::{
     own_certificate::OwnClient,
     tls::{HANDSHAKE_TIMEOUT, Identity, provider},
@@ -148,16 +152,20 @@ impl NodeTls {
         uri: Uri,
         name: String,
     ) -> Result<TokioIo<client::TlsStream<Link>>, BoxError> {
-        let mut tcp = HttpConnector::new();
-        tcp.enforce_http(false);
-        tcp.set_nodelay(true);
-        tcp.set_connect_timeout(Some(HANDSHAKE_TIMEOUT));
-        let stream = self.links.admit(&name, tcp.oneshot(uri).await?.into_inner())?;
+        let stream = self.open(uri, &name).await?;
         let current = self.current();
         let connector = if self.is_anonymous { &current.anonymous } else { &current.connector };
         let handshake = connector.connect(ServerName::try_from(name)?, stream);
         let stream = timeout(HANDSHAKE_TIMEOUT, handshake).await;
         Ok(TokioIo::new(stream.map_err(|_| "the TLS handshake timed out")??))
+    }
+
+    async fn open(&self, uri: Uri, name: &str) -> Result<Link, BoxError> {
+        let mut tcp = HttpConnector::new();
+        tcp.enforce_http(false);
+        tcp.set_nodelay(true);
+        tcp.set_connect_timeout(Some(HANDSHAKE_TIMEOUT));
+        Ok(self.links.admit(name, tcp.oneshot(uri).await?.into_inner())?)
     }
 }
 

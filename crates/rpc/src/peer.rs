@@ -47,11 +47,16 @@ pub fn fingerprint<T>(request: &Request<T>) -> Option<Fingerprint> {
 /// Returns the node id in the client certificate. It does not prove that the node is a member.
 pub fn certified_node<T>(request: &Request<T>) -> Option<u32> {
     let certificates = request.peer_certs()?;
-    let (_, certificate) = X509Certificate::from_der(certificates.first()?).ok()?;
+    Some(named_node(certificates.first()?)?.0)
+}
+
+/// Returns the node id and the cluster id in a certificate (DER).
+pub(crate) fn named_node(der: &[u8]) -> Option<(u32, String)> {
+    let (_, certificate) = X509Certificate::from_der(der).ok()?;
     let names = certificate.subject_alternative_name().ok()??;
     names.value.general_names.iter().find_map(|name| {
         let GeneralName::DNSName(name) = name else { return None };
-        name.strip_prefix("node-")?.split_once('.')?.0.parse().ok()
+        crate::tls::parse_node_name(name).map(|(node, cluster_id)| (node, cluster_id.to_owned()))
     })
 }
 

@@ -53,6 +53,12 @@ pub fn node_name(node: u32, cluster_id: &str) -> String {
     format!("node-{node}.{cluster_id}.writ")
 }
 
+/// Returns the node id and the cluster id in a [`node_name`].
+pub fn parse_node_name(name: &str) -> Option<(u32, &str)> {
+    let (node, cluster_id) = name.strip_prefix("node-")?.strip_suffix(".writ")?.split_once('.')?;
+    Some((node.parse().ok()?, cluster_id))
+}
+
 /// Hex SHA-256 of a certificate (DER): how people and join tokens name a cluster's CA.
 pub fn certificate_hash(der: &[u8]) -> String {
     sha256_hex(der)

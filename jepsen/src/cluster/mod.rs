@@ -137,7 +137,12 @@ impl<'a> Cluster<'a> {
     pub(crate) async fn restore(&self) -> Result<serde_json::Value> {
         let mut command = self.writ(1);
         command.args(["backup", "restore", "--keep-sessions", "--kek-file=kek", "-o", "json"]);
-        command.args(["--region=n1", "--data-dir", &self.node(1).disk.data()]);
+        command.args([
+            "--old-nodes-stopped",
+            "--region=n1",
+            "--data-dir",
+            &self.node(1).disk.data(),
+        ]);
         let restore = system::output(command.args(self.bucket()?.flags("--archive")));
         let printed = tokio::time::timeout(system::PATIENCE, restore).await;
         Ok(serde_json::from_str(&printed.context("the restore did not end")??)?)

@@ -248,6 +248,7 @@ def test_backups_and_the_removal_of_a_node(writ, cluster, tmp_path):
     assert writ("node serve-stale", "--end", *at)["node"] == REPLICA
     assert writ("dev kill", REPLICA, "--data-dir", cluster.directory)["status"] == "killed"
     assert not writ("node remove", REPLICA, "--stopped")["may_still_serve"]
+    assert writ("node confirm-old-stopped")["stopped"] == []
     cluster.stop()
     assert writ("backup rebuild", cluster.node(1).data_dir, "--data-dir", tmp_path / "b", *key)
 

@@ -170,6 +170,7 @@ def test_a_backup_is_restored(book, servers, writer):
     book.start(restored, "writ server").ready().write_context()
     assert "DeleteUser" in book.run("recover", {"DATA_DIR": writer.data_dir})
     assert users(join(restored, "replica").iam()) == {"ada"}
+    assert "node 1 at" in book.run("confirm-old-stopped")
     assert "1002" in book.run("writ status")
     book.run("conflicts list")
 

@@ -130,6 +130,7 @@ def test_a_restored_cluster_starts_a_timeline_that_the_next_restore_picks(server
     fails(attempt(node, copy.source, "--timeline=unknown"), first["timeline"])
 
 
+@pytest.mark.expects_alarm("has written to the archive")
 def test_a_drill_beside_production_is_never_picked(servers):
     archive = Archive(servers)
     production, drill = archive.found(), servers.writer(archive.setting)
@@ -141,7 +142,8 @@ def test_a_drill_beside_production_is_never_picked(servers):
 
 def test_another_cluster_in_the_archive_is_never_picked(servers, copy):
     servers.env = {}
-    other = copy.found()
+    (original,) = copy.directory.iterdir()
+    other = copy.found(f"--bootstrap-ignore-clusters={original.name.rpartition('-')[0]}")
     assert_needs_a_timeline(copy)
     (timeline,) = copy.directory.glob(f"{other.identity()['cluster_id']}-*")
     source = (servers.directory / "writ.backup", copy.source, f"--timeline={timeline.name}")

@@ -1,65 +1,80 @@
-"""A writer that starts from an old copy undoes no decision that a reachable writer has."""
+"""A writer that starts from an old copy undoes no decision that a reachable writer has.
+
+The copied writer makes no transaction after the copy, because the data plane would then fence it.
+"""
 
 import json
 import shutil
 import signal
 
 import pytest
-from support.cluster import START_SECONDS, eventually
-from support.seeds import await_leader, join, one_cluster
+from support.cluster import START_SECONDS, eventually, metric_at
+from support.seeds import one_cluster, seeded
 
 pytestmark = pytest.mark.expects_alarm("was refused|lacks transactions|as durable")
 
 
 @pytest.fixture
 def writers(servers):
-    first = servers.writer().start("--init").ready().create_account()
-    writers = [first, join(first, "writer"), join(first, "writer")]
-    one_cluster(writers)
-    first.writ("wait")
-    return writers
+    writers, _ = seeded(servers, 3)
+    one_cluster([node.start() for node in writers])
+    return sorted(writers, key=lambda node: node.identity()["node"])
 
 
 def test_an_old_copy_of_the_leader_does_not_resume_its_term(writers):
-    leader = writers[writers[0].status()["leader"] - 1]
+    number = eventually(lambda: metric_at(writers[0].ops, "writ_raft_leader"), START_SECONDS)
+    leader = writers[number - 1]
     follower = next(node for node in writers if node is not leader)
-    leader.process.send_signal(signal.SIGSTOP)
-    copy = shutil.copytree(leader.data_dir, leader.data_dir.with_name("copy"))
-    leader.process.send_signal(signal.SIGCONT)
+    copy = live_copy(leader)
     decide(follower)
-    eventually(lambda: all(len(tokens(node)) == 1 for node in writers), START_SECONDS)
-    restart(writers, leader, copy)
+    agree(writers, 1)
+    go_back(writers, leader, copy)
+    for node in [node.start() for node in writers]:
+        node.ready()
     decide(follower)
-    eventually(lambda: all(len(tokens(node)) == 2 for node in writers), START_SECONDS)
+    agree(writers, 2)
 
 
 def test_an_old_copy_and_a_writer_that_was_down_do_not_outvote_the_third(writers):
     # The writer with the highest id is the last to stand for election.
-    copied, down, third = writers
+    down, copied, third = writers
+    copy = live_copy(copied)
     down.kill()
-    copied.kill()
-    copy = shutil.copytree(copied.data_dir, copied.data_dir.with_name("copy"))
-    await_leader(copied.start().ready(), {1, 3})
     decide(third)
-    restart(writers, copied, copy)
+    go_back(writers, copied, copy)
+    third.start().ready()
+    for node in [down.start(), copied.start()]:
+        node.ready()
     decide(third)
-    eventually(lambda: all(len(tokens(node)) == 2 for node in writers), START_SECONDS)
+    agree(writers, 2)
 
 
 def decide(node):
-    """A join token is an entry in Raft's log."""
-    node.writ("token", "create", "--role", "replica")
+    """Adds a join token to Raft's log, once there is a leader."""
+
+    def has_leader():
+        return metric_at(node.ops, "writ_raft_stalled") == 0
+
+    eventually(has_leader, START_SECONDS, "a leader")
+    node.writ("token", "create", "--role", "replica", "--as-node", node.data_dir)
 
 
-def tokens(node):
-    return json.loads(node.writ("token", "list", "-o", "json"))
+def agree(writers, count):
+    def tokens(node):
+        return json.loads(node.writ("token", "list", "-o", "json", "--as-node", node.data_dir))
+
+    eventually(lambda: all(len(tokens(node)) == count for node in writers), START_SECONDS)
 
 
-def restart(writers, copied, copy):
+def live_copy(node):
+    node.process.send_signal(signal.SIGSTOP)
+    copy = shutil.copytree(node.data_dir, node.data_dir.with_name("copy"))
+    node.process.send_signal(signal.SIGCONT)
+    return copy
+
+
+def go_back(writers, copied, copy):
     for node in writers:
         node.kill()
     shutil.rmtree(copied.data_dir)
     copy.rename(copied.data_dir)
-    for node in [node.start() for node in reversed(writers)]:
-        node.ready()
-    await_leader(copied, {1, 2, 3})

@@ -2,18 +2,19 @@
 //!
 //! **Invariants.** The cluster id stays: the organization id and the cluster's ARN derive from it,
 //! so a new one would disable each `Deny` that names them. Accounts, data keys and name decisions
-//! stay too. Every earlier member is removed, and no earlier join token is valid.
+//! stay too. No earlier join token is valid. Every earlier member is removed, and is departing
+//! without a lease until an operator confirms its stop: the old writers may go on renewing leases.
 //!
 //! **Must not know:** how the states were saved, how certificates are made.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use crdt::{NodeId, Summary, dominates};
 use identity::FEATURE_LEVEL;
 use thiserror::Error;
 use wire::{transaction::encode_vector, v1};
 
-use super::{ControlState, NodeState};
+use super::{ControlState, NodeState, RosterEntry};
 
 /// Node ids left unused, because the original cluster may have assigned them after it was saved.
 const SKIPPED_IDS_MIN: u32 = 500;
@@ -82,11 +83,14 @@ impl ControlState {
         self.next_node = self.restored_node(data)?.0;
         let first_node = self.new_entry(&first_node, NodeState::Active);
         let first_node = first_node.map_err(|_| RestoreError::FirstNode)?;
-        for entry in Arc::make_mut(&mut self.roster)
-            .values_mut()
-            .filter(|entry| entry.state != NodeState::Removed)
-        {
+        // A node that was joining may have begun to serve after the state was saved.
+        let old: BTreeSet<_> = self.present().chain(self.departing()).map(|it| it.node).collect();
+        let entries = Arc::make_mut(&mut self.roster).values_mut();
+        for entry in entries.filter(|entry| old.contains(&entry.node)) {
+            // INVARIANT: this epoch precedes every lease of the new cluster, so no wait takes a new
+            // replica for the follower of an old writer.
             (entry.state, entry.epoch) = (NodeState::Removed, first_node.epoch);
+            entry.certificate.clear();
         }
         self.cancel_next_kek();
         let ca_key = v1::Sealed { data_key: self.kek_generation(), ..ca_key };
@@ -97,7 +101,7 @@ impl ControlState {
         self.join_tokens.clear();
         self.admissions.clear();
         Arc::make_mut(&mut self.leases).clear();
-        self.departing.clear();
+        self.departing = old;
         self.answers = Arc::default();
         // A peer's snapshot can be ahead of Raft, and a state ignores barrier numbers it has seen.
         self.barrier.number = self.barrier.number.max(data.collected);
@@ -109,6 +113,23 @@ impl ControlState {
         };
         self.advance_barrier(&barrier).map_err(|_| RestoreError::Incomplete)?;
         Ok(self)
+    }
+
+    /// Records an operator's word that no node from before a restore runs.
+    pub fn confirm_old_stopped(&mut self) {
+        let old = self.departing().filter(|entry| entry.predates_restore());
+        for node in old.map(|entry| entry.node).collect::<Vec<_>>() {
+            // Only a state below feature level 4 refuses, and the node then stays listed.
+            let _refused = self.note_stopped(node);
+        }
+    }
+}
+
+impl RosterEntry {
+    /// Whether the node belongs to a cluster of which this one is a restore. The restore deletes
+    /// the fingerprints of such nodes, because the new CA has issued none of their certificates.
+    pub fn predates_restore(&self) -> bool {
+        self.certificate.is_empty()
     }
 }
 
@@ -122,18 +143,30 @@ mod tests {
 
     #[test]
     fn names_and_collection_do_not_wait_for_lost_writes() {
-        let new = Replacement {
-            ca_certificate: vec![1],
-            ca_key: v1::Sealed::default(),
-            token_mac_key: [2; 32],
-            first_node: writer("b"),
-        };
-        let restored = original().restored(&data(upto(7)), new).unwrap();
+        let restored = restore(original());
         assert_eq!(restored.barrier, Barrier { number: 5, stable: upto(5), cut: upto(7) });
         assert_eq!(restored.names.seen, upto(7));
         assert_eq!(restored.present().map(|entry| entry.node.0).collect::<Vec<_>>(), [1001]);
         assert_eq!(restored.restored_node(&data(upto(7))), Ok(NodeId(2001)));
         assert_eq!(ControlState::decode(&restored.encode()), Ok(restored));
+    }
+
+    #[test]
+    fn old_members_may_serve_despite_their_leases_until_their_stop_is_confirmed() {
+        let mut state = original();
+        state.profile = Some(v1::Profile { lease_ms: 900, ..v1::Profile::default() });
+        let replica = v1::RosterEntry { role: v1::Role::Replica.into(), ..writer("c") };
+        state.admit(state.new_entry(&replica, NodeState::Joining).unwrap());
+        let serving = |state: &ControlState| -> Vec<u32> {
+            let old = state.may_still_serve().filter(|entry| entry.predates_restore());
+            old.map(|entry| entry.node.0).collect()
+        };
+        let once = restore(state);
+        assert_eq!(serving(&once), [1, 2]);
+        let mut twice = restore(once);
+        assert_eq!(serving(&twice), [1, 2, 1001]);
+        twice.confirm_old_stopped();
+        assert_eq!(twice.departing().count(), 0);
     }
 
     #[test]
@@ -146,6 +179,16 @@ mod tests {
         assert_eq!(check(newer, upto(5)), RestoreError::FeatureLevel(FEATURE_LEVEL + 1));
         let exhausted = ControlState { next_node: u32::MAX, ..original() };
         assert_eq!(check(exhausted, upto(5)), RestoreError::NodeIds);
+    }
+
+    fn restore(state: ControlState) -> ControlState {
+        let new = Replacement {
+            ca_certificate: vec![1],
+            ca_key: v1::Sealed::default(),
+            token_mac_key: [2; 32],
+            first_node: v1::RosterEntry { feature_level: FEATURE_LEVEL, ..writer("b") },
+        };
+        state.restored(&data(upto(7)), new).unwrap()
     }
 
     fn original() -> ControlState {

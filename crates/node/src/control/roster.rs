@@ -55,7 +55,7 @@ pub struct RosterEntry {
     pub grpc_address: String,
     /// Where AWS clients reach it, `host:port`; empty if nowhere.
     pub aws_address: String,
-    /// Hex SHA-256 of its certificate's subject public key info.
+    /// Hex SHA-256 of its certificate's subject public key info; empty if it predates a restore.
     pub certificate: String,
     /// What its version knows ([`identity::FEATURE_LEVEL`]).
     pub feature_level: u32,

@@ -6,6 +6,7 @@
 //!
 //! **Must not know:** how a running node works.
 
+mod founding;
 pub mod seeded;
 pub(crate) mod writer_proof;
 
@@ -23,6 +24,7 @@ use thiserror::Error;
 use tonic::Request;
 use wire::v1;
 
+use self::founding::Obstacle;
 use crate::{
     config::{Config, Role},
     crypto::{
@@ -81,6 +83,9 @@ pub enum BootstrapError {
         "the join token is incomplete: use one from `writ token create`, or set join.ca_fingerprint"
     )]
     NoFingerprint,
+    /// `init` would found a cluster in the archive of another.
+    #[error("this node founds no cluster: {0}")]
+    ArchiveInUse(String),
     /// No member admitted it.
     #[error("no member admits this node: {0}")]
     NotAdmitted(String),
@@ -137,6 +142,16 @@ pub async fn prepare(config: &Config) -> Result<Ready, BootstrapError> {
     }
     match (config.init, kek) {
         (true, Some(kek)) => {
+            match founding::check_archive(config).await {
+                Ok(()) => {}
+                Err(used @ Obstacle::Used(_)) => {
+                    return Err(BootstrapError::ArchiveInUse(used.to_string()));
+                }
+                // `init` is an order to found, so only evidence overrules it.
+                Err(error @ Obstacle::Unreadable(_)) => {
+                    tracing::warn!(%error, "founding a cluster")
+                }
+            }
             let (home, init) = init(config, &kek.newest())?;
             create(config, home, Some(kek), Some(init))
         }

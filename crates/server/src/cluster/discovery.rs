@@ -2,8 +2,9 @@
 //!
 //! **Invariants.** Only the first seed in sorted order founds a cluster, and only after every seed
 //! has proved that it is empty and has the same seed list. An unreachable seed may be a member, so
-//! it blocks founding. A node that has seen a cluster never reports itself as empty again. A
-//! writer's proofs also need the key-encryption key, so a replica's secret cannot add a writer.
+//! it blocks founding, as does a seed that the members of some cluster call. A node that has begun
+//! to join never reports itself as empty again. A writer's proofs also need the key-encryption
+//! key, so a replica's secret cannot add a writer.
 
 use std::{
     collections::BTreeSet,
@@ -11,7 +12,7 @@ use std::{
         Arc, Mutex, MutexGuard, PoisonError,
         atomic::{AtomicUsize, Ordering},
     },
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use model::Secret;
@@ -29,6 +30,11 @@ use crate::{crypto::kek::Keks, runtime::random};
 /// The time limit for asking one seed, including DNS and the handshake.
 const ASK_WITHIN: Duration = Duration::from_secs(6);
 
+/// A running cluster calls the address of a missing member more often than this.
+const CALLED_WITHIN: Duration = Duration::from_secs(15);
+/// The cluster id in the certificate of an empty node.
+pub(crate) const NO_CLUSTER: &str = "empty";
+
 const WRONG_SECRET: &str = "the bootstrap secret or the key-encryption key differs";
 
 /// This node's side of the discovery protocol.
@@ -41,12 +47,21 @@ pub struct Discovery {
     /// A writer with several KEKs cannot know which one the seeds have. It tries one per round.
     failed_rounds: AtomicUsize,
     state: Mutex<State>,
+    /// The clusters whose calls do not block founding.
+    pub(super) ignored_clusters: Vec<String>,
 }
 
 enum State {
     Empty,
+    /// Empty, and a member of this cluster has called at this time.
+    Called {
+        cluster_id: String,
+        at: Instant,
+    },
     Joining,
-    Member { ca_fingerprint: String },
+    Member {
+        ca_fingerprint: String,
+    },
 }
 
 /// The next step of an empty node.
@@ -75,6 +90,7 @@ impl Discovery {
             keks,
             failed_rounds: AtomicUsize::new(0),
             state: Mutex::new(State::Empty),
+            ignored_clusters: Vec::new(),
         }
     }
 
@@ -82,6 +98,17 @@ impl Discovery {
     pub fn set_member(&self, ca_certificate: &[u8]) {
         *self.state() =
             State::Member { ca_fingerprint: rpc::tls::certificate_hash(ca_certificate) };
+    }
+
+    /// Records that a caller has asked this node's address for a member of this cluster. The call
+    /// is not authenticated, so it can only delay a founding.
+    pub(crate) fn note_call(&self, cluster_id: &str) {
+        let mut state = self.state();
+        if matches!(*state, State::Empty | State::Called { .. })
+            && !self.ignored_clusters.iter().any(|ignored| ignored == cluster_id)
+        {
+            *state = State::Called { cluster_id: cluster_id.to_owned(), at: Instant::now() };
+        }
     }
 
     /// Answers another node's question.
@@ -92,7 +119,14 @@ impl Discovery {
         let key =
             &self.callers_key(request.role(), &question_text(&request.nonce), &request.proof)?;
         let ca_fingerprint = match &*self.state() {
-            State::Empty => String::new(),
+            State::Called { cluster_id, at } if at.elapsed() < CALLED_WITHIN => {
+                return Err(Status::failed_precondition(format!(
+                    "members of cluster {cluster_id} call it. To join them, add their writers to \
+                     `bootstrap.seeds`. If their writers are lost, use `writ backup rebuild`. To \
+                     found a new cluster, stop them or add that id to `bootstrap.ignore_clusters`"
+                )));
+            }
+            State::Empty | State::Called { .. } => String::new(),
             State::Joining => return Err(Status::unavailable("the seed is joining a cluster")),
             State::Member { ca_fingerprint } => ca_fingerprint.clone(),
         };
@@ -126,10 +160,11 @@ impl Discovery {
         let mut answers = asked.join_all().await;
         answers.sort_by(|one, other| one.0.cmp(&other.0));
         let step = self.decide(&answers);
-        if matches!(step, Step::Wait(_)) {
-            self.failed_rounds.fetch_add(1, Ordering::Relaxed);
-        } else {
-            *self.state() = State::Joining;
+        match step {
+            Step::Wait(_) => _ = self.failed_rounds.fetch_add(1, Ordering::Relaxed),
+            Step::Join { .. } => *self.state() = State::Joining,
+            // The caller may still find a reason against it.
+            Step::Found => {}
         }
         step
     }

@@ -75,6 +75,8 @@ pub struct Cluster {
     /// Orders the changes of an emergency.
     pub(super) emergency_turn: Mutex<()>,
     pub(super) emergency_changed: Notify,
+    /// The signs of other clusters.
+    pub(crate) sightings: super::sightings::Sightings,
     pub(super) leaving: Leaving,
     pub(super) peer_reported: PeerReported,
     pub(super) read_barrier: ReadBarrier,
@@ -107,6 +109,7 @@ impl Cluster {
             writers: WriterClient::default(),
             s3_keys_shared: AtomicBool::new(false),
             peer_reported: PeerReported::default(),
+            sightings: Default::default(),
             read_barrier: ReadBarrier::default(),
             saved_writes: SavedWrites::load(data_dir),
         }

@@ -124,6 +124,10 @@ pub struct Target {
     #[arg(long, env = "WRIT_NODE_REGION", default_value_t = NodeConfig::default().region)]
     #[arg(value_parser = parse_region)]
     region: String,
+    /// Confirm that no node of the old cluster runs or can start. Otherwise waits name those nodes
+    /// until you run `writ node confirm-old-stopped`.
+    #[arg(long)]
+    old_nodes_stopped: bool,
     #[command(flatten)]
     archive: archive::Options,
 }

@@ -48,11 +48,13 @@ pub struct Bootstrap {
     pub seeds: Vec<String>,
     /// The file with the secret that all nodes share.
     pub secret_file: Option<PathBuf>,
+    /// The ids of the clusters beside which this node may found a new one.
+    pub ignore_clusters: Vec<String>,
 }
 
 /// Returns the first rule that the `[cluster]` and `[bootstrap]` tables break.
 pub(super) fn broken_rule(config: &Config) -> Option<&'static str> {
-    let (cluster, Bootstrap { seeds, secret_file }) = (&config.cluster, &config.bootstrap);
+    let (cluster, Bootstrap { seeds, secret_file, .. }) = (&config.cluster, &config.bootstrap);
     let is_address = |seed: &String| {
         seed.trim().parse::<http::uri::Authority>().is_ok_and(|seed| seed.port_u16().is_some())
     };

@@ -96,6 +96,10 @@ pub struct Flags {
     /// A file with a secret of at least 32 random characters, the same on every node.
     #[arg(long, env = "WRIT_BOOTSTRAP_SECRET_FILE")]
     pub bootstrap_secret_file: Option<PathBuf>,
+    /// The ids of the clusters beside which an empty node may found a new one, although they have
+    /// a folder in its archive or their members call it.
+    #[arg(long, env = "WRIT_BOOTSTRAP_IGNORE_CLUSTERS", value_delimiter = ',')]
+    pub bootstrap_ignore_clusters: Vec<String>,
     /// Permanently remove a member after this many seconds without contact: at least 10, or 0 for
     /// never. The Raft leader's value applies.
     #[arg(long, env = "WRIT_EVICT_AFTER_S")]
@@ -267,6 +271,7 @@ impl Config {
         if !flags.bootstrap_seeds.is_empty() {
             self.bootstrap.seeds = flags.bootstrap_seeds;
         }
+        set(&mut self.bootstrap.ignore_clusters, given(flags.bootstrap_ignore_clusters));
         set(&mut self.bootstrap.secret_file, flags.bootstrap_secret_file.map(Some));
         set(&mut self.snapshots.every_records, flags.snapshot_every_records);
         set(&mut self.snapshots.every_bytes, flags.snapshot_every_bytes);

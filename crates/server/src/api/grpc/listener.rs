@@ -86,6 +86,13 @@ pub struct Connection {
     reserved: Option<reserve::Reserved>,
 }
 
+impl Connection {
+    /// Reads the first bytes, and leaves them for the next read.
+    pub(super) async fn peek(&self, bytes: &mut [u8]) -> io::Result<usize> {
+        self.stream.peek(bytes).await
+    }
+}
+
 impl Drop for Connection {
     fn drop(&mut self) {
         self.open.dec();

@@ -60,7 +60,9 @@ fn why_stale(cluster: &Cluster) -> Option<String> {
         }
         cluster.core.check_freshness(node).err().map(|stale| stale.to_string())
     });
-    why.unwrap_or_else(|stopping| Some(stopping.to_string()))
+    let why = why.unwrap_or_else(|stopping| Some(stopping.to_string()))?;
+    let cause = cluster.sightings.in_place_of_writers().map(|cause| format!("; {cause}"));
+    Some(why + &cause.unwrap_or_default())
 }
 
 pub(crate) fn refresh_gauges(cluster: &Cluster, store: &StoreHandle) {

@@ -26,6 +26,12 @@ pub(crate) fn timeline(control: &ControlState) -> String {
     format!("{}-{:.16}", control.cluster_id(), rpc::peer::sha256_hex(&hashed))
 }
 
+/// Returns the cluster id in a timeline's name, or `None` for any other name.
+pub(crate) fn cluster_of(timeline: &str) -> Option<&str> {
+    let (cluster, hash) = timeline.rsplit_once('-')?;
+    (hash.len() == 16 && hash.bytes().all(|byte| byte.is_ascii_hexdigit())).then_some(cluster)
+}
+
 /// The start of an object's name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Name {

@@ -7,6 +7,7 @@
 mod bases;
 pub(crate) mod folder;
 mod log;
+pub(crate) mod others;
 mod rollback;
 pub(crate) mod segment;
 pub(crate) mod storage;
@@ -47,6 +48,9 @@ const CLOSE_WITHIN: Duration = Duration::from_secs(5);
 pub(crate) enum Error {
     #[error("{0}")]
     Storage(String),
+    /// The bucket knows the key, and does not permit the request.
+    #[error("{0}")]
+    Denied(String),
     #[error(
         "the archive is ahead of this data directory, after a rollback: {0}. If the other \
          writers are intact, replace this node, and repeat the writes that \
@@ -160,6 +164,7 @@ impl Archive {
                 error = self.watch_other_writers(cluster) => return error,
                 never = self.keep_bases(cluster, &folder) => match never {},
                 never = self.watch_health(cluster) => match never {},
+                never = others::watch(cluster, &folder) => match never {},
             }
         }
         std::future::pending().await

@@ -137,6 +137,9 @@ impl From<DeliveryError> for Error {
             }
             DeliveryError::Certificates(cause) => format!("cannot use `archive.ca_file`: {cause}"),
             DeliveryError::Disk(cause) => cause.to_string(),
+            DeliveryError::Refused(_, ref code) if code == "AccessDenied" => {
+                return Self::Denied(error.to_string());
+            }
             DeliveryError::Unreachable(_) | DeliveryError::Refused(..) => error.to_string(),
         })
     }

@@ -7,7 +7,7 @@ use std::{
 
 use model::Secret;
 
-use super::{BootstrapError, Ready, create, init, join_through};
+use super::{BootstrapError, Ready, create, founding, init, join_through};
 use crate::{
     cluster::discovery::{Discovery, Step},
     config::Config,
@@ -19,6 +19,10 @@ use crate::{
 const SECRET_BYTES_MIN: usize = 32;
 const RETRY_AFTER: Duration = Duration::from_millis(500);
 const WARN_EVERY: Duration = Duration::from_secs(30);
+/// A founder first listens for this long, so that the members of a running cluster can call it.
+const LISTEN_FOR: Duration = Duration::from_secs(3);
+/// The pause while the archive blocks founding. A bucket may bill each listing.
+const LIST_AGAIN_AFTER: Duration = Duration::from_secs(3);
 
 /// Reads the secrets for discovery. Returns `None` if the node has no seeds.
 ///
@@ -35,7 +39,9 @@ pub fn discovery(config: &Config) -> Result<Option<Arc<Discovery>>, BootstrapErr
         return Err(unusable(why));
     }
     let kek = Keks::load(config)?;
-    Ok(Some(Arc::new(Discovery::new(&config.bootstrap.seeds, secret, kek))))
+    let mut discovery = Discovery::new(&config.bootstrap.seeds, secret, kek);
+    discovery.ignored_clusters.clone_from(&config.bootstrap.ignore_clusters);
+    Ok(Some(Arc::new(discovery)))
 }
 
 /// Asks the seeds until this node has founded or joined the cluster.
@@ -47,15 +53,24 @@ pub async fn prepare(config: &Config, discovery: &Arc<Discovery>) -> Result<Read
     data_dir::create_dir(&config.data_dir)?;
     reset::mark_incomplete(&config.data_dir)?;
     let mut warned = (String::new(), Instant::now());
+    let listened = Instant::now() + LISTEN_FOR;
     loop {
-        let reason = match discovery.next_step().await {
-            Step::Found => {
-                let kek = kek.expect("only a writer answers as a seed");
-                tracing::info!("every seed is empty: founding the cluster");
-                let (local, init) = init(config, &kek.newest())?;
-                data_dir::removed::set_aside(&config.data_dir)?;
-                return create(config, local, Some(kek), Some(init));
+        let has_listened = Instant::now() >= listened;
+        let (reason, pause) = match discovery.next_step().await {
+            Step::Found if !has_listened => {
+                tokio::time::sleep_until(listened.into()).await;
+                continue;
             }
+            Step::Found => match founding::check_archive(config).await {
+                Ok(()) => {
+                    let kek = kek.expect("only a writer answers as a seed");
+                    tracing::info!("every seed is empty: founding the cluster");
+                    let (local, init) = init(config, &kek.newest())?;
+                    data_dir::removed::set_aside(&config.data_dir)?;
+                    return create(config, local, Some(kek), Some(init));
+                }
+                Err(obstacle) => (obstacle.to_string(), LIST_AGAIN_AFTER),
+            },
             Step::Join { members, ca_fingerprint } => {
                 let sign = |request: &mut _| discovery.sign_join(request);
                 match join_through(config, &members, &ca_fingerprint, sign).await {
@@ -63,15 +78,15 @@ pub async fn prepare(config: &Config, discovery: &Arc<Discovery>) -> Result<Read
                         data_dir::removed::set_aside(&config.data_dir)?;
                         return create(config, local, kek, None);
                     }
-                    Err(error) => error.to_string(),
+                    Err(error) => (error.to_string(), RETRY_AFTER),
                 }
             }
-            Step::Wait(reason) => reason,
+            Step::Wait(reason) => (reason, RETRY_AFTER),
         };
         if reason != warned.0 || warned.1.elapsed() > WARN_EVERY {
             tracing::warn!(reason, "waiting for the seeds");
             warned = (reason, Instant::now());
         }
-        tokio::time::sleep(RETRY_AFTER).await;
+        tokio::time::sleep(pause).await;
     }
 }

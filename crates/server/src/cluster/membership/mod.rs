@@ -1,6 +1,7 @@
 //! The life of a member: activation after it joins, draining, removal and fencing.
 
 pub mod activation;
+pub(crate) mod addresses;
 pub(crate) mod admission;
 pub(crate) mod departure;
 pub mod drain;

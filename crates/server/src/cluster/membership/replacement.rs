@@ -64,8 +64,11 @@ pub async fn retire_predecessor(
         tracing::warn!(node, address, "removed a member: an empty node has taken its address");
     }
     let rules = cluster.rules();
-    // A writer that has lost its address may still renew leases over its open streams.
-    let is_replaced = |it: &&RosterEntry| it.role == Role::Replica && it.grpc_address == address;
+    // A writer that has lost its address may still renew leases over its open streams. A restored
+    // cluster may use the old cluster's addresses in another network.
+    let is_replaced = |it: &&RosterEntry| {
+        it.role == Role::Replica && it.grpc_address == address && !it.predates_restore()
+    };
     let evicted = rules.0.may_still_serve().find(is_replaced);
     if let Some(entry) = evicted {
         departure::note_stopped(cluster, entry.node.0).await.map_err(|error| error.to_string())?;

@@ -4,6 +4,7 @@
 //! apply, unless the operator accepts that.
 
 mod chain;
+mod growth;
 mod replay;
 mod timeline;
 
@@ -14,6 +15,7 @@ use model::Timestamp;
 use node::ControlState;
 use serde_json::{Value, json};
 
+pub(super) use self::growth::Logs;
 use self::{chain::Chain, replay::Replayed};
 use super::{Error, Saved, first_node::check_keys, progress::say};
 use crate::{
@@ -71,9 +73,9 @@ pub(super) async fn roll_forward(
     mut start: Option<Saved>,
     options: &Options,
     keks: &[KeyEncryptionKey],
-) -> Result<(Saved, (String, Value)), Error> {
+) -> Result<(Saved, (String, Value), Logs), Error> {
     if let Some(saved) = start.take_if(|_| !options.is_given()) {
-        return Ok((saved, (String::new(), json!({}))));
+        return Ok((saved, (String::new(), json!({})), Logs(Vec::new())));
     }
     say("listing the archive");
     let of_start = start.as_ref().map(|saved| folder::timeline(&saved.control));
@@ -109,7 +111,7 @@ pub(super) async fn roll_forward(
     ] {
         json[key] = value;
     }
-    Ok((saved, (text, json!({ "archive": json }))))
+    Ok((saved, (text, json!({ "archive": json })), Logs(chains)))
 }
 
 /// States the time up to which the restore has each writer's log.

@@ -40,6 +40,8 @@ use crate::{
 
 /// The node's address until it starts and announces the real one.
 const NO_ADDRESS: &str = "unannounced";
+const CONFIRM_STEP: &str = "5. stop the old nodes, and run `writ node confirm-old-stopped`; until \
+    then, waits name these:\n";
 
 /// Refuses a directory that has content. A new volume's `lost+found` does not count, nor does
 /// the marker of a node that was waiting for its seeds.
@@ -67,7 +69,7 @@ pub(super) fn check_keys<'a>(
 pub(super) async fn create(
     Saved { control, identity }: Saved,
     keks: &[KeyEncryptionKey],
-    Target { data_dir, kek_file, region, archive: _ }: &Target,
+    Target { data_dir, kek_file, region, old_nodes_stopped, archive: _ }: &Target,
 ) -> Result<(String, Value), Error> {
     let kek = check_keys(&control, keks)?;
     if control.rotation().kek.next.is_some() {
@@ -76,7 +78,11 @@ pub(super) async fn create(
             kek.id()
         ));
     }
-    let (local, control) = enroll(control, &identity, kek, region)?;
+    let (local, mut control) = enroll(control, &identity, kek, region)?;
+    if *old_nodes_stopped {
+        control.confirm_old_stopped();
+    }
+    let (last_step, unconfirmed) = describe_unconfirmed(&control);
     // The rest is short. Finishing it despite a signal leaves no temporary directory behind.
     for kind in [SignalKind::interrupt(), SignalKind::terminate()] {
         drop(signal(kind).map_err(Error::Signal)?);
@@ -107,12 +113,26 @@ pub(super) async fn create(
          1. keep clients away from the old nodes\n\
          2. run `writ server --data-dir {data_dir} --kek-file {kek_file} --region {region}`\n\
          3. give gRPC clients and context files the new CA certificate, `{ca}`\n\
-         4. join more nodes, with empty data directories\n"
+         4. join more nodes, with empty data directories\n{last_step}"
     );
     let json = json!({
         "node": node, "region": region, "data_dir": data_dir.to_string(), "ca_file": ca.to_string(),
+        "may_still_serve": unconfirmed,
     });
     Ok((text, json))
+}
+
+fn describe_unconfirmed(control: &ControlState) -> (String, Value) {
+    let mut text = String::new();
+    let mut nodes = Vec::new();
+    for RosterEntry { node, grpc_address, .. } in control.may_still_serve() {
+        text += &format!("   node {node} at {}\n", grpc_address.escape_debug());
+        nodes.push(json!({ "node": node.0, "grpc_address": grpc_address }));
+    }
+    if !nodes.is_empty() {
+        text.insert_str(0, CONFIRM_STEP);
+    }
+    (text, nodes.into())
 }
 
 /// Creates the new CA and the node's certificate, and makes the node the only member.

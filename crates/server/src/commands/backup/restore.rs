@@ -5,8 +5,11 @@ use std::path::{Path, PathBuf};
 use serde_json::{Value, json};
 
 use super::{
-    Error, Rehearsal, Saved, Target, archive, describe, first_node, progress::say, read, survivors,
-    to_json,
+    Error, Rehearsal, Saved, Target,
+    archive::{self, Logs},
+    describe, first_node,
+    progress::say,
+    read, survivors, to_json,
 };
 use crate::{
     config::NodeConfig,
@@ -18,8 +21,7 @@ type Report = (String, Value);
 
 pub(super) async fn from_backup(file: Option<&Path>, target: &Target) -> Result<Report, Error> {
     let keks = begin(target)?;
-    let (saved, source) = load(file, target, &keks).await?;
-    Ok(both(source, first_node::create(saved, &keks, target).await?))
+    finish(load(file, target, &keks).await?, &keks, target).await
 }
 
 pub(super) async fn from_survivors(paths: &[PathBuf], target: &Target) -> Result<Report, Error> {
@@ -27,8 +29,7 @@ pub(super) async fn from_survivors(paths: &[PathBuf], target: &Target) -> Result
     // The open stores keep the survivors from starting before the new node is complete.
     let survivors = survivors::open(paths)?;
     let merged = survivors::merge(&survivors, &keks).await?;
-    let (saved, source) = archive::roll_forward(Some(merged), &target.archive, &keks).await?;
-    Ok(both(source, first_node::create(saved, &keks, target).await?))
+    finish(archive::roll_forward(Some(merged), &target.archive, &keks).await?, &keks, target).await
 }
 
 /// Restores into a temporary directory, and loads that directory as a starting node would.
@@ -36,9 +37,9 @@ pub(super) async fn rehearse(rehearsal: Rehearsal) -> Result<Report, Error> {
     let Rehearsal { file, kek_file, output: _, archive } = rehearsal;
     let directory = tempfile::tempdir().map_err(io_error("write in", &std::env::temp_dir()))?;
     let (data_dir, region) = (directory.path().join("node"), NodeConfig::default().region);
-    let target = Target { data_dir, kek_file, region, archive };
+    let target = Target { data_dir, kek_file, region, old_nodes_stopped: false, archive };
     let keks = begin(&target)?;
-    let (saved, source) = load(file.as_deref(), &target, &keks).await?;
+    let (saved, source, _) = load(file.as_deref(), &target, &keks).await?;
     let digest = saved.identity.digest();
     first_node::create(saved, &keks, &target).await?;
     let node = survivors::open(&[target.data_dir])?;
@@ -62,7 +63,7 @@ async fn load(
     file: Option<&Path>,
     target: &Target,
     keks: &[KeyEncryptionKey],
-) -> Result<(Saved, Report), Error> {
+) -> Result<(Saved, Report, Logs), Error> {
     let Some(file) = file else { return archive::roll_forward(None, &target.archive, keks).await };
     let (header, saved) = read::load(file, keks)?;
     if !target.archive.is_given() {
@@ -72,8 +73,26 @@ async fn load(
              revoked since then works again"
         ));
     }
-    let (saved, rolled) = archive::roll_forward(Some(saved), &target.archive, keks).await?;
-    Ok((saved, both((describe(&header), json!({ "backup": to_json(&header, file) })), rolled)))
+    let (saved, rolled, logs) = archive::roll_forward(Some(saved), &target.archive, keks).await?;
+    let backup = (describe(&header), json!({ "backup": to_json(&header, file) }));
+    Ok((saved, both(backup, rolled), logs))
+}
+
+/// Prepares the node. An archive that still grows overrules the word that the old nodes stopped.
+async fn finish(
+    (saved, source, logs): (Saved, Report, Logs),
+    keks: &[KeyEncryptionKey],
+    target: &Target,
+) -> Result<Report, Error> {
+    let mut target = target.clone();
+    if logs.warn_if_growing().await {
+        if std::mem::take(&mut target.old_nodes_stopped) {
+            say("warning: the restore ignores --old-nodes-stopped");
+        }
+    } else if !target.old_nodes_stopped {
+        logs.warn_if_recent();
+    }
+    Ok(both(source, first_node::create(saved, keks, &target).await?))
 }
 
 fn both((text, mut json): Report, (more_text, more_json): Report) -> Report {

@@ -11,6 +11,7 @@ use crate::{
     cluster::{
         Cluster,
         freshness::{self, emergency, restart},
+        membership::addresses,
     },
     config::Config,
     runtime::{shutdown::Stop, supervisor::Supervisor},
@@ -40,6 +41,7 @@ pub(super) fn spawn(
     }
     spawn("emergency", emergency::watch(cluster.clone()).map(drop).boxed());
     spawn("freshness log", freshness::log_changes(cluster.clone()).boxed());
+    spawn("addresses", addresses::watch(cluster.clone(), config.bootstrap.seeds.clone()).boxed());
     spawn("KEK source", signals::watch_kek(cluster.clone()).boxed());
     spawn("replica probes", signals::probe_replicas(cluster.clone()).boxed());
     let guard = Arc::new(Guard::new(cluster.clone(), audit.clone(), Arc::default()));

@@ -33,6 +33,7 @@ pub(crate) struct Signals {
     pub(crate) compliance_changes: Counter,
     pub(crate) compliance_failing: Count,
     pub(crate) config_reload_failing: Count,
+    pub(crate) other_clusters: Count,
     pub(crate) archive_lag: Count,
     pub(crate) archive_failures: Counter,
     pub(crate) archive_last_success: Count,
@@ -73,6 +74,8 @@ impl Signals {
             "The time for which the archive is behind",
             &self.archive_lag,
         );
+        let help = "The archive's folders and the addresses that show another cluster";
+        add(r, "other_clusters", help, &self.other_clusters);
         add(r, "archive_failures", "Failed attempts to update the archive", &self.archive_failures);
         let help = "The time of the last archived segment";
         add(r, "archive_last_success_timestamp_seconds", help, &self.archive_last_success);

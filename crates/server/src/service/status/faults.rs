@@ -6,6 +6,6 @@ use crate::cluster::Cluster;
 
 /// Takes no lock for long and reads no file, so a stalled node can answer too.
 pub(super) fn list(cluster: &Cluster) -> Vec<NodeFault> {
-    let sources: &[fn(&Cluster) -> Vec<NodeFault>] = &[];
+    let sources: &[fn(&Cluster) -> Vec<NodeFault>] = &[crate::cluster::sightings::faults];
     sources.iter().flat_map(|source| source(cluster)).collect()
 }

@@ -69,6 +69,12 @@ impl Chain {
         (ms > 0).then(|| (ms, self.head.as_ref().is_some_and(is_stop)))
     }
 
+    /// Whether the writer has uploaded a segment since the listing.
+    pub(super) async fn has_grown(&self) -> Result<bool, archive::Error> {
+        let listed = self.segments.last().map_or(0, |name| name.number);
+        Ok(self.folder.segments(listed).await?.iter().any(|name| name.created_ms > self.last_ms))
+    }
+
     /// Finds the head, and names the missing segments.
     pub(super) async fn read_head(&mut self, faults: &mut Faults) -> Result<(), Error> {
         let missing = |first: u64, last: u64| match first == last {

@@ -9,7 +9,10 @@ use model::Timestamp;
 
 use super::{Error, Options, chain::Chain};
 use crate::{
-    cluster::archive::{folder::Folder, storage::Storage},
+    cluster::archive::{
+        folder::{Folder, cluster_of},
+        storage::Storage,
+    },
     crypto::pki::KeyEncryptionKey,
 };
 
@@ -84,12 +87,6 @@ fn successor(timelines: &Timelines) -> Option<String> {
     others
         .all(|(other, chains)| cluster_of(other) == cluster_of(name) && period(chains)[1] < first)
         .then(|| name.clone())
-}
-
-/// Returns `None` for a name that is not a timeline's.
-fn cluster_of(timeline: &str) -> Option<&str> {
-    let (cluster, hash) = timeline.rsplit_once('-')?;
-    (hash.len() == 16 && hash.bytes().all(|byte| byte.is_ascii_hexdigit())).then_some(cluster)
 }
 
 fn period(chains: &[Chain]) -> [u64; 2] {

@@ -1,0 +1,122 @@
+//! Finds the folders of other clusters in an archive.
+//!
+//! **Invariants.** It reads only names. Without such a folder, a look takes one request. A failed
+//! look changes no finding, and delays no upload.
+
+use std::{collections::BTreeMap, convert::Infallible, time::Duration};
+
+use crdt::NodeId;
+use model::Timestamp;
+use tokio::time::sleep;
+
+use super::{
+    Error,
+    folder::{Folder, Name, cluster_of},
+    storage::Storage,
+};
+use crate::{
+    cluster::{
+        Cluster,
+        sightings::{Sighting, Source},
+    },
+    runtime::clock,
+};
+
+/// A running writer uploads at least once a minute, so it is never silent for this long.
+pub(crate) const SILENT_AFTER_MS: u64 = 150_000;
+/// The pauses between looks double from the first to the longest.
+const PAUSE_FIRST: Duration = Duration::from_secs(1);
+const PAUSE_MAX: Duration = Duration::from_secs(60);
+
+/// The newest object of each writer in a timeline.
+type Ends = BTreeMap<NodeId, Name>;
+
+/// Returns the ids of the clusters that have a folder in the archive.
+pub(crate) async fn cluster_ids(storage: &Storage) -> Result<Vec<String>, Error> {
+    let names = storage.list("", "").await?;
+    let mut ids: Vec<_> = names.iter().filter_map(|it| cluster_of(it)).map(str::to_owned).collect();
+    ids.dedup();
+    Ok(ids)
+}
+
+/// Reports each timeline that keeps a restore from choosing this writer's own.
+pub(super) async fn watch(cluster: &Cluster, own: &Folder) -> Infallible {
+    let (mut timelines, mut pause) = (BTreeMap::new(), PAUSE_FIRST);
+    loop {
+        sleep(pause).await;
+        pause = PAUSE_MAX.min(pause * 2);
+        match look(own, &mut timelines).await {
+            Ok(found) => cluster.sightings.set(Source::Archive, found, cluster.core.metrics()),
+            Err(error) => tracing::debug!(%error, "cannot look for other clusters in the archive"),
+        }
+    }
+}
+
+async fn look(
+    own: &Folder,
+    timelines: &mut BTreeMap<String, Ends>,
+) -> Result<Vec<Sighting>, Error> {
+    let mut names = own.storage.list("", "").await?;
+    names.retain(|name| cluster_of(name).is_some() && *name != own.timeline);
+    timelines.retain(|name, _| names.contains(name));
+    if names.is_empty() {
+        return Ok(Vec::new());
+    }
+    let now_ms = clock::wall().ms();
+    let began_ms = own.bases().await?.first().map_or(now_ms, |base| base.name.created_ms);
+    let mut found = Vec::new();
+    for name in names {
+        let ends = timelines.entry(name.clone()).or_default();
+        *ends = read_ends(&own.storage, &name, ends).await?;
+        found.extend(judge(own, began_ms, (&name, ends), now_ms));
+    }
+    Ok(found)
+}
+
+/// Lists only the segments from the `known` ends on, or from each writer's last base backup.
+async fn read_ends(storage: &Storage, timeline: &str, known: &Ends) -> Result<Ends, Error> {
+    let mut ends = Ends::new();
+    for folder in Folder::all(storage, timeline).await? {
+        let from = match known.get(&folder.node) {
+            Some(end) => end.number,
+            None => folder.bases().await?.last().map_or(0, |it| it.name.number.saturating_sub(1)),
+        };
+        ends.extend(folder.segments(from).await?.last().map(|end| (folder.node, *end)));
+    }
+    Ok(ends)
+}
+
+/// Returns `None` for an empty folder, and for an original that ended before its restore began.
+fn judge(
+    own: &Folder,
+    began_ms: u64,
+    (name, ends): (&str, &Ends),
+    now_ms: u64,
+) -> Option<Sighting> {
+    let last_ms = ends.values().map(|end| end.created_ms).max()?;
+    let (is_related, is_concurrent) =
+        (cluster_of(name) == cluster_of(&own.timeline), last_ms >= began_ms);
+    let other = match (is_related, ends.keys().all(|node| *node > own.node)) {
+        (true, _) if !is_concurrent => return None,
+        (true, true) => "a restored copy of this cluster",
+        (true, false) => "the original of this restored cluster, or another copy of it,",
+        (false, _) => "another cluster",
+    };
+    let is_running = is_concurrent && now_ms.saturating_sub(last_ms) < SILENT_AFTER_MS;
+    let remedy = if is_running && is_related {
+        "stop the cluster that clients must not use, because neither gets the other's \
+         revocations; then move its folder out of the archive"
+    } else if is_running {
+        "give that cluster its own `archive.url`, and move its folder out of this archive"
+    } else {
+        "move that folder out of the archive; until then, a restore needs --timeline"
+    };
+    let (name, last) = (name.escape_debug().to_string(), Timestamp::from_ms(last_ms));
+    Some(Sighting {
+        text: format!("{other} has written to the archive's folder `{name}`, last at {last}"),
+        place: name,
+        remedy,
+        is_other_cluster: is_concurrent,
+        is_warning: !is_running,
+    })
+}
