@@ -92,10 +92,32 @@ tests:
     input_series:
       - {series: 'writ_staleness_seconds{job="writ-bad",instance="a"}', values: 61+60x40}
       - {series: 'writ_staleness_seconds{job="writ-good",instance="a"}', values: 1x40}
+      # A writer is down.
+      - {series: 'up{job="writ-bad",instance="b"}', values: 0x40}
     alert_rule_test:
       - {alertname: WritStaleChecks, eval_time: 4m}
       - alertname: WritStaleChecks
         eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: writ-bad, instance: a}
+            exp_annotations:
+              summary: Checks on the node may miss revocations.
+              runbook: deploy/monitoring/runbook.md#writstalechecks
+
+  - interval: 1m
+    input_series:
+      - {series: 'writ_staleness_seconds{job="writ-bad",instance="a"}', values: 0x8 15 75}
+      - {series: 'up{job="writ-bad",instance="b"}', values: 1x10}
+      # A writer's pod is gone.
+      - {series: 'writ_staleness_seconds{job="writ-good",instance="a"}', values: 0x8 15 75}
+      - {series: 'up{job="writ-good",instance="b"}', values: 1x8 stale}
+      # A node catches up after its start, and refuses checks.
+      - {series: 'writ_staleness_seconds{job="writ-new",instance="a"}', values: _x9 3600 3600}
+      - {series: 'writ_stale{job="writ-new",instance="a"}', values: _x9 1 1}
+    alert_rule_test:
+      - {alertname: WritStaleChecks, eval_time: 9m}
+      - alertname: WritStaleChecks
+        eval_time: 10m
         exp_alerts:
           - exp_labels: {severity: critical, job: writ-bad, instance: a}
             exp_annotations:

@@ -75,8 +75,12 @@ groups:
           runbook: deploy/monitoring/runbook.md#writemergencyserving
 
       - alert: WritStaleChecks
-        expr: writ_staleness_seconds > 60
-        for: 5m
+        # While a node is down or gone, the rule waits five minutes, so that a reboot pages nobody.
+        expr: |
+          (
+            writ_staleness_seconds > 60 unless writ_stale == 1
+              unless on (job) (up{job=~"writ.*"} == 0 or (up{job=~"writ.*"} offset 5m unless up{job=~"writ.*"}))
+          ) or (min_over_time(writ_staleness_seconds[5m]) > 60 and writ_staleness_seconds offset 5m > 60)
         labels: {severity: critical}
         annotations:
           summary: Checks on the node may miss revocations.
@@ -334,3 +338,123 @@ groups:
         annotations:
           summary: A node cannot use its configuration file.
           runbook: deploy/monitoring/runbook.md#writconfigreloadfailing
+
+      - alert: WritStalled
+        expr: writ_stalled == 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: The node's {{ $labels.part }} makes no progress.
+          runbook: deploy/monitoring/runbook.md#writstalled
+
+      - alert: WritNodeDrained
+        expr: writ_draining == 1
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: The node has been out of rotation for 30 minutes.
+          runbook: deploy/monitoring/runbook.md#writnodedrained
+
+      - alert: WritLinkDown
+        expr: |
+          writ_replication_connected == 0 and on (job, peer) max by (job, peer) (writ_replication_connected) == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: The node lacks a direct link to a member that others reach.
+          runbook: deploy/monitoring/runbook.md#writlinkdown
+
+      - alert: WritOtherCluster
+        expr: max by (job) (writ_other_clusters) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Another cluster uses this cluster's archive or seeds.
+          runbook: deploy/monitoring/runbook.md#writothercluster
+
+      - alert: WritDiskFilling
+        expr: |
+          writ_disk_free_bytes / writ_disk_total_bytes < 0.15
+            or (writ_disk_free_bytes / writ_disk_total_bytes < 0.4 and predict_linear(writ_disk_free_bytes[6h], 24 * 3600) < 0)
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: The node's {{ $labels.disk }} disk is over 85% full, or will be full within a day.
+          runbook: deploy/monitoring/runbook.md#writdiskfilling
+
+      - alert: WritDiskAlmostFull
+        expr: |
+          writ_disk_free_bytes / writ_disk_total_bytes < 0.03
+            or (writ_disk_free_bytes < 256 * 2 ^ 20 and writ_disk_total_bytes > 0)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The node's {{ $labels.disk }} disk has under 3% or 256 MiB free.
+          runbook: deploy/monitoring/runbook.md#writdiskalmostfull
+
+      - alert: WritArchiveDown
+        expr: |
+          min by (job) (
+            writ_archive_lag_seconds and writ_writers_heard > 0 and (
+              writ_archive_lag_seconds > 0
+                or writ_archive_last_success_timestamp_seconds > 0
+                or writ_backup_last_success_timestamp_seconds > 0
+            )
+          ) > 60
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: No writer can archive, so the loss of the disks would lose recent writes.
+          runbook: deploy/monitoring/runbook.md#writarchivedown
+
+      - alert: WritChecksSlow
+        expr: |
+          histogram_quantile(0.99, sum by (job, instance, le) (rate(writ_request_duration_seconds_bucket{
+            op=~"Check|Authorize|ExtAuthz|AuthZen|ForwardAuth|KubernetesReview"
+          }[5m]))) > 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Over 1% of single checks on the node take more than 100 ms.
+          runbook: deploy/monitoring/runbook.md#writchecksslow
+
+      - alert: WritChecksFailing
+        expr: |
+          sum by (job) (rate(writ_requests_total{
+            op=~"Check|BatchCheck|Authorize|Plan|ExtAuthz|AuthZen|ForwardAuth|KubernetesReview",
+            code=~"ServiceFailure|ServiceUnavailable|InternalFailure|internal|unavailable|data_loss"
+          }[1h])) / sum by (job) (rate(writ_requests_total{
+            op=~"Check|BatchCheck|Authorize|Plan|ExtAuthz|AuthZen|ForwardAuth|KubernetesReview"
+          }[1h])) > 14.4 * 0.001
+          and
+          sum by (job) (rate(writ_requests_total{
+            op=~"Check|BatchCheck|Authorize|Plan|ExtAuthz|AuthZen|ForwardAuth|KubernetesReview",
+            code=~"ServiceFailure|ServiceUnavailable|InternalFailure|internal|unavailable|data_loss"
+          }[5m])) / sum by (job) (rate(writ_requests_total{
+            op=~"Check|BatchCheck|Authorize|Plan|ExtAuthz|AuthZen|ForwardAuth|KubernetesReview"
+          }[5m])) > 14.4 * 0.001
+        labels: {severity: critical}
+        annotations:
+          summary: Failed checks have used 2% of the monthly error budget in an hour.
+          runbook: deploy/monitoring/runbook.md#writchecksfailing
+
+      - alert: WritCheckBudgetLow
+        expr: |
+          sum by (job) (rate(writ_requests_total{
+            op=~"Check|BatchCheck|Authorize|Plan|ExtAuthz|AuthZen|ForwardAuth|KubernetesReview",
+            code=~"ServiceFailure|ServiceUnavailable|InternalFailure|internal|unavailable|data_loss"
+          }[1d])) / sum by (job) (rate(writ_requests_total{
+            op=~"Check|BatchCheck|Authorize|Plan|ExtAuthz|AuthZen|ForwardAuth|KubernetesReview"
+          }[1d])) > 3 * 0.001
+          and
+          sum by (job) (rate(writ_requests_total{
+            op=~"Check|BatchCheck|Authorize|Plan|ExtAuthz|AuthZen|ForwardAuth|KubernetesReview",
+            code=~"ServiceFailure|ServiceUnavailable|InternalFailure|internal|unavailable|data_loss"
+          }[2h])) / sum by (job) (rate(writ_requests_total{
+            op=~"Check|BatchCheck|Authorize|Plan|ExtAuthz|AuthZen|ForwardAuth|KubernetesReview"
+          }[2h])) > 3 * 0.001
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Failed checks have used 10% of the monthly error budget in a day.
+          runbook: deploy/monitoring/runbook.md#writcheckbudgetlow
