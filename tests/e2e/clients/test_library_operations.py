@@ -1,6 +1,7 @@
 """Each library's `call`, with an API key and with an access key."""
 
 import dataclasses
+import socket
 
 import pytest
 from support.client_requests import REPLICA, create_user
@@ -33,6 +34,13 @@ def test_a_change_passes_over_a_replica_and_a_dead_node(cluster, driver, script)
     token = call(client, "DisableUser", {"user": user})["answer"]["consistency_token"]
     check = {"principal": made["grant"]["holder"], "action": "s3:GetObject", "resource": "*"}
     assert client.outcome("check", **check, consistency_token=token) is False
+
+
+def test_a_change_passes_over_a_node_that_never_answers(cluster, driver, script):
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        endpoints = [f"http://127.0.0.1:{silent.getsockname()[1]}", *[cluster.endpoint(1)] * 9]
+        client = driver.client(endpoints, script[1], timeout_ms=20_000)
+        assert "answer" in call(client, "EnableUser", {"user": "script"})
 
 
 def test_a_change_leaves_the_checks_at_the_replica(cluster, driver, script, scripted):

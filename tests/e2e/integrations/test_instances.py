@@ -3,6 +3,7 @@
 import contextlib
 import json
 import re
+import socket
 import time
 from dataclasses import astuple
 from datetime import UTC, datetime, timedelta
@@ -324,6 +325,14 @@ def test_a_restored_cluster_keeps_enrolments_tokens_and_revocations(cluster, sta
         for name, token in tokens.items():
             with Agent(tmp_path / name, [new.endpoint(1)], "--token", token) as agent:
                 agent.logs("was revoked" if name == "gone" else "received credentials")
+
+
+def test_the_agent_passes_over_a_node_that_never_answers(cluster, tmp_path):
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        endpoints = [f"http://127.0.0.1:{silent.getsockname()[1]}", cluster.endpoint(1)]
+        with Agent(tmp_path / "state", endpoints, "--token", register(cluster, "patient")) as agent:
+            agent.logs("timed out")
+            assert call_as(cluster, 1, agent.credentials()).ok
 
 
 def test_the_agent_verifies_a_tls_endpoint(servers, tmp_path):
